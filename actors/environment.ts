@@ -1,7 +1,7 @@
-import type { Context } from '../machines/decision.ts';
 import type { Behaviour } from '../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../machines/model/settings.ts';
 import type { CreatableTopic } from '../machines/model/topology.ts';
+import type { Context } from '../machines/state/decision.ts';
 import type {
   AssignorPort,
   Clock,
@@ -15,7 +15,7 @@ import type {
   TopicCreatorPort,
   TopicsPort,
 } from './ports.ts';
-import type { Turns } from './turns.ts';
+import type { Turns } from './runtime/scheduler.ts';
 
 /** The ports the core needs from outside, and the settings that hold for the whole process. */
 export type ShardsOptions = {

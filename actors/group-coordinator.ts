@@ -1,3 +1,8 @@
+import type { ShardState } from '../machines/charts/shard-machine.ts';
+import type { GroupProblem } from '../machines/model/assignment.ts';
+import type { ErrorName } from '../machines/model/errors.ts';
+import type { Group, GroupState } from '../machines/model/group.ts';
+import type { GroupSoft } from '../machines/model/transient-state.ts';
 import type {
   Client,
   CommitAnswer,
@@ -12,12 +17,7 @@ import type {
   OffsetFetchAnswer,
   OffsetFetchRequest,
   PartitionsAsked,
-} from '../machines/commands.ts';
-import type { GroupProblem } from '../machines/model/assignment.ts';
-import type { Group, GroupState } from '../machines/model/group.ts';
-import type { ErrorName } from '../machines/model/refusal.ts';
-import type { GroupSoft } from '../machines/model/soft.ts';
-import type { ShardState } from '../machines/shard-machine.ts';
+} from '../machines/state/commands.ts';
 
 /** Filters of ListGroups; empty = no filter. */
 export type ListFilter = { readonly states: readonly string[]; readonly types: readonly string[] };

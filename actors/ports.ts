@@ -1,12 +1,16 @@
 import type { GroupProblem, GroupResult } from '../machines/model/assignment.ts';
+import type {
+  AssignmentFigures,
+  LookBack,
+  TargetReport,
+} from '../machines/model/assignment-analysis.ts';
 import type { StandIn } from '../machines/model/assignors.ts';
 import type { GroupState } from '../machines/model/group.ts';
-import type { AssignmentFigures, LookBack, TargetReport } from '../machines/model/look-back.ts';
 import type { PatternSearch } from '../machines/model/patterns.ts';
 import type { GroupSettings } from '../machines/model/settings.ts';
 import type { TopicsView } from '../machines/model/topics.ts';
 import type { CreatableTopic } from '../machines/model/topology.ts';
-import type { GroupRecord } from '../machines/records.ts';
+import type { GroupRecord } from '../machines/state/records.ts';
 
 /** Time as the outside gives it. */
 export interface Clock {

@@ -1,3 +1,28 @@
+import { decideDelete } from '../machines/admin/delete.ts';
+import {
+  describeGroup,
+  describeMissing,
+  listGroup,
+  matchesFilter,
+} from '../machines/admin/describe.ts';
+import { furtherOf, furthestOffsets } from '../machines/admin/max-offsets.ts';
+import {
+  decideCommit,
+  decideOffsetDelete,
+  fetchOffsets,
+  judgeCommit,
+  judgeFetch,
+  judgeOffsetDelete,
+} from '../machines/admin/offsets.ts';
+import { problemOf } from '../machines/assignment/assignment-run.ts';
+import { decideHeard } from '../machines/heartbeat/extend-session.ts';
+import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
+import { refusedAnswer } from '../machines/heartbeat/response.ts';
+import { decideGiveWay } from '../machines/migration/convert-to-classic.ts';
+import type { GroupProblem } from '../machines/model/assignment.ts';
+import type { ErrorName } from '../machines/model/errors.ts';
+import type { GroupState } from '../machines/model/group.ts';
+import { byCodeUnits, shardOf } from '../machines/model/ids.ts';
 import type {
   Client,
   CommitAnswer,
@@ -11,38 +36,13 @@ import type {
   OffsetFetchAnswer,
   OffsetFetchRequest,
   PartitionsAsked,
-} from '../machines/commands.ts';
-import { refusedAnswer } from '../machines/decide/answer.ts';
-import { problemOf } from '../machines/decide/assignment-run.ts';
-import { decideDelete } from '../machines/decide/delete.ts';
-import {
-  describeGroup,
-  describeMissing,
-  listGroup,
-  matchesFilter,
-} from '../machines/decide/describe.ts';
-import { furtherOf, furthestOffsets } from '../machines/decide/furthest-offsets.ts';
-import { decideGiveWay } from '../machines/decide/give-way.ts';
-import { decideHeard } from '../machines/decide/heard.ts';
-import { decideHeartbeat } from '../machines/decide/heartbeat.ts';
-import {
-  decideCommit,
-  decideOffsetDelete,
-  fetchOffsets,
-  judgeCommit,
-  judgeFetch,
-  judgeOffsetDelete,
-} from '../machines/decide/offsets.ts';
-import type { GroupSlot } from '../machines/decision.ts';
-import type { GroupProblem } from '../machines/model/assignment.ts';
-import type { GroupState } from '../machines/model/group.ts';
-import { byCodeUnits, shardOf } from '../machines/model/ids.ts';
-import type { ErrorName } from '../machines/model/refusal.ts';
+} from '../machines/state/commands.ts';
+import type { GroupSlot } from '../machines/state/decision.ts';
 import type { ShardsOptions } from './environment.ts';
 import type { GroupCoordinator, GroupView, ListFilter, ShardStatus } from './group-coordinator.ts';
-import type { GroupCommand, Question } from './messages.ts';
-import type { ShardActor } from './shard-actor.ts';
-import type { Shards } from './shards.ts';
+import type { GroupCommand, Question } from './shard/messages.ts';
+import type { ShardActor } from './shard/shard-actor.ts';
+import type { Shards } from './shard-registry.ts';
 
 type RouterOptions = Pick<
   ShardsOptions,

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import type { Cell } from '../src/problem/cell.ts';
+import type { Cell } from '../src/problem/problem-file.ts';
 import { AS_SERVED } from './as-served.ts';
 import type { CellAnswer } from './assign-cells.ts';
 import type { AssignReport, AssignRow } from './assign-report.ts';

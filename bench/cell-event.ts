@@ -1,6 +1,5 @@
-import { Draft } from '../machines/decide/draft.ts';
-import { installResult } from '../machines/decide/install.ts';
-import type { Context, GroupDecision } from '../machines/decision.ts';
+import { installResult } from '../machines/assignment/install.ts';
+import { PersistentMap } from '../machines/lib/persistent-map.ts';
 import {
   type GroupProblem,
   type GroupResult,
@@ -9,9 +8,10 @@ import {
 } from '../machines/model/assignment.ts';
 import { emptySlot, newGroup, newMember } from '../machines/model/empty.ts';
 import type { Group } from '../machines/model/group.ts';
-import { PersistentMap } from '../machines/model/persistent-map.ts';
-import type { PreparedTarget } from '../machines/new-target.ts';
-import { type Cell, listOf, problemOfCell } from '../src/problem/cell.ts';
+import type { Context, GroupDecision } from '../machines/state/decision.ts';
+import { Draft } from '../machines/state/decision-builder.ts';
+import type { PreparedTarget } from '../machines/state/new-target.ts';
+import { type Cell, listOf, problemOfCell } from '../src/problem/problem-file.ts';
 
 /** A group as the run before saw it, and as the present run sees it: two problems that share what did not change. */
 export type CellEvent = { readonly before: GroupProblem; readonly after: RunProblem };

@@ -1,14 +1,14 @@
 import { argv } from 'node:process';
 import { pathToFileURL } from 'node:url';
-import { apply } from '../machines/apply.ts';
-import type { Client, HeartbeatRequest } from '../machines/commands.ts';
-import { decideHeartbeat } from '../machines/decide/heartbeat.ts';
-import type { Context, GroupSlot } from '../machines/decision.ts';
+import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
 import { emptySlot, newSoft } from '../machines/model/empty.ts';
 import { resolveBehaviour } from '../machines/model/profile.ts';
 import { ownedSince } from '../machines/model/task-list.ts';
 import type { TasksByRole } from '../machines/model/tasks.ts';
-import type { GroupRecord } from '../machines/records.ts';
+import { apply } from '../machines/state/apply.ts';
+import type { Client, HeartbeatRequest } from '../machines/state/commands.ts';
+import type { Context, GroupSlot } from '../machines/state/decision.ts';
+import type { GroupRecord } from '../machines/state/records.ts';
 
 /** Nanoseconds of one idle heartbeat's decision in a group of some size; `check` is the same for every run. */
 export type HeartbeatDecisionCost = {

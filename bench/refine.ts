@@ -1,12 +1,12 @@
 import { fileURLToPath } from 'node:url';
-import { apply } from '../machines/apply.ts';
-import type { Client } from '../machines/commands.ts';
-import { decideHeartbeat } from '../machines/decide/heartbeat.ts';
-import type { Context, GroupSlot } from '../machines/decision.ts';
+import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
+import { PersistentMap } from '../machines/lib/persistent-map.ts';
 import { emptySlot, newSoft, UNHEARD_MEMBER } from '../machines/model/empty.ts';
-import { PersistentMap } from '../machines/model/persistent-map.ts';
 import type { TaskList, TaskOffset, TasksByRole } from '../machines/model/tasks.ts';
-import type { GroupRecord } from '../machines/records.ts';
+import { apply } from '../machines/state/apply.ts';
+import type { Client } from '../machines/state/commands.ts';
+import type { Context, GroupSlot } from '../machines/state/decision.ts';
+import type { GroupRecord } from '../machines/state/records.ts';
 import { amount, flag, legend, runBench, showFigures } from './command-line.ts';
 import { type TimingLimits, timeRuns } from './cpu-time.ts';
 import { idleContext, idleRequest, recordsOfMember } from './heartbeat-decision.ts';

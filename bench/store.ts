@@ -4,10 +4,10 @@ import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import type { Clock } from '../actors/ports.ts';
-import type { GroupRecord } from '../machines/records.ts';
+import type { GroupRecord } from '../machines/state/records.ts';
 import type { Change, KeyValues } from '../src/store/key-values.ts';
-import { LevelKeyValues } from '../src/store/level-key-values.ts';
-import { LevelLog } from '../src/store/level-log.ts';
+import { LevelKeyValues } from '../src/store/level/level-key-values.ts';
+import { LevelLog } from '../src/store/level/level-log.ts';
 
 const SHARDS = 50;
 

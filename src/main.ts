@@ -1,8 +1,8 @@
 #!/usr/bin/env -S node --v8-pool-size=0
 import { setFlagsFromString } from 'node:v8';
+import { startCoordinator } from './app/coordinator.ts';
 import { runCommand } from './cli/run-command.ts';
-import { systemClock } from './clock.ts';
-import { startCoordinator } from './coordinator.ts';
+import { systemClock } from './lib/clock.ts';
 import { createLogger } from './observe/logger.ts';
 
 // While members join, much of what a request makes lives on for a while. V8 would learn from it to make the same things

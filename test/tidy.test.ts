@@ -44,19 +44,19 @@ describe('the house', () => {
   const rules: readonly [room: RegExp, mayImport: RegExp][] = [
     [/^machines\//, /^(machines\/|xstate$)/],
     [/^actors\//, /^(actors|machines)\//],
-    [/^workers\//, /^(workers\/|machines\/model\/|actors\/ports\.ts$|node:|piscina$)/],
-    [/^src\/wire\//, /^(src\/wire\/|machines\/(model\/|records\.ts)|node:)/],
-    [/^src\/config\//, /^(src\/config\/|machines\/model\/|node:)/],
+    [/^workers\//, /^(workers\/|machines\/(lib|model)\/|actors\/ports\.ts$|node:|piscina$)/],
+    [/^src\/wire\//, /^(src\/wire\/|machines\/(lib\/|model\/|state\/records\.ts)|node:)/],
+    [/^src\/config\//, /^(src\/config\/|machines\/(lib|model|config)\/|node:)/],
     [
       /^src\/store\//,
       /^(src\/(store|wire|config)\/|actors\/ports\.ts$|machines\/|node:|classic-level$)/,
     ],
     [
       /^src\/problem\//,
-      /^(src\/(problem\/|version\.ts$)|machines\/model\/|actors\/ports\.ts$|workers\/pool\.ts$|node:)/,
+      /^(src\/(problem\/|lib\/version\.ts$)|machines\/(lib|model)\/|actors\/ports\.ts$|workers\/pool\.ts$|node:)/,
     ],
-    [/^src\/client\//, /^(src\/(client|wire)\/|src\/version\.ts$|node:)/],
-    [/^src\/server\//, /^(src\/(server|wire|config)\/|actors\/|machines\/|node:)/],
+    [/^src\/client\//, /^(src\/(client|wire)\/|src\/lib\/version\.ts$|node:)/],
+    [/^src\/server\//, /^(src\/(server|security|wire|config)\/|actors\/|machines\/|node:)/],
   ];
   for (const [room, mayImport] of rules) {
     it(`${room.source} imports what it may, and nothing else`, () => {

@@ -4,21 +4,21 @@ import { fileURLToPath } from 'node:url';
 import { Piscina } from 'piscina';
 import type { AssignedRun, AssignorPort, Log } from '../actors/ports.ts';
 import type { GroupProblem, GroupResult } from '../machines/model/assignment.ts';
+import type { LookBack } from '../machines/model/assignment-analysis.ts';
 import {
   ASSIGNORS,
   type AssignorName,
   assignorByState,
   type StandIn,
 } from '../machines/model/assignors.ts';
-import type { LookBack } from '../machines/model/look-back.ts';
-import type { AssignorModules } from './assignor-modules.ts';
-import { EncodedGroups } from './encoded-groups.ts';
-import { writeQuestion } from './module-question.ts';
-import type { Placement } from './placement.ts';
-import { type EncodedProblem, readLookBack, readResult } from './problem.ts';
-import { SharedBuffers } from './shared-buffers.ts';
+import { SharedBuffers } from './buffer/buffer-pool.ts';
+import { type EncodedProblem, readLookBack, readResult } from './encoding/encode.ts';
+import { EncodedGroups } from './encoding/group-cache.ts';
+import type { AssignorModules } from './plugins/assignor-modules.ts';
+import { writeQuestion } from './plugins/module-request.ts';
 import type { AssignmentJob, AssignmentOutcome } from './thread.ts';
-import { threadOptions } from './thread-options.ts';
+import { threadOptions } from './threads/thread-options.ts';
+import type { Placement } from './validation/placement.ts';
 
 /**
  * Why a run gave no assignment: `noProcess` there are tasks but no members (assignors 1.3); `broken` the result breaks a

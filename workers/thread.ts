@@ -1,9 +1,9 @@
-import { assignDense } from './assign-dense.ts';
-import { findBreach } from './check.ts';
-import { type Dense, openDense } from './dense.ts';
-import { lookBack } from './look-back.ts';
-import { type Placement, takePlacement } from './placement.ts';
-import { lowerThreadPriority } from './thread-priority.ts';
+import { lookBack } from './analysis/analyze.ts';
+import { assignDense } from './assignors/index.ts';
+import { type Dense, openDense } from './buffer/layout.ts';
+import { lowerThreadPriority } from './threads/thread-priority.ts';
+import { type Placement, takePlacement } from './validation/placement.ts';
+import { findBreach } from './validation/validate.ts';
 
 /** What a thread is given: the problem, which is also the place for the result. */
 export type AssignmentJob = {

@@ -1,11 +1,11 @@
+import { PersistentMap } from '../lib/persistent-map.ts';
 import type { StandIn } from './assignors.ts';
+import type { TargetList } from './encoded-tasks.ts';
 import type { Group } from './group.ts';
 import type { Member } from './member.ts';
-import type { TargetList } from './numbered-tasks.ts';
-import { PersistentMap } from './persistent-map.ts';
-import type { MemberSoft } from './soft.ts';
 import type { TaskList, TaskOffset, TasksByRole } from './tasks.ts';
 import type { KeyValue } from './topology.ts';
+import type { MemberSoft } from './transient-state.ts';
 
 /** One member as an assignor sees it (ASG-7): what it has now, without tasks pending revocation. */
 export type AssignmentMember = {

@@ -1,11 +1,11 @@
-import type { GroupSlot } from '../decision.ts';
+import { PersistentMap } from '../lib/persistent-map.ts';
+import type { GroupSlot } from '../state/decision.ts';
 import type { Group, Holders } from './group.ts';
 import { FIRST_GROUP_EPOCH, NOT_VALIDATED } from './ids.ts';
 import type { Member } from './member.ts';
 import { NO_PATTERNS } from './patterns.ts';
-import { PersistentMap } from './persistent-map.ts';
-import type { GroupSoft, MemberSoft } from './soft.ts';
 import { NO_HELD_TASKS } from './tasks.ts';
+import type { GroupSoft, MemberSoft } from './transient-state.ts';
 
 const NO_HOLDERS: Holders = {
   active: PersistentMap.empty(),

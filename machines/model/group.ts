@@ -1,5 +1,5 @@
+import type { PersistentMap } from '../lib/persistent-map.ts';
 import type { Member } from './member.ts';
-import type { PersistentMap } from './persistent-map.ts';
 import type { TasksByRole } from './tasks.ts';
 import type { KeyValue, Topology } from './topology.ts';
 

@@ -1,6 +1,6 @@
+import { xxh3 } from '../lib/xxh3.ts';
 import { byCodeUnits } from './ids.ts';
 import type { TopicMetadata } from './topics.ts';
-import { xxh3 } from './xxh3.ts';
 
 /** Stands first in what is hashed, so that another layout would give other hashes. */
 const LAYOUT_VERSION = 0;

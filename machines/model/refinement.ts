@@ -1,4 +1,4 @@
-import type { Survey } from './survey.ts';
+import type { Survey } from './movement-index.ts';
 import type { TasksByRole } from './tasks.ts';
 
 /** How a task is warmed up on the process it is to move to while somebody else runs it (WU-11). */

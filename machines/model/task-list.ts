@@ -1,5 +1,5 @@
+import { NumberedTasks } from './encoded-tasks.ts';
 import { byCodeUnits } from './ids.ts';
-import { NumberedTasks } from './numbered-tasks.ts';
 import type {
   ActiveTaskIds,
   ActiveTaskList,

@@ -1,4 +1,4 @@
-import { loadRe2 } from '../../workers/re2.ts';
+import { loadRe2 } from '../../workers/regex/re2.ts';
 import { HttpError } from './http-error.ts';
 
 const LETTERS_MAX = 256;

@@ -1,12 +1,12 @@
 import type { GroupCoordinator, GroupView } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
-import { type Chart, charts } from '../../machines/charts.ts';
+import { type Chart, charts } from '../../machines/charts/index.ts';
 import { shardOf } from '../../machines/model/ids.ts';
 import { readChartModel } from '../charts/chart-model.ts';
 import { renderChart } from '../charts/render-chart.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
-import { groupPieces, joinPieces } from '../problem/cell-text.ts';
-import { VERSION } from '../version.ts';
+import { VERSION } from '../lib/version.ts';
+import { groupPieces, joinPieces } from '../problem/write-problem-file.ts';
 import { HttpError } from './http-error.ts';
 import { namesWord } from './names-word.ts';
 import { compilePattern } from './pattern.ts';

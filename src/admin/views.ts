@@ -1,13 +1,11 @@
 import type { GroupView, ShardStatus } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
-import { type LackedTag, lackedTags, storedTags } from '../../machines/decide/client-tags.ts';
+import type { AssignmentFigures } from '../../machines/model/assignment-analysis.ts';
 import type { StandIn } from '../../machines/model/assignors.ts';
 import type { Group, GroupState } from '../../machines/model/group.ts';
 import { byCodeUnits } from '../../machines/model/ids.ts';
-import type { AssignmentFigures } from '../../machines/model/look-back.ts';
 import type { Endpoint, Member, MemberState } from '../../machines/model/member.ts';
 import type { Warming } from '../../machines/model/refinement.ts';
-import type { GroupSoft } from '../../machines/model/soft.ts';
 import { taskKey } from '../../machines/model/task-list.ts';
 import {
   NO_TASKS_BY_ROLE,
@@ -16,6 +14,8 @@ import {
   type TasksByRole,
 } from '../../machines/model/tasks.ts';
 import type { KeyValue, TopologyProblem } from '../../machines/model/topology.ts';
+import type { GroupSoft } from '../../machines/model/transient-state.ts';
+import { type LackedTag, lackedTags, storedTags } from '../../machines/state/client-tags.ts';
 import { eachTask, type WaitingFor, Waits } from './waiting-for.ts';
 
 /** One line of `/groups`. */

@@ -1,7 +1,6 @@
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
 import { type Refinement, type TaskMove, UNREFINED } from '../../machines/model/refinement.ts';
-import type { GroupSoft } from '../../machines/model/soft.ts';
 import { taskKey } from '../../machines/model/task-list.ts';
 import {
   NO_TASKS_BY_ROLE,
@@ -10,6 +9,7 @@ import {
   type TaskList,
   type TasksByRole,
 } from '../../machines/model/tasks.ts';
+import type { GroupSoft } from '../../machines/model/transient-state.ts';
 
 /**
  * A task that a member's target has and the member has not, and what it waits for.

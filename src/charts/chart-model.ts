@@ -1,4 +1,4 @@
-import type { Chart } from '../../machines/charts.ts';
+import type { Chart } from '../../machines/charts/index.ts';
 
 /** A state chart as plain data: what the charts that run say of themselves. */
 export type ChartModel = {

@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type AssignorModule, modulesOf } from '../config/assignor-modules.ts';
 import type { HostPort } from '../config/host-port.ts';
-import type { CellEdits, NewMember } from '../problem/edit-cell.ts';
-import { CELL_STANDBYS_MAX, TAG_KEYS_MAX } from '../problem/read-cell.ts';
+import type { CellEdits, NewMember } from '../problem/edit-problem.ts';
+import { CELL_STANDBYS_MAX, TAG_KEYS_MAX } from '../problem/read-problem-file.ts';
 import { INT64_MAX } from '../problem/shape.ts';
 import { assign } from './assign.ts';
 import { runAssignCells } from './bench.ts';

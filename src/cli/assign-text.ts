@@ -1,8 +1,8 @@
-import { reasonWords } from '../../machines/decide/reason-words.ts';
+import { reasonWords } from '../../machines/explain/reason-text.ts';
+import type { AssignmentFigures } from '../../machines/model/assignment-analysis.ts';
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
-import type { AssignmentFigures } from '../../machines/model/look-back.ts';
-import type { Cell } from '../problem/cell.ts';
 import type { DropReason, Move } from '../problem/moves.ts';
+import type { Cell } from '../problem/problem-file.ts';
 import { plainEntry } from './plain-text.ts';
 import { countOf } from './quality-text.ts';
 import { table } from './table.ts';

@@ -1,6 +1,6 @@
-import { lackedTagText } from '../../machines/decide/client-tags.ts';
 import { standInText } from '../../machines/model/assignors.ts';
-import { unreachable } from '../../machines/model/refusal.ts';
+import { unreachable } from '../../machines/model/errors.ts';
+import { lackedTagText } from '../../machines/state/client-tags.ts';
 import type { GroupStateAnswer, MemberView, StagedTask, TaskNames } from '../admin/views.ts';
 import type { WaitingFor } from '../admin/waiting-for.ts';
 import type {

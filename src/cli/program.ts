@@ -1,11 +1,11 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { charts } from '../../machines/charts.ts';
+import { charts } from '../../machines/charts/index.ts';
 import { CHART_FORMATS, type ChartFormat } from '../charts/render-chart.ts';
 import type { AdminClient } from '../client/admin.ts';
 import { rows, type SettingName } from '../config/definitions.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { defaultText } from '../config/settings-docs.ts';
-import { VERSION } from '../version.ts';
+import { VERSION } from '../lib/version.ts';
 import { addAssign } from './add-assign.ts';
 import { BENCHMARKS, runBenchmark } from './bench.ts';
 import { codecKeys, runCodec } from './codec.ts';

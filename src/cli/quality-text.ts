@@ -1,4 +1,4 @@
-import type { AssignmentFigures } from '../../machines/model/look-back.ts';
+import type { AssignmentFigures } from '../../machines/model/assignment-analysis.ts';
 import type { GroupStateAnswer } from '../admin/views.ts';
 
 /** How good the target of a group is, in a line of its own; nothing where there is no target to speak of. */

@@ -1,8 +1,8 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import type { HostPort } from '../config/host-port.ts';
-import type { Cell } from '../problem/cell.ts';
-import { CELL_BYTES_MAX, parseCell, readCell } from '../problem/read-cell.ts';
+import type { Cell } from '../problem/problem-file.ts';
+import { CELL_BYTES_MAX, parseCell, readCell } from '../problem/read-problem-file.ts';
 import { CellError } from '../problem/shape.ts';
 import { askAdmin } from './admin-http.ts';
 import { CommandError, type CommandIo } from './command-io.ts';

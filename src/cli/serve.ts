@@ -1,6 +1,6 @@
 import type { Config } from '../config/config.ts';
 import { formatHostPort } from '../config/host-port.ts';
-import { VERSION } from '../version.ts';
+import { VERSION } from '../lib/version.ts';
 import type { CommandIo, Started } from './command-io.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
 import { aborted, stopSignal } from './stop-signal.ts';

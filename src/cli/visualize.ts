@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs';
-import { type Chart, charts } from '../../machines/charts.ts';
+import { type Chart, charts } from '../../machines/charts/index.ts';
 import { type ChartModel, readChartModel } from '../charts/chart-model.ts';
 import { type ChartFormat, renderChart } from '../charts/render-chart.ts';
 import type { HostPort } from '../config/host-port.ts';

@@ -1,4 +1,4 @@
-import type { MovedTasks } from '../../machines/model/look-back.ts';
+import type { MovedTasks } from '../../machines/model/assignment-analysis.ts';
 import { namesWord } from '../admin/names-word.ts';
 import type { JournalAnswer } from '../admin/views.ts';
 import type { HostPort } from '../config/host-port.ts';

@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net';
-import { VERSION } from '../version.ts';
+import { VERSION } from '../lib/version.ts';
 import {
   type ApiName,
   apis,

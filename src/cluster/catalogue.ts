@@ -1,6 +1,6 @@
 import type { TopicList, TopicsPort } from '../../actors/ports.ts';
+import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { byCodeUnits } from '../../machines/model/ids.ts';
-import { PersistentMap } from '../../machines/model/persistent-map.ts';
 import type { TopicMetadata, TopicsView } from '../../machines/model/topics.ts';
 import type {
   CatalogueTopic,

@@ -1,8 +1,8 @@
 import type { Clock, Log, TopicCreatorPort } from '../../actors/ports.ts';
-import { firstFew } from '../../machines/decide/first-few.ts';
+import { firstFew } from '../../machines/lib/truncate-list.ts';
 import type { CreatableTopic } from '../../machines/model/topology.ts';
+import { within } from '../lib/with-timeout.ts';
 import type { WireErrorName } from '../wire/errors.ts';
-import { within } from '../within.ts';
 
 /** What became of one topic; `message` null: the error's name is all there is to say. */
 export type CreateOutcome = {

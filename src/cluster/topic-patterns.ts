@@ -1,6 +1,6 @@
 import type { PatternsPort, TopicList, TopicsPort } from '../../actors/ports.ts';
 import type { PatternSearch } from '../../machines/model/patterns.ts';
-import type { PatternOutcome } from '../../workers/pattern-thread.ts';
+import type { PatternOutcome } from '../../workers/regex/pattern-thread.ts';
 
 export type TopicPatternsParts = {
   readonly topics: Pick<TopicsPort, 'listAll' | 'ensureKnown'>;

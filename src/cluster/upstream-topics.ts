@@ -1,6 +1,6 @@
 import type { Clock, Log, TopicList, TopicsPort } from '../../actors/ports.ts';
 import type { TopicMetadata, TopicsView } from '../../machines/model/topics.ts';
-import { within } from '../within.ts';
+import { within } from '../lib/with-timeout.ts';
 import { UpstreamNames } from './upstream-names.ts';
 
 /** What a look at the cluster says of one topic; `unclear`: it did not say, ask again. */

@@ -1,4 +1,4 @@
-import type { BrokerGroupSettings } from '../../machines/model/group-config.ts';
+import type { BrokerGroupSettings } from '../../machines/config/group-config.ts';
 import type { SettingValues } from './definitions.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { dirname, resolve } from 'node:path';
-import type { BrokerGroupSettings } from '../../machines/model/group-config.ts';
+import type { BrokerGroupSettings } from '../../machines/config/group-config.ts';
 import { type Behaviour, resolveBehaviour } from '../../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../../machines/model/settings.ts';
 import { type AssignorModule, modulesIn } from './assignor-modules.ts';

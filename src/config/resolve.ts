@@ -1,4 +1,4 @@
-import { groupConfigs } from '../../machines/model/group-configs.ts';
+import { groupConfigs } from '../../machines/config/group-configs.ts';
 import type { Profile } from '../../machines/model/profile.ts';
 import { buildConfig, type Config, type ConfigSource } from './config.ts';
 import {

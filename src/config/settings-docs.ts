@@ -1,4 +1,4 @@
-import { ASSIGNOR_NAME, streamsGroupConfigs } from '../../machines/model/streams-group-configs.ts';
+import { ASSIGNOR_NAME, streamsGroupConfigs } from '../../machines/config/streams-group-configs.ts';
 import { sections } from './definitions.ts';
 import { resolveConfig } from './resolve.ts';
 import type { Setting } from './setting.ts';

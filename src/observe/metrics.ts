@@ -1,10 +1,10 @@
 import { Counter, collectDefaultMetrics, Gauge, type Metric, Registry } from 'prom-client';
 import type { ShardStatus } from '../../actors/group-coordinator.ts';
 import type { RuntimeMetrics } from '../../actors/ports.ts';
+import type { ShardState } from '../../machines/charts/shard-machine.ts';
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 import type { GroupState } from '../../machines/model/group.ts';
-import type { ShardState } from '../../machines/shard-machine.ts';
-import { VERSION } from '../version.ts';
+import { VERSION } from '../lib/version.ts';
 import { type ApiName, apiByKey } from '../wire/apis.ts';
 import { errorName } from '../wire/errors.ts';
 import { SecondsHistogram, type SecondsSeries } from './seconds-histogram.ts';

@@ -1,5 +1,5 @@
 import { Counter, Histogram, type Registry } from 'prom-client';
-import type { AssignmentFigures } from '../../machines/model/look-back.ts';
+import type { AssignmentFigures } from '../../machines/model/assignment-analysis.ts';
 
 /** Bounds of spreads: 1 is as even as it gets where tasks do not divide. */
 const SPREAD_BOUNDS = [0, 1, 2, 5, 10, 20, 50, 100, 1_000];

@@ -1,9 +1,13 @@
 import type { GroupResult } from '../../machines/model/assignment.ts';
+import type {
+  LookBack,
+  MoveReason,
+  MoveReasons,
+} from '../../machines/model/assignment-analysis.ts';
 import { byCodeUnits } from '../../machines/model/ids.ts';
-import type { LookBack, MoveReason, MoveReasons } from '../../machines/model/look-back.ts';
 import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import type { TaskList } from '../../machines/model/tasks.ts';
-import { type Cell, listOf } from './cell.ts';
+import { type Cell, listOf } from './problem-file.ts';
 
 /** A task that a result puts elsewhere. */
 export type Move = {

@@ -2,9 +2,9 @@ import type { AssignedRun, AssignorPort, Clock, Log } from '../../actors/ports.t
 import type { GroupProblem } from '../../machines/model/assignment.ts';
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 import { AssignorError, type AssignorErrorName } from '../../workers/pool.ts';
-import { VERSION } from '../version.ts';
-import { groupPieces } from './cell-text.ts';
+import { VERSION } from '../lib/version.ts';
 import type { ProblemFolder } from './problem-folder.ts';
+import { groupPieces } from './write-problem-file.ts';
 
 /** Faults of our assignors. The others say what is there to be assigned, or to be used, and no file would tell more. */
 const OUR_FAULTS: ReadonlySet<AssignorErrorName> = new Set([

@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
 import type { Clock, Log } from '../../actors/ports.ts';
+import { ANONYMOUS } from '../security/authorize.ts';
 import { FrameSplitter } from '../wire/frame.ts';
-import type { Slot } from './answer-queue.ts';
-import { AnswerQueue, bytesOf } from './answer-queue.ts';
-import { ANONYMOUS } from './authorize.ts';
 import { clientHost } from './client-host.ts';
 import type { Answer, ClientConnection, Dispatch, ListenerInfo } from './dispatch.ts';
 import type { ServerMetrics } from './ports.ts';
+import type { Slot } from './response-queue.ts';
+import { AnswerQueue, bytesOf } from './response-queue.ts';
 
 /** The bounds of one connection. */
 export type ConnectionLimits = {

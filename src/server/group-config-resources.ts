@@ -1,9 +1,9 @@
-import type { BrokerGroupSettings } from '../../machines/model/group-config.ts';
+import type { BrokerGroupSettings } from '../../machines/config/group-config.ts';
 import {
   describeGroupConfigs,
   groupConfigs,
   validateGroupConfigs,
-} from '../../machines/model/group-configs.ts';
+} from '../../machines/config/group-configs.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
 import { nearestName } from '../config/nearest-name.ts';
 import { alterOverrides } from './alter-overrides.ts';

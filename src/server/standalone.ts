@@ -1,10 +1,10 @@
-import { invariant } from '../../machines/model/refusal.ts';
+import { invariant } from '../../machines/model/errors.ts';
 import { apiByKey, apis } from '../wire/apis.ts';
 import { bind } from './answering.ts';
 import type { Abilities } from './api-versions.ts';
 import { apiVersionsHandler } from './api-versions.ts';
 import type { Handler, VersionRange } from './dispatch.ts';
-import type { HandlerParts } from './handler-parts.ts';
+import type { HandlerParts } from './handler-dependencies.ts';
 import { answerAlterConfigs, answerIncrementalAlterConfigs } from './handlers/alter-configs.ts';
 import { answerDescribe, answerTopologyDescription } from './handlers/describe.ts';
 import { answerDescribeConfigs, answerListConfigResources } from './handlers/describe-configs.ts';

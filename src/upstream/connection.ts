@@ -8,7 +8,7 @@ import { encodeRequestFrame } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
 import type { BrokerVersions } from './broker-versions.ts';
 import { brokerVersions, highestCommon, NO_VERSIONS } from './broker-versions.ts';
-import { decodeAnswer } from './decode-answer.ts';
+import { decodeAnswer } from './decode-response.ts';
 import { reasonOf, UpstreamError } from './upstream-error.ts';
 
 export type Address = { readonly host: string; readonly port: number };

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { Clock, Log } from '../../actors/ports.ts';
-import { VERSION } from '../version.ts';
+import { VERSION } from '../lib/version.ts';
 import type { ResponseOf } from '../wire/apis.ts';
 import type { BrokerVersions } from './broker-versions.ts';
 import { highestCommon } from './broker-versions.ts';

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { newMember, newSoft } from '../../machines/model/empty.ts';
-import { parseCell } from '../../src/problem/read-cell.ts';
-import { VERSION } from '../../src/version.ts';
-import { AdminStage } from '../support/admin-stage.ts';
+import { VERSION } from '../../src/lib/version.ts';
+import { parseCell } from '../../src/problem/read-problem-file.ts';
 import { needRe2 } from '../support/re2.ts';
+import { AdminStage } from '../support/server/admin-fixture.ts';
 
 describe('groups on the admin server', () => {
   let stage: AdminStage;

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { JournalEntry } from '../../actors/ports.ts';
-import { AdminStage, entry } from '../support/admin-stage.ts';
 import { needRe2 } from '../support/re2.ts';
+import { AdminStage, entry } from '../support/server/admin-fixture.ts';
 
 describe('the journal on the admin server', () => {
   let stage: AdminStage;

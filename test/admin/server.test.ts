@@ -2,8 +2,8 @@ import { connect } from 'node:net';
 import { expect } from 'chai';
 import { shardOf } from '../../machines/model/ids.ts';
 import { AdminListenError } from '../../src/admin/server.ts';
-import { VERSION } from '../../src/version.ts';
-import { AdminStage, SHARDS, shardStatus } from '../support/admin-stage.ts';
+import { VERSION } from '../../src/lib/version.ts';
+import { AdminStage, SHARDS, shardStatus } from '../support/server/admin-fixture.ts';
 
 describe('the admin server', () => {
   let stage: AdminStage;

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { Waits } from '../../src/admin/waiting-for.ts';
-import { Stage } from '../support/stage.ts';
+import { Stage } from '../support/machines/group-fixture.ts';
 
 /** Two members of a process each, four tasks with state and one standby each; so many warm-ups. */
 function stageWith(warmups: number): Stage {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect } from 'chai';
-import { type Chart, charts } from '../../machines/charts.ts';
+import { type Chart, charts } from '../../machines/charts/index.ts';
 import { arrangeChart, FRAME } from '../../src/charts/chart-drawing.ts';
 import { type ChartModel, readChartModel } from '../../src/charts/chart-model.ts';
 import { dotSvg } from '../../src/charts/chart-svg.ts';

@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { ProblemOnDisk } from '../support/assignors/problem-on-disk.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { ProblemOnDisk } from '../support/problem-on-disk.ts';
 
 describe('headgate assign with assignors of your own', () => {
   let problem: ProblemOnDisk;

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { CELL, ProblemOnDisk } from '../support/assignors/problem-on-disk.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { projectRoot } from '../support/oracle.ts';
-import { CELL, ProblemOnDisk } from '../support/problem-on-disk.ts';
 
 describe('headgate assign', () => {
   let problem: ProblemOnDisk;

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { settingNames } from '../../src/config/definitions.ts';
 import { settingsMarkdown } from '../../src/config/settings-docs.ts';
-import { VERSION } from '../../src/version.ts';
+import { VERSION } from '../../src/lib/version.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 

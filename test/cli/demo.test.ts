@@ -1,7 +1,7 @@
 import { expect } from 'chai';
+import { startCoordinator } from '../../src/app/coordinator.ts';
 import { runCommand } from '../../src/cli/run-command.ts';
 import { expectAccepted, ScriptedMember } from '../../src/client/member.ts';
-import { startCoordinator } from '../../src/coordinator.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { found } from '../support/found.ts';
 

@@ -3,9 +3,9 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
-import { CELL_BYTES_MAX } from '../../src/problem/read-cell.ts';
+import { CELL_BYTES_MAX } from '../../src/problem/read-problem-file.ts';
+import { CELL, ProblemOnDisk } from '../support/assignors/problem-on-disk.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { CELL, ProblemOnDisk } from '../support/problem-on-disk.ts';
 
 describe('headgate assign, where a problem comes from', () => {
   let problem: ProblemOnDisk;

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { parseCell } from '../../src/problem/read-cell.ts';
+import { parseCell } from '../../src/problem/read-problem-file.ts';
+import { ProblemOnDisk } from '../support/assignors/problem-on-disk.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { ProblemOnDisk } from '../support/problem-on-disk.ts';
 
 describe('headgate assign, if things were otherwise', () => {
   let problem: ProblemOnDisk;

@@ -1,15 +1,15 @@
 import { expect } from 'chai';
 import type { GroupView } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
-import { newGroup, newMember, newSoft } from '../../machines/model/empty.ts';
 import type {
   AssignmentFigures,
   MovedTasks,
   TargetReport,
-} from '../../machines/model/look-back.ts';
+} from '../../machines/model/assignment-analysis.ts';
+import { newGroup, newMember, newSoft } from '../../machines/model/empty.ts';
 import { type AdminServer, openAdminServer } from '../../src/admin/server.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { KeptLog } from '../support/kept-log.ts';
+import { KeptLog } from '../support/recording-logger.ts';
 
 function entry(atMs: number, memberId: string | null, because: readonly string[]): JournalEntry {
   return {

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { AdminClient } from '../../src/client/admin.ts';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/lib/clock.ts';
 import { apis } from '../../src/wire/apis.ts';
 import { errorCode, type WireErrorName } from '../../src/wire/errors.ts';
-import { FakeBroker } from '../support/fake-broker.ts';
+import { FakeBroker } from '../support/gateway/fake-broker.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 const host = '127.0.0.1';

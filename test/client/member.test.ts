@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/lib/clock.ts';
 import { apis, type ResponseInput } from '../../src/wire/apis.ts';
-import { FakeBroker, versionsWithoutStreams } from '../support/fake-broker.ts';
+import { FakeBroker, versionsWithoutStreams } from '../support/gateway/fake-broker.ts';
 
 const NO_TASKS = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
 

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { Catalogue, type CatalogueOutcome } from '../../src/cluster/catalogue.ts';
 import type { NewTopic } from '../../src/server/ports.ts';
 import type { KeyValues } from '../../src/store/key-values.ts';
-import { ScriptedKeyValues } from '../support/scripted-key-values.ts';
+import { ScriptedKeyValues } from '../support/store/scripted-key-values.ts';
 
 const now = { validateOnly: false };
 

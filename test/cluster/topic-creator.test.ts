@@ -4,8 +4,8 @@ import { Catalogue } from '../../src/cluster/catalogue.ts';
 import { createInCatalogue } from '../../src/cluster/create-in-catalogue.ts';
 import { type CreateOutcome, TopicCreator } from '../../src/cluster/topic-creator.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
-import { KeptLog } from '../support/kept-log.ts';
 import { ManualClock } from '../support/manual-clock.ts';
+import { KeptLog } from '../support/recording-logger.ts';
 
 const TTL_MS = 10_000;
 const TIMEOUT_MS = 30_000;

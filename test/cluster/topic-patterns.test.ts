@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { TopicList } from '../../actors/ports.ts';
 import { TopicPatterns } from '../../src/cluster/topic-patterns.ts';
-import type { PatternOutcome } from '../../workers/pattern-thread.ts';
+import type { PatternOutcome } from '../../workers/regex/pattern-thread.ts';
 
 const MATCHED: PatternOutcome = { status: 'matched', matches: [['in-a'], []] };
 

@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import type { TopicMetadata } from '../../machines/model/topics.ts';
 import { type TopicLook, UpstreamTopics } from '../../src/cluster/upstream-topics.ts';
-import { KeptLog } from '../support/kept-log.ts';
 import { ManualClock } from '../support/manual-clock.ts';
+import { KeptLog } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 function topic(name: string, partitionCount: number, topicId = 'a', racks: string[] = []) {

@@ -5,8 +5,8 @@ import { answerIncrementalAlterConfigs } from '../../src/server/handlers/alter-c
 import { answerDescribeConfigs } from '../../src/server/handlers/describe-configs.ts';
 import { errorName } from '../../src/wire/errors.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { incoming } from '../support/incoming.ts';
-import { standaloneParts } from '../support/standalone-parts.ts';
+import { incoming } from '../support/server/incoming.ts';
+import { standaloneParts } from '../support/server/standalone-dependencies.ts';
 
 const INT_MAX = '2147483647';
 const LONG_MAX = '9223372036854775807';

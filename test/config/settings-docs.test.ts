@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect } from 'chai';
-import { streamsGroupConfigs } from '../../machines/model/streams-group-configs.ts';
+import { streamsGroupConfigs } from '../../machines/config/streams-group-configs.ts';
 import { settingNames } from '../../src/config/definitions.ts';
 import { settingsMarkdown } from '../../src/config/settings-docs.ts';
 

@@ -3,13 +3,17 @@ import { dirname, join } from 'node:path';
 import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { formatHostPort } from '../../src/config/host-port.ts';
+import { FAULT } from '../support/assignors/faulty-thread.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { FAULT } from '../support/faulty-thread.ts';
-import { closeCoordinators, createTopics, openCoordinator } from '../support/open-coordinator.ts';
-import { until } from '../support/open-server.ts';
+import {
+  closeCoordinators,
+  createTopics,
+  openCoordinator,
+} from '../support/server/open-coordinator.ts';
+import { until } from '../support/server/open-server.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
-const assignorThread = new URL('../support/faulty-thread.js', import.meta.url);
+const assignorThread = new URL('../support/assignors/faulty-thread.js', import.meta.url);
 const NOWHERE = { host: '', port: 0 };
 
 const partitionsOf = ({ owned }: ScriptedMember) =>

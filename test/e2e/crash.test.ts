@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { SeededRandom } from '../support/seeded-random.ts';
-import { Storm } from '../support/storm.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 import { times } from '../support/times.ts';
+import { Storm } from './crash-workload.ts';
 
 /** `TEST_KILLS=50` kills more often, `TEST_SEED` draws other moments. */
 const KILLS = Number(process.env['TEST_KILLS'] ?? times(2));

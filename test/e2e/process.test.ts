@@ -5,8 +5,8 @@ import { type BrokerAddress, ClientConnection } from '../../src/client/connectio
 import { ScriptedMember } from '../../src/client/member.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { besidesRe2 } from '../support/re2.ts';
+import { decodeAnswer, WireClient } from '../support/server/wire-client.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
-import { decodeAnswer, WireClient } from '../support/wire-client.ts';
 
 const READY = /^Headgate ready on 127\.0\.0\.1:\d+$/;
 

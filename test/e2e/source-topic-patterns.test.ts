@@ -1,11 +1,15 @@
 import { expect } from 'chai';
 import type { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/lib/clock.ts';
 import { errorCode } from '../../src/wire/errors.ts';
-import { FakeCluster } from '../support/fake-cluster.ts';
-import { closeCoordinators, createTopics, openCoordinator } from '../support/open-coordinator.ts';
+import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import { needRe2 } from '../support/re2.ts';
+import {
+  closeCoordinators,
+  createTopics,
+  openCoordinator,
+} from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const GROUP = 'orders';

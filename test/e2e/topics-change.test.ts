@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import { type MemberTopology, ScriptedMember } from '../../src/client/member.ts';
-import { systemClock } from '../../src/clock.ts';
-import { FakeCluster } from '../support/fake-cluster.ts';
+import { systemClock } from '../../src/lib/clock.ts';
+import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import {
   closeCoordinators,
   type OpenCoordinator,
   openCoordinator,
-} from '../support/open-coordinator.ts';
+} from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 /** A coordinator, and the topics of its cluster. */

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { formatHostPort } from '../../src/config/host-port.ts';
+import { RestartableGateway } from '../support/gateway/restartable-gateway.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { projectRoot, type RealBroker, run, startKafka, whyNoOracle } from '../support/oracle.ts';
-import { RestartableGateway } from '../support/restartable-gateway.ts';
 
 /** Quick groups, as the battery needs them. */
 const quickGroups = {

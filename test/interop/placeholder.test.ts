@@ -1,18 +1,18 @@
 import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
 import type { ResponseOf } from '../../src/wire/apis.ts';
+import type { OpenGateway } from '../support/gateway/open-gateway.ts';
+import { openGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
+import type { RealBroker } from '../support/oracle.ts';
+import { startKafka, whyNoOracle } from '../support/oracle.ts';
 import {
   closeCoordinators,
   type OpenCoordinator,
   openCoordinator,
-} from '../support/open-coordinator.ts';
-import type { OpenGateway } from '../support/open-gateway.ts';
-import { openGateway } from '../support/open-gateway.ts';
-import type { RealBroker } from '../support/oracle.ts';
-import { startKafka, whyNoOracle } from '../support/oracle.ts';
+} from '../support/server/open-coordinator.ts';
+import { WireClient } from '../support/server/wire-client.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
-import { WireClient } from '../support/wire-client.ts';
 
 const TICK_MS = 20;
 const JOIN = { groupId: 'g', memberId: 'm', memberEpoch: 0 };

@@ -5,9 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { formatHostPort, type HostPort, parseHostPort } from '../../src/config/host-port.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
-import { KafkaTools, type ToolName } from '../support/kafka-tools.ts';
+import { KafkaTools, type ToolName } from '../support/kafka/kafka-tools.ts';
+import { ToolsWorld } from '../support/kafka/tools-fixture.ts';
 import { type RealBroker, startKafka, whyNoOracle } from '../support/oracle.ts';
-import { ToolsWorld } from '../support/tools-world.ts';
 
 /** A command of the script, as it would be typed without the server's address; only what matches `seen` is compared. */
 type Command = readonly [tool: ToolName, line: string, seen?: RegExp | undefined];

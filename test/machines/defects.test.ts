@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import { describeGroup } from '../../machines/decide/describe.ts';
+import { describeGroup } from '../../machines/admin/describe.ts';
 import type { Profile } from '../../machines/model/profile.ts';
 import type { TaskOffset } from '../../machines/model/tasks.ts';
 import type { Topology } from '../../machines/model/topology.ts';
-import { activeOf, errorOf, Stage, statusesOf } from '../support/stage.ts';
-import { copartition, info, subtopology, topology } from '../support/topology-samples.ts';
+import { activeOf, errorOf, Stage, statusesOf } from '../support/machines/group-fixture.ts';
+import { copartition, info, subtopology, topology } from '../support/machines/topology-samples.ts';
 
 const ENDPOINT_A = { host: 'host-a', port: 7001 };
 const ENDPOINT_B = { host: 'host-b', port: 7002 };

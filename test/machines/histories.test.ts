@@ -1,21 +1,21 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { apply } from '../../machines/apply.ts';
 import type { AssignmentProblem, AssignmentResult } from '../../machines/model/assignment.ts';
 import { emptySlot } from '../../machines/model/empty.ts';
 import type { Profile } from '../../machines/model/profile.ts';
 import { resolveBehaviour } from '../../machines/model/profile.ts';
 import { countTasks, sameTasks, taskKey } from '../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
-import type { GroupRecord } from '../../machines/records.ts';
-import { keepingAssignor, listOf } from '../support/keeping-assignor.ts';
-import type { Outcome } from '../support/lone-coordinator.ts';
-import { GROUP_ID, LoneCoordinator } from '../support/lone-coordinator.ts';
-import { plainGroup, slowHolders, slowState } from '../support/plain-group.ts';
-import type { Said } from '../support/play-member.ts';
-import { PlayMember } from '../support/play-member.ts';
+import { apply } from '../../machines/state/apply.ts';
+import type { GroupRecord } from '../../machines/state/records.ts';
+import { keepingAssignor, listOf } from '../support/assignors/keeping-assignor.ts';
+import type { Outcome } from '../support/machines/in-memory-coordinator.ts';
+import { GROUP_ID, LoneCoordinator } from '../support/machines/in-memory-coordinator.ts';
+import { plainGroup, slowHolders, slowState } from '../support/machines/plain-group.ts';
+import type { Said } from '../support/machines/simulated-member.ts';
+import { PlayMember } from '../support/machines/simulated-member.ts';
+import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
 import { times } from '../support/times.ts';
-import { info, subtopology, topology } from '../support/topology-samples.ts';
 
 /** Two subtopologies over one topic, the second with state. */
 const TOPOLOGY = topology(

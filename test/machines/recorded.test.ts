@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import type { RecordedTrace } from '../support/recorded-trace.ts';
-import { playRecorded, reasonToSkip } from '../support/recorded-trace.ts';
+import type { RecordedTrace } from '../support/traces/recorded-trace.ts';
+import { playRecorded, reasonToSkip } from '../support/traces/recorded-trace.ts';
 
 const FOLDER = join(process.cwd(), 'test', 'recorded');
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { activeOf, errorOf, Stage, statusesOf } from '../support/stage.ts';
+import { activeOf, errorOf, Stage, statusesOf } from '../support/machines/group-fixture.ts';
 
 describe('scenarios RC: reconciliation and ownership', () => {
   for (const profile of ['kip', 'kafka'] as const) {

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { playTrace } from '../support/trace.ts';
+import { playTrace } from '../support/traces/trace.ts';
 
 /** Traces are read from the sources, so that TRACE_UPDATE=1 rewrites what is committed. */
 const FOLDER = join(process.cwd(), 'test', 'traces');

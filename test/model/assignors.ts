@@ -1,8 +1,8 @@
 import type { AssignmentProblem, AssignmentResult } from '../../machines/model/assignment.ts';
 import { hasTask } from '../../machines/model/task-list.ts';
-import { assignDirectly } from '../support/assignment.ts';
-import { listOf } from '../support/keeping-assignor.ts';
-import type { TestAssignor } from '../support/lone-coordinator.ts';
+import { assignDirectly } from '../support/assignors/assignment.ts';
+import { listOf } from '../support/assignors/keeping-assignor.ts';
+import type { TestAssignor } from '../support/machines/in-memory-coordinator.ts';
 import { taskBits } from './fingerprint.ts';
 
 /** An assignor that works each problem out once; problems of one world differ in who is there and what they have. */

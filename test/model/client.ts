@@ -1,4 +1,3 @@
-import type { HeartbeatAnswer, HeartbeatRequest } from '../../machines/commands.ts';
 import { LEAVE_EPOCH, type STATIC_LEAVE_EPOCH } from '../../machines/model/ids.ts';
 import {
   isSubset,
@@ -7,8 +6,9 @@ import {
   unionTasks,
 } from '../../machines/model/task-list.ts';
 import type { TaskList, TasksByRole } from '../../machines/model/tasks.ts';
-import { GROUP_ID } from '../support/lone-coordinator.ts';
-import { steadyBeat } from '../support/steady-beat.ts';
+import type { HeartbeatAnswer, HeartbeatRequest } from '../../machines/state/commands.ts';
+import { steadyBeat } from '../support/machines/idle-heartbeat.ts';
+import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import { MEMBERS, type Setup, topologyOf } from './setup.ts';
 import { AWAY_CLIENT, type Client } from './world.ts';
 

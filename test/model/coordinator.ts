@@ -1,10 +1,14 @@
-import { apply } from '../../machines/apply.ts';
+import { refusedAnswer } from '../../machines/heartbeat/response.ts';
+import { emptySlot, newSoft } from '../../machines/model/empty.ts';
+import { Refusal } from '../../machines/model/errors.ts';
+import { resolveBehaviour } from '../../machines/model/profile.ts';
+import type { TopicsView } from '../../machines/model/topics.ts';
+import { apply } from '../../machines/state/apply.ts';
 import type {
   Client as Asker,
   HeartbeatAnswer,
   HeartbeatRequest,
-} from '../../machines/commands.ts';
-import { refusedAnswer } from '../../machines/decide/answer.ts';
+} from '../../machines/state/commands.ts';
 import type {
   Context,
   Effect,
@@ -12,16 +16,16 @@ import type {
   GroupSlot,
   HeldHeartbeat,
   RunOutcome,
-} from '../../machines/decision.ts';
-import { emptySlot, newSoft } from '../../machines/model/empty.ts';
-import { resolveBehaviour } from '../../machines/model/profile.ts';
-import { Refusal } from '../../machines/model/refusal.ts';
-import type { TopicsView } from '../../machines/model/topics.ts';
-import type { GroupRecord } from '../../machines/records.ts';
-import { recordKey } from '../support/group-records.ts';
-import { COORDINATOR_SETTINGS, GROUP_ID, GROUP_SETTINGS } from '../support/lone-coordinator.ts';
-import { runAssignor } from '../support/run-assignor.ts';
-import { topicsOf } from '../support/topology-samples.ts';
+} from '../../machines/state/decision.ts';
+import type { GroupRecord } from '../../machines/state/records.ts';
+import { runAssignor } from '../support/assignors/run-assignor.ts';
+import {
+  COORDINATOR_SETTINGS,
+  GROUP_ID,
+  GROUP_SETTINGS,
+} from '../support/machines/in-memory-coordinator.ts';
+import { topicsOf } from '../support/machines/topology-samples.ts';
+import { recordKey } from '../support/store/group-records.ts';
 import { partitionCounts, type Setup } from './setup.ts';
 import type { Coordinator, RunOut } from './world.ts';
 

@@ -1,13 +1,13 @@
-import type { HeartbeatRequest } from '../../machines/commands.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Member, MemberState } from '../../machines/model/member.ts';
-import type { GroupSoft } from '../../machines/model/soft.ts';
 import {
   NO_TASKS_BY_ROLE,
   type TaskList,
   type TaskOffset,
   type TasksByRole,
 } from '../../machines/model/tasks.ts';
+import type { GroupSoft } from '../../machines/model/transient-state.ts';
+import type { HeartbeatRequest } from '../../machines/state/commands.ts';
 import { INTERVAL_MS } from './coordinator.ts';
 import { MEMBERS, type Setup } from './setup.ts';
 import { AWAY, type Coordinator, type RunOut, type World } from './world.ts';

@@ -1,8 +1,8 @@
-import type { HeartbeatRequest } from '../../machines/commands.ts';
-import type { AssignmentRun } from '../../machines/decision.ts';
 import { STATIC_LEAVE_EPOCH } from '../../machines/model/ids.ts';
-import { writeTasks } from '../support/task-notation.ts';
-import { playTrace } from '../support/trace.ts';
+import type { HeartbeatRequest } from '../../machines/state/commands.ts';
+import type { AssignmentRun } from '../../machines/state/decision.ts';
+import { writeTasks } from '../support/machines/task-notation.ts';
+import { playTrace } from '../support/traces/trace.ts';
 import { leaveOf, requestOf, toJoin } from './client.ts';
 import { INTERVAL_MS } from './coordinator.ts';
 import { type Move, type Played, play } from './moves.ts';

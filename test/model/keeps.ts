@@ -1,6 +1,6 @@
-import type { HeartbeatAnswer, HeartbeatRequest } from '../../machines/commands.ts';
 import { intersectTasks, unionTasks } from '../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE, type TasksByRole } from '../../machines/model/tasks.ts';
+import type { HeartbeatAnswer, HeartbeatRequest } from '../../machines/state/commands.ts';
 
 /** What a member keeps after a request of it was taken: what it does not list is dropped; a leave drops all. */
 export function afterReport(keeps: TasksByRole, request: HeartbeatRequest): TasksByRole {

@@ -1,8 +1,7 @@
 import { inspect } from 'node:util';
-import type { HeartbeatAnswer } from '../../machines/commands.ts';
+import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
-import { PersistentMap } from '../../machines/model/persistent-map.ts';
 import {
   areDisjoint,
   forEachTask,
@@ -10,7 +9,8 @@ import {
   taskKey,
 } from '../../machines/model/task-list.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
-import { plainGroup, slowHolders, slowState } from '../support/plain-group.ts';
+import type { HeartbeatAnswer } from '../../machines/state/commands.ts';
+import { plainGroup, slowHolders, slowState } from '../support/machines/plain-group.ts';
 import { slotOf } from './coordinator.ts';
 import { taskBits } from './fingerprint.ts';
 import type { Played } from './moves.ts';

@@ -1,8 +1,8 @@
-import type { HeartbeatRequest } from '../../machines/commands.ts';
 import { STATIC_LEAVE_EPOCH } from '../../machines/model/ids.ts';
 import { sameTasksByRole } from '../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
-import type { GroupRecord } from '../../machines/records.ts';
+import type { HeartbeatRequest } from '../../machines/state/commands.ts';
+import type { GroupRecord } from '../../machines/state/records.ts';
 import {
   afterAnswer,
   afterLoss,

@@ -1,5 +1,5 @@
+import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type { Group } from '../../machines/model/group.ts';
-import { PersistentMap } from '../../machines/model/persistent-map.ts';
 import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import { DECISIONS, type Decisions, type Setup } from './setup.ts';
 import { MUTATED, MUTATED_AT_REST, MUTATED_LIVES } from './worlds.ts';

@@ -1,17 +1,17 @@
-import { decideDelete } from '../../machines/decide/delete.ts';
-import { decideHeartbeat } from '../../machines/decide/heartbeat.ts';
-import { decideLoaded } from '../../machines/decide/loaded.ts';
-import { decideRunOver, decideWaitOver } from '../../machines/decide/target.ts';
+import { decideDelete } from '../../machines/admin/delete.ts';
+import { decideHeartbeat } from '../../machines/heartbeat/heartbeat.ts';
+import { decideLoaded } from '../../machines/heartbeat/loaded.ts';
+import { decideRunOver, decideWaitOver } from '../../machines/heartbeat/target.ts';
 import {
   decideInitialDelayOver,
   decideRebalanceExpired,
   decideSessionExpired,
-} from '../../machines/decide/timeouts.ts';
-import { topicsChanged } from '../../machines/decide/topics-changed.ts';
+} from '../../machines/heartbeat/timeouts.ts';
 import type { Profile } from '../../machines/model/profile.ts';
 import type { Topology } from '../../machines/model/topology.ts';
-import type { TestAssignor } from '../support/lone-coordinator.ts';
-import { info, subtopology, topology } from '../support/topology-samples.ts';
+import { topicsChanged } from '../../machines/topology/topics-changed.ts';
+import type { TestAssignor } from '../support/machines/in-memory-coordinator.ts';
+import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
 
 /** The real decisions, as one value: a mutation check puts a broken one in the place of one of them. */
 export const DECISIONS = {

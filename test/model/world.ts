@@ -1,11 +1,11 @@
-import type { HeartbeatRequest } from '../../machines/commands.ts';
-import type { AssignmentRun, GroupSlot, HeldHeartbeat } from '../../machines/decision.ts';
 import type { GroupResult } from '../../machines/model/assignment.ts';
 import { emptySlot } from '../../machines/model/empty.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
-import type { GroupRecord } from '../../machines/records.ts';
-import { GROUP_ID } from '../support/lone-coordinator.ts';
+import type { HeartbeatRequest } from '../../machines/state/commands.ts';
+import type { AssignmentRun, GroupSlot, HeldHeartbeat } from '../../machines/state/decision.ts';
+import type { GroupRecord } from '../../machines/state/records.ts';
+import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import type { Setup } from './setup.ts';
 
 /** Epoch of a client that takes no part. */

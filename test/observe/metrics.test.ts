@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import type { ShardStatus } from '../../actors/group-coordinator.ts';
-import { FIGURES } from '../../machines/model/look-back.ts';
+import { FIGURES } from '../../machines/model/assignment-analysis.ts';
+import { VERSION } from '../../src/lib/version.ts';
 import { createMetrics } from '../../src/observe/metrics.ts';
-import { VERSION } from '../../src/version.ts';
 
 type FigureName = (typeof FIGURES)[number];
 

@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import type { TaskList } from '../../machines/model/tasks.ts';
-import { type Cell, listOf } from '../../src/problem/cell.ts';
-import { cellText } from '../../src/problem/cell-text.ts';
 import { movesOf } from '../../src/problem/moves.ts';
-import { parseCell } from '../../src/problem/read-cell.ts';
-import { assignDirectly, tasks } from '../support/assignment.ts';
-import { forEachState } from '../support/assignment-scenario.ts';
+import { type Cell, listOf } from '../../src/problem/problem-file.ts';
+import { parseCell } from '../../src/problem/read-problem-file.ts';
+import { cellText } from '../../src/problem/write-problem-file.ts';
+import { assignDirectly, tasks } from '../support/assignors/assignment.ts';
+import { forEachState } from '../support/assignors/assignment-scenario.ts';
 
 const topology = [
   { id: '10', tasks: 2, stateful: true },

@@ -2,7 +2,7 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { ProblemFolder, type ProblemFolderBounds } from '../../src/problem/problem-folder.ts';
-import { KeptLog } from '../support/kept-log.ts';
+import { KeptLog } from '../support/recording-logger.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 describe('ProblemFolder', () => {

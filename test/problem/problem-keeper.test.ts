@@ -1,14 +1,14 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { gatherProblem } from '../../machines/model/assignment.ts';
 import type { ModuleFaultName, StandIn } from '../../machines/model/assignors.ts';
 import { newGroup } from '../../machines/model/empty.ts';
-import { PersistentMap } from '../../machines/model/persistent-map.ts';
-import { problemOfCell } from '../../src/problem/cell.ts';
+import { problemOfCell } from '../../src/problem/problem-file.ts';
 import { ProblemFolder } from '../../src/problem/problem-folder.ts';
 import { ProblemKeeper } from '../../src/problem/problem-keeper.ts';
-import { parseCell } from '../../src/problem/read-cell.ts';
+import { parseCell } from '../../src/problem/read-problem-file.ts';
 import { AssignorPool } from '../../workers/pool.ts';
 import {
   assign,
@@ -16,10 +16,10 @@ import {
   assignmentMember,
   assignmentProblem,
   tasks,
-} from '../support/assignment.ts';
-import { FAULT } from '../support/faulty-thread.ts';
-import { KeptLog } from '../support/kept-log.ts';
+} from '../support/assignors/assignment.ts';
+import { FAULT } from '../support/assignors/faulty-thread.ts';
 import { ManualClock } from '../support/manual-clock.ts';
+import { KeptLog } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
@@ -44,7 +44,7 @@ describe('ProblemKeeper', () => {
   let clock: ManualClock;
 
   before(() => {
-    const threadFile = new URL('../support/faulty-thread.js', import.meta.url);
+    const threadFile = new URL('../support/assignors/faulty-thread.js', import.meta.url);
     pool = new AssignorPool({ threads: 1, queueMax: 10, log: { warn() {} }, threadFile });
   });
 

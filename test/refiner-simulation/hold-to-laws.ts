@@ -1,14 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'chai';
-import type { RefinerInput } from '../../machines/decide/refine/refine.ts';
-import type { GroupSlot } from '../../machines/decision.ts';
 import { UNHEARD_MEMBER } from '../../machines/model/empty.ts';
+import type { RefinerMember } from '../../machines/model/movement-index.ts';
 import { UNREFINED } from '../../machines/model/refinement.ts';
-import type { DerivedRefinement } from '../../machines/model/soft.ts';
-import type { RefinerMember } from '../../machines/model/survey.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
-import { plain, refineSoundly } from '../support/refiner.ts';
-import { checkRefinement } from '../support/refiner-laws.ts';
+import type { DerivedRefinement } from '../../machines/model/transient-state.ts';
+import type { GroupSlot } from '../../machines/state/decision.ts';
+import type { RefinerInput } from '../../machines/warmup/refine.ts';
+import { plain, refineSoundly } from '../support/warmup/refiner.ts';
+import { checkRefinement } from '../support/warmup/refiner-invariants.ts';
 
 /**
  * Holds every refinement of a coordinator to the laws, and to what is found from all members, their reports read backwards

@@ -1,11 +1,11 @@
-import type { HeartbeatAnswer, HeartbeatRequest } from '../../machines/commands.ts';
 import { NOT_STARTED } from '../../machines/model/lag.ts';
 import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import type { TaskList, TaskOffset, TasksByRole } from '../../machines/model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { Topology } from '../../machines/model/topology.ts';
-import { GROUP_ID } from '../support/lone-coordinator.ts';
-import { steadyBeat } from '../support/steady-beat.ts';
+import type { HeartbeatAnswer, HeartbeatRequest } from '../../machines/state/commands.ts';
+import { steadyBeat } from '../support/machines/idle-heartbeat.ts';
+import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import type { Disks } from './disks.ts';
 
 /** A client as the released one is: it does at once what it is told, and reports what is news (WU, "what it sends"). */

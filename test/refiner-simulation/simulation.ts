@@ -1,10 +1,10 @@
-import type { HeartbeatRequest } from '../../machines/commands.ts';
-import type { GroupSlot } from '../../machines/decision.ts';
 import { sameTasksByRole } from '../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
-import { LoneCoordinator, type Outcome } from '../support/lone-coordinator.ts';
-import { stickyAssignor } from '../support/sticky-assignor.ts';
-import { info, subtopology, topology } from '../support/topology-samples.ts';
+import type { HeartbeatRequest } from '../../machines/state/commands.ts';
+import type { GroupSlot } from '../../machines/state/decision.ts';
+import { stickyAssignor } from '../support/assignors/sticky-assignor.ts';
+import { LoneCoordinator, type Outcome } from '../support/machines/in-memory-coordinator.ts';
+import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
 import { Disks } from './disks.ts';
 import type { Event, Scenario } from './draw-scenario.ts';
 import { type Measures, NO_MEASURES } from './measures.ts';

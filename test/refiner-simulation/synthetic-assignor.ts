@@ -1,6 +1,6 @@
 import type { AssignmentProblem, AssignmentResult } from '../../machines/model/assignment.ts';
 import { Chance } from '../differential/chance.ts';
-import { listOf } from '../support/keeping-assignor.ts';
+import { listOf } from '../support/assignors/keeping-assignor.ts';
 
 type Task = { readonly subtopologyId: string; readonly partition: number };
 

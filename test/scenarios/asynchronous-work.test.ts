@@ -2,11 +2,11 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect } from 'chai';
 import type { RecordLog } from '../../actors/ports.ts';
-import { MemoryLog } from '../../src/store/memory.ts';
-import { assignDirectly } from '../support/assignment.ts';
-import { Harness, joinBeat, someClient } from '../support/harness.ts';
-import { steadyBeat } from '../support/steady-beat.ts';
-import { Troupe } from '../support/troupe.ts';
+import { Harness, joinBeat, someClient } from '../support/actors/harness.ts';
+import { assignDirectly } from '../support/assignors/assignment.ts';
+import { steadyBeat } from '../support/machines/idle-heartbeat.ts';
+import { MemoryLog } from '../support/store/memory-log.ts';
+import { Troupe } from './client-group.ts';
 
 const ALL_FOUR = ['0_0', '0_1', '0_2', '0_3'];
 /** Longer than an answer waits for its run, in either profile. */

@@ -1,7 +1,11 @@
 import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
-import type { Operation, ResourceType } from '../../src/server/authorize.ts';
-import { closeCoordinators, createTopics, openCoordinator } from '../support/open-coordinator.ts';
+import type { Operation, ResourceType } from '../../src/security/authorize.ts';
+import {
+  closeCoordinators,
+  createTopics,
+  openCoordinator,
+} from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const topology = {

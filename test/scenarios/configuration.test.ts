@@ -2,7 +2,11 @@ import { expect } from 'chai';
 import type { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { errorName } from '../../src/wire/errors.ts';
-import { closeCoordinators, createTopics, openCoordinator } from '../support/open-coordinator.ts';
+import {
+  closeCoordinators,
+  createTopics,
+  openCoordinator,
+} from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const GROUP = 32;

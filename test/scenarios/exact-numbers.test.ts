@@ -1,6 +1,10 @@
 import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
-import { closeCoordinators, createTopics, openCoordinator } from '../support/open-coordinator.ts';
+import {
+  closeCoordinators,
+  createTopics,
+  openCoordinator,
+} from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 describe('numbers on the wire and on disk', () => {

@@ -1,15 +1,15 @@
 import { expect } from 'chai';
 import type { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
-import { systemClock } from '../../src/clock.ts';
-import { FakeCluster } from '../support/fake-cluster.ts';
+import { systemClock } from '../../src/lib/clock.ts';
+import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import {
   closeCoordinators,
   createTopics,
   type OpenCoordinator,
   openCoordinator,
-} from '../support/open-coordinator.ts';
-import { until } from '../support/open-server.ts';
+} from '../support/server/open-coordinator.ts';
+import { until } from '../support/server/open-server.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 type Committer = { readonly memberId: string; readonly epoch: number };

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import type { RecordLog } from '../../actors/ports.ts';
-import { MemoryLog } from '../../src/store/memory.ts';
-import { assignDirectly } from '../support/assignment.ts';
-import { FaultyLog } from '../support/faulty-log.ts';
-import { Harness, joinBeat, someClient } from '../support/harness.ts';
-import { steadyBeat } from '../support/steady-beat.ts';
-import { Troupe } from '../support/troupe.ts';
+import { Harness, joinBeat, someClient } from '../support/actors/harness.ts';
+import { assignDirectly } from '../support/assignors/assignment.ts';
+import { steadyBeat } from '../support/machines/idle-heartbeat.ts';
+import { FaultyLog } from '../support/store/faulty-log.ts';
+import { MemoryLog } from '../support/store/memory-log.ts';
+import { Troupe } from './client-group.ts';
 
 const RETRIABLE = ['COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_AVAILABLE', 'NOT_COORDINATOR'];
 const noOffsets = { groupId: 'g', memberId: null, memberEpoch: -1, topics: null };

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
-import { MemoryLog } from '../../src/store/memory.ts';
-import { Troupe } from '../support/troupe.ts';
+import { MemoryLog } from '../support/store/memory-log.ts';
+import { Troupe } from './client-group.ts';
 
 for (const profile of ['kip', 'kafka'] as const) {
   describe(`placement and statuses, profile ${profile}`, () => {

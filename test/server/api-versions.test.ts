@@ -3,9 +3,9 @@ import type { Abilities } from '../../src/server/api-versions.ts';
 import { apiVersionsHandler } from '../../src/server/api-versions.ts';
 import type { ListenerInfo } from '../../src/server/dispatch.ts';
 import { createDispatch } from '../../src/server/dispatch.ts';
-import type { OpenServer } from '../support/open-server.ts';
-import { openServer } from '../support/open-server.ts';
-import { decodeAnswer, WireClient } from '../support/wire-client.ts';
+import type { OpenServer } from '../support/server/open-server.ts';
+import { openServer } from '../support/server/open-server.ts';
+import { decodeAnswer, WireClient } from '../support/server/wire-client.ts';
 
 const ABILITIES: Abilities = {
   versions: new Map([

@@ -7,9 +7,9 @@ import type {
 } from '../../src/server/dispatch.ts';
 import { apis } from '../../src/wire/apis.ts';
 import { encodeResponseFrame } from '../../src/wire/headers.ts';
-import type { OpenServer } from '../support/open-server.ts';
-import { openServer, serving, until } from '../support/open-server.ts';
-import { WireClient } from '../support/wire-client.ts';
+import type { OpenServer } from '../support/server/open-server.ts';
+import { openServer, serving, until } from '../support/server/open-server.ts';
+import { WireClient } from '../support/server/wire-client.ts';
 
 /** A handler whose answers come when told. */
 class Held {

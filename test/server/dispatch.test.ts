@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import type { Handler, IncomingRequest, VersionTable } from '../../src/server/dispatch.ts';
 import { createDispatch } from '../../src/server/dispatch.ts';
 import { encodeRequestFrame } from '../../src/wire/headers.ts';
-import { FakeConnection } from '../support/incoming.ts';
-import { KeptLog } from '../support/kept-log.ts';
+import { KeptLog } from '../support/recording-logger.ts';
+import { FakeConnection } from '../support/server/incoming.ts';
 
 const HEARTBEAT = 12;
 const METADATA = 3;

@@ -3,11 +3,11 @@ import type { Answer, Handler } from '../../src/server/dispatch.ts';
 import { ListenError, openListener } from '../../src/server/listener.ts';
 import { apis } from '../../src/wire/apis.ts';
 import { encodeResponseFrame } from '../../src/wire/headers.ts';
-import { KeptLog } from '../support/kept-log.ts';
 import { ManualClock } from '../support/manual-clock.ts';
-import { openServer, serving, TEST_LIMITS, until } from '../support/open-server.ts';
+import { KeptLog } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
-import { WireClient } from '../support/wire-client.ts';
+import { openServer, serving, TEST_LIMITS, until } from '../support/server/open-server.ts';
+import { WireClient } from '../support/server/wire-client.ts';
 
 const answerAtOnce: Handler = ({ apiVersion, correlationId }) =>
   encodeResponseFrame('Heartbeat', apiVersion, correlationId, {});

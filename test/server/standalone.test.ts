@@ -1,15 +1,15 @@
 import { expect } from 'chai';
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
-import type { DescribedGroup } from '../../machines/commands.ts';
+import type { DescribedGroup } from '../../machines/state/commands.ts';
 import { createDispatch } from '../../src/server/dispatch.ts';
 import { createStandalone } from '../../src/server/standalone.ts';
 import type { ApiName } from '../../src/wire/apis.ts';
 import { apiByKey, apis } from '../../src/wire/apis.ts';
-import { IDLE_ANSWER } from '../support/fake-group-coordinator.ts';
-import type { OpenServer } from '../support/open-server.ts';
-import { openServer } from '../support/open-server.ts';
-import { standaloneParts } from '../support/standalone-parts.ts';
-import { decodeAnswer, WireClient } from '../support/wire-client.ts';
+import { IDLE_ANSWER } from '../support/server/fake-group-coordinator.ts';
+import type { OpenServer } from '../support/server/open-server.ts';
+import { openServer } from '../support/server/open-server.ts';
+import { standaloneParts } from '../support/server/standalone-dependencies.ts';
+import { decodeAnswer, WireClient } from '../support/server/wire-client.ts';
 
 const DESCRIBED: DescribedGroup = {
   error: 'NONE',

@@ -3,7 +3,7 @@ import { ConfigOverrides } from '../../src/store/config-overrides.ts';
 import type { KeyValues } from '../../src/store/key-values.ts';
 import { StoreError } from '../../src/store/store-error.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
-import { ScriptedKeyValues } from '../support/scripted-key-values.ts';
+import { ScriptedKeyValues } from '../support/store/scripted-key-values.ts';
 
 const welcome = { judge: () => undefined, validateOnly: false };
 const set = (...pairs: [string, string | null][]) => new Map(pairs);

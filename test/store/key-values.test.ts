@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { type KeyRange, type KeyValues, keysUnder } from '../../src/store/key-values.ts';
-import { LevelKeyValues } from '../../src/store/level-key-values.ts';
+import { LevelKeyValues } from '../../src/store/level/level-key-values.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';

@@ -1,15 +1,15 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { LogError, type RecordBatch, type RecordLog } from '../../actors/ports.ts';
-import type { GroupRecord } from '../../machines/records.ts';
-import { LevelKeyValues } from '../../src/store/level-key-values.ts';
-import { LevelLog } from '../../src/store/level-log.ts';
-import { MemoryLog } from '../../src/store/memory.ts';
+import type { GroupRecord } from '../../machines/state/records.ts';
+import { LevelKeyValues } from '../../src/store/level/level-key-values.ts';
+import { LevelLog } from '../../src/store/level/level-log.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
-import { FaultyLog } from '../support/faulty-log.ts';
-import { anyRecord, batchOf, compacted, epochRecord } from '../support/group-records.ts';
 import { promptly } from '../support/promptly.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
+import { FaultyLog } from '../support/store/faulty-log.ts';
+import { anyRecord, batchOf, compacted, epochRecord } from '../support/store/group-records.ts';
+import { MemoryLog } from '../support/store/memory-log.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const logs: Record<string, (use: (log: RecordLog) => Promise<void>) => Promise<void>> = {

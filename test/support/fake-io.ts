@@ -2,8 +2,8 @@ import { Readable } from 'node:stream';
 import type { CommandIo, Started } from '../../src/cli/command-io.ts';
 import { runCommand } from '../../src/cli/run-command.ts';
 import type { Config } from '../../src/config/config.ts';
-import { KeptLog } from './kept-log.ts';
 import { ManualClock } from './manual-clock.ts';
+import { KeptLog } from './recording-logger.ts';
 
 /** A world for commands that only remembers: what was written, started and asked. */
 export class FakeIo implements CommandIo {

@@ -1,5 +1,5 @@
 import type { Context } from 'mocha';
-import { loadRe2 } from '../../workers/re2.ts';
+import { loadRe2 } from '../../workers/regex/re2.ts';
 
 /** Skips a test, with a word, where the optional package re2 could not be installed. */
 export async function needRe2(test: Context): Promise<void> {

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { KeptAddress } from '../../src/upstream/cluster-map.ts';
 import { ClusterMap } from '../../src/upstream/cluster-map.ts';
 import { UpstreamError } from '../../src/upstream/upstream-error.ts';
-import { KeptLog } from '../support/kept-log.ts';
+import { KeptLog } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 /** A map whose listeners are pretended; ports in `taken` cannot be had. */

@@ -3,10 +3,10 @@ import { expect } from 'chai';
 import { UpstreamConnection } from '../../src/upstream/connection.ts';
 import type { UpstreamError } from '../../src/upstream/upstream-error.ts';
 import { encodeRequestFrame } from '../../src/wire/headers.ts';
-import { FakeBroker } from '../support/fake-broker.ts';
+import { FakeBroker } from '../support/gateway/fake-broker.ts';
 import { ManualClock } from '../support/manual-clock.ts';
-import { until } from '../support/open-server.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
+import { until } from '../support/server/open-server.ts';
 
 const BEAT = { groupId: 'g', generationId: 1, memberId: 'm' };
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { ErrorName } from '../../machines/model/refusal.ts';
+import type { ErrorName } from '../../machines/model/errors.ts';
 import { ERROR_CODES, errorCode, errorName } from '../../src/wire/errors.ts';
 
 describe('errors', () => {

@@ -1,4 +1,4 @@
-import type { GroupRecord } from '../../machines/records.ts';
+import type { GroupRecord } from '../../machines/state/records.ts';
 
 /** Bytes written as hex; blanks are for the eye. */
 export const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex');

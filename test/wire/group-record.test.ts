@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import type { CurrentAssignment } from '../../machines/model/member.ts';
-import type { GroupRecord } from '../../machines/records.ts';
+import type { GroupRecord } from '../../machines/state/records.ts';
 import { STRING_BYTES_MAX, ZERO_UUID } from '../../src/wire/reader.ts';
 import { decodeRecord, encodeRecord } from '../../src/wire/records/group-record.ts';
 import {

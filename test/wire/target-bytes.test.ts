@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { extentOf, NumberedTargets } from '../../machines/model/numbered-tasks.ts';
+import { extentOf, NumberedTargets } from '../../machines/model/encoded-tasks.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
-import type { TargetMemberRecord } from '../../machines/records.ts';
+import type { TargetMemberRecord } from '../../machines/state/records.ts';
 import { encodeRecord } from '../../src/wire/records/group-record.ts';
 import { targetBytesMax } from '../../src/wire/records/target-bytes.ts';
 

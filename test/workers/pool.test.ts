@@ -6,9 +6,9 @@ import {
   assignDirectly,
   assignmentMember,
   assignmentProblem,
-} from '../support/assignment.ts';
-import { AssignmentScenario } from '../support/assignment-scenario.ts';
-import { FAULT } from '../support/faulty-thread.ts';
+} from '../support/assignors/assignment.ts';
+import { AssignmentScenario } from '../support/assignors/assignment-scenario.ts';
+import { FAULT } from '../support/assignors/faulty-thread.ts';
 
 /** Long enough for any machine, short enough to fail a test. */
 const PATIENCE = { deadlineMs: 15_000 };
@@ -26,7 +26,7 @@ describe('AssignorPool', () => {
       queueMax: options.queueMax ?? 10,
       log,
       ...(options.faulty && {
-        threadFile: new URL('../support/faulty-thread.js', import.meta.url),
+        threadFile: new URL('../support/assignors/faulty-thread.js', import.meta.url),
       }),
     });
     pools.push(pool);

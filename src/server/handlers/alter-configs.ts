@@ -1,7 +1,7 @@
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-parts.ts';
+import type { HandlerParts } from '../handler-dependencies.ts';
 import type { ConfigResources, Outcome } from '../ports.ts';
 import type { ConfigKind } from './config-resources.ts';
 import {

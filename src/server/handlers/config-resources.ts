@@ -1,6 +1,6 @@
+import type { Authorizer } from '../../security/authorize.ts';
+import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
-import type { Authorizer } from '../authorize.ts';
-import { CLUSTER_RESOURCE } from '../authorize.ts';
 import type { ConfigStore, Outcome } from '../ports.ts';
 
 /** Kinds of resources that have settings here. */

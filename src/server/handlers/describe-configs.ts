@@ -1,8 +1,8 @@
+import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import { CLUSTER_RESOURCE } from '../authorize.ts';
-import type { HandlerParts } from '../handler-parts.ts';
+import type { HandlerParts } from '../handler-dependencies.ts';
 import type { ConfigEntry, ConfigSource, ConfigType, Outcome } from '../ports.ts';
 import {
   configKind,

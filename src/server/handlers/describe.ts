@@ -1,10 +1,10 @@
-import type { DescribedGroup, DescribedTopology } from '../../../machines/commands.ts';
+import type { DescribedGroup, DescribedTopology } from '../../../machines/state/commands.ts';
+import { authorizedOperations, NOT_ASKED } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import { authorizedOperations, NOT_ASKED } from '../authorize.ts';
-import type { HandlerParts } from '../handler-parts.ts';
+import type { HandlerParts } from '../handler-dependencies.ts';
 
 type Entry = NonNullable<ResponseInput<'StreamsGroupDescribe'>['groups']>[number];
 

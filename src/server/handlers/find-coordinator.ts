@@ -3,7 +3,7 @@ import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
 import type { IncomingRequest } from '../dispatch.ts';
-import type { HandlerParts } from '../handler-parts.ts';
+import type { HandlerParts } from '../handler-dependencies.ts';
 
 type Coordinator = NonNullable<ResponseInput<'FindCoordinator'>['coordinators']>[number];
 

@@ -1,10 +1,10 @@
-import type { ListedGroup } from '../../../machines/commands.ts';
-import type { ErrorName } from '../../../machines/model/refusal.ts';
+import type { ErrorName } from '../../../machines/model/errors.ts';
+import type { ListedGroup } from '../../../machines/state/commands.ts';
+import { authorizedOperations, CLUSTER_RESOURCE, NOT_ASKED } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import { authorizedOperations, CLUSTER_RESOURCE, NOT_ASKED } from '../authorize.ts';
-import type { HandlerParts } from '../handler-parts.ts';
+import type { HandlerParts } from '../handler-dependencies.ts';
 
 type Parts = Pick<HandlerParts, 'coordinator' | 'authorizer'>;
 type ClassicEntry = NonNullable<ResponseInput<'DescribeGroups'>['groups']>[number];

@@ -1,26 +1,26 @@
+import { Refusal } from '../../../machines/model/errors.ts';
+import type { PatternSearch } from '../../../machines/model/patterns.ts';
+import type { Behaviour } from '../../../machines/model/profile.ts';
+import type { Topology } from '../../../machines/model/topology.ts';
 import type {
   Client,
   EndpointToPartitions,
   HeartbeatAnswer,
   StatusName,
-} from '../../../machines/commands.ts';
-import { hasPatterns, patternsOf } from '../../../machines/decide/resolve-topology.ts';
+} from '../../../machines/state/commands.ts';
+import { hasPatterns, patternsOf } from '../../../machines/topology/resolve-topology.ts';
 import {
   mentionedTopics,
   refuseIllegalTopics,
   requiredTopics,
-} from '../../../machines/decide/topology.ts';
-import type { PatternSearch } from '../../../machines/model/patterns.ts';
-import type { Behaviour } from '../../../machines/model/profile.ts';
-import { Refusal } from '../../../machines/model/refusal.ts';
-import type { Topology } from '../../../machines/model/topology.ts';
+} from '../../../machines/topology/topology.ts';
+import { type Authorizer, allowAll, CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import { type Authorizer, allowAll, CLUSTER_RESOURCE } from '../authorize.ts';
 import type { IncomingRequest } from '../dispatch.ts';
-import type { HandlerParts } from '../handler-parts.ts';
+import type { HandlerParts } from '../handler-dependencies.ts';
 import { toldOnce } from '../told-once.ts';
 
 type Response = ResponseInput<'StreamsGroupHeartbeat'>;

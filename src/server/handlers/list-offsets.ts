@@ -1,9 +1,9 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import type { PartitionsAsked } from '../../../machines/commands.ts';
+import type { PartitionsAsked } from '../../../machines/state/commands.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-parts.ts';
+import type { HandlerParts } from '../handler-dependencies.ts';
 
 type TopicAsked = RequestOf<'ListOffsets'>['topics'][number];
 type PartitionAsked = TopicAsked['partitions'][number];

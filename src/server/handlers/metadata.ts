@@ -1,12 +1,12 @@
 import { byCodeUnits } from '../../../machines/model/ids.ts';
+import type { ResourceType } from '../../security/authorize.ts';
+import { authorizedOperations, CLUSTER_RESOURCE, NOT_ASKED } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { Answering } from '../answering.ts';
-import type { ResourceType } from '../authorize.ts';
-import { authorizedOperations, CLUSTER_RESOURCE, NOT_ASKED } from '../authorize.ts';
-import type { HandlerParts } from '../handler-parts.ts';
+import type { HandlerParts } from '../handler-dependencies.ts';
 import type { CatalogueTopic } from '../ports.ts';
 
 type Parts = Pick<HandlerParts, 'catalogue' | 'identity' | 'authorizer'>;

@@ -1,10 +1,10 @@
-import type { CommitRequest } from '../../../machines/commands.ts';
+import type { CommitRequest } from '../../../machines/state/commands.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-parts.ts';
+import type { HandlerParts } from '../handler-dependencies.ts';
 
 type TopicAsked = RequestOf<'OffsetCommit'>['topics'][number];
 type TopicAnswered = NonNullable<ResponseInput<'OffsetCommit'>['topics']>[number];

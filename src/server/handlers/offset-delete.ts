@@ -2,7 +2,7 @@ import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-parts.ts';
+import type { HandlerParts } from '../handler-dependencies.ts';
 
 type TopicAsked = RequestOf<'OffsetDelete'>['topics'][number];
 type TopicAnswered = NonNullable<ResponseInput<'OffsetDelete'>['topics']>[number];

@@ -2,7 +2,7 @@ import type { ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-parts.ts';
+import type { HandlerParts } from '../handler-dependencies.ts';
 import { toldOnce } from '../told-once.ts';
 
 type Parts = Pick<HandlerParts, 'coordinator' | 'authorizer' | 'log'>;

@@ -1,11 +1,11 @@
+import type { Operation } from '../../security/authorize.ts';
+import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { Answering } from '../answering.ts';
-import type { Operation } from '../authorize.ts';
-import { CLUSTER_RESOURCE } from '../authorize.ts';
-import type { HandlerParts } from '../handler-parts.ts';
+import type { HandlerParts } from '../handler-dependencies.ts';
 import type { CatalogueTopic, NewTopic, Outcome, TopicOutcome } from '../ports.ts';
 import { configSourceCode } from './describe-configs.ts';
 

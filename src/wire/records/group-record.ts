@@ -1,6 +1,6 @@
+import { unreachable } from '../../../machines/model/errors.ts';
 import { byCodeUnits } from '../../../machines/model/ids.ts';
 import type { MemberState } from '../../../machines/model/member.ts';
-import { unreachable } from '../../../machines/model/refusal.ts';
 import type { ActiveTaskIds, TaskIds } from '../../../machines/model/tasks.ts';
 import type { KeyValue } from '../../../machines/model/topology.ts';
 import type {
@@ -8,7 +8,7 @@ import type {
   GroupMetadataRecord,
   GroupRecord,
   OffsetCommitRecord,
-} from '../../../machines/records.ts';
+} from '../../../machines/state/records.ts';
 import { Reader } from '../reader.ts';
 import { WireError } from '../wire-error.ts';
 import type { RecordName, RecordType, ValueOfRecord } from './record-types.ts';

@@ -1,5 +1,5 @@
-import { extentOf } from '../../../machines/model/numbered-tasks.ts';
-import type { TargetMemberRecord } from '../../../machines/records.ts';
+import { extentOf } from '../../../machines/model/encoded-tasks.ts';
+import type { TargetMemberRecord } from '../../../machines/state/records.ts';
 
 /** UTF-8 of one UTF-16 code unit. */
 const CHARACTER_BYTES_MAX = 3;

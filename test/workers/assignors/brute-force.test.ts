@@ -1,0 +1,150 @@
+import { expect } from 'chai';
+import fc from 'fast-check';
+import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
+import { ASSIGNORS } from '../../../machines/model/assignors.ts';
+import { hasTask } from '../../../machines/model/task-list.ts';
+import {
+  assignDirectly,
+  assignmentMember,
+  assignmentProblem,
+  tasks,
+} from '../../support/assignors/assignment.ts';
+import { spread } from '../../support/assignors/assignment-measures.ts';
+
+/** What counts of an assignment, in assignors 3: the less the better. */
+type Measures = {
+  /** Spread of stateful actives over members. */
+  readonly Q1: number;
+  /** Spread of all actives. */
+  readonly Q2: number;
+  /** Spread of the actives of a subtopology, above what its number of tasks makes necessary. */
+  readonly Q3: number;
+  /** Stateful actives that leave their process. */
+  readonly moves: number;
+};
+
+/** Up to 6 tasks in two subtopologies, up to 4 members, any owners. */
+const tiny = fc
+  .record({
+    statefulCount: fc.nat({ max: 3 }),
+    statelessCount: fc.nat({ max: 3 }),
+    processOf: fc.array(fc.nat({ max: 2 }), { minLength: 1, maxLength: 4 }),
+    owners: fc.array(fc.nat({ max: 4 }), { minLength: 6, maxLength: 6 }),
+    numStandbyReplicas: fc.nat({ max: 1 }),
+  })
+  .map(({ statefulCount, statelessCount, processOf, owners, numStandbyReplicas }) =>
+    assignmentProblem({
+      numStandbyReplicas,
+      subtopologies: [
+        { subtopologyId: 'l', taskCount: statelessCount, stateful: false },
+        { subtopologyId: 's', taskCount: statefulCount, stateful: true },
+      ],
+      members: processOf.map((process, m) =>
+        assignmentMember(`m${m}`, {
+          processId: `p${process}`,
+          active: tasks({
+            l: [0, 1, 2].filter((partition) => owners[partition] === m),
+            s: [0, 1, 2].filter((partition) => owners[3 + partition] === m),
+          }),
+        }),
+      ),
+    }),
+  );
+
+const RUNS = 1000;
+/** In which order measures count, the weightiest first. */
+const ORDERS = {
+  evenness: ['Q1', 'Q2'],
+  'evenness, then state that stays': ['Q1', 'Q2', 'moves'],
+  'evenness of each subtopology, then state that stays': ['Q1', 'Q2', 'Q3', 'moves'],
+} as const satisfies Readonly<Record<string, readonly (keyof Measures)[]>>;
+/** How many of the problems of one seed an assignor solves as well as can be, by what counts. */
+const BEST: Readonly<Record<string, readonly number[]>> = {
+  sticky: [RUNS, 981, 969],
+  balanced: [976, 782, 775],
+  highly_available: [RUNS, 992, 979],
+};
+
+describe('assignors among all assignments there are (P10)', () => {
+  it('reach the best there is as often as they did', () => {
+    const found = new Map<string, number[]>(ASSIGNORS.map((assignor) => [assignor, [0, 0, 0]]));
+    for (const problem of fc.sample(tiny, { seed: 7, numRuns: RUNS })) {
+      const all = everyAssignment(problem).map((owners) => measure(problem, owners));
+      const best = Object.values(ORDERS).map((order) => all.reduce((a, b) => better(order, a, b)));
+      for (const [assignor, counts] of found) {
+        const result = assignDirectly({ ...problem, assignor });
+        const measures = measure(problem, ownersIn(problem, result));
+        Object.values(ORDERS).forEach((order, at) => {
+          const wanted = best[at];
+          if (order.every((name) => measures[name] === wanted?.[name])) {
+            counts[at] = (counts[at] ?? 0) + 1;
+          }
+        });
+      }
+    }
+    expect(Object.fromEntries(found)).to.deep.equal(BEST);
+  });
+});
+
+/** The owner of each task, by the places of tasks and members. */
+type Owners = readonly number[];
+
+/** Tries every owner for every task; a standby fits beside any choice of actives, so they need no trying. */
+function everyAssignment({ subtopologies, members }: AssignmentProblem): Owners[] {
+  const taskCount = subtopologies.reduce((sum, each) => sum + each.taskCount, 0);
+  const choices = Array.from({ length: members.length ** taskCount }, (_, choice) => choice);
+  return choices.map((choice) =>
+    Array.from(
+      { length: taskCount },
+      (_, task) => Math.floor(choice / members.length ** task) % members.length,
+    ),
+  );
+}
+
+function tasksOf({ subtopologies }: AssignmentProblem) {
+  return subtopologies.flatMap(({ subtopologyId, taskCount, stateful }) =>
+    Array.from({ length: taskCount }, (_, partition) => ({ subtopologyId, partition, stateful })),
+  );
+}
+
+function ownersIn(problem: AssignmentProblem, { members }: AssignmentResult): Owners {
+  return tasksOf(problem).map(({ subtopologyId, partition }) =>
+    members.findIndex(({ active }) => hasTask(active, subtopologyId, partition)),
+  );
+}
+
+function measure(problem: AssignmentProblem, owners: Owners): Measures {
+  const { members, subtopologies } = problem;
+  const all = tasksOf(problem);
+  const spreadOf = (counts: (task: (typeof all)[number]) => boolean): number => {
+    const has = members.map(() => 0);
+    owners.forEach((owner, at) => {
+      const task = all[at];
+      if (task !== undefined && counts(task)) has[owner] = (has[owner] ?? 0) + 1;
+    });
+    return spread(has);
+  };
+  return {
+    Q1: spreadOf(({ stateful }) => stateful),
+    Q2: spreadOf(() => true),
+    Q3: Math.max(
+      0,
+      ...subtopologies.map(
+        ({ subtopologyId, taskCount }) =>
+          spreadOf((task) => task.subtopologyId === subtopologyId) -
+          (taskCount % members.length === 0 ? 0 : 1),
+      ),
+    ),
+    moves: all.filter(({ subtopologyId, partition, stateful }, at) => {
+      const before = members.find(({ active }) => hasTask(active, subtopologyId, partition));
+      const now = members[owners[at] ?? 0];
+      return stateful && before !== undefined && before.processId !== now?.processId;
+    }).length,
+  };
+}
+
+/** The better of two by the first measure that tells them apart. */
+function better(order: readonly (keyof Measures)[], a: Measures, b: Measures): Measures {
+  const telling = order.find((name) => a[name] !== b[name]);
+  return telling === undefined || a[telling] < b[telling] ? a : b;
+}

@@ -1,0 +1,84 @@
+import { expect } from 'chai';
+import type { AssignmentProblem } from '../../../../machines/model/assignment.ts';
+import type { TaskList } from '../../../../machines/model/tasks.ts';
+import {
+  assignDirectly,
+  assignmentMember,
+  assignmentProblem,
+  eachTaskOnce,
+  holdResult,
+} from '../../../support/assignors/assignment.ts';
+import { range } from '../../../support/assignors/assignment-measures.ts';
+import { Chance } from '../../../support/assignors/assignment-scenario.ts';
+import { referenceSticky } from '../../../support/reference/sticky.ts';
+import { isReplay, seeds } from '../../../support/seeds.ts';
+
+/** The last one has standbys which racks have placed, and who has come back has the tasks on disk. */
+const SEEDS = isReplay ? seeds(1) : [...seeds(600), 3627];
+
+describe('assignSticky() where half of the processes have rack tags and sizes are uneven', () => {
+  it('comes to rest after at most 3 runs, and agrees with the reference (P4, P9)', () => {
+    for (const seed of SEEDS) {
+      let problem = eachTaskOnce(halfTagged(new Chance(seed)));
+      const seen: string[] = [];
+      for (let run = 1; run <= 4; run++) {
+        const result = assignDirectly(problem);
+        if (seed % 10 === 0 && run < 3) {
+          expect(result, `P9, seed ${seed}`).to.deep.equal(referenceSticky(problem));
+        }
+        seen.push(JSON.stringify(result.members));
+        problem = holdResult(problem, result);
+      }
+      expect(seen[3], `P4, seed ${seed}`).to.equal(seen[2]);
+    }
+  });
+});
+
+/** A group with what its members held before, in no order, and state on disk. */
+function halfTagged(chance: Chance): AssignmentProblem {
+  const subtopologies = range(0, chance.between(0, 3)).map((s) => ({
+    subtopologyId: String(s),
+    taskCount: chance.between(1, chance.isTrue(0.2) ? 40 : 9),
+    stateful: chance.isTrue(0.7),
+  }));
+  const some = (most: number): TaskList =>
+    subtopologies.map(({ subtopologyId, taskCount }) => ({
+      subtopologyId,
+      partitions: range(0, taskCount - 1).filter(() => chance.isTrue(most / 20)),
+    }));
+  const racks = chance.between(1, 4);
+  const hasHistory = chance.isTrue(0.6);
+  const members = range(1, chance.between(1, chance.isTrue(0.2) ? 20 : 8)).flatMap((p) => {
+    const clientTags = chance.isTrue(0.5)
+      ? [
+          { key: 'zone', value: String(chance.between(1, racks)) },
+          { key: 'rack', value: String(chance.between(1, 2)) },
+        ].slice(0, chance.between(1, 2))
+      : [];
+    const size = chance.isTrue(0.2) ? chance.between(1, 20) : chance.between(1, 4);
+    return range(1, size).map((m) => {
+      const held = hasHistory && chance.isTrue(0.6);
+      return assignmentMember(`${String(p).padStart(2, '0')}-${String(m).padStart(2, '0')}`, {
+        processId: `p${String(p).padStart(2, '0')}`,
+        clientTags,
+        active: held ? some(3).filter(({ partitions }) => partitions.length > 0) : [],
+        standby: held ? some(2).filter(({ partitions }) => partitions.length > 0) : [],
+        taskOffsets: held ? some(3).flatMap((entry) => offsets(entry, chance)) : [],
+      });
+    });
+  });
+  return assignmentProblem({
+    subtopologies,
+    members,
+    numStandbyReplicas: chance.between(0, 3),
+    rackAwareAssignmentTags: ['zone', 'rack'].slice(0, chance.between(1, 2)),
+  });
+}
+
+function offsets({ subtopologyId, partitions }: TaskList[number], chance: Chance) {
+  return partitions.map((partition) => ({
+    subtopologyId,
+    partition,
+    offset: BigInt(chance.between(0, 10_000)),
+  }));
+}
