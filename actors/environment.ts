@@ -1,7 +1,7 @@
 import type { Behaviour } from '../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../machines/model/settings.ts';
 import type { CreatableTopic } from '../machines/model/topology.ts';
-import type { Context } from '../machines/state/decision.ts';
+import type { DecisionContext } from '../machines/state/decision.ts';
 import type {
   AssignorPort,
   Clock,
@@ -15,7 +15,7 @@ import type {
   TopicCreatorPort,
   TopicsPort,
 } from './ports.ts';
-import type { Turns } from './runtime/scheduler.ts';
+import type { Scheduler } from './runtime/scheduler.ts';
 
 /** The ports the core needs from outside, and the settings that hold for the whole process. */
 export type ShardsOptions = {
@@ -48,7 +48,7 @@ export type ShardsOptions = {
 
 /** What every shard of a process shares. */
 export type ShardEnvironment = ShardsOptions & {
-  readonly turns: Turns;
+  readonly turns: Scheduler;
   /** Members told the hand-over interval now, in all shards (RSP-8). */
   readonly hurried: { count: number };
   /** Never the same number twice (OFF-2). */
@@ -57,7 +57,7 @@ export type ShardEnvironment = ShardsOptions & {
 };
 
 /** What a decision on this group may look at now. */
-export function contextOf(groupId: string, env: ShardEnvironment): Context {
+export function contextOf(groupId: string, env: ShardEnvironment): DecisionContext {
   return {
     nowMs: env.clock.nowMs(),
     settings: env.settings.group(groupId),
@@ -65,7 +65,7 @@ export function contextOf(groupId: string, env: ShardEnvironment): Context {
     behaviour: env.behaviour,
     topics: env.topics.view(),
     freshIncarnation: env.nextIncarnation(),
-    mayHurry: env.hurried.count < env.hurriedMembersMax,
+    mayShortenInterval: env.hurried.count < env.hurriedMembersMax,
     creationFailures: env.creationFailures,
   };
 }

@@ -2,21 +2,21 @@ import type { ShardState } from '../machines/charts/shard-machine.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
 import type { ErrorName } from '../machines/model/errors.ts';
 import type { Group, GroupState } from '../machines/model/group.ts';
-import type { GroupSoft } from '../machines/model/transient-state.ts';
+import type { GroupTransientState } from '../machines/model/transient-state.ts';
 import type {
   Client,
-  CommitAnswer,
   CommitRequest,
+  CommitResponse,
   DescribedGroup,
-  FurthestOffsets,
-  HeartbeatAnswer,
   HeartbeatRequest,
+  HeartbeatResponse,
   ListedGroup,
-  OffsetDeleteAnswer,
+  MaxOffsets,
   OffsetDeleteRequest,
-  OffsetFetchAnswer,
+  OffsetDeleteResponse,
   OffsetFetchRequest,
-  PartitionsAsked,
+  OffsetFetchResponse,
+  RequestedPartitions,
 } from '../machines/state/commands.ts';
 
 /** Filters of ListGroups; empty = no filter. */
@@ -36,16 +36,16 @@ export type ShardStatus = {
 };
 
 /** A group as the console and the journal's reader see it: live, as of the last commit. */
-export type GroupView = { readonly group: Group; readonly soft: GroupSoft };
+export type GroupView = { readonly group: Group; readonly transient: GroupTransientState };
 
 /**
  * The coordinator as the edge talks to it. Nothing here rejects for what a request says: errors are part of the
  * answers. A shard that is loading, closed, failed or full answers 14, 16 or 14 in each answer's own place.
  */
 export interface GroupCoordinator {
-  heartbeat(request: HeartbeatRequest, client: Client): Promise<HeartbeatAnswer>;
+  heartbeat(request: HeartbeatRequest, client: Client): Promise<HeartbeatResponse>;
   /** A member spoke while nothing can be judged: its session goes on (TMR-1). Nobody is told of anything. */
-  heard(groupId: string, memberId: string): void;
+  extendSession(groupId: string, memberId: string): void;
   /** One entry per requested id, in any order; one id twice is answered twice. */
   describe(groupIds: readonly string[]): Promise<readonly DescribedGroup[]>;
   /** Of all shards; a shard that cannot tell gives an error for the whole answer. */
@@ -64,28 +64,28 @@ export interface GroupCoordinator {
    * Ends an empty streams group for a classic one that takes its id; its offsets stay. NONE, GROUP_ID_NOT_FOUND (there is
    * none), INCONSISTENT_GROUP_PROTOCOL (it has members) or a shard error.
    */
-  giveWay(groupId: string): Promise<ErrorName>;
-  commit(request: CommitRequest): Promise<CommitAnswer>;
+  convertToClassic(groupId: string): Promise<ErrorName>;
+  commit(request: CommitRequest): Promise<CommitResponse>;
   /**
    * What a commit would be answered, without storing anything: a gateway's check before and after it forwards a
    * commit. It sees what is applied and is answered when that is committed.
    */
-  judgeCommit(request: CommitRequest): Promise<CommitAnswer>;
+  validateCommit(request: CommitRequest): Promise<CommitResponse>;
   /** `stable`: waits until everything it has seen is committed (BA-4). */
   fetchOffsets(
     request: OffsetFetchRequest,
     options: { readonly stable: boolean },
-  ): Promise<OffsetFetchAnswer>;
+  ): Promise<OffsetFetchResponse>;
   /**
    * The furthest offset that any group has committed, simple groups included, for each partition asked for. As of the
    * last commit; a shard that does not serve is left out.
    */
-  furthestOffsets(asked: readonly PartitionsAsked[]): Promise<FurthestOffsets>;
+  maxOffsets(asked: readonly RequestedPartitions[]): Promise<MaxOffsets>;
   /** Checks member and epoch of a fetch that is answered elsewhere; NONE, UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH or a shard error. */
-  judgeFetch(request: OffsetFetchRequest): Promise<ErrorName>;
-  deleteOffsets(request: OffsetDeleteRequest): Promise<OffsetDeleteAnswer>;
+  validateFetch(request: OffsetFetchRequest): Promise<ErrorName>;
+  deleteOffsets(request: OffsetDeleteRequest): Promise<OffsetDeleteResponse>;
   /** As {@link deleteOffsets}, without deleting: the check of a gateway. */
-  judgeOffsetDelete(request: OffsetDeleteRequest): Promise<OffsetDeleteAnswer>;
+  validateOffsetDelete(request: OffsetDeleteRequest): Promise<OffsetDeleteResponse>;
   /** Whether the id is held by a streams group now (also an empty one), as of what is applied. */
   streamsGroup(
     groupId: string,

@@ -1,10 +1,10 @@
 import type { GroupProblem, GroupResult } from '../machines/model/assignment.ts';
 import type {
-  AssignmentFigures,
-  LookBack,
+  AssignmentAnalysis,
+  QualityMetrics,
   TargetReport,
 } from '../machines/model/assignment-analysis.ts';
-import type { StandIn } from '../machines/model/assignors.ts';
+import type { AssignorFallback } from '../machines/model/assignors.ts';
 import type { GroupState } from '../machines/model/group.ts';
 import type { PatternSearch } from '../machines/model/patterns.ts';
 import type { GroupSettings } from '../machines/model/settings.ts';
@@ -83,11 +83,11 @@ export interface RecordLog {
 /** What a run came to. */
 export type AssignedRun = GroupResult & {
   /** Why, and how good it is: known some time later, or never. Left out by who assigns without looking back. */
-  readonly lookBack?: RunLookBack;
+  readonly analysis?: PendingAnalysis;
 };
 
 /** Never rejects. */
-export type RunLookBack = Promise<LookBack | undefined>;
+export type PendingAnalysis = Promise<AssignmentAnalysis | undefined>;
 
 /** Computes assignments off the event loop. */
 export interface AssignorPort {
@@ -189,9 +189,9 @@ export interface RuntimeMetrics {
   /** Ms from a run's start to its outcome, and those of them on a thread, where that is known. */
   assignmentRun(outcome: 'assigned' | 'failed', ms: number, threadMs?: number): void;
   /** A target was installed whose run measured it. */
-  targetInstalled(figures: AssignmentFigures): void;
+  targetInstalled(figures: QualityMetrics): void;
   /** One of our assignors assigned in place of a user's own. */
-  assignorStoodIn(standIn: StandIn): void;
+  fallbackUsed(standIn: AssignorFallback): void;
 }
 
 /** Events for the operator. Fields by name; the text is fixed. */

@@ -5,44 +5,44 @@ import {
   listGroup,
   matchesFilter,
 } from '../machines/admin/describe.ts';
-import { furtherOf, furthestOffsets } from '../machines/admin/max-offsets.ts';
+import { maxOffsets, mergeMaxOffsets } from '../machines/admin/max-offsets.ts';
 import {
   decideCommit,
   decideOffsetDelete,
   fetchOffsets,
-  judgeCommit,
-  judgeFetch,
-  judgeOffsetDelete,
+  validateCommit,
+  validateFetch,
+  validateOffsetDelete,
 } from '../machines/admin/offsets.ts';
 import { problemOf } from '../machines/assignment/assignment-run.ts';
-import { decideHeard } from '../machines/heartbeat/extend-session.ts';
+import { decideExtendSession } from '../machines/heartbeat/extend-session.ts';
 import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
-import { refusedAnswer } from '../machines/heartbeat/response.ts';
-import { decideGiveWay } from '../machines/migration/convert-to-classic.ts';
+import { heartbeatErrorResponse } from '../machines/heartbeat/response.ts';
+import { decideConvertToClassic } from '../machines/migration/convert-to-classic.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
 import type { ErrorName } from '../machines/model/errors.ts';
 import type { GroupState } from '../machines/model/group.ts';
 import { byCodeUnits, shardOf } from '../machines/model/ids.ts';
 import type {
   Client,
-  CommitAnswer,
   CommitRequest,
+  CommitResponse,
   DescribedGroup,
-  FurthestOffsets,
-  HeartbeatAnswer,
   HeartbeatRequest,
-  OffsetDeleteAnswer,
+  HeartbeatResponse,
+  MaxOffsets,
   OffsetDeleteRequest,
-  OffsetFetchAnswer,
+  OffsetDeleteResponse,
   OffsetFetchRequest,
-  PartitionsAsked,
+  OffsetFetchResponse,
+  RequestedPartitions,
 } from '../machines/state/commands.ts';
-import type { GroupSlot } from '../machines/state/decision.ts';
+import type { GroupEntry } from '../machines/state/decision.ts';
 import type { ShardsOptions } from './environment.ts';
 import type { GroupCoordinator, GroupView, ListFilter, ShardStatus } from './group-coordinator.ts';
-import type { GroupCommand, Question } from './shard/messages.ts';
+import type { GroupCommand, Query } from './shard/messages.ts';
 import type { ShardActor } from './shard/shard-actor.ts';
-import type { Shards } from './shard-registry.ts';
+import type { ShardRegistry } from './shard-registry.ts';
 
 type RouterOptions = Pick<
   ShardsOptions,
@@ -51,15 +51,15 @@ type RouterOptions = Pick<
 
 /** Finds the shard of a group and asks it: the coordinator as one thing. */
 export class Router implements GroupCoordinator {
-  readonly #shards: Shards;
+  readonly #shards: ShardRegistry;
   readonly #options: RouterOptions;
 
-  constructor(shards: Shards, options: RouterOptions) {
+  constructor(shards: ShardRegistry, options: RouterOptions) {
     this.#shards = shards;
     this.#options = options;
   }
 
-  heartbeat(request: HeartbeatRequest, client: Client): Promise<HeartbeatAnswer> {
+  heartbeat(request: HeartbeatRequest, client: Client): Promise<HeartbeatResponse> {
     const { groupId, memberId } = request;
     return new Promise((reply) => {
       this.#shard(groupId).post({
@@ -69,21 +69,21 @@ export class Router implements GroupCoordinator {
         memberId,
         // Joins and leaves change the group, and start runs.
         length: request.memberEpoch > 0 ? 'short' : 'long',
-        decide: (slot, context) => decideHeartbeat(slot, request, client, context),
-        refuse: refusedAnswer,
+        decide: (entry, context) => decideHeartbeat(entry, request, client, context),
+        refuse: heartbeatErrorResponse,
         reply,
       });
     });
   }
 
-  heard(groupId: string, memberId: string): void {
+  extendSession(groupId: string, memberId: string): void {
     this.#shard(groupId).post({
       kind: 'command',
       groupId,
       cause: 'heard',
       memberId,
       length: 'short',
-      decide: (slot, context) => decideHeard(slot, memberId, context),
+      decide: (entry, context) => decideExtendSession(entry, memberId, context),
       refuse: () => undefined,
       reply: () => {},
     });
@@ -97,10 +97,10 @@ export class Router implements GroupCoordinator {
           groupId,
           of: 'committed',
           length: 'long',
-          ask: (slot) =>
-            slot?.group === undefined
+          ask: (entry) =>
+            entry?.group === undefined
               ? describeMissing(groupId)
-              : describeGroup(slot, { behaviour, settings: settings.group(groupId) }),
+              : describeGroup(entry, { behaviour, settings: settings.group(groupId) }),
           refuse: (error) => ({ ...describeMissing(groupId), error, errorMessage: null }),
         }),
       ),
@@ -141,8 +141,8 @@ export class Router implements GroupCoordinator {
           groupId,
           cause: 'delete',
           length: 'long',
-          decide: (slot) => ({
-            ...decideDelete(slot),
+          decide: (entry) => ({
+            ...decideDelete(entry),
             reply: { kind: 'answer', value: { groupId, error: 'NONE', message: null } },
           }),
           refuse: (error, message) => ({ groupId, error, message }),
@@ -151,22 +151,25 @@ export class Router implements GroupCoordinator {
     );
   }
 
-  giveWay(groupId: string): Promise<ErrorName> {
+  convertToClassic(groupId: string): Promise<ErrorName> {
     return this.#command<ErrorName>({
       groupId,
       cause: 'classic join',
       length: 'long',
-      decide: (slot) => ({ ...decideGiveWay(slot), reply: { kind: 'answer', value: 'NONE' } }),
+      decide: (entry) => ({
+        ...decideConvertToClassic(entry),
+        reply: { kind: 'answer', value: 'NONE' },
+      }),
       refuse: (error) => error,
     });
   }
 
-  async commit(request: CommitRequest): Promise<CommitAnswer> {
-    const answer = await this.#command<CommitAnswer>({
+  async commit(request: CommitRequest): Promise<CommitResponse> {
+    const answer = await this.#command<CommitResponse>({
       groupId: request.groupId,
       cause: 'offset commit',
       length: 'short',
-      decide: (slot, context) => decideCommit(slot, request, context),
+      decide: (entry, context) => decideCommit(entry, request, context),
       refuse: (error) => commitError(request, error),
     });
     const count = countAccepted(answer);
@@ -174,13 +177,13 @@ export class Router implements GroupCoordinator {
     return answer;
   }
 
-  judgeCommit(request: CommitRequest): Promise<CommitAnswer> {
+  validateCommit(request: CommitRequest): Promise<CommitResponse> {
     const { topics, coordinator } = this.#options;
-    return this.#ask<CommitAnswer>({
+    return this.#ask<CommitResponse>({
       groupId: request.groupId,
       of: 'applied',
       length: 'short',
-      ask: (slot) => judgeCommit(slot, request, topics.view(), coordinator),
+      ask: (entry) => validateCommit(entry, request, topics.view(), coordinator),
       refuse: (error) => commitError(request, error),
     });
   }
@@ -188,12 +191,12 @@ export class Router implements GroupCoordinator {
   fetchOffsets(
     request: OffsetFetchRequest,
     options: { readonly stable: boolean },
-  ): Promise<OffsetFetchAnswer> {
-    return this.#ask<OffsetFetchAnswer>({
+  ): Promise<OffsetFetchResponse> {
+    return this.#ask<OffsetFetchResponse>({
       groupId: request.groupId,
       of: options.stable ? 'applied' : 'committed',
       length: 'short',
-      ask: (slot) => fetchOffsets(slot, request),
+      ask: (entry) => fetchOffsets(entry, request),
       // A stable fetch that cannot be sure answers 16: old clients retry neither 7 nor 15 here (records 5.2).
       refuse: (error) => ({
         error: error === 'COORDINATOR_NOT_AVAILABLE' ? 'NOT_COORDINATOR' : error,
@@ -202,37 +205,37 @@ export class Router implements GroupCoordinator {
     });
   }
 
-  async furthestOffsets(asked: readonly PartitionsAsked[]): Promise<FurthestOffsets> {
+  async maxOffsets(asked: readonly RequestedPartitions[]): Promise<MaxOffsets> {
     const perShard = await Promise.all(
       this.#shards.all.map((shard) =>
-        this.#askShard<FurthestOffsets>(shard, {
+        this.#askShard<MaxOffsets>(shard, {
           groupId: undefined,
           of: 'committed',
           length: 'long',
-          ask: (slots) => furthestOffsets(slots.values(), asked),
-          refuse: () => furthestOffsets([], asked),
+          ask: (slots) => maxOffsets(slots.values(), asked),
+          refuse: () => maxOffsets([], asked),
         }),
       ),
     );
-    return perShard.reduce(furtherOf);
+    return perShard.reduce(mergeMaxOffsets);
   }
 
-  judgeFetch(request: OffsetFetchRequest): Promise<ErrorName> {
+  validateFetch(request: OffsetFetchRequest): Promise<ErrorName> {
     return this.#ask<ErrorName>({
       groupId: request.groupId,
       of: 'applied',
       length: 'short',
-      ask: (slot) => judgeFetch(slot, request),
+      ask: (entry) => validateFetch(entry, request),
       refuse: (error) => error,
     });
   }
 
-  async deleteOffsets(request: OffsetDeleteRequest): Promise<OffsetDeleteAnswer> {
-    const answer = await this.#command<OffsetDeleteAnswer>({
+  async deleteOffsets(request: OffsetDeleteRequest): Promise<OffsetDeleteResponse> {
+    const answer = await this.#command<OffsetDeleteResponse>({
       groupId: request.groupId,
       cause: 'offset delete',
       length: 'short',
-      decide: (slot, context) => decideOffsetDelete(slot, request, context),
+      decide: (entry, context) => decideOffsetDelete(entry, request, context),
       refuse: (error) => ({ error, topics: [] }),
     });
     const count = countAccepted(answer);
@@ -240,12 +243,12 @@ export class Router implements GroupCoordinator {
     return answer;
   }
 
-  judgeOffsetDelete(request: OffsetDeleteRequest): Promise<OffsetDeleteAnswer> {
-    return this.#ask<OffsetDeleteAnswer>({
+  validateOffsetDelete(request: OffsetDeleteRequest): Promise<OffsetDeleteResponse> {
+    return this.#ask<OffsetDeleteResponse>({
       groupId: request.groupId,
       of: 'applied',
       length: 'short',
-      ask: (slot) => judgeOffsetDelete(slot, request, this.#options.topics.view()),
+      ask: (entry) => validateOffsetDelete(entry, request, this.#options.topics.view()),
       refuse: (error) => ({ error, topics: [] }),
     });
   }
@@ -255,7 +258,7 @@ export class Router implements GroupCoordinator {
       groupId,
       of: 'applied',
       length: 'short',
-      ask: (slot) => ({ error: 'NONE', state: slot?.group?.state }),
+      ask: (entry) => ({ error: 'NONE', state: entry?.group?.state }),
       refuse: (error) => ({ error, state: undefined }),
     });
   }
@@ -265,13 +268,15 @@ export class Router implements GroupCoordinator {
   }
 
   view(groupId: string): GroupView | undefined {
-    const slot = this.#shard(groupId).committed.get(groupId);
-    return slot?.group === undefined ? undefined : { group: slot.group, soft: slot.soft };
+    const entry = this.#shard(groupId).committed.get(groupId);
+    return entry?.group === undefined
+      ? undefined
+      : { group: entry.group, transient: entry.transient };
   }
 
   problem(groupId: string): GroupProblem | undefined {
     const view = this.view(groupId);
-    const configured = view?.soft.configured;
+    const configured = view?.transient.configured;
     if (view === undefined || configured === undefined || configured.problem !== undefined) {
       return undefined;
     }
@@ -282,8 +287,8 @@ export class Router implements GroupCoordinator {
   groupIds(): readonly string[] {
     return this.#shards.all
       .flatMap((shard) => [...shard.committed.values()])
-      .filter((slot) => slot.group !== undefined)
-      .map((slot) => slot.groupId)
+      .filter((entry) => entry.group !== undefined)
+      .map((entry) => entry.groupId)
       .sort(byCodeUnits);
   }
 
@@ -312,25 +317,25 @@ export class Router implements GroupCoordinator {
     });
   }
 
-  #askShard<T>(shard: ShardActor, question: Omit<Question<T>, 'kind' | 'reply'>): Promise<T> {
+  #askShard<T>(shard: ShardActor, question: Omit<Query<T>, 'kind' | 'reply'>): Promise<T> {
     return new Promise((reply) => {
       shard.post({ ...question, kind: 'question', reply });
     });
   }
 }
 
-type GroupQuestion<T> = Omit<Question<T>, 'kind' | 'groupId' | 'ask' | 'reply'> & {
+type GroupQuestion<T> = Omit<Query<T>, 'kind' | 'groupId' | 'ask' | 'reply'> & {
   readonly groupId: string;
-  readonly ask: (slot: GroupSlot | undefined) => T;
+  readonly ask: (entry: GroupEntry | undefined) => T;
 };
 
-function countAccepted({ topics }: CommitAnswer | OffsetDeleteAnswer): number {
+function countAccepted({ topics }: CommitResponse | OffsetDeleteResponse): number {
   return topics.flatMap(({ partitions }) => partitions).filter(({ error }) => error === 'NONE')
     .length;
 }
 
 /** A commit of which every partition has the same error. */
-function commitError(request: CommitRequest, error: ErrorName): CommitAnswer {
+function commitError(request: CommitRequest, error: ErrorName): CommitResponse {
   return {
     topics: request.topics.map((topic) => ({
       name: topic.name,

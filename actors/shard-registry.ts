@@ -1,12 +1,12 @@
 import type { ShardEnvironment, ShardsOptions } from './environment.ts';
-import { Turns } from './runtime/scheduler.ts';
+import { Scheduler } from './runtime/scheduler.ts';
 import { ShardActor } from './shard/shard-actor.ts';
 
 /** Shards loaded side by side. A load is disk and decoding, so a few at a time fill both. */
 const LOADS_AT_A_TIME = 4;
 
 /** All shards of the process: made, loaded, told about topics and closed together. */
-export class Shards {
+export class ShardRegistry {
   readonly all: readonly ShardActor[];
   readonly #options: ShardsOptions;
 
@@ -15,7 +15,7 @@ export class Shards {
     let incarnations = 0;
     const env: ShardEnvironment = {
       ...options,
-      turns: new Turns(options.clock, options.metrics),
+      turns: new Scheduler(options.clock, options.metrics),
       hurried: { count: 0 },
       nextIncarnation: () => ++incarnations,
       creationFailures: (topics) => options.topicCreator.failures(topics),

@@ -3,17 +3,17 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { AssignedRun } from '../actors/ports.ts';
-import { inSlices } from '../actors/runtime/run-cooperatively.ts';
+import { runCooperatively } from '../actors/runtime/run-cooperatively.ts';
 import { prepareTarget } from '../machines/assignment/prepare-target.ts';
-import { tellTarget } from '../machines/explain/explain-moves.ts';
-import { atOnce } from '../machines/lib/run-to-completion.ts';
+import { explainTarget } from '../machines/explain/explain-moves.ts';
+import { runToCompletion } from '../machines/lib/run-to-completion.ts';
 import type { GroupProblem, GroupResult, RunProblem } from '../machines/model/assignment.ts';
 import { VERSION } from '../src/lib/version.ts';
-import { type Cell, describeResult, problemOfCell } from '../src/problem/problem-file.ts';
-import { parseCell } from '../src/problem/read-problem-file.ts';
-import { CellError } from '../src/problem/shape.ts';
+import { describeResult, type ProblemFile, problemFromFile } from '../src/problem/problem-file.ts';
+import { parseProblemFile } from '../src/problem/read-problem-file.ts';
+import { ProblemFileError } from '../src/problem/shape.ts';
 import { assignDense } from '../workers/assignors/index.ts';
-import { SharedBuffers } from '../workers/buffer/buffer-pool.ts';
+import { BufferPool } from '../workers/buffer/buffer-pool.ts';
 import { encodeProblem, listResult, readResult } from '../workers/encoding/encode.ts';
 import { AssignorError, AssignorPool } from '../workers/pool.ts';
 import { eventOf, install } from './cell-event.ts';
@@ -62,11 +62,11 @@ export type CellAnswer = {
  * @returns with `error` in place of an assignment when the pool refuses, as it does where nobody may take the tasks.
  */
 export async function answerCell(
-  cell: Cell,
+  cell: ProblemFile,
   { assignment, timing }: CellQuestion,
   pool: AssignorPool,
 ): Promise<CellAnswer> {
-  const problem = problemOfCell(cell);
+  const problem = problemFromFile(cell);
   const about = {
     cell: cell.cell,
     implementation: `headgate ${VERSION}`,
@@ -75,10 +75,10 @@ export async function answerCell(
   const { before, after } = eventOf(cell);
   const ask = (asked: GroupProblem = after) => pool.assign(asked, { deadlineMs: RUN_DEADLINE_MS });
   // A group whose one member comes had none before, and no run gave anything. Nothing of a run is left to be done.
-  const askBefore = () => ask(before).then(({ lookBack }) => lookBack, ignoreNoProcess);
+  const askBefore = () => ask(before).then(({ analysis }) => analysis, ignoreNoProcess);
   try {
     const result = await ask();
-    await result.lookBack;
+    await result.analysis;
     return {
       ...about,
       ...(assignment && describeResult(problem, listResult(problem, result))),
@@ -111,7 +111,8 @@ function timeInstall(
   result: GroupResult,
   limits: TimingLimits,
 ): Promise<Timing> {
-  const inOneGo = () => install(problem, result, atOnce(prepareTarget(problem.group, result)));
+  const inOneGo = () =>
+    install(problem, result, runToCompletion(prepareTarget(problem.group, result)));
   return timeRuns(() => inOneGo().records.length, limits);
 }
 
@@ -127,13 +128,14 @@ async function timeHolds(
   const soon = { soon: (callback: () => void) => void setImmediate(callback) };
   const before = async () => void (await askBefore());
   const work = async () => {
-    const { lookBack, ...result } = await ask();
-    const prepared = await inSlices(prepareTarget(problem.group, result), soon);
+    const { analysis, ...result } = await ask();
+    const prepared = await runCooperatively(prepareTarget(problem.group, result), soon);
     await nextTurn();
-    const { untold } = install(problem, result, prepared);
-    const found = await lookBack;
+    const { pendingExplanation } = install(problem, result, prepared);
+    const found = await analysis;
     await nextTurn();
-    if (untold !== undefined) await inSlices(tellTarget(untold, found), soon);
+    if (pendingExplanation !== undefined)
+      await runCooperatively(explainTarget(pendingExplanation, found), soon);
   };
   for (let event = 0; event < warmEvents; event++) {
     await before();
@@ -146,7 +148,7 @@ async function timeKernel(
   problem: Parameters<typeof encodeProblem>[0],
   limits: TimingLimits,
 ): Promise<Timing> {
-  const encoded = encodeProblem(problem, new SharedBuffers());
+  const encoded = encodeProblem(problem, new BufferPool());
   const timing = await timeRuns(() => assignDense(encoded.dense), limits);
   // Read once more, so that no run was for nothing.
   readResult(encoded);
@@ -194,11 +196,11 @@ async function main(args: readonly string[]): Promise<void> {
 }
 
 /** Undefined, with the reason told and the exit code set, when the line is no cell. */
-function readLine(line: string, number: number): Cell | undefined {
+function readLine(line: string, number: number): ProblemFile | undefined {
   try {
-    return parseCell(line);
+    return parseProblemFile(line);
   } catch (error) {
-    if (!(error instanceof CellError)) throw error;
+    if (!(error instanceof ProblemFileError)) throw error;
     console.error(`Cannot read the cell in line ${number}: ${error.message}`);
     process.exitCode = 1;
     return undefined;

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import type { Cell } from '../src/problem/problem-file.ts';
+import type { ProblemFile } from '../src/problem/problem-file.ts';
 import { AS_SERVED } from './as-served.ts';
 import type { CellAnswer } from './assign-cells.ts';
 import type { AssignReport, AssignRow } from './assign-report.ts';
@@ -28,7 +28,7 @@ export type Grid = keyof typeof GRID_CELLS;
 const GRIDS = Object.keys(GRID_CELLS) as Grid[];
 
 /** Answers a cell with an assignment and, as a rule, with times. */
-export type AskAssignor = (cell: Cell) => Promise<CellAnswer>;
+export type AskAssignor = (cell: ProblemFile) => Promise<CellAnswer>;
 
 export type AssignBenchOptions = {
   readonly grid: Grid;
@@ -47,8 +47,11 @@ export type UnderWay = { readonly cell: string; readonly nth: number; readonly r
 
 /** What the cell maker and grader offers, which is a script beside the oracle. */
 type CellsScript = {
-  gridCell(shape: object, ask: AskAssignor): Promise<Cell>;
-  grade(cell: Cell, answer: CellAnswer): Pick<AssignRow, 'rules'> & { q: AssignRow['quality'] };
+  gridCell(shape: object, ask: AskAssignor): Promise<ProblemFile>;
+  grade(
+    cell: ProblemFile,
+    answer: CellAnswer,
+  ): Pick<AssignRow, 'rules'> & { q: AssignRow['quality'] };
 };
 
 /**
@@ -79,7 +82,7 @@ export async function benchAssign(options: AssignBenchOptions): Promise<AssignRe
 }
 
 async function measure(
-  cell: Cell,
+  cell: ProblemFile,
   { rounds, ours, kafka, onRound }: AssignBenchOptions,
   { grade, nth }: { readonly grade: CellsScript['grade']; readonly nth: number },
 ): Promise<AssignRow> {
@@ -134,7 +137,7 @@ function geometricMean(values: readonly number[]): number | null {
 async function* smallCells(
   gridCell: CellsScript['gridCell'],
   ask: AskAssignor,
-): AsyncGenerator<Cell> {
+): AsyncGenerator<ProblemFile> {
   for (const assignor of ['sticky', 'balanced', 'highly_available']) {
     for (const type of ['FULL', 'INCREMENTAL']) {
       const shape = { members: 12, perProcess: 2, subtopologies: 4, partitions: 12, standbys: 1 };
@@ -144,13 +147,13 @@ async function* smallCells(
 }
 
 /** Made one after the other, so that no more than one large cell is in memory. */
-async function* cellsOf({ grid, startCommand }: AssignBenchOptions): AsyncGenerator<Cell> {
+async function* cellsOf({ grid, startCommand }: AssignBenchOptions): AsyncGenerator<ProblemFile> {
   const maker = spawn(process.execPath, [scriptFile(), grid, '--assignor', startCommand], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const ended = new Promise<number | null>((resolve) => maker.once('close', resolve));
   for await (const line of createInterface({ input: maker.stdout, crlfDelay: Infinity })) {
-    yield JSON.parse(line) as Cell;
+    yield JSON.parse(line) as ProblemFile;
   }
   const code = await ended;
   if (code !== 0) throw new Error(`Cannot make the cells of ${grid}: the maker ended with ${code}`);

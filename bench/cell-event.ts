@@ -6,12 +6,12 @@ import {
   gatherProblem,
   type RunProblem,
 } from '../machines/model/assignment.ts';
-import { emptySlot, newGroup, newMember } from '../machines/model/empty.ts';
+import { emptyGroupEntry, newGroup, newMember } from '../machines/model/empty.ts';
 import type { Group } from '../machines/model/group.ts';
-import type { Context, GroupDecision } from '../machines/state/decision.ts';
-import { Draft } from '../machines/state/decision-builder.ts';
+import type { DecisionContext, GroupDecision } from '../machines/state/decision.ts';
+import { DecisionBuilder } from '../machines/state/decision-builder.ts';
 import type { PreparedTarget } from '../machines/state/new-target.ts';
-import { type Cell, listOf, problemOfCell } from '../src/problem/problem-file.ts';
+import { listOf, type ProblemFile, problemFromFile } from '../src/problem/problem-file.ts';
 
 /** A group as the run before saw it, and as the present run sees it: two problems that share what did not change. */
 export type CellEvent = { readonly before: GroupProblem; readonly after: RunProblem };
@@ -20,8 +20,8 @@ export type CellEvent = { readonly before: GroupProblem; readonly after: RunProb
  * What happened to a cell's group. Those that departed were there before; where none did, its last member has come: of a
  * thousand that join a new group all but the last are known when the run is due. Everybody's target is what it holds.
  */
-export function eventOf(cell: Cell): CellEvent {
-  const gathered = gatherProblem(problemOfCell(cell));
+export function eventOf(cell: ProblemFile): CellEvent {
+  const gathered = gatherProblem(problemFromFile(cell));
   const group = groupOf(gathered);
   const after = { ...gathered, targets: group.targets, group };
   const departed = cell.departed ?? [];
@@ -81,7 +81,7 @@ export function install(
   prepared: PreparedTarget,
 ): GroupDecision<undefined> {
   const { groupId, group, topologyEpoch } = problem;
-  const draft = new Draft({ ...emptySlot(groupId), group }, CONTEXT);
+  const draft = new DecisionBuilder({ ...emptyGroupEntry(groupId), group }, CONTEXT);
   const run = {
     run: 1,
     groupEpoch: group.groupEpoch,
@@ -97,11 +97,11 @@ export function install(
     problem,
     result,
     prepared,
-    looksBack: true,
+    hasPendingAnalysis: true,
   });
-  return draft.done({ kind: 'answer', value: undefined });
+  return draft.build({ kind: 'answer', value: undefined });
 }
 
 const NOTHING = newMember('').assigned;
 
-const CONTEXT = { nowMs: 1 } as Context;
+const CONTEXT = { nowMs: 1 } as DecisionContext;

@@ -1,13 +1,13 @@
 import { argv } from 'node:process';
 import { pathToFileURL } from 'node:url';
 import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
-import { emptySlot, newSoft } from '../machines/model/empty.ts';
+import { emptyGroupEntry, newTransientState } from '../machines/model/empty.ts';
 import { resolveBehaviour } from '../machines/model/profile.ts';
 import { ownedSince } from '../machines/model/task-list.ts';
 import type { TasksByRole } from '../machines/model/tasks.ts';
 import { apply } from '../machines/state/apply.ts';
 import type { Client, HeartbeatRequest } from '../machines/state/commands.ts';
-import type { Context, GroupSlot } from '../machines/state/decision.ts';
+import type { DecisionContext, GroupEntry } from '../machines/state/decision.ts';
 import type { GroupRecord } from '../machines/state/records.ts';
 
 /** Nanoseconds of one idle heartbeat's decision in a group of some size; `check` is the same for every run. */
@@ -48,16 +48,16 @@ export function measureHeartbeatDecision(members: number, beats: number): Heartb
 }
 
 /** The first heartbeat of each member tells its version and configures the topology; later ones are idle. */
-function settle(slot: GroupSlot, context: Context): GroupSlot {
+function settle(slot: GroupEntry, context: DecisionContext): GroupEntry {
   let settled = slot;
   for (const memberId of slot.group?.members.keys() ?? []) {
-    const { soft } = decideHeartbeat(settled, idleRequest(memberId), CLIENT, context);
-    settled = { ...settled, soft };
+    const { transient } = decideHeartbeat(settled, idleRequest(memberId), CLIENT, context);
+    settled = { ...settled, transient };
   }
   return settled;
 }
 
-function stableSlot(members: number): GroupSlot {
+function stableSlot(members: number): GroupEntry {
   const subtopology = {
     subtopologyId: '0',
     sourceTopics: ['in'],
@@ -75,9 +75,9 @@ function stableSlot(members: number): GroupSlot {
     const tasks = { active, standby: [], warmup: [] };
     records.push(...recordsOfMember(`member-${at}`, tasks, tasks));
   }
-  const joined = records.reduce(apply, emptySlot(GROUP_ID));
+  const joined = records.reduce(apply, emptyGroupEntry(GROUP_ID));
   const first = decideHeartbeat(
-    { ...joined, soft: newSoft(1) },
+    { ...joined, transient: newTransientState(1) },
     idleRequest('member-0'),
     CLIENT,
     idleContext(members),
@@ -89,7 +89,7 @@ function stableSlot(members: number): GroupSlot {
     groupId: GROUP_ID,
     value: { assignmentEpoch: 2, assignmentTimestampMs: 1 },
   };
-  return { ...apply(raised, target), soft: newSoft(1) };
+  return { ...apply(raised, target), transient: newTransientState(1) };
 }
 
 /** The records of a member that is settled at epoch 2. */
@@ -155,7 +155,7 @@ export function idleRequest(memberId: string): HeartbeatRequest {
 }
 
 /** What decisions about a group of the benchmarks look at. */
-export function idleContext(partitions: number): Context {
+export function idleContext(partitions: number): DecisionContext {
   const topic = {
     name: 'in',
     topicId: 'in'.padEnd(22, '_'),
@@ -188,7 +188,7 @@ export function idleContext(partitions: number): Context {
     behaviour: resolveBehaviour('kip'),
     topics: { topic: (name) => (name === 'in' ? topic : undefined) },
     freshIncarnation: 2,
-    mayHurry: true,
+    mayShortenInterval: true,
     creationFailures: () => undefined,
   };
 }

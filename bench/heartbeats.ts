@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { fileURLToPath } from 'node:url';
 import { ClientConnection } from '../src/client/connection.ts';
-import { type HeartbeatAnswer, ScriptedMember } from '../src/client/member.ts';
+import { type HeartbeatResponse, ScriptedMember } from '../src/client/member.ts';
 import { count, counts, flag, legend, runBench, showFigures } from './command-line.ts';
 import { cpuSeconds, readyAddress, startServer, stopServer } from './server-process.ts';
 
@@ -103,7 +103,7 @@ export async function joinAndSettle(members: readonly ScriptedMember[]): Promise
   throw new Error(`The groups did not come to rest in ${ROUNDS_MAX} rounds`);
 }
 
-function refuseErrors(answers: readonly HeartbeatAnswer[]): void {
+function refuseErrors(answers: readonly HeartbeatResponse[]): void {
   const refused = answers.find(({ errorCode }) => errorCode !== 0);
   if (refused !== undefined) throw new Error(`Refused: ${refused.errorMessage}`);
 }

@@ -1,11 +1,15 @@
 import { fileURLToPath } from 'node:url';
 import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
 import { PersistentMap } from '../machines/lib/persistent-map.ts';
-import { emptySlot, newSoft, UNHEARD_MEMBER } from '../machines/model/empty.ts';
+import {
+  emptyGroupEntry,
+  INITIAL_MEMBER_TRANSIENT,
+  newTransientState,
+} from '../machines/model/empty.ts';
 import type { TaskList, TaskOffset, TasksByRole } from '../machines/model/tasks.ts';
 import { apply } from '../machines/state/apply.ts';
 import type { Client } from '../machines/state/commands.ts';
-import type { Context, GroupSlot } from '../machines/state/decision.ts';
+import type { DecisionContext, GroupEntry } from '../machines/state/decision.ts';
 import type { GroupRecord } from '../machines/state/records.ts';
 import { amount, flag, legend, runBench, showFigures } from './command-line.ts';
 import { type TimingLimits, timeRuns } from './cpu-time.ts';
@@ -48,15 +52,15 @@ const CLIENT: Client = { clientId: 'client', clientHost: '/127.0.0.1', apiVersio
 export async function benchRefine(cell: RefineCell, limits: TimingLimits): Promise<RefineFigures> {
   const context = contextOf(cell);
   const slot = settledSlot(cell, context);
-  const beat = (from: GroupSlot, memberId: string) =>
+  const beat = (from: GroupEntry, memberId: string) =>
     decideHeartbeat(from, idleRequest(memberId), CLIENT, context);
   // The first task goes from the first member to the third, which gets a warm-up; the last but two has nothing to do with it.
   const [due, plain] = [idOf(2), idOf(cell.members - 3)];
-  const known = { ...slot, soft: beat(slot, plain).soft };
-  const unknown = { ...known, soft: { ...known.soft, derived: undefined } };
+  const known = { ...slot, transient: beat(slot, plain).transient };
+  const unknown = { ...known, transient: { ...known.transient, derived: undefined } };
   const stale = {
     ...known,
-    soft: { ...known.soft, reporters: PersistentMap.from([[due, true as const]]) },
+    transient: { ...known.transient, reporters: PersistentMap.from([[due, true as const]]) },
   };
   const copies = known.group?.members.get(plain)?.assigned.standby ?? [];
   const report = { ...idleRequest(plain), taskOffsets: reportOf(copies, 100_000n) };
@@ -68,7 +72,7 @@ export async function benchRefine(cell: RefineCell, limits: TimingLimits): Promi
   const againUs = await us(() => beat(stale, plain));
   const stepUs = await us(() => beat(stale, due));
   const scanUs = await us(() => scan(slot));
-  const { derived } = beat(unknown, plain).soft;
+  const { derived } = beat(unknown, plain).transient;
   const moves = derived?.refinement.moves ?? [];
   return {
     ...cell,
@@ -85,7 +89,7 @@ export async function benchRefine(cell: RefineCell, limits: TimingLimits): Promi
 }
 
 /** Every topic is there, the changelog too. */
-function contextOf({ tasks }: RefineCell): Context {
+function contextOf({ tasks }: RefineCell): DecisionContext {
   const partitions = tasks / SUBTOPOLOGIES;
   const idle = idleContext(partitions);
   const racks = Array.from({ length: partitions }, () => []);
@@ -103,7 +107,7 @@ function idOf(member: number): string {
 }
 
 /** Member i runs every task whose number is i modulo the members, the next one has its standby; it moves one further. */
-function settledSlot(cell: RefineCell, context: Context): GroupSlot {
+function settledSlot(cell: RefineCell, context: DecisionContext): GroupEntry {
   const { tasks, members, oneMovesIn } = cell;
   const lists = Array.from({ length: members }, () => ({
     active: [] as number[],
@@ -132,14 +136,14 @@ function settledSlot(cell: RefineCell, context: Context): GroupSlot {
     { type: 'topology', groupId: GROUP_ID, value: { epoch: 0, subtopologies } },
   ];
   const listOf = listsOf(tasks / SUBTOPOLOGIES);
-  const heard = new Map<string, typeof UNHEARD_MEMBER>();
+  const heard = new Map<string, typeof INITIAL_MEMBER_TRANSIENT>();
   lists.forEach(({ active, standby, wanted }, at) => {
     const copies = listOf(standby);
     const has = { active: listOf(active), standby: copies, warmup: [] };
     const target = { active: listOf(wanted), standby: copies, warmup: [] };
     records.push(...recordsOfMember(idOf(at), has, target));
     heard.set(idOf(at), {
-      ...UNHEARD_MEMBER,
+      ...INITIAL_MEMBER_TRANSIENT,
       heartbeatVersion: 1,
       acknowledged: true,
       taskOffsets: reportOf(copies, 90_000n),
@@ -147,18 +151,18 @@ function settledSlot(cell: RefineCell, context: Context): GroupSlot {
       reportedAtMs: context.nowMs,
     });
   });
-  const soft = { ...newSoft(1), members: PersistentMap.from(heard) };
-  const joined = records.reduce(apply, emptySlot(GROUP_ID));
+  const transient = { ...newTransientState(1), members: PersistentMap.from(heard) };
+  const joined = records.reduce(apply, emptyGroupEntry(GROUP_ID));
   // The first heartbeat raises the epoch, since the topics are news; the group is then put at its end.
-  const first = decideHeartbeat({ ...joined, soft }, idleRequest(idOf(0)), CLIENT, context);
+  const first = decideHeartbeat({ ...joined, transient }, idleRequest(idOf(0)), CLIENT, context);
   const raised = first.records.filter(({ type }) => type === 'groupMetadata').reduce(apply, joined);
   const target: GroupRecord = {
     type: 'targetMetadata',
     groupId: GROUP_ID,
     value: { assignmentEpoch: 2, assignmentTimestampMs: 1 },
   };
-  const { configured } = first.soft;
-  return { ...apply(raised, target), soft: { ...soft, configured, refreshDue: false } };
+  const { configured } = first.transient;
+  return { ...apply(raised, target), transient: { ...transient, configured, refreshDue: false } };
 }
 
 /** Tasks by their numbers; those of one subtopology follow on another. */
@@ -186,7 +190,7 @@ function reportOf(copies: TaskList, offset: bigint): readonly TaskOffset[] {
   );
 }
 
-function scan({ group }: GroupSlot): number {
+function scan({ group }: GroupEntry): number {
   let sum = 0;
   const add = ({ active, standby, warmup }: TasksByRole): void => {
     for (const list of [active, standby, warmup]) {

@@ -4,16 +4,16 @@ import { fileURLToPath } from 'node:url';
 import { Piscina } from 'piscina';
 import type { AssignedRun, AssignorPort, Log } from '../actors/ports.ts';
 import type { GroupProblem, GroupResult } from '../machines/model/assignment.ts';
-import type { LookBack } from '../machines/model/assignment-analysis.ts';
+import type { AssignmentAnalysis } from '../machines/model/assignment-analysis.ts';
 import {
   ASSIGNORS,
+  type AssignorFallback,
   type AssignorName,
   assignorByState,
-  type StandIn,
 } from '../machines/model/assignors.ts';
-import { SharedBuffers } from './buffer/buffer-pool.ts';
-import { type EncodedProblem, readLookBack, readResult } from './encoding/encode.ts';
-import { EncodedGroups } from './encoding/group-cache.ts';
+import { BufferPool } from './buffer/buffer-pool.ts';
+import { type EncodedProblem, readAnalysis, readResult } from './encoding/encode.ts';
+import { GroupCache } from './encoding/group-cache.ts';
 import type { AssignorModules } from './plugins/assignor-modules.ts';
 import { writeQuestion } from './plugins/module-request.ts';
 import type { AssignmentJob, AssignmentOutcome } from './thread.ts';
@@ -81,7 +81,7 @@ type RunEnd = {
  */
 export class AssignorPool implements AssignorPort {
   readonly #pool: Piscina<AssignmentJob, AssignmentOutcome>;
-  readonly #groups = new EncodedGroups(new SharedBuffers());
+  readonly #groups = new GroupCache(new BufferPool());
   readonly #log: Pick<Log, 'warn'>;
   readonly #modules: AssignorModules | undefined;
   readonly #runsMax: number;
@@ -197,13 +197,13 @@ export class AssignorPool implements AssignorPort {
     return this.#inBounds(problem.assignor, async () => {
       const encoded = await encode();
       const outcome = await this.#run({ buffer: encoded.dense.buffer }, deadlineMs);
-      const standIn: StandIn = {
+      const standIn: AssignorFallback = {
         assignor: standInFor(problem),
         insteadOf: problem.assignor,
         fault: fault.fault,
         reason: fault.message,
       };
-      return { ...this.#finish(problem, encoded, { outcome, deadlineMs }), standIn };
+      return { ...this.#finish(problem, encoded, { outcome, deadlineMs }), fallback: standIn };
     });
   }
 
@@ -229,8 +229,8 @@ export class AssignorPool implements AssignorPort {
     const result = this.#read(problem, encoded, run.outcome);
     const standIn = standInForMissing(problem);
     // Whoever waits for the result has the event loop first.
-    const lookBack = setImmediate().then(() => this.#lookBack(encoded, run));
-    return { ...result, lookBack, ...(standIn !== undefined && { standIn }) };
+    const analysis = setImmediate().then(() => this.#analysis(encoded, run));
+    return { ...result, analysis, ...(standIn !== undefined && { fallback: standIn }) };
   }
 
   /** @returns what is wrong with a placement; undefined: it is the result now. */
@@ -263,14 +263,14 @@ export class AssignorPool implements AssignorPort {
   }
 
   /** Never rejects: a target without reasons is still a target. Then the buffer is free. */
-  async #lookBack(
+  async #analysis(
     encoded: EncodedProblem,
     { deadlineMs, isByModule = false }: RunEnd,
-  ): Promise<LookBack | undefined> {
+  ): Promise<AssignmentAnalysis | undefined> {
     if (this.#closed) return undefined;
     try {
-      await this.#run({ buffer: encoded.dense.buffer, looksBack: true }, deadlineMs);
-      const found = readLookBack(encoded, isByModule);
+      await this.#run({ buffer: encoded.dense.buffer, hasPendingAnalysis: true }, deadlineMs);
+      const found = readAnalysis(encoded, isByModule);
       encoded.release();
       return found;
     } catch (error) {
@@ -337,7 +337,10 @@ function standInFor({ placeAsKafka, subtopologies }: GroupProblem): AssignorName
 }
 
 /** The assignor asked for stands in for one that the group selects and nobody has here. */
-function standInForMissing({ assignor, assignorMissing }: GroupProblem): StandIn | undefined {
+function standInForMissing({
+  assignor,
+  assignorMissing,
+}: GroupProblem): AssignorFallback | undefined {
   if (assignorMissing === undefined) return undefined;
   const reason = 'it is not among the assignors that this coordinator was started with';
   return { assignor, insteadOf: assignorMissing, fault: 'missing', reason };

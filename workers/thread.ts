@@ -1,9 +1,9 @@
-import { lookBack } from './analysis/analyze.ts';
+import { analyzeAssignment } from './analysis/analyze.ts';
 import { assignDense } from './assignors/index.ts';
 import { type Dense, openDense } from './buffer/layout.ts';
 import { lowerThreadPriority } from './threads/thread-priority.ts';
 import { type Placement, takePlacement } from './validation/placement.ts';
-import { findBreach } from './validation/validate.ts';
+import { findViolation } from './validation/validate.ts';
 
 /** What a thread is given: the problem, which is also the place for the result. */
 export type AssignmentJob = {
@@ -11,7 +11,7 @@ export type AssignmentJob = {
   /** Somebody else's assignment, only to be checked. */
   readonly placement?: Placement;
   /** The result is there and sound: only looks back on how it came about. */
-  readonly looksBack?: true;
+  readonly hasPendingAnalysis?: true;
 };
 
 /** What came of it. `broken` names the hard invariant that the result would break. */
@@ -28,11 +28,11 @@ lowerThreadPriority();
 
 /** Runs one assignment and checks it, or looks back on one; the entry of a pool's thread. */
 export default function runAssignment(job: AssignmentJob): AssignmentOutcome {
-  const { buffer, placement, looksBack } = job;
+  const { buffer, placement, hasPendingAnalysis } = job;
   const startedMs = performance.now();
   const dense = openDense(buffer);
-  if (looksBack) {
-    lookBack(dense);
+  if (hasPendingAnalysis) {
+    analyzeAssignment(dense);
     return { status: 'assigned' };
   }
   if (dense.size.tasks > 0 && dense.size.members === 0) return { status: 'noProcess' };
@@ -44,9 +44,9 @@ export default function runAssignment(job: AssignmentJob): AssignmentOutcome {
 
 function assigned(dense: Dense): string | undefined {
   assignDense(dense);
-  return findBreach(dense);
+  return findViolation(dense);
 }
 
 function placed(dense: Dense, placement: Placement): string | undefined {
-  return takePlacement(dense, placement) ?? findBreach(dense, { promisesQuotas: false });
+  return takePlacement(dense, placement) ?? findViolation(dense, { promisesQuotas: false });
 }

@@ -1,7 +1,7 @@
 import type { Clock } from '../ports.ts';
 
 /** Does work that stops now and then; others have the event loop at each stop. */
-export async function inSlices<T>(
+export async function runCooperatively<T>(
   work: Generator<void, T>,
   clock: Pick<Clock, 'soon'>,
 ): Promise<T> {

@@ -2,7 +2,7 @@ import type { Clock, RuntimeMetrics } from '../ports.ts';
 import type { Length } from './mailbox.ts';
 
 /** What takes turns. */
-export interface TurnTaker {
+export interface Schedulable {
   /** Whether it could take a message of this length now. */
   waits(length: Length): boolean;
   /** Takes one message of this length, if there is one. Never throws. */
@@ -25,11 +25,11 @@ export const TURN_MS_MAX: Readonly<Record<Length, number>> = { short: 1, long: 0
  *
  * Source: style 7, coordination ORD-1 (order within a group), records-and-configs BA-10.
  */
-export class Turns {
+export class Scheduler {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'soon'>;
   readonly #metrics: Pick<RuntimeMetrics, 'processed'>;
   /** Who may have a message of that length, the one that waits for its turn the longest first. */
-  readonly #waiting: Readonly<Record<Length, Set<TurnTaker>>> = {
+  readonly #waiting: Readonly<Record<Length, Set<Schedulable>>> = {
     short: new Set(),
     long: new Set(),
   };
@@ -44,12 +44,12 @@ export class Turns {
   }
 
   /** Asks for turns: to be called whenever something makes `waits` true. */
-  ask(taker: TurnTaker): void {
+  ask(taker: Schedulable): void {
     this.#enter(taker);
     this.#plan();
   }
 
-  #enter(taker: TurnTaker): void {
+  #enter(taker: Schedulable): void {
     if (taker.waits('short')) this.#waiting.short.add(taker);
     if (taker.waits('long')) this.#waiting.long.add(taker);
   }
@@ -97,4 +97,4 @@ export class Turns {
 }
 
 /** Who took messages in a turn, and how long that took. */
-type Turn = { readonly took: Set<TurnTaker>; ms: number };
+type Turn = { readonly took: Set<Schedulable>; ms: number };

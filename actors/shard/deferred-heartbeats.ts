@@ -1,21 +1,21 @@
-import { refusedAnswer } from '../../machines/heartbeat/response.ts';
-import { decideRunOver, decideWaitOver } from '../../machines/heartbeat/target.ts';
-import { reasonOf } from '../../machines/lib/error-message.ts';
-import { isAway } from '../../machines/membership/static-member.ts';
-import { Refusal } from '../../machines/model/errors.ts';
-import type { HeartbeatAnswer } from '../../machines/state/commands.ts';
-import type { GroupSlot, HeldHeartbeat, RunOutcome } from '../../machines/state/decision.ts';
+import { heartbeatErrorResponse } from '../../machines/heartbeat/response.ts';
+import { decideDeferralExpired, decideRunFinished } from '../../machines/heartbeat/target.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
+import { ApiError } from '../../machines/model/errors.ts';
+import type { HeartbeatResponse } from '../../machines/state/commands.ts';
+import type { DeferredHeartbeat, GroupEntry, RunOutcome } from '../../machines/state/decision.ts';
 import { contextOf, type ShardEnvironment } from '../environment.ts';
-import type { RunLookBack } from '../ports.ts';
+import type { PendingAnalysis } from '../ports.ts';
 import type { Timers } from '../runtime/timers.ts';
-import type { Carrier } from './decision-executor.ts';
+import type { DecisionExecutor } from './decision-executor.ts';
 import { errorOfLostWrite } from './log-errors.ts';
 import { type ParkedHeartbeat, ParkedReplies } from './parked-replies.ts';
 import type { ShardLog } from './shard-log.ts';
 import { waitKey } from './shard-timers.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
-type Reply = (answer: HeartbeatAnswer) => void;
+type Reply = (answer: HeartbeatResponse) => void;
 
 /**
  * The heartbeats of a shard whose answers wait for the run of the assignor that they started. Each is answered once:
@@ -25,14 +25,14 @@ export class HeldAnswers {
   readonly #env: ShardEnvironment;
   readonly #log: ShardLog;
   readonly #timers: Timers<TimerPurpose>;
-  readonly #carrier: Carrier;
+  readonly #carrier: DecisionExecutor;
   readonly #parked = new ParkedReplies();
 
   constructor(parts: {
     env: ShardEnvironment;
     log: ShardLog;
     timers: Timers<TimerPurpose>;
-    carrier: Carrier;
+    carrier: DecisionExecutor;
   }) {
     this.#env = parts.env;
     this.#log = parts.log;
@@ -40,7 +40,7 @@ export class HeldAnswers {
     this.#carrier = parts.carrier;
   }
 
-  hold(groupId: string, held: HeldHeartbeat, reply: Reply): void {
+  hold(groupId: string, held: DeferredHeartbeat, reply: Reply): void {
     // Whoever waits for an earlier run waits in vain: that run was given up, or this one would not have started.
     const earlier = this.#parked.get(groupId);
     if (earlier !== undefined && earlier.held.run !== held.run) {
@@ -53,35 +53,39 @@ export class HeldAnswers {
   }
 
   /** A run ended: its target is installed, and whoever waits for it is answered in the same batch. */
-  runOver(groupId: string, outcome: RunOutcome, lookBack: RunLookBack | undefined): void {
-    const slot = this.#log.get(groupId);
+  runOver(groupId: string, outcome: RunOutcome, analysis: PendingAnalysis | undefined): void {
+    const entry = this.#log.get(groupId);
     // Runs are numbered anew in each life of a group (OFF-2).
-    const isOfThisLife = outcome.incarnation === slot?.soft.incarnation;
+    const isOfThisLife = outcome.incarnation === entry?.transient.incarnation;
     const parked = isOfThisLife ? this.#parked.take(groupId, outcome.run) : undefined;
     if (parked !== undefined) this.#timers.cancel(waitKey(groupId));
-    if (slot === undefined) {
+    if (entry === undefined) {
       if (parked !== undefined) this.#answerWithout(parked);
       return;
     }
     try {
-      this.#conclude(slot, outcome, parked, lookBack);
+      this.#conclude(entry, outcome, parked, analysis);
     } catch (cause) {
       const { incarnation, run } = outcome;
       this.#env.log.error({ err: cause, groupId, run }, 'Target could not be installed');
-      this.#giveUp(slot, { kind: 'failed', incarnation, run, reason: reasonOf(cause) }, parked);
+      this.#giveUp(
+        entry,
+        { kind: 'failed', incarnation, run, reason: errorMessage(cause) },
+        parked,
+      );
     }
   }
 
   #conclude(
-    slot: GroupSlot,
+    entry: GroupEntry,
     outcome: RunOutcome,
     parked: ParkedHeartbeat | undefined,
-    lookBack?: RunLookBack,
+    analysis?: PendingAnalysis,
   ): void {
-    const { groupId } = slot;
-    const decision = decideRunOver(slot, outcome, parked?.held, contextOf(groupId, this.#env));
+    const { groupId } = entry;
+    const decision = decideRunFinished(entry, outcome, parked?.held, contextOf(groupId, this.#env));
     const memberId = parked?.held.request.memberId ?? null;
-    this.#carrier.carryOut({ groupId, cause: 'target ready', memberId }, decision, lookBack);
+    this.#carrier.execute({ groupId, cause: 'target ready', memberId }, decision, analysis);
     const { reply } = decision;
     if (parked === undefined) return;
     if (reply.kind === 'answer' && reply.value !== undefined) this.#answer(parked, reply.value);
@@ -90,16 +94,16 @@ export class HeldAnswers {
 
   /** Nobody waits for a target that could not be installed: it is as if its run had failed, and there will be another (OFF-6). */
   #giveUp(
-    slot: GroupSlot,
+    entry: GroupEntry,
     failed: Extract<RunOutcome, { kind: 'failed' }>,
     parked: ParkedHeartbeat | undefined,
   ): void {
     try {
-      this.#conclude(slot, failed, parked);
+      this.#conclude(entry, failed, parked);
     } catch (cause) {
-      this.#env.log.error({ err: cause, groupId: slot.groupId }, 'Decision failed');
+      this.#env.log.error({ err: cause, groupId: entry.groupId }, 'Decision failed');
       if (parked !== undefined) {
-        this.#answer(parked, refusedAnswer('COORDINATOR_NOT_AVAILABLE', null));
+        this.#answer(parked, heartbeatErrorResponse('COORDINATOR_NOT_AVAILABLE', null));
       }
     }
   }
@@ -111,11 +115,11 @@ export class HeldAnswers {
   }
 
   /** A member that left or was fenced while its answer waited gets the answer it would get now. */
-  endWaitOfTheGone(groupId: string, slot: GroupSlot | undefined): void {
+  endWaitOfTheGone(groupId: string, entry: GroupEntry | undefined): void {
     const parked = this.#parked.get(groupId);
     if (parked === undefined) return;
-    const member = slot?.group?.members.get(parked.held.request.memberId);
-    if (member !== undefined && !isAway(member)) return;
+    const member = entry?.group?.members.get(parked.held.request.memberId);
+    if (member !== undefined && !hasTemporarilyLeft(member)) return;
     this.#parked.takeAny(groupId);
     this.#timers.cancel(waitKey(groupId));
     this.#answerWithout(parked);
@@ -123,14 +127,14 @@ export class HeldAnswers {
 
   /** What the held heartbeat of this group decided was not written: its sender is told to try again. */
   lose(groupId: string, cause: unknown): void {
-    const answer = refusedAnswer(errorOfLostWrite(cause), null);
+    const answer = heartbeatErrorResponse(errorOfLostWrite(cause), null);
     for (const reply of this.#parked.takeAny(groupId)?.replies ?? []) reply(answer);
   }
 
   /** The shard ends. */
   close(): void {
     for (const { replies } of this.#parked.takeAll()) {
-      for (const reply of replies) reply(refusedAnswer('NOT_COORDINATOR', null));
+      for (const reply of replies) reply(heartbeatErrorResponse('NOT_COORDINATOR', null));
     }
   }
 
@@ -138,23 +142,27 @@ export class HeldAnswers {
   #answerWithout(parked: ParkedHeartbeat): void {
     const { groupId, held } = parked;
     try {
-      const decision = decideWaitOver(this.#log.get(groupId), held, contextOf(groupId, this.#env));
+      const decision = decideDeferralExpired(
+        this.#log.get(groupId),
+        held,
+        contextOf(groupId, this.#env),
+      );
       const { memberId } = held.request;
-      this.#carrier.carryOut({ groupId, cause: 'heartbeat', memberId }, decision);
+      this.#carrier.execute({ groupId, cause: 'heartbeat', memberId }, decision);
       if (decision.reply.kind === 'answer') this.#answer(parked, decision.reply.value);
     } catch (cause) {
-      if (cause instanceof Refusal) {
-        this.#answer(parked, refusedAnswer(cause.error, cause.text));
+      if (cause instanceof ApiError) {
+        this.#answer(parked, heartbeatErrorResponse(cause.error, cause.text));
         return;
       }
       this.#env.log.error({ err: cause, groupId }, 'Decision failed');
-      this.#answer(parked, refusedAnswer('COORDINATOR_NOT_AVAILABLE', null));
+      this.#answer(parked, heartbeatErrorResponse('COORDINATOR_NOT_AVAILABLE', null));
     }
   }
 
-  #answer({ groupId, replies }: ParkedHeartbeat, answer: HeartbeatAnswer): void {
+  #answer({ groupId, replies }: ParkedHeartbeat, answer: HeartbeatResponse): void {
     for (const reply of replies) {
-      this.#carrier.answer(groupId, { reply, refuse: refusedAnswer }, answer);
+      this.#carrier.answer(groupId, { reply, refuse: heartbeatErrorResponse }, answer);
     }
   }
 }

@@ -1,4 +1,4 @@
-import { reasonOf } from '../../machines/lib/error-message.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import { unreachable } from '../../machines/model/errors.ts';
 import type { PatternQuery, PatternSearch, SearchOutcome } from '../../machines/model/patterns.ts';
 import type { Effect } from '../../machines/state/decision.ts';
@@ -33,7 +33,7 @@ export class Effects {
     this.#searchOver = parts.searchOver;
   }
 
-  carryOut(groupId: string, effect: Effect): void {
+  execute(groupId: string, effect: Effect): void {
     const timers = this.#timers;
     switch (effect.type) {
       case 'armSession': {
@@ -84,7 +84,7 @@ export class Effects {
     const over = (search: PatternSearch) =>
       this.#searchOver(groupId, { incarnation, topologyEpoch, search });
     this.#patterns.search(patterns).then(over, (cause: unknown) => {
-      const reason = reasonOf(cause);
+      const reason = errorMessage(cause);
       over({ kind: 'failed', reason });
     });
   }

@@ -1,12 +1,12 @@
 import { prepareTarget } from '../../machines/assignment/prepare-target.ts';
-import { reasonOf } from '../../machines/lib/error-message.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { GroupProblem } from '../../machines/model/assignment.ts';
 import type { AssignmentRun, RunOutcome } from '../../machines/state/decision.ts';
-import type { AssignorPort, Clock, RunLookBack, RuntimeMetrics } from '../ports.ts';
-import { inSlices } from '../runtime/run-cooperatively.ts';
+import type { AssignorPort, Clock, PendingAnalysis, RuntimeMetrics } from '../ports.ts';
+import { runCooperatively } from '../runtime/run-cooperatively.ts';
 
 /** Takes what became of a run, and what it is looked back on with, if it is. */
-export type RunOver = (outcome: RunOutcome, lookBack?: RunLookBack) => void;
+export type RunOver = (outcome: RunOutcome, analysis?: PendingAnalysis) => void;
 
 /**
  * Sends runs to the assignor and brings back what became of them, tagged as they went (OFF-2). A run past its
@@ -43,9 +43,9 @@ export class Jobs {
   /** `over` is called exactly once. */
   start(run: AssignmentRun, over: RunOver): void {
     this.#inFlight++;
-    void this.#endOf(run).then(([outcome, lookBack]) => {
+    void this.#endOf(run).then(([outcome, analysis]) => {
       this.#inFlight--;
-      over(outcome, lookBack);
+      over(outcome, analysis);
     });
   }
 
@@ -55,19 +55,19 @@ export class Jobs {
     const { incarnation, run: number, groupEpoch, problem } = run;
     const about = { incarnation, run: number };
     try {
-      const { lookBack, ...result } = await this.#assignor.assign(problem, {
+      const { analysis, ...result } = await this.#assignor.assign(problem, {
         deadlineMs: this.#deadlineMs,
       });
       const ms = this.#clock.monotonicMs() - startedMs;
-      const prepared = await inSlices(prepareTarget(problem.group, result), this.#clock);
+      const prepared = await runCooperatively(prepareTarget(problem.group, result), this.#clock);
       this.#metrics.assignmentRun('assigned', ms, result.threadMs);
-      if (result.standIn !== undefined) this.#metrics.assignorStoodIn(result.standIn);
-      const looksBack = lookBack !== undefined;
-      const assigned = { groupEpoch, problem, result, prepared, looksBack };
-      return [{ kind: 'assigned', ...about, ...assigned }, lookBack];
+      if (result.fallback !== undefined) this.#metrics.fallbackUsed(result.fallback);
+      const hasPendingAnalysis = analysis !== undefined;
+      const assigned = { groupEpoch, problem, result, prepared, hasPendingAnalysis };
+      return [{ kind: 'assigned', ...about, ...assigned }, analysis];
     } catch (cause) {
       this.#metrics.assignmentRun('failed', this.#clock.monotonicMs() - startedMs);
-      return [{ kind: 'failed', ...about, reason: reasonOf(cause) }];
+      return [{ kind: 'failed', ...about, reason: errorMessage(cause) }];
     }
   }
 }

@@ -1,5 +1,5 @@
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
-import { emptySlot, newSoft } from '../../machines/model/empty.ts';
+import { emptyGroupEntry, newTransientState } from '../../machines/model/empty.ts';
 import { apply } from '../../machines/state/apply.ts';
 import type { ShardEnvironment } from '../environment.ts';
 import type { Slots } from './messages.ts';
@@ -21,20 +21,23 @@ export async function loadShard(
   await env.recordLog.load(
     shard,
     (record) => {
-      const slot = apply(slots.get(record.groupId) ?? emptySlot(record.groupId), record);
+      const entry = apply(slots.get(record.groupId) ?? emptyGroupEntry(record.groupId), record);
       slots =
-        slot.group === undefined && slot.offsets.size === 0
-          ? slots.delete(slot.groupId)
-          : slots.set(slot.groupId, slot);
+        entry.group === undefined && entry.offsets.size === 0
+          ? slots.delete(entry.groupId)
+          : slots.set(entry.groupId, entry);
     },
     (recordType) => unknown.set(recordType, (unknown.get(recordType) ?? 0) + 1),
   );
   for (const [recordType, count] of unknown) {
     env.log.warn({ shard, recordType, count }, 'Records of an unknown type were skipped');
   }
-  for (const slot of slots.values()) {
-    if (slot.group !== undefined) {
-      slots = slots.set(slot.groupId, { ...slot, soft: newSoft(env.nextIncarnation()) });
+  for (const entry of slots.values()) {
+    if (entry.group !== undefined) {
+      slots = slots.set(entry.groupId, {
+        ...entry,
+        transient: newTransientState(env.nextIncarnation()),
+      });
     }
   }
   return slots;

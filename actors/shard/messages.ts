@@ -1,20 +1,20 @@
-import type { LookedBack } from '../../machines/assignment/record-quality.ts';
+import type { QualityUpdate } from '../../machines/assignment/record-quality.ts';
 import type { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type { ErrorName } from '../../machines/model/errors.ts';
 import type { SearchOutcome } from '../../machines/model/patterns.ts';
 import type {
-  Context,
+  DecisionContext,
   GroupDecision,
-  GroupSlot,
+  GroupEntry,
   RunOutcome,
 } from '../../machines/state/decision.ts';
-import type { RunLookBack } from '../ports.ts';
+import type { PendingAnalysis } from '../ports.ts';
 import type { Length } from '../runtime/mailbox.ts';
 import type { Fired } from '../runtime/timers.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
 /** Everything known in one shard, by group id. */
-export type Slots = PersistentMap<GroupSlot>;
+export type Slots = PersistentMap<GroupEntry>;
 
 /** A command to one group: decided on its slot, answered once what it wrote and saw is committed. */
 export type GroupCommand<T> = {
@@ -25,14 +25,17 @@ export type GroupCommand<T> = {
   readonly memberId: string | null;
   readonly length: Length;
   /** Undefined: there is nothing to do, and nobody waits. */
-  readonly decide: (slot: GroupSlot | undefined, context: Context) => GroupDecision<T> | undefined;
+  readonly decide: (
+    entry: GroupEntry | undefined,
+    context: DecisionContext,
+  ) => GroupDecision<T> | undefined;
   /** The same answer as an error. */
   readonly refuse: (error: ErrorName, text: string | null) => T;
   readonly reply: (answer: T) => void;
 };
 
 /** A question that changes nothing. */
-export type Question<T> = {
+export type Query<T> = {
   readonly kind: 'question';
   /**
    * `committed`: the state of the last commit, answered at once. `applied`: everything decided so far in this group,
@@ -50,7 +53,7 @@ export type Question<T> = {
 // biome-ignore lint/suspicious/noExplicitAny: a queue holds commands with answers of every type; each keeps its own.
 export type AnyCommand = GroupCommand<any>;
 // biome-ignore lint/suspicious/noExplicitAny: as above.
-export type AnyQuestion = Question<any>;
+export type AnyQuestion = Query<any>;
 
 /** Everything that reaches a shard. What changes state is one of these; there is no other way in. */
 export type Message =
@@ -61,9 +64,9 @@ export type Message =
       readonly kind: 'runOver';
       readonly groupId: string;
       readonly outcome: RunOutcome;
-      readonly lookBack: RunLookBack | undefined;
+      readonly analysis: PendingAnalysis | undefined;
     }
-  | { readonly kind: 'lookedBack'; readonly groupId: string; readonly found: LookedBack }
+  | { readonly kind: 'recordQuality'; readonly groupId: string; readonly found: QualityUpdate }
   | { readonly kind: 'searchOver'; readonly groupId: string; readonly outcome: SearchOutcome }
   | { readonly kind: 'topicsChanged'; readonly names: ReadonlySet<string> }
   | {
@@ -99,7 +102,7 @@ export function lengthOf(message: Message): Length {
     case 'command':
     case 'question':
       return message.length;
-    case 'lookedBack':
+    case 'recordQuality':
     case 'topicsChanged':
     case 'topicsDeleted':
       return 'short';

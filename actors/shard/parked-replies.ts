@@ -1,12 +1,12 @@
-import type { HeartbeatAnswer } from '../../machines/state/commands.ts';
-import type { HeldHeartbeat } from '../../machines/state/decision.ts';
+import type { HeartbeatResponse } from '../../machines/state/commands.ts';
+import type { DeferredHeartbeat } from '../../machines/state/decision.ts';
 
 /** A heartbeat whose answer waits for the run it started (OFF-8). */
 export type ParkedHeartbeat = {
   readonly groupId: string;
-  readonly held: HeldHeartbeat;
+  readonly held: DeferredHeartbeat;
   /** More than one when the member asked again meanwhile: all get the same answer. */
-  readonly replies: ((answer: HeartbeatAnswer) => void)[];
+  readonly replies: ((answer: HeartbeatResponse) => void)[];
 };
 
 /** At most one heartbeat per group waits: a group has one run in flight, and only what started it waits for it. */
@@ -18,7 +18,7 @@ export class ParkedReplies {
   }
 
   /** A further heartbeat of the member that waits takes over the wait; the older request gets the same answer. */
-  park(groupId: string, held: HeldHeartbeat, reply: (answer: HeartbeatAnswer) => void): void {
+  park(groupId: string, held: DeferredHeartbeat, reply: (answer: HeartbeatResponse) => void): void {
     const parked = this.#byGroup.get(groupId);
     const waits = parked?.held.run === held.run ? parked : undefined;
     const replies = [...(waits?.replies ?? []), reply];

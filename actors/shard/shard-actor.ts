@@ -1,20 +1,20 @@
 import { decideExpiry, decideTopicsDeleted } from '../../machines/admin/offsets.ts';
-import { type LookedBack, lookedBack } from '../../machines/assignment/record-quality.ts';
+import { type QualityUpdate, recordQuality } from '../../machines/assignment/record-quality.ts';
 import {
   type ShardState as Life,
   nextShardState,
   type ShardEvent,
 } from '../../machines/charts/shard-machine.ts';
-import { Refusal } from '../../machines/model/errors.ts';
-import type { Context, GroupDecision, GroupSlot } from '../../machines/state/decision.ts';
-import { decideSearch, decideSearchOver } from '../../machines/topology/patterns.ts';
+import { ApiError } from '../../machines/model/errors.ts';
+import type { DecisionContext, GroupDecision, GroupEntry } from '../../machines/state/decision.ts';
+import { decideSearch, decideSearchFinished } from '../../machines/topology/patterns.ts';
 import { topicsChanged } from '../../machines/topology/topics-changed.ts';
 import { contextOf, type ShardEnvironment } from '../environment.ts';
 import type { ShardStatus } from '../group-coordinator.ts';
 import { type Length, Mailbox } from '../runtime/mailbox.ts';
-import type { TurnTaker } from '../runtime/scheduler.ts';
+import type { Schedulable } from '../runtime/scheduler.ts';
 import { Timers } from '../runtime/timers.ts';
-import { Carrier } from './decision-executor.ts';
+import { DecisionExecutor } from './decision-executor.ts';
 import { HeldAnswers } from './deferred-heartbeats.ts';
 import { Effects } from './effects.ts';
 import { Jobs } from './jobs.ts';
@@ -34,13 +34,13 @@ import type { TimerPurpose } from './timer-purpose.ts';
  *
  * Source: records-and-configs section 5; coordination ORD-1, ORD-2, OFF-8.
  */
-export class ShardActor implements TurnTaker {
+export class ShardActor implements Schedulable {
   readonly shard: number;
   readonly #env: ShardEnvironment;
   readonly #log: ShardLog;
   readonly #mailbox: Mailbox<Message>;
   readonly #timers: Timers<TimerPurpose>;
-  readonly #carrier: Carrier;
+  readonly #carrier: DecisionExecutor;
   readonly #held: HeldAnswers;
   #life: Life = 'initial';
 
@@ -65,15 +65,15 @@ export class ShardActor implements TurnTaker {
         metrics: env.metrics,
       }),
       patterns: env.patterns,
-      runOver: (groupId, outcome, lookBack) =>
-        this.#inside({ kind: 'runOver', groupId, outcome, lookBack }),
+      runOver: (groupId, outcome, analysis) =>
+        this.#inside({ kind: 'runOver', groupId, outcome, analysis }),
       searchOver: (groupId, outcome) => this.#inside({ kind: 'searchOver', groupId, outcome }),
     });
-    this.#carrier = new Carrier({
+    this.#carrier = new DecisionExecutor({
       env,
       log: this.#log,
       effects,
-      lookedBack: (groupId, found) => this.#inside({ kind: 'lookedBack', groupId, found }),
+      recordQuality: (groupId, found) => this.#inside({ kind: 'recordQuality', groupId, found }),
     });
     this.#held = new HeldAnswers({
       env,
@@ -98,9 +98,9 @@ export class ShardActor implements TurnTaker {
       this.#enter('LOADED');
       armLoadedTimers(this.#log.slots, this.#timers, (groupId) => contextOf(groupId, this.#env));
       this.#planSweep();
-      for (const slot of this.#log.slots.values()) {
-        if (slot.group !== undefined)
-          this.#env.watcher.groupChanged(slot.groupId, slot.group.state);
+      for (const entry of this.#log.slots.values()) {
+        if (entry.group !== undefined)
+          this.#env.watcher.groupChanged(entry.groupId, entry.group.state);
       }
       const ms = this.#env.clock.monotonicMs() - startedMs;
       this.#env.metrics.loaded(ms);
@@ -209,22 +209,22 @@ export class ShardActor implements TurnTaker {
         if (this.#timers.claim(message.fired)) this.#fired(message.fired.what);
         return;
       case 'runOver':
-        this.#held.runOver(message.groupId, message.outcome, message.lookBack);
+        this.#held.runOver(message.groupId, message.outcome, message.analysis);
         return;
-      case 'lookedBack':
-        this.#lookedBack(message.groupId, message.found);
+      case 'recordQuality':
+        this.#recordQuality(message.groupId, message.found);
         return;
       case 'searchOver':
-        this.#quietly(message.groupId, 'topics searched', null, (slot, context) =>
-          decideSearchOver(slot, message.outcome, context),
+        this.#quietly(message.groupId, 'topics searched', null, (entry, context) =>
+          decideSearchFinished(entry, message.outcome, context),
         );
         return;
       case 'topicsChanged':
         this.#topicsChanged(message.names);
         return;
       case 'topicsDeleted':
-        for (const slot of this.#log.slots.values()) {
-          this.#quietly(slot.groupId, 'topics deleted', null, (current) =>
+        for (const entry of this.#log.slots.values()) {
+          this.#quietly(entry.groupId, 'topics deleted', null, (current) =>
             current === undefined ? undefined : decideTopicsDeleted(current, message.topics),
           );
         }
@@ -238,18 +238,18 @@ export class ShardActor implements TurnTaker {
     try {
       const decision = command.decide(this.#log.get(groupId), contextOf(groupId, this.#env));
       if (decision === undefined) return;
-      const slot = this.#carrier.carryOut(command, decision);
+      const entry = this.#carrier.execute(command, decision);
       const { reply } = decision;
       if (reply.kind === 'held') this.#held.hold(groupId, reply.held, command.reply);
       else this.#carrier.answer(groupId, command, reply.value);
-      this.#held.endWaitOfTheGone(groupId, slot);
+      this.#held.endWaitOfTheGone(groupId, entry);
     } catch (cause) {
       this.#refuse(command, cause);
     }
   }
 
   #refuse(command: AnyCommand, cause: unknown): void {
-    if (cause instanceof Refusal) {
+    if (cause instanceof ApiError) {
       this.#carrier.answer(command.groupId, command, command.refuse(cause.error, cause.text));
       return;
     }
@@ -289,7 +289,7 @@ export class ShardActor implements TurnTaker {
         purpose.groupId,
         cause,
         memberId,
-        (slot, context) => slot && decide(slot, context),
+        (entry, context) => entry && decide(entry, context),
       );
     }
   }
@@ -299,34 +299,37 @@ export class ShardActor implements TurnTaker {
     groupId: string,
     cause: string,
     memberId: string | null,
-    decide: (slot: GroupSlot | undefined, context: Context) => GroupDecision<unknown> | undefined,
+    decide: (
+      entry: GroupEntry | undefined,
+      context: DecisionContext,
+    ) => GroupDecision<unknown> | undefined,
   ): void {
     try {
       const decision = decide(this.#log.get(groupId), contextOf(groupId, this.#env));
       if (decision === undefined) return;
-      const slot = this.#carrier.carryOut({ groupId, cause, memberId }, decision);
-      this.#held.endWaitOfTheGone(groupId, slot);
+      const entry = this.#carrier.execute({ groupId, cause, memberId }, decision);
+      this.#held.endWaitOfTheGone(groupId, entry);
     } catch (error) {
       this.#env.log.error({ err: error, groupId, memberId, cause }, 'Decision failed');
     }
   }
 
   #topicsChanged(names: ReadonlySet<string>): void {
-    for (const slot of this.#log.slots.values()) {
-      const soft = topicsChanged(slot, names);
-      if (soft === undefined) continue;
-      this.#log.put({ ...slot, soft });
-      if (!soft.patterns.due) continue;
-      this.#quietly(slot.groupId, 'topics changed', null, (current, context) =>
+    for (const entry of this.#log.slots.values()) {
+      const transient = topicsChanged(entry, names);
+      if (transient === undefined) continue;
+      this.#log.put({ ...entry, transient });
+      if (!transient.patterns.due) continue;
+      this.#quietly(entry.groupId, 'topics changed', null, (current, context) =>
         current === undefined ? undefined : decideSearch(current, context),
       );
     }
   }
 
-  #lookedBack(groupId: string, found: LookedBack): void {
-    const slot = this.#log.get(groupId);
-    const soft = lookedBack(slot, found);
-    if (slot !== undefined && soft !== undefined) this.#log.put({ ...slot, soft });
+  #recordQuality(groupId: string, found: QualityUpdate): void {
+    const entry = this.#log.get(groupId);
+    const transient = recordQuality(entry, found);
+    if (entry !== undefined && transient !== undefined) this.#log.put({ ...entry, transient });
   }
 
   #planSweep(): void {
@@ -334,8 +337,8 @@ export class ShardActor implements TurnTaker {
   }
 
   #sweep(): void {
-    for (const slot of this.#log.slots.values()) {
-      this.#quietly(slot.groupId, 'expired', null, (current, context) => {
+    for (const entry of this.#log.slots.values()) {
+      this.#quietly(entry.groupId, 'expired', null, (current, context) => {
         const decision = current && decideExpiry(current, context);
         if (decision?.reply.kind === 'answer')
           this.#env.metrics.offsetsExpired(decision.reply.value);
@@ -346,11 +349,11 @@ export class ShardActor implements TurnTaker {
   }
 
   /** Groups went back to what is committed: so do their timers, and whoever waits there is told to try again. */
-  #lost(decided: ReadonlyMap<string, GroupSlot | undefined>, cause: unknown): void {
+  #lost(decided: ReadonlyMap<string, GroupEntry | undefined>, cause: unknown): void {
     for (const [groupId, was] of decided) {
-      const slot = this.#log.get(groupId);
-      this.#carrier.countHurried(was, slot);
-      syncTimers(groupId, slot, was, this.#timers, contextOf(groupId, this.#env));
+      const entry = this.#log.get(groupId);
+      this.#carrier.countShortIntervalMembers(was, entry);
+      syncTimers(groupId, entry, was, this.#timers, contextOf(groupId, this.#env));
       this.#held.lose(groupId, cause);
     }
     this.#askForTurn();

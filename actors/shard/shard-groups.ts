@@ -2,7 +2,7 @@ import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { invariant } from '../../machines/model/errors.ts';
 import type { GroupState } from '../../machines/model/group.ts';
 import { NO_PATTERNS } from '../../machines/model/patterns.ts';
-import type { GroupSlot } from '../../machines/state/decision.ts';
+import type { GroupEntry } from '../../machines/state/decision.ts';
 import type { JournalEntry, RecordBatch } from '../ports.ts';
 import type { Slots } from './messages.ts';
 import type { LaterEntry } from './ordered-journal.ts';
@@ -17,7 +17,7 @@ export type Turn = {
   readonly replies: ParkedReply[];
   readonly journal: (JournalEntry | LaterEntry)[];
   /** The groups it wrote to, each as it was before its first record. */
-  readonly touched: Map<string, GroupSlot | undefined>;
+  readonly touched: Map<string, GroupEntry | undefined>;
   readonly handedOverAtMs: number;
 };
 
@@ -33,16 +33,16 @@ export class ShardState {
   /** The newest turn that wrote to a group, for answers that must not overtake it (BA-4). */
   readonly #lastTurn = new Map<string, Turn>();
 
-  get(groupId: string): GroupSlot | undefined {
+  get(groupId: string): GroupEntry | undefined {
     return this.slots.get(groupId);
   }
 
   /** A slot with neither group nor offsets is no slot. */
-  put(slot: GroupSlot): void {
+  put(entry: GroupEntry): void {
     this.slots =
-      slot.group === undefined && slot.offsets.size === 0
-        ? this.slots.delete(slot.groupId)
-        : this.slots.set(slot.groupId, slot);
+      entry.group === undefined && entry.offsets.size === 0
+        ? this.slots.delete(entry.groupId)
+        : this.slots.set(entry.groupId, entry);
   }
 
   /** Starts the turn that the next decisions belong to. */
@@ -93,18 +93,18 @@ export class ShardState {
   rollBack(nextIncarnation: () => number): Turn[] {
     const lost = this.turns.splice(0);
     for (const turn of lost.toReversed()) {
-      for (const [groupId, slot] of turn.touched) {
+      for (const [groupId, entry] of turn.touched) {
         this.slots =
-          slot === undefined ? this.slots.delete(groupId) : this.slots.set(groupId, slot);
+          entry === undefined ? this.slots.delete(groupId) : this.slots.set(groupId, entry);
       }
     }
     for (const groupId of new Set(lost.flatMap((turn) => [...turn.touched.keys()]))) {
-      const slot = this.slots.get(groupId);
-      if (slot === undefined) continue;
+      const entry = this.slots.get(groupId);
+      if (entry === undefined) continue;
       const incarnation = nextIncarnation();
-      const { patterns } = slot.soft;
-      const soft = {
-        ...slot.soft,
+      const { patterns } = entry.transient;
+      const transient = {
+        ...entry.transient,
         refreshDue: true,
         incarnation,
         run: undefined,
@@ -112,7 +112,7 @@ export class ShardState {
         patterns:
           patterns === NO_PATTERNS ? patterns : { ...patterns, due: true, searching: false },
       };
-      this.put({ ...slot, soft });
+      this.put({ ...entry, transient });
     }
     this.committed = this.slots;
     this.#lastTurn.clear();
@@ -153,15 +153,15 @@ export function countGroups(slots: Slots): {
   let simpleGroups = 0;
   let members = 0;
   let committedOffsets = 0;
-  for (const slot of slots.values()) {
-    for (const partitions of slot.offsets.values()) committedOffsets += partitions.size;
-    if (slot.group === undefined) {
+  for (const entry of slots.values()) {
+    for (const partitions of entry.offsets.values()) committedOffsets += partitions.size;
+    if (entry.group === undefined) {
       simpleGroups++;
       continue;
     }
     groups++;
-    members += slot.group.members.size;
-    groupsByState[slot.group.state]++;
+    members += entry.group.members.size;
+    groupsByState[entry.group.state]++;
   }
   return { groups, simpleGroups, members, committedOffsets, groupsByState };
 }

@@ -1,4 +1,4 @@
-import type { GroupSlot } from '../../machines/state/decision.ts';
+import type { GroupEntry } from '../../machines/state/decision.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
 import type { ShardEnvironment } from '../environment.ts';
 import { type JournalEntry, LogError, type RecordBatch } from '../ports.ts';
@@ -26,7 +26,7 @@ type ShardLogParts = {
   /** A turn is committed and its answers have left. */
   readonly committed: () => void;
   /** Groups went back to what is committed; each as it had been decided. Their answers leave after this. */
-  readonly lost: (decided: ReadonlyMap<string, GroupSlot | undefined>, cause: unknown) => void;
+  readonly lost: (decided: ReadonlyMap<string, GroupEntry | undefined>, cause: unknown) => void;
 };
 
 /**
@@ -72,12 +72,12 @@ export class ShardLog {
     return this.#state.turns.length === 0;
   }
 
-  get(groupId: string): GroupSlot | undefined {
+  get(groupId: string): GroupEntry | undefined {
     return this.#state.get(groupId);
   }
 
-  put(slot: GroupSlot): void {
-    this.#state.put(slot);
+  put(entry: GroupEntry): void {
+    this.#state.put(entry);
   }
 
   /** One operation's records as a batch that the log can take; throws `LogError` when it never could. */
@@ -91,7 +91,7 @@ export class ShardLog {
    *
    * @param before the group as it was before it.
    */
-  write(groupId: string, before: GroupSlot | undefined, batch: RecordBatch): void {
+  write(groupId: string, before: GroupEntry | undefined, batch: RecordBatch): void {
     this.#turn ??= this.#state.begin(this.#parts.env.clock.monotonicMs());
     this.#turn.batches.push(batch);
     if (!this.#turn.touched.has(groupId)) this.#turn.touched.set(groupId, before);

@@ -1,5 +1,5 @@
 import { decideLoaded } from '../../machines/heartbeat/loaded.ts';
-import type { Context, GroupSlot } from '../../machines/state/decision.ts';
+import type { DecisionContext, GroupEntry } from '../../machines/state/decision.ts';
 import type { Timers } from '../runtime/timers.ts';
 import type { Slots } from './messages.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
@@ -25,9 +25,9 @@ export function waitKey(groupId: string): string {
 export function armLoadedTimers(
   slots: Slots,
   timers: Timers<TimerPurpose>,
-  context: (groupId: string) => Context,
+  context: (groupId: string) => DecisionContext,
 ): void {
-  for (const slot of slots.values()) armGroup(slot, timers, context(slot.groupId));
+  for (const entry of slots.values()) armGroup(entry, timers, context(entry.groupId));
 }
 
 /**
@@ -36,30 +36,30 @@ export function armLoadedTimers(
  */
 export function syncTimers(
   groupId: string,
-  slot: GroupSlot | undefined,
-  decided: GroupSlot | undefined,
+  entry: GroupEntry | undefined,
+  decided: GroupEntry | undefined,
   timers: Timers<TimerPurpose>,
-  context: Context,
+  context: DecisionContext,
 ): void {
   for (const memberId of decided?.group?.members.keys() ?? []) {
-    if (slot?.group?.members.has(memberId)) continue;
+    if (entry?.group?.members.has(memberId)) continue;
     timers.cancel(sessionKey(groupId, memberId));
     timers.cancel(rebalanceKey(groupId, memberId));
   }
-  if (slot === undefined || !slot.soft.delaying) timers.cancel(delayKey(groupId));
+  if (entry === undefined || !entry.transient.delaying) timers.cancel(delayKey(groupId));
   else if (!timers.has(delayKey(groupId))) {
     timers.arm(delayKey(groupId), context.settings.initialRebalanceDelayMs, {
       type: 'initialDelay',
       groupId,
     });
   }
-  if (slot !== undefined) armGroup(slot, timers, context);
+  if (entry !== undefined) armGroup(entry, timers, context);
 }
 
 /** Arms what has to run and does not. A rebalance timer that runs for another epoch is harmless (section 10). */
-function armGroup(slot: GroupSlot, timers: Timers<TimerPurpose>, context: Context): void {
-  const { groupId } = slot;
-  for (const effect of decideLoaded(slot, context)) {
+function armGroup(entry: GroupEntry, timers: Timers<TimerPurpose>, context: DecisionContext): void {
+  const { groupId } = entry;
+  for (const effect of decideLoaded(entry, context)) {
     if (effect.type === 'armSession') {
       const key = sessionKey(groupId, effect.memberId);
       if (timers.has(key)) continue;

@@ -1,9 +1,9 @@
 import {
-  decideInitialDelayOver,
+  decideInitialDelayExpired,
   decideRebalanceExpired,
   decideSessionExpired,
 } from '../../machines/heartbeat/timeouts.ts';
-import type { Context, GroupDecision, GroupSlot } from '../../machines/state/decision.ts';
+import type { DecisionContext, GroupDecision, GroupEntry } from '../../machines/state/decision.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
 type GroupTimer = Extract<TimerPurpose, { type: 'session' | 'rebalance' | 'initialDelay' }>;
@@ -12,23 +12,26 @@ type GroupTimer = Extract<TimerPurpose, { type: 'session' | 'rebalance' | 'initi
 export function decisionOfTimer(purpose: GroupTimer): {
   readonly cause: string;
   readonly memberId: string | null;
-  readonly decide: (slot: GroupSlot, context: Context) => GroupDecision<undefined> | undefined;
+  readonly decide: (
+    entry: GroupEntry,
+    context: DecisionContext,
+  ) => GroupDecision<undefined> | undefined;
 } {
   switch (purpose.type) {
     case 'session':
       return {
         cause: 'session expired',
         memberId: purpose.memberId,
-        decide: (slot, context) => decideSessionExpired(slot, purpose.memberId, context),
+        decide: (entry, context) => decideSessionExpired(entry, purpose.memberId, context),
       };
     case 'rebalance':
       return {
         cause: 'rebalance timed out',
         memberId: purpose.memberId,
-        decide: (slot, context) =>
-          decideRebalanceExpired(slot, purpose.memberId, purpose.memberEpoch, context),
+        decide: (entry, context) =>
+          decideRebalanceExpired(entry, purpose.memberId, purpose.memberEpoch, context),
       };
     case 'initialDelay':
-      return { cause: 'initial delay over', memberId: null, decide: decideInitialDelayOver };
+      return { cause: 'initial delay over', memberId: null, decide: decideInitialDelayExpired };
   }
 }

@@ -1,5 +1,5 @@
-import { Refusal } from '../model/errors.ts';
-import type { GroupDecision, GroupSlot } from '../state/decision.ts';
+import { ApiError } from '../model/errors.ts';
+import type { GroupDecision, GroupEntry } from '../state/decision.ts';
 import { endGroup } from './end-group.ts';
 import { offsetTombstones } from './offsets.ts';
 
@@ -10,17 +10,17 @@ import { offsetTombstones } from './offsets.ts';
  *
  * Source: topology-and-admin 13; GS-4; records-and-configs EX-8, RP-1.
  */
-export function decideDelete(slot: GroupSlot | undefined): GroupDecision<undefined> {
-  if (slot === undefined || (slot.group === undefined && slot.offsets.size === 0)) {
-    throw new Refusal('GROUP_ID_NOT_FOUND', null);
+export function decideDelete(entry: GroupEntry | undefined): GroupDecision<undefined> {
+  if (entry === undefined || (entry.group === undefined && entry.offsets.size === 0)) {
+    throw new ApiError('GROUP_ID_NOT_FOUND', null);
   }
-  const state = slot.group?.state ?? 'Empty';
-  if (state !== 'Empty' && state !== 'Dead') throw new Refusal('NON_EMPTY_GROUP', null);
-  const offsets = offsetTombstones(slot);
-  const end = endGroup(slot);
+  const state = entry.group?.state ?? 'Empty';
+  if (state !== 'Empty' && state !== 'Dead') throw new ApiError('NON_EMPTY_GROUP', null);
+  const offsets = offsetTombstones(entry);
+  const end = endGroup(entry);
   return {
     records: [...offsets, ...end.records],
-    soft: end.soft,
+    transient: end.transient,
     reply: { kind: 'answer', value: undefined },
     effects: end.effects,
     because: [

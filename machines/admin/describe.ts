@@ -6,7 +6,7 @@ import type { Member } from '../model/member.ts';
 import type { Behaviour } from '../model/profile.ts';
 import { NO_TASKS_BY_ROLE, type TasksByRole } from '../model/tasks.ts';
 import type { Subtopology, TopicInfo } from '../model/topology.ts';
-import type { GroupSoft } from '../model/transient-state.ts';
+import type { GroupTransientState } from '../model/transient-state.ts';
 import type {
   DescribedAssignment,
   DescribedGroup,
@@ -16,24 +16,24 @@ import type {
   DescribedTopology,
   ListedGroup,
 } from '../state/commands.ts';
-import type { GroupSlot } from '../state/decision.ts';
-import { topologyInForce } from '../topology/resolve-topology.ts';
+import type { GroupEntry } from '../state/decision.ts';
+import { effectiveTopology } from '../topology/resolve-topology.ts';
 
 /**
  * A group as StreamsGroupDescribe shows it. Topology and subtopologies are never null: an admin client takes null
  * for an error. A ready topology shows the partition counts that were decided, any other is shown as it was sent; topics
  * that patterns match are among the sources (R-8).
  *
- * @param slot as of the last commit; must hold a streams group.
+ * @param entry as of the last commit; must hold a streams group.
  * @param options.settings the group's, which say what assignor the next run would use.
  *
  * Source: topology-and-admin 12.4 to 12.6.
  */
 export function describeGroup(
-  slot: GroupSlot,
+  entry: GroupEntry,
   options: { readonly behaviour: Behaviour; readonly settings: AssignorChoice },
 ): DescribedGroup {
-  const { group, soft } = slot;
+  const { group, transient } = entry;
   invariant(group !== undefined, '12.2.5: only a streams group is described');
   return {
     error: 'NONE',
@@ -42,10 +42,10 @@ export function describeGroup(
     groupState: group.state,
     groupEpoch: group.groupEpoch,
     assignmentEpoch: group.assignmentEpoch,
-    topology: describeTopology(group, soft, options.behaviour),
+    topology: describeTopology(group, transient, options.behaviour),
     members: [...group.members.values()]
       .sort((a, b) => byCodeUnits(a.memberId, b.memberId))
-      .map((member) => describeMember(member, group, soft)),
+      .map((member) => describeMember(member, group, transient)),
     assignorName: assignorInUse(
       options.settings,
       options.behaviour,
@@ -76,8 +76,8 @@ export function describeMissing(groupId: string): DescribedGroup {
  *
  * Source: topology-and-admin 13.
  */
-export function listGroup(slot: GroupSlot): ListedGroup | undefined {
-  const { groupId, group, offsets } = slot;
+export function listGroup(entry: GroupEntry): ListedGroup | undefined {
+  const { groupId, group, offsets } = entry;
   if (group !== undefined) {
     return { groupId, protocolType: 'streams', groupState: group.state, groupType: 'streams' };
   }
@@ -108,9 +108,13 @@ function isAmong(spellings: readonly string[], wanted: readonly string[]): boole
   return wanted.some((word) => spellings.includes(word.trim().toLowerCase()));
 }
 
-function describeTopology(group: Group, soft: GroupSoft, behaviour: Behaviour): DescribedTopology {
-  const topology = topologyInForce(group, soft);
-  const { configured } = soft;
+function describeTopology(
+  group: Group,
+  transient: GroupTransientState,
+  behaviour: Behaviour,
+): DescribedTopology {
+  const topology = effectiveTopology(group, transient);
+  const { configured } = transient;
   if (topology === undefined) return { epoch: 0, subtopologies: [] };
   const isReady =
     configured !== undefined &&
@@ -156,8 +160,12 @@ function describeSubtopology(
   };
 }
 
-function describeMember(member: Member, group: Group, soft: GroupSoft): DescribedMember {
-  const reported = soft.members.get(member.memberId);
+function describeMember(
+  member: Member,
+  group: Group,
+  transient: GroupTransientState,
+): DescribedMember {
+  const reported = transient.members.get(member.memberId);
   const target = group.targets.get(member.memberId) ?? NO_TASKS_BY_ROLE;
   return {
     memberId: member.memberId,

@@ -1,11 +1,11 @@
-import type { FurthestOffsets, PartitionsAsked } from '../state/commands.ts';
-import type { GroupSlot } from '../state/decision.ts';
+import type { MaxOffsets, RequestedPartitions } from '../state/commands.ts';
+import type { GroupEntry } from '../state/decision.ts';
 
 /** The furthest offset committed to each partition asked for, over all these groups; -1 where none has committed. */
-export function furthestOffsets(
-  slots: Iterable<GroupSlot>,
-  asked: readonly PartitionsAsked[],
-): FurthestOffsets {
+export function maxOffsets(
+  slots: Iterable<GroupEntry>,
+  asked: readonly RequestedPartitions[],
+): MaxOffsets {
   const furthest = asked.map(({ partitions }) => partitions.map(() => -1n));
   for (const { offsets } of slots) {
     for (const [topicAt, { name, partitions }] of asked.entries()) {
@@ -22,7 +22,7 @@ export function furthestOffsets(
 }
 
 /** The furthest of both, at each partition; both were asked the same. */
-export function furtherOf(one: FurthestOffsets, other: FurthestOffsets): FurthestOffsets {
+export function mergeMaxOffsets(one: MaxOffsets, other: MaxOffsets): MaxOffsets {
   return one.map((partitions, topicAt) =>
     partitions.map((offset, at) => {
       const second = other[topicAt]?.[at] ?? -1n;

@@ -1,4 +1,4 @@
-import { emptySlot } from '../model/empty.ts';
+import { emptyGroupEntry } from '../model/empty.ts';
 import type { ErrorName } from '../model/errors.ts';
 import type { CommittedOffset, Group } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
@@ -7,16 +7,16 @@ import type { CoordinatorSettings } from '../model/settings.ts';
 import { type TopicsView, UNKNOWN_TOPIC } from '../model/topics.ts';
 import type { Topology } from '../model/topology.ts';
 import type {
-  CommitAnswer,
   CommitRequest,
-  OffsetDeleteAnswer,
+  CommitResponse,
   OffsetDeleteRequest,
-  OffsetFetchAnswer,
+  OffsetDeleteResponse,
   OffsetFetchRequest,
+  OffsetFetchResponse,
 } from '../state/commands.ts';
-import type { Context, GroupDecision, GroupSlot } from '../state/decision.ts';
+import type { DecisionContext, GroupDecision, GroupEntry } from '../state/decision.ts';
 import type { OffsetCommitRecord } from '../state/records.ts';
-import { isUnresolved, topologyInForce } from '../topology/resolve-topology.ts';
+import { effectiveTopology, isUnresolved } from '../topology/resolve-topology.ts';
 import { endGroup } from './end-group.ts';
 
 /** From here on a commit is told of epochs, and a member may commit with its epoch. */
@@ -30,19 +30,19 @@ const MEMBER_EPOCH_TRANSACTION_VERSION = 6;
  *
  * Source: topology-and-admin 13.2, 13.3; OFF-C1 to OFF-C6.
  */
-export function judgeCommit(
-  slot: GroupSlot | undefined,
+export function validateCommit(
+  entry: GroupEntry | undefined,
   request: CommitRequest,
   topics: TopicsView,
   coordinator: Pick<CoordinatorSettings, 'offsetMetadataMaxBytes'>,
-): CommitAnswer {
+): CommitResponse {
   const exists = existingPartitions(topics);
   const existing = request.topics.flatMap(({ name, partitions }) =>
     partitions
       .filter(({ partition }) => exists(name, partition))
       .map(({ partition }) => ({ topic: name, partition })),
   );
-  const committer = existing.length === 0 ? 'NONE' : judgeCommitter(slot, request, existing);
+  const committer = existing.length === 0 ? 'NONE' : judgeCommitter(entry, request, existing);
   const judge = (topic: string, partition: number, metadata: string): ErrorName => {
     if (!exists(topic, partition)) return 'UNKNOWN_TOPIC_OR_PARTITION';
     if (committer !== 'NONE') return committer;
@@ -63,15 +63,15 @@ export function judgeCommit(
 }
 
 /**
- * A commit of offsets, answered as {@link judgeCommit} says; what is accepted is stored as it came, negative offsets
+ * A commit of offsets, answered as {@link validateCommit} says; what is accepted is stored as it came, negative offsets
  * too. A commit without a member to an id that holds nothing makes it a simple group.
  */
 export function decideCommit(
-  slot: GroupSlot | undefined,
+  entry: GroupEntry | undefined,
   request: CommitRequest,
-  context: Pick<Context, 'nowMs' | 'topics' | 'coordinator'>,
-): GroupDecision<CommitAnswer> {
-  const answer = judgeCommit(slot, request, context.topics, context.coordinator);
+  context: Pick<DecisionContext, 'nowMs' | 'topics' | 'coordinator'>,
+): GroupDecision<CommitResponse> {
+  const answer = validateCommit(entry, request, context.topics, context.coordinator);
   const { retentionMs } = request;
   const expires = retentionMs !== undefined;
   const expireTimestampMs = expires
@@ -94,7 +94,7 @@ export function decideCommit(
   );
   return {
     records,
-    soft: (slot ?? emptySlot(request.groupId)).soft,
+    transient: (entry ?? emptyGroupEntry(request.groupId)).transient,
     reply: { kind: 'answer', value: answer },
     effects: [],
     because: [],
@@ -107,26 +107,29 @@ export function decideCommit(
  *
  * Source: topology-and-admin 13.4; OFF-C7.
  */
-export function judgeFetch(slot: GroupSlot | undefined, request: OffsetFetchRequest): ErrorName {
-  if (slot?.group === undefined) return 'NONE';
+export function validateFetch(
+  entry: GroupEntry | undefined,
+  request: OffsetFetchRequest,
+): ErrorName {
+  if (entry?.group === undefined) return 'NONE';
   if (request.memberId === null && request.memberEpoch < 0) return 'NONE';
-  const member = request.memberId === null ? undefined : slot.group.members.get(request.memberId);
+  const member = request.memberId === null ? undefined : entry.group.members.get(request.memberId);
   if (member === undefined) return 'UNKNOWN_MEMBER_ID';
   return member.memberEpoch === request.memberEpoch ? 'NONE' : 'STALE_MEMBER_EPOCH';
 }
 
 /** The committed offsets asked for, or all of them, sorted; -1 where there is none. A refused fetch names no topic. */
 export function fetchOffsets(
-  slot: GroupSlot | undefined,
+  entry: GroupEntry | undefined,
   request: OffsetFetchRequest,
-): OffsetFetchAnswer {
-  const error = judgeFetch(slot, request);
+): OffsetFetchResponse {
+  const error = validateFetch(entry, request);
   if (error !== 'NONE') return { error, topics: [] };
-  const wanted = request.topics ?? (slot === undefined ? [] : committedPartitions(slot));
+  const wanted = request.topics ?? (entry === undefined ? [] : committedPartitions(entry));
   return {
     error,
     topics: wanted.map(({ name, partitions }) => {
-      const committed = slot?.offsets.get(name);
+      const committed = entry?.offsets.get(name);
       return {
         name,
         partitions: partitions.map((partition) => {
@@ -150,17 +153,17 @@ export function fetchOffsets(
  *
  * Source: topology-and-admin 13; OFF-C8.
  */
-export function judgeOffsetDelete(
-  slot: GroupSlot | undefined,
+export function validateOffsetDelete(
+  entry: GroupEntry | undefined,
   request: OffsetDeleteRequest,
   topics: TopicsView,
-): OffsetDeleteAnswer {
+): OffsetDeleteResponse {
   if (request.groupId === '') return { error: 'INVALID_GROUP_ID', topics: [] };
-  if (slot === undefined || (slot.group === undefined && slot.offsets.size === 0)) {
+  if (entry === undefined || (entry.group === undefined && entry.offsets.size === 0)) {
     return { error: 'GROUP_ID_NOT_FOUND', topics: [] };
   }
   const exists = existingPartitions(topics);
-  const isSubscribed = subscriptionOf(slot);
+  const isSubscribed = subscriptionOf(entry);
   return {
     error: 'NONE',
     topics: request.topics.map(({ name, partitions }) => ({
@@ -173,21 +176,23 @@ export function judgeOffsetDelete(
   };
 }
 
-/** A deletion of offsets, answered as {@link judgeOffsetDelete} says. */
+/** A deletion of offsets, answered as {@link validateOffsetDelete} says. */
 export function decideOffsetDelete(
-  slot: GroupSlot | undefined,
+  entry: GroupEntry | undefined,
   request: OffsetDeleteRequest,
-  context: Pick<Context, 'topics'>,
-): GroupDecision<OffsetDeleteAnswer> {
-  const answer = judgeOffsetDelete(slot, request, context.topics);
+  context: Pick<DecisionContext, 'topics'>,
+): GroupDecision<OffsetDeleteResponse> {
+  const answer = validateOffsetDelete(entry, request, context.topics);
   const records = answer.topics.flatMap(({ name, partitions }) =>
     partitions
-      .filter(({ partition, error }) => error === 'NONE' && slot?.offsets.get(name)?.has(partition))
+      .filter(
+        ({ partition, error }) => error === 'NONE' && entry?.offsets.get(name)?.has(partition),
+      )
       .map(({ partition }) => tombstone(request.groupId, name, partition)),
   );
   return {
     records,
-    soft: (slot ?? emptySlot(request.groupId)).soft,
+    transient: (entry ?? emptyGroupEntry(request.groupId)).transient,
     reply: { kind: 'answer', value: answer },
     effects: [],
     because: records.length === 0 ? [] : [`Offsets deleted on request: ${records.length}`],
@@ -204,26 +209,26 @@ export function decideOffsetDelete(
  * Source: records-and-configs EX-1 to EX-5.
  */
 export function decideExpiry(
-  slot: GroupSlot,
-  context: Pick<Context, 'nowMs' | 'coordinator'>,
+  entry: GroupEntry,
+  context: Pick<DecisionContext, 'nowMs' | 'coordinator'>,
 ): GroupDecision<number> | undefined {
-  const isSubscribed = subscriptionOf(slot);
+  const isSubscribed = subscriptionOf(entry);
   const retentionMs = context.coordinator.offsetsRetentionMs;
   const hasExpired = (topic: string, { expireTimestampMs, commitTimestampMs }: CommittedOffset) =>
     !isSubscribed(topic) &&
     context.nowMs >= (expireTimestampMs >= 0 ? expireTimestampMs : commitTimestampMs + retentionMs);
-  const all = offsetsInOrder(slot);
+  const all = offsetsInOrder(entry);
   const expired = all.filter(({ topic, committed }) => hasExpired(topic, committed));
-  const records = expired.map(({ topic, partition }) => tombstone(slot.groupId, topic, partition));
+  const records = expired.map(({ topic, partition }) => tombstone(entry.groupId, topic, partition));
   const isOver =
-    slot.group?.state === 'Empty' &&
+    entry.group?.state === 'Empty' &&
     expired.length === all.length &&
     context.coordinator.offsetsAreElsewhere !== true;
   if (records.length === 0 && !isOver) return undefined;
-  const end = isOver ? endGroup(slot) : { records: [], soft: slot.soft, effects: [] };
+  const end = isOver ? endGroup(entry) : { records: [], transient: entry.transient, effects: [] };
   return {
     records: [...records, ...end.records],
-    soft: end.soft,
+    transient: end.transient,
     reply: { kind: 'answer', value: records.length },
     effects: end.effects,
     because: [
@@ -242,20 +247,20 @@ export function decideExpiry(
  * Source: records-and-configs EX-7.
  */
 export function decideTopicsDeleted(
-  slot: GroupSlot,
+  entry: GroupEntry,
   topics: readonly { readonly name: string; readonly topicId: string }[],
 ): GroupDecision<number> | undefined {
   const deleted = new Map(topics.map(({ name, topicId }) => [name, topicId]));
-  const records = offsetsInOrder(slot)
+  const records = offsetsInOrder(entry)
     .filter(({ topic, committed }) => {
       if (!deleted.has(topic)) return false;
       return committed.topicId === UNKNOWN_TOPIC || committed.topicId === deleted.get(topic);
     })
-    .map(({ topic, partition }) => tombstone(slot.groupId, topic, partition));
+    .map(({ topic, partition }) => tombstone(entry.groupId, topic, partition));
   if (records.length === 0) return undefined;
   return {
     records,
-    soft: slot.soft,
+    transient: entry.transient,
     reply: { kind: 'answer', value: records.length },
     effects: [],
     because: [`Offsets dropped with their topics: ${records.length}`],
@@ -263,24 +268,24 @@ export function decideTopicsDeleted(
 }
 
 /** Tombstones of all of a slot's offsets, by topic and partition (EX-8). */
-export function offsetTombstones(slot: GroupSlot): readonly OffsetCommitRecord[] {
-  return offsetsInOrder(slot).map(({ topic, partition }) =>
-    tombstone(slot.groupId, topic, partition),
+export function offsetTombstones(entry: GroupEntry): readonly OffsetCommitRecord[] {
+  return offsetsInOrder(entry).map(({ topic, partition }) =>
+    tombstone(entry.groupId, topic, partition),
   );
 }
 
 /** One error for everything a commit brings (13.2, 13.3), or NONE. */
 function judgeCommitter(
-  slot: GroupSlot | undefined,
+  entry: GroupEntry | undefined,
   request: CommitRequest,
   existing: readonly { readonly topic: string; readonly partition: number }[],
 ): ErrorName {
   const { memberId, memberEpoch, transactional, apiVersion } = request;
-  const group = slot?.group;
+  const group = entry?.group;
   if (group === undefined) {
     if (memberEpoch < 0) return 'NONE';
     // A simple group exists, but nobody is a member of it.
-    if (slot !== undefined && slot.offsets.size > 0) return 'UNKNOWN_MEMBER_ID';
+    if (entry !== undefined && entry.offsets.size > 0) return 'UNKNOWN_MEMBER_ID';
     return knowsEpochs(request) ? 'GROUP_ID_NOT_FOUND' : 'ILLEGAL_GENERATION';
   }
   if (memberEpoch < 0 && group.members.size === 0) return 'NONE';
@@ -290,7 +295,7 @@ function judgeCommitter(
   if (member === undefined) return 'UNKNOWN_MEMBER_ID';
   if (!transactional && apiVersion < MEMBER_EPOCH_COMMIT_VERSION) return 'UNSUPPORTED_VERSION';
   if (memberEpoch === member.memberEpoch) return 'NONE';
-  const topology = slot && topologyInForce(group, slot.soft);
+  const topology = entry && effectiveTopology(group, entry.transient);
   const isCurrent =
     memberEpoch < member.memberEpoch &&
     existing.every(({ topic, partition }) =>
@@ -334,11 +339,11 @@ function hasOwnedSince(
  * Says of a topic whether its offsets are in use: what the topology of a group with members reads (EX-3, OFF-C8). While
  * it is not known what patterns stand for, it may be any topic.
  */
-function subscriptionOf(slot: GroupSlot): (topic: string) => boolean {
-  const group: Group | undefined = slot.group;
+function subscriptionOf(entry: GroupEntry): (topic: string) => boolean {
+  const group: Group | undefined = entry.group;
   if (group === undefined || group.state === 'Empty' || group.state === 'Dead') return () => false;
-  if (isUnresolved(group, slot.soft)) return () => true;
-  const topics = new Set(topologyInForce(group, slot.soft)?.subtopologies.flatMap(readsOf));
+  if (isUnresolved(group, entry.transient)) return () => true;
+  const topics = new Set(effectiveTopology(group, entry.transient)?.subtopologies.flatMap(readsOf));
   return (topic) => topics.has(topic);
 }
 
@@ -355,9 +360,9 @@ function existingPartitions(topics: TopicsView): (topic: string, partition: numb
 }
 
 function committedPartitions(
-  slot: GroupSlot,
+  entry: GroupEntry,
 ): readonly { readonly name: string; readonly partitions: readonly number[] }[] {
-  return [...slot.offsets]
+  return [...entry.offsets]
     .sort(([a], [b]) => byCodeUnits(a, b))
     .map(([name, partitions]) => ({
       name,
@@ -365,14 +370,14 @@ function committedPartitions(
     }));
 }
 
-function offsetsInOrder(slot: GroupSlot): readonly {
+function offsetsInOrder(entry: GroupEntry): readonly {
   readonly topic: string;
   readonly partition: number;
   readonly committed: CommittedOffset;
 }[] {
-  return committedPartitions(slot).flatMap(({ name, partitions }) =>
+  return committedPartitions(entry).flatMap(({ name, partitions }) =>
     partitions.flatMap((partition) => {
-      const committed = slot.offsets.get(name)?.get(partition);
+      const committed = entry.offsets.get(name)?.get(partition);
       return committed === undefined ? [] : [{ topic: name, partition, committed }];
     }),
   );

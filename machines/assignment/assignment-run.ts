@@ -2,9 +2,9 @@ import type { RunProblem } from '../model/assignment.ts';
 import type { Group } from '../model/group.ts';
 import type { GroupSettings } from '../model/settings.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
-import type { GroupSoft } from '../model/transient-state.ts';
-import type { AssignmentRun, Context } from '../state/decision.ts';
-import type { Draft } from '../state/decision-builder.ts';
+import type { GroupTransientState } from '../model/transient-state.ts';
+import type { AssignmentRun, DecisionContext } from '../state/decision.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignorInUse } from './assignor-in-use.ts';
 
 /** Why a due target is not computed now; each one shows as status ASSIGNMENT_DELAYED (ASG-2). */
@@ -16,17 +16,18 @@ export type Delay = 'initialDelay' | 'interval' | 'runInFlight' | 'runFailed';
  */
 export function delayOf(
   group: Group,
-  soft: GroupSoft,
+  transient: GroupTransientState,
   settings: GroupSettings,
   nowMs: number,
 ): Delay | undefined {
   const { assignmentIntervalMs } = settings;
   const isWithin = (sinceMs: number): boolean =>
     nowMs >= sinceMs && nowMs - sinceMs < assignmentIntervalMs;
-  if (soft.delaying) return 'initialDelay';
+  if (transient.delaying) return 'initialDelay';
   if (group.assignmentTimestampMs !== 0 && isWithin(group.assignmentTimestampMs)) return 'interval';
-  if (soft.run !== undefined) return 'runInFlight';
-  if (soft.runFailedAtMs !== undefined && isWithin(soft.runFailedAtMs)) return 'runFailed';
+  if (transient.run !== undefined) return 'runInFlight';
+  if (transient.runFailedAtMs !== undefined && isWithin(transient.runFailedAtMs))
+    return 'runFailed';
   return undefined;
 }
 
@@ -37,20 +38,20 @@ export function delayOf(
  * @returns the number of the run.
  */
 export function startRun(
-  draft: Draft,
+  builder: DecisionBuilder,
   configured: ConfiguredTopology,
   settings: GroupSettings,
   waitingMemberId: string | undefined,
 ): number {
-  const { group, soft } = draft;
+  const { group, transient } = builder;
   const run: AssignmentRun = {
-    incarnation: soft.incarnation,
-    run: soft.nextRun,
+    incarnation: transient.incarnation,
+    run: transient.nextRun,
     groupEpoch: group.groupEpoch,
-    problem: snapshot(draft, configured, settings),
+    problem: snapshot(builder, configured, settings),
   };
-  draft.change({
-    nextRun: soft.nextRun + 1,
+  builder.updateTransient({
+    nextRun: transient.nextRun + 1,
     run: {
       run: run.run,
       groupEpoch: group.groupEpoch,
@@ -59,28 +60,31 @@ export function startRun(
       waitingMemberId,
     },
   });
-  draft.cause({ type: 'startRun', run });
+  builder.addEffect({ type: 'startRun', run });
   return run.run;
 }
 
 /** Lets the assignor get ready for a run that is due and has to wait. */
-export function prepareRun(draft: Draft, configured: ConfiguredTopology): void {
-  draft.cause({ type: 'prepareRun', problem: snapshot(draft, configured, draft.context.settings) });
+export function prepareRun(builder: DecisionBuilder, configured: ConfiguredTopology): void {
+  builder.addEffect({
+    type: 'prepareRun',
+    problem: snapshot(builder, configured, builder.context.settings),
+  });
 }
 
 function snapshot(
-  { group, soft, context }: Draft,
+  { group, transient, context }: DecisionBuilder,
   configured: ConfiguredTopology,
   settings: GroupSettings,
 ): RunProblem {
-  return problemOf({ group, soft }, configured, { settings, behaviour: context.behaviour });
+  return problemOf({ group, transient }, configured, { settings, behaviour: context.behaviour });
 }
 
 /** The assignor's input: what every member has now, not what it is to have (ASG-7). */
 export function problemOf(
-  { group, soft }: { readonly group: Group; readonly soft: GroupSoft },
+  { group, transient }: { readonly group: Group; readonly transient: GroupTransientState },
   configured: ConfiguredTopology,
-  { settings, behaviour }: Pick<Context, 'settings' | 'behaviour'>,
+  { settings, behaviour }: Pick<DecisionContext, 'settings' | 'behaviour'>,
 ): RunProblem {
   const { assignToStaleMembers, placeAsKafka } = behaviour;
   const { assignorMissing } = settings;
@@ -91,7 +95,7 @@ export function problemOf(
     topologyEpoch: configured.topologyEpoch,
     subtopologies: configured.subtopologies,
     members: group.members,
-    reports: soft.members,
+    reports: transient.members,
     targets: group.targets,
     group,
     numStandbyReplicas: settings.numStandbyReplicas,

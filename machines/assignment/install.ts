@@ -1,24 +1,24 @@
-import { sayMoves } from '../explain/explain-moves.ts';
-import { atOnce } from '../lib/run-to-completion.ts';
+import { explainTargetChanges } from '../explain/explain-moves.ts';
+import { runToCompletion } from '../lib/run-to-completion.ts';
 import type { TargetChange } from '../model/assignment-analysis.ts';
 import type { Group } from '../model/group.ts';
 import type { TasksByRole } from '../model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import type { RunInFlight } from '../model/transient-state.ts';
 import type { RunOutcome } from '../state/decision.ts';
-import type { Draft } from '../state/decision-builder.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
 import type { NewTarget, PreparedTarget } from '../state/new-target.ts';
 import { type TargetsOfGroup, targetsChanged, tasksChanged } from '../state/off-target.ts';
 import { byMember, newTarget, noteChange, prepareTarget, recordsOf } from './prepare-target.ts';
 
 /** The empty target that a topology which is not ready gives everybody (ASG-9, TOP-13). */
-export function installNothing(draft: Draft): void {
-  const { group } = draft;
+export function installEmptyTarget(builder: DecisionBuilder): void {
+  const { group } = builder;
   const changes: TargetChange[] = [];
   for (const memberId of group.members.keys()) {
     noteChange(changes, memberId, group.targets.get(memberId), NO_TASKS_BY_ROLE);
   }
-  install(draft, group.groupEpoch, newTarget(group, changes.sort(byMember)));
+  install(builder, group.groupEpoch, newTarget(group, changes.sort(byMember)));
 }
 
 /**
@@ -27,15 +27,15 @@ export function installNothing(draft: Draft): void {
  * was prepared, it costs what changed since; the records are made again where somebody came or went.
  */
 export function installResult(
-  draft: Draft,
+  builder: DecisionBuilder,
   run: RunInFlight,
   outcome: Extract<RunOutcome, { kind: 'assigned' }>,
 ): void {
-  const { groupEpoch, problem, result, looksBack } = outcome;
-  const prepared = outcome.prepared ?? atOnce(prepareTarget(problem.group, result));
-  const assignor = result.standIn?.assignor ?? problem.assignor;
-  const target = withWhatCameSince(prepared, draft.group, run);
-  install(draft, groupEpoch, target, looksBack === true ? assignor : undefined);
+  const { groupEpoch, problem, result, hasPendingAnalysis } = outcome;
+  const prepared = outcome.prepared ?? runToCompletion(prepareTarget(problem.group, result));
+  const assignor = result.fallback?.assignor ?? problem.assignor;
+  const target = withWhatCameSince(prepared, builder.group, run);
+  install(builder, groupEpoch, target, hasPendingAnalysis === true ? assignor : undefined);
 }
 
 /** A prepared target for the group as it is now. */
@@ -99,22 +99,22 @@ function withValues(
  * @param assignor whose run is being looked back on; undefined: nothing will be known of it.
  */
 function install(
-  draft: Draft,
+  builder: DecisionBuilder,
   assignmentEpoch: number,
   { changes, records, made }: NewTarget,
   assignor?: string,
 ): void {
-  const { groupId } = draft.group;
-  draft.writeTargets(records, made);
-  draft.write({
+  const { groupId } = builder.group;
+  builder.writeTargets(records, made);
+  builder.write({
     type: 'targetMetadata',
     groupId,
-    value: { assignmentEpoch, assignmentTimestampMs: draft.context.nowMs },
+    value: { assignmentEpoch, assignmentTimestampMs: builder.context.nowMs },
   });
-  draft.change({ targetFigures: undefined });
-  if (assignor === undefined) sayMoves(draft, changes);
+  builder.updateTransient({ targetQuality: undefined });
+  if (assignor === undefined) explainTargetChanges(builder, changes);
   else {
-    const { incarnation } = draft.soft;
-    draft.tellLater({ assignor, changes, incarnation, group: draft.group });
+    const { incarnation } = builder.transient;
+    builder.explainLater({ assignor, changes, incarnation, group: builder.group });
   }
 }

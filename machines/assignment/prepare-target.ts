@@ -1,6 +1,6 @@
 import type { GroupResult } from '../model/assignment.ts';
 import type { TargetChange } from '../model/assignment-analysis.ts';
-import { NumberedTargets, NumberedTasks } from '../model/encoded-tasks.ts';
+import { EncodedTargets, EncodedTasks } from '../model/encoded-tasks.ts';
 import type { Group } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import { sameTasksByRole } from '../model/task-list.ts';
@@ -25,7 +25,7 @@ export function* prepareTarget(
   const changes: TargetChange[] = [];
   for (let at = 0; at < memberIds.length; at++) {
     const before = installed[at];
-    const isSame = before && found instanceof NumberedTargets && found.isSame(at, before);
+    const isSame = before && found instanceof EncodedTargets && found.isSame(at, before);
     if (!isSame) {
       noteChange(changes, memberIds[at] as string, before, found.at(at) ?? NO_TASKS_BY_ROLE);
     }
@@ -77,5 +77,5 @@ export function recordsOf(groupId: string, changes: readonly TargetChange[]): Ma
 /** The lists of all members belong to targets that are all of one run; else each keeps its own. */
 function letGo(changes: readonly TargetChange[], memberCount: number): void {
   if (changes.length >= memberCount) return;
-  for (const { after } of changes) if (after instanceof NumberedTasks) after.letGo();
+  for (const { after } of changes) if (after instanceof EncodedTasks) after.letGo();
 }

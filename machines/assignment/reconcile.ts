@@ -38,7 +38,7 @@ export type Reconciled = {
 };
 
 /** The member is through with the target of that epoch: nothing is left to reconcile (REC-1). */
-export function isThroughWith(member: Member, assignmentEpoch: number): boolean {
+export function isReconciledTo(member: Member, assignmentEpoch: number): boolean {
   return member.state === 'stable' && member.memberEpoch === assignmentEpoch;
 }
 
@@ -48,7 +48,7 @@ export function isThroughWith(member: Member, assignmentEpoch: number): boolean 
  */
 export function reconcile(input: Reconciliation): Reconciled {
   const { member, assignmentEpoch, owned } = input;
-  if (isThroughWith(member, assignmentEpoch)) return unchanged(member);
+  if (isReconciledTo(member, assignmentEpoch)) return unchanged(member);
   switch (member.state) {
     case 'stable':
     case 'unreleasedTasks':

@@ -1,17 +1,17 @@
-import { atOnce } from '../lib/run-to-completion.ts';
+import { runToCompletion } from '../lib/run-to-completion.ts';
 import {
-  type LookBack,
+  type AssignmentAnalysis,
   MOVED_TASKS_MAX,
   type MovedTasks,
+  type PendingExplanation,
   type TargetChange,
   type TargetReport,
-  type Untold,
 } from '../model/assignment-analysis.ts';
 import { countTasks, hasTask, nameTasks, taskKeys } from '../model/task-list.ts';
 import { NO_TASKS, type TaskList } from '../model/tasks.ts';
-import type { Draft } from '../state/decision-builder.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { findMoves, type Way, type WhyIn } from './moves.ts';
-import { reasonWords } from './reason-text.ts';
+import { reasonText } from './reason-text.ts';
 
 /** Lines of one target in the journal; a count stands for the rest. */
 export const LINES_MAX = 20;
@@ -19,7 +19,7 @@ export const LINES_MAX = 20;
 const TASKS_NAMED = 20;
 
 /** What a run that a target comes from says of it, and whose it was. */
-export type ToldRun = { readonly assignor: string; readonly lookBack: LookBack };
+export type ToldRun = { readonly assignor: string; readonly analysis: AssignmentAnalysis };
 
 /** What the journal is told of a target. */
 export type ToldTarget = {
@@ -28,19 +28,22 @@ export type ToldTarget = {
 };
 
 /** Tells of a target, with reasons if there are any; stops now and then, as {@link findMoves}. */
-export function* tellTarget(
-  { assignor, changes, group }: Untold,
-  lookBack: LookBack | undefined,
+export function* explainTarget(
+  { assignor, changes, group }: PendingExplanation,
+  analysis: AssignmentAnalysis | undefined,
 ): Generator<void, ToldTarget> {
   const because: string[] = [];
-  const teller = { group, say: (words: string) => void because.push(words) };
-  const report = yield* tellMoves(teller, changes, lookBack && { assignor, lookBack });
+  const teller = { group, explain: (words: string) => void because.push(words) };
+  const report = yield* tellMoves(teller, changes, analysis && { assignor, analysis });
   return { because, report };
 }
 
 /** Says in one go what moves; for a target whose run nobody looks back on. */
-export function sayMoves(draft: Draft, changes: readonly TargetChange[]): void {
-  atOnce(tellMoves(draft, changes, undefined));
+export function explainTargetChanges(
+  builder: DecisionBuilder,
+  changes: readonly TargetChange[],
+): void {
+  runToCompletion(tellMoves(builder, changes, undefined));
 }
 
 /**
@@ -49,18 +52,18 @@ export function sayMoves(draft: Draft, changes: readonly TargetChange[]): void {
  * back for the journal.
  */
 export function* tellMoves(
-  draft: Pick<Draft, 'group' | 'say'>,
+  builder: Pick<DecisionBuilder, 'group' | 'explain'>,
   changes: readonly TargetChange[],
   run: ToldRun | undefined,
 ): Generator<void, TargetReport | undefined> {
-  const head = `Target of epoch ${draft.group.assignmentEpoch}`;
+  const head = `Target of epoch ${builder.group.assignmentEpoch}`;
   const enough = { ways: LINES_MAX, tasks: MOVED_TASKS_MAX };
-  const { ways, taskCount } = yield* findMoves(changes, whyOfRun(draft, run), enough);
+  const { ways, taskCount } = yield* findMoves(changes, whyOfRun(builder, run), enough);
   const moves = ways.map(
     (way): Move => ({ tasks: way.tasks, words: (isOne) => wayWords(way, isOne, run) }),
   );
-  if (taskCount === 0) draft.say(`${head}: nothing moves`);
-  sayLines(draft, head, moves, taskCount - countAll(moves));
+  if (taskCount === 0) builder.explain(`${head}: nothing moves`);
+  sayLines(builder, head, moves, taskCount - countAll(moves));
   return run && reportOf(run, ways, taskCount);
 }
 
@@ -70,17 +73,17 @@ export function* tellMoves(
  * @param more how many tasks there are beside those of `moves`.
  */
 export function sayLines(
-  draft: Pick<Draft, 'say'>,
+  builder: Pick<DecisionBuilder, 'explain'>,
   head: string,
   moves: readonly Move[],
   more = 0,
 ): void {
   for (const { tasks, words } of moves.slice(0, LINES_MAX)) {
     const [before, after] = words(countTasks(tasks) === 1);
-    draft.say(`${head}: ${before}${nameTasks(tasks, TASKS_NAMED)} ${after}`);
+    builder.explain(`${head}: ${before}${nameTasks(tasks, TASKS_NAMED)} ${after}`);
   }
   const unsaid = countAll(moves.slice(LINES_MAX)) + more;
-  if (unsaid > 0) draft.say(`${head}: and ${unsaid} more ${unsaid === 1 ? 'move' : 'moves'}`);
+  if (unsaid > 0) builder.explain(`${head}: and ${unsaid} more ${unsaid === 1 ? 'move' : 'moves'}`);
 }
 
 /** Tasks that go the same way, and the words before and after them. */
@@ -90,9 +93,9 @@ export type Move = {
 };
 
 /** What the run says of a task that is new to its member; where it is not new, whether the member has it. */
-function whyOfRun({ group }: Pick<Draft, 'group'>, run: ToldRun | undefined): WhyIn {
+function whyOfRun({ group }: Pick<DecisionBuilder, 'group'>, run: ToldRun | undefined): WhyIn {
   if (run === undefined) return () => () => undefined;
-  const { reasons } = run.lookBack;
+  const { reasons } = run.analysis;
   return (memberId, role, subtopologyId) => {
     const held = group.members.get(memberId)?.assigned[role] ?? NO_TASKS;
     const reasonOf =
@@ -118,9 +121,9 @@ function whyWords({ role, to, why }: Way, isOne: boolean, run: ToldRun | undefin
   if (to === undefined) return role === 'standby' ? ': there are to be fewer' : '';
   if (why === undefined || run === undefined) return '';
   if (why === 'held') return `: ${to} has ${isOne ? 'it' : 'them'} already`;
-  const { tasks, statefulTasks, sharers } = run.lookBack.figures;
+  const { tasks, statefulTasks, sharers } = run.analysis.figures;
   const shares = { statefulShare: statefulTasks / sharers, activeShare: tasks / sharers };
-  return `: ${reasonWords(why, { assignor: run.assignor, to, isOne, ...shares })}`;
+  return `: ${reasonText(why, { assignor: run.assignor, to, isOne, ...shares })}`;
 }
 
 function reportOf(run: ToldRun, ways: readonly Way[], taskCount: number): TargetReport {
@@ -136,7 +139,7 @@ function reportOf(run: ToldRun, ways: readonly Way[], taskCount: number): Target
   }
   return {
     assignor: run.assignor,
-    figures: run.lookBack.figures,
+    figures: run.analysis.figures,
     moves,
     movesLeftOut: taskCount - (MOVED_TASKS_MAX - room),
   };

@@ -4,11 +4,11 @@ import type { Member } from '../model/member.ts';
 import { forEachTask, nameTasks, subtractTasks, taskKey, unionTasks } from '../model/task-list.ts';
 import type { TaskList, TasksByRole } from '../model/tasks.ts';
 import { ROLES } from '../model/tasks.ts';
-import type { Draft } from '../state/decision-builder.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
 
 /** Says in words what a step did to a member: what it got, what it owes, for whom it waits. Nothing if it goes on as before. */
-export function sayReconciled(
-  draft: Draft,
+export function explainReconciliation(
+  builder: DecisionBuilder,
   before: Member,
   after: Member,
   waitingFor: TasksByRole,
@@ -21,25 +21,27 @@ export function sayReconciled(
   for (const role of ROLES) {
     const gained = subtractTasks<TaskList[number]>(after.assigned[role], before.assigned[role]);
     if (gained.length > 0) {
-      draft.say(`${memberId} gets ${ROLE_WORDS[role]}${nameTasks(gained)}`);
+      builder.explain(`${memberId} gets ${ROLE_WORDS[role]}${nameTasks(gained)}`);
     }
   }
   if (after.state === 'unrevokedTasks') {
     const owed = all(after.pendingRevocation);
-    draft.say(`${memberId} must give up ${nameTasks(owed)} within ${after.rebalanceTimeoutMs} ms`);
+    builder.explain(
+      `${memberId} must give up ${nameTasks(owed)} within ${after.rebalanceTimeoutMs} ms`,
+    );
     return;
   }
   if (before.state === 'unrevokedTasks') {
-    draft.say(`${memberId} gave up ${nameTasks(all(before.pendingRevocation))}`);
+    builder.explain(`${memberId} gave up ${nameTasks(all(before.pendingRevocation))}`);
   }
   const isNews = before.state !== after.state || before.memberEpoch !== after.memberEpoch;
   if (!isNews) return;
   if (after.state === 'stable') {
-    draft.say(`${memberId} is settled at epoch ${after.memberEpoch}`);
+    builder.explain(`${memberId} is settled at epoch ${after.memberEpoch}`);
     return;
   }
-  const held = processesHolding(draft.group.holders, after, waitingFor);
-  draft.say(`${memberId} waits for ${nameTasks(all(waitingFor))}, held by ${held}`);
+  const held = processesHolding(builder.group.holders, after, waitingFor);
+  builder.explain(`${memberId} waits for ${nameTasks(all(waitingFor))}, held by ${held}`);
 }
 
 const ROLE_WORDS = { active: '', standby: 'standby of ', warmup: 'warm-up of ' } as const;

@@ -1,6 +1,6 @@
 import type { Grant, TaskMove, Warming } from '../model/refinement.ts';
 import { appendTask, type OpenTaskList } from '../model/task-list.ts';
-import type { Draft } from '../state/decision-builder.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { LINES_MAX, type Move, sayLines } from './explain-moves.ts';
 
 /**
@@ -10,8 +10,8 @@ import { LINES_MAX, type Move, sayLines } from './explain-moves.ts';
  *
  * @param before the moves of the intermediate assignment before this one; both in the order of tasks.
  */
-export function sayRefined(
-  draft: Pick<Draft, 'context' | 'group' | 'say'>,
+export function explainRefinement(
+  builder: Pick<DecisionBuilder, 'context' | 'group' | 'explain'>,
   before: readonly TaskMove[],
   moves: readonly TaskMove[],
 ): void {
@@ -30,10 +30,10 @@ export function sayRefined(
     }
   }
   const said = lines.map(({ move, tasks }): Move => {
-    const [one, many] = wordsFor(move, draft.context);
+    const [one, many] = wordsFor(move, builder.context);
     return { tasks, words: (isOne) => ['', isOne ? one : many] };
   });
-  sayLines(draft, `Warm-ups of epoch ${draft.group.assignmentEpoch}`, said, unsaid);
+  sayLines(builder, `Warm-ups of epoch ${builder.group.assignmentEpoch}`, said, unsaid);
 }
 
 /** Tasks of which the same is said as of one move. */
@@ -101,7 +101,7 @@ function saidLag({ lag }: TaskMove): bigint | undefined {
   return lag !== undefined && lag < 0n ? 0n : lag;
 }
 
-type Limits = Pick<Draft['context'], 'settings' | 'coordinator'>;
+type Limits = Pick<DecisionBuilder['context'], 'settings' | 'coordinator'>;
 
 /** What follows the names of the tasks, for one task and for many. */
 function wordsFor(move: TaskMove, limits: Limits): readonly [string, string] {

@@ -1,4 +1,8 @@
-import type { LANDING, LEAVING, MoveReason } from '../model/assignment-analysis.ts';
+import type {
+  DEPARTURE_REASONS,
+  MoveReason,
+  PLACEMENT_REASONS,
+} from '../model/assignment-analysis.ts';
 
 /** What the words of a reason need beside it. */
 export type ReasonContext = {
@@ -17,13 +21,13 @@ export type ReasonContext = {
 type Words<K extends string> = Readonly<Record<K, (context: ReasonContext) => string>>;
 
 /** A reason in words that follow the names of the tasks and where they go. */
-export function reasonWords({ leaving, landing }: MoveReason, context: ReasonContext): string {
+export function reasonText({ leaving, landing }: MoveReason, context: ReasonContext): string {
   const left = LEFT[leaving](context);
   if (leaving === 'assignor' && landing === 'assignor') return left;
   return `${left}; ${LANDED[landing](context)}`;
 }
 
-const LEFT: Words<(typeof LEAVING)[number]> = {
+const LEFT: Words<(typeof DEPARTURE_REASONS)[number]> = {
   unheard: ({ isOne, hasLeft }) =>
     hasLeft === true
       ? 'its owner left, and no member reports state of it'
@@ -51,7 +55,7 @@ const LEFT: Words<(typeof LEAVING)[number]> = {
   assignor: ({ assignor, isOne }) => `${assignor} placed ${isOne ? 'it' : 'them'} anew`,
 };
 
-const LANDED: Words<(typeof LANDING)[number]> = {
+const LANDED: Words<(typeof PLACEMENT_REASONS)[number]> = {
   wasActive: ({ to, isOne }) => `${to} had ${isOne ? 'it' : 'them'} as active`,
   hadStandby: ({ to, isOne }) => `${to} had ${isOne ? 'a standby' : 'standbys'}`,
   hadWarmup: ({ to, isOne }) => `${to} had ${isOne ? 'a warm-up' : 'warm-ups'}`,

@@ -6,7 +6,7 @@ import type { Behaviour } from '../model/profile.ts';
 import type { TaskList } from '../model/tasks.ts';
 import type { TopicsView } from '../model/topics.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
-import type { GroupSoft } from '../model/transient-state.ts';
+import type { GroupTransientState } from '../model/transient-state.ts';
 import type { EndpointToPartitions, TopicPartitions } from '../state/commands.ts';
 
 /**
@@ -26,23 +26,23 @@ import type { EndpointToPartitions, TopicPartitions } from '../state/commands.ts
  */
 export function endpointMap(input: {
   readonly group: Group;
-  readonly soft: GroupSoft;
+  readonly transient: GroupTransientState;
   readonly topics: TopicsView;
   readonly behaviour: Behaviour;
 }): readonly EndpointToPartitions[] {
-  const { group, soft, topics, behaviour } = input;
+  const { group, transient, topics, behaviour } = input;
   if (group.endpointCount === 0) return NO_ENDPOINTS;
   const known = lastMaps.get(group.members);
   if (
     known !== undefined &&
-    known.configured === soft.configured &&
+    known.configured === transient.configured &&
     known.topics === topics &&
     known.behaviour === behaviour
   ) {
     return known.map;
   }
-  const map = computeMap(group, soft.configured, topics, behaviour);
-  lastMaps.set(group.members, { configured: soft.configured, topics, behaviour, map });
+  const map = computeMap(group, transient.configured, topics, behaviour);
+  lastMaps.set(group.members, { configured: transient.configured, topics, behaviour, map });
   return map;
 }
 

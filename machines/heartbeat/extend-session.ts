@@ -1,6 +1,6 @@
-import { isAway } from '../membership/static-member.ts';
-import type { Context, GroupDecision, GroupSlot } from '../state/decision.ts';
-import { Draft } from '../state/decision-builder.ts';
+import { hasTemporarilyLeft } from '../membership/static-member.ts';
+import type { DecisionContext, GroupDecision, GroupEntry } from '../state/decision.ts';
+import { DecisionBuilder } from '../state/decision-builder.ts';
 
 /**
  * A member was heard of, and its heartbeat could not be judged: it is told to come again (14) and keeps its place until
@@ -8,14 +8,14 @@ import { Draft } from '../state/decision-builder.ts';
  *
  * @returns undefined when there is no such member.
  */
-export function decideHeard(
-  slot: GroupSlot | undefined,
+export function decideExtendSession(
+  entry: GroupEntry | undefined,
   memberId: string,
-  context: Context,
+  context: DecisionContext,
 ): GroupDecision<undefined> | undefined {
-  const member = slot?.group?.members.get(memberId);
-  if (slot === undefined || member === undefined || isAway(member)) return undefined;
-  const draft = new Draft(slot, context);
-  draft.cause({ type: 'armSession', memberId, delayMs: context.settings.sessionTimeoutMs });
-  return draft.done({ kind: 'answer', value: undefined });
+  const member = entry?.group?.members.get(memberId);
+  if (entry === undefined || member === undefined || hasTemporarilyLeft(member)) return undefined;
+  const builder = new DecisionBuilder(entry, context);
+  builder.addEffect({ type: 'armSession', memberId, delayMs: context.settings.sessionTimeoutMs });
+  return builder.build({ kind: 'answer', value: undefined });
 }

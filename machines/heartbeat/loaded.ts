@@ -1,13 +1,13 @@
-import type { Context, Effect, GroupSlot } from '../state/decision.ts';
+import type { DecisionContext, Effect, GroupEntry } from '../state/decision.ts';
 
 /**
  * The timers of a group that was just loaded: a full session for every member, a full rebalance timeout for
  * every member that owes tasks (LOAD-1, BA-13).
  */
-export function decideLoaded(slot: GroupSlot, context: Context): readonly Effect[] {
+export function decideLoaded(entry: GroupEntry, context: DecisionContext): readonly Effect[] {
   const effects: Effect[] = [];
   const delayMs = context.settings.sessionTimeoutMs;
-  for (const member of slot.group?.members.values() ?? []) {
+  for (const member of entry.group?.members.values() ?? []) {
     const { memberId, memberEpoch, rebalanceTimeoutMs } = member;
     effects.push({ type: 'armSession', memberId, delayMs });
     if (member.state === 'unrevokedTasks') {

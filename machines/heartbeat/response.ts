@@ -1,25 +1,28 @@
 import type { Delay } from '../assignment/assignment-run.ts';
-import { firstFew } from '../lib/truncate-list.ts';
+import { truncateList } from '../lib/truncate-list.ts';
 import type { ErrorName } from '../model/errors.ts';
 import type { Group } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import { sameTasksByRole, withoutEpochs } from '../model/task-list.ts';
 import type { HeldTasks, TaskList, TasksByRole } from '../model/tasks.ts';
 import type { ConfiguredTopology, CreatableTopic } from '../model/topology.ts';
-import { tagsLackedBy } from '../state/client-tags.ts';
+import { tagsMissingFrom } from '../state/client-tags.ts';
 import type {
   Client,
   EndpointToPartitions,
-  HeartbeatAnswer,
   HeartbeatRequest,
+  HeartbeatResponse,
   Status,
 } from '../state/commands.ts';
-import type { Context } from '../state/decision.ts';
+import type { DecisionContext } from '../state/decision.ts';
 
 const NO_STATUSES: readonly Status[] = [];
 
 /** The answer that carries an error: everything else has the wire's default. */
-export function refusedAnswer(error: ErrorName, errorMessage: string | null): HeartbeatAnswer {
+export function heartbeatErrorResponse(
+  error: ErrorName,
+  errorMessage: string | null,
+): HeartbeatResponse {
   return {
     error,
     errorMessage,
@@ -39,9 +42,9 @@ export function refusedAnswer(error: ErrorName, errorMessage: string | null): He
 }
 
 /** The answer to a leave: the epoch echoed, an empty status list, defaults (LEAVE-6). */
-export function leaveAnswer(request: HeartbeatRequest): HeartbeatAnswer {
+export function leaveAnswer(request: HeartbeatRequest): HeartbeatResponse {
   return {
-    ...refusedAnswer('NONE', null),
+    ...heartbeatErrorResponse('NONE', null),
     memberId: request.memberId,
     memberEpoch: request.memberEpoch,
   };
@@ -96,7 +99,7 @@ export type StatusInput = {
   readonly delay: Delay | undefined;
   readonly shutdownBy: string | undefined;
   readonly client: Client;
-  readonly context: Context;
+  readonly context: DecisionContext;
 };
 
 /** The statuses of an answer, in the order of RSP-2; each is found anew for every answer. */
@@ -144,7 +147,7 @@ function topologyStatus(configured: ConfiguredTopology, { client, context }: Sta
   const denied = deniedTopics(client, missingInternalTopics);
   const why =
     denied.length > 0
-      ? `CREATE is not authorized on ${firstFew(denied)}`
+      ? `CREATE is not authorized on ${truncateList(denied)}`
       : context.creationFailures(missingInternalTopics);
   return { status, detail: why === undefined ? detail : `${detail}; ${why}` };
 }
@@ -160,7 +163,7 @@ const NO_TAGS: readonly string[] = [];
 /** Only clients of version 1 and above know the status (RSP-3). */
 function missingTagsOf({ member, client, context }: StatusInput): readonly string[] {
   const { rackAwareAssignmentTags } = context.settings;
-  return client.apiVersion < 1 ? NO_TAGS : tagsLackedBy(member, rackAwareAssignmentTags);
+  return client.apiVersion < 1 ? NO_TAGS : tagsMissingFrom(member, rackAwareAssignmentTags);
 }
 
 /**
@@ -197,8 +200,8 @@ export function heartbeatAnswer(input: {
   readonly lists: TaskLists;
   readonly endpointEpoch: number;
   readonly endpoints: readonly EndpointToPartitions[] | null;
-  readonly context: Context;
-}): HeartbeatAnswer {
+  readonly context: DecisionContext;
+}): HeartbeatResponse {
   const { settings } = input.context;
   return {
     error: 'NONE',

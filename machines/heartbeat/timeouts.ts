@@ -1,8 +1,8 @@
 import { startRun } from '../assignment/assignment-run.ts';
-import { installNothing } from '../assignment/install.ts';
+import { installEmptyTarget } from '../assignment/install.ts';
 import { removeMember } from '../membership/remove-member.ts';
-import type { Context, GroupDecision, GroupSlot } from '../state/decision.ts';
-import { Draft } from '../state/decision-builder.ts';
+import type { DecisionContext, GroupDecision, GroupEntry } from '../state/decision.ts';
+import { DecisionBuilder } from '../state/decision-builder.ts';
 import { withStoredConfigs } from '../state/group-epoch.ts';
 
 const SILENT = { kind: 'answer', value: undefined } as const;
@@ -13,15 +13,19 @@ const SILENT = { kind: 'answer', value: undefined } as const;
  * @returns undefined when there is nothing to do (FENCE-3).
  */
 export function decideSessionExpired(
-  slot: GroupSlot | undefined,
+  entry: GroupEntry | undefined,
   memberId: string,
-  context: Context,
+  context: DecisionContext,
 ): GroupDecision<undefined> | undefined {
-  if (slot?.group?.members.has(memberId) !== true) return undefined;
-  const draft = new Draft(slot, context);
+  if (entry?.group?.members.has(memberId) !== true) return undefined;
+  const builder = new DecisionBuilder(entry, context);
   const { sessionTimeoutMs } = context.settings;
-  removeMember(draft, memberId, `${memberId} was silent for ${sessionTimeoutMs} ms and is removed`);
-  return draft.done(SILENT);
+  removeMember(
+    builder,
+    memberId,
+    `${memberId} was silent for ${sessionTimeoutMs} ms and is removed`,
+  );
+  return builder.build(SILENT);
 }
 
 /**
@@ -31,19 +35,19 @@ export function decideSessionExpired(
  * @param armedEpoch the member's epoch when the timer was armed.
  */
 export function decideRebalanceExpired(
-  slot: GroupSlot | undefined,
+  entry: GroupEntry | undefined,
   memberId: string,
   armedEpoch: number,
-  context: Context,
+  context: DecisionContext,
 ): GroupDecision<undefined> | undefined {
-  const member = slot?.group?.members.get(memberId);
-  if (slot === undefined || member === undefined || member.memberEpoch !== armedEpoch) {
+  const member = entry?.group?.members.get(memberId);
+  if (entry === undefined || member === undefined || member.memberEpoch !== armedEpoch) {
     return undefined;
   }
-  const draft = new Draft(slot, context);
+  const builder = new DecisionBuilder(entry, context);
   const reason = `${memberId} did not give up its tasks within ${member.rebalanceTimeoutMs} ms and is removed`;
-  removeMember(draft, memberId, reason);
-  return draft.done(SILENT);
+  removeMember(builder, memberId, reason);
+  return builder.build(SILENT);
 }
 
 /**
@@ -52,25 +56,25 @@ export function decideRebalanceExpired(
  *
  * @returns undefined when no delay was running.
  */
-export function decideInitialDelayOver(
-  slot: GroupSlot | undefined,
-  context: Context,
+export function decideInitialDelayExpired(
+  entry: GroupEntry | undefined,
+  context: DecisionContext,
 ): GroupDecision<undefined> | undefined {
-  if (slot?.group === undefined || !slot.soft.delaying) return undefined;
-  const draft = new Draft(slot, context);
-  draft.change({ delaying: false });
-  const { group, soft } = draft;
-  const { configured } = soft;
+  if (entry?.group === undefined || !entry.transient.delaying) return undefined;
+  const builder = new DecisionBuilder(entry, context);
+  builder.updateTransient({ delaying: false });
+  const { group, transient } = builder;
+  const { configured } = transient;
   const isDue = group.members.size > 0 && group.assignmentEpoch < group.groupEpoch;
-  if (!isDue || configured === undefined) return draft.done(SILENT);
+  if (!isDue || configured === undefined) return builder.build(SILENT);
   const { size } = group.members;
-  draft.say(`The initial delay is over with ${size} ${size === 1 ? 'member' : 'members'}`);
+  builder.explain(`The initial delay is over with ${size} ${size === 1 ? 'member' : 'members'}`);
   if (configured.problem !== undefined) {
-    installNothing(draft);
-  } else if (soft.run === undefined) {
+    installEmptyTarget(builder);
+  } else if (transient.run === undefined) {
     const stored = group.lastAssignmentConfigs;
     const settings = withStoredConfigs(context.settings, stored, context.behaviour);
-    startRun(draft, configured, settings, undefined);
+    startRun(builder, configured, settings, undefined);
   }
-  return draft.done(SILENT);
+  return builder.build(SILENT);
 }

@@ -1,5 +1,5 @@
 import { ownedTasks } from '../membership/owned.ts';
-import { Refusal } from '../model/errors.ts';
+import { ApiError } from '../model/errors.ts';
 import { JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { Behaviour } from '../model/profile.ts';
@@ -7,20 +7,20 @@ import { areDisjoint, hasTask, taskKey } from '../model/task-list.ts';
 import type { TaskIds, TaskOffset, TasksByRole } from '../model/tasks.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
-import { refuseBadPatterns, refusePatterns } from '../topology/patterns.ts';
-import { refuseInvalidTopology } from '../topology/topology.ts';
-import { refuseTooLarge } from '../topology/topology-size.ts';
+import { rejectInvalidPatterns, rejectPatterns } from '../topology/patterns.ts';
+import { validateTopology } from '../topology/topology.ts';
+import { validateTopologySize } from '../topology/topology-size.ts';
 
 /**
  * Refuses a heartbeat whose fields cannot stand, whatever the group looks like: REQ-6 to REQ-15, in that order,
  * since the first fault is the one that is named. Where patterns are not resolved, they are refused first of all
  * (REQ-12); else one that is none comes last (R-1).
  *
- * @throws Refusal INVALID_REQUEST; STREAMS_INVALID_TOPOLOGY or INVALID_REGULAR_EXPRESSION for what is in the topology.
+ * @throws ApiError INVALID_REQUEST; STREAMS_INVALID_TOPOLOGY or INVALID_REGULAR_EXPRESSION for what is in the topology.
  */
 export function refuseBadFields(request: HeartbeatRequest, behaviour: Behaviour): void {
   const { memberEpoch } = request;
-  if (memberEpoch === JOIN_EPOCH) refusePatterns(request, behaviour);
+  if (memberEpoch === JOIN_EPOCH) rejectPatterns(request, behaviour);
   if (isBlank(request.memberId)) refuse('MemberId cannot be empty');
   if (isBlank(request.groupId)) refuse('GroupId cannot be empty');
   if (request.instanceId !== null && isBlank(request.instanceId)) {
@@ -37,9 +37,9 @@ export function refuseBadFields(request: HeartbeatRequest, behaviour: Behaviour)
     refuse(`Topology can only be sent with MemberEpoch 0, not with ${memberEpoch}`);
   }
   if (memberEpoch === JOIN_EPOCH && request.topology !== null) {
-    refuseTooLarge(request.topology);
-    refuseInvalidTopology(request.topology, behaviour);
-    refuseBadPatterns(request);
+    validateTopologySize(request.topology);
+    validateTopology(request.topology, behaviour);
+    rejectInvalidPatterns(request);
   }
 }
 
@@ -159,5 +159,5 @@ function isBlank(text: string): boolean {
 }
 
 function refuse(message: string): never {
-  throw new Refusal('INVALID_REQUEST', message);
+  throw new ApiError('INVALID_REQUEST', message);
 }

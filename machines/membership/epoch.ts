@@ -1,4 +1,4 @@
-import { Refusal } from '../model/errors.ts';
+import { ApiError } from '../model/errors.ts';
 import type { Member } from '../model/member.ts';
 import { isSubset } from '../model/task-list.ts';
 import type { TasksByRole } from '../model/tasks.ts';
@@ -17,7 +17,7 @@ export type KnownMember = Pick<Member, 'memberEpoch' | 'previousMemberEpoch'>;
  *
  * Source: KIP-1071, Request Handling; rules EPO-1 to EPO-4.
  */
-export function judgeEpoch(
+export function validateMemberEpoch(
   member: KnownMember,
   claimedEpoch: number,
   ownsOnlyAssigned: boolean,
@@ -46,12 +46,12 @@ export function ownsOnlyAssigned(member: Member, owned: TasksByRole | undefined)
  * Refuses a member whose state a newer version wrote, unless it owns nothing: what that state meant is not known.
  * It is not removed (REC-12, EPO-6).
  */
-export function refuseUnknownState(member: Member, owned: TasksByRole | undefined): void {
+export function rejectUnknownState(member: Member, owned: TasksByRole | undefined): void {
   if (member.state !== 'unknown') return;
   const ownsNothing =
     owned !== undefined && owned.active.length + owned.standby.length + owned.warmup.length === 0;
   if (ownsNothing) return;
-  throw new Refusal(
+  throw new ApiError(
     'FENCED_MEMBER_EPOCH',
     `Member "${member.memberId}" is in a state that this version does not know: it must own nothing`,
   );

@@ -2,7 +2,7 @@ import type { Group } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import { sameTasksByRole, subtractTasks, unionTasks } from '../model/task-list.ts';
 import { type HeldTasks, NO_TASKS, type TaskList } from '../model/tasks.ts';
-import type { Draft } from '../state/decision-builder.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentOf } from '../state/member-fields.ts';
 
 /**
@@ -10,18 +10,18 @@ import { assignmentOf } from '../state/member-fields.ts';
  * or has yet to give up, in whatever role: a process has one copy of a task (H10 of assignors; S10). A member owns
  * nothing when it joins, so nobody has to be told.
  */
-export function leaveCopies(draft: Draft, memberId: string): void {
-  if (!draft.context.behaviour.oneCopyAfterMove) return;
-  const member = draft.member(memberId);
-  const assigned = withoutCopiesIn(draft.group, member);
+export function leaveCopies(builder: DecisionBuilder, memberId: string): void {
+  if (!builder.context.behaviour.oneCopyAfterMove) return;
+  const member = builder.member(memberId);
+  const assigned = withoutCopiesIn(builder.group, member);
   if (sameTasksByRole(assigned, member.assigned)) return;
-  draft.write({
+  builder.write({
     type: 'currentAssignment',
-    groupId: draft.group.groupId,
+    groupId: builder.group.groupId,
     memberId,
     value: { ...assignmentOf(member), assigned },
   });
-  draft.say(`${memberId} leaves behind what its process ${member.processId} holds already`);
+  builder.explain(`${memberId} leaves behind what its process ${member.processId} holds already`);
 }
 
 function withoutCopiesIn(group: Group, member: Member): HeldTasks {

@@ -1,5 +1,5 @@
-import type { Draft } from '../state/decision-builder.ts';
-import { raiseGroupEpoch } from '../state/group-epoch.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { bumpGroupEpoch } from '../state/group-epoch.ts';
 import { memberTombstones } from '../state/tombstones.ts';
 import { forgetMember } from './forget-member.ts';
 
@@ -10,24 +10,24 @@ import { forgetMember } from './forget-member.ts';
  *
  * @param reason in words, for the journal.
  */
-export function removeMember(draft: Draft, memberId: string, reason: string): void {
-  const { behaviour } = draft.context;
-  const member = draft.member(memberId);
-  const { groupId } = draft.group;
-  for (const record of memberTombstones(groupId, memberId)) draft.write(record);
-  raiseGroupEpoch(draft, [reason]);
-  const { group } = draft;
+export function removeMember(builder: DecisionBuilder, memberId: string, reason: string): void {
+  const { behaviour } = builder.context;
+  const member = builder.member(memberId);
+  const { groupId } = builder.group;
+  for (const record of memberTombstones(groupId, memberId)) builder.write(record);
+  bumpGroupEpoch(builder, [reason]);
+  const { group } = builder;
   const isEmpty = group.members.size === 0;
   if (isEmpty) {
-    draft.write({
+    builder.write({
       type: 'targetMetadata',
       groupId,
       value: { assignmentEpoch: group.groupEpoch, assignmentTimestampMs: 0 },
     });
   }
-  forgetMember(draft, memberId);
-  if (isEmpty) draft.change({ shutdownBy: undefined });
+  forgetMember(builder, memberId);
+  if (isEmpty) builder.updateTransient({ shutdownBy: undefined });
   if (member.userEndpoint !== null && behaviour.mergeEndpoints) {
-    draft.change({ endpointEpoch: draft.soft.endpointEpoch + 1 });
+    builder.updateTransient({ endpointEpoch: builder.transient.endpointEpoch + 1 });
   }
 }

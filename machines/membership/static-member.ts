@@ -2,14 +2,14 @@ import { JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import { ownedSince, withoutEpochs } from '../model/task-list.ts';
 import { NO_HELD_TASKS, NO_TASKS_BY_ROLE } from '../model/tasks.ts';
-import type { Draft } from '../state/decision-builder.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentOf, metadataOf } from '../state/member-fields.ts';
 import { memberTombstones } from '../state/tombstones.ts';
 import { renameInIntermediate } from '../warmup/intermediate.ts';
 import { forgetMember } from './forget-member.ts';
 
 /** Whether a static member said that it comes back: it keeps its place and its tasks until its session ends. */
-export function isAway(member: Member): boolean {
+export function hasTemporarilyLeft(member: Member): boolean {
   return member.memberEpoch === STATIC_LEAVE_EPOCH;
 }
 
@@ -18,11 +18,11 @@ export function isAway(member: Member): boolean {
  * its next life pass, and owes nothing any more. Neither the group's epoch nor a timer moves: what is left of the
  * session is the time it has (LEAVE-4, LEAVE-5, OFF-C6).
  */
-export function takeBreak(draft: Draft, member: Member): void {
+export function leaveTemporarily(builder: DecisionBuilder, member: Member): void {
   const { memberId, previousMemberEpoch, state, assigned } = member;
-  draft.write({
+  builder.write({
     type: 'currentAssignment',
-    groupId: draft.group.groupId,
+    groupId: builder.group.groupId,
     memberId,
     value: {
       memberEpoch: STATIC_LEAVE_EPOCH,
@@ -32,11 +32,11 @@ export function takeBreak(draft: Draft, member: Member): void {
       pendingRevocation: NO_HELD_TASKS,
     },
   });
-  draft.say(`${memberId} leaves for a while: instance ${member.instanceId} keeps its tasks`);
+  builder.explain(`${memberId} leaves for a while: instance ${member.instanceId} keeps its tasks`);
 }
 
 /** A member as it comes back from its break: with what it had, at the epoch of a join (STAT-3). */
-export function backFromBreak(member: Member): Member {
+export function resumeStaticMember(member: Member): Member {
   return { ...member, memberEpoch: JOIN_EPOCH, previousMemberEpoch: JOIN_EPOCH };
 }
 
@@ -46,16 +46,18 @@ export function backFromBreak(member: Member): Member {
  *
  * @returns the new member, at epoch 0.
  */
-export function replaceMember(draft: Draft, holder: Member, memberId: string): Member {
-  const { groupId } = draft.group;
-  const target = draft.group.targets.get(holder.memberId) ?? NO_TASKS_BY_ROLE;
-  const member: Member = { ...backFromBreak(holder), memberId };
-  for (const record of memberTombstones(groupId, holder.memberId)) draft.write(record);
-  draft.write({ type: 'memberMetadata', groupId, memberId, value: metadataOf(member) });
-  draft.write({ type: 'targetMember', groupId, memberId, value: target });
-  draft.write({ type: 'currentAssignment', groupId, memberId, value: assignmentOf(member) });
-  forgetMember(draft, holder.memberId);
-  renameInIntermediate(draft, holder.memberId, memberId);
-  draft.say(`${memberId} takes the place of ${holder.memberId} as instance ${holder.instanceId}`);
+export function replaceMember(builder: DecisionBuilder, holder: Member, memberId: string): Member {
+  const { groupId } = builder.group;
+  const target = builder.group.targets.get(holder.memberId) ?? NO_TASKS_BY_ROLE;
+  const member: Member = { ...resumeStaticMember(holder), memberId };
+  for (const record of memberTombstones(groupId, holder.memberId)) builder.write(record);
+  builder.write({ type: 'memberMetadata', groupId, memberId, value: metadataOf(member) });
+  builder.write({ type: 'targetMember', groupId, memberId, value: target });
+  builder.write({ type: 'currentAssignment', groupId, memberId, value: assignmentOf(member) });
+  forgetMember(builder, holder.memberId);
+  renameInIntermediate(builder, holder.memberId, memberId);
+  builder.explain(
+    `${memberId} takes the place of ${holder.memberId} as instance ${holder.instanceId}`,
+  );
   return member;
 }

@@ -1,6 +1,6 @@
 import { endGroup } from '../admin/end-group.ts';
-import { Refusal } from '../model/errors.ts';
-import type { GroupDecision, GroupSlot } from '../state/decision.ts';
+import { ApiError } from '../model/errors.ts';
+import type { GroupDecision, GroupEntry } from '../state/decision.ts';
 
 /**
  * An empty streams group gives way to a classic one that takes its id: the group goes, its offsets stay for the other
@@ -9,16 +9,16 @@ import type { GroupDecision, GroupSlot } from '../state/decision.ts';
  *
  * Source: topology-and-admin O-3, O-6; coordination MEM-2.
  */
-export function decideGiveWay(slot: GroupSlot | undefined): GroupDecision<undefined> {
-  if (slot?.group === undefined) throw new Refusal('GROUP_ID_NOT_FOUND', null);
-  const { state } = slot.group;
+export function decideConvertToClassic(entry: GroupEntry | undefined): GroupDecision<undefined> {
+  if (entry?.group === undefined) throw new ApiError('GROUP_ID_NOT_FOUND', null);
+  const { state } = entry.group;
   if (state !== 'Empty' && state !== 'Dead') {
-    throw new Refusal('INCONSISTENT_GROUP_PROTOCOL', null);
+    throw new ApiError('INCONSISTENT_GROUP_PROTOCOL', null);
   }
-  const { records, soft, effects } = endGroup(slot);
+  const { records, transient, effects } = endGroup(entry);
   return {
     records,
-    soft,
+    transient,
     reply: { kind: 'answer', value: undefined },
     effects,
     because: ['The group gave way to a classic one: its topology is forgotten, its offsets stay'],

@@ -19,7 +19,7 @@ import type { TasksByRole } from './tasks.ts';
  *
  * Of both: `assignor` none of these can be said: the assignor placed it anew.
  */
-export const LEAVING = [
+export const DEPARTURE_REASONS = [
   'unheard',
   'unowned',
   'staleOwner',
@@ -49,7 +49,7 @@ export const LEAVING = [
  * `assignor` none of these can be said. Of a user's own assignor nothing else is, and for leaving only what needs no even share,
  * no tags and no motive: `unheard`, `unowned`, `staleOwner`, `tooFewCopies` and `copyPromoted`.
  */
-export const LANDING = [
+export const PLACEMENT_REASONS = [
   'wasActive',
   'hadStandby',
   'hadWarmup',
@@ -64,8 +64,8 @@ export const LANDING = [
 
 /** Why a task moves: why from there, and why to here. */
 export type MoveReason = {
-  readonly leaving: (typeof LEAVING)[number];
-  readonly landing: (typeof LANDING)[number];
+  readonly leaving: (typeof DEPARTURE_REASONS)[number];
+  readonly landing: (typeof PLACEMENT_REASONS)[number];
 };
 
 /** The reasons of one run; by partition, undefined: the task is not new to its member. Equal reasons are one object. */
@@ -78,7 +78,10 @@ export interface MoveReasons {
 }
 
 /** What a run says of its result. */
-export type LookBack = { readonly figures: AssignmentFigures; readonly reasons: MoveReasons };
+export type AssignmentAnalysis = {
+  readonly figures: QualityMetrics;
+  readonly reasons: MoveReasons;
+};
 
 /** Tasks of a new target that go the same way for the same reason. */
 export type MovedTasks = {
@@ -98,7 +101,7 @@ export type MovedTasks = {
 /** What became of a run: for the journal. */
 export type TargetReport = {
   readonly assignor: string;
-  readonly figures: AssignmentFigures;
+  readonly figures: QualityMetrics;
   /** The first {@link MOVED_TASKS_MAX} tasks that move, in the order of the words. */
   readonly moves: readonly MovedTasks[];
   /** Tasks that move and are not among them. */
@@ -108,7 +111,7 @@ export type TargetReport = {
 export const MOVED_TASKS_MAX = 200;
 
 /** The figures of an assignment that are one number each. */
-export const FIGURES = [
+export const QUALITY_METRICS = [
   'tasks',
   'statefulTasks',
   'sharers',
@@ -127,7 +130,7 @@ export const FIGURES = [
   'copiesKept',
   'statesOnDisk',
   'statesReused',
-] as const satisfies readonly Exclude<keyof AssignmentFigures, 'tagDiversity'>[];
+] as const satisfies readonly Exclude<keyof QualityMetrics, 'tagDiversity'>[];
 
 /**
  * How good an assignment is and what it costs, against what members held before. "Even" is an even share over the members
@@ -135,7 +138,7 @@ export const FIGURES = [
  *
  * Source: assignors 3.
  */
-export type AssignmentFigures = {
+export type QualityMetrics = {
   readonly tasks: number;
   readonly statefulTasks: number;
   /** Members that take part. */
@@ -181,7 +184,7 @@ export type TargetChange = {
 };
 
 /** A target that is told of when its run has been looked back on. */
-export type Untold = {
+export type PendingExplanation = {
   readonly assignor: string;
   readonly changes: readonly TargetChange[];
   /** How many lines of its decision come before what is told of it. */

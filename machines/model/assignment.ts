@@ -1,11 +1,11 @@
 import { PersistentMap } from '../lib/persistent-map.ts';
-import type { StandIn } from './assignors.ts';
+import type { AssignorFallback } from './assignors.ts';
 import type { TargetList } from './encoded-tasks.ts';
 import type { Group } from './group.ts';
 import type { Member } from './member.ts';
 import type { TaskList, TaskOffset, TasksByRole } from './tasks.ts';
 import type { KeyValue } from './topology.ts';
-import type { MemberSoft } from './transient-state.ts';
+import type { MemberTransientState } from './transient-state.ts';
 
 /** One member as an assignor sees it (ASG-7): what it has now, without tasks pending revocation. */
 export type AssignmentMember = {
@@ -23,7 +23,7 @@ export type AssignmentMember = {
 };
 
 /** What an assignor is asked beside who there is. */
-export type AssignmentQuestion = {
+export type AssignmentRequest = {
   readonly groupId: string;
   readonly assignor: string;
   /** What the group selects and is not registered: `assignor` stands in for it. */
@@ -45,7 +45,7 @@ export type AssignmentSubtopology = {
 };
 
 /** The immutable snapshot a run of an assignor works on, member by member. */
-export type AssignmentProblem = AssignmentQuestion & {
+export type AssignmentProblem = AssignmentRequest & {
   /** Sorted by member id, code units. */
   readonly members: readonly AssignmentMember[];
 };
@@ -54,7 +54,7 @@ export type AssignmentProblem = AssignmentQuestion & {
  * The same snapshot as pointers to the group's own maps, so that taking it costs nothing and two of them tell by what they
  * share what changed in between.
  */
-export type GroupProblem = AssignmentQuestion & {
+export type GroupProblem = AssignmentRequest & {
   readonly members: PersistentMap<AssignmentHolder>;
   readonly reports: PersistentMap<TaskReports>;
   /** What is installed; no assignor looks at it, but whoever installs the result does. */
@@ -75,7 +75,7 @@ export type AssignmentHolder = Pick<
 > & { readonly assigned: TasksByRole };
 
 /** How far a member says its tasks are. */
-export type TaskReports = Pick<MemberSoft, 'taskOffsets' | 'taskEndOffsets'>;
+export type TaskReports = Pick<MemberTransientState, 'taskOffsets' | 'taskEndOffsets'>;
 
 /** One entry per member of the problem, in its order; checked against the hard invariants before anyone sees it (ASG-11). */
 export type AssignmentResult = {
@@ -98,7 +98,7 @@ export type GroupResult = {
   /** Ms that a thread was at it, from a clock that has nothing to do with the group's; left out where none was. */
   readonly threadMs?: number | undefined;
   /** Undefined: the assignor that was asked for assigned. */
-  readonly standIn?: StandIn | undefined;
+  readonly fallback?: AssignorFallback | undefined;
 };
 
 const NO_REPORTS: TaskReports = { taskOffsets: [], taskEndOffsets: [] };

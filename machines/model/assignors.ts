@@ -38,7 +38,7 @@ export const MODULE_FAULTS = [
 export type ModuleFaultName = (typeof MODULE_FAULTS)[number];
 
 /** Another assignor, as a rule one of ours, assigned in place of a user's own. */
-export type StandIn = {
+export type AssignorFallback = {
   readonly assignor: string;
   readonly insteadOf: string;
   readonly fault: ModuleFaultName;
@@ -47,7 +47,7 @@ export type StandIn = {
 };
 
 /** As people are told. One that was not asked did nothing wrong, this time. */
-export function standInText({ assignor, insteadOf, fault, reason }: StandIn): string {
+export function fallbackText({ assignor, insteadOf, fault, reason }: AssignorFallback): string {
   return `Assigned by ${assignor}, because ${WHAT_IS_WRONG[fault](insteadOf)}: ${reason}`;
 }
 

@@ -1,11 +1,11 @@
 import { PersistentMap } from '../lib/persistent-map.ts';
-import type { GroupSlot } from '../state/decision.ts';
+import type { GroupEntry } from '../state/decision.ts';
 import type { Group, Holders } from './group.ts';
 import { FIRST_GROUP_EPOCH, NOT_VALIDATED } from './ids.ts';
 import type { Member } from './member.ts';
 import { NO_PATTERNS } from './patterns.ts';
 import { NO_HELD_TASKS } from './tasks.ts';
-import type { GroupSoft, MemberSoft } from './transient-state.ts';
+import type { GroupTransientState, MemberTransientState } from './transient-state.ts';
 
 const NO_HOLDERS: Holders = {
   active: PersistentMap.empty(),
@@ -60,17 +60,17 @@ export function newMember(memberId: string): Member {
 }
 
 /** What is known of a member beside the log when nothing was heard yet: acknowledged, so that nothing is repeated unasked (LOAD-2). */
-export const UNHEARD_MEMBER: MemberSoft = {
+export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   taskOffsets: [],
   taskEndOffsets: [],
   reportedAtMs: undefined,
   heartbeatVersion: undefined,
   acknowledged: true,
-  hurried: false,
+  onShortInterval: false,
 };
 
 /** Soft state of a group that was just made or loaded, under an incarnation never used before (OFF-2, LOAD-2). */
-export function newSoft(incarnation: number): GroupSoft {
+export function newTransientState(incarnation: number): GroupTransientState {
   return {
     incarnation,
     members: PersistentMap.empty(),
@@ -83,16 +83,21 @@ export function newSoft(incarnation: number): GroupSoft {
     run: undefined,
     nextRun: 1,
     runFailedAtMs: undefined,
-    standIn: undefined,
-    targetFigures: undefined,
+    fallback: undefined,
+    targetQuality: undefined,
     reporters: PersistentMap.empty(),
     derived: undefined,
     intermediate: undefined,
-    hurriedMembers: 0,
+    shortIntervalMembers: 0,
   };
 }
 
 /** A group id of which nothing is known. Incarnation 0 is that of no group. */
-export function emptySlot(groupId: string): GroupSlot {
-  return { groupId, group: undefined, soft: newSoft(0), offsets: PersistentMap.empty() };
+export function emptyGroupEntry(groupId: string): GroupEntry {
+  return {
+    groupId,
+    group: undefined,
+    transient: newTransientState(0),
+    offsets: PersistentMap.empty(),
+  };
 }

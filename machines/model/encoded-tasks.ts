@@ -11,7 +11,7 @@ export type TaskNumbering = {
 };
 
 /** Ascending task numbers by member: those of member i are `tasks[start[i]]` up to `tasks[start[i + 1]]`. */
-export type NumberedLists = { readonly start: Int32Array; readonly tasks: Int32Array };
+export type EncodedLists = { readonly start: Int32Array; readonly tasks: Int32Array };
 
 /** The targets of members by their places. An array is one, too. */
 export type TargetList = Iterable<TasksByRole> & {
@@ -23,14 +23,14 @@ export type TargetList = Iterable<TasksByRole> & {
  * The targets of all members in task numbers. Whether one is as it was is found without making it: of a thousand members
  * that an assignment leaves alone, none is made.
  */
-export class NumberedTargets implements TargetList {
+export class EncodedTargets implements TargetList {
   readonly numbering: TaskNumbering;
-  readonly actives: NumberedLists;
-  readonly standbys: NumberedLists;
+  readonly actives: EncodedLists;
+  readonly standbys: EncodedLists;
   #idLength: number | undefined;
 
   /** @param actives, standbys by the same members; they must not change any more. */
-  constructor(numbering: TaskNumbering, actives: NumberedLists, standbys: NumberedLists) {
+  constructor(numbering: TaskNumbering, actives: EncodedLists, standbys: EncodedLists) {
     this.numbering = numbering;
     this.actives = actives;
     this.standbys = standbys;
@@ -46,23 +46,23 @@ export class NumberedTargets implements TargetList {
     return this.#idLength;
   }
 
-  at(place: number): NumberedTasks | undefined {
-    return place < this.length ? new NumberedTasks(this, place) : undefined;
+  at(place: number): EncodedTasks | undefined {
+    return place < this.length ? new EncodedTasks(this, place) : undefined;
   }
 
-  *[Symbol.iterator](): Generator<NumberedTasks> {
-    for (let place = 0; place < this.length; place++) yield new NumberedTasks(this, place);
+  *[Symbol.iterator](): Generator<EncodedTasks> {
+    for (let place = 0; place < this.length; place++) yield new EncodedTasks(this, place);
   }
 
   /** Undefined: no assignment has tasks in this role, which comes with a refinement only. */
-  listsOf(role: Role): NumberedLists | undefined {
+  listsOf(role: Role): EncodedLists | undefined {
     if (role === 'warmup') return undefined;
     return role === 'active' ? this.actives : this.standbys;
   }
 
   /** Whether the member at a place has the very tasks of another target. */
   isSame(place: number, other: TasksByRole): boolean {
-    if (other instanceof NumberedTasks && other.of.numbering === this.numbering) {
+    if (other instanceof EncodedTasks && other.of.numbering === this.numbering) {
       return (
         sameRow(this.actives, place, other.of.actives, other.place) &&
         sameRow(this.standbys, place, other.of.standbys, other.place)
@@ -76,8 +76,8 @@ export class NumberedTargets implements TargetList {
   }
 
   /** The target of one member alone. */
-  alone(place: number): NumberedTargets {
-    return new NumberedTargets(
+  alone(place: number): EncodedTargets {
+    return new EncodedTargets(
       this.numbering,
       onlyRow(this.actives, place),
       onlyRow(this.standbys, place),
@@ -90,24 +90,24 @@ export class NumberedTargets implements TargetList {
  *
  * To the outside it is like any other {@link TasksByRole}.
  */
-export class NumberedTasks implements TasksByRole {
+export class EncodedTasks implements TasksByRole {
   declare readonly active: TaskList;
   declare readonly standby: TaskList;
   declare readonly warmup: TaskList;
-  #of: NumberedTargets;
+  #of: EncodedTargets;
   #place: number;
   #active: TaskList | undefined;
   #standby: TaskList | undefined;
 
-  constructor(of: NumberedTargets, place: number) {
+  constructor(of: EncodedTargets, place: number) {
     this.#of = of;
     this.#place = place;
   }
 
   /** Whether it holds the same tasks as another value, found without making lists; undefined = not to be found so. */
   static same(a: TasksByRole, b: TasksByRole): boolean | undefined {
-    if (a instanceof NumberedTasks) return a.of.isSame(a.place, b);
-    return b instanceof NumberedTasks ? b.of.isSame(b.place, a) : undefined;
+    if (a instanceof EncodedTasks) return a.of.isSame(a.place, b);
+    return b instanceof EncodedTasks ? b.of.isSame(b.place, a) : undefined;
   }
 
   /** How many tasks it has in a role, found without making lists. */
@@ -131,7 +131,7 @@ export class NumberedTasks implements TasksByRole {
   }
 
   /** The targets that it is one of, and which. */
-  get of(): NumberedTargets {
+  get of(): EncodedTargets {
     return this.#of;
   }
 
@@ -170,7 +170,7 @@ export function extentOf(tasks: TasksByRole): {
   readonly entries: number;
   readonly idLength: number;
 } {
-  if (tasks instanceof NumberedTasks) {
+  if (tasks instanceof EncodedTasks) {
     const { of, place } = tasks;
     return {
       tasks: lengthOfRow(of.actives, place) + lengthOfRow(of.standbys, place),
@@ -186,14 +186,14 @@ export function extentOf(tasks: TasksByRole): {
   };
 }
 
-function lengthOfRow({ start }: NumberedLists, at: number): number {
+function lengthOfRow({ start }: EncodedLists, at: number): number {
   return (start[at + 1] as number) - (start[at] as number);
 }
 
 /** Tasks of a subtopology follow one another. */
 function entriesOfRow(
-  { numbering: { subtopologyOf } }: NumberedTargets,
-  { start, tasks }: NumberedLists,
+  { numbering: { subtopologyOf } }: EncodedTargets,
+  { start, tasks }: EncodedLists,
   at: number,
 ): number {
   let entries = 0;
@@ -212,15 +212,15 @@ function longest(ids: readonly string[]): number {
 
 // Visible to whoever looks through the fields of a value, as fields of a class are not.
 for (const role of ROLES) {
-  Object.defineProperty(NumberedTasks.prototype, role, {
+  Object.defineProperty(EncodedTasks.prototype, role, {
     enumerable: true,
-    get(this: NumberedTasks) {
+    get(this: EncodedTasks) {
       return this.listOf(role);
     },
   });
 }
 
-function sameRow(a: NumberedLists, i: number, b: NumberedLists, j: number): boolean {
+function sameRow(a: EncodedLists, i: number, b: EncodedLists, j: number): boolean {
   let from = a.start[i] as number;
   let other = b.start[j] as number;
   const to = a.start[i + 1] as number;
@@ -232,7 +232,7 @@ function sameRow(a: NumberedLists, i: number, b: NumberedLists, j: number): bool
 /** Whether a row holds the tasks of a list. */
 function isRowOf(
   { subtopologyIds, base, subtopologyOf }: TaskNumbering,
-  { start, tasks }: NumberedLists,
+  { start, tasks }: EncodedLists,
   at: number,
   list: TaskList,
 ): boolean {
@@ -252,12 +252,12 @@ function isRowOf(
   return i === to;
 }
 
-function onlyRow({ start, tasks }: NumberedLists, at: number): NumberedLists {
+function onlyRow({ start, tasks }: EncodedLists, at: number): EncodedLists {
   const own = tasks.slice(start[at], start[at + 1]);
   return { start: Int32Array.of(0, own.length), tasks: own };
 }
 
-function listRow(numbering: TaskNumbering, { start, tasks }: NumberedLists, at: number): TaskList {
+function listRow(numbering: TaskNumbering, { start, tasks }: EncodedLists, at: number): TaskList {
   return listTasks(numbering, tasks, start[at] as number, start[at + 1] as number);
 }
 

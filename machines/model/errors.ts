@@ -40,8 +40,8 @@ export type ErrorName =
  * A request the protocol says no to: expected, answered, no fault of ours. Thrown by decisions, caught by
  * the shard actor alone; nothing was changed.
  */
-export class Refusal extends Error {
-  override readonly name = 'Refusal';
+export class ApiError extends Error {
+  override readonly name = 'ApiError';
   readonly error: ErrorName;
   /** Sent as the error message; null where the protocol's answer carries none. */
   readonly text: string | null;

@@ -1,4 +1,4 @@
-import type { TaskPlaces } from './task-index.ts';
+import type { TaskIndex } from './task-index.ts';
 import type { TaskList, TaskOffset, TasksByRole } from './tasks.ts';
 
 /** A member as the refiner sees it. */
@@ -37,7 +37,7 @@ export const [ACTIVE, STANDBY, WARMUP] = [0, 1, 2] as const;
 export const ROLES_OF_ROW = 3;
 
 /** Some members of each mover, one entry each, in the order of their ids: lists that are chained in arrays. */
-export type MembersByMover = {
+export type MembersByMovement = {
   /** By mover: its first entry, or {@link NONE}. */
   readonly firsts: Int32Array;
   /** By entry: the next one of the mover, or {@link NONE}. */
@@ -47,7 +47,7 @@ export type MembersByMover = {
 };
 
 /** Copies of tasks that members have now. */
-export type Copies = MembersByMover & {
+export type Copies = MembersByMovement & {
   /** How many of the entries are standbys: they come first, and the rest are warm-ups. */
   readonly standbyCount: number;
 };
@@ -73,8 +73,8 @@ export type Processes = {
  * Members, processes, movers and copies are numbers from 0. Were the movers objects, ten thousand of them would have to
  * be made for each look at a large group, and be carried along by the garbage collector.
  */
-export type Survey = {
-  readonly places: TaskPlaces;
+export type MovementIndex = {
+  readonly places: TaskIndex;
   /** Those that matter, or all, with what they reported when a refinement was last derived from it. */
   readonly members: readonly RefinerMember[];
   /** By id: the member. */
@@ -92,7 +92,7 @@ export type Survey = {
   readonly owners: Int32Array;
   readonly copies: Copies;
   /** The members that the target wants to have a standby. */
-  readonly standbyTargets: MembersByMover;
+  readonly standbyTargets: MembersByMovement;
   /** How many warm-ups of stateful tasks members have, with those they are to give up. */
   readonly warmupCount: number;
 };

@@ -1,4 +1,4 @@
-import type { Survey } from './movement-index.ts';
+import type { MovementIndex } from './movement-index.ts';
 import type { TasksByRole } from './tasks.ts';
 
 /** How a task is warmed up on the process it is to move to while somebody else runs it (WU-11). */
@@ -122,7 +122,7 @@ export type RefinerLimits = {
 
 /** What a refinement was derived from, kept so that a few reports more cost only what they concern. */
 export type RefinementBasis = {
-  readonly survey: Survey;
+  readonly survey: MovementIndex;
   /** By mover. */
   readonly judged: readonly Judged[];
   /** The movers that have places of the budget. */

@@ -16,7 +16,7 @@ export type Subtopologies = readonly {
 }[];
 
 /** Gives every stateful task of a topology a place, in (subtopology, partition) order, from 0. */
-export class TaskPlaces {
+export class TaskIndex {
   /** What the places are of. */
   readonly subtopologies: Subtopologies;
   /** How many stateful tasks there are. */

@@ -1,4 +1,4 @@
-import { NumberedTasks } from './encoded-tasks.ts';
+import { EncodedTasks } from './encoded-tasks.ts';
 import { byCodeUnits } from './ids.ts';
 import type {
   ActiveTaskIds,
@@ -69,7 +69,7 @@ export function sameTasks(a: TaskList, b: TaskList): boolean {
 export function sameTasksByRole(a: TasksByRole, b: TasksByRole): boolean {
   if (a === b) return true;
   return (
-    NumberedTasks.same(a, b) ??
+    EncodedTasks.same(a, b) ??
     (sameTasks(a.active, b.active) &&
       sameTasks(a.standby, b.standby) &&
       sameTasks(a.warmup, b.warmup))
@@ -312,7 +312,7 @@ export function countTasks(tasks: TaskList): number {
 
 /** How many tasks a member has, or is to have, in a role. */
 export function countTasksIn(tasks: TasksByRole, role: Role): number {
-  return tasks instanceof NumberedTasks ? tasks.countIn(role) : countTasks(tasks[role]);
+  return tasks instanceof EncodedTasks ? tasks.countIn(role) : countTasks(tasks[role]);
 }
 
 /** Calls back for each task of a role in order; makes no list where there is none yet. */
@@ -321,7 +321,7 @@ export function forEachTaskIn(
   role: Role,
   each: (subtopologyId: string, partition: number) => void,
 ): void {
-  if (tasks instanceof NumberedTasks) tasks.forEachIn(role, each);
+  if (tasks instanceof EncodedTasks) tasks.forEachIn(role, each);
   else forEachTask(tasks[role], each);
 }
 

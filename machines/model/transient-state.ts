@@ -1,6 +1,6 @@
 import type { PersistentMap } from '../lib/persistent-map.ts';
-import type { AssignmentFigures } from './assignment-analysis.ts';
-import type { StandIn } from './assignors.ts';
+import type { QualityMetrics } from './assignment-analysis.ts';
+import type { AssignorFallback } from './assignors.ts';
 import type { Group } from './group.ts';
 import type { GroupPatterns } from './patterns.ts';
 import type { Refinement, RefinementBasis, RefinerLimits } from './refinement.ts';
@@ -8,7 +8,7 @@ import type { TaskOffset } from './tasks.ts';
 import type { ConfiguredTopology } from './topology.ts';
 
 /** What is known of a member beside the log; gone after a load (LOAD-2). */
-export type MemberSoft = {
+export type MemberTransientState = {
   readonly taskOffsets: readonly TaskOffset[];
   readonly taskEndOffsets: readonly TaskOffset[];
   /** Wall clock, ms, at which the last of these lists came; undefined = none did. */
@@ -18,7 +18,7 @@ export type MemberSoft = {
   /** It has reported the task lists it was last sent (RSP-6). */
   readonly acknowledged: boolean;
   /** Its last answer told it the hand-over interval (RSP-8). */
-  readonly hurried: boolean;
+  readonly onShortInterval: boolean;
 };
 
 /** A run of the assignor in flight (OFF-1, OFF-2). */
@@ -50,10 +50,10 @@ export type IntermediateAssignment = {
 };
 
 /** State held outside the log. It is part of what a decision decided: kept and undone together with its batch (ORD-2). */
-export type GroupSoft = {
+export type GroupTransientState = {
   /** New whenever the group object is made, never used twice while the process lives (OFF-2). */
   readonly incarnation: number;
-  readonly members: PersistentMap<MemberSoft>;
+  readonly members: PersistentMap<MemberTransientState>;
   readonly configured: ConfiguredTopology | undefined;
   readonly patterns: GroupPatterns;
   /** Topics may have changed since the topology was configured (H-4, H-5). */
@@ -70,13 +70,13 @@ export type GroupSoft = {
   /** Wall clock, ms, of the last failed run; no new one sooner than an interval later (OFF-6). */
   readonly runFailedAtMs: number | undefined;
   /** The target in force is of one of our assignors, in place of a user's own. */
-  readonly standIn: StandIn | undefined;
+  readonly fallback: AssignorFallback | undefined;
   /** How good the target in force is; undefined where no run of this process made it. */
-  readonly targetFigures: AssignmentFigures | undefined;
+  readonly targetQuality: QualityMetrics | undefined;
   /** The ids of members with reports that make a difference to what is derived, since it was. */
   readonly reporters: PersistentMap<true>;
   readonly derived: DerivedRefinement | undefined;
   readonly intermediate: IntermediateAssignment | undefined;
   /** How many members are hurried (RSP-8). */
-  readonly hurriedMembers: number;
+  readonly shortIntervalMembers: number;
 };

@@ -5,7 +5,7 @@ import { invariant, unreachable } from '../model/errors.ts';
 import type { CommittedOffset, Group, Offsets } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import { NO_HELD_TASKS } from '../model/tasks.ts';
-import type { GroupSlot } from './decision.ts';
+import type { GroupEntry } from './decision.ts';
 import { moveHoldings } from './holders.ts';
 import { type TargetsOfGroup, targetsChanged, tasksChanged } from './off-target.ts';
 import type {
@@ -30,15 +30,15 @@ import type {
  *
  * @throws Error a tombstone out of order (LOG-3, LOG-4): the batch, or the load, fails.
  */
-export function apply(slot: GroupSlot, record: GroupRecord): GroupSlot {
-  invariant(record.groupId === slot.groupId, 'a record is applied to its own group');
+export function apply(entry: GroupEntry, record: GroupRecord): GroupEntry {
+  invariant(record.groupId === entry.groupId, 'a record is applied to its own group');
   if (record.type === 'offsetCommit') {
-    return { ...slot, offsets: applyOffset(slot.offsets, record) };
+    return { ...entry, offsets: applyOffset(entry.offsets, record) };
   }
-  if (record.value === null && slot.group === undefined) return slot;
-  const group = applyToGroup(slot.group ?? newGroup(slot.groupId), record);
-  if (group === slot.group) return slot;
-  return { ...slot, group: group === undefined ? undefined : settle(group) };
+  if (record.value === null && entry.group === undefined) return entry;
+  const group = applyToGroup(entry.group ?? newGroup(entry.groupId), record);
+  if (group === entry.group) return entry;
+  return { ...entry, group: group === undefined ? undefined : settle(group) };
 }
 
 /** The targets of a group with those of many members, each once; what they share is made once. */
@@ -54,11 +54,11 @@ export function foldTargets(
 }
 
 /** Gives a group targets that its records were folded into already: the same as {@link apply} one by one. */
-export function applyTargets(slot: GroupSlot, made: TargetsOfGroup): GroupSlot {
+export function applyTargets(entry: GroupEntry, made: TargetsOfGroup): GroupEntry {
   const { targets, offTarget, targetTasks } = made;
-  const group = slot.group ?? newGroup(slot.groupId);
-  if (targets === group.targets) return slot;
-  return { ...slot, group: settle({ ...group, targets, offTarget, targetTasks }) };
+  const group = entry.group ?? newGroup(entry.groupId);
+  if (targets === group.targets) return entry;
+  return { ...entry, group: settle({ ...group, targets, offTarget, targetTasks }) };
 }
 
 type StreamsRecord = Exclude<GroupRecord, OffsetCommitRecord>;

@@ -1,4 +1,4 @@
-import { firstFew } from '../lib/truncate-list.ts';
+import { truncateList } from '../lib/truncate-list.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { KeyValue } from '../model/topology.ts';
@@ -20,7 +20,7 @@ type Tagged = Pick<Member, 'memberId' | 'clientTags'>;
 type Named = Pick<Member, 'memberId' | 'clientId' | 'processId'>;
 
 /** Those of the tags that a member has no value for, in their order. */
-export function tagsLackedBy(
+export function tagsMissingFrom(
   { clientTags }: Pick<Tagged, 'clientTags'>,
   tags: readonly string[],
 ): readonly string[] {
@@ -29,22 +29,22 @@ export function tagsLackedBy(
 }
 
 /** A tag that the assignment is to go by, and the members without a value for it, ascending by id; at least one. */
-export type LackedTag = { readonly tag: string; readonly memberIds: readonly string[] };
+export type MissingTag = { readonly tag: string; readonly memberIds: readonly string[] };
 
 /** The tags that not every member has, in their order: a misspelt one is lacked by all. Looks at every member. */
-export function lackedTags(
+export function findMissingTags(
   members: readonly Tagged[],
   tags: readonly string[],
-): readonly LackedTag[] {
+): readonly MissingTag[] {
   return tags.flatMap((tag) => {
-    const lacking = members.filter((member) => tagsLackedBy(member, [tag]).length > 0);
+    const lacking = members.filter((member) => tagsMissingFrom(member, [tag]).length > 0);
     const memberIds = lacking.map(({ memberId }) => memberId).sort(byCodeUnits);
     return memberIds.length === 0 ? [] : [{ tag, memberIds }];
   });
 }
 
 /** A line that tells who lacks a tag, of all the members; the first few by name. */
-export function lackedTagText({ tag, memberIds }: LackedTag, members: readonly Named[]): string {
+export function missingTagText({ tag, memberIds }: MissingTag, members: readonly Named[]): string {
   const { length } = memberIds;
   if (length === members.length) {
     return `No member has the client tag ${tag}, which ${RACK_AWARE_TAGS_KEY} names`;
@@ -55,7 +55,7 @@ export function lackedTagText({ tag, memberIds }: LackedTag, members: readonly N
     if (lacking.has(member.memberId)) named.set(member.memberId, nameOf(member));
   }
   const names = memberIds.map((memberId) => named.get(memberId) ?? memberId);
-  return `${length} of ${members.length} members lack the client tag ${tag}, which ${RACK_AWARE_TAGS_KEY} names: ${firstFew(names)}`;
+  return `${length} of ${members.length} members lack the client tag ${tag}, which ${RACK_AWARE_TAGS_KEY} names: ${truncateList(names)}`;
 }
 
 function nameOf({ memberId, clientId, processId }: Named): string {

@@ -57,7 +57,7 @@ export type EndpointToPartitions = {
 };
 
 /** The answer to a heartbeat. With an error, everything else has the wire's default. */
-export type HeartbeatAnswer = {
+export type HeartbeatResponse = {
   readonly error: ErrorName;
   readonly errorMessage: string | null;
   readonly memberId: string;
@@ -165,7 +165,7 @@ export type CommitRequest = {
 };
 
 /** One error per partition, in the order of the request. */
-export type CommitAnswer = {
+export type CommitResponse = {
   readonly topics: readonly {
     readonly name: string;
     readonly partitions: readonly { readonly partition: number; readonly error: ErrorName }[];
@@ -177,10 +177,10 @@ export type OffsetFetchRequest = {
   readonly groupId: string;
   readonly memberId: string | null;
   readonly memberEpoch: number;
-  readonly topics: readonly PartitionsAsked[] | null;
+  readonly topics: readonly RequestedPartitions[] | null;
 };
 
-export type OffsetFetchAnswer = {
+export type OffsetFetchResponse = {
   readonly error: ErrorName;
   readonly topics: readonly {
     readonly name: string;
@@ -196,17 +196,17 @@ export type OffsetFetchAnswer = {
 };
 
 /** Partitions of one topic. */
-export type PartitionsAsked = { readonly name: string; readonly partitions: readonly number[] };
+export type RequestedPartitions = { readonly name: string; readonly partitions: readonly number[] };
 
 /** By topic, then partition, in the order in which they were asked for; -1 = nobody has committed. */
-export type FurthestOffsets = readonly (readonly bigint[])[];
+export type MaxOffsets = readonly (readonly bigint[])[];
 
 export type OffsetDeleteRequest = {
   readonly groupId: string;
-  readonly topics: readonly PartitionsAsked[];
+  readonly topics: readonly RequestedPartitions[];
 };
 
-export type OffsetDeleteAnswer = {
+export type OffsetDeleteResponse = {
   readonly error: ErrorName;
   readonly topics: readonly {
     readonly name: string;

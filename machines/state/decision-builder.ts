@@ -1,11 +1,11 @@
-import type { Untold } from '../model/assignment-analysis.ts';
-import { emptySlot, UNHEARD_MEMBER } from '../model/empty.ts';
+import type { PendingExplanation } from '../model/assignment-analysis.ts';
+import { emptyGroupEntry, INITIAL_MEMBER_TRANSIENT } from '../model/empty.ts';
 import { invariant } from '../model/errors.ts';
 import type { Group } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
-import type { GroupSoft, MemberSoft } from '../model/transient-state.ts';
+import type { GroupTransientState, MemberTransientState } from '../model/transient-state.ts';
 import { apply, applyTargets } from './apply.ts';
-import type { Context, Effect, GroupDecision, GroupSlot, Reply } from './decision.ts';
+import type { DecisionContext, Effect, GroupDecision, GroupEntry, Reply } from './decision.ts';
 import type { TargetsOfGroup } from './off-target.ts';
 import type { GroupRecord, MadeTarget } from './records.ts';
 
@@ -18,48 +18,51 @@ const NO_WORDS: readonly string[] = [];
  * earlier ones decided; nothing leaves it but the finished {@link GroupDecision}. It lives inside one decision
  * only, and one that writes nothing allocates nothing for it.
  */
-export class Draft {
-  readonly context: Context;
-  #slot: GroupSlot;
-  #soft: GroupSoft;
+export class DecisionBuilder {
+  readonly context: DecisionContext;
+  #entry: GroupEntry;
+  #transient: GroupTransientState;
   #records: GroupRecord[] | undefined;
   #effects: Effect[] | undefined;
   #because: string[] | undefined;
-  #untold: Untold | undefined;
+  #pendingExplanation: PendingExplanation | undefined;
 
-  constructor(slot: GroupSlot, context: Context) {
+  constructor(entry: GroupEntry, context: DecisionContext) {
     this.context = context;
-    this.#slot = slot;
-    this.#soft = slot.soft;
+    this.#entry = entry;
+    this.#transient = entry.transient;
   }
 
   /** A draft over a group that this very decision makes: nothing of an earlier life under its id is left (OFF-2). */
   static ofNewGroup(
-    slot: GroupSlot | undefined,
+    entry: GroupEntry | undefined,
     group: Group,
-    soft: GroupSoft,
-    context: Context,
-  ): Draft {
-    return new Draft({ ...(slot ?? emptySlot(group.groupId)), group, soft }, context);
+    transient: GroupTransientState,
+    context: DecisionContext,
+  ): DecisionBuilder {
+    return new DecisionBuilder(
+      { ...(entry ?? emptyGroupEntry(group.groupId)), group, transient },
+      context,
+    );
   }
 
   /** The group with all that was written so far. */
   get group(): Group {
-    const { group } = this.#slot;
+    const { group } = this.#entry;
     invariant(group !== undefined, 'a decision about a group has one');
     return group;
   }
 
-  get soft(): GroupSoft {
-    return this.#soft;
+  get transient(): GroupTransientState {
+    return this.#transient;
   }
 
   get hasGroup(): boolean {
-    return this.#slot.group !== undefined;
+    return this.#entry.group !== undefined;
   }
 
   hasMember(memberId: string): boolean {
-    return this.#slot.group?.members.has(memberId) === true;
+    return this.#entry.group?.members.has(memberId) === true;
   }
 
   member(memberId: string): Member {
@@ -68,55 +71,55 @@ export class Draft {
     return member;
   }
 
-  softOf(memberId: string): MemberSoft {
-    return this.#soft.members.get(memberId) ?? UNHEARD_MEMBER;
+  transientOf(memberId: string): MemberTransientState {
+    return this.#transient.members.get(memberId) ?? INITIAL_MEMBER_TRANSIENT;
   }
 
   write(record: GroupRecord): void {
     this.#records ??= [];
     this.#records.push(record);
-    this.#slot = apply(this.#slot, record);
+    this.#entry = apply(this.#entry, record);
   }
 
   /** As {@link write} one by one; a large group gets a target for each member. @param made the group's targets with them. */
   writeTargets(records: readonly MadeTarget[], made: TargetsOfGroup): void {
     this.#records = [...(this.#records ?? NO_RECORDS), ...records];
-    this.#slot = applyTargets(this.#slot, made);
+    this.#entry = applyTargets(this.#entry, made);
   }
 
-  cause(effect: Effect): void {
+  addEffect(effect: Effect): void {
     this.#effects ??= [];
     this.#effects.push(effect);
   }
 
-  say(words: string): void {
+  explain(words: string): void {
     this.#because ??= [];
     this.#because.push(words);
   }
 
   /** Leaves a target to be told of when its run has been looked back on. */
-  tellLater(untold: Omit<Untold, 'place'>): void {
-    this.#untold = { ...untold, place: this.#because?.length ?? 0 };
+  explainLater(pendingExplanation: Omit<PendingExplanation, 'place'>): void {
+    this.#pendingExplanation = { ...pendingExplanation, place: this.#because?.length ?? 0 };
   }
 
-  change(soft: Partial<GroupSoft>): void {
-    this.#soft = { ...this.#soft, ...soft };
+  updateTransient(transient: Partial<GroupTransientState>): void {
+    this.#transient = { ...this.#transient, ...transient };
   }
 
-  changeMember(memberId: string, soft: Partial<MemberSoft>): void {
-    const next = { ...this.softOf(memberId), ...soft };
-    this.change({ members: this.#soft.members.set(memberId, next) });
+  updateMemberTransient(memberId: string, transient: Partial<MemberTransientState>): void {
+    const next = { ...this.transientOf(memberId), ...transient };
+    this.updateTransient({ members: this.#transient.members.set(memberId, next) });
   }
 
-  done<T>(reply: Reply<T>): GroupDecision<T> {
+  build<T>(reply: Reply<T>): GroupDecision<T> {
     return {
       records: this.#records ?? NO_RECORDS,
-      folded: this.#slot,
-      soft: this.#soft,
+      folded: this.#entry,
+      transient: this.#transient,
       reply,
       effects: this.#effects ?? NO_EFFECTS,
       because: this.#because ?? NO_WORDS,
-      untold: this.#untold,
+      pendingExplanation: this.#pendingExplanation,
     };
   }
 }

@@ -1,22 +1,22 @@
 import type { GroupProblem, GroupResult, RunProblem } from '../model/assignment.ts';
-import type { Untold } from '../model/assignment-analysis.ts';
+import type { PendingExplanation } from '../model/assignment-analysis.ts';
 import type { Group, Offsets } from '../model/group.ts';
 import type { PatternQuery } from '../model/patterns.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { CoordinatorSettings, GroupSettings } from '../model/settings.ts';
 import type { TopicsView } from '../model/topics.ts';
 import type { CreatableTopic } from '../model/topology.ts';
-import type { GroupSoft } from '../model/transient-state.ts';
-import type { Client, HeartbeatAnswer, HeartbeatRequest } from './commands.ts';
+import type { GroupTransientState } from '../model/transient-state.ts';
+import type { Client, HeartbeatRequest, HeartbeatResponse } from './commands.ts';
 import type { PreparedTarget } from './new-target.ts';
 import type { GroupRecord } from './records.ts';
 
 /** Everything one command leads to. Plain data; the shard actor carries it out, in this order. */
-export type Decision<TRecord, TSoft, TReply, TEffect> = {
+export type Decision<TRecord, TTransient, TReply, TEffect> = {
   /** One atomic batch, applied at once and appended with the turn's other batches. Empty for an idle heartbeat. */
   readonly records: readonly TRecord[];
   /** The next in-memory state; goes with the batch: kept when it is appended, undone with it when that fails. */
-  readonly soft: TSoft;
+  readonly transient: TTransient;
   /** Sent once the batch is committed. */
   readonly reply: Reply<TReply>;
   /**
@@ -27,16 +27,16 @@ export type Decision<TRecord, TSoft, TReply, TEffect> = {
   /** Why, in words a person can read in the journal. Empty when nothing happened that anyone would ask about. */
   readonly because: readonly string[];
   /** A target that this installs, whose reasons come when its run has been looked back on; the journal waits for them. */
-  readonly untold?: Untold | undefined;
+  readonly pendingExplanation?: PendingExplanation | undefined;
 };
 
 /** An answer now, or one that waits for the run of the assignor that the heartbeat started (OFF-8). */
 export type Reply<T> =
   | { readonly kind: 'answer'; readonly value: T }
-  | { readonly kind: 'held'; readonly held: HeldHeartbeat };
+  | { readonly kind: 'held'; readonly held: DeferredHeartbeat };
 
 /** What steps 12 to 15 of a held heartbeat need (OFF-8): from the ME and PE the member had before it. */
-export type HeldHeartbeat = {
+export type DeferredHeartbeat = {
   readonly run: number;
   readonly request: HeartbeatRequest;
   readonly client: Client;
@@ -49,16 +49,16 @@ export type HeldHeartbeat = {
 };
 
 /** All that is known under one group id. Several of them make a shard's state. */
-export type GroupSlot = {
+export type GroupEntry = {
   readonly groupId: string;
   /** Undefined: no streams group; the id may still hold offsets (a simple group). */
   readonly group: Group | undefined;
-  readonly soft: GroupSoft;
+  readonly transient: GroupTransientState;
   readonly offsets: Offsets;
 };
 
 /** What a decision may look at beside the slot; the same for all decisions of one turn. */
-export type Context = {
+export type DecisionContext = {
   /** Wall clock, ms. */
   readonly nowMs: number;
   readonly settings: GroupSettings;
@@ -68,7 +68,7 @@ export type Context = {
   /** Taken when this decision makes a group (OFF-2). */
   readonly freshIncarnation: number;
   /** There is room to hurry one more member (RSP-8). */
-  readonly mayHurry: boolean;
+  readonly mayShortenInterval: boolean;
   /** Failures to create this group's internal topics, as text to append to status 3 (C-8); undefined if none. */
   readonly creationFailures: (topics: readonly CreatableTopic[]) => string | undefined;
 };
@@ -117,7 +117,7 @@ export type RunOutcome =
       /** What there is to install of the result; left out: it is found when it is installed. */
       readonly prepared?: PreparedTarget;
       /** The run is being looked back on: reasons and figures come later. Left out: they never do. */
-      readonly looksBack?: boolean;
+      readonly hasPendingAnalysis?: boolean;
     }
   | {
       readonly kind: 'failed';
@@ -126,8 +126,8 @@ export type RunOutcome =
       readonly reason: string;
     };
 
-export type GroupDecision<TReply> = Decision<GroupRecord, GroupSoft, TReply, Effect> & {
+export type GroupDecision<TReply> = Decision<GroupRecord, GroupTransientState, TReply, Effect> & {
   /** The group with the records folded in, where the decision had to do it to go on; left out: that is still to be done. */
-  readonly folded?: GroupSlot;
+  readonly folded?: GroupEntry;
 };
-export type HeartbeatDecision = GroupDecision<HeartbeatAnswer>;
+export type HeartbeatDecision = GroupDecision<HeartbeatResponse>;

@@ -1,10 +1,10 @@
-import { Refusal } from '../model/errors.ts';
+import { ApiError } from '../model/errors.ts';
 import { byCodeUnits, LAST_EPOCH } from '../model/ids.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { GroupSettings } from '../model/settings.ts';
 import type { KeyValue } from '../model/topology.ts';
 import { RACK_AWARE_TAGS_KEY, storedTags } from './client-tags.ts';
-import type { Draft } from './decision-builder.ts';
+import type { DecisionBuilder } from './decision-builder.ts';
 import { sameKeyValues } from './member-fields.ts';
 
 const STANDBY_KEY = 'num.standby.replicas';
@@ -66,10 +66,10 @@ const NO_KEYS: readonly string[] = [];
  *
  * @param reasons in words, at least one; they go into the journal before the epochs.
  * @param values what changes beside the epoch.
- * @throws Refusal COORDINATOR_NOT_AVAILABLE when the epoch would wrap (WR-12).
+ * @throws ApiError COORDINATOR_NOT_AVAILABLE when the epoch would wrap (WR-12).
  */
-export function raiseGroupEpoch(
-  draft: Draft,
+export function bumpGroupEpoch(
+  builder: DecisionBuilder,
   reasons: readonly string[],
   values: {
     readonly metadataHash?: bigint;
@@ -77,10 +77,10 @@ export function raiseGroupEpoch(
     readonly lastAssignmentConfigs?: readonly KeyValue[];
   } = {},
 ): void {
-  const { group } = draft;
-  if (group.groupEpoch >= LAST_EPOCH) throw new Refusal('COORDINATOR_NOT_AVAILABLE', null);
+  const { group } = builder;
+  if (group.groupEpoch >= LAST_EPOCH) throw new ApiError('COORDINATOR_NOT_AVAILABLE', null);
   const groupEpoch = group.groupEpoch + 1;
-  draft.write({
+  builder.write({
     type: 'groupMetadata',
     groupId: group.groupId,
     value: {
@@ -92,7 +92,7 @@ export function raiseGroupEpoch(
       failedDescriptionTopologyEpoch: group.failedDescriptionTopologyEpoch,
     },
   });
-  draft.say(`${reasons.join('; ')}: group epoch ${group.groupEpoch} -> ${groupEpoch}`);
+  builder.explain(`${reasons.join('; ')}: group epoch ${group.groupEpoch} -> ${groupEpoch}`);
 }
 
 /**

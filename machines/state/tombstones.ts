@@ -1,13 +1,13 @@
 import { byCodeUnits } from '../model/ids.ts';
-import type { GroupSlot } from './decision.ts';
+import type { GroupEntry } from './decision.ts';
 import type { GroupRecord } from './records.ts';
 
 /**
  * The records that take a streams group out of the log, in the order that replay asks for (RP-1, GS-4); none for
  * a slot without one. Offsets are not among them.
  */
-export function groupTombstones(slot: GroupSlot): readonly GroupRecord[] {
-  const { group, groupId } = slot;
+export function groupTombstones(entry: GroupEntry): readonly GroupRecord[] {
+  const { group, groupId } = entry;
   if (group === undefined) return [];
   const members = [...group.members.keys()].sort(byCodeUnits);
   const targets = [...group.targets.keys()].sort(byCodeUnits);

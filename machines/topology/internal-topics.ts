@@ -1,5 +1,5 @@
-import { firstFew } from '../lib/truncate-list.ts';
-import { Refusal } from '../model/errors.ts';
+import { truncateList } from '../lib/truncate-list.ts';
+import { ApiError } from '../model/errors.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import { metadataHash } from '../model/metadata-hash.ts';
 import type { ResolvedPatterns } from '../model/patterns.ts';
@@ -100,13 +100,13 @@ function findMissingSources(
   const names = [...missing].sort(byCodeUnits);
   return {
     status: 'MISSING_SOURCE_TOPICS',
-    detail: `Source topics are missing: ${firstFew(names)}${fault === undefined ? '' : `: ${fault}`}`,
+    detail: `Source topics are missing: ${truncateList(names)}${fault === undefined ? '' : `: ${fault}`}`,
   };
 }
 
 /** 6.8 */
 function missingInternalTopics(missing: readonly CreatableTopic[]): TopologyProblem {
-  const names = firstFew(missing.map((topic) => topic.name));
+  const names = truncateList(missing.map((topic) => topic.name));
   return { status: 'MISSING_INTERNAL_TOPICS', detail: `Internal topics are missing: ${names}` };
 }
 
@@ -167,10 +167,10 @@ class SizePlan {
     }
     const unsized = [...this.#repartitionTopics.keys()].filter((name) => !this.#decided.has(name));
     if (unsized.length === 0) return;
-    throw new Refusal(
+    throw new ApiError(
       'STREAMS_INVALID_TOPOLOGY',
       `Cannot size repartition topics: nothing says how many partitions they have: ` +
-        firstFew(unsized.sort(byCodeUnits)),
+        truncateList(unsized.sort(byCodeUnits)),
     );
   }
 
@@ -189,7 +189,7 @@ class SizePlan {
   widthOf(subtopology: Subtopology): number {
     const width = widest(inputsOf(subtopology), (name) => this.#countOf(name));
     if (width > 0) return width;
-    throw new Refusal(
+    throw new ApiError(
       'STREAMS_INVALID_TOPOLOGY',
       `Cannot count tasks of subtopology "${subtopology.subtopologyId}": it reads nothing`,
     );

@@ -3,7 +3,7 @@ import { byCodeUnits } from '../model/ids.ts';
 import type { PatternMatch, ResolvedPatterns } from '../model/patterns.ts';
 import type { TopicsView } from '../model/topics.ts';
 import type { CopartitionGroup, Subtopology, Topology } from '../model/topology.ts';
-import type { GroupSoft } from '../model/transient-state.ts';
+import type { GroupTransientState } from '../model/transient-state.ts';
 import { isKafkaTopic, mentionedTopics } from './topology.ts';
 
 /** The source topic patterns of a topology, each once, in the order they come in. */
@@ -19,19 +19,22 @@ export function hasPatterns(topology: Topology): boolean {
  * The group's topology as everything is to see it: with the topics that its patterns match among the sources (R-8). A
  * pattern that matches nothing, or of which nothing is known yet, is still there as a pattern.
  */
-export function topologyInForce(group: Group, soft: GroupSoft): Topology | undefined {
+export function effectiveTopology(
+  group: Group,
+  transient: GroupTransientState,
+): Topology | undefined {
   const { topology } = group;
-  const { resolved } = soft.patterns;
+  const { resolved } = transient.patterns;
   return resolved !== undefined && resolved.topologyEpoch === topology?.epoch
     ? resolved.topology
     : topology;
 }
 
 /** Whether the topics that a topology in force reads are not all known: one of its patterns was never searched for. */
-export function isUnresolved(group: Group, soft: GroupSoft): boolean {
+export function isUnresolved(group: Group, transient: GroupTransientState): boolean {
   const { topology } = group;
   if (topology === undefined || !hasPatterns(topology)) return false;
-  return soft.patterns.resolved?.topologyEpoch !== topology.epoch;
+  return transient.patterns.resolved?.topologyEpoch !== topology.epoch;
 }
 
 /**

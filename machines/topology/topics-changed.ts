@@ -1,6 +1,6 @@
-import type { GroupSoft } from '../model/transient-state.ts';
-import type { GroupSlot } from '../state/decision.ts';
-import { hasPatterns, topologyInForce } from './resolve-topology.ts';
+import type { GroupTransientState } from '../model/transient-state.ts';
+import type { GroupEntry } from '../state/decision.ts';
+import { effectiveTopology, hasPatterns } from './resolve-topology.ts';
 import { requiredTopics } from './topology.ts';
 
 /**
@@ -8,18 +8,21 @@ import { requiredTopics } from './topology.ts';
  * (TOP-12, H-4). A group with patterns is to search anew when any other topic changed: it may be one that was made or
  * deleted (R-6).
  *
- * @returns the soft state with the marks; undefined when there is nothing to mark.
+ * @returns the transient state with the marks; undefined when there is nothing to mark.
  */
-export function topicsChanged(slot: GroupSlot, names: ReadonlySet<string>): GroupSoft | undefined {
-  const { group, soft } = slot;
-  const topology = group && topologyInForce(group, soft);
+export function topicsChanged(
+  entry: GroupEntry,
+  names: ReadonlySet<string>,
+): GroupTransientState | undefined {
+  const { group, transient } = entry;
+  const topology = group && effectiveTopology(group, transient);
   if (group?.topology === undefined || topology === undefined) return undefined;
   const required = requiredTopics(topology);
-  const refreshDue = soft.refreshDue || required.some((name) => names.has(name));
-  const { patterns } = soft;
+  const refreshDue = transient.refreshDue || required.some((name) => names.has(name));
+  const { patterns } = transient;
   const searchDue = patterns.due || (hasPatterns(group.topology) && hasOther(names, required));
-  if (refreshDue === soft.refreshDue && searchDue === patterns.due) return undefined;
-  return { ...soft, refreshDue, patterns: { ...patterns, due: searchDue } };
+  if (refreshDue === transient.refreshDue && searchDue === patterns.due) return undefined;
+  return { ...transient, refreshDue, patterns: { ...patterns, due: searchDue } };
 }
 
 function hasOther(names: ReadonlySet<string>, required: readonly string[]): boolean {

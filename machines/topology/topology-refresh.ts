@@ -1,12 +1,12 @@
-import { firstFew } from '../lib/truncate-list.ts';
-import { Refusal } from '../model/errors.ts';
+import { truncateList } from '../lib/truncate-list.ts';
+import { ApiError } from '../model/errors.ts';
 import { JOIN_EPOCH, NOT_VALIDATED } from '../model/ids.ts';
 import type { ResolvedPatterns } from '../model/patterns.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { TopicsView } from '../model/topics.ts';
 import type { ConfiguredTopology, Topology } from '../model/topology.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
-import type { Draft } from '../state/decision-builder.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { configureTopology, topicsHash } from './internal-topics.ts';
 import { resolveTopology } from './resolve-topology.ts';
 import { sameTopology } from './topology.ts';
@@ -18,22 +18,25 @@ import { sameTopology } from './topology.ts';
  * (TOP-5). Without `topologyUpdates` a topology never changes.
  *
  * @returns the reason to raise the group epoch, if there is one (GE-3).
- * @throws Refusal STREAMS_TOPOLOGY_FENCED, STREAMS_INVALID_TOPOLOGY_EPOCH, STREAMS_INVALID_TOPOLOGY; INVALID_REQUEST
+ * @throws ApiError STREAMS_TOPOLOGY_FENCED, STREAMS_INVALID_TOPOLOGY_EPOCH, STREAMS_INVALID_TOPOLOGY; INVALID_REQUEST
  *   without `topologyUpdates`.
  */
-export function adoptTopology(draft: Draft, request: HeartbeatRequest): string | undefined {
-  const { group } = draft;
+export function adoptTopology(
+  builder: DecisionBuilder,
+  request: HeartbeatRequest,
+): string | undefined {
+  const { group } = builder;
   const { topology } = request;
   if (request.memberEpoch !== JOIN_EPOCH || topology === null) return undefined;
   const present = group.topology;
   if (present === undefined) {
-    writeTopology(draft, topology);
+    writeTopology(builder, topology);
     return `Topology ${topology.epoch} set by ${request.memberId}`;
   }
-  const { behaviour } = draft.context;
+  const { behaviour } = builder.context;
   if (topology.epoch < present.epoch) {
     if (behaviour.acceptStaleTopologyJoin) return undefined;
-    throw new Refusal(
+    throw new ApiError(
       'STREAMS_TOPOLOGY_FENCED',
       `Cannot join with topology epoch ${topology.epoch}: the group's is ${present.epoch}`,
     );
@@ -52,17 +55,17 @@ export function adoptTopology(draft: Draft, request: HeartbeatRequest): string |
       `Cannot join with topology epoch ${topology.epoch}: wanted the group's, ${present.epoch}${wanted}`,
     );
   }
-  writeTopology(draft, topology);
+  writeTopology(builder, topology);
   return `Topology ${present.epoch} replaced by ${topology.epoch} of ${request.memberId}`;
 }
 
-function otherTopology(behaviour: Behaviour, text: string): Refusal {
+function otherTopology(behaviour: Behaviour, text: string): ApiError {
   const error = behaviour.topologyUpdates ? 'STREAMS_INVALID_TOPOLOGY_EPOCH' : 'INVALID_REQUEST';
-  return new Refusal(error, text);
+  return new ApiError(error, text);
 }
 
-function writeTopology(draft: Draft, topology: Topology): void {
-  draft.write({ type: 'topology', groupId: draft.group.groupId, value: topology });
+function writeTopology(builder: DecisionBuilder, topology: Topology): void {
+  builder.write({ type: 'topology', groupId: builder.group.groupId, value: topology });
 }
 
 /**
@@ -70,26 +73,26 @@ function writeTopology(draft: Draft, topology: Topology): void {
  * held in memory (TOP-8, TOP-11, H-5).
  *
  * @returns the metadata hash that is right now, and the reason to raise the group epoch, if there is one (GE-4).
- * @throws Refusal STREAMS_INVALID_TOPOLOGY when the topology can be sized in no way.
+ * @throws ApiError STREAMS_INVALID_TOPOLOGY when the topology can be sized in no way.
  */
-export function refreshTopology(draft: Draft): {
+export function refreshTopology(builder: DecisionBuilder): {
   readonly metadataHash: bigint;
   readonly reason: string | undefined;
 } {
-  const { group, soft, context } = draft;
+  const { group, transient, context } = builder;
   const { topology } = group;
-  const before = soft.configured;
-  const isFresh = before !== undefined && !soft.refreshDue;
+  const before = transient.configured;
+  const isFresh = before !== undefined && !transient.refreshDue;
   if (topology === undefined || (isFresh && before.topologyEpoch === topology.epoch)) {
     return { metadataHash: group.metadataHash, reason: undefined };
   }
-  const { inForce, patterns } = resolveAgain(draft, topology);
+  const { inForce, patterns } = resolveAgain(builder, topology);
   const metadataHash = topicsHash(inForce, context.topics);
   const isSame = before?.topologyEpoch === topology.epoch && before.metadataHash === metadataHash;
   const configured = isSame
     ? before
     : configureTopology(inForce, context.topics, context.behaviour, patterns);
-  draft.change({ configured, refreshDue: false });
+  builder.updateTransient({ configured, refreshDue: false });
   if (metadataHash === group.metadataHash) return { metadataHash, reason: undefined };
   const wasReady = group.validatedTopologyEpoch === topology.epoch;
   const reason = describeTopicChange(before, configured, wasReady, context.topics);
@@ -98,15 +101,15 @@ export function refreshTopology(draft: Draft): {
 
 /** The topology with what its patterns match of the topics that are there now (R-8). */
 function resolveAgain(
-  draft: Draft,
+  builder: DecisionBuilder,
   topology: Topology,
 ): { readonly inForce: Topology; readonly patterns: ResolvedPatterns | undefined } {
-  const { soft, context } = draft;
-  const { resolved } = soft.patterns;
+  const { transient, context } = builder;
+  const { resolved } = transient.patterns;
   if (resolved?.topologyEpoch !== topology.epoch) return { inForce: topology, patterns: undefined };
   const again = resolveTopology(topology, resolved.matches, context.topics);
   const patterns = { ...resolved, ...again };
-  draft.change({ patterns: { ...soft.patterns, resolved: patterns } });
+  builder.updateTransient({ patterns: { ...transient.patterns, resolved: patterns } });
   return { inForce: patterns.topology, patterns };
 }
 
@@ -151,7 +154,7 @@ function describeSources(
   const gone = [...were].filter((name) => !are.has(name));
   if (were.size === 0 || come.length + gone.length === 0) return undefined;
   return [
-    ...(come.length === 0 ? [] : [`${firstFew(come)} read from now on`]),
-    ...(gone.length === 0 ? [] : [`${firstFew(gone)} read no more`]),
+    ...(come.length === 0 ? [] : [`${truncateList(come)} read from now on`]),
+    ...(gone.length === 0 ? [] : [`${truncateList(gone)} read no more`]),
   ].join('; ');
 }

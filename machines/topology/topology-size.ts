@@ -1,4 +1,4 @@
-import { Refusal } from '../model/errors.ts';
+import { ApiError } from '../model/errors.ts';
 import type { TopicInfo, Topology } from '../model/topology.ts';
 
 /** The largest record that a log of Kafka takes with its default settings, so that the log stays readable there. */
@@ -16,19 +16,19 @@ const BYTES_OF_AN_INDEX = 2;
  * Refuses a topology that has too many subtopologies, or whose record would be too large, which no repetition mends
  * (records-and-configs 5.2). Belongs before everything that looks at what the topology says.
  *
- * @throws Refusal STREAMS_INVALID_TOPOLOGY, naming the size seen and the size allowed.
+ * @throws ApiError STREAMS_INVALID_TOPOLOGY, naming the size seen and the size allowed.
  */
-export function refuseTooLarge(topology: Topology): void {
+export function validateTopologySize(topology: Topology): void {
   const { length } = topology.subtopologies;
   if (length > SUBTOPOLOGIES_MAX) {
-    throw new Refusal(
+    throw new ApiError(
       'STREAMS_INVALID_TOPOLOGY',
       `Cannot use topology: it has ${length} subtopologies, at most ${SUBTOPOLOGIES_MAX} are taken`,
     );
   }
   const bytes = topologyBytes(topology);
   if (bytes <= RECORD_BYTES_MAX) return;
-  throw new Refusal(
+  throw new ApiError(
     'STREAMS_INVALID_TOPOLOGY',
     `Cannot use topology: its record has about ${bytes} bytes, at most ${RECORD_BYTES_MAX} are taken`,
   );

@@ -1,5 +1,5 @@
-import { firstFew } from '../lib/truncate-list.ts';
-import { Refusal } from '../model/errors.ts';
+import { truncateList } from '../lib/truncate-list.ts';
+import { ApiError } from '../model/errors.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { CopartitionGroup, Subtopology, TopicInfo, Topology } from '../model/topology.ts';
@@ -24,15 +24,15 @@ const TOPIC_NAME = /^[A-Za-z0-9._-]+$/;
  *
  * Source: topology-and-admin A-3, A-4; REQ-3.
  */
-export function refuseIllegalTopics(topology: Topology): void {
+export function validateTopicNames(topology: Topology): void {
   const names = mentionedTopics(topology);
   const internal = names.filter(isKafkaTopic);
   if (internal.length > 0) {
-    throw invalid(`Cannot use topology: it names topics of Kafka's own: ${firstFew(internal)}`);
+    throw invalid(`Cannot use topology: it names topics of Kafka's own: ${truncateList(internal)}`);
   }
   const illegal = names.filter((name) => !isLegalTopicName(name));
   if (illegal.length > 0) {
-    const shown = firstFew(illegal.map((name) => JSON.stringify(name)));
+    const shown = truncateList(illegal.map((name) => JSON.stringify(name)));
     throw invalid(
       `Cannot use topology: no topic can have these names: ${shown}; ` +
         `wanted 1 to ${TOPIC_NAME_MAX} letters, digits, ".", "_" or "-"`,
@@ -73,7 +73,7 @@ const requiredTopicsOf = new WeakMap<Topology, readonly string[]>();
  *
  * Source: topology-and-admin 3, V-1 to V-13; REQ-11.
  */
-export function refuseInvalidTopology(topology: Topology, behaviour: Behaviour): void {
+export function validateTopology(topology: Topology, behaviour: Behaviour): void {
   for (const findFault of behaviour.validateWholeTopology ? FAULTS : FEWEST_FAULTS) {
     const fault = findFault(topology);
     if (fault !== undefined) throw invalid(`Cannot use topology: ${fault}`);
@@ -164,7 +164,7 @@ function overlap(
   const taken = new Set(others(topology));
   const both = sortedOnce(ones(topology).filter((name) => taken.has(name)));
   if (both.length === 0) return undefined;
-  return `a topic cannot be ${oneRole} and ${otherRole}: ${firstFew(both)}`;
+  return `a topic cannot be ${oneRole} and ${otherRole}: ${truncateList(both)}`;
 }
 
 const TOPIC_INDEXES = [
@@ -203,7 +203,7 @@ function unwrittenRepartition(topology: Topology): string | undefined {
   const written = new Set(sinks(topology));
   const unwritten = sortedOnce(repartitions(topology).filter((name) => !written.has(name)));
   if (unwritten.length === 0) return undefined;
-  return `no subtopology writes these repartition topics: ${firstFew(unwritten)}`;
+  return `no subtopology writes these repartition topics: ${truncateList(unwritten)}`;
 }
 
 /** V-7 */
@@ -238,7 +238,7 @@ function underivableRepartition(topology: Topology): string | undefined {
   }
   const underivable = sortedOnce(repartitions(topology).filter((name) => !known.has(name)));
   if (underivable.length === 0) return undefined;
-  return `nothing says how many partitions these repartition topics have: ${firstFew(underivable)}`;
+  return `nothing says how many partitions these repartition topics have: ${truncateList(underivable)}`;
 }
 
 /** Who reads each repartition topic, each reader once. */
@@ -327,8 +327,8 @@ function isLegalTopicName(name: string): boolean {
   return name.length <= TOPIC_NAME_MAX && name !== '.' && name !== '..' && TOPIC_NAME.test(name);
 }
 
-function invalid(text: string): Refusal {
-  return new Refusal('STREAMS_INVALID_TOPOLOGY', text);
+function invalid(text: string): ApiError {
+  return new ApiError('STREAMS_INVALID_TOPOLOGY', text);
 }
 
 /** What a subtopology says, each list in the order it came in. */

@@ -1,9 +1,9 @@
 import {
   ACTIVE,
+  type MovementIndex,
   NONE,
   ROLES_OF_ROW,
   STANDBY,
-  type Survey,
   type TaskRows,
   WARMUP,
 } from '../model/movement-index.ts';
@@ -15,7 +15,7 @@ import type { Reports } from './reports.ts';
 
 /** Puts down who runs the staged tasks, and whose standby warms them. */
 export function basisOf(
-  survey: Survey,
+  survey: MovementIndex,
   { restoringLags }: Reports,
   judged: readonly Judged[],
   funded: ReadonlySet<number>,

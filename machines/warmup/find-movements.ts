@@ -1,16 +1,16 @@
 import {
   ACTIVE,
-  type MembersByMover,
+  type MembersByMovement,
+  type MovementIndex,
   NONE,
   type Processes,
   type RefinerMember,
   ROLES_OF_ROW,
   STANDBY,
-  type Survey,
   type TaskRows,
   WARMUP,
 } from '../model/movement-index.ts';
-import { type Subtopologies, TaskPlaces } from '../model/task-index.ts';
+import { type Subtopologies, TaskIndex } from '../model/task-index.ts';
 import { forEachTaskIn } from '../model/task-list.ts';
 import { NO_TASKS, type TasksByRole } from '../model/tasks.ts';
 
@@ -25,11 +25,11 @@ export function surveyOf(input: {
   readonly subtopologies: Subtopologies;
   readonly members: readonly RefinerMember[];
   readonly isPart: boolean;
-  readonly known?: Survey | undefined;
-}): Survey {
+  readonly known?: MovementIndex | undefined;
+}): MovementIndex {
   const { members, isPart, subtopologies } = input;
   const known = input.known?.places.subtopologies === subtopologies ? input.known : undefined;
-  const places = known?.places ?? new TaskPlaces(subtopologies);
+  const places = known?.places ?? new TaskIndex(subtopologies);
   const earlier = earlierNumbers(members, known);
   const held = rowsOf(
     places,
@@ -80,7 +80,10 @@ function numbersOf(members: readonly RefinerMember[]): ReadonlyMap<string, numbe
 }
 
 /** By member its number in an earlier survey, or `NONE`. */
-function earlierNumbers(members: readonly RefinerMember[], known: Survey | undefined): Int32Array {
+function earlierNumbers(
+  members: readonly RefinerMember[],
+  known: MovementIndex | undefined,
+): Int32Array {
   const numbers = new Int32Array(members.length).fill(NONE);
   if (known === undefined) return numbers;
   for (let member = 0; member < members.length; member++) {
@@ -101,7 +104,7 @@ type EarlierRows = {
 };
 
 function rowsOf(
-  places: TaskPlaces,
+  places: TaskIndex,
   members: readonly RefinerMember[],
   tasksOf: (member: RefinerMember) => TasksByRole,
   known: EarlierRows | undefined,
@@ -150,10 +153,10 @@ function lengthOf({ starts }: TaskRows, member: number, role: number): number {
 }
 
 function findMovers(
-  places: TaskPlaces,
+  places: TaskIndex,
   members: readonly RefinerMember[],
-  { held, wanted, isPart }: Pick<Survey, 'held' | 'wanted'> & { readonly isPart: boolean },
-): Pick<Survey, 'movers' | 'holders' | 'owners'> {
+  { held, wanted, isPart }: Pick<MovementIndex, 'held' | 'wanted'> & { readonly isPart: boolean },
+): Pick<MovementIndex, 'movers' | 'holders' | 'owners'> {
   const holderAt = findHolders(places, members, held);
   const ownerAt = findHolders(places, members, wanted);
   const movers = new Int32Array(places.count).fill(NONE);
@@ -171,7 +174,7 @@ function findMovers(
 
 /** By place: the member that has the task as its active one, or `NONE`; of two, the one with the lower id. */
 function findHolders(
-  places: TaskPlaces,
+  places: TaskIndex,
   members: readonly RefinerMember[],
   rows: TaskRows,
 ): Int32Array {
@@ -220,7 +223,7 @@ function findProcesses(members: readonly RefinerMember[], held: TaskRows): Proce
   return { ofMember, nextMember, firstMember, sizes, tasks };
 }
 
-/** {@link MembersByMover} in the making. */
+/** {@link MembersByMovement} in the making. */
 class Chains {
   readonly #members: readonly RefinerMember[];
   readonly #movers: Int32Array;
@@ -238,7 +241,7 @@ class Chains {
     this.#entries = new Int32Array(moverCount);
   }
 
-  get made(): MembersByMover {
+  get made(): MembersByMovement {
     return { firsts: this.#firsts, nexts: this.#nexts, members: this.#entries };
   }
 
@@ -294,18 +297,18 @@ function twice(numbers: Int32Array): Int32Array {
 }
 
 /** The process of a member. */
-export function processOf({ processes }: Survey, member: number): number {
+export function processOf({ processes }: MovementIndex, member: number): number {
   return processes.ofMember[member] ?? NONE;
 }
 
 /** Stateful tasks per member of a process, in all roles (WU-7). */
-export function loadOf({ processes }: Survey, process: number): number {
+export function loadOf({ processes }: MovementIndex, process: number): number {
   return (processes.tasks[process] ?? 0) / (processes.sizes[process] ?? 1);
 }
 
 /** The mover of that name, or {@link NONE}. */
 export function moverOf(
-  { places, movers }: Survey,
+  { places, movers }: MovementIndex,
   subtopologyId: string,
   partition: number,
 ): number {
@@ -314,7 +317,7 @@ export function moverOf(
 }
 
 /** The members that a chain has for a mover, by id. */
-export function membersOf({ firsts, nexts, members }: MembersByMover, mover: number): number[] {
+export function membersOf({ firsts, nexts, members }: MembersByMovement, mover: number): number[] {
   const found: number[] = [];
   for (let entry = firsts[mover] ?? NONE; entry !== NONE; entry = nexts[entry] ?? NONE) {
     found.push(members[entry] ?? NONE);
@@ -325,7 +328,7 @@ export function membersOf({ firsts, nexts, members }: MembersByMover, mover: num
 const NO_COPIES: readonly number[] = [];
 
 /** The copies of a mover on a process, in the order of members. */
-export function copiesOn(survey: Survey, mover: number, process: number): readonly number[] {
+export function copiesOn(survey: MovementIndex, mover: number, process: number): readonly number[] {
   const { firsts, nexts, members } = survey.copies;
   let found: number[] | undefined;
   for (let copy = firsts[mover] ?? NONE; copy !== NONE; copy = nexts[copy] ?? NONE) {

@@ -1,4 +1,4 @@
-import { sayRefined } from '../explain/explain-refinement.ts';
+import { explainRefinement } from '../explain/explain-refinement.ts';
 import { PersistentMap } from '../lib/persistent-map.ts';
 import { isWithin, lagBetween, offsetsByTask } from '../model/lag.ts';
 import type { Member } from '../model/member.ts';
@@ -8,9 +8,9 @@ import { UNREFINED } from '../model/refinement.ts';
 import { hasTask, sameTasksByRole, subtractTasks, unionTasks } from '../model/task-list.ts';
 import type { TasksByRole } from '../model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
-import type { DerivedRefinement, MemberSoft } from '../model/transient-state.ts';
-import type { Draft } from '../state/decision-builder.ts';
-import { raiseGroupEpoch } from '../state/group-epoch.ts';
+import type { DerivedRefinement, MemberTransientState } from '../model/transient-state.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { bumpGroupEpoch } from '../state/group-epoch.ts';
 import { whoMatters } from './affected-members.ts';
 import { NOTHING_MOVES, type Refined, refine, refineAgain } from './refine.ts';
 import { makesDifference, type Reporter } from './relevant-reports.ts';
@@ -22,21 +22,21 @@ const REPORTS_COPIES_SINCE = 1;
  * What a member is to reconcile toward: its slice of the intermediate assignment of the installed target's epoch,
  * which is derived at the first need and stays as it is while the epoch does (WU-4).
  */
-export function intermediateTarget(draft: Draft, memberId: string): TasksByRole {
-  const { group, context } = draft;
+export function intermediateTarget(builder: DecisionBuilder, memberId: string): TasksByRole {
+  const { group, context } = builder;
   const target = group.targets.get(memberId);
   // Whoever came since the target was made has nothing to reconcile toward, whatever it had in a former life.
   if (target === undefined) return NO_TASKS_BY_ROLE;
   if (!context.behaviour.warmups) return target;
-  const { intermediate } = draft.soft;
+  const { intermediate } = builder.transient;
   const refinement =
     intermediate?.assignmentEpoch === group.assignmentEpoch
       ? intermediate.refinement
-      : freeze(draft, derive(draft).refinement);
+      : freeze(builder, derive(builder).refinement);
   const slice = refinement.slices.get(memberId);
   if (slice !== undefined) return slice;
   // Its own lists say the same, and are known to be what it has without a look into them.
-  return group.offTarget.has(memberId) ? target : draft.member(memberId).assigned;
+  return group.offTarget.has(memberId) ? target : builder.member(memberId).assigned;
 }
 
 /**
@@ -50,55 +50,55 @@ export function intermediateTarget(draft: Draft, memberId: string): TasksByRole 
  *
  * To be called only when nothing else raised the epoch in this heartbeat.
  */
-export function maybeStepOn(draft: Draft, memberId: string): void {
-  const { group, context } = draft;
+export function maybeStepOn(builder: DecisionBuilder, memberId: string): void {
+  const { group, context } = builder;
   if (!context.behaviour.warmups) return;
-  const wasLost = group.state === 'Reconciling' && isIntermediateLost(draft);
+  const wasLost = group.state === 'Reconciling' && isIntermediateLost(builder);
   if (group.state !== 'Stable' && !wasLost) return;
-  const { refinement } = derive(draft);
+  const { refinement } = derive(builder);
   const slice = refinement.slices.get(memberId);
   const isOffSlice =
     slice === undefined
       ? group.offTarget.has(memberId)
-      : !sameTasksByRole(slice, draft.member(memberId).assigned);
+      : !sameTasksByRole(slice, builder.member(memberId).assigned);
   if (!(wasLost ? refinement.moves.length > 0 : isOffSlice)) return;
-  raiseGroupEpoch(draft, [wasLost ? 'Warm-ups start over after a load' : 'Warm-ups move on']);
-  draft.write({
+  bumpGroupEpoch(builder, [wasLost ? 'Warm-ups start over after a load' : 'Warm-ups move on']);
+  builder.write({
     type: 'targetMetadata',
     groupId: group.groupId,
     value: {
-      assignmentEpoch: draft.group.groupEpoch,
+      assignmentEpoch: builder.group.groupEpoch,
       assignmentTimestampMs: group.assignmentTimestampMs,
     },
   });
-  freeze(draft, refinement);
+  freeze(builder, refinement);
 }
 
 /** Members are through with the installed target, and yet nothing is known of the intermediate assignment of it. */
-function isIntermediateLost(draft: Draft): boolean {
-  const { assignmentEpoch, stableMembersByEpoch } = draft.group;
-  return !isIntermediateKnown(draft) && stableMembersByEpoch.has(String(assignmentEpoch));
+function isIntermediateLost(builder: DecisionBuilder): boolean {
+  const { assignmentEpoch, stableMembersByEpoch } = builder.group;
+  return !isIntermediateKnown(builder) && stableMembersByEpoch.has(String(assignmentEpoch));
 }
 
 /** The intermediate assignment of the installed target is there, or none is needed. */
-export function isIntermediateKnown({ group, soft, context }: Draft): boolean {
+export function isIntermediateKnown({ group, transient, context }: DecisionBuilder): boolean {
   const { warmups } = context.behaviour;
-  return !warmups || soft.intermediate?.assignmentEpoch === group.assignmentEpoch;
+  return !warmups || transient.intermediate?.assignmentEpoch === group.assignmentEpoch;
 }
 
 /**
  * Whether a member has a caught-up copy of a task that is to be its own: it gets the task as soon as the present owner
  * lets go, and should hear of that at once (RSP-8, WU-17).
  */
-export function isAboutToTakeOver(draft: Draft, memberId: string): boolean {
-  const { group, soft, context } = draft;
+export function isAboutToTakeOver(builder: DecisionBuilder, memberId: string): boolean {
+  const { group, transient, context } = builder;
   // Whoever waits for a task has a slice of its own: without it nothing has to be looked at.
-  if (soft.intermediate?.refinement.slices.has(memberId) !== true) return false;
-  const { assigned } = draft.member(memberId);
+  if (transient.intermediate?.refinement.slices.has(memberId) !== true) return false;
+  const { assigned } = builder.member(memberId);
   const target = group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
   const wanted = subtractTasks(target.active, assigned.active);
   const copies = unionTasks(assigned.standby, assigned.warmup);
-  const { taskOffsets, taskEndOffsets } = draft.softOf(memberId);
+  const { taskOffsets, taskEndOffsets } = builder.transientOf(memberId);
   const isToBeOwn = (subtopologyId: string, partition: number) =>
     hasTask(wanted, subtopologyId, partition) && hasTask(copies, subtopologyId, partition);
   const offsets = offsetsByTask(taskOffsets, isToBeOwn);
@@ -110,32 +110,36 @@ export function isAboutToTakeOver(draft: Draft, memberId: string): boolean {
 }
 
 /** A static member's slice goes with its place to the member that took it (STAT-5). */
-export function renameInIntermediate(draft: Draft, before: string, after: string): void {
-  const { intermediate } = draft.soft;
+export function renameInIntermediate(
+  builder: DecisionBuilder,
+  before: string,
+  after: string,
+): void {
+  const { intermediate } = builder.transient;
   const slice = intermediate?.refinement.slices.get(before);
   if (intermediate === undefined || slice === undefined) return;
   const slices = new Map(intermediate.refinement.slices);
   slices.delete(before);
   slices.set(after, slice);
   const refinement = { ...intermediate.refinement, slices };
-  draft.change({ intermediate: { ...intermediate, refinement } });
+  builder.updateTransient({ intermediate: { ...intermediate, refinement } });
 }
 
 /**
  * From now on this is the intermediate assignment of the installed target's epoch; says what is new about it. What is
  * kept of the moves is what waits: the first target of a large group grants every task.
  */
-function freeze(draft: Draft, refinement: Refinement): Refinement {
-  const before = draft.soft.intermediate?.refinement.moves ?? [];
+function freeze(builder: DecisionBuilder, refinement: Refinement): Refinement {
+  const before = builder.transient.intermediate?.refinement.moves ?? [];
   const isWaiting = ({ kind }: TaskMove) => kind === 'staged';
   // Most often it is all of them.
   const moves = refinement.moves.every(isWaiting)
     ? refinement.moves
     : refinement.moves.filter(isWaiting);
-  const { assignmentEpoch } = draft.group;
+  const { assignmentEpoch } = builder.group;
   const { slices } = refinement;
-  draft.change({ intermediate: { assignmentEpoch, refinement: { slices, moves } } });
-  sayRefined(draft, before, refinement.moves);
+  builder.updateTransient({ intermediate: { assignmentEpoch, refinement: { slices, moves } } });
+  explainRefinement(builder, before, refinement.moves);
   return refinement;
 }
 
@@ -143,16 +147,20 @@ function freeze(draft: Draft, refinement: Refinement): Refinement {
  * Takes note of what a member reports, and of the version in which it does: the refinement is found anew when that can
  * make a difference, so that one task that moves does not cost the work of the group at every report of everybody (WU-2).
  */
-export function noteReport(draft: Draft, memberId: string, report: Partial<MemberSoft>): void {
-  const before = draft.softOf(memberId);
-  draft.changeMember(memberId, report);
-  const after = draft.softOf(memberId);
-  const { derived, reporters } = draft.soft;
+export function noteReport(
+  builder: DecisionBuilder,
+  memberId: string,
+  report: Partial<MemberTransientState>,
+): void {
+  const before = builder.transientOf(memberId);
+  builder.updateMemberTransient(memberId, report);
+  const after = builder.transientOf(memberId);
+  const { derived, reporters } = builder.transient;
   if (derived?.basis === undefined) return;
-  const { acceptableRecoveryLag } = draft.context.settings;
-  const { processId, assigned } = draft.member(memberId);
-  const target = draft.group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
-  const reporter = (heard: MemberSoft): Reporter => {
+  const { acceptableRecoveryLag } = builder.context.settings;
+  const { processId, assigned } = builder.member(memberId);
+  const target = builder.group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
+  const reporter = (heard: MemberTransientState): Reporter => {
     const { taskOffsets, taskEndOffsets } = heard;
     return {
       processId,
@@ -165,38 +173,38 @@ export function noteReport(draft: Draft, memberId: string, report: Partial<Membe
   };
   const { survey } = derived.basis;
   if (!makesDifference(survey, reporter(before), reporter(after), acceptableRecoveryLag)) return;
-  draft.change({ reporters: reporters.set(memberId, true) });
+  builder.updateTransient({ reporters: reporters.set(memberId, true) });
 }
 
 /**
  * Refines the target as the group is now; what was found last is found again as long as nothing it follows from changed,
  * and most of it where only a few members reported something.
  */
-function derive(draft: Draft): DerivedRefinement {
-  const { group, soft } = draft;
-  const limits = limitsOf(draft);
-  const known = isOfNow(draft, limits, soft.derived) ? soft.derived : undefined;
-  if (known !== undefined && isUnchanged(draft, known)) return known;
+function derive(builder: DecisionBuilder): DerivedRefinement {
+  const { group, transient } = builder;
+  const limits = limitsOf(builder);
+  const known = isOfNow(builder, limits, transient.derived) ? transient.derived : undefined;
+  if (known !== undefined && isUnchanged(builder, known)) return known;
   const refined =
     known?.basis === undefined
-      ? refineAnew(draft, limits)
-      : refineAgain({ ...known, basis: known.basis }, reportersOf(draft), limits);
+      ? refineAnew(builder, limits)
+      : refineAgain({ ...known, basis: known.basis }, reportersOf(builder), limits);
   if (refined === undefined) {
-    draft.say('Staging would lose or double an active task: nothing is staged');
+    builder.explain('Staging would lose or double an active task: nothing is staged');
   }
   const derived: DerivedRefinement = {
     refinement: refined?.refinement ?? UNREFINED,
     basis: refined?.basis,
     members: group.members,
     targets: group.targets,
-    configured: soft.configured,
+    configured: transient.configured,
     limits,
   };
-  draft.change({ derived, reporters: PersistentMap.empty() });
+  builder.updateTransient({ derived, reporters: PersistentMap.empty() });
   return derived;
 }
 
-function limitsOf({ context }: Draft): RefinerLimits {
+function limitsOf({ context }: DecisionBuilder): RefinerLimits {
   const { settings, coordinator } = context;
   return {
     warmupsMax: settings.numWarmupReplicas,
@@ -210,7 +218,7 @@ function limitsOf({ context }: Draft): RefinerLimits {
 
 /** Members have and are to have the same tasks, and are held against the same. */
 function isOfNow(
-  { group, soft }: Draft,
+  { group, transient }: DecisionBuilder,
   limits: RefinerLimits,
   derived: DerivedRefinement | undefined,
 ): boolean {
@@ -218,7 +226,7 @@ function isOfNow(
     derived !== undefined &&
     derived.members === group.members &&
     derived.targets === group.targets &&
-    derived.configured === soft.configured &&
+    derived.configured === transient.configured &&
     derived.limits.warmupsMax === limits.warmupsMax &&
     derived.limits.acceptableRecoveryLag === limits.acceptableRecoveryLag &&
     derived.limits.waitMaxMs === limits.waitMaxMs &&
@@ -228,14 +236,17 @@ function isOfNow(
 }
 
 /** Time makes a difference only when a wait is over. */
-function isUnchanged({ soft, context }: Draft, { refinement }: DerivedRefinement): boolean {
-  return soft.reporters.size === 0 && context.nowMs < refinement.untilMs;
+function isUnchanged(
+  { transient, context }: DecisionBuilder,
+  { refinement }: DerivedRefinement,
+): boolean {
+  return transient.reporters.size === 0 && context.nowMs < refinement.untilMs;
 }
 
 /** Nothing is staged where warm-ups are off or the topology is not ready (WU-1). */
-function refineAnew(draft: Draft, limits: RefinerLimits): Refined | undefined {
-  const { group, soft } = draft;
-  const { configured } = soft;
+function refineAnew(builder: DecisionBuilder, limits: RefinerLimits): Refined | undefined {
+  const { group, transient } = builder;
+  const { configured } = transient;
   if (limits.warmupsMax === 0 || configured === undefined || configured.problem !== undefined) {
     return NOTHING_MOVES;
   }
@@ -243,23 +254,23 @@ function refineAnew(draft: Draft, limits: RefinerLimits): Refined | undefined {
   return refine({
     ...limits,
     subtopologies: configured.subtopologies,
-    members: members.map((member) => refinerMember(draft, member)),
+    members: members.map((member) => refinerMember(builder, member)),
     isPart,
-    waits: soft.derived?.refinement.waits ?? UNREFINED.waits,
-    known: soft.derived?.basis?.survey,
+    waits: transient.derived?.refinement.waits ?? UNREFINED.waits,
+    known: transient.derived?.basis?.survey,
   });
 }
 
-function reportersOf(draft: Draft): readonly RefinerMember[] {
-  const { members } = draft.group;
-  return Array.from(draft.soft.reporters.keys(), (memberId) => members.get(memberId))
+function reportersOf(builder: DecisionBuilder): readonly RefinerMember[] {
+  const { members } = builder.group;
+  return Array.from(builder.transient.reporters.keys(), (memberId) => members.get(memberId))
     .filter((member) => member !== undefined)
-    .map((member) => refinerMember(draft, member));
+    .map((member) => refinerMember(builder, member));
 }
 
-function refinerMember({ group, soft }: Draft, member: Member): RefinerMember {
+function refinerMember({ group, transient }: DecisionBuilder, member: Member): RefinerMember {
   const { memberId, processId, assigned, pendingRevocation } = member;
-  const heard = soft.members.get(memberId);
+  const heard = transient.members.get(memberId);
   return {
     memberId,
     processId,
@@ -273,7 +284,7 @@ function refinerMember({ group, soft }: Draft, member: Member): RefinerMember {
   };
 }
 
-function reportsCopies(heard: MemberSoft | undefined): 'yes' | 'no' | 'unknown' {
+function reportsCopies(heard: MemberTransientState | undefined): 'yes' | 'no' | 'unknown' {
   if (heard?.heartbeatVersion === undefined) return 'unknown';
   return heard.heartbeatVersion >= REPORTS_COPIES_SINCE ? 'yes' : 'no';
 }

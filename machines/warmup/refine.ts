@@ -1,4 +1,4 @@
-import { NONE, type RefinerMember, type Survey } from '../model/movement-index.ts';
+import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
 import type {
   Judged,
   Refinement,
@@ -29,7 +29,7 @@ export type RefinerInput = RefinerLimits & {
   /** Of the refinement before. */
   readonly waits: WarmupWaits;
   /** That of the refinement before, if there is one. */
-  readonly known?: Survey | undefined;
+  readonly known?: MovementIndex | undefined;
 };
 
 /** A refinement, and what it was derived from. */
@@ -123,7 +123,7 @@ function moversWhoseWaitIsOver({ judged }: RefinementBasis, nowMs: number): Set<
 /** Notes the movers that a member names or named, and those that are to be its own. */
 function noteConcerned(
   concerned: Set<number>,
-  survey: Survey,
+  survey: MovementIndex,
   was: RefinerMember | undefined,
   is: RefinerMember,
 ): void {
@@ -201,7 +201,7 @@ function sumSurplus(basis: RefinementBasis, members: Iterable<number>): number {
 }
 
 function forEachMover(
-  { places, movers }: Survey,
+  { places, movers }: MovementIndex,
   each: (mover: number, subtopologyId: string, partition: number) => void,
 ): void {
   for (const { subtopologyId, first, taskCount } of places.ranges) {

@@ -1,5 +1,5 @@
 import { isWithin, lagBetween } from '../model/lag.ts';
-import { NONE, type RefinerMember, type Survey } from '../model/movement-index.ts';
+import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
 import { moverOf } from './find-movements.ts';
 import { sumRestoringLags } from './reports.ts';
 
@@ -22,7 +22,7 @@ export type Reporter = Pick<
  * @param before the member with what it reported before; it has the same tasks now.
  */
 export function makesDifference(
-  survey: Survey,
+  survey: MovementIndex,
   before: Reporter,
   after: Reporter,
   acceptableRecoveryLag: bigint,
@@ -48,7 +48,7 @@ export function makesDifference(
 }
 
 /** A task that moves is to be the member's. */
-function isOwner(survey: Survey, { target }: Reporter): boolean {
+function isOwner(survey: MovementIndex, { target }: Reporter): boolean {
   const isMoving = (subtopologyId: string, partition: number): boolean =>
     moverOf(survey, subtopologyId, partition) !== NONE;
   return target.active.some(({ subtopologyId, partitions }) =>
@@ -62,7 +62,7 @@ type Report = { offset: bigint | undefined; end: bigint | undefined };
 type Reports = ReadonlyMap<number, Readonly<Report>>;
 
 /** What a member reports of tasks that move. */
-function reportsOf(survey: Survey, { taskOffsets, taskEndOffsets }: Reporter): Reports {
+function reportsOf(survey: MovementIndex, { taskOffsets, taskEndOffsets }: Reporter): Reports {
   const reports = new Map<number, Report>();
   for (const { subtopologyId, partition, offset } of taskOffsets) {
     const mover = moverOf(survey, subtopologyId, partition);
@@ -79,7 +79,7 @@ function reportsOf(survey: Survey, { taskOffsets, taskEndOffsets }: Reporter): R
 }
 
 /** Undefined: nobody in the group is to have it. */
-function ownerProcessOf({ owners, members }: Survey, mover: number): string | undefined {
+function ownerProcessOf({ owners, members }: MovementIndex, mover: number): string | undefined {
   const owner = owners[mover] ?? NONE;
   return owner === NONE ? undefined : members[owner]?.processId;
 }

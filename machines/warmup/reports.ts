@@ -1,5 +1,5 @@
 import { isWithin, lagBetween, NOT_STARTED, offsetsByTask } from '../model/lag.ts';
-import { NONE, type RefinerMember, type Survey } from '../model/movement-index.ts';
+import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
 import type { Position } from '../model/refinement.ts';
 import { hasTask } from '../model/task-list.ts';
 import { copiesOn, moverOf, processOf } from './find-movements.ts';
@@ -14,7 +14,7 @@ export class Reports {
   readonly acceptableRecoveryLag: bigint;
   /** By member, as far as it was asked for: how much it has left to restore of its active tasks. */
   readonly restoringLags: Offsets;
-  readonly #survey: Survey;
+  readonly #survey: MovementIndex;
   /** By member. */
   readonly #isHeard: Uint8Array;
   readonly #mayRestore: Uint8Array;
@@ -31,7 +31,7 @@ export class Reports {
 
   /** @param restoringLags what is known of them; empty places are filled. */
   constructor(
-    survey: Survey,
+    survey: MovementIndex,
     acceptableRecoveryLag: bigint,
     restoringLags: Offsets = new Array(survey.members.length),
   ) {

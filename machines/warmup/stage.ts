@@ -1,6 +1,6 @@
 import { invariant } from '../model/errors.ts';
 import { isWithin } from '../model/lag.ts';
-import { NONE, type Survey } from '../model/movement-index.ts';
+import { type MovementIndex, NONE } from '../model/movement-index.ts';
 import type {
   Grant,
   Judged,
@@ -42,7 +42,7 @@ const NEVER_REPORTS = without('neverReports');
  * Source: WU-9, WU-11, WU-16.
  */
 export function judgeMover(
-  survey: Survey,
+  survey: MovementIndex,
   reports: Reports,
   mover: number,
   before: WarmupWait | undefined,
@@ -66,7 +66,7 @@ export function judgeMover(
 }
 
 /** There is nothing of the task on its owner's process, but perhaps on its disk. */
-function judgeWithoutCopy(survey: Survey, reports: Reports, mover: number): Judged {
+function judgeWithoutCopy(survey: MovementIndex, reports: Reports, mover: number): Judged {
   if (reports.isOnDisk(mover)) return ON_DISK;
   const isHot = reports.isHot(mover);
   const runningCopy = isHot ? NONE : bestCopy(survey, reports, mover);
@@ -78,7 +78,7 @@ function judgeWithoutCopy(survey: Survey, reports: Reports, mover: number): Judg
 }
 
 function judgeWithCopies(
-  survey: Survey,
+  survey: MovementIndex,
   reports: Reports,
   about: {
     readonly mover: number;
@@ -117,7 +117,7 @@ function judgeWithCopies(
 
 /** The task waits for a copy there: a warm-up, a standby that warms it for free, or one that would move over (WU-11). */
 function staged(
-  survey: Survey,
+  survey: MovementIndex,
   reports: Reports,
   { mover, copies }: { readonly mover: number; readonly copies: readonly number[] },
   { runningCopy, lag, wait, untilMs }: Pick<Judged, 'runningCopy' | 'lag' | 'wait' | 'untilMs'>,
@@ -156,7 +156,7 @@ function granted(
 }
 
 /** The copy that is to run the task meanwhile: caught up, rather not a standby of the target (WU-10); or `NONE`. */
-function bestCopy(survey: Survey, reports: Reports, mover: number): number {
+function bestCopy(survey: MovementIndex, reports: Reports, mover: number): number {
   const { copies } = survey;
   let best = NONE;
   let bestRank: Rank | undefined;

@@ -1,4 +1,4 @@
-import { NONE, type Survey } from '../model/movement-index.ts';
+import { type MovementIndex, NONE } from '../model/movement-index.ts';
 import type { Judged } from '../model/refinement.ts';
 import { copiesOn, processOf } from './find-movements.ts';
 import type { Reports } from './reports.ts';
@@ -15,7 +15,7 @@ import type { Reports } from './reports.ts';
  * @returns the movers that get, or keep, a warm-up on their owner.
  */
 export function shareBudget(
-  survey: Survey,
+  survey: MovementIndex,
   reports: Reports,
   judged: readonly Judged[],
   warmupsMax: number,
@@ -48,7 +48,7 @@ class Loads {
   readonly #tasks: Float64Array;
   readonly #loads: Float64Array;
 
-  constructor({ processes: { ofMember, sizes, tasks } }: Survey) {
+  constructor({ processes: { ofMember, sizes, tasks } }: MovementIndex) {
     this.#ofMember = ofMember;
     this.#sizes = sizes;
     this.#tasks = Float64Array.from(tasks);
@@ -74,7 +74,7 @@ class Loads {
  *
  * @returns by member: 1 = it gets a task that it must restore first.
  */
-function chargeGrants(survey: Survey, judged: readonly Judged[], loads: Loads): Uint8Array {
+function chargeGrants(survey: MovementIndex, judged: readonly Judged[], loads: Loads): Uint8Array {
   const mustRestore = new Uint8Array(survey.members.length);
   judged.forEach(({ verdict }, mover) => {
     if (verdict === 'staged' || verdict === 'left' || verdict === 'sameProcess') return;
@@ -96,7 +96,7 @@ const RANKS = 8;
  * where a standby would move over, which can as well stay where it is, comes behind.
  */
 function rankClaims(
-  survey: Survey,
+  survey: MovementIndex,
   reports: Reports,
   judged: readonly Judged[],
   mustRestore: Uint8Array,
@@ -125,7 +125,7 @@ function rankClaims(
  * the first. `NONE`: there are none.
  */
 function findBest(
-  { holders, owners, copies }: Survey,
+  { holders, owners, copies }: MovementIndex,
   judged: readonly Judged[],
   loads: Loads,
   { ranks, rank }: { readonly ranks: Uint8Array; readonly rank: number },

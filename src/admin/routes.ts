@@ -12,10 +12,10 @@ import { namesWord } from './names-word.ts';
 import { compilePattern } from './pattern.ts';
 import {
   chartMarks,
-  type GroupsAnswer,
-  type JournalAnswer,
+  type GroupsResponse,
+  type JournalResponse,
   readyView,
-  type StatusAnswer,
+  type StatusResponse,
   stateView,
   summaryView,
 } from './views.ts';
@@ -37,7 +37,7 @@ export type AdminSources = {
 };
 
 /** An answer's status and body, before it is written. */
-export type HttpAnswer = {
+export type HttpResponse = {
   readonly status: number;
   readonly contentType: string;
   readonly body: string;
@@ -48,7 +48,7 @@ type Route = {
   /** Segments of the path; `*` stands for any one. */
   readonly path: readonly string[];
   readonly about: string;
-  readonly answer: (asked: Asked, sources: AdminSources) => HttpAnswer | Promise<HttpAnswer>;
+  readonly answer: (asked: Asked, sources: AdminSources) => HttpResponse | Promise<HttpResponse>;
 };
 
 const GROUPS_LIMIT = 1_000;
@@ -93,7 +93,7 @@ function index(): Readonly<Record<string, string>> {
  * @param url path and query, as they came.
  * @throws {HttpError} 400 for a query that makes no sense, 404 for what is not there.
  */
-export async function answerAdmin(url: string, sources: AdminSources): Promise<HttpAnswer> {
+export async function answerAdmin(url: string, sources: AdminSources): Promise<HttpResponse> {
   const { path, query } = parseUrl(url);
   const route = routes.find(
     (candidate) =>
@@ -118,21 +118,24 @@ function parseUrl(url: string): Asked {
   }
 }
 
-async function answerMetrics(_: Asked, { metrics }: AdminSources): Promise<HttpAnswer> {
+async function answerMetrics(_: Asked, { metrics }: AdminSources): Promise<HttpResponse> {
   return { status: 200, contentType: metrics.contentType, body: await metrics.text() };
 }
 
-function answerReady(_: Asked, { coordinator, upstreamReached }: AdminSources): HttpAnswer {
+function answerReady(_: Asked, { coordinator, upstreamReached }: AdminSources): HttpResponse {
   const view = readyView(coordinator.shards(), { upstreamReached: upstreamReached() });
   return { ...json(view), status: view.ready ? 200 : 503 };
 }
 
-function answerStatus(_: Asked, { addresses }: AdminSources): HttpAnswer {
-  const answer: StatusAnswer = { version: VERSION, addresses: addresses().map(formatHostPort) };
+function answerStatus(_: Asked, { addresses }: AdminSources): HttpResponse {
+  const answer: StatusResponse = { version: VERSION, addresses: addresses().map(formatHostPort) };
   return json(answer);
 }
 
-async function answerGroups({ query }: Asked, { coordinator }: AdminSources): Promise<HttpAnswer> {
+async function answerGroups(
+  { query }: Asked,
+  { coordinator }: AdminSources,
+): Promise<HttpResponse> {
   const limit = limitOf(query, { usual: GROUPS_LIMIT, max: GROUPS_LIMIT_MAX });
   const matches = await compilePattern(query.get('match'));
   const after = query.get('after');
@@ -142,16 +145,19 @@ async function answerGroups({ query }: Asked, { coordinator }: AdminSources): Pr
     .slice(0, limit)
     .map((id) => coordinator.view(id))
     .filter((view) => view !== undefined);
-  const answer: GroupsAnswer = { total: ids.length, groups: groups.map(summaryView) };
+  const answer: GroupsResponse = { total: ids.length, groups: groups.map(summaryView) };
   return json(answer);
 }
 
-function answerState({ path }: Asked, sources: AdminSources): HttpAnswer {
+function answerState({ path }: Asked, sources: AdminSources): HttpResponse {
   return json(stateView(viewOf(path[1] ?? '', sources)));
 }
 
 /** Made piece by piece: nobody else waits for the whole of a large group. */
-async function answerProblem({ path }: Asked, { coordinator }: AdminSources): Promise<HttpAnswer> {
+async function answerProblem(
+  { path }: Asked,
+  { coordinator }: AdminSources,
+): Promise<HttpResponse> {
   const groupId = path[1] ?? '';
   viewOf(groupId, { coordinator });
   const problem = coordinator.problem(groupId);
@@ -165,7 +171,7 @@ async function answerProblem({ path }: Asked, { coordinator }: AdminSources): Pr
 }
 
 /** Also of a group that is gone: its history is kept longer than itself. */
-async function answerJournal({ path, query }: Asked, sources: AdminSources): Promise<HttpAnswer> {
+async function answerJournal({ path, query }: Asked, sources: AdminSources): Promise<HttpResponse> {
   const groupId = path[1] ?? '';
   const limit = limitOf(query, { usual: JOURNAL_LIMIT, max: JOURNAL_LIMIT_MAX });
   const pattern = query.get('match');
@@ -179,7 +185,7 @@ async function answerJournal({ path, query }: Asked, sources: AdminSources): Pro
   if (entries.length === 0 && sources.coordinator.view(groupId) === undefined) {
     throw new HttpError(404, `Cannot find group "${groupId}": neither it nor its history is here`);
   }
-  const answer: JournalAnswer = { groupId, entries: found.slice(-limit) };
+  const answer: JournalResponse = { groupId, entries: found.slice(-limit) };
   return json(answer);
 }
 
@@ -189,7 +195,7 @@ function textsOf({ cause, memberId, because, report }: JournalEntry): readonly s
   return [cause, memberId ?? '', ...because, ...moves];
 }
 
-async function answerChart({ path, query }: Asked, sources: AdminSources): Promise<HttpAnswer> {
+async function answerChart({ path, query }: Asked, sources: AdminSources): Promise<HttpResponse> {
   const [, name, format] = /^(\w+)\.(svg|json)$/.exec(path[1] ?? '') ?? [];
   const chart = charts.find((candidate) => candidate.name === name);
   if (chart === undefined) {
@@ -229,7 +235,7 @@ function limitOf(
   return limit;
 }
 
-function json(value: object): HttpAnswer {
+function json(value: object): HttpResponse {
   return {
     status: 200,
     contentType: 'application/json; charset=utf-8',

@@ -3,8 +3,8 @@ import type { AddressInfo } from 'node:net';
 import type { Log } from '../../actors/ports.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { HttpError } from './http-error.ts';
-import { type AdminSources, answerAdmin, type HttpAnswer } from './routes.ts';
-import type { ErrorAnswer } from './views.ts';
+import { type AdminSources, answerAdmin, type HttpResponse } from './routes.ts';
+import type { ErrorResponse } from './views.ts';
 
 /** What an admin server stands on. */
 export type AdminOptions = AdminSources & {
@@ -86,7 +86,7 @@ function close(server: Server): Promise<void> {
 }
 
 /** Never rejects: whatever goes wrong is an answer. */
-async function answer(request: IncomingMessage, options: AdminOptions): Promise<HttpAnswer> {
+async function answer(request: IncomingMessage, options: AdminOptions): Promise<HttpResponse> {
   try {
     refuseUnlessPlainGet(request);
     const timeoutMs = options.answerTimeoutMs ?? ANSWER_TIMEOUT_MS;
@@ -120,8 +120,8 @@ async function within<T>(timeoutMs: number, work: Promise<T>): Promise<T> {
   }
 }
 
-function errorAnswer(status: number, error: string): HttpAnswer {
-  const body: ErrorAnswer = { error };
+function errorAnswer(status: number, error: string): HttpResponse {
+  const body: ErrorResponse = { error };
   const contentType = 'application/json; charset=utf-8';
   return { status, contentType, body: `${JSON.stringify(body)}\n` };
 }
@@ -129,7 +129,7 @@ function errorAnswer(status: number, error: string): HttpAnswer {
 function write(
   request: IncomingMessage,
   response: ServerResponse,
-  { status, contentType, body }: HttpAnswer,
+  { status, contentType, body }: HttpResponse,
 ): void {
   // A body that nobody reads would be taken for the next request: end the connection with the answer.
   const refused = status === 400 || status === 405;

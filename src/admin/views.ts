@@ -1,7 +1,7 @@
 import type { GroupView, ShardStatus } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
-import type { AssignmentFigures } from '../../machines/model/assignment-analysis.ts';
-import type { StandIn } from '../../machines/model/assignors.ts';
+import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts';
+import type { AssignorFallback } from '../../machines/model/assignors.ts';
 import type { Group, GroupState } from '../../machines/model/group.ts';
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import type { Endpoint, Member, MemberState } from '../../machines/model/member.ts';
@@ -14,8 +14,8 @@ import {
   type TasksByRole,
 } from '../../machines/model/tasks.ts';
 import type { KeyValue, TopologyProblem } from '../../machines/model/topology.ts';
-import type { GroupSoft } from '../../machines/model/transient-state.ts';
-import { type LackedTag, lackedTags, storedTags } from '../../machines/state/client-tags.ts';
+import type { GroupTransientState } from '../../machines/model/transient-state.ts';
+import { findMissingTags, type MissingTag, storedTags } from '../../machines/state/client-tags.ts';
 import { eachTask, type WaitingFor, Waits } from './waiting-for.ts';
 
 /** One line of `/groups`. */
@@ -28,7 +28,7 @@ export type GroupSummary = {
 };
 
 /** The answer of `/groups`; `total` counts what matches, `groups` begins behind `after` and is cut at `limit`. */
-export type GroupsAnswer = { readonly total: number; readonly groups: readonly GroupSummary[] };
+export type GroupsResponse = { readonly total: number; readonly groups: readonly GroupSummary[] };
 
 /** Tasks as people write them, `0_2`: subtopology and partition, in order. */
 export type TaskNames = Readonly<Record<Role, readonly string[]>>;
@@ -87,7 +87,7 @@ export type TopologyView = {
 };
 
 /** The answer of `/groups/{id}/state`: a group as of its last commit, with what is known beside the log. */
-export type GroupStateAnswer = Omit<GroupSummary, 'members'> & {
+export type GroupStateResponse = Omit<GroupSummary, 'members'> & {
   readonly validatedTopologyEpoch: number;
   /** int64 as text. */
   readonly metadataHash: string;
@@ -95,15 +95,15 @@ export type GroupStateAnswer = Omit<GroupSummary, 'members'> & {
   readonly assignmentTimestampMs: number;
   readonly lastAssignmentConfigs: Readonly<Record<string, string>>;
   /** The target is of one of Headgate's assignors, in place of a user's own that failed. */
-  readonly standIn: StandIn | null;
+  readonly standIn: AssignorFallback | null;
   /**
    * How good the target is; null where no run since the start made it, and for a moment after one did: it is found by
    * comparing with what was before, which only the journal keeps (`/groups/{id}/journal`).
    */
-  readonly targetFigures: AssignmentFigures | null;
+  readonly targetFigures: QualityMetrics | null;
   readonly topology: TopologyView | null;
   /** Rack-aware assignment tags that not every member has, and who lacks them. */
-  readonly lackedTags: readonly LackedTag[];
+  readonly findMissingTags: readonly MissingTag[];
   readonly members: readonly MemberView[];
   /** Why members may not run what they could. */
   readonly pending: {
@@ -124,10 +124,13 @@ export type GroupStateAnswer = Omit<GroupSummary, 'members'> & {
 };
 
 /** The answer of `/groups/{id}/journal`: oldest first. */
-export type JournalAnswer = { readonly groupId: string; readonly entries: readonly JournalEntry[] };
+export type JournalResponse = {
+  readonly groupId: string;
+  readonly entries: readonly JournalEntry[];
+};
 
 /** The answer of `/health/ready`. */
-export type ReadyAnswer = {
+export type ReadyResponse = {
   readonly ready: boolean;
   /** Shards by state. */
   readonly shards: Readonly<Record<string, number>>;
@@ -136,14 +139,14 @@ export type ReadyAnswer = {
 };
 
 /** The answer of `/status`. */
-export type StatusAnswer = {
+export type StatusResponse = {
   readonly version: string;
   /** `host:port` as clients are told them: first where they connect, then a gateway's that stand for upstream nodes. */
   readonly addresses: readonly string[];
 };
 
 /** What goes wrong is told like this, with a status of 400 and above. */
-export type ErrorAnswer = { readonly error: string };
+export type ErrorResponse = { readonly error: string };
 
 /** A group in one line. */
 export function summaryView({ group }: GroupView): GroupSummary {
@@ -152,10 +155,10 @@ export function summaryView({ group }: GroupView): GroupSummary {
 }
 
 /** All there is to know about a group. */
-export function stateView({ group, soft }: GroupView): GroupStateAnswer {
+export function stateView({ group, transient }: GroupView): GroupStateResponse {
   const { groupId, state, groupEpoch, assignmentEpoch } = group;
   const members = [...group.members.values()].sort((a, b) => byCodeUnits(a.memberId, b.memberId));
-  const waits = new Waits(group, soft);
+  const waits = new Waits(group, transient);
   return {
     groupId,
     state,
@@ -165,20 +168,20 @@ export function stateView({ group, soft }: GroupView): GroupStateAnswer {
     metadataHash: String(group.metadataHash),
     assignmentTimestampMs: group.assignmentTimestampMs,
     lastAssignmentConfigs: byKey(group.lastAssignmentConfigs),
-    standIn: soft.standIn ?? null,
-    targetFigures: soft.targetFigures ?? null,
-    topology: topologyView(group, soft),
-    lackedTags: lackedTags(members, storedTags(group.lastAssignmentConfigs)),
-    members: members.map((member) => memberView(member, group, soft, waits)),
+    standIn: transient.fallback ?? null,
+    targetFigures: transient.targetQuality ?? null,
+    topology: topologyView(group, transient),
+    findMissingTags: findMissingTags(members, storedTags(group.lastAssignmentConfigs)),
+    members: members.map((member) => memberView(member, group, transient, waits)),
     pending: {
-      initialDelay: soft.delaying,
-      assignmentOfEpoch: soft.run?.groupEpoch ?? null,
-      assignmentFailedAtMs: soft.runFailedAtMs ?? null,
-      topicsChanged: soft.refreshDue,
+      initialDelay: transient.delaying,
+      assignmentOfEpoch: transient.run?.groupEpoch ?? null,
+      assignmentFailedAtMs: transient.runFailedAtMs ?? null,
+      topicsChanged: transient.refreshDue,
       staged: waits.staged.map(stagedTask),
-      shutdownBy: soft.shutdownBy ?? null,
+      shutdownBy: transient.shutdownBy ?? null,
     },
-    endpointEpoch: soft.endpointEpoch,
+    endpointEpoch: transient.endpointEpoch,
   };
 }
 
@@ -188,10 +191,15 @@ function stagedTask(move: Waits['staged'][number]): StagedTask {
   return { task, runner, owner, warming, lag: lag === undefined ? null : String(lag) };
 }
 
-function memberView(member: Member, group: Group, soft: GroupSoft, waits: Waits): MemberView {
+function memberView(
+  member: Member,
+  group: Group,
+  transient: GroupTransientState,
+  waits: Waits,
+): MemberView {
   const { memberId, assigned, pendingRevocation } = member;
   const target = group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
-  const known = soft.members.get(memberId);
+  const known = transient.members.get(memberId);
   return {
     memberId,
     state: member.state,
@@ -212,16 +220,16 @@ function memberView(member: Member, group: Group, soft: GroupSoft, waits: Waits)
     waitingFor: waits.of(member),
     taskOffsets: offsetsByTask(known?.taskOffsets ?? []),
     taskEndOffsets: offsetsByTask(known?.taskEndOffsets ?? []),
-    hurried: known?.hurried ?? false,
+    hurried: known?.onShortInterval ?? false,
   };
 }
 
 function topologyView(
   { topology, validatedTopologyEpoch }: Group,
-  soft: GroupSoft,
+  transient: GroupTransientState,
 ): TopologyView | null {
   if (topology === undefined) return null;
-  const { configured } = soft;
+  const { configured } = transient;
   const decided = new Map(
     configured?.subtopologies.map((subtopology) => [subtopology.subtopologyId, subtopology]),
   );
@@ -245,7 +253,7 @@ function topologyView(
 export function readyView(
   shards: readonly ShardStatus[],
   { upstreamReached }: { readonly upstreamReached: boolean },
-): ReadyAnswer {
+): ReadyResponse {
   const byState: Record<string, number> = {};
   for (const { state } of shards) byState[state] = (byState[state] ?? 0) + 1;
   const ready = upstreamReached && shards.length > 0 && byState['active'] === shards.length;

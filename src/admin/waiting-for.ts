@@ -9,7 +9,7 @@ import {
   type TaskList,
   type TasksByRole,
 } from '../../machines/model/tasks.ts';
-import type { GroupSoft } from '../../machines/model/transient-state.ts';
+import type { GroupTransientState } from '../../machines/model/transient-state.ts';
 
 /**
  * A task that a member's target has and the member has not, and what it waits for.
@@ -36,9 +36,9 @@ export class Waits {
   readonly #refinement: Pick<Refinement, 'slices' | 'moves'>;
   readonly #holdings: ReadonlyMap<string, readonly Holding[]>;
 
-  constructor(group: Group, soft: GroupSoft) {
+  constructor(group: Group, transient: GroupTransientState) {
     this.#group = group;
-    this.#refinement = refinementInForce(group, soft);
+    this.#refinement = refinementInForce(group, transient);
     this.#holdings = holdingsByTask(group.members.values());
   }
 
@@ -84,7 +84,7 @@ export class Waits {
 /** What was derived last of this target tells newer lags than what is frozen for the epoch. */
 function refinementInForce(
   { targets, assignmentEpoch }: Group,
-  { derived, intermediate }: GroupSoft,
+  { derived, intermediate }: GroupTransientState,
 ): Pick<Refinement, 'slices' | 'moves'> {
   if (derived?.targets === targets) return derived.refinement;
   return intermediate?.assignmentEpoch === assignmentEpoch ? intermediate.refinement : UNREFINED;

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { AssignorPort, Log } from '../../actors/ports.ts';
 import { Router } from '../../actors/router.ts';
-import { Shards } from '../../actors/shard-registry.ts';
+import { ShardRegistry } from '../../actors/shard-registry.ts';
 import { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
 import { AssignorPool } from '../../workers/pool.ts';
 import { PatternPool } from '../../workers/regex/pattern-pool.ts';
@@ -16,7 +16,7 @@ import type { Config } from '../config/config.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { systemClock } from '../lib/clock.ts';
 import { unlessAborted } from '../lib/unless-aborted.ts';
-import { within } from '../lib/with-timeout.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
 import { createMetrics, type Metrics } from '../observe/metrics.ts';
 import { ProblemFolder } from '../problem/problem-folder.ts';
 import { ProblemKeeper } from '../problem/problem-keeper.ts';
@@ -202,7 +202,7 @@ function startShards(
     metrics: Metrics;
   },
   closers: (() => Promise<void>)[],
-): { shards: Shards; router: Router } {
+): { shards: ShardRegistry; router: Router } {
   const { config, log, storage, settings, front, patterns, metrics } = parts;
   const assignor = startAssignor(parts, closers);
   const shared = {
@@ -212,7 +212,7 @@ function startShards(
     topics: front.topics,
     metrics: metrics.runtime,
   };
-  const shards = new Shards({
+  const shards = new ShardRegistry({
     ...shared,
     clock: systemClock,
     recordLog: storage.recordLog,
@@ -251,7 +251,7 @@ function startAssignor(
       : new ProblemFolder({ folder: join(store.dataDir, PROBLEMS_FOLDER), log });
   if (folder !== undefined) {
     closers.push(async () => {
-      await within(systemClock, stopTimeoutMs, folder.idle());
+      await withTimeout(systemClock, stopTimeoutMs, folder.idle());
     });
   }
   const pool = new AssignorPool({

@@ -11,7 +11,7 @@ import type { Metrics } from '../observe/metrics.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import type { Listener } from '../server/listener.ts';
 import type { Standalone } from '../server/standalone.ts';
-import type { KeptAddresses } from '../store/stored-addresses.ts';
+import type { StoredAddresses } from '../store/stored-addresses.ts';
 
 /** How long the creation of internal topics may take (C-5). */
 const CREATE_TOPICS_TIMEOUT_MS = 30_000;
@@ -63,7 +63,7 @@ export function standaloneFront(parts: { catalogue: Catalogue; nodeId: number; l
 export function gatewayFront(parts: {
   config: Config;
   upstream: UpstreamConfig;
-  addresses: KeptAddresses;
+  addresses: StoredAddresses;
   /** Rejects when what is kept here goes with another cluster. */
   keepUpstream: (clusterId: string) => Promise<void>;
   openListener: (listen: HostPort, nodeId: number) => Promise<Listener>;

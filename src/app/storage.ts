@@ -9,7 +9,7 @@ import { type JournalReader, LevelJournal } from '../store/level/level-journal.t
 import { LevelKeyValues } from '../store/level/level-key-values.ts';
 import { LevelLog } from '../store/level/level-log.ts';
 import { MemoryKeyValues } from '../store/memory-key-values.ts';
-import { KeptAddresses } from '../store/stored-addresses.ts';
+import { StoredAddresses } from '../store/stored-addresses.ts';
 
 /** Everything that is kept, on one engine of keys and values. */
 export type Storage = {
@@ -18,7 +18,7 @@ export type Storage = {
   readonly journal: JournalPort & JournalReader;
   readonly overrides: ConfigOverrides;
   readonly identity: Identity;
-  readonly addresses: KeptAddresses;
+  readonly addresses: StoredAddresses;
   /** Rejects with `StoreError` when the store goes with another cluster. */
   keepUpstream(clusterId: string): Promise<void>;
   close(): Promise<void>;
@@ -50,7 +50,7 @@ export async function openStorage(config: Config, log: Log): Promise<Storage> {
       journal,
       overrides: await ConfigOverrides.open(keyValues),
       identity,
-      addresses: new KeptAddresses(keyValues),
+      addresses: new StoredAddresses(keyValues),
       keepUpstream: (clusterId) =>
         keepUpstream(keyValues, { clusterId, place: config.store.dataDir }),
       async close() {

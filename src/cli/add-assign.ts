@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type AssignorModule, modulesOf } from '../config/assignor-modules.ts';
 import type { HostPort } from '../config/host-port.ts';
-import type { CellEdits, NewMember } from '../problem/edit-problem.ts';
-import { CELL_STANDBYS_MAX, TAG_KEYS_MAX } from '../problem/read-problem-file.ts';
+import type { NewMember, ProblemEdits } from '../problem/edit-problem.ts';
+import { PROBLEM_STANDBYS_MAX, TAG_KEYS_MAX } from '../problem/read-problem-file.ts';
 import { INT64_MAX } from '../problem/shape.ts';
 import { assign } from './assign.ts';
 import { runAssignCells } from './bench.ts';
@@ -26,7 +26,7 @@ type Flags = {
   readonly standbys?: string;
   readonly tags?: readonly string[];
   readonly lag?: string;
-  readonly tasks?: NonNullable<CellEdits['tasks']>;
+  readonly tasks?: NonNullable<ProblemEdits['tasks']>;
   readonly once?: true;
   readonly assignment?: true;
   readonly warm?: string;
@@ -108,7 +108,7 @@ function addEdits(command: Command): void {
     .option(
       '--standbys <number>',
       'what if: standbys of each task with state',
-      digitsUpTo(CELL_STANDBYS_MAX),
+      digitsUpTo(PROBLEM_STANDBYS_MAX),
     )
     .option('--tags <tag,..>', 'what if: the rack-aware assignment tags', readTags)
     .option('--lag <number>', 'what if: the acceptable recovery lag', digitsUpTo(INT64_MAX))
@@ -148,7 +148,7 @@ function addCells(command: Command): void {
 
 function run(flags: Flags, io: CommandIo): Promise<void> {
   const { problem, group, admin, assignor, standbys } = flags;
-  const edits: CellEdits = {
+  const edits: ProblemEdits = {
     standbys: standbys === undefined ? undefined : Number(standbys),
     tags: flags.tags,
     lag: flags.lag,
@@ -198,8 +198,8 @@ function hasRepeats(names: readonly string[]): boolean {
 
 function readTasks(
   text: string,
-  before: NonNullable<CellEdits['tasks']> = [],
-): NonNullable<CellEdits['tasks']> {
+  before: NonNullable<ProblemEdits['tasks']> = [],
+): NonNullable<ProblemEdits['tasks']> {
   const [, id, tasks] = /^(.+)=(\d{1,9})$/s.exec(text) ?? [];
   if (id === undefined) throw new InvalidArgumentError('Wanted SUBTOPOLOGY=NUMBER.');
   return [...before, { id, tasks: Number(tasks) }];

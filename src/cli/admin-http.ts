@@ -1,12 +1,12 @@
 import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
-import type { ErrorAnswer } from '../admin/views.ts';
+import type { ErrorResponse } from '../admin/views.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { CommandError } from './command-io.ts';
 
 const TIMEOUT_MS = 15_000;
 
-type HttpAnswer = { readonly status: number; readonly body: string };
+type HttpResponse = { readonly status: number; readonly body: string };
 
 /**
  * Asks an admin server.
@@ -23,7 +23,7 @@ export async function askAdmin<T>(admin: HostPort, path: string): Promise<T> {
   throw new CommandError(`${reason} (--admin ${formatHostPort(admin)})`);
 }
 
-async function getWithin(admin: HostPort, path: string): Promise<HttpAnswer> {
+async function getWithin(admin: HostPort, path: string): Promise<HttpResponse> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   try {
     return await get(admin, path, signal);
@@ -39,7 +39,7 @@ async function get(
   { host, port }: HostPort,
   path: string,
   signal: AbortSignal,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const answer = await new Promise<IncomingMessage>((resolve, reject) => {
     request({ host, port, path, signal, agent: false }, resolve).once('error', reject).end();
   });
@@ -70,6 +70,6 @@ function reasonOf(error: unknown): string {
   return REASONS[code] ?? error.message;
 }
 
-function isErrorAnswer(body: unknown): body is ErrorAnswer {
+function isErrorAnswer(body: unknown): body is ErrorResponse {
   return typeof body === 'object' && body !== null && 'error' in body;
 }

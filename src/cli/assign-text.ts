@@ -1,8 +1,8 @@
-import { reasonWords } from '../../machines/explain/reason-text.ts';
-import type { AssignmentFigures } from '../../machines/model/assignment-analysis.ts';
+import { reasonText } from '../../machines/explain/reason-text.ts';
+import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts';
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
 import type { DropReason, Move } from '../problem/moves.ts';
-import type { Cell } from '../problem/problem-file.ts';
+import type { ProblemFile } from '../problem/problem-file.ts';
 import { plainEntry } from './plain-text.ts';
 import { countOf } from './quality-text.ts';
 import { table } from './table.ts';
@@ -11,7 +11,7 @@ import { table } from './table.ts';
 export type Found = {
   readonly assignor: string;
   readonly moves: readonly Move[];
-  readonly figures: AssignmentFigures;
+  readonly figures: QualityMetrics;
   /** Actives that no present member had. */
   readonly activesUnowned: number;
   /** Standbys that go to another member. */
@@ -25,7 +25,15 @@ export type Found = {
 export type Answer = Found | { readonly assignor: string; readonly error: string };
 
 /** What the problem is about, without its members. */
-export function summaryOf({ cell, assignor, group, dump, configs, topology, members }: Cell) {
+export function summaryOf({
+  cell,
+  assignor,
+  group,
+  dump,
+  configs,
+  topology,
+  members,
+}: ProblemFile) {
   return {
     cell,
     assignor: assignor ?? ASSIGNORS[0],
@@ -40,7 +48,7 @@ export function summaryOf({ cell, assignor, group, dump, configs, topology, memb
 }
 
 /** Where the problem is from, and how large it is. */
-export function headText(cell: Cell): string {
+export function headText(cell: ProblemFile): string {
   const { group, dump, configs, tasks, members, processes } = summaryOf(cell);
   const name = group === null ? `Cell ${cell.cell}` : `Group ${group.id}`;
   const epoch = group?.epoch === undefined ? '' : ` at epoch ${group.epoch}`;
@@ -83,7 +91,7 @@ function movesText({ assignor, moves, figures }: Found, limit: number): string {
   const whyOf = ({ to, hasLeft, reason, dropped, isUnderWay }: Move): string => {
     if (dropped !== null) return DROPPED[dropped];
     if (reason === null || to === null) return '';
-    const words = reasonWords(reason, { ...shares, assignor, to, isOne: true, hasLeft });
+    const words = reasonText(reason, { ...shares, assignor, to, isOne: true, hasLeft });
     return isUnderWay ? `on its way already: ${words}` : words;
   };
   const rows = moves.slice(0, limit).map((move) => {

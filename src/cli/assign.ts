@@ -1,19 +1,19 @@
 import { writeFileSync } from 'node:fs';
 import type { AssignedRun } from '../../actors/ports.ts';
-import { firstFew } from '../../machines/lib/truncate-list.ts';
+import { truncateList } from '../../machines/lib/truncate-list.ts';
 import { gatherProblem } from '../../machines/model/assignment.ts';
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
 import { countTasks } from '../../machines/model/task-list.ts';
-import { lackedTags, lackedTagText } from '../../machines/state/client-tags.ts';
+import { findMissingTags, missingTagText } from '../../machines/state/client-tags.ts';
 import { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
 import { AssignorError, AssignorPool } from '../../workers/pool.ts';
 import { type AssignorModule, modulesIn } from '../config/assignor-modules.ts';
 import type { AssignorConfig } from '../config/config.ts';
 import { resolveConfig } from '../config/resolve.ts';
-import { type CellEdits, editCell } from '../problem/edit-problem.ts';
+import { editProblem, type ProblemEdits } from '../problem/edit-problem.ts';
 import { contestedActives, movesOf } from '../problem/moves.ts';
-import { type Cell, problemOfCell } from '../problem/problem-file.ts';
-import { CellError } from '../problem/shape.ts';
+import { type ProblemFile, problemFromFile } from '../problem/problem-file.ts';
+import { ProblemFileError } from '../problem/shape.ts';
 import { type Answer, answersText, headText, summaryOf } from './assign-text.ts';
 import { CommandError, type CommandIo, WRONGLY_ASKED } from './command-io.ts';
 import { whyUnwritable } from './file-reason.ts';
@@ -23,7 +23,7 @@ import { jsonText } from './table.ts';
 
 export type AssignOptions = {
   readonly from: ProblemSource;
-  readonly edits: CellEdits;
+  readonly edits: ProblemEdits;
   /** Left out: the modules given, else the one of the problem. */
   readonly assignors?: readonly string[];
   /** Assignors of the user's own, by name beside ours; paths count from where the process was started. */
@@ -80,7 +80,7 @@ export async function assign(options: AssignOptions, io: CommandIo): Promise<voi
  */
 function assignorsFor(
   { assignors, compare, modules }: AssignOptions,
-  { assignor = ASSIGNORS[0] }: Cell,
+  { assignor = ASSIGNORS[0] }: ProblemFile,
   known: readonly string[],
 ): readonly string[] {
   if (assignors !== undefined) return [...new Set(assignors)];
@@ -105,16 +105,19 @@ function refuseUnknown(assignors: readonly string[], known: readonly string[]): 
   );
 }
 
-function edited(cell: Cell, { edits, assignors = [] }: AssignOptions): Cell {
+function edited(cell: ProblemFile, { edits, assignors = [] }: AssignOptions): ProblemFile {
   try {
-    return editCell(cell, { ...edits, ...(assignors.length === 1 && { assignor: assignors[0] }) });
+    return editProblem(cell, {
+      ...edits,
+      ...(assignors.length === 1 && { assignor: assignors[0] }),
+    });
   } catch (error) {
-    if (!(error instanceof CellError)) throw error;
+    if (!(error instanceof ProblemFileError)) throw error;
     throw new CommandError(error.message, { exitCode: WRONGLY_ASKED });
   }
 }
 
-function writeFile(file: string, cell: Cell): void {
+function writeFile(file: string, cell: ProblemFile): void {
   try {
     writeFileSync(file, `${JSON.stringify(cell)}\n`);
   } catch (error) {
@@ -124,7 +127,7 @@ function writeFile(file: string, cell: Cell): void {
 
 /** Through a pool and its checker, as a coordinator asks. */
 async function ask(
-  cell: Cell,
+  cell: ProblemFile,
   assignors: readonly string[],
   config: AssignorConfig,
 ): Promise<readonly Answer[]> {
@@ -140,7 +143,7 @@ async function ask(
   try {
     const answers: Answer[] = [];
     for (const assignor of assignors) {
-      const problem = gatherProblem({ ...problemOfCell(cell), assignor });
+      const problem = gatherProblem({ ...problemFromFile(cell), assignor });
       const run = pool.assign(problem, { deadlineMs: RUN_DEADLINE_MS });
       answers.push(await run.then((found) => answerOf(cell, assignor, found), failureOf(assignor)));
     }
@@ -151,19 +154,19 @@ async function ask(
   }
 }
 
-async function answerOf(cell: Cell, assignor: string, found: AssignedRun): Promise<Answer> {
-  const { standIn, targets } = found;
+async function answerOf(cell: ProblemFile, assignor: string, found: AssignedRun): Promise<Answer> {
+  const { fallback: standIn, targets } = found;
   if (standIn !== undefined) {
     return { assignor, error: standIn.reason };
   }
-  const lookBack = await found.lookBack;
-  if (lookBack === undefined) {
+  const analysis = await found.analysis;
+  if (analysis === undefined) {
     return { assignor, error: `Cannot tell what ${assignor} moves: no time was left to look back` };
   }
-  const { figures } = lookBack;
+  const { figures } = analysis;
   const wanted = figures.statefulTasks * (cell.configs?.numStandbyReplicas ?? 0);
   const placed = [...targets].reduce((sum, { standby }) => sum + countTasks(standby), 0);
-  const moves = movesOf(cell, found, lookBack);
+  const moves = movesOf(cell, found, analysis);
   const standbys = moves.filter(({ role, to }) => role === 'standby' && to !== null);
   const standbysUnowned = standbys.filter(({ from }) => from === null).length;
   return {
@@ -185,27 +188,31 @@ function failureOf(assignor: string): (error: unknown) => Answer {
 }
 
 /** Members that all say that they run a task are no fault of the file: a group with a member that hangs is kept so. */
-function warnOfContested(cell: Cell, io: CommandIo): void {
+function warnOfContested(cell: ProblemFile, io: CommandIo): void {
   const contested = contestedActives(cell);
   if (contested.length === 0) return;
-  const named = contested.map(({ task, memberIds }) => `${task} (${firstFew(memberIds)})`);
+  const named = contested.map(({ task, memberIds }) => `${task} (${truncateList(memberIds)})`);
   const what = contested.length === 1 ? '1 task is' : `${contested.length} tasks are`;
   const isAsKafka = cell.configs?.placeAsKafka === true;
   const counts = `the first by id counts as the owner${isAsKafka ? ', to sticky as Kafka has it the last in its order' : ''}`;
-  const line = `${what} active on several members, of whom ${counts}: ${firstFew(named)}`;
+  const line = `${what} active on several members, of whom ${counts}: ${truncateList(named)}`;
   io.err(`${plainEntry(line)}\n`);
 }
 
 /** Whoever is without the tags that copies are spread by is nowhere, to an assignor. */
-function warnOfLackedTags(cell: Cell, { addMembers = [] }: CellEdits, io: CommandIo): void {
+function warnOfLackedTags(
+  cell: ProblemFile,
+  { addMembers = [] }: ProblemEdits,
+  io: CommandIo,
+): void {
   const members = cell.members.map(({ id, process, tags = {} }) => ({
     memberId: id,
     clientId: '',
     processId: process,
     clientTags: Object.entries(tags).map(([key, value]) => ({ key, value })),
   }));
-  const lacked = lackedTags(members, cell.configs?.rackAwareAssignmentTags ?? []);
-  for (const each of lacked) io.err(`${plainEntry(lackedTagText(each, members))}\n`);
+  const lacked = findMissingTags(members, cell.configs?.rackAwareAssignmentTags ?? []);
+  for (const each of lacked) io.err(`${plainEntry(missingTagText(each, members))}\n`);
   // What nobody has is misspelt, if anything: more of it is no advice.
   const had = lacked.filter(({ memberIds }) => memberIds.length < members.length);
   for (const { id } of addMembers.length === 0 ? [] : cell.members.slice(-addMembers.length)) {

@@ -1,7 +1,7 @@
-import { standInText } from '../../machines/model/assignors.ts';
+import { fallbackText } from '../../machines/model/assignors.ts';
 import { unreachable } from '../../machines/model/errors.ts';
-import { lackedTagText } from '../../machines/state/client-tags.ts';
-import type { GroupStateAnswer, MemberView, StagedTask, TaskNames } from '../admin/views.ts';
+import { missingTagText } from '../../machines/state/client-tags.ts';
+import type { GroupStateResponse, MemberView, StagedTask, TaskNames } from '../admin/views.ts';
 import type { WaitingFor } from '../admin/waiting-for.ts';
 import type {
   AdminClient,
@@ -97,7 +97,7 @@ export async function describeGroup(
 }
 
 /** What keeps a group from going on, or as it should, a line each; nothing when nothing does. */
-function pendingText(live: GroupStateAnswer): string {
+function pendingText(live: GroupStateResponse): string {
   const { topology, pending, standIn, members } = live;
   const lines = [
     topology?.problem && `${topology.problem.status}: ${topology.problem.detail}`,
@@ -105,8 +105,8 @@ function pendingText(live: GroupStateAnswer): string {
     pending.assignmentOfEpoch !== null &&
       `The assignment of epoch ${pending.assignmentOfEpoch} is being computed`,
     pending.assignmentFailedAtMs !== null && 'The last assignment failed; the log tells why',
-    standIn !== null && standInText(standIn),
-    ...live.lackedTags.map((lacked) => lackedTagText(lacked, members)),
+    standIn !== null && fallbackText(standIn),
+    ...live.findMissingTags.map((lacked) => missingTagText(lacked, members)),
     ...stagedLines(pending.staged),
     pending.shutdownBy !== null && `${pending.shutdownBy} asked the application to shut down`,
     ...members.map(
@@ -162,8 +162,8 @@ function untilText({ task, role, until, heldBy }: WaitingFor, memberId: string):
   }
 }
 
-function askState(admin: HostPort, groupId: string): Promise<GroupStateAnswer> {
-  return askAdmin<GroupStateAnswer>(admin, `/groups/${encodeURIComponent(groupId)}/state`);
+function askState(admin: HostPort, groupId: string): Promise<GroupStateResponse> {
+  return askAdmin<GroupStateResponse>(admin, `/groups/${encodeURIComponent(groupId)}/state`);
 }
 
 /** `groups members`: who has which tasks, and what is still to come; live, also each one's state and what it waits for. */
@@ -203,7 +203,7 @@ function noMembersText(groupId: string, state: string): string {
 }
 
 function showLiveMembers(
-  { groupId, state, members }: GroupStateAnswer,
+  { groupId, state, members }: GroupStateResponse,
   { json, io }: Printing,
 ): void {
   if (json) {

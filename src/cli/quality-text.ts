@@ -1,12 +1,12 @@
-import type { AssignmentFigures } from '../../machines/model/assignment-analysis.ts';
-import type { GroupStateAnswer } from '../admin/views.ts';
+import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts';
+import type { GroupStateResponse } from '../admin/views.ts';
 
 /** How good the target of a group is, in a line of its own; nothing where there is no target to speak of. */
 export function qualityLine({
   groupId,
   state,
   targetFigures,
-}: Pick<GroupStateAnswer, 'groupId' | 'state' | 'targetFigures'>): string {
+}: Pick<GroupStateResponse, 'groupId' | 'state' | 'targetFigures'>): string {
   if (targetFigures !== null) return `\nQuality: ${qualityText(targetFigures)}\n`;
   if (state !== 'Stable' && state !== 'Reconciling') return '';
   // What moved is told of by comparing with what was there before, which nothing keeps but the journal.
@@ -14,14 +14,14 @@ export function qualityLine({
 }
 
 /** How good an assignment is, in one line; what has no meaning for it is left out. */
-export function qualityText(figures: AssignmentFigures): string {
+export function qualityText(figures: QualityMetrics): string {
   const parts = [movesText(figures), copiesText(figures), spreadText(figures)];
   if (figures.unassigned > 0)
     parts.push(`${countOf(figures.unassigned, 'task')} that nobody may take`);
   return parts.filter((part) => part !== '').join('; ');
 }
 
-function movesText(figures: AssignmentFigures): string {
+function movesText(figures: QualityMetrics): string {
   const { tasks, held, moved, leastMoved, statefulHeld, statefulMoved, leastStatefulMoved } =
     figures;
   if (held === 0) return `${countOf(tasks, 'active task')} had no owner before`;
@@ -35,7 +35,7 @@ function movesText(figures: AssignmentFigures): string {
   return parts.join(', ');
 }
 
-function copiesText(figures: AssignmentFigures): string {
+function copiesText(figures: QualityMetrics): string {
   const { statefulTasks, copiesBuilt, copiesHeld, copiesKept, statesOnDisk, statesReused } =
     figures;
   if (statefulTasks === 0) return '';
@@ -46,7 +46,7 @@ function copiesText(figures: AssignmentFigures): string {
   return parts.join(', ');
 }
 
-function spreadText(figures: AssignmentFigures): string {
+function spreadText(figures: QualityMetrics): string {
   const { statefulTasks, activeSpread, statefulSpread, loadSpread, tagDiversity } = figures;
   const parts = [`actives ${activeSpread}`];
   if (statefulTasks > 0) parts.push(`with state ${statefulSpread}`, `load ${decimals(loadSpread)}`);

@@ -1,9 +1,13 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import type { HostPort } from '../config/host-port.ts';
-import type { Cell } from '../problem/problem-file.ts';
-import { CELL_BYTES_MAX, parseCell, readCell } from '../problem/read-problem-file.ts';
-import { CellError } from '../problem/shape.ts';
+import type { ProblemFile } from '../problem/problem-file.ts';
+import {
+  PROBLEM_BYTES_MAX,
+  parseProblemFile,
+  readProblemFile,
+} from '../problem/read-problem-file.ts';
+import { ProblemFileError } from '../problem/shape.ts';
 import { askAdmin } from './admin-http.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
 import { whyUnreadable } from './file-reason.ts';
@@ -17,12 +21,12 @@ export type ProblemSource =
 const STANDARD_INPUT = '-';
 
 /** @throws {CommandError} in one line, that says what is wrong with it, or with getting it. */
-export async function readProblem(from: ProblemSource, io: CommandIo): Promise<Cell> {
+export async function readProblem(from: ProblemSource, io: CommandIo): Promise<ProblemFile> {
   if (!('file' in from)) return askFor(from);
   const { file } = from;
   const isInput = file === STANDARD_INPUT;
   try {
-    return parseCell(isInput ? await readInput(io) : readFile(file));
+    return parseProblemFile(isInput ? await readInput(io) : readFile(file));
   } catch (error) {
     throw new CommandError(
       `Cannot read ${isInput ? 'standard input' : file}: ${whyUnreadable(error)}`,
@@ -33,8 +37,8 @@ export async function readProblem(from: ProblemSource, io: CommandIo): Promise<C
 /** The file as text; one that gzip packed is unpacked. */
 function readFile(file: string): string {
   const { size } = statSync(file);
-  if (size > CELL_BYTES_MAX) {
-    throw new CellError(`It is ${size} bytes long: wanted at most ${CELL_BYTES_MAX}`);
+  if (size > PROBLEM_BYTES_MAX) {
+    throw new ProblemFileError(`It is ${size} bytes long: wanted at most ${PROBLEM_BYTES_MAX}`);
   }
   return unpacked(readBounded(file));
 }
@@ -51,7 +55,7 @@ function readBounded(file: string): Buffer {
       const length = readSync(descriptor, part);
       if (length === 0) return Buffer.concat(parts);
       size += length;
-      if (size > CELL_BYTES_MAX) throw tooLong();
+      if (size > PROBLEM_BYTES_MAX) throw tooLong();
       parts.push(part.subarray(0, length));
     }
   } finally {
@@ -59,8 +63,8 @@ function readBounded(file: string): Buffer {
   }
 }
 
-function tooLong(): CellError {
-  return new CellError(`It is longer than ${CELL_BYTES_MAX} bytes: wanted at most that`);
+function tooLong(): ProblemFileError {
+  return new ProblemFileError(`It is longer than ${PROBLEM_BYTES_MAX} bytes: wanted at most that`);
 }
 
 const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
@@ -69,11 +73,11 @@ const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
 function unpacked(bytes: Buffer): string {
   if (!bytes.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC)) return bytes.toString('utf8');
   try {
-    return gunzipSync(bytes, { maxOutputLength: CELL_BYTES_MAX }).toString('utf8');
+    return gunzipSync(bytes, { maxOutputLength: PROBLEM_BYTES_MAX }).toString('utf8');
   } catch (cause) {
     const isTooLong = cause instanceof RangeError;
-    const reason = isTooLong ? `wanted at most ${CELL_BYTES_MAX} bytes in it` : reasonOf(cause);
-    throw new CellError(`It is packed by gzip and cannot be unpacked: ${reason}`);
+    const reason = isTooLong ? `wanted at most ${PROBLEM_BYTES_MAX} bytes in it` : reasonOf(cause);
+    throw new ProblemFileError(`It is packed by gzip and cannot be unpacked: ${reason}`);
   }
 }
 
@@ -82,16 +86,16 @@ async function readInput(io: CommandIo): Promise<string> {
   let size = 0;
   for await (const part of io.input()) {
     size += part.length;
-    if (size > CELL_BYTES_MAX) throw tooLong();
+    if (size > PROBLEM_BYTES_MAX) throw tooLong();
     parts.push(part);
   }
   return unpacked(Buffer.concat(parts));
 }
 
-async function askFor({ group, admin }: { group: string; admin: HostPort }): Promise<Cell> {
+async function askFor({ group, admin }: { group: string; admin: HostPort }): Promise<ProblemFile> {
   const value = await askAdmin<unknown>(admin, `/groups/${encodeURIComponent(group)}/problem`);
   try {
-    return readCell(value);
+    return readProblemFile(value);
   } catch (error) {
     throw new CommandError(`Cannot read the problem of group "${group}": ${reasonOf(error)}`);
   }

@@ -1,4 +1,4 @@
-import type { StatusAnswer } from '../admin/views.ts';
+import type { StatusResponse } from '../admin/views.ts';
 import { AdminClient } from '../client/admin.ts';
 import { ClientError } from '../client/client-error.ts';
 import { formatHostPort, type HostPort, parseHostPort } from '../config/host-port.ts';
@@ -26,7 +26,7 @@ export type Places = {
  */
 export async function connectTo({ bootstrap, admin }: Places): Promise<AdminClient> {
   if (admin === undefined) return connected(bootstrap ?? [BOOTSTRAP], '--bootstrap');
-  const { addresses } = await askAdmin<StatusAnswer>(admin, '/status');
+  const { addresses } = await askAdmin<StatusResponse>(admin, '/status');
   if (bootstrap === undefined) return connected(addresses.flatMap(placeOf), '--admin');
   const client = await connected(bootstrap, '--bootstrap');
   try {

@@ -1,11 +1,11 @@
 import type { MovedTasks } from '../../machines/model/assignment-analysis.ts';
 import { namesWord } from '../admin/names-word.ts';
-import type { JournalAnswer } from '../admin/views.ts';
+import type { JournalResponse } from '../admin/views.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { askAdmin } from './admin-http.ts';
 import { qualityText } from './quality-text.ts';
 
-type JournalEntry = JournalAnswer['entries'][number];
+type JournalEntry = JournalResponse['entries'][number];
 
 export type WhyOptions = {
   readonly admin: HostPort;
@@ -20,13 +20,13 @@ export type WhyOptions = {
 export async function askWhy(
   groupId: string,
   { admin, task, member, limit }: WhyOptions,
-): Promise<JournalAnswer> {
+): Promise<JournalResponse> {
   const query = new URLSearchParams({ limit: String(limit) });
   // One word at a time: the server narrows down by the rarer one, the rest happens here.
   const word = task ?? member;
   if (word !== undefined) query.set('word', word);
   const path = `/groups/${encodeURIComponent(groupId)}/journal?${query}`;
-  const answer = await askAdmin<JournalAnswer>(admin, path);
+  const answer = await askAdmin<JournalResponse>(admin, path);
   return { ...answer, entries: answer.entries.flatMap((entry) => narrowed(entry, task, member)) };
 }
 

@@ -4,7 +4,7 @@ import { errorName } from '../wire/errors.ts';
 import { ClientError } from './client-error.ts';
 import { type BrokerAddress, ClientConnection } from './connection.ts';
 
-export type HeartbeatAnswer = ResponseOf<'StreamsGroupHeartbeat'>;
+export type HeartbeatResponse = ResponseOf<'StreamsGroupHeartbeat'>;
 export type MemberTopology = NonNullable<RequestInput<'StreamsGroupHeartbeat'>['topology']>;
 type TaskIds = NonNullable<RequestOf<'StreamsGroupHeartbeat'>['activeTasks']>;
 
@@ -33,7 +33,7 @@ export type MemberOptions = {
  * @param what completes "Cannot …".
  * @throws {ClientError} `refused`, with the error's name and text.
  */
-export function expectAccepted({ errorCode, errorMessage }: HeartbeatAnswer, what: string): void {
+export function expectAccepted({ errorCode, errorMessage }: HeartbeatResponse, what: string): void {
   if (errorCode === 0) return;
   const error = errorName(errorCode);
   const reason = errorMessage ?? 'the broker gives no reason';
@@ -87,7 +87,7 @@ export class ScriptedMember {
   }
 
   /** Joins from nothing, with the whole topology. */
-  join(): Promise<HeartbeatAnswer> {
+  join(): Promise<HeartbeatResponse> {
     this.#owned = NO_TASKS;
     this.#given = NO_TASKS;
     return this.#send({
@@ -101,7 +101,7 @@ export class ScriptedMember {
   }
 
   /** A heartbeat; carries the owned tasks if {@link adopt} changed them since they were last sent. */
-  beat(): Promise<HeartbeatAnswer> {
+  beat(): Promise<HeartbeatResponse> {
     return this.#send({
       memberEpoch: this.#memberEpoch,
       ...(this.#ownedIsNews ? this.#owned : {}),
@@ -115,13 +115,13 @@ export class ScriptedMember {
   }
 
   /** {@link adopt}, and the heartbeat that says so. */
-  acknowledge(): Promise<HeartbeatAnswer> {
+  acknowledge(): Promise<HeartbeatResponse> {
     this.adopt();
     return this.beat();
   }
 
   /** Leaves for good. */
-  async leave(): Promise<HeartbeatAnswer> {
+  async leave(): Promise<HeartbeatResponse> {
     const answer = await this.#send({ memberEpoch: LEAVE_EPOCH });
     this.#owned = NO_TASKS;
     this.#given = NO_TASKS;
@@ -135,7 +135,7 @@ export class ScriptedMember {
 
   async #send(
     fields: RequestInput<'StreamsGroupHeartbeat'> & { readonly memberEpoch: number },
-  ): Promise<HeartbeatAnswer> {
+  ): Promise<HeartbeatResponse> {
     const answer = await this.#connection.request('StreamsGroupHeartbeat', {
       groupId: this.#options.groupId,
       memberId: this.memberId,

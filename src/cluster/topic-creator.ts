@@ -1,7 +1,7 @@
 import type { Clock, Log, TopicCreatorPort } from '../../actors/ports.ts';
-import { firstFew } from '../../machines/lib/truncate-list.ts';
+import { truncateList } from '../../machines/lib/truncate-list.ts';
 import type { CreatableTopic } from '../../machines/model/topology.ts';
-import { within } from '../lib/with-timeout.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
 import type { WireErrorName } from '../wire/errors.ts';
 
 /** What became of one topic; `message` null: the error's name is all there is to say. */
@@ -70,7 +70,7 @@ export class TopicCreator implements TopicCreatorPort {
       const failure = this.#liveFailure(name);
       return failure === undefined ? [] : [`${name} (${failure.text})`];
     });
-    return live.length === 0 ? undefined : `creation failed: ${firstFew(live)}`;
+    return live.length === 0 ? undefined : `creation failed: ${truncateList(live)}`;
   }
 
   /** Never rejects. */
@@ -86,7 +86,7 @@ export class TopicCreator implements TopicCreatorPort {
   /** Per topic that was not made, why. One that somebody else has made meanwhile is as good as made (C-6). */
   async #failureTexts(topics: readonly CreatableTopic[]): Promise<ReadonlyMap<string, string>> {
     try {
-      const outcomes = await within(this.#clock, this.#timeoutMs, this.#createTopics(topics));
+      const outcomes = await withTimeout(this.#clock, this.#timeoutMs, this.#createTopics(topics));
       if (outcomes === undefined) throw new Error(`No answer within ${this.#timeoutMs} ms`);
       const byName = new Map(outcomes.map((outcome) => [outcome.name, outcome]));
       const texts = new Map<string, string>();

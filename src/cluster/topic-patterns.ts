@@ -2,7 +2,7 @@ import type { PatternsPort, TopicList, TopicsPort } from '../../actors/ports.ts'
 import type { PatternSearch } from '../../machines/model/patterns.ts';
 import type { PatternOutcome } from '../../workers/regex/pattern-thread.ts';
 
-export type TopicPatternsParts = {
+export type TopicPatternsDependencies = {
   readonly topics: Pick<TopicsPort, 'listAll' | 'ensureKnown'>;
   /** Whole names, between line feeds, that match each pattern; rejects when that cannot be done now. */
   readonly match: (patterns: readonly string[], names: string) => Promise<PatternOutcome>;
@@ -19,7 +19,7 @@ const KEPT_MATCHES_MAX = 1_000_000;
  * Source: topology-and-admin R-1 to R-3, R-6.
  */
 export class TopicPatterns implements PatternsPort {
-  readonly #parts: TopicPatternsParts;
+  readonly #parts: TopicPatternsDependencies;
   /** Of the list that was searched last: its names as one text, and what came of searches. */
   #version = -1;
   #names = '';
@@ -30,7 +30,7 @@ export class TopicPatterns implements PatternsPort {
   #ownNames = new Map<string, string>();
   #keptMatches = 0;
 
-  constructor(parts: TopicPatternsParts) {
+  constructor(parts: TopicPatternsDependencies) {
     this.#parts = parts;
   }
 

@@ -1,26 +1,26 @@
 import type { Clock, Log, TopicList, TopicsPort } from '../../actors/ports.ts';
 import type { TopicMetadata, TopicsView } from '../../machines/model/topics.ts';
-import { within } from '../lib/with-timeout.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
 import { UpstreamNames } from './upstream-names.ts';
 
 /** What a look at the cluster says of one topic; `unclear`: it did not say, ask again. */
-export type TopicLook = {
+export type TopicSnapshot = {
   readonly name: string;
   readonly seen: TopicMetadata | 'missing' | 'unclear';
 };
 
 /** Looks at topics by name: one entry for each. Rejects when the cluster cannot be asked. */
-export type LookAtTopics = (names: readonly string[]) => Promise<readonly TopicLook[]>;
+export type FetchTopics = (names: readonly string[]) => Promise<readonly TopicSnapshot[]>;
 
-/** Looks at all topics: their names, and as {@link LookAtTopics} those that are wanted. Rejects as it does. */
-export type LookAtAllTopics = (isWanted: (name: string) => boolean) => Promise<{
+/** Looks at all topics: their names, and as {@link FetchTopics} those that are wanted. Rejects as it does. */
+export type FetchAllTopics = (isWanted: (name: string) => boolean) => Promise<{
   readonly names: readonly string[];
-  readonly looks: readonly TopicLook[];
+  readonly looks: readonly TopicSnapshot[];
 }>;
 
-export type UpstreamTopicsParts = {
-  readonly look: LookAtTopics;
-  readonly lookAtAll: LookAtAllTopics;
+export type UpstreamTopicsDependencies = {
+  readonly look: FetchTopics;
+  readonly lookAtAll: FetchAllTopics;
   readonly clock: Clock;
   readonly log: Log;
   readonly pollMs: number;
@@ -52,7 +52,7 @@ const FIRST_LOOK_MS = 5_000;
  * Source: wire.md 4.11; coordination TOP-11, TOP-12.
  */
 export class UpstreamTopics implements TopicsPort {
-  private readonly parts: UpstreamTopicsParts;
+  private readonly parts: UpstreamTopicsDependencies;
   /** Null: looked at, is not there. */
   private readonly known = new Map<string, TopicMetadata | null>();
   /** What the last look said where one more is needed to believe it. */
@@ -69,7 +69,7 @@ export class UpstreamTopics implements TopicsPort {
   private isStopped = true;
   private cancelTimer = (): void => undefined;
 
-  constructor(parts: UpstreamTopicsParts) {
+  constructor(parts: UpstreamTopicsDependencies) {
     this.parts = parts;
     this.names = new UpstreamNames(parts.listPollMs);
   }
@@ -106,7 +106,7 @@ export class UpstreamTopics implements TopicsPort {
       for (const name of fresh) this.firstLooks.set(name, settled);
     }
     const looks = new Set(asked.flatMap((name) => this.firstLooks.get(name) ?? []));
-    if (looks.size > 0) await within(this.parts.clock, FIRST_LOOK_MS, Promise.all(looks));
+    if (looks.size > 0) await withTimeout(this.parts.clock, FIRST_LOOK_MS, Promise.all(looks));
     return this.knows(names);
   }
 
@@ -128,7 +128,7 @@ export class UpstreamTopics implements TopicsPort {
         failure = error;
       },
     );
-    await within(this.parts.clock, FIRST_LOOK_MS, listed);
+    await withTimeout(this.parts.clock, FIRST_LOOK_MS, listed);
     const list = this.names.last;
     if (!isListed || list === undefined) throw failure;
     return list;
@@ -230,7 +230,7 @@ export class UpstreamTopics implements TopicsPort {
     }
   }
 
-  private take(looks: readonly TopicLook[]): void {
+  private take(looks: readonly TopicSnapshot[]): void {
     const changed = looks.flatMap((look) => (this.takeOne(look) ? look.name : []));
     if (changed.length === 0) return;
     this.shown = viewOf(this.known);
@@ -239,7 +239,7 @@ export class UpstreamTopics implements TopicsPort {
   }
 
   /** Says whether what is shown of the topic changed. */
-  private takeOne({ name, seen }: TopicLook): boolean {
+  private takeOne({ name, seen }: TopicSnapshot): boolean {
     if (seen === 'unclear') return false;
     const before = this.known.get(name) ?? null;
     const after = seen === 'missing' ? null : seen;

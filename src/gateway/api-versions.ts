@@ -1,5 +1,5 @@
 import type { Clock } from '../../actors/ports.ts';
-import { within } from '../lib/with-timeout.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
 import type { Abilities, Feature } from '../server/api-versions.ts';
 import { apiVersionsHandler } from '../server/api-versions.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
@@ -10,7 +10,7 @@ import type { UpstreamPool } from '../upstream/pool.ts';
 import { apis } from '../wire/apis.ts';
 import { routes } from './routing.ts';
 
-export type GatewayAbilitiesParts = {
+export type GatewayAbilitiesDependencies = {
   readonly pool: UpstreamPool;
   readonly clusterMap: ClusterMap;
   readonly clock: Clock;
@@ -41,13 +41,13 @@ const PATIENCE_MS = 2_000;
  * Source: wire.md 2.4, 4.6.
  */
 export class GatewayAbilities {
-  private readonly parts: GatewayAbilitiesParts;
+  private readonly parts: GatewayAbilitiesDependencies;
   private readonly known = new Map<number | 'bootstrap', Abilities>();
   /** Of each live broker, as far as they are known. */
   private basedOn: readonly (BrokerVersions | undefined)[] = [];
   private clusterId: string | null = null;
 
-  constructor(parts: GatewayAbilitiesParts) {
+  constructor(parts: GatewayAbilitiesDependencies) {
     this.parts = parts;
   }
 
@@ -79,7 +79,7 @@ export class GatewayAbilities {
     const { pool, clock } = this.parts;
     const asked =
       nodeId === 'bootstrap' ? pool.refresh().then(() => pool.reachAll()) : pool.node(nodeId);
-    await within<unknown>(clock, PATIENCE_MS, asked).catch(() => undefined);
+    await withTimeout<unknown>(clock, PATIENCE_MS, asked).catch(() => undefined);
     this.forgetIfChanged();
   }
 

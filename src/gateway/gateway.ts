@@ -1,7 +1,7 @@
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { Clock, GroupWatcher, Log, TopicCreatorPort, TopicsPort } from '../../actors/ports.ts';
 import type { Topology } from '../../machines/model/topology.ts';
-import { topologyInForce } from '../../machines/topology/resolve-topology.ts';
+import { effectiveTopology } from '../../machines/topology/resolve-topology.ts';
 import { requiredTopics } from '../../machines/topology/topology.ts';
 import { TopicCreator } from '../cluster/topic-creator.ts';
 import { UpstreamTopics } from '../cluster/upstream-topics.ts';
@@ -9,8 +9,8 @@ import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts'
 import type { AddressBook, OpenListener } from '../upstream/cluster-map.ts';
 import { ClusterMap } from '../upstream/cluster-map.ts';
 import type { Address } from '../upstream/connection.ts';
-import { createUpstream } from '../upstream/create-topics.ts';
-import { allTopicsLook, topicLook } from '../upstream/fetch-metadata.ts';
+import { upstreamTopicCreator } from '../upstream/create-topics.ts';
+import { allTopicsFetcher, topicFetcher } from '../upstream/fetch-metadata.ts';
 import { UpstreamPool } from '../upstream/pool.ts';
 import { reasonOf, UpstreamError } from '../upstream/upstream-error.ts';
 import { apis } from '../wire/apis.ts';
@@ -24,10 +24,10 @@ import { offsetFetchHandler } from './handlers/offset-fetches.ts';
 import { Splits } from './handlers/splits.ts';
 import { KeyedLocks } from './placeholder/keyed-locks.ts';
 import { type Hold, Placeholders } from './placeholder/placeholders.ts';
-import { PassOn } from './proxy/forward.ts';
+import { Forwarder } from './proxy/forward.ts';
 import { routes } from './routing.ts';
 
-export type GatewayParts = {
+export type GatewayDependencies = {
   /** `upstream.bootstrap.servers`. */
   readonly bootstrap: readonly Address[];
   /** `gateway.addresses`, by node id. */
@@ -91,15 +91,15 @@ const localVersions: VersionTable = new Map(
 );
 
 /** Puts a gateway together. Nothing is opened or asked before {@link Gateway.ready}. */
-export function createGateway(parts: GatewayParts): Gateway {
+export function createGateway(parts: GatewayDependencies): Gateway {
   const { coordinator, clock, log } = parts;
   const clusterMap = new ClusterMap(parts);
   const pool = new UpstreamPool({ bootstrap: parts.bootstrap, clusterMap, clock, log });
   const abilities = new GatewayAbilities({ pool, clusterMap, clock, localVersions });
-  const passOn = new PassOn({ pool, clusterMap, clock, log });
+  const passOn = new Forwarder({ pool, clusterMap, clock, log });
   const topics = new UpstreamTopics({
-    look: topicLook(pool, clusterMap),
-    lookAtAll: allTopicsLook(pool, clusterMap),
+    look: topicFetcher(pool, clusterMap),
+    lookAtAll: allTopicsFetcher(pool, clusterMap),
     clock,
     log,
     pollMs: parts.metadataPollMs,
@@ -108,7 +108,7 @@ export function createGateway(parts: GatewayParts): Gateway {
     namesInUse: () => namesInUse(coordinator()),
   });
   const topicCreator = new TopicCreator({
-    createTopics: createUpstream(pool, () => topics.poke()),
+    createTopics: upstreamTopicCreator(pool, () => topics.poke()),
     isThere: (name) => topics.view().topic(name) !== undefined,
     clock,
     log,
@@ -242,7 +242,7 @@ const namesByTopology = new WeakMap<Topology, readonly string[]>();
 function* namesInUse(coordinator: GroupCoordinator): Iterable<string> {
   for (const groupId of coordinator.groupIds()) {
     const view = coordinator.view(groupId);
-    const topology = view && topologyInForce(view.group, view.soft);
+    const topology = view && effectiveTopology(view.group, view.transient);
     if (topology === undefined) continue;
     const names = namesByTopology.get(topology) ?? requiredTopics(topology);
     namesByTopology.set(topology, names);

@@ -1,7 +1,7 @@
 import type { Clock } from '../../actors/ports.ts';
 
 /** What the work comes to, or undefined when it takes too long; then nobody minds what becomes of it. */
-export async function within<T>(
+export async function withTimeout<T>(
   clock: Pick<Clock, 'after'>,
   timeoutMs: number,
   work: Promise<T>,

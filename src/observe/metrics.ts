@@ -241,7 +241,7 @@ function runtimeMetrics(registry: Registry): RuntimeMetrics {
     processed: (runMs) => ran.observeMs(runMs),
     committed: (waitMs) => committed.observeMs(waitMs),
     loaded: (ms) => loaded.observeMs(ms),
-    assignorStoodIn: ({ insteadOf, fault }) => standIns.inc({ assignor: insteadOf, reason: fault }),
+    fallbackUsed: ({ insteadOf, fault }) => standIns.inc({ assignor: insteadOf, reason: fault }),
     assignmentRun: (outcome, ms, threadMs) => {
       runsBy[outcome].observeMs(threadMs ?? ms);
       if (threadMs !== undefined) queued.observeMs(Math.max(0, ms - threadMs));

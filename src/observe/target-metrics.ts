@@ -1,11 +1,11 @@
 import { Counter, Histogram, type Registry } from 'prom-client';
-import type { AssignmentFigures } from '../../machines/model/assignment-analysis.ts';
+import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts';
 
 /** Bounds of spreads: 1 is as even as it gets where tasks do not divide. */
 const SPREAD_BOUNDS = [0, 1, 2, 5, 10, 20, 50, 100, 1_000];
 
 /** Counts what installed targets move, and how even they are: of all groups together, as groups are no closed set. */
-export function targetMetrics(registry: Registry): (figures: AssignmentFigures) => void {
+export function targetMetrics(registry: Registry): (figures: QualityMetrics) => void {
   const registers = [registry];
   const counter = (name: string, help: string) => new Counter({ name, help, registers });
   const moved = counter(

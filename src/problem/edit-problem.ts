@@ -1,9 +1,9 @@
-import type { Cell, CellMember, Offsets, Partitions } from './problem-file.ts';
-import { readCell } from './read-problem-file.ts';
-import { CellError } from './shape.ts';
+import type { CellMember, Offsets, Partitions, ProblemFile } from './problem-file.ts';
+import { readProblemFile } from './read-problem-file.ts';
+import { ProblemFileError } from './shape.ts';
 
 /** What if: changes of a problem, carried out in this order. */
-export type CellEdits = {
+export type ProblemEdits = {
   readonly assignor?: string | undefined;
   readonly standbys?: number | undefined;
   readonly tags?: readonly string[] | undefined;
@@ -26,11 +26,11 @@ export type NewMember = {
 /**
  * The cell after the changes; itself without any. Members that are taken away are `departed` in it.
  *
- * @throws {CellError} what is to be changed is not there, who is to come is there, or the outcome is no cell any more.
+ * @throws {ProblemFileError} what is to be changed is not there, who is to come is there, or the outcome is no cell any more.
  */
-export function editCell(cell: Cell, edits: CellEdits): Cell {
+export function editProblem(cell: ProblemFile, edits: ProblemEdits): ProblemFile {
   const { assignor, standbys, tags, lag } = edits;
-  let edited: Cell = {
+  let edited: ProblemFile = {
     ...cell,
     ...(assignor !== undefined && { assignor }),
     configs: {
@@ -52,12 +52,12 @@ export function editCell(cell: Cell, edits: CellEdits): Cell {
     edited = without(edited, (each) => each.id === id, `the problem has no member "${id}"`);
   }
   for (const added of edits.addMembers ?? []) edited = withMember(edited, added);
-  return readCell(edited);
+  return readProblemFile(edited);
 }
 
-function withTaskCount(cell: Cell, id: string, tasks: number): Cell {
+function withTaskCount(cell: ProblemFile, id: string, tasks: number): ProblemFile {
   if (!cell.topology.some((each) => each.id === id)) {
-    throw new CellError(`Cannot change tasks: the problem has no subtopology "${id}"`);
+    throw new ProblemFileError(`Cannot change tasks: the problem has no subtopology "${id}"`);
   }
   const cut = (member: CellMember): CellMember => withoutTasksFrom(member, id, tasks);
   return {
@@ -108,9 +108,13 @@ function mapField<T>(
   );
 }
 
-function without(cell: Cell, goes: (member: CellMember) => boolean, otherwise: string): Cell {
+function without(
+  cell: ProblemFile,
+  goes: (member: CellMember) => boolean,
+  otherwise: string,
+): ProblemFile {
   const gone = cell.members.filter(goes);
-  if (gone.length === 0) throw new CellError(`Cannot remove: ${otherwise}`);
+  if (gone.length === 0) throw new ProblemFileError(`Cannot remove: ${otherwise}`);
   const left = gone.map(({ id, process, active, standby, warmup }) => ({
     id,
     process,
@@ -125,10 +129,10 @@ function without(cell: Cell, goes: (member: CellMember) => boolean, otherwise: s
   };
 }
 
-function withMember(cell: Cell, { id, process, tags: ownTags }: NewMember): Cell {
+function withMember(cell: ProblemFile, { id, process, tags: ownTags }: NewMember): ProblemFile {
   const { members } = cell;
   if (id !== undefined && members.some((each) => each.id === id)) {
-    throw new CellError(`Cannot add member "${id}": the problem has it already`);
+    throw new ProblemFileError(`Cannot add member "${id}": the problem has it already`);
   }
   const ids = new Set(members.map((each) => each.id));
   const processes = new Set(members.map((each) => each.process));

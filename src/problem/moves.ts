@@ -1,13 +1,13 @@
 import type { GroupResult } from '../../machines/model/assignment.ts';
 import type {
-  LookBack,
+  AssignmentAnalysis,
   MoveReason,
   MoveReasons,
 } from '../../machines/model/assignment-analysis.ts';
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import type { TaskList } from '../../machines/model/tasks.ts';
-import { type Cell, listOf } from './problem-file.ts';
+import { listOf, type ProblemFile } from './problem-file.ts';
 
 /** A task that a result puts elsewhere. */
 export type Move = {
@@ -45,9 +45,9 @@ export type DropReason =
  * copies that come are put together in the order of members' ids; who left gives last. Warm-ups are no matter of a result.
  */
 export function movesOf(
-  cell: Cell,
+  cell: ProblemFile,
   { memberIds, targets }: Pick<GroupResult, 'memberIds' | 'targets'>,
-  lookBack?: LookBack,
+  analysis?: AssignmentAnalysis,
 ): readonly Move[] {
   const placesAfter = (role: Move['role']) =>
     placesOf(memberIds.map((id, at) => [id, targets.at(at)?.[role] ?? []]));
@@ -71,7 +71,7 @@ export function movesOf(
       return Array.from({ length: Math.max(givers.length, come.length) }, (_, at) => {
         const giver = givers[at] ?? { from: null, hasLeft: false };
         const to = come[at] ?? null;
-        const reason = reasonOf(lookBack?.reasons, { role, to, subtopologyId, partition });
+        const reason = reasonOf(analysis?.reasons, { role, to, subtopologyId, partition });
         const dropped =
           to === null ? dropReasonOf({ task, subtopologyId, role, from: giver.from }) : null;
         const isUnderWay = to !== null && planned.get(task)?.at.includes(to) === true;
@@ -95,7 +95,7 @@ function inOrder<T extends TaskId>(items: readonly T[]): readonly T[] {
 /** Active tasks that several members have, in the order of tasks; the members by id. */
 export function contestedActives({
   members,
-}: Cell): readonly { readonly task: string; readonly memberIds: readonly string[] }[] {
+}: ProblemFile): readonly { readonly task: string; readonly memberIds: readonly string[] }[] {
   const places = placesOf(members.map(({ id, active }) => [id, listOf(active)]));
   return inOrder([...places.values()].filter(({ at }) => at.length > 1)).map(({ task, at }) => ({
     task,
@@ -104,7 +104,7 @@ export function contestedActives({
 }
 
 function dropReasonsOf(
-  { configs, topology, members, departed = [] }: Cell,
+  { configs, topology, members, departed = [] }: ProblemFile,
   result: Readonly<Record<Move['role'], ReadonlyMap<string, Place>>>,
 ): (
   dropped: Pick<Place, 'task' | 'subtopologyId'> & Pick<Move, 'role' | 'from'>,

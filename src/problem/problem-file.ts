@@ -37,7 +37,7 @@ export type CellMember = {
  *
  * Source: test/oracle/README-assign.md.
  */
-export type Cell = {
+export type ProblemFile = {
   readonly cell: string;
   /** Left out: `sticky`. */
   readonly assignor?: string;
@@ -89,7 +89,7 @@ export type CellDump = {
 const USUAL_LAG = 10_000;
 
 /** The cell as the coordinator would ask: lists sorted as its snapshots are. */
-export function problemOfCell(cell: Cell): AssignmentProblem {
+export function problemFromFile(cell: ProblemFile): AssignmentProblem {
   const { assignor = 'sticky', configs = {}, topology, members, group } = cell;
   const topologyEpoch = group?.topologyEpoch ?? 1;
   return {

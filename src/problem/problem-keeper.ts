@@ -74,10 +74,10 @@ export class ProblemKeeper implements AssignorPort {
   ): Promise<AssignedRun> {
     try {
       const result = await this.#assignor.assign(problem, options);
-      const { standIn } = result;
+      const { fallback: standIn } = result;
       if (standIn === undefined || !THEIR_FAULTS.has(standIn.fault)) return result;
       const reason = this.#keep(problem, standIn, 'module');
-      return { ...result, standIn: { ...standIn, reason } };
+      return { ...result, fallback: { ...standIn, reason } };
     } catch (error) {
       if (!(error instanceof AssignorError) || !OUR_FAULTS.has(error.error)) throw error;
       const { error: fault, message } = error;

@@ -1,6 +1,5 @@
-import type { Cell, CellMember, Offsets, Partitions } from './problem-file.ts';
+import type { CellMember, Offsets, Partitions, ProblemFile } from './problem-file.ts';
 import {
-  CellError,
   flag,
   int64,
   listOf,
@@ -8,6 +7,7 @@ import {
   objectOf,
   optional,
   type Place,
+  ProblemFileError,
   placeText,
   recordOf,
   shown,
@@ -16,10 +16,10 @@ import {
 } from './shape.ts';
 
 /** What is more is refused before it takes memory: a group of 10,000 members and 100,000 tasks needs about a tenth. */
-export const CELL_BYTES_MAX = 64 * 1_024 * 1_024;
+export const PROBLEM_BYTES_MAX = 64 * 1_024 * 1_024;
 export const CELL_MEMBERS_MAX = 100_000;
 export const CELL_TASKS_MAX = 1_000_000;
-export const CELL_STANDBYS_MAX = 100;
+export const PROBLEM_STANDBYS_MAX = 100;
 /** Standbys of all tasks together. */
 export const CELL_COPIES_MAX = 2_000_000;
 export const TAG_KEYS_MAX = 100;
@@ -50,12 +50,12 @@ const member = objectOf<CellMember>({
   target: optional(objectOf({ active: optional(partitions), standby: optional(partitions) })),
 });
 
-const cell = objectOf<Cell>({
+const cell = objectOf<ProblemFile>({
   cell: text,
   assignor: optional(name),
   configs: optional(
     objectOf({
-      numStandbyReplicas: optional(wholeNumber(0, CELL_STANDBYS_MAX)),
+      numStandbyReplicas: optional(wholeNumber(0, PROBLEM_STANDBYS_MAX)),
       rackAwareAssignmentTags: optional(listOf(name, TAG_KEYS_MAX)),
       acceptableRecoveryLag: optional(int64),
       placeAsKafka: optional(flag),
@@ -84,14 +84,16 @@ const cell = objectOf<Cell>({
 /**
  * Reads one cell, strictly.
  *
- * @param json at most {@link CELL_BYTES_MAX} long.
- * @throws {CellError} in one line, with the first place that is wrong and the value there: no JSON, a wrong type, an unknown
+ * @param json at most {@link PROBLEM_BYTES_MAX} long.
+ * @throws {ProblemFileError} in one line, with the first place that is wrong and the value there: no JSON, a wrong type, an unknown
  *   field, a member or subtopology twice, a task that is not in the topology, an offset that is negative or no int64,
  *   a stale member where tasks are placed as Kafka does, more members or tasks than are taken.
  */
-export function parseCell(json: string): Cell {
-  if (json.length > CELL_BYTES_MAX) {
-    throw new CellError(`It is ${json.length} characters long: wanted at most ${CELL_BYTES_MAX}`);
+export function parseProblemFile(json: string): ProblemFile {
+  if (json.length > PROBLEM_BYTES_MAX) {
+    throw new ProblemFileError(
+      `It is ${json.length} characters long: wanted at most ${PROBLEM_BYTES_MAX}`,
+    );
   }
   let value: unknown;
   try {
@@ -99,13 +101,13 @@ export function parseCell(json: string): Cell {
   } catch (cause) {
     // It shows a part of the text, whatever that is.
     const reason = String(cause).replaceAll(/\s+/g, ' ');
-    throw new CellError(`It is not JSON: ${reason}`, { cause });
+    throw new ProblemFileError(`It is not JSON: ${reason}`, { cause });
   }
-  return readCell(value);
+  return readProblemFile(value);
 }
 
-/** As {@link parseCell}, from what JSON holds. */
-export function readCell(value: unknown): Cell {
+/** As {@link parseProblemFile}, from what JSON holds. */
+export function readProblemFile(value: unknown): ProblemFile {
   const read = cell(value, undefined);
   const taskCounts = countTasks(read);
   refuseTooManyCopies(read, taskCounts);
@@ -120,27 +122,29 @@ export function readCell(value: unknown): Cell {
   return read;
 }
 
-function countTasks({ topology }: Cell): ReadonlyMap<string, number> {
+function countTasks({ topology }: ProblemFile): ReadonlyMap<string, number> {
   refuseRepeats('topology', topology);
   let total = 0;
   topology.forEach(({ tasks }, at) => {
     total += tasks;
     if (total > CELL_TASKS_MAX) {
-      throw new CellError(`topology[${at}] makes ${total} tasks: wanted at most ${CELL_TASKS_MAX}`);
+      throw new ProblemFileError(
+        `topology[${at}] makes ${total} tasks: wanted at most ${CELL_TASKS_MAX}`,
+      );
     }
   });
   return new Map(topology.map(({ id, tasks }) => [id, tasks]));
 }
 
 function refuseTooManyCopies(
-  { configs, members }: Cell,
+  { configs, members }: ProblemFile,
   taskCounts: ReadonlyMap<string, number>,
 ): void {
   const processes = new Set(members.map(({ process }) => process)).size;
   const copies = Math.max(0, Math.min(configs?.numStandbyReplicas ?? 0, processes - 1));
   const total = [...taskCounts.values()].reduce((sum, count) => sum + count * copies, 0);
   if (total > CELL_COPIES_MAX) {
-    throw new CellError(
+    throw new ProblemFileError(
       `configs.numStandbyReplicas makes up to ${total} standbys: wanted at most ${CELL_COPIES_MAX}`,
     );
   }
@@ -151,7 +155,7 @@ function refuseRepeats(list: string, entries: readonly { readonly id: string }[]
   entries.forEach(({ id }, at) => {
     const before = seen.get(id);
     if (before !== undefined) {
-      throw new CellError(
+      throw new ProblemFileError(
         `${list}[${at}].id is ${shown(id)}, as ${list}[${before}].id: wanted each once`,
       );
     }
@@ -160,10 +164,10 @@ function refuseRepeats(list: string, entries: readonly { readonly id: string }[]
 }
 
 /** Kafka's way gives new tasks to whoever is there, which the check of its result then refuses of a stale member (ASG-11). */
-function refuseStaleToKafka({ configs, members }: Cell): void {
+function refuseStaleToKafka({ configs, members }: ProblemFile): void {
   const stale = configs?.placeAsKafka === true ? members.findIndex((each) => each.stale) : -1;
   if (stale === -1) return;
-  throw new CellError(
+  throw new ProblemFileError(
     `members[${stale}].stale is true, as configs.placeAsKafka is: wanted one of them at most`,
   );
 }
@@ -201,7 +205,8 @@ function refuseTasks(
     list.forEach((one, at) => {
       const here = () => placeText({ key: at, in: { key: id, in: place } });
       if (one >= count) throw outOfRange(here(), one, count);
-      if (seen.has(one)) throw new CellError(`${here()} is ${one}: wanted each partition once`);
+      if (seen.has(one))
+        throw new ProblemFileError(`${here()} is ${one}: wanted each partition once`);
       seen.add(one);
     });
   }
@@ -227,11 +232,11 @@ function countOf(id: string, place: Place, taskCounts: ReadonlyMap<string, numbe
   const count = taskCounts.get(id);
   if (count === undefined) {
     const wanted = 'wanted a subtopology of the topology';
-    throw new CellError(`${placeText(place)} has ${shown(id)}: ${wanted}`);
+    throw new ProblemFileError(`${placeText(place)} has ${shown(id)}: ${wanted}`);
   }
   return count;
 }
 
-function outOfRange(place: string, seen: number | string, count: number): CellError {
-  return new CellError(`${place} has partition ${seen}: wanted 0 to ${count - 1}`);
+function outOfRange(place: string, seen: number | string, count: number): ProblemFileError {
+  return new ProblemFileError(`${place} has partition ${seen}: wanted 0 to ${count - 1}`);
 }

@@ -1,6 +1,6 @@
 /** Why a cell cannot be used: one clear line that names the place and the value, without the file's name. */
-export class CellError extends Error {
-  override readonly name = 'CellError';
+export class ProblemFileError extends Error {
+  override readonly name = 'ProblemFileError';
 }
 
 /** Where a value is, from the inside out; undefined is the whole. */
@@ -8,7 +8,7 @@ export type Place = { readonly key: string | number; readonly in: Place } | unde
 
 /**
  * Says that what JSON holds is a value of a type: the very value comes back. Nothing is copied: objects with numbers for
- * keys, built key by key, take a thousand times the memory they need. Throws {@link CellError}.
+ * keys, built key by key, take a thousand times the memory they need. Throws {@link ProblemFileError}.
  */
 export type Read<T> = (value: unknown, place: Place) => T;
 
@@ -61,7 +61,9 @@ export function listOf<T>(read: Read<T>, max: number): Read<readonly T[]> {
   return (value, place) => {
     if (!Array.isArray(value)) return refuse(value, place, 'a list');
     if (value.length > max) {
-      throw new CellError(`${placeText(place)} has ${value.length} entries: wanted at most ${max}`);
+      throw new ProblemFileError(
+        `${placeText(place)} has ${value.length} entries: wanted at most ${max}`,
+      );
     }
     for (let key = 0; key < value.length; key++) read(value[key], { key, in: place });
     return value as T[];
@@ -101,12 +103,14 @@ export function objectOf<T extends object>(fields: Fields<T>): Read<T> {
     for (const key of Object.keys(object)) {
       if (known.has(key)) continue;
       const words = [...known.keys()].join(', ');
-      throw new CellError(`${placeText({ key, in: place })} is not known: wanted only ${words}`);
+      throw new ProblemFileError(
+        `${placeText({ key, in: place })} is not known: wanted only ${words}`,
+      );
     }
     for (const [key, field] of known) {
       if (Object.hasOwn(object, key)) field(object[key], { key, in: place });
       else if (!('optional' in field)) {
-        throw new CellError(`${placeText({ key, in: place })} is missing`);
+        throw new ProblemFileError(`${placeText({ key, in: place })} is missing`);
       }
     }
     return object as T;
@@ -121,7 +125,7 @@ function asObject(value: unknown, place: Place): Readonly<Record<string, unknown
 
 function refuse(value: unknown, place: Place, wanted: string): never {
   const where = place === undefined ? 'It' : placeText(place);
-  throw new CellError(`${where} is ${shown(value)}: wanted ${wanted}`);
+  throw new ProblemFileError(`${where} is ${shown(value)}: wanted ${wanted}`);
 }
 
 /** A value in a few characters: what kind of thing it is, where it holds others. */

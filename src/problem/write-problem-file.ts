@@ -1,17 +1,17 @@
 import {
   type AssignmentMember,
   type AssignmentProblem,
-  type AssignmentQuestion,
+  type AssignmentRequest,
   type GroupProblem,
   listMembers,
 } from '../../machines/model/assignment.ts';
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import type { TaskList, TaskOffset, TasksByRole } from '../../machines/model/tasks.ts';
 import type { KeyValue } from '../../machines/model/topology.ts';
-import type { Cell, CellGroup, CellMember } from './problem-file.ts';
+import type { CellGroup, CellMember, ProblemFile } from './problem-file.ts';
 
 /** What a cell says beside the problem itself. */
-export type CellAbout = Pick<Cell, 'dump'> & {
+export type CellAbout = Pick<ProblemFile, 'dump'> & {
   readonly epoch?: number;
   readonly assignmentEpoch?: number;
   /** What a member is to have; undefined where that is not known. */
@@ -27,7 +27,7 @@ export type CellAbout = Pick<Cell, 'dump'> & {
  * answers what is read back as it answers the problem.
  */
 export function* cellPieces(
-  problem: AssignmentQuestion & { readonly members: Iterable<AssignmentMember> },
+  problem: AssignmentRequest & { readonly members: Iterable<AssignmentMember> },
   about: CellAbout = {},
 ): Generator<string> {
   const counts = new Map(
@@ -47,7 +47,7 @@ export function* cellPieces(
 /** As {@link cellPieces}, from a group as it is: with what is installed, and each member looked up when its turn comes. */
 export function groupPieces(
   problem: GroupProblem,
-  { dump }: Pick<Cell, 'dump'>,
+  { dump }: Pick<ProblemFile, 'dump'>,
 ): Generator<string> {
   const { targets, group } = problem;
   const listed = { ...problem, members: listMembers(problem) };
@@ -87,12 +87,13 @@ export async function joinPieces(pieces: Iterable<string>): Promise<string> {
 type Written<T> = { readonly [K in keyof T]: T[K] | undefined };
 
 function headOf(
-  problem: AssignmentQuestion,
+  problem: AssignmentRequest,
   { epoch, assignmentEpoch, dump }: CellAbout,
-): Written<Omit<Cell, 'members' | 'group' | 'configs'>> & Record<'group' | 'configs', object> {
+): Written<Omit<ProblemFile, 'members' | 'group' | 'configs'>> &
+  Record<'group' | 'configs', object> {
   const { groupId, assignor, topologyEpoch } = problem;
   const group: Written<CellGroup> = { id: groupId, epoch, assignmentEpoch, topologyEpoch };
-  const configs: Written<Cell['configs']> = {
+  const configs: Written<ProblemFile['configs']> = {
     numStandbyReplicas: problem.numStandbyReplicas,
     rackAwareAssignmentTags: problem.rackAwareAssignmentTags,
     acceptableRecoveryLag: int64Json(problem.acceptableRecoveryLag),

@@ -3,7 +3,13 @@ import { apis } from '../wire/apis.ts';
 import type { WireErrorName } from '../wire/errors.ts';
 import { errorCode } from '../wire/errors.ts';
 import { decodeBody, reply } from './answering.ts';
-import type { Answer, Handler, IncomingRequest, ListenerInfo, VersionTable } from './dispatch.ts';
+import type {
+  Handler,
+  HandlerResult,
+  IncomingRequest,
+  ListenerInfo,
+  VersionTable,
+} from './dispatch.ts';
 
 /** A feature of the cluster with the levels that exist and the one in force. */
 export type Feature = {
@@ -104,6 +110,6 @@ function frame(
   request: IncomingRequest,
   version: number,
   body: ResponseInput<'ApiVersions'>,
-): Answer {
+): HandlerResult {
   return reply('ApiVersions', { ...request, apiVersion: version }, body);
 }

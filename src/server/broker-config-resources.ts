@@ -7,7 +7,7 @@ import { alterOverrides } from './alter-overrides.ts';
 import type { BrokerSynonym } from './group-config-resources.ts';
 import type { ConfigEntry, ConfigResources, Outcome, OverrideStore } from './ports.ts';
 
-export type BrokerConfigParts = {
+export type BrokerConfigDependencies = {
   readonly overrides: OverrideStore;
   /** As resolved at the start. */
   readonly config: Pick<Config, 'settings' | 'values' | 'behaviour'>;
@@ -31,7 +31,7 @@ export type BrokerConfigResources = ConfigResources & {
  *
  * Source: records-and-configs 7, BC-1; wire.md key 32.
  */
-export function brokerConfigResources(parts: BrokerConfigParts): BrokerConfigResources {
+export function brokerConfigResources(parts: BrokerConfigDependencies): BrokerConfigResources {
   const { overrides, standsForAll } = parts;
   const { settings, values, behaviour } = parts.config;
   const thisNode = String(parts.nodeId);

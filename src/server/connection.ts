@@ -3,7 +3,7 @@ import type { Clock, Log } from '../../actors/ports.ts';
 import { ANONYMOUS } from '../security/authorize.ts';
 import { FrameSplitter } from '../wire/frame.ts';
 import { clientHost } from './client-host.ts';
-import type { Answer, ClientConnection, Dispatch, ListenerInfo } from './dispatch.ts';
+import type { ClientConnection, Dispatch, HandlerResult, ListenerInfo } from './dispatch.ts';
 import type { ServerMetrics } from './ports.ts';
 import type { Slot } from './response-queue.ts';
 import { AnswerQueue, bytesOf } from './response-queue.ts';
@@ -22,7 +22,7 @@ export type ConnectionLimits = {
   readonly frameCompletionMs: number;
 };
 
-export type ConnectionParts = {
+export type ConnectionDependencies = {
   readonly socket: Socket;
   readonly listener: ListenerInfo;
   readonly dispatch: Dispatch;
@@ -100,7 +100,7 @@ export class Connection implements ClientConnection {
   private closeListeners: (() => void)[] = [];
   private takingListeners: (() => void)[] = [];
 
-  constructor(parts: ConnectionParts) {
+  constructor(parts: ConnectionDependencies) {
     const { socket, limits, clock } = parts;
     connectionsMade += 1;
     this.id = connectionsMade;
@@ -273,7 +273,7 @@ export class Connection implements ClientConnection {
     const takenMs = this.lastActivityMs;
     if (answer instanceof Promise) {
       const slot = this.answers.append();
-      const settle = (settled: Answer) => {
+      const settle = (settled: HandlerResult) => {
         this.measure(apiKey, takenMs);
         this.complete(slot, settled);
       };
@@ -300,7 +300,7 @@ export class Connection implements ClientConnection {
     this.waitingFrom = 0;
   }
 
-  private complete(slot: Slot, answer: Answer): void {
+  private complete(slot: Slot, answer: HandlerResult): void {
     this.answers.settle(slot, answer);
     for (let next = this.answers.take(); next !== undefined; next = this.answers.take()) {
       this.emit(next);
@@ -317,7 +317,7 @@ export class Connection implements ClientConnection {
     process.nextTick(this.flush);
   }
 
-  private emit(answer: Answer): void {
+  private emit(answer: HandlerResult): void {
     if (answer === 'none' || this.isClosed || this.isDoomed) return;
     if (answer === 'close') {
       this.doom();

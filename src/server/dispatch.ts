@@ -61,9 +61,9 @@ export interface ErrorTally {
  * What becomes of a request: a whole response frame with its length, also in pieces; `none`: it is never answered
  * (Produce with acks 0); `close`: the connection ends when this request's turn to be answered comes.
  */
-export type Answer = Buffer | readonly Buffer[] | 'none' | 'close';
+export type HandlerResult = Buffer | readonly Buffer[] | 'none' | 'close';
 
-export type Handler = (request: IncomingRequest) => Answer | Promise<Answer>;
+export type Handler = (request: IncomingRequest) => HandlerResult | Promise<HandlerResult>;
 
 /** Both ends included. */
 export type VersionRange = { readonly min: number; readonly max: number };
@@ -72,10 +72,10 @@ export type VersionTable = ReadonlyMap<number, VersionRange>;
 
 export interface Dispatch {
   /** Takes one frame. Requests of one connection are handed to their handlers in the order of the calls. Never rejects. */
-  handle(frame: Buffer, connection: ClientConnection): Answer | Promise<Answer>;
+  handle(frame: Buffer, connection: ClientConnection): HandlerResult | Promise<HandlerResult>;
 }
 
-export type DispatchParts = {
+export type DispatchDependencies = {
   /** By API key. */
   readonly handlers: ReadonlyMap<number, Handler>;
   /** For keys that have a version range and no handler: a gateway passes them on. */
@@ -104,7 +104,7 @@ const KEY_AND_VERSION_BYTES = 4;
  *
  * Source: wire.md 1.6.
  */
-export function createDispatch(parts: DispatchParts): Dispatch {
+export function createDispatch(parts: DispatchDependencies): Dispatch {
   const { handlers, fallback, versions, log, tally = NO_TALLY } = parts;
 
   function close(connection: ClientConnection, reason: string): 'close' {
@@ -122,7 +122,10 @@ export function createDispatch(parts: DispatchParts): Dispatch {
     return 'close';
   }
 
-  function handle(frame: Buffer, connection: ClientConnection): Answer | Promise<Answer> {
+  function handle(
+    frame: Buffer,
+    connection: ClientConnection,
+  ): HandlerResult | Promise<HandlerResult> {
     if (frame.length < KEY_AND_VERSION_BYTES) {
       return close(connection, `A request of ${frame.length} bytes`);
     }

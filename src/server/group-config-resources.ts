@@ -9,7 +9,7 @@ import { nearestName } from '../config/nearest-name.ts';
 import { alterOverrides } from './alter-overrides.ts';
 import type { ConfigResources, ConfigSynonym, Outcome, OverrideStore } from './ports.ts';
 
-export type GroupConfigParts = {
+export type GroupConfigDependencies = {
   readonly overrides: OverrideStore;
   /** The broker's values in force. */
   readonly broker: () => BrokerGroupSettings;
@@ -33,7 +33,7 @@ export type BrokerSynonym = ConfigSynonym & {
  *
  * Source: records-and-configs 8, GC-1 to GC-9.
  */
-export function groupConfigResources(parts: GroupConfigParts): ConfigResources {
+export function groupConfigResources(parts: GroupConfigDependencies): ConfigResources {
   const { overrides, broker, brokerChain, behaviour } = parts;
 
   function judge(

@@ -5,7 +5,7 @@ import type { Authorizer } from '../security/authorize.ts';
 import type { ClusterIdentity, ConfigStore, TopicCatalogue } from './ports.ts';
 
 /** What handlers are built from; each says which of these it needs. */
-export type HandlerParts = {
+export type HandlerDependencies = {
   readonly coordinator: GroupCoordinator;
   readonly topics: Pick<TopicsPort, 'ensureKnown'>;
   readonly patterns: PatternsPort;

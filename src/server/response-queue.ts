@@ -1,10 +1,10 @@
-import type { Answer } from './dispatch.ts';
+import type { HandlerResult } from './dispatch.ts';
 
 /** A request's place in the order of answers. */
-export type Slot = { answer: Answer | undefined; next: Slot | undefined };
+export type Slot = { answer: HandlerResult | undefined; next: Slot | undefined };
 
 /** Length of an answer in bytes; 0 for one that is no bytes. */
-export function bytesOf(answer: Answer): number {
+export function bytesOf(answer: HandlerResult): number {
   if (typeof answer === 'string') return 0;
   if (Buffer.isBuffer(answer)) return answer.length;
   return answer.reduce((sum, piece) => sum + piece.length, 0);
@@ -33,7 +33,7 @@ export class AnswerQueue {
   }
 
   /** Takes the last place; an answer that is ready already can be given with it. */
-  append(answer?: Answer): Slot {
+  append(answer?: HandlerResult): Slot {
     const slot: Slot = { answer, next: undefined };
     if (this.tail === undefined) this.head = slot;
     else this.tail.next = slot;
@@ -43,13 +43,13 @@ export class AnswerQueue {
     return slot;
   }
 
-  settle(slot: Slot, answer: Answer): void {
+  settle(slot: Slot, answer: HandlerResult): void {
     slot.answer = answer;
     this.held += bytesOf(answer);
   }
 
   /** Takes the first answer out if it is ready. */
-  take(): Answer | undefined {
+  take(): HandlerResult | undefined {
     const { head } = this;
     if (head?.answer === undefined) return undefined;
     this.head = head.next;

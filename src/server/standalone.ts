@@ -4,35 +4,35 @@ import { bind } from './answering.ts';
 import type { Abilities } from './api-versions.ts';
 import { apiVersionsHandler } from './api-versions.ts';
 import type { Handler, VersionRange } from './dispatch.ts';
-import type { HandlerParts } from './handler-dependencies.ts';
-import { answerAlterConfigs, answerIncrementalAlterConfigs } from './handlers/alter-configs.ts';
-import { answerDescribe, answerTopologyDescription } from './handlers/describe.ts';
-import { answerDescribeConfigs, answerListConfigResources } from './handlers/describe-configs.ts';
-import { answerFindCoordinator } from './handlers/find-coordinator.ts';
-import { answerDeleteGroups, answerDescribeGroups, answerListGroups } from './handlers/groups.ts';
-import { answerHeartbeat, warnOfNoData } from './handlers/heartbeat.ts';
-import { answerListOffsets } from './handlers/list-offsets.ts';
+import type { HandlerDependencies } from './handler-dependencies.ts';
+import { handleAlterConfigs, handleIncrementalAlterConfigs } from './handlers/alter-configs.ts';
+import { handleDescribe, handleTopologyDescription } from './handlers/describe.ts';
+import { handleDescribeConfigs, handleListConfigResources } from './handlers/describe-configs.ts';
+import { handleFindCoordinator } from './handlers/find-coordinator.ts';
+import { handleDeleteGroups, handleDescribeGroups, handleListGroups } from './handlers/groups.ts';
+import { handleHeartbeat, warnOfNoData } from './handlers/heartbeat.ts';
+import { handleListOffsets } from './handlers/list-offsets.ts';
 import {
-  answerDescribeCluster,
-  answerDescribeTopicPartitions,
-  answerMetadata,
+  handleDescribeCluster,
+  handleDescribeTopicPartitions,
+  handleMetadata,
 } from './handlers/metadata.ts';
-import { answerOffsetCommit } from './handlers/offset-commit.ts';
-import { answerOffsetDelete } from './handlers/offset-delete.ts';
-import { answerOffsetFetch } from './handlers/offset-fetch.ts';
+import { handleOffsetCommit } from './handlers/offset-commit.ts';
+import { handleOffsetDelete } from './handlers/offset-delete.ts';
+import { handleOffsetFetch } from './handlers/offset-fetch.ts';
 import {
-  answerClassicHeartbeat,
-  answerJoinGroup,
-  answerLeaveGroup,
-  answerOtherDescribe,
-  answerOtherHeartbeat,
-  answerSyncGroup,
+  handleClassicHeartbeat,
+  handleJoinGroup,
+  handleLeaveGroup,
+  handleOtherDescribe,
+  handleOtherHeartbeat,
+  handleSyncGroup,
 } from './handlers/other-groups.ts';
 import {
-  answerCreatePartitions,
-  answerCreateTopics,
-  answerDeleteTopics,
-  answerListPartitionReassignments,
+  handleCreatePartitions,
+  handleCreateTopics,
+  handleDeleteTopics,
+  handleListPartitionReassignments,
 } from './handlers/topics.ts';
 
 /** Everything a standalone coordinator serves and says of itself. */
@@ -48,40 +48,40 @@ export type Standalone = {
  *
  * Source: wire.md 2.4, S.
  */
-export function createStandalone(parts: HandlerParts): Standalone {
-  const answered = answerHeartbeat(parts);
+export function createStandalone(parts: HandlerDependencies): Standalone {
+  const answered = handleHeartbeat(parts);
   const heartbeats = parts.carriesData ? answered : warnOfNoData(parts.log, answered);
   const handlers = new Map<number, Handler>([
-    bind('ListOffsets', answerListOffsets(parts)),
-    bind('Metadata', answerMetadata(parts)),
-    bind('OffsetCommit', answerOffsetCommit(parts)),
-    bind('OffsetFetch', answerOffsetFetch(parts)),
-    bind('FindCoordinator', answerFindCoordinator(parts)),
-    bind('JoinGroup', answerJoinGroup(parts)),
-    bind('Heartbeat', answerClassicHeartbeat(parts)),
-    bind('LeaveGroup', answerLeaveGroup(parts)),
-    bind('SyncGroup', answerSyncGroup(parts)),
-    bind('DescribeGroups', answerDescribeGroups(parts)),
-    bind('ListGroups', answerListGroups(parts)),
-    bind('CreateTopics', answerCreateTopics(parts)),
-    bind('DeleteTopics', answerDeleteTopics(parts)),
-    bind('DescribeConfigs', answerDescribeConfigs(parts)),
-    bind('AlterConfigs', answerAlterConfigs(parts)),
-    bind('CreatePartitions', answerCreatePartitions(parts)),
-    bind('DeleteGroups', answerDeleteGroups(parts)),
-    bind('IncrementalAlterConfigs', answerIncrementalAlterConfigs(parts)),
-    bind('ListPartitionReassignments', answerListPartitionReassignments()),
-    bind('OffsetDelete', answerOffsetDelete(parts)),
-    bind('DescribeCluster', answerDescribeCluster(parts)),
-    bind('ConsumerGroupHeartbeat', answerOtherHeartbeat(parts)),
-    bind('ConsumerGroupDescribe', answerOtherDescribe(parts, 'consumer')),
-    bind('ListConfigResources', answerListConfigResources(parts)),
-    bind('DescribeTopicPartitions', answerDescribeTopicPartitions(parts)),
-    bind('ShareGroupHeartbeat', answerOtherHeartbeat(parts)),
-    bind('ShareGroupDescribe', answerOtherDescribe(parts, 'share')),
+    bind('ListOffsets', handleListOffsets(parts)),
+    bind('Metadata', handleMetadata(parts)),
+    bind('OffsetCommit', handleOffsetCommit(parts)),
+    bind('OffsetFetch', handleOffsetFetch(parts)),
+    bind('FindCoordinator', handleFindCoordinator(parts)),
+    bind('JoinGroup', handleJoinGroup(parts)),
+    bind('Heartbeat', handleClassicHeartbeat(parts)),
+    bind('LeaveGroup', handleLeaveGroup(parts)),
+    bind('SyncGroup', handleSyncGroup(parts)),
+    bind('DescribeGroups', handleDescribeGroups(parts)),
+    bind('ListGroups', handleListGroups(parts)),
+    bind('CreateTopics', handleCreateTopics(parts)),
+    bind('DeleteTopics', handleDeleteTopics(parts)),
+    bind('DescribeConfigs', handleDescribeConfigs(parts)),
+    bind('AlterConfigs', handleAlterConfigs(parts)),
+    bind('CreatePartitions', handleCreatePartitions(parts)),
+    bind('DeleteGroups', handleDeleteGroups(parts)),
+    bind('IncrementalAlterConfigs', handleIncrementalAlterConfigs(parts)),
+    bind('ListPartitionReassignments', handleListPartitionReassignments()),
+    bind('OffsetDelete', handleOffsetDelete(parts)),
+    bind('DescribeCluster', handleDescribeCluster(parts)),
+    bind('ConsumerGroupHeartbeat', handleOtherHeartbeat(parts)),
+    bind('ConsumerGroupDescribe', handleOtherDescribe(parts, 'consumer')),
+    bind('ListConfigResources', handleListConfigResources(parts)),
+    bind('DescribeTopicPartitions', handleDescribeTopicPartitions(parts)),
+    bind('ShareGroupHeartbeat', handleOtherHeartbeat(parts)),
+    bind('ShareGroupDescribe', handleOtherDescribe(parts, 'share')),
     bind('StreamsGroupHeartbeat', heartbeats),
-    bind('StreamsGroupDescribe', answerDescribe(parts)),
-    bind('StreamsGroupTopologyDescriptionUpdate', answerTopologyDescription(parts)),
+    bind('StreamsGroupDescribe', handleDescribe(parts)),
+    bind('StreamsGroupTopologyDescriptionUpdate', handleTopologyDescription(parts)),
   ]);
   const abilities: Abilities = {
     versions: new Map([...handlers.keys(), apis.ApiVersions.key].map(rangeOf)),

@@ -2,7 +2,7 @@ import { type KeyValues, keysUnder } from './key-values.ts';
 import { keyOf, prefixes, toJson } from './layout.ts';
 
 /** The gateway's own address for one upstream node: its place in the row of ports, and the port that was found. */
-export type KeptAddress = {
+export type StoredAddress = {
   readonly nodeId: number;
   readonly index: number;
   readonly port: number;
@@ -14,7 +14,7 @@ export type KeptAddress = {
  *
  * Source: records-and-configs 7.2, gateway.addresses.
  */
-export class KeptAddresses {
+export class StoredAddresses {
   readonly #keyValues: KeyValues;
 
   constructor(keyValues: KeyValues) {
@@ -22,8 +22,8 @@ export class KeptAddresses {
   }
 
   /** All of them, in no order to rely on. */
-  async load(): Promise<readonly KeptAddress[]> {
-    const addresses: KeptAddress[] = [];
+  async load(): Promise<readonly StoredAddress[]> {
+    const addresses: StoredAddress[] = [];
     for await (const entries of this.#keyValues.scan(keysUnder(keyOf(prefixes.addresses)))) {
       for (const [, value] of entries) addresses.push(JSON.parse(value.toString('utf8')));
     }
@@ -31,7 +31,7 @@ export class KeptAddresses {
   }
 
   /** Keeps this one beside the others, in the place of one of the same node id; resolves when it is durable. */
-  async save({ nodeId, index, port }: KeptAddress): Promise<void> {
+  async save({ nodeId, index, port }: StoredAddress): Promise<void> {
     const key = keyOf(prefixes.addresses, int32Key(nodeId));
     const value = toJson({ nodeId, index, port });
     await this.#keyValues.write([{ type: 'put', key, value }], { sync: true });

@@ -6,7 +6,7 @@ import { reasonOf, UpstreamError } from './upstream-error.ts';
 export type UpstreamNode = Address & { readonly nodeId: number; readonly rack: string | null };
 
 /** What is kept of a gateway address: the place in the row of ports, and the port that was found. */
-export type KeptAddress = {
+export type StoredAddress = {
   readonly nodeId: number;
   readonly index: number;
   readonly port: number;
@@ -14,9 +14,9 @@ export type KeptAddress = {
 
 /** Where gateway addresses are kept from one start to the next: clients come back to the ones they remember. */
 export interface AddressBook {
-  load(): Promise<readonly KeptAddress[]>;
+  load(): Promise<readonly StoredAddress[]>;
   /** Keeps this one beside the others; resolves when it is durable. */
-  save(address: KeptAddress): Promise<void>;
+  save(address: StoredAddress): Promise<void>;
 }
 
 /**
@@ -31,7 +31,7 @@ export type OpenListener = (wanted: {
   readonly port: number;
 }) => Promise<Address>;
 
-export type ClusterMapParts = {
+export type ClusterMapDependencies = {
   /** Set by hand, by node id (`gateway.addresses`). */
   readonly addresses: ReadonlyMap<number, Address>;
   /** Of the bootstrap listener as configured; 0 = any, and so are those of the nodes. */
@@ -54,18 +54,18 @@ const NODES_MAX = 1_000;
  * Source: wire.md 4.1, 4.2, 4.7; records-and-configs 7.2.
  */
 export class ClusterMap {
-  private readonly parts: ClusterMapParts;
+  private readonly parts: ClusterMapDependencies;
   private nodesById: ReadonlyMap<number, UpstreamNode> = new Map();
   private alive: readonly number[] = [];
   private readonly racks = new Map<number, string | null>();
   private readonly gateways = new Map<number, Address>();
   private readonly opening = new Map<number, Promise<Address>>();
-  private readonly kept = new Map<number, KeptAddress>();
+  private readonly kept = new Map<number, StoredAddress>();
   private loading: Promise<void> | undefined;
   private controller = -1;
   private cluster: string | null = null;
 
-  constructor(parts: ClusterMapParts) {
+  constructor(parts: ClusterMapDependencies) {
     this.parts = parts;
   }
 

@@ -8,7 +8,7 @@ import { encodeRequestFrame } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
 import type { BrokerVersions } from './broker-versions.ts';
 import { brokerVersions, highestCommon, NO_VERSIONS } from './broker-versions.ts';
-import { decodeAnswer } from './decode-response.ts';
+import { decodeResponseFrame } from './decode-response.ts';
 import { reasonOf, UpstreamError } from './upstream-error.ts';
 
 export type Address = { readonly host: string; readonly port: number };
@@ -165,7 +165,7 @@ export class UpstreamConnection {
     const { clientId } = this.options;
     const framed = encodeRequestFrame(name, version, { correlationId: 0, clientId }, body);
     const answer = await this.exchange(framed.subarray(LENGTH_BYTES), timeoutMs);
-    return decodeAnswer(name, version, answer).body;
+    return decodeResponseFrame(name, version, answer).body;
   }
 
   /**

@@ -11,7 +11,7 @@ const TIMEOUT_MS = 20_000;
  *
  * Source: wire.md 4.11; topology-and-admin C-5.
  */
-export function createUpstream(pool: UpstreamPool, created: () => void): CreateTopics {
+export function upstreamTopicCreator(pool: UpstreamPool, created: () => void): CreateTopics {
   return async (topics) => {
     const ask = async () => {
       const controller = await pool.controller();

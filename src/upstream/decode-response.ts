@@ -10,7 +10,7 @@ import { reasonOf, UpstreamError } from './upstream-error.ts';
  * @param answer the frame without its length.
  * @throws UpstreamError (`refused`) when the bytes are no such answer.
  */
-export function decodeAnswer<N extends ApiName>(
+export function decodeResponseFrame<N extends ApiName>(
   name: N,
   version: number,
   answer: Buffer,

@@ -1,6 +1,6 @@
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import type { TopicMetadata } from '../../machines/model/topics.ts';
-import type { LookAtAllTopics, LookAtTopics, TopicLook } from '../cluster/upstream-topics.ts';
+import type { FetchAllTopics, FetchTopics, TopicSnapshot } from '../cluster/upstream-topics.ts';
 import type { ResponseOf } from '../wire/apis.ts';
 import { errorCode } from '../wire/errors.ts';
 import type { ClusterMap } from './cluster-map.ts';
@@ -21,7 +21,7 @@ type LookedAt = ResponseOf<'Metadata'>['topics'][number];
  *
  * Source: wire.md 4.11.
  */
-export function topicLook(pool: UpstreamPool, clusterMap: ClusterMap): LookAtTopics {
+export function topicFetcher(pool: UpstreamPool, clusterMap: ClusterMap): FetchTopics {
   return async (names) => {
     const connection = await pool.any();
     const answer = await connection.request('Metadata', {
@@ -33,8 +33,8 @@ export function topicLook(pool: UpstreamPool, clusterMap: ClusterMap): LookAtTop
   };
 }
 
-/** As {@link topicLook}, at every topic there is. */
-export function allTopicsLook(pool: UpstreamPool, clusterMap: ClusterMap): LookAtAllTopics {
+/** As {@link topicFetcher}, at every topic there is. */
+export function allTopicsFetcher(pool: UpstreamPool, clusterMap: ClusterMap): FetchAllTopics {
   return async (isWanted) => {
     const connection = await pool.any();
     const answer = await connection.request('Metadata', {
@@ -52,7 +52,7 @@ export function allTopicsLook(pool: UpstreamPool, clusterMap: ClusterMap): LookA
   };
 }
 
-function lookOf(topic: LookedAt, clusterMap: ClusterMap): TopicLook {
+function lookOf(topic: LookedAt, clusterMap: ClusterMap): TopicSnapshot {
   const name = topic.name ?? '';
   if (MISSING.includes(topic.errorCode)) return { name, seen: 'missing' };
   if (topic.errorCode !== 0) return { name, seen: 'unclear' };

@@ -9,7 +9,7 @@ import type { Address, ConnectionOptions, Software } from './connection.ts';
 import { UpstreamConnection } from './connection.ts';
 import { reasonOf, UpstreamError } from './upstream-error.ts';
 
-export type PoolParts = {
+export type PoolDependencies = {
   readonly bootstrap: readonly Address[];
   readonly clusterMap: ClusterMap;
   readonly clock: Clock;
@@ -48,7 +48,7 @@ type Place = {
  * Source: wire.md 4.1, 4.6.
  */
 export class UpstreamPool {
-  private readonly parts: PoolParts;
+  private readonly parts: PoolDependencies;
   private readonly places = new Map<string, Place>();
   private readonly versionsById = new Map<number, BrokerVersions>();
   private readonly coordinators = new Map<string, number>();
@@ -57,7 +57,7 @@ export class UpstreamPool {
   private refreshing: Promise<void> | undefined;
   private readonly closing = new AbortController();
 
-  constructor(parts: PoolParts) {
+  constructor(parts: PoolDependencies) {
     this.parts = parts;
     // One listener for each connection being made, which is no leak.
     setMaxListeners(0, this.closing.signal);

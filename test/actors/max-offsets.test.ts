@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { CommitRequest } from '../../machines/state/commands.ts';
-import { Harness, joinBeat } from '../support/actors/harness.ts';
+import { Harness, joinHeartbeat } from '../support/actors/harness.ts';
 import { assignDirectly } from '../support/assignors/assignment.ts';
 import { FaultyLog } from '../support/store/faulty-log.ts';
 import { MemoryLog } from '../support/store/memory-log.ts';
@@ -28,7 +28,7 @@ function commitOf(groupId: string, offsets: readonly (readonly [number, bigint])
   };
 }
 
-describe('Router.furthestOffsets()', () => {
+describe('Router.maxOffsets()', () => {
   const asked = [
     { name: 'in', partitions: [2, 0, 1] },
     { name: 'none', partitions: [0] },
@@ -41,12 +41,12 @@ describe('Router.furthestOffsets()', () => {
     harness.topics.set('in', 3);
     const commit = (groupId: string, ...offsets: readonly (readonly [number, bigint])[]) =>
       harness.soon(harness.router.commit(commitOf(groupId, offsets)));
-    return { harness, log, commit, furthest: () => harness.router.furthestOffsets(asked) };
+    return { harness, log, commit, furthest: () => harness.router.maxOffsets(asked) };
   }
 
   it('looks at all groups of all shards, simple ones too', async () => {
     const { harness, commit, furthest } = await opened();
-    const { memberId, memberEpoch } = await harness.beat(joinBeat('streams', 'A'));
+    const { memberId, memberEpoch } = await harness.beat(joinHeartbeat('streams', 'A'));
     const byMember = { ...commitOf('streams', [[0, 40n]]), memberId, memberEpoch };
     await harness.soon(harness.router.commit(byMember));
     for (const [at, offset] of [3n, 2n ** 60n, 5n, 7n, 1n, 9n].entries())

@@ -1,14 +1,14 @@
 import { expect } from 'chai';
-import { newMember, newSoft } from '../../machines/model/empty.ts';
+import { newMember, newTransientState } from '../../machines/model/empty.ts';
 import { VERSION } from '../../src/lib/version.ts';
-import { parseCell } from '../../src/problem/read-problem-file.ts';
+import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
 import { needRe2 } from '../support/re2.ts';
-import { AdminStage } from '../support/server/admin-fixture.ts';
+import { AdminFixture } from '../support/server/admin-fixture.ts';
 
 describe('groups on the admin server', () => {
-  let stage: AdminStage;
+  let stage: AdminFixture;
   beforeEach(async () => {
-    stage = await new AdminStage().open();
+    stage = await new AdminFixture().open();
   });
   afterEach(() => stage.close());
 
@@ -85,7 +85,7 @@ describe('groups on the admin server', () => {
           },
         ],
       },
-      lackedTags: [
+      findMissingTags: [
         { tag: 'zone', memberIds: ['B'] },
         { tag: 'rack', memberIds: ['A', 'B'] },
       ],
@@ -137,7 +137,7 @@ describe('groups on the admin server', () => {
         initialDelay: false,
         assignmentOfEpoch: null,
         assignmentFailedAtMs: null,
-        topicsChanged: newSoft(1).refreshDue,
+        topicsChanged: newTransientState(1).refreshDue,
         staged: [
           {
             task: '0_1',
@@ -167,7 +167,7 @@ describe('groups on the admin server', () => {
   it('GET /groups/{id}/problem gives what an assignor would be asked, as a problem file', async () => {
     const { status, body } = await stage.ask('/groups/orders/problem');
     expect(status).to.equal(200);
-    const { dump, members, ...question } = parseCell(body);
+    const { dump, members, ...question } = parseProblemFile(body);
     expect(dump).to.include({ why: 'asked', by: `headgate ${VERSION}` });
     expect(question).to.deep.equal({
       cell: 'orders',

@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import type { JournalEntry } from '../../actors/ports.ts';
 import { needRe2 } from '../support/re2.ts';
-import { AdminStage, entry } from '../support/server/admin-fixture.ts';
+import { AdminFixture, entry } from '../support/server/admin-fixture.ts';
 
 describe('the journal on the admin server', () => {
-  let stage: AdminStage;
+  let stage: AdminFixture;
   beforeEach(async () => {
-    stage = await new AdminStage().open();
+    stage = await new AdminFixture().open();
   });
   afterEach(() => stage.close());
 

@@ -3,12 +3,12 @@ import { expect } from 'chai';
 import { shardOf } from '../../machines/model/ids.ts';
 import { AdminListenError } from '../../src/admin/server.ts';
 import { VERSION } from '../../src/lib/version.ts';
-import { AdminStage, SHARDS, shardStatus } from '../support/server/admin-fixture.ts';
+import { AdminFixture, SHARDS, shardStatus } from '../support/server/admin-fixture.ts';
 
 describe('the admin server', () => {
-  let stage: AdminStage;
+  let stage: AdminFixture;
   beforeEach(async () => {
-    stage = await new AdminStage().open();
+    stage = await new AdminFixture().open();
   });
   afterEach(() => stage.close());
 
@@ -94,7 +94,7 @@ describe('the admin server', () => {
 
   it('answers 503 when an answer takes too long', async () => {
     const never = { read: () => new Promise<never>(() => {}) };
-    const slow = await new AdminStage().open({ journal: never, answerTimeoutMs: 1 });
+    const slow = await new AdminFixture().open({ journal: never, answerTimeoutMs: 1 });
     const { status } = await slow.ask('/groups/orders/journal');
     await slow.close();
     expect(status).to.equal(503);
@@ -107,7 +107,7 @@ describe('the admin server', () => {
 
   it('says in one line that its port is taken', async () => {
     const { address } = stage.server;
-    const failed = await new AdminStage()
+    const failed = await new AdminFixture()
       .open({ listen: address })
       .catch((error: unknown) => error);
     expect(failed).to.be.instanceOf(AdminListenError);

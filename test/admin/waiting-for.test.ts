@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { Waits } from '../../src/admin/waiting-for.ts';
-import { Stage } from '../support/machines/group-fixture.ts';
+import { GroupFixture } from '../support/machines/group-fixture.ts';
 
 /** Two members of a process each, four tasks with state and one standby each; so many warm-ups. */
-function stageWith(warmups: number): Stage {
-  const stage = new Stage({ in: 4, topology: 'T' });
+function stageWith(warmups: number): GroupFixture {
+  const stage = new GroupFixture({ in: 4, topology: 'T' });
   const { coordinator } = stage;
   coordinator.settings = {
     ...coordinator.settings,
@@ -18,10 +18,10 @@ function stageWith(warmups: number): Stage {
 }
 
 /** In short: what each member waits for, and until when. */
-function waitsIn({ coordinator }: Stage): Readonly<Record<string, readonly string[]>> {
-  const { group, soft } = coordinator.slot;
+function waitsIn({ coordinator }: GroupFixture): Readonly<Record<string, readonly string[]>> {
+  const { group, transient } = coordinator.slot;
   if (group === undefined) throw new Error('There is no group');
-  const waits = new Waits(group, soft);
+  const waits = new Waits(group, transient);
   const found = [...group.members.values()].map((member) => [
     member.memberId,
     waits.of(member).map(({ task, role, until, heldBy }) => {

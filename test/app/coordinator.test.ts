@@ -5,7 +5,7 @@ import { resolveConfig } from '../../src/config/resolve.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { FakeBroker } from '../support/gateway/fake-broker.ts';
 import { besidesRe2 } from '../support/re2.ts';
-import { KeptLog } from '../support/recording-logger.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { openCoordinator } from '../support/server/open-coordinator.ts';
 import { until } from '../support/server/open-server.ts';
@@ -30,7 +30,7 @@ describe('startCoordinator()', () => {
       const sockets: Socket[] = [];
       const silent = createServer((socket) => sockets.push(socket.resume()));
       const bootstrap = `127.0.0.1:${await listening(silent)}`;
-      const log = new KeptLog();
+      const log = new RecordingLogger();
       const giveUp = new AbortController();
       const config = configOf(folder, { 'upstream.bootstrap.servers': bootstrap });
       const starting = rejectionOf(startCoordinator(config, { log, signal: giveUp.signal }));
@@ -53,7 +53,7 @@ describe('startCoordinator()', () => {
         socket.destroy();
       });
       const bootstrap = `127.0.0.1:${await listening(away)}`;
-      const log = new KeptLog();
+      const log = new RecordingLogger();
       const giveUp = new AbortController();
       const config = configOf(folder, { 'upstream.bootstrap.servers': bootstrap });
       const starting = rejectionOf(startCoordinator(config, { log, signal: giveUp.signal }));
@@ -77,7 +77,7 @@ describe('startCoordinator()', () => {
         }));
         const config = configOf(folder, { 'upstream.bootstrap.servers': `127.0.0.1:${port}` });
         try {
-          await (await startCoordinator(config, { log: new KeptLog() })).stop();
+          await (await startCoordinator(config, { log: new RecordingLogger() })).stop();
         } finally {
           await broker.stop();
         }
@@ -93,7 +93,7 @@ describe('startCoordinator()', () => {
   it('given up while shards are being loaded, stops without a word about them', () =>
     inTemporaryFolder(async (folder) => {
       await (await openCoordinator(folder)).close();
-      const log = new KeptLog();
+      const log = new RecordingLogger();
       const signal = AbortSignal.abort(REASON);
       const starting = startCoordinator(configOf(folder), { log, signal });
       expect(await rejectionOf(starting)).to.equal(REASON);

@@ -3,7 +3,7 @@ import { GroupSettingsInForce } from '../../src/app/group-settings.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
 import { ConfigOverrides } from '../../src/store/config-overrides.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
-import { KeptLog } from '../support/recording-logger.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
 
 const INTERVAL = 'group.streams.assignment.interval.ms';
 const OFFLOAD = 'group.streams.assignor.offload.enable';
@@ -13,7 +13,7 @@ async function open(
   keyValues = new MemoryKeyValues(),
 ) {
   const overrides = await ConfigOverrides.open(keyValues);
-  const log = new KeptLog();
+  const log = new RecordingLogger();
   const { config } = resolveConfig({ flags: settings });
   const inForce = new GroupSettingsInForce({ config, overrides, nodeId: 1, log });
   const set = (kind: 'broker' | 'group', name: string, key: string, value: string | null) =>

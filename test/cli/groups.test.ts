@@ -4,7 +4,7 @@ import { apis } from '../../src/wire/apis.ts';
 import { errorCode } from '../../src/wire/errors.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { FakeBroker } from '../support/gateway/fake-broker.ts';
-import { AdminStage } from '../support/server/admin-fixture.ts';
+import { AdminFixture } from '../support/server/admin-fixture.ts';
 
 const host = '127.0.0.1';
 
@@ -86,9 +86,9 @@ describe('headgate groups', () => {
   }
 
   describe('with --admin', () => {
-    let stage: AdminStage;
+    let stage: AdminFixture;
     beforeEach(async () => {
-      stage = await new AdminStage().open();
+      stage = await new AdminFixture().open();
       stage.addresses = [{ host, port: broker.port }];
       scriptDescribe();
       broker.on('ListGroups', () => ({

@@ -5,7 +5,7 @@ import { ScriptedMember } from '../../src/client/member.ts';
 import { formatHostPort } from '../../src/config/host-port.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { KeptLog } from '../support/recording-logger.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
 
 describe('headgate groups against a coordinator', () => {
   let running: RunningCoordinator | undefined;
@@ -24,7 +24,7 @@ describe('headgate groups against a coordinator', () => {
         'group.streams.assignment.interval.ms': '0',
       },
     });
-    running = await startCoordinator(config, { log: new KeptLog() });
+    running = await startCoordinator(config, { log: new RecordingLogger() });
     const opened = await ClientConnection.open(running.address, { clientId: 'app' });
     connection = opened;
     await opened.request('CreateTopics', {

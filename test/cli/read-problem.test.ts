@@ -3,7 +3,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
-import { CELL_BYTES_MAX } from '../../src/problem/read-problem-file.ts';
+import { PROBLEM_BYTES_MAX } from '../../src/problem/read-problem-file.ts';
 import { CELL, ProblemOnDisk } from '../support/assignors/problem-on-disk.ts';
 import { FakeIo } from '../support/fake-io.ts';
 
@@ -78,7 +78,7 @@ describe('headgate assign, where a problem comes from', () => {
     if (process.platform !== 'linux') this.skip();
     expect(await io.run('assign', '--problem', '/dev/zero')).to.equal(1);
     expect(io.errors).to.equal(
-      `Cannot read /dev/zero: It is longer than ${CELL_BYTES_MAX} bytes: wanted at most that\n`,
+      `Cannot read /dev/zero: It is longer than ${PROBLEM_BYTES_MAX} bytes: wanted at most that\n`,
     );
   });
 
@@ -87,9 +87,9 @@ describe('headgate assign, where a problem comes from', () => {
     expect(await assign()).to.equal(0);
     expect(lines()[0]?.[0]).to.match(/^Group orders at epoch 7: /);
     const packed = `Cannot read ${file}: It is packed by gzip and cannot be unpacked:`;
-    writeFileSync(file, gzipSync(Buffer.alloc(CELL_BYTES_MAX + 1, ' ')));
+    writeFileSync(file, gzipSync(Buffer.alloc(PROBLEM_BYTES_MAX + 1, ' ')));
     expect(await assign()).to.equal(1);
-    expect(io.errors).to.equal(`${packed} wanted at most ${CELL_BYTES_MAX} bytes in it\n`);
+    expect(io.errors).to.equal(`${packed} wanted at most ${PROBLEM_BYTES_MAX} bytes in it\n`);
     writeFileSync(file, gzipSync(JSON.stringify(CELL)).subarray(0, 40));
     expect(await assign()).to.equal(1);
     expect(io.errors).to.equal(`${packed} unexpected end of file\n`);

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { parseCell } from '../../src/problem/read-problem-file.ts';
+import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
 import { ProblemOnDisk } from '../support/assignors/problem-on-disk.ts';
 import { FakeIo } from '../support/fake-io.ts';
 
@@ -52,7 +52,9 @@ describe('headgate assign, if things were otherwise', () => {
       ['0_0', 'standby', 'b', '-', 'no more standbys are asked for'],
       ['0_1', 'active', 'a (left)', 'b', 'its owner left; b needs it for an even share'],
     ]);
-    const { assignor, configs, topology, members } = parseCell(readFileSync(written, 'utf8'));
+    const { assignor, configs, topology, members } = parseProblemFile(
+      readFileSync(written, 'utf8'),
+    );
     expect({ assignor, configs, topology }).to.deep.equal({
       assignor: 'balanced',
       configs: {

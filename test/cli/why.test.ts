@@ -2,14 +2,14 @@ import { expect } from 'chai';
 import type { GroupView } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
 import type {
-  AssignmentFigures,
   MovedTasks,
+  QualityMetrics,
   TargetReport,
 } from '../../machines/model/assignment-analysis.ts';
-import { newGroup, newMember, newSoft } from '../../machines/model/empty.ts';
+import { newGroup, newMember, newTransientState } from '../../machines/model/empty.ts';
 import { type AdminServer, openAdminServer } from '../../src/admin/server.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { KeptLog } from '../support/recording-logger.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
 
 function entry(atMs: number, memberId: string | null, because: readonly string[]): JournalEntry {
   return {
@@ -44,7 +44,7 @@ describe('commands that ask the admin server', () => {
     const base = newGroup('orders');
     const view: GroupView = {
       group: { ...base, members: base.members.set('A', newMember('A')), state: 'Stable' },
-      soft: newSoft(1),
+      transient: newTransientState(1),
     };
     admin = await openAdminServer({
       coordinator: {
@@ -58,7 +58,7 @@ describe('commands that ask the admin server', () => {
       upstreamReached: () => true,
       addresses: () => [],
       listen: { host: '127.0.0.1', port: 0 },
-      log: new KeptLog(),
+      log: new RecordingLogger(),
     });
   });
 
@@ -183,7 +183,7 @@ describe('commands that ask the admin server', () => {
   });
 
   it('why tells how good a target is, without what has no meaning for it', async () => {
-    const qualityOf = async (changes: Partial<AssignmentFigures>) => {
+    const qualityOf = async (changes: Partial<QualityMetrics>) => {
       const figures = { ...report.figures, ...changes };
       journal = told().map((one) => ({ ...one, report: { ...report, figures } }));
       await ask('groups', 'why', 'orders');

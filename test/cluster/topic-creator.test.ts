@@ -5,7 +5,7 @@ import { createInCatalogue } from '../../src/cluster/create-in-catalogue.ts';
 import { type CreateOutcome, TopicCreator } from '../../src/cluster/topic-creator.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
 import { ManualClock } from '../support/manual-clock.ts';
-import { KeptLog } from '../support/recording-logger.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
 
 const TTL_MS = 10_000;
 const TIMEOUT_MS = 30_000;
@@ -31,7 +31,7 @@ function setUp() {
         requests.push({ names: wanted.map(({ name }) => name), answer, fail });
       }),
     clock,
-    log: new KeptLog(),
+    log: new RecordingLogger(),
     timeoutMs: TIMEOUT_MS,
   });
   const asked = () => requests.map(({ names }) => names);
@@ -164,7 +164,7 @@ describe('TopicCreator', () => {
       createTopics: createInCatalogue(catalogue),
       isThere: (name) => catalogue.view().topic(name) !== undefined,
       clock,
-      log: new KeptLog(),
+      log: new RecordingLogger(),
       timeoutMs: TIMEOUT_MS,
     });
     const wanted: readonly CreatableTopic[] = [

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import type { TopicMetadata } from '../../machines/model/topics.ts';
-import { type TopicLook, UpstreamTopics } from '../../src/cluster/upstream-topics.ts';
+import { type TopicSnapshot, UpstreamTopics } from '../../src/cluster/upstream-topics.ts';
 import { ManualClock } from '../support/manual-clock.ts';
-import { KeptLog } from '../support/recording-logger.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 function topic(name: string, partitionCount: number, topicId = 'a', racks: string[] = []) {
@@ -17,7 +17,7 @@ function made(options: { pollMs?: number; chance?: number } = {}) {
   const looks: ('all' | readonly string[])[] = [];
   const changes: (readonly string[])[] = [];
   const state = {
-    isAway: false,
+    hasTemporarilyLeft: false,
     /** It answers about topics that are named, not about all there are. */
     listsNothing: false,
     inUse: [] as string[],
@@ -27,22 +27,24 @@ function made(options: { pollMs?: number; chance?: number } = {}) {
     look: async (names) => {
       looks.push(names);
       if (state.held !== undefined) await state.held;
-      if (state.isAway) throw new Error('away');
-      return names.map((name): TopicLook => ({ name, seen: cluster.get(name) ?? 'missing' }));
+      if (state.hasTemporarilyLeft) throw new Error('away');
+      return names.map((name): TopicSnapshot => ({ name, seen: cluster.get(name) ?? 'missing' }));
     },
     lookAtAll: async (isWanted) => {
       looks.push('all');
       if (state.held !== undefined) await state.held;
-      if (state.isAway || state.listsNothing) throw new Error('away');
+      if (state.hasTemporarilyLeft || state.listsNothing) throw new Error('away');
       const names = [...cluster.keys()];
       const looked = names.filter(isWanted);
       return {
         names,
-        looks: looked.map((name): TopicLook => ({ name, seen: cluster.get(name) ?? 'missing' })),
+        looks: looked.map(
+          (name): TopicSnapshot => ({ name, seen: cluster.get(name) ?? 'missing' }),
+        ),
       };
     },
     clock,
-    log: new KeptLog(),
+    log: new RecordingLogger(),
     pollMs: options.pollMs ?? 5_000,
     listPollMs: 30_000,
     chance: () => options.chance ?? 0.5,
@@ -81,10 +83,10 @@ describe('UpstreamTopics', () => {
 
   it('ensureKnown() resolves when the cluster is away; the names stay unknown', async () => {
     const { topics, state } = made();
-    state.isAway = true;
+    state.hasTemporarilyLeft = true;
     expect(await topics.ensureKnown(['in'])).to.equal(false);
     expect(topics.knows(['in'])).to.equal(false);
-    state.isAway = false;
+    state.hasTemporarilyLeft = false;
     expect(await topics.ensureKnown(['in'])).to.equal(true);
   });
 
@@ -163,9 +165,9 @@ describe('UpstreamTopics', () => {
     const { topics, cluster, clock, state } = made();
     cluster.set('in', topic('in', 2));
     await topics.ensureKnown(['in']);
-    state.isAway = true;
+    state.hasTemporarilyLeft = true;
     await clock.pass(20_000);
-    state.isAway = false;
+    state.hasTemporarilyLeft = false;
     cluster.set('in', 'unclear');
     await clock.pass(20_000);
     expect(topics.view().topic('in')).to.deep.equal(topic('in', 2));
@@ -255,7 +257,7 @@ describe('UpstreamTopics', () => {
 
   it('listAll() rejects when the cluster is away, or silent for five seconds', async () => {
     const { topics, state, clock } = made();
-    state.isAway = true;
+    state.hasTemporarilyLeft = true;
     expect(await rejectionOf(topics.listAll())).to.include({ message: 'away' });
     state.held = new Promise(() => undefined);
     const silent = rejectionOf(topics.listAll());

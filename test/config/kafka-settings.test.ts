@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import { isSettingName, rows, sections } from '../../src/config/definitions.ts';
 import { ConfigError, type ConfigInput, resolveConfig } from '../../src/config/resolve.ts';
-import { answerIncrementalAlterConfigs } from '../../src/server/handlers/alter-configs.ts';
-import { answerDescribeConfigs } from '../../src/server/handlers/describe-configs.ts';
+import { handleIncrementalAlterConfigs } from '../../src/server/handlers/alter-configs.ts';
+import { handleDescribeConfigs } from '../../src/server/handlers/describe-configs.ts';
 import { errorName } from '../../src/wire/errors.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { incoming } from '../support/server/incoming.ts';
-import { standaloneParts } from '../support/server/standalone-dependencies.ts';
+import { standaloneDependencies } from '../support/server/standalone-dependencies.ts';
 
 const INT_MAX = '2147483647';
 const LONG_MAX = '9223372036854775807';
@@ -142,10 +142,10 @@ function places(name: string, text: string): Readonly<Record<string, [string, Co
 }
 
 async function alter(name: string, value: string): Promise<string> {
-  const parts = await standaloneParts();
+  const parts = await standaloneDependencies();
   const configs = [{ name, configOperation: SET, value }];
   const resources = [{ resourceType: BROKER, resourceName: '1', configs }];
-  const answer = answerIncrementalAlterConfigs(parts);
+  const answer = handleIncrementalAlterConfigs(parts);
   const { responses } = await answer({ resources, validateOnly: true }, incoming(1));
   const { errorCode = 0, errorMessage = null } = responses?.[0] ?? {};
   return errorMessage === null ? errorName(errorCode) : `${errorName(errorCode)} ${errorMessage}`;
@@ -190,7 +190,7 @@ describe("Kafka's settings", () => {
       includeSynonyms: true,
       includeDocumentation: false,
     };
-    const answer = answerDescribeConfigs(await standaloneParts());
+    const answer = handleDescribeConfigs(await standaloneDependencies());
     const { results = [] } = await answer(request, incoming(4));
     const described = new Map((results[0]?.configs ?? []).map((one) => [one.name, one]));
     const types = { boolean: 1, string: 2, int: 3, long: 5, list: 7, class: 8 };

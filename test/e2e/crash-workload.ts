@@ -2,13 +2,13 @@ import { expect } from 'chai';
 import { AdminClient } from '../../src/client/admin.ts';
 import { ClientError } from '../../src/client/client-error.ts';
 import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
-import type { HeartbeatAnswer } from '../../src/client/member.ts';
+import type { HeartbeatResponse } from '../../src/client/member.ts';
 import type { RequestInput, ResponseOf } from '../../src/wire/apis.ts';
 import { errorName } from '../../src/wire/errors.ts';
 import type { SeededRandom } from '../support/seeded-random.ts';
 
 type DescribedGroup = ResponseOf<'StreamsGroupDescribe'>['groups'][number];
-type Tasks = NonNullable<HeartbeatAnswer['activeTasks']>;
+type Tasks = NonNullable<HeartbeatResponse['activeTasks']>;
 
 const TOPIC = 'in';
 const PARTITIONS = 48;
@@ -42,7 +42,7 @@ class StormMember {
   }
 
   /** Joins if it is not in the group, else says what it owns, which is all it was given. */
-  async beat(): Promise<HeartbeatAnswer> {
+  async beat(): Promise<HeartbeatResponse> {
     const owned = { activeTasks: this.given, standbyTasks: [], warmupTasks: [] };
     if (this.memberEpoch > 0) {
       return this.#send({ memberEpoch: this.memberEpoch, ...owned });
@@ -59,11 +59,11 @@ class StormMember {
     });
   }
 
-  leave(): Promise<HeartbeatAnswer> {
+  leave(): Promise<HeartbeatResponse> {
     return this.#send({ memberEpoch: -1 });
   }
 
-  async #send(fields: RequestInput<'StreamsGroupHeartbeat'>): Promise<HeartbeatAnswer> {
+  async #send(fields: RequestInput<'StreamsGroupHeartbeat'>): Promise<HeartbeatResponse> {
     if (this.#connection === undefined) throw new Error(`${this.memberId} is not connected`);
     const wasInDoubt = this.inDoubt;
     this.inDoubt = true;
@@ -87,7 +87,7 @@ class StormMember {
     return answer;
   }
 
-  #keep({ memberEpoch, activeTasks }: HeartbeatAnswer): void {
+  #keep({ memberEpoch, activeTasks }: HeartbeatResponse): void {
     if (memberEpoch < 0) {
       this.memberEpoch = 0;
       this.given = [];

@@ -5,7 +5,7 @@ import { type BrokerAddress, ClientConnection } from '../../src/client/connectio
 import { ScriptedMember } from '../../src/client/member.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { besidesRe2 } from '../support/re2.ts';
-import { decodeAnswer, WireClient } from '../support/server/wire-client.ts';
+import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const READY = /^Headgate ready on 127\.0\.0\.1:\d+$/;
@@ -91,7 +91,7 @@ describe('headgate serve, a process of its own', () => {
       const [answer] = await client.take(1);
       const ended = headgate.end('SIGTERM');
       const answers = [answer, ...(await client.take(29))].map(
-        (frame) => frame && decodeAnswer('StreamsGroupHeartbeat', 1, frame),
+        (frame) => frame && decodeResponseFrame('StreamsGroupHeartbeat', 1, frame),
       );
       expect(answers.map((each) => [each?.errorCode, each?.memberId])).to.deep.equal(
         memberIds.map((memberId) => [0, memberId]),

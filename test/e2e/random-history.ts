@@ -3,16 +3,16 @@ import { loadShard } from '../../actors/shard/loader.ts';
 import type { Group } from '../../machines/model/group.ts';
 import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import type { TaskList } from '../../machines/model/tasks.ts';
-import type { HeartbeatAnswer, HeartbeatRequest } from '../../machines/state/commands.ts';
+import type { HeartbeatRequest, HeartbeatResponse } from '../../machines/state/commands.ts';
 import { patternsOf } from '../../machines/topology/resolve-topology.ts';
 import { LevelLog } from '../../src/store/level/level-log.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
 import { Harness, someClient } from '../support/actors/harness.ts';
 import { assignDirectly } from '../support/assignors/assignment.ts';
 import { restlessAssignor } from '../support/assignors/restless-assignor.ts';
-import { ToldTasks } from '../support/machines/ownership-checker.ts';
+import { OwnershipChecker } from '../support/machines/ownership-checker.ts';
 import { plainGroup, slowHolders, slowState } from '../support/machines/plain-group.ts';
-import { PlayMember } from '../support/machines/simulated-member.ts';
+import { SimulatedMember } from '../support/machines/simulated-member.ts';
 import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { promptly } from '../support/promptly.ts';
@@ -45,7 +45,7 @@ const PATTERN_TOPOLOGY = topology(
 /** A client of one of the groups; at most one request of it is under way. */
 type Player = {
   readonly groupId: string;
-  readonly client: PlayMember;
+  readonly client: SimulatedMember;
   pending: symbol | undefined;
 };
 
@@ -71,7 +71,7 @@ export class LawHistory {
   #partitions = 2;
   #offset = 0n;
   /** What the clients of each group can be running. */
-  readonly #told = new Map<string, ToldTasks>();
+  readonly #told = new Map<string, OwnershipChecker>();
   /** Answers that no client can act upon. */
   readonly #strange: string[] = [];
 
@@ -81,7 +81,11 @@ export class LawHistory {
       const groupId = at < 5 ? 'g' : 'h';
       const hasPatterns = groupId === 'h' && options.profile === 'kip';
       const read = hasPatterns ? PATTERN_TOPOLOGY : TOPOLOGY;
-      return { groupId, client: new PlayMember(`m${at}`, processId, read), pending: undefined };
+      return {
+        groupId,
+        client: new SimulatedMember(`m${at}`, processId, read),
+        pending: undefined,
+      };
     });
     this.#harness = this.#newHarness(new ManualClock());
   }
@@ -267,7 +271,7 @@ export class LawHistory {
     for (const name of ['in', 'in2', 'changelog']) this.#harness.topics.set(name, this.#partitions);
   }
 
-  #send(who: number, lost: boolean, request: (client: PlayMember) => HeartbeatRequest): void {
+  #send(who: number, lost: boolean, request: (client: SimulatedMember) => HeartbeatRequest): void {
     const player = this.#players[who];
     if (player === undefined || player.pending !== undefined) return;
     const { client, groupId } = player;
@@ -288,13 +292,13 @@ export class LawHistory {
     });
   }
 
-  #toldIn(groupId: string): ToldTasks {
-    const told = this.#told.get(groupId) ?? new ToldTasks();
+  #toldIn(groupId: string): OwnershipChecker {
+    const told = this.#told.get(groupId) ?? new OwnershipChecker();
     this.#told.set(groupId, told);
     return told;
   }
 
-  #read(client: PlayMember, answer: HeartbeatAnswer, lost: boolean): void {
+  #read(client: SimulatedMember, answer: HeartbeatResponse, lost: boolean): void {
     const { error } = answer;
     if (PASSING.includes(error)) return;
     if (!EXPECTED.includes(error)) {

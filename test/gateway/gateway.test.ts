@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { Topology } from '../../machines/model/topology.ts';
 import type { UpstreamError } from '../../src/upstream/upstream-error.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
-import { KeptAddresses, openGateway, ScriptedGroups } from '../support/gateway/open-gateway.ts';
+import { openGateway, ScriptedGroups, StoredAddresses } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { passUntil } from '../support/pass-until.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
@@ -67,7 +67,7 @@ describe('createGateway()', () => {
   });
 
   it('opens the addresses it gave out before upstream has answered (4.7)', async () => {
-    const addressBook = new KeptAddresses();
+    const addressBook = new StoredAddresses();
     const first = await openGateway(cluster, clock, { addressBook });
     const port = first.port(1);
     await first.stop();

@@ -6,14 +6,14 @@ import { expect } from 'chai';
 import { formatHostPort, type HostPort, parseHostPort } from '../../src/config/host-port.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { KafkaTools, type ToolName } from '../support/kafka/kafka-tools.ts';
-import { ToolsWorld } from '../support/kafka/tools-fixture.ts';
+import { ToolsFixture } from '../support/kafka/tools-fixture.ts';
 import { type RealBroker, startKafka, whyNoOracle } from '../support/oracle.ts';
 
 /** A command of the script, as it would be typed without the server's address; only what matches `seen` is compared. */
 type Command = readonly [tool: ToolName, line: string, seen?: RegExp | undefined];
 type Phase = {
   readonly title: string;
-  readonly prepare: (world: ToolsWorld) => Promise<void>;
+  readonly prepare: (world: ToolsFixture) => Promise<void>;
   readonly commands: readonly Command[];
 };
 
@@ -233,7 +233,7 @@ describe('stock tools print the same as with Apache Kafka 4.4.0 (profile kafka)'
   });
 
   async function play(target: keyof typeof printed, address: HostPort): Promise<void> {
-    const world = await ToolsWorld.open(address, target !== 'standalone');
+    const world = await ToolsFixture.open(address, target !== 'standalone');
     const text = formatHostPort(address);
     try {
       for (const { prepare, commands } of script) {

@@ -3,7 +3,7 @@ import { describeGroup } from '../../machines/admin/describe.ts';
 import type { Profile } from '../../machines/model/profile.ts';
 import type { TaskOffset } from '../../machines/model/tasks.ts';
 import type { Topology } from '../../machines/model/topology.ts';
-import { activeOf, errorOf, Stage, statusesOf } from '../support/machines/group-fixture.ts';
+import { activeOf, errorOf, GroupFixture, statusesOf } from '../support/machines/group-fixture.ts';
 import { copartition, info, subtopology, topology } from '../support/machines/topology-samples.ts';
 
 const ENDPOINT_A = { host: 'host-a', port: 7001 };
@@ -29,20 +29,23 @@ const CHAIN = topology(
   subtopology('1', { repartitionSourceTopics: [info('r')], stateChangelogTopics: [info('c')] }),
 );
 
-function staged(profile: Profile, topics: Readonly<Record<string, number>> = { in: 2 }): Stage {
-  const stage = new Stage({ profile });
+function staged(
+  profile: Profile,
+  topics: Readonly<Record<string, number>> = { in: 2 },
+): GroupFixture {
+  const stage = new GroupFixture({ profile });
   stage.coordinator.setTopic('in', 0);
   for (const [name, count] of Object.entries(topics)) stage.coordinator.setTopic(name, count);
   return stage;
 }
 
-function shown({ coordinator }: Stage) {
+function shown({ coordinator }: GroupFixture) {
   const { slot, behaviour, settings } = coordinator;
   return describeGroup(slot, { behaviour, settings });
 }
 
 /** Partition counts of internal topics as they are described. */
-function shownCounts(stage: Stage): Readonly<Record<string, number>> {
+function shownCounts(stage: GroupFixture): Readonly<Record<string, number>> {
   const subtopologies = shown(stage).topology?.subtopologies ?? [];
   return Object.fromEntries(
     subtopologies
@@ -52,7 +55,7 @@ function shownCounts(stage: Stage): Readonly<Record<string, number>> {
 }
 
 /** What each member is described to have reported of task `0_n`: `A 0:1/9` is offset 1 of 9. */
-function shownOffsets(stage: Stage): readonly string[] {
+function shownOffsets(stage: GroupFixture): readonly string[] {
   return shown(stage).members.map(({ memberId, taskOffsets, taskEndOffsets }) => {
     const ends = new Map(taskEndOffsets.map(({ partition, offset }) => [partition, offset]));
     const tasks = taskOffsets.map(
@@ -66,7 +69,7 @@ function at(partition: number, offset: bigint): readonly TaskOffset[] {
   return [{ subtopologyId: '0', partition, offset }];
 }
 
-function refusals(stage: Stage, topologies: readonly Topology[]) {
+function refusals(stage: GroupFixture, topologies: readonly Topology[]) {
   return topologies.map((one) => errorOf(stage.join('B', { with: { topology: one } })));
 }
 

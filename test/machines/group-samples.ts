@@ -1,11 +1,11 @@
-import { emptySlot } from '../../machines/model/empty.ts';
+import { emptyGroupEntry } from '../../machines/model/empty.ts';
 import type { CurrentAssignment, MemberMetadata } from '../../machines/model/member.ts';
 import type { CoordinatorSettings } from '../../machines/model/settings.ts';
 import { NO_HELD_TASKS, NO_TASKS_BY_ROLE, type TasksByRole } from '../../machines/model/tasks.ts';
 import { UNKNOWN_TOPIC } from '../../machines/model/topics.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import { apply } from '../../machines/state/apply.ts';
-import type { GroupSlot } from '../../machines/state/decision.ts';
+import type { GroupEntry } from '../../machines/state/decision.ts';
 import type { GroupRecord, OffsetCommitRecord } from '../../machines/state/records.ts';
 import { STATELESS } from '../support/machines/topology-samples.ts';
 
@@ -24,8 +24,8 @@ type SampleMember = Partial<MemberMetadata> &
   Partial<CurrentAssignment> & { readonly target?: TasksByRole };
 
 /** Folds records over nothing. */
-export function slotOf(records: readonly GroupRecord[], groupId: string = GROUP): GroupSlot {
-  return records.reduce(apply, emptySlot(groupId));
+export function slotOf(records: readonly GroupRecord[], groupId: string = GROUP): GroupEntry {
+  return records.reduce(apply, emptyGroupEntry(groupId));
 }
 
 /** The records of a group at epoch 3 with the members said, each settled at epoch 3 where nothing else is said. */

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import type { AssignmentProblem, AssignmentResult } from '../../machines/model/assignment.ts';
-import { emptySlot } from '../../machines/model/empty.ts';
+import { emptyGroupEntry } from '../../machines/model/empty.ts';
 import type { Profile } from '../../machines/model/profile.ts';
 import { resolveBehaviour } from '../../machines/model/profile.ts';
 import { countTasks, sameTasks, taskKey } from '../../machines/model/task-list.ts';
@@ -10,10 +10,10 @@ import { apply } from '../../machines/state/apply.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
 import { keepingAssignor, listOf } from '../support/assignors/keeping-assignor.ts';
 import type { Outcome } from '../support/machines/in-memory-coordinator.ts';
-import { GROUP_ID, LoneCoordinator } from '../support/machines/in-memory-coordinator.ts';
+import { GROUP_ID, InMemoryCoordinator } from '../support/machines/in-memory-coordinator.ts';
 import { plainGroup, slowHolders, slowState } from '../support/machines/plain-group.ts';
 import type { Said } from '../support/machines/simulated-member.ts';
-import { PlayMember } from '../support/machines/simulated-member.ts';
+import { SimulatedMember } from '../support/machines/simulated-member.ts';
 import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
 import { times } from '../support/times.ts';
 
@@ -137,9 +137,9 @@ const HARMLESS = new Set([
 
 /** One group and five clients in three processes. */
 class History {
-  readonly coordinator: LoneCoordinator;
+  readonly coordinator: InMemoryCoordinator;
   readonly clients = ['pA', 'pA', 'pB', 'pB', 'pC'].map(
-    (processId, at) => new PlayMember(`m${at}`, processId, TOPOLOGY),
+    (processId, at) => new SimulatedMember(`m${at}`, processId, TOPOLOGY),
   );
   readonly profile: Profile;
   #partitions = 2;
@@ -147,7 +147,7 @@ class History {
 
   constructor(profile: Profile, { seed, ...given }: Omit<Start, 'actions'>) {
     this.profile = profile;
-    this.coordinator = new LoneCoordinator(anyAssignor(seed));
+    this.coordinator = new InMemoryCoordinator(anyAssignor(seed));
     this.#warmupsMax = given.warmups;
     const { coordinator } = this;
     coordinator.behaviour = resolveBehaviour(profile);
@@ -226,7 +226,7 @@ class History {
   #send(
     at: number,
     lost: boolean,
-    request: (client: PlayMember) => ReturnType<PlayMember['join']>,
+    request: (client: SimulatedMember) => ReturnType<SimulatedMember['join']>,
   ): void {
     const client = this.clients[at];
     if (client === undefined) return;
@@ -248,10 +248,10 @@ class History {
 
   check(): void {
     const { slot, log } = this.coordinator;
-    const { group, soft } = slot;
-    const replayed = log.reduce(apply, emptySlot(GROUP_ID)).group;
+    const { group, transient } = slot;
+    const replayed = log.reduce(apply, emptyGroupEntry(GROUP_ID)).group;
     expect(plainGroup(replayed), 'a replay gives what was lived').to.deep.equal(plainGroup(group));
-    const loaded = compacted(log).reduce(apply, emptySlot(GROUP_ID)).group;
+    const loaded = compacted(log).reduce(apply, emptyGroupEntry(GROUP_ID)).group;
     expect(plainGroup(loaded), 'so does a compacted log').to.deep.equal(plainGroup(group));
     if (group === undefined) return;
     expect(group.state).to.equal(slowState(group));
@@ -268,9 +268,11 @@ class History {
     expect(warmups, 'no more warm-ups than there may ever have been').to.be.at.most(
       this.#warmupsMax,
     );
-    const hurried = [...soft.members.values()].filter((member) => member.hurried).length;
-    expect(soft.hurriedMembers).to.equal(hurried);
-    for (const memberId of soft.members.keys()) {
+    const hurried = [...transient.members.values()].filter(
+      (member) => member.onShortInterval,
+    ).length;
+    expect(transient.shortIntervalMembers).to.equal(hurried);
+    for (const memberId of transient.members.keys()) {
       expect(group.members.has(memberId), `${memberId} left something behind`).to.equal(true);
     }
   }

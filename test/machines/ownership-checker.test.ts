@@ -1,19 +1,19 @@
 import { expect } from 'chai';
-import { refusedAnswer } from '../../machines/heartbeat/response.ts';
-import type { HeartbeatAnswer } from '../../machines/state/commands.ts';
-import { Stage } from '../support/machines/group-fixture.ts';
-import { steadyBeat } from '../support/machines/idle-heartbeat.ts';
-import { ToldTasks } from '../support/machines/ownership-checker.ts';
+import { heartbeatErrorResponse } from '../../machines/heartbeat/response.ts';
+import type { HeartbeatResponse } from '../../machines/state/commands.ts';
+import { GroupFixture } from '../support/machines/group-fixture.ts';
+import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
+import { OwnershipChecker } from '../support/machines/ownership-checker.ts';
 import { readTasks } from '../support/machines/task-notation.ts';
 
 /** A and A2 live in process p, B in q; the one subtopology has a store. */
 function threeMembers() {
-  const stage = new Stage({ topology: 'T', in: 4 });
+  const stage = new GroupFixture({ topology: 'T', in: 4 });
   stage.join('A', { processId: 'p' });
   stage.join('A2', { processId: 'p' });
   stage.join('B', { processId: 'q' });
   const { group } = stage.coordinator.slot;
-  const told = new ToldTasks();
+  const told = new OwnershipChecker();
   return {
     stage,
     told,
@@ -21,16 +21,16 @@ function threeMembers() {
     report: (memberId: string, lists: string) => {
       const { activeTasks, standbyTasks, warmupTasks } = answer(memberId, lists);
       const lost = { activeTasks, standbyTasks, warmupTasks };
-      told.heard({ ...steadyBeat('g', memberId, 2), ...lost });
+      told.heard({ ...idleHeartbeat('g', memberId, 2), ...lost });
     },
     broken: () => told.violations(group),
   };
 }
 
-function answer(memberId: string, lists: string): HeartbeatAnswer {
+function answer(memberId: string, lists: string): HeartbeatResponse {
   const [active = '[]', standby = '[]', warmup = '[]'] = lists.split('|');
   return {
-    ...refusedAnswer('NONE', null),
+    ...heartbeatErrorResponse('NONE', null),
     memberId,
     activeTasks: readTasks(active),
     standbyTasks: readTasks(standby),
@@ -38,7 +38,7 @@ function answer(memberId: string, lists: string): HeartbeatAnswer {
   };
 }
 
-describe('ToldTasks, the checkers that run under every scenario', () => {
+describe('OwnershipChecker, the checkers that run under every scenario', () => {
   it('finds a second owner until the first has reported the task as dropped (S08)', () => {
     const { tell, report, broken } = threeMembers();
     tell('A', '0:[0-1]');
@@ -63,10 +63,15 @@ describe('ToldTasks, the checkers that run under every scenario', () => {
     const { told, stage, tell, broken } = threeMembers();
     tell('A', '0:[0]');
     tell('B', '0:[0]');
-    told.heard(steadyBeat('g', 'A', -1));
+    told.heard(idleHeartbeat('g', 'A', -1));
     expect(broken()).to.deep.equal([]);
     tell('A', '0:[0]');
-    told.heard({ ...steadyBeat('g', 'A', 0), activeTasks: [], standbyTasks: [], warmupTasks: [] });
+    told.heard({
+      ...idleHeartbeat('g', 'A', 0),
+      activeTasks: [],
+      standbyTasks: [],
+      warmupTasks: [],
+    });
     expect(broken()).to.deep.equal([]);
     tell('A', '0:[0]');
     stage.leave('B');

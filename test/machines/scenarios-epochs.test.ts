@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { activeOf, errorOf, Stage, statusesOf } from '../support/machines/group-fixture.ts';
+import { activeOf, errorOf, GroupFixture, statusesOf } from '../support/machines/group-fixture.ts';
 import { readTasks } from '../support/machines/task-notation.ts';
 
 const EMPTY = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
@@ -7,7 +7,7 @@ const EMPTY = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
 describe('scenarios EP: epochs, fencing, lifecycle', () => {
   for (const profile of ['kip', 'kafka'] as const) {
     it(`S01 A member that repeats an unanswered beat is heard; any other old or future epoch is fenced (${profile})`, () => {
-      const stage = new Stage({ profile });
+      const stage = new GroupFixture({ profile });
       stage.join('A');
       stage.settle('A');
       stage.join('B');
@@ -40,7 +40,7 @@ describe('scenarios EP: epochs, fencing, lifecycle', () => {
 
     it(`S02 A fenced member comes back at once with epoch 0 (${profile})`, () => {
       const removed = profile === 'kip';
-      const stage = new Stage({ profile, in: 4 });
+      const stage = new GroupFixture({ profile, in: 4 });
       stage.join('A');
       for (let times = 0; times < 2; times++) {
         stage.join('B');
@@ -80,7 +80,7 @@ describe('scenarios EP: epochs, fencing, lifecycle', () => {
     });
 
     it(`S03 No member is ever given epoch 0 (${profile})`, () => {
-      const stage = new Stage({ profile });
+      const stage = new GroupFixture({ profile });
       const { coordinator } = stage;
       coordinator.settings = { ...coordinator.settings, initialRebalanceDelayMs: 3000 };
       const first = stage.join('A');
@@ -91,7 +91,7 @@ describe('scenarios EP: epochs, fencing, lifecycle', () => {
       coordinator.advance(3000);
       expect(activeOf(stage.beat('A'))).to.equal('0:[0-1]');
       // The variant: the run is held instead.
-      const held = new Stage({ profile });
+      const held = new GroupFixture({ profile });
       held.coordinator.holdRuns = true;
       held.coordinator.coordinator = {
         ...held.coordinator.coordinator,
@@ -103,7 +103,7 @@ describe('scenarios EP: epochs, fencing, lifecycle', () => {
     });
 
     it(`S04 Reported tasks are checked against the topology before anything is stored (${profile})`, () => {
-      const stage = new Stage({ profile });
+      const stage = new GroupFixture({ profile });
       stage.join('A');
       stage.settle('A');
       const { slot } = stage.coordinator;
@@ -127,7 +127,7 @@ describe('scenarios EP: epochs, fencing, lifecycle', () => {
     });
 
     it(`S05 A shutdown request that rides on a leave reaches everybody (${profile})`, () => {
-      const stage = new Stage({ profile, in: 3 });
+      const stage = new GroupFixture({ profile, in: 3 });
       for (const name of ['A', 'B', 'C']) stage.join(name);
       stage.settle('A', 'B', 'C');
       stage.leave('A', { shutdownApplication: true });
@@ -149,7 +149,7 @@ describe('scenarios EP: epochs, fencing, lifecycle', () => {
     });
 
     it(`S06 Joins and leaves have a shape, and a refused one leaves no trace (${profile})`, () => {
-      const stage = new Stage({ profile });
+      const stage = new GroupFixture({ profile });
       const changelog = { name: 'c', partitions: 3, replicationFactor: 0, topicConfigs: [] };
       const [subtopology] = stage.topology.subtopologies;
       const topology = {

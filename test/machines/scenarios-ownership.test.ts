@@ -1,12 +1,12 @@
 import { expect } from 'chai';
-import { activeOf, errorOf, Stage, statusesOf } from '../support/machines/group-fixture.ts';
+import { activeOf, errorOf, GroupFixture, statusesOf } from '../support/machines/group-fixture.ts';
 
 describe('scenarios RC: reconciliation and ownership', () => {
   for (const profile of ['kip', 'kafka'] as const) {
     it(`S07 A response carries all three task lists or none (${profile})`, () => {
-      const stage = new Stage({ profile, topology: 'T' });
+      const stage = new GroupFixture({ profile, topology: 'T' });
       const nulls: number[] = [];
-      const keep = (answer: ReturnType<Stage['beat']>) => {
+      const keep = (answer: ReturnType<GroupFixture['beat']>) => {
         const lists = [answer?.activeTasks, answer?.standbyTasks, answer?.warmupTasks];
         nulls.push(lists.filter((list) => list === null).length);
       };
@@ -24,7 +24,7 @@ describe('scenarios RC: reconciliation and ownership', () => {
     });
 
     it(`S08 A task is offered to its new owner only after the old owner let go (${profile})`, () => {
-      const stage = new Stage({ profile });
+      const stage = new GroupFixture({ profile });
       stage.join('A');
       stage.settle('A');
       stage.join('B');
@@ -40,7 +40,7 @@ describe('scenarios RC: reconciliation and ownership', () => {
 
     it(`S09 When a member goes, only its own tasks become free (${profile})`, () => {
       for (const restarts of [false, true]) {
-        const stage = new Stage({ profile, in: 4 });
+        const stage = new GroupFixture({ profile, in: 4 });
         stage.join('A');
         stage.join('B');
         stage.settle('A', 'B');
@@ -63,7 +63,7 @@ describe('scenarios RC: reconciliation and ownership', () => {
     });
 
     it(`S56 A null task list means "as before"; only an empty list means "nothing" (${profile})`, () => {
-      const stage = new Stage({ profile });
+      const stage = new GroupFixture({ profile });
       stage.join('A');
       stage.settle('A');
       stage.join('B');
@@ -80,7 +80,7 @@ describe('scenarios RC: reconciliation and ownership', () => {
 
 describe('scenarios TM: timers and delays', () => {
   it('S30 After a load every member has a timer, whether it speaks or not', () => {
-    const stage = new Stage();
+    const stage = new GroupFixture();
     stage.join('A');
     stage.join('B');
     stage.settle('A', 'B');
@@ -91,7 +91,7 @@ describe('scenarios TM: timers and delays', () => {
   });
 
   it('S30 variant: a revocation owed at the restart still has its timeout', () => {
-    const stage = new Stage();
+    const stage = new GroupFixture();
     stage.join('A');
     stage.settle('A');
     stage.join('B');
@@ -105,7 +105,7 @@ describe('scenarios TM: timers and delays', () => {
 
   it('S31 The revocation timer runs with the newest timeout, and only while that revocation lasts', () => {
     const start = () => {
-      const stage = new Stage({ in: 3 });
+      const stage = new GroupFixture({ in: 3 });
       stage.join('A');
       stage.settle('A');
       stage.join('B');
@@ -113,7 +113,7 @@ describe('scenarios TM: timers and delays', () => {
       expect(stage.coordinator.slot.group?.members.get('A')?.state).to.equal('unrevokedTasks');
       return stage;
     };
-    const isThere = (stage: Stage) => stage.coordinator.slot.group?.members.has('A');
+    const isThere = (stage: GroupFixture) => stage.coordinator.slot.group?.members.has('A');
 
     const stubborn = start();
     stubborn.pass(9000, 'all', 'A');
@@ -142,7 +142,7 @@ describe('scenarios TM: timers and delays', () => {
 
   for (const profile of ['kip', 'kafka'] as const) {
     it(`S32 The initial delay gathers members, starts anew for an emptied group, and always ends (${profile})`, () => {
-      const stage = new Stage({ profile, in: 8 });
+      const stage = new GroupFixture({ profile, in: 8 });
       const { coordinator } = stage;
       coordinator.settings = { ...coordinator.settings, initialRebalanceDelayMs: 3000 };
       const gather = (one: string, other: string) => {
@@ -186,7 +186,7 @@ describe('scenarios TM: timers and delays', () => {
 
 describe('scenarios PR: persistence and replay', () => {
   it('S33 Readiness is in the log, not in the object that served the last beat', () => {
-    const stage = new Stage({ topology: 'T' });
+    const stage = new GroupFixture({ topology: 'T' });
     stage.join('A');
     stage.settle('A');
     expect(stage.describe()[0]).to.equal('Stable 2/2');
@@ -201,7 +201,7 @@ describe('scenarios PR: persistence and replay', () => {
 
   it('S54 An upgrade that knows one more config key is not a config change', () => {
     const bumps = (profile: 'kip' | 'kafka', keys: readonly string[]) => {
-      const stage = new Stage({ profile });
+      const stage = new GroupFixture({ profile });
       stage.join('A');
       stage.settle('A');
       const { coordinator } = stage;
@@ -225,7 +225,7 @@ describe('scenarios PR: persistence and replay', () => {
 
 describe('scenarios AC: asynchronous work', () => {
   it("S62 An assignor's result fits the group as it is now", () => {
-    const stage = new Stage({ in: 4 });
+    const stage = new GroupFixture({ in: 4 });
     const { coordinator } = stage;
     stage.join('A');
     stage.settle('A');
@@ -245,7 +245,7 @@ describe('scenarios AC: asynchronous work', () => {
 
   it('S63 A result is for the group it was computed for, not for a namesake', () => {
     for (const restart of [false, true]) {
-      const stage = new Stage({ in: 4 });
+      const stage = new GroupFixture({ in: 4 });
       const { coordinator } = stage;
       coordinator.holdRuns = true;
       stage.join('A');
@@ -263,7 +263,7 @@ describe('scenarios AC: asynchronous work', () => {
   });
 
   it('S63 variant: a run that dies is tried again, no sooner than an interval later (OFF-6)', () => {
-    const stage = new Stage({ in: 4 });
+    const stage = new GroupFixture({ in: 4 });
     const { coordinator } = stage;
     coordinator.settings = { ...coordinator.settings, assignmentIntervalMs: 1000 };
     coordinator.holdRuns = true;

@@ -6,8 +6,8 @@ import {
   unionTasks,
 } from '../../machines/model/task-list.ts';
 import type { TaskList, TasksByRole } from '../../machines/model/tasks.ts';
-import type { HeartbeatAnswer, HeartbeatRequest } from '../../machines/state/commands.ts';
-import { steadyBeat } from '../support/machines/idle-heartbeat.ts';
+import type { HeartbeatRequest, HeartbeatResponse } from '../../machines/state/commands.ts';
+import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
 import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import { MEMBERS, type Setup, topologyOf } from './setup.ts';
 import { AWAY_CLIENT, type Client } from './world.ts';
@@ -18,7 +18,7 @@ export function requestOf(setup: Setup, client: Client, who: number): HeartbeatR
   const instanceId = setup.instances[who] ?? null;
   if (client.epoch > 0) {
     const beat = {
-      ...steadyBeat(GROUP_ID, memberId, client.epoch),
+      ...idleHeartbeat(GROUP_ID, memberId, client.epoch),
       instanceId,
       ...(setup.warmups > 0 ? reportOf(client) : {}),
     };
@@ -27,7 +27,7 @@ export function requestOf(setup: Setup, client: Client, who: number): HeartbeatR
     return { ...beat, activeTasks: active, standbyTasks: standby, warmupTasks: warmup };
   }
   return {
-    ...steadyBeat(GROUP_ID, memberId, 0),
+    ...idleHeartbeat(GROUP_ID, memberId, 0),
     instanceId,
     rebalanceTimeoutMs: 60_000,
     topology: topologyOf(setup, client.topologyEpoch),
@@ -66,7 +66,7 @@ export function leaveOf(
   who: number,
   epoch: typeof LEAVE_EPOCH | typeof STATIC_LEAVE_EPOCH = LEAVE_EPOCH,
 ): HeartbeatRequest {
-  const beat = steadyBeat(GROUP_ID, MEMBERS[who] ?? '', epoch);
+  const beat = idleHeartbeat(GROUP_ID, MEMBERS[who] ?? '', epoch);
   return { ...beat, instanceId: setup.instances[who] ?? null };
 }
 
@@ -76,7 +76,7 @@ export function toJoin({ topologyEpoch }: Client): Client {
 }
 
 /** The client after an answer. What it is told to close it still runs: see {@link settled}. */
-export function afterAnswer(setup: Setup, client: Client, answer: HeartbeatAnswer): Client {
+export function afterAnswer(setup: Setup, client: Client, answer: HeartbeatResponse): Client {
   switch (answer.error) {
     case 'NONE':
       break;

@@ -1,20 +1,20 @@
-import { refusedAnswer } from '../../machines/heartbeat/response.ts';
-import { emptySlot, newSoft } from '../../machines/model/empty.ts';
-import { Refusal } from '../../machines/model/errors.ts';
+import { heartbeatErrorResponse } from '../../machines/heartbeat/response.ts';
+import { emptyGroupEntry, newTransientState } from '../../machines/model/empty.ts';
+import { ApiError } from '../../machines/model/errors.ts';
 import { resolveBehaviour } from '../../machines/model/profile.ts';
 import type { TopicsView } from '../../machines/model/topics.ts';
 import { apply } from '../../machines/state/apply.ts';
 import type {
   Client as Asker,
-  HeartbeatAnswer,
   HeartbeatRequest,
+  HeartbeatResponse,
 } from '../../machines/state/commands.ts';
 import type {
-  Context,
+  DecisionContext,
+  DeferredHeartbeat,
   Effect,
   GroupDecision,
-  GroupSlot,
-  HeldHeartbeat,
+  GroupEntry,
   RunOutcome,
 } from '../../machines/state/decision.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
@@ -37,7 +37,7 @@ export const RUNS_OUT_MAX = 2;
 /** An answer on its way: to whoever asked in this step, or to the one whose answer waited. */
 export type Sent = {
   readonly memberId: string;
-  readonly answer: HeartbeatAnswer;
+  readonly answer: HeartbeatResponse;
   readonly to: 'asker' | 'waiter';
 };
 
@@ -82,14 +82,14 @@ export class Play {
     try {
       const { heartbeat } = this.#setup.decisions;
       const decision = heartbeat(this.#slotOrNone, request, asker, this.#context());
-      this.#carryOut(decision);
+      this.#execute(decision);
       const { reply } = decision;
       if (reply.kind === 'answer') this.#send(memberId, reply.value, 'asker');
       else this.#park(reply.held);
       this.#endWaitOfTheGone();
     } catch (cause) {
-      if (!(cause instanceof Refusal)) throw cause;
-      this.#send(memberId, refusedAnswer(cause.error, cause.text), 'asker');
+      if (!(cause instanceof ApiError)) throw cause;
+      this.#send(memberId, heartbeatErrorResponse(cause.error, cause.text), 'asker');
     }
     return this.done();
   }
@@ -125,12 +125,12 @@ export class Play {
         ? { kind, ...run, result }
         : { kind, incarnation: run.incarnation, run: run.run, reason: 'it broke' };
     const { parked, slot } = this.#now;
-    const isOurs = run.incarnation === slot.soft.incarnation;
+    const isOurs = run.incarnation === slot.transient.incarnation;
     const waiter = isOurs && parked?.run === run.run ? parked : undefined;
     if (waiter !== undefined) this.#change({ parked: undefined });
     const { runOver } = this.#setup.decisions;
     const decision = runOver(this.#slotOrNone, outcome, waiter, this.#context());
-    this.#carryOut(decision);
+    this.#execute(decision);
     if (waiter !== undefined && decision.reply.kind === 'answer') {
       this.#answer(waiter, decision.reply.value);
     }
@@ -144,7 +144,7 @@ export class Play {
   }
 
   delete(): Outcome {
-    this.#carryOut(this.#setup.decisions.delete(this.#slotOrNone));
+    this.#execute(this.#setup.decisions.delete(this.#slotOrNone));
     return this.done();
   }
 
@@ -154,7 +154,7 @@ export class Play {
     const loaded = slotOf(this.#now.log);
     const isThere = loaded.group !== undefined;
     this.#change({
-      slot: isThere ? { ...loaded, soft: newSoft(incarnation) } : loaded,
+      slot: isThere ? { ...loaded, transient: newTransientState(incarnation) } : loaded,
       incarnation,
       parked: undefined,
       sessions: [],
@@ -171,8 +171,8 @@ export class Play {
   turnSource(): Outcome {
     this.#change({ sourceExists: !this.#now.sourceExists });
     const { slot } = this.#now;
-    const soft = this.#setup.decisions.topicsChanged(slot, new Set(['in']));
-    if (soft !== undefined) this.#change({ slot: { ...slot, soft } });
+    const transient = this.#setup.decisions.topicsChanged(slot, new Set(['in']));
+    if (transient !== undefined) this.#change({ slot: { ...slot, transient } });
     return this.done();
   }
 
@@ -181,12 +181,12 @@ export class Play {
     return this.done();
   }
 
-  get #slotOrNone(): GroupSlot | undefined {
+  get #slotOrNone(): GroupEntry | undefined {
     const { slot } = this.#now;
     return slot.group === undefined ? undefined : slot;
   }
 
-  #context(): Context {
+  #context(): DecisionContext {
     const { incarnation, nowMs, sourceExists } = this.#now;
     return { ...fixedContext(this.#setup, sourceExists), nowMs, freshIncarnation: incarnation + 1 };
   }
@@ -195,23 +195,23 @@ export class Play {
     this.#now = { ...this.#now, ...part };
   }
 
-  #send(memberId: string, answer: HeartbeatAnswer, to: Sent['to']): void {
+  #send(memberId: string, answer: HeartbeatResponse, to: Sent['to']): void {
     this.#sent.push({ memberId, answer, to });
   }
 
-  #answer({ request }: HeldHeartbeat, answer: HeartbeatAnswer | undefined): void {
+  #answer({ request }: DeferredHeartbeat, answer: HeartbeatResponse | undefined): void {
     if (answer !== undefined) this.#send(request.memberId, answer, 'waiter');
   }
 
   #quietly(decision: GroupDecision<unknown> | undefined): Outcome {
     if (decision !== undefined) {
-      this.#carryOut(decision);
+      this.#execute(decision);
       this.#endWaitOfTheGone();
     }
     return this.done();
   }
 
-  #carryOut({ records, soft, effects }: GroupDecision<unknown>): void {
+  #execute({ records, transient, effects }: GroupDecision<unknown>): void {
     const before = this.#now;
     this.#records.push(...records);
     let log = before.log;
@@ -224,9 +224,9 @@ export class Play {
       log = next;
     }
     this.#change({
-      slot: { ...records.reduce(apply, before.slot), soft },
+      slot: { ...records.reduce(apply, before.slot), transient },
       log,
-      incarnation: Math.max(before.incarnation, soft.incarnation),
+      incarnation: Math.max(before.incarnation, transient.incarnation),
     });
     for (const effect of effects) this.#perform(effect);
   }
@@ -276,7 +276,7 @@ export class Play {
     this.#change({ rebalances: next });
   }
 
-  #park(held: HeldHeartbeat): void {
+  #park(held: DeferredHeartbeat): void {
     this.#held = true;
     const earlier = this.#now.parked;
     if (earlier !== undefined && earlier.run !== held.run) this.#endWait(earlier);
@@ -290,11 +290,11 @@ export class Play {
     });
   }
 
-  #endWait(held: HeldHeartbeat): void {
+  #endWait(held: DeferredHeartbeat): void {
     this.#change({ parked: undefined });
     const { waitOver } = this.#setup.decisions;
     const decision = waitOver(this.#slotOrNone, held, this.#context());
-    this.#carryOut(decision);
+    this.#execute(decision);
     if (decision.reply.kind === 'answer') this.#answer(held, decision.reply.value);
   }
 
@@ -306,8 +306,8 @@ export class Play {
 }
 
 /** What a load finds in a compacted log. */
-export function slotOf(log: Coordinator['log']): GroupSlot {
-  return inKeyOrder(log).reduce(apply, emptySlot(GROUP_ID));
+export function slotOf(log: Coordinator['log']): GroupEntry {
+  return inKeyOrder(log).reduce(apply, emptyGroupEntry(GROUP_ID));
 }
 
 /** The records of a compacted log as a store of keys gives them. */
@@ -315,7 +315,7 @@ export function inKeyOrder(log: Coordinator['log']): readonly GroupRecord[] {
   return [...log].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, record]) => record);
 }
 
-type FixedContext = Omit<Context, 'nowMs' | 'freshIncarnation'>;
+type FixedContext = Omit<DecisionContext, 'nowMs' | 'freshIncarnation'>;
 const contexts = new WeakMap<Setup, Map<boolean, FixedContext>>();
 
 /** Made once per setup: settings are compared by identity on the way of every heartbeat. */
@@ -340,7 +340,7 @@ function fixedContext(setup: Setup, sourceExists: boolean): FixedContext {
     },
     behaviour: resolveBehaviour(setup.profile),
     topics,
-    mayHurry: true,
+    mayShortenInterval: true,
     creationFailures: () => undefined,
   };
   const bySource = contexts.get(setup) ?? new Map<boolean, FixedContext>();

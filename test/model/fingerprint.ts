@@ -6,7 +6,7 @@ import {
   type TaskOffset,
   type TasksByRole,
 } from '../../machines/model/tasks.ts';
-import type { GroupSoft } from '../../machines/model/transient-state.ts';
+import type { GroupTransientState } from '../../machines/model/transient-state.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
 import { INTERVAL_MS } from './coordinator.ts';
 import { MEMBERS, type Setup } from './setup.ts';
@@ -43,7 +43,7 @@ export function fingerprint(setup: Setup, world: World): string {
     else {
       const lateClaim = late?.who === at ? late.request.memberEpoch : AWAY;
       putMember(out, coordinator, group, member, [client.epoch, lateClaim]);
-      if (setup.warmups > 0) putWarming(out, coordinator.slot.soft, group, memberId);
+      if (setup.warmups > 0) putWarming(out, coordinator.slot.transient, group, memberId);
       if (setup.may.deletion) out.push(Math.max(0, member.memberEpoch));
     }
     putClaim(out, setup, group, member, client.epoch);
@@ -72,7 +72,7 @@ export function fingerprint(setup: Setup, world: World): string {
 
 function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
   const { slot, parked, runs, nowMs } = coordinator;
-  const { group, soft } = slot;
+  const { group, transient } = slot;
   const isWithin = (sinceMs: number | undefined) =>
     sinceMs !== undefined && setup.assignmentInterval && nowMs - sinceMs < INTERVAL_MS;
   out.push(flags(coordinator.sourceExists, coordinator.delayRuns, group === undefined));
@@ -85,15 +85,15 @@ function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
       1 + group.validatedTopologyEpoch,
       1 + (group.topology?.epoch ?? -1),
       flags(
-        soft.configured === undefined,
-        soft.configured?.problem === undefined,
-        soft.refreshDue,
-        soft.delaying,
+        transient.configured === undefined,
+        transient.configured?.problem === undefined,
+        transient.refreshDue,
+        transient.delaying,
         isWithin(group.assignmentTimestampMs),
-        isWithin(soft.runFailedAtMs),
-        soft.run === undefined,
+        isWithin(transient.runFailedAtMs),
+        transient.run === undefined,
       ),
-      memberCode(soft.run?.waitingMemberId),
+      memberCode(transient.run?.waitingMemberId),
     );
   }
   out.push(runs.length);
@@ -103,7 +103,7 @@ function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
     const { request, joined, created, run } = parked;
     out.push(
       memberCode(request.memberId),
-      flags(joined, created, run === soft.run?.run, request.memberEpoch === 0),
+      flags(joined, created, run === transient.run?.run, request.memberEpoch === 0),
     );
     putOwned(out, request);
   }
@@ -124,7 +124,7 @@ function putMember(
   claims: readonly number[],
 ): void {
   const { memberId, memberEpoch, previousMemberEpoch } = member;
-  const heard = slot.soft.members.get(memberId);
+  const heard = slot.transient.members.get(memberId);
   const target = group.targets.get(memberId);
   const armedEpoch = rebalances.get(memberId);
   out.push(
@@ -139,7 +139,7 @@ function putMember(
     flags(
       sessions.includes(memberId),
       heard?.acknowledged ?? true,
-      heard?.hurried ?? false,
+      heard?.onShortInterval ?? false,
       target === undefined,
       armedEpoch !== undefined,
       armedEpoch === memberEpoch,
@@ -151,9 +151,14 @@ function putMember(
 }
 
 /** What the refiner goes by: how far the member's copies are, its slice of the intermediate assignment. */
-function putWarming(out: number[], soft: GroupSoft, group: Group, memberId: string): void {
-  const { intermediate } = soft;
-  const heard = soft.members.get(memberId);
+function putWarming(
+  out: number[],
+  transient: GroupTransientState,
+  group: Group,
+  memberId: string,
+): void {
+  const { intermediate } = transient;
+  const heard = transient.members.get(memberId);
   const reported = heard?.taskOffsets ?? [];
   out.push(heard?.heartbeatVersion === undefined ? 0 : 1, offsetBits(reported));
   out.push(offsetBits(reported.filter(({ offset }) => offset > 0n)));
@@ -200,8 +205,8 @@ function claimCode(group: Group | undefined, member: Member | undefined, claim: 
 }
 
 function putRun(out: number[], { slot }: Coordinator, { run, result }: RunOut): void {
-  const { group, soft } = slot;
-  const isOurs = run.incarnation === soft.incarnation && run.run === soft.run?.run;
+  const { group, transient } = slot;
+  const isOurs = run.incarnation === transient.incarnation && run.run === transient.run?.run;
   if (!isOurs || group === undefined) {
     out.push(0);
     return;

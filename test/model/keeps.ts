@@ -1,6 +1,6 @@
 import { intersectTasks, unionTasks } from '../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE, type TasksByRole } from '../../machines/model/tasks.ts';
-import type { HeartbeatAnswer, HeartbeatRequest } from '../../machines/state/commands.ts';
+import type { HeartbeatRequest, HeartbeatResponse } from '../../machines/state/commands.ts';
 
 /** What a member keeps after a request of it was taken: what it does not list is dropped; a leave drops all. */
 export function afterReport(keeps: TasksByRole, request: HeartbeatRequest): TasksByRole {
@@ -15,7 +15,7 @@ export function afterReport(keeps: TasksByRole, request: HeartbeatRequest): Task
 }
 
 /** What a member keeps after an answer was sent to it, whether or not it arrives. */
-export function afterTold(keeps: TasksByRole, answer: HeartbeatAnswer): TasksByRole {
+export function afterTold(keeps: TasksByRole, answer: HeartbeatResponse): TasksByRole {
   const { activeTasks, standbyTasks, warmupTasks } = answer;
   if (activeTasks === null || standbyTasks === null || warmupTasks === null) return keeps;
   return {

@@ -9,7 +9,7 @@ import {
   taskKey,
 } from '../../machines/model/task-list.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
-import type { HeartbeatAnswer } from '../../machines/state/commands.ts';
+import type { HeartbeatResponse } from '../../machines/state/commands.ts';
 import { plainGroup, slowHolders, slowState } from '../support/machines/plain-group.ts';
 import { slotOf } from './coordinator.ts';
 import { taskBits } from './fingerprint.ts';
@@ -81,7 +81,7 @@ function statefulBits({ active, standby, warmup }: TasksByRole): number {
 /** Timers run for members that are there, and for them alone (section 10, LOAD-1). */
 const timersLaw: WorldLaw = (_, { coordinator }) => {
   const { sessions, rebalances, delayRuns, slot } = coordinator;
-  const { group, soft } = slot;
+  const { group, transient } = slot;
   const members = [...(group?.members.values() ?? [])];
   const names = members.map(({ memberId }) => memberId).sort();
   if (names.join() !== [...sessions].sort().join()) {
@@ -97,20 +97,20 @@ const timersLaw: WorldLaw = (_, { coordinator }) => {
       return `${memberId} is ${state}, its rebalance timer is for ${rebalances.get(memberId)}`;
     }
   }
-  if (delayRuns !== soft.delaying) return 'the initial delay and its timer differ';
+  if (delayRuns !== transient.delaying) return 'the initial delay and its timer differ';
   return undefined;
 };
 
 /** What is beside the log speaks of members that are there, and counts right (OFS-2, RSP-8). */
 const softLaw: WorldLaw = (_, { coordinator, clients }) => {
-  const { group, soft } = coordinator.slot;
+  const { group, transient } = coordinator.slot;
   let hurried = 0;
-  for (const [memberId, heard] of soft.members) {
+  for (const [memberId, heard] of transient.members) {
     if (group?.members.has(memberId) !== true) return `${memberId} left something behind`;
-    if (heard.hurried) hurried++;
+    if (heard.onShortInterval) hurried++;
   }
-  if (hurried !== soft.hurriedMembers) {
-    return `${soft.hurriedMembers} members count as hurried, ${hurried} are`;
+  if (hurried !== transient.shortIntervalMembers) {
+    return `${transient.shortIntervalMembers} members count as hurried, ${hurried} are`;
   }
   const waiting = coordinator.parked?.request.memberId;
   for (const [at, { awaits }] of clients.entries()) {
@@ -265,7 +265,10 @@ const ERRORS = new Set([
   'STREAMS_TOPOLOGY_FENCED',
 ]);
 
-function brokenAnswerLaw(answer: HeartbeatAnswer, member: Member | undefined): string | undefined {
+function brokenAnswerLaw(
+  answer: HeartbeatResponse,
+  member: Member | undefined,
+): string | undefined {
   const { error, memberEpoch, activeTasks, standbyTasks, warmupTasks } = answer;
   if (!ERRORS.has(error)) return `an answer says ${error}: ${answer.errorMessage}`;
   if (error !== 'NONE' || memberEpoch < 0) return undefined;

@@ -118,7 +118,7 @@ export const MUTANTS: readonly Mutant[] = [
     decisions: {
       ...DECISIONS,
       runOver: (slot, outcome, ...rest) => {
-        const { incarnation, run } = slot?.soft ?? {};
+        const { incarnation, run } = slot?.transient ?? {};
         const { incarnation: life, run: number } = outcome;
         const tags = { incarnation: incarnation ?? life, run: run?.run ?? number };
         return DECISIONS.runOver(slot, { ...outcome, ...tags }, ...rest);
@@ -133,9 +133,9 @@ export const MUTANTS: readonly Mutant[] = [
       ...DECISIONS,
       runOver: (slot, outcome, ...rest) => {
         const decision = DECISIONS.runOver(slot, outcome, ...rest);
-        const run = slot?.soft.run;
+        const run = slot?.transient.run;
         if (outcome.kind === 'assigned' || run === undefined) return decision;
-        return { ...decision, soft: { ...decision.soft, run } };
+        return { ...decision, transient: { ...decision.transient, run } };
       },
     },
     setup: MUTATED,

@@ -1,9 +1,9 @@
 import { decideDelete } from '../../machines/admin/delete.ts';
 import { decideHeartbeat } from '../../machines/heartbeat/heartbeat.ts';
 import { decideLoaded } from '../../machines/heartbeat/loaded.ts';
-import { decideRunOver, decideWaitOver } from '../../machines/heartbeat/target.ts';
+import { decideDeferralExpired, decideRunFinished } from '../../machines/heartbeat/target.ts';
 import {
-  decideInitialDelayOver,
+  decideInitialDelayExpired,
   decideRebalanceExpired,
   decideSessionExpired,
 } from '../../machines/heartbeat/timeouts.ts';
@@ -16,11 +16,11 @@ import { info, subtopology, topology } from '../support/machines/topology-sample
 /** The real decisions, as one value: a mutation check puts a broken one in the place of one of them. */
 export const DECISIONS = {
   heartbeat: decideHeartbeat,
-  runOver: decideRunOver,
-  waitOver: decideWaitOver,
+  runOver: decideRunFinished,
+  waitOver: decideDeferralExpired,
   sessionExpired: decideSessionExpired,
   rebalanceExpired: decideRebalanceExpired,
-  initialDelayOver: decideInitialDelayOver,
+  initialDelayOver: decideInitialDelayExpired,
   delete: decideDelete,
   loaded: decideLoaded,
   topicsChanged,

@@ -1,9 +1,13 @@
 import type { GroupResult } from '../../machines/model/assignment.ts';
-import { emptySlot } from '../../machines/model/empty.ts';
+import { emptyGroupEntry } from '../../machines/model/empty.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
-import type { AssignmentRun, GroupSlot, HeldHeartbeat } from '../../machines/state/decision.ts';
+import type {
+  AssignmentRun,
+  DeferredHeartbeat,
+  GroupEntry,
+} from '../../machines/state/decision.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
 import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import type { Setup } from './setup.ts';
@@ -39,13 +43,13 @@ export type RunOut = { readonly run: AssignmentRun; readonly result: GroupResult
 
 /** The coordinator of the one group, with what its shard keeps for it. */
 export type Coordinator = {
-  readonly slot: GroupSlot;
+  readonly slot: GroupEntry;
   /** The last record of each key, by key: what a load finds. */
   readonly log: ReadonlyMap<string, GroupRecord>;
   /** Oldest first. */
   readonly runs: readonly RunOut[];
   /** The heartbeat whose answer waits; read by its member if that still listens. */
-  readonly parked: HeldHeartbeat | undefined;
+  readonly parked: DeferredHeartbeat | undefined;
   /** Members whose session timer runs. */
   readonly sessions: readonly string[];
   /** Rebalance timers by member: the epoch for which each one runs. */
@@ -88,7 +92,7 @@ export const AWAY_CLIENT: Client = {
 export function emptyWorld(setup: Setup): World {
   return {
     coordinator: {
-      slot: emptySlot(GROUP_ID),
+      slot: emptyGroupEntry(GROUP_ID),
       log: new Map(),
       runs: [],
       parked: undefined,

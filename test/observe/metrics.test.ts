@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import type { ShardStatus } from '../../actors/group-coordinator.ts';
-import { FIGURES } from '../../machines/model/assignment-analysis.ts';
+import { QUALITY_METRICS } from '../../machines/model/assignment-analysis.ts';
 import { VERSION } from '../../src/lib/version.ts';
 import { createMetrics } from '../../src/observe/metrics.ts';
 
-type FigureName = (typeof FIGURES)[number];
+type FigureName = (typeof QUALITY_METRICS)[number];
 
 const noGroups = { Empty: 0, NotReady: 0, Assigning: 0, Reconciling: 0, Stable: 0, Dead: 0 };
 
@@ -41,7 +41,7 @@ describe('createMetrics()', () => {
     const metrics = createMetrics();
     const standIn = { assignor: 'sticky', insteadOf: 'mine', reason: 'anything' } as const;
     for (const fault of ['timeout', 'resting', 'timeout'] as const) {
-      metrics.runtime.assignorStoodIn({ ...standIn, fault });
+      metrics.runtime.fallbackUsed({ ...standIn, fault });
     }
     expect(await linesOf(metrics.text(), 'assignor_fallback_count')).to.deep.equal([
       'assignor_fallback_count{assignor="mine",reason="timeout"} 2',
@@ -156,7 +156,10 @@ describe('createMetrics()', () => {
   it('counts what targets move, and how even they are', async () => {
     const metrics = createMetrics();
     const figures = {
-      ...(Object.fromEntries(FIGURES.map((name) => [name, 0])) as Record<FigureName, number>),
+      ...(Object.fromEntries(QUALITY_METRICS.map((name) => [name, 0])) as Record<
+        FigureName,
+        number
+      >),
       tagDiversity: [],
     };
     const stateful = { statefulTasks: 4, statefulMoved: 2, copiesBuilt: 3, statefulSpread: 1 };

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import { editCell } from '../../src/problem/edit-problem.ts';
-import type { Cell } from '../../src/problem/problem-file.ts';
-import { CellError } from '../../src/problem/shape.ts';
+import { editProblem } from '../../src/problem/edit-problem.ts';
+import type { ProblemFile } from '../../src/problem/problem-file.ts';
+import { ProblemFileError } from '../../src/problem/shape.ts';
 
-const CELL: Cell = {
+const CELL: ProblemFile = {
   cell: 'orders',
   configs: { placeAsKafka: true },
   topology: [
@@ -25,23 +25,23 @@ const CELL: Cell = {
   ],
 };
 
-function refusalOf(work: () => unknown): string {
+function apiErrorOf(work: () => unknown): string {
   try {
     work();
   } catch (error) {
-    if (error instanceof CellError) return error.message;
+    if (error instanceof ProblemFileError) return error.message;
     throw error;
   }
   return 'none';
 }
 
-describe('editCell()', () => {
+describe('editProblem()', () => {
   it('leaves a cell as it is when nothing is to be changed', () => {
-    expect(editCell(CELL, {})).to.deep.equal(CELL);
+    expect(editProblem(CELL, {})).to.deep.equal(CELL);
   });
 
   it('changes the question', () => {
-    const edited = editCell(CELL, { assignor: 'balanced', standbys: 2, tags: ['zone'], lag: 0 });
+    const edited = editProblem(CELL, { assignor: 'balanced', standbys: 2, tags: ['zone'], lag: 0 });
     expect(edited).to.deep.equal({
       ...CELL,
       assignor: 'balanced',
@@ -55,7 +55,7 @@ describe('editCell()', () => {
   });
 
   it('takes members and processes away, and says who left', () => {
-    const edited = editCell(CELL, { removeMembers: ['a'], removeProcesses: ['q'] });
+    const edited = editProblem(CELL, { removeMembers: ['a'], removeProcesses: ['q'] });
     expect(edited.members).to.deep.equal([]);
     expect(edited.departed).to.deep.equal([
       { id: 'b', process: 'q', active: { '0': [1] } },
@@ -70,7 +70,7 @@ describe('editCell()', () => {
   });
 
   it('adds members under new names, or to a process, whose tags they share if they bring none', () => {
-    const edited = editCell(CELL, {
+    const edited = editProblem(CELL, {
       addMembers: [
         {},
         {},
@@ -91,7 +91,7 @@ describe('editCell()', () => {
   });
 
   it('replaces a member: it goes before its successor comes', () => {
-    const edited = editCell(CELL, {
+    const edited = editProblem(CELL, {
       removeMembers: ['b'],
       addMembers: [{ id: 'b', process: 'r' }],
     });
@@ -99,7 +99,7 @@ describe('editCell()', () => {
   });
 
   it('takes what is held and reported of tasks that go, with them', () => {
-    const edited = editCell(CELL, { tasks: [{ id: '0', tasks: 3 }] });
+    const edited = editProblem(CELL, { tasks: [{ id: '0', tasks: 3 }] });
     expect(edited.topology[0]).to.deep.equal({ id: '0', tasks: 3, stateful: true });
     expect(edited.members[0]).to.deep.equal({
       id: 'a',
@@ -110,7 +110,7 @@ describe('editCell()', () => {
       offsets: { '0': { '2': 5 } },
       target: { active: { '0': [] } },
     });
-    expect(editCell(CELL, { tasks: [{ id: '1', tasks: 9 }] }).topology[1]?.tasks).to.equal(9);
+    expect(editProblem(CELL, { tasks: [{ id: '1', tasks: 9 }] }).topology[1]?.tasks).to.equal(9);
   });
 
   it('refuses what is not there, who is there already, and what makes no cell', () => {
@@ -121,7 +121,7 @@ describe('editCell()', () => {
       { tasks: [{ id: 'x', tasks: 1 }] },
       { standbys: -1 },
       { lag: 'ten' },
-    ].map((edits) => refusalOf(() => editCell(CELL, edits)));
+    ].map((edits) => apiErrorOf(() => editProblem(CELL, edits)));
     expect(refusals).to.deep.equal([
       'Cannot remove: the problem has no member "x"',
       'Cannot remove: the problem has no process "x"',

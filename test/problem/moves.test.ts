@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import type { TaskList } from '../../machines/model/tasks.ts';
 import { movesOf } from '../../src/problem/moves.ts';
-import { type Cell, listOf } from '../../src/problem/problem-file.ts';
-import { parseCell } from '../../src/problem/read-problem-file.ts';
+import { listOf, type ProblemFile } from '../../src/problem/problem-file.ts';
+import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
 import { cellText } from '../../src/problem/write-problem-file.ts';
 import { assignDirectly, tasks } from '../support/assignors/assignment.ts';
 import { forEachState } from '../support/assignors/assignment-scenario.ts';
@@ -30,7 +30,7 @@ function resultOf(tasksOf: readonly { readonly active: TaskList; readonly standb
 
 describe('movesOf()', () => {
   it('names what leaves whom and comes to whom, in the order of tasks', () => {
-    const cell: Cell = {
+    const cell: ProblemFile = {
       cell: 'c',
       topology,
       members: [
@@ -54,7 +54,7 @@ describe('movesOf()', () => {
   });
 
   it('says why nobody is to have a task, if it can be said', () => {
-    const cell: Cell = {
+    const cell: ProblemFile = {
       cell: 'c',
       configs: { numStandbyReplicas: 1 },
       topology,
@@ -87,7 +87,7 @@ describe('movesOf()', () => {
   });
 
   it('says of a standby that nobody is to have whether any could', () => {
-    const pair = (numStandbyReplicas: number, ...gone: string[]): Cell => {
+    const pair = (numStandbyReplicas: number, ...gone: string[]): ProblemFile => {
       const all = [
         { ...member('a', { '10': [0, 1] }), process: 'p' },
         { ...member('b', {}, { '10': [0] }), process: 'p' },
@@ -103,7 +103,7 @@ describe('movesOf()', () => {
     };
     const alone = { active: tasks({ '10': [0, 1] }), standby: [] };
     const none = { active: [], standby: [] };
-    const dropped = (cell: Cell) =>
+    const dropped = (cell: ProblemFile) =>
       movesOf(cell, resultOf([alone, none, none])).map((move) => [
         move.task,
         move.from,
@@ -124,7 +124,7 @@ describe('movesOf()', () => {
   });
 
   it('says what the target kept with the problem has already', () => {
-    const cell: Cell = {
+    const cell: ProblemFile = {
       cell: 'c',
       topology,
       members: [
@@ -150,7 +150,7 @@ describe('movesOf()', () => {
   });
 
   it('lets who left give last, and says what of it nobody is to have', () => {
-    const cell: Cell = {
+    const cell: ProblemFile = {
       cell: 'c',
       topology,
       members: [member('a', { '2': [0] }), member('b', {})],
@@ -179,7 +179,7 @@ describe('movesOf()', () => {
       forEachState(seed, 'small', (scenario) => {
         const { problem } = scenario;
         const result = assignDirectly(problem);
-        const cell = parseCell(cellText(problem));
+        const cell = parseProblemFile(cellText(problem));
         const targets = result.members.map((each) => ({ ...each, warmup: [] }));
         const memberIds = problem.members.map(({ memberId }) => memberId);
         const held = new Set(

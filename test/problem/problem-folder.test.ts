@@ -2,14 +2,14 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { ProblemFolder, type ProblemFolderBounds } from '../../src/problem/problem-folder.ts';
-import { KeptLog } from '../support/recording-logger.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 describe('ProblemFolder', () => {
-  let log: KeptLog;
+  let log: RecordingLogger;
 
   beforeEach(() => {
-    log = new KeptLog();
+    log = new RecordingLogger();
   });
 
   const inFolder = (

@@ -3,12 +3,12 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { gatherProblem } from '../../machines/model/assignment.ts';
-import type { ModuleFaultName, StandIn } from '../../machines/model/assignors.ts';
+import type { AssignorFallback, ModuleFaultName } from '../../machines/model/assignors.ts';
 import { newGroup } from '../../machines/model/empty.ts';
-import { problemOfCell } from '../../src/problem/problem-file.ts';
+import { problemFromFile } from '../../src/problem/problem-file.ts';
 import { ProblemFolder } from '../../src/problem/problem-folder.ts';
 import { ProblemKeeper } from '../../src/problem/problem-keeper.ts';
-import { parseCell } from '../../src/problem/read-problem-file.ts';
+import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
 import { AssignorPool } from '../../workers/pool.ts';
 import {
   assign,
@@ -19,7 +19,7 @@ import {
 } from '../support/assignors/assignment.ts';
 import { FAULT } from '../support/assignors/faulty-thread.ts';
 import { ManualClock } from '../support/manual-clock.ts';
-import { KeptLog } from '../support/recording-logger.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
@@ -40,7 +40,7 @@ function faultyProblem(taskCount: number, groupId = 'orders') {
 
 describe('ProblemKeeper', () => {
   let pool: AssignorPool;
-  let log: KeptLog;
+  let log: RecordingLogger;
   let clock: ManualClock;
 
   before(() => {
@@ -51,7 +51,7 @@ describe('ProblemKeeper', () => {
   after(() => pool.close());
 
   beforeEach(() => {
-    log = new KeptLog();
+    log = new RecordingLogger();
     clock = new ManualClock();
   });
 
@@ -95,7 +95,7 @@ describe('ProblemKeeper', () => {
           text: 'Assignment failed',
         },
       ]);
-      const cell = parseCell(await readFile(file, 'utf8'));
+      const cell = parseProblemFile(await readFile(file, 'utf8'));
       expect(cell.group).to.deep.equal({
         id: 'orders',
         epoch: 7,
@@ -126,7 +126,7 @@ describe('ProblemKeeper', () => {
         await problems.idle();
         const [name = ''] = await readdir(folder);
         expect(name).to.match(new RegExp(`-orders-${fault}\\.json$`));
-        const again = problemOfCell(parseCell(await readFile(join(folder, name), 'utf8')));
+        const again = problemFromFile(parseProblemFile(await readFile(join(folder, name), 'utf8')));
         expect(assignDirectly(again)).to.deep.equal(assignDirectly(problem));
       }));
   }
@@ -185,7 +185,7 @@ describe('ProblemKeeper', () => {
   it("keeps what an assignor of the user's own failed at, and passes the result on", () =>
     inFolder(async (folder, problems) => {
       const problem = { ...faultyProblem(2), assignor: 'own' };
-      const standIn = (fault: ModuleFaultName): StandIn => ({
+      const standIn = (fault: ModuleFaultName): AssignorFallback => ({
         assignor: 'sticky',
         insteadOf: 'own',
         fault,
@@ -194,7 +194,7 @@ describe('ProblemKeeper', () => {
       const result = await pool.assign(gatherProblem(faultyProblem(2)), PATIENCE);
       const asked = async (fault: ModuleFaultName) => {
         const assignor = {
-          assign: async () => ({ ...result, standIn: standIn(fault) }),
+          assign: async () => ({ ...result, fallback: standIn(fault) }),
           prepare() {},
           forget() {},
         };
@@ -207,9 +207,9 @@ describe('ProblemKeeper', () => {
         return kept.assign(gatherProblem(problem), PATIENCE);
       };
       for (const fault of ['busy', 'resting', 'load'] as const) {
-        expect((await asked(fault)).standIn).to.deep.equal(standIn(fault));
+        expect((await asked(fault)).fallback).to.deep.equal(standIn(fault));
       }
-      const { standIn: told, ...rest } = await asked('invalid');
+      const { fallback: told, ...rest } = await asked('invalid');
       await problems.idle();
       const file = join(folder, (await readdir(folder))[0] ?? '');
       expect(told).to.deep.equal({
@@ -221,6 +221,6 @@ describe('ProblemKeeper', () => {
       expect(log.lines).to.deep.equal([
         { level: 'info', fields, text: 'Problem kept of an assignor module that failed' },
       ]);
-      expect(parseCell(await readFile(file, 'utf8'))).to.include({ assignor: 'own' });
+      expect(parseProblemFile(await readFile(file, 'utf8'))).to.include({ assignor: 'own' });
     }));
 });

@@ -1,18 +1,18 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import type { Cell } from '../../src/problem/problem-file.ts';
+import type { ProblemFile } from '../../src/problem/problem-file.ts';
 import {
-  CELL_BYTES_MAX,
   CELL_COPIES_MAX,
   CELL_MEMBERS_MAX,
   CELL_TASKS_MAX,
-  parseCell,
-  readCell,
+  PROBLEM_BYTES_MAX,
+  parseProblemFile,
+  readProblemFile,
 } from '../../src/problem/read-problem-file.ts';
-import { CellError } from '../../src/problem/shape.ts';
+import { ProblemFileError } from '../../src/problem/shape.ts';
 
 /** Everything a cell can say. */
-const WHOLE: Cell = {
+const WHOLE: ProblemFile = {
   cell: 'orders',
   assignor: 'highly_available',
   configs: {
@@ -58,24 +58,24 @@ function changed(path: readonly (string | number)[], value: unknown): unknown {
   return copy;
 }
 
-function refusalOf(work: () => unknown): string {
+function apiErrorOf(work: () => unknown): string {
   try {
     work();
   } catch (error) {
-    if (error instanceof CellError) return error.message;
+    if (error instanceof ProblemFileError) return error.message;
     throw error;
   }
   return 'none';
 }
 
-describe('parseCell()', () => {
+describe('parseProblemFile()', () => {
   it('reads everything a cell can say', () => {
-    expect(parseCell(JSON.stringify(WHOLE))).to.deep.equal(WHOLE);
+    expect(parseProblemFile(JSON.stringify(WHOLE))).to.deep.equal(WHOLE);
   });
 
   it('needs a name, a topology and members alone', () => {
     const least = { cell: '', topology: [], members: [] };
-    expect(readCell(least)).to.deep.equal(least);
+    expect(readProblemFile(least)).to.deep.equal(least);
   });
 
   type Refused = readonly [path: (string | number)[], value: unknown, text: string];
@@ -180,7 +180,7 @@ describe('parseCell()', () => {
   ];
   for (const [path, value, text] of refused) {
     it(`refuses: ${text}`, () => {
-      expect(refusalOf(() => readCell(changed(path, value)))).to.equal(text);
+      expect(apiErrorOf(() => readProblemFile(changed(path, value)))).to.equal(text);
     });
   }
 
@@ -192,31 +192,33 @@ describe('parseCell()', () => {
       topology: [{ id: '0', tasks: CELL_TASKS_MAX }],
       members,
     };
-    expect(refusalOf(() => readCell(cell))).to.equal(
+    expect(apiErrorOf(() => readProblemFile(cell))).to.equal(
       `configs.numStandbyReplicas makes up to 3000000 standbys: wanted at most ${CELL_COPIES_MAX}`,
     );
   });
 
   it('refuses what is too long, no JSON, or no object', () => {
-    expect(refusalOf(() => parseCell(' '.repeat(CELL_BYTES_MAX + 1)))).to.equal(
-      `It is ${CELL_BYTES_MAX + 1} characters long: wanted at most ${CELL_BYTES_MAX}`,
+    expect(apiErrorOf(() => parseProblemFile(' '.repeat(PROBLEM_BYTES_MAX + 1)))).to.equal(
+      `It is ${PROBLEM_BYTES_MAX + 1} characters long: wanted at most ${PROBLEM_BYTES_MAX}`,
     );
-    expect(refusalOf(() => parseCell('{"cell":'))).to.match(/^It is not JSON: /);
-    expect(refusalOf(() => parseCell('[]'))).to.equal('It is a list: wanted an object');
+    expect(apiErrorOf(() => parseProblemFile('{"cell":'))).to.match(/^It is not JSON: /);
+    expect(apiErrorOf(() => parseProblemFile('[]'))).to.equal('It is a list: wanted an object');
   });
 
   it('passes over the mark that some editors put first', () => {
     const cell = { cell: 'c', topology: [], members: [] };
-    expect(parseCell(`\uFEFF${JSON.stringify(cell)}`)).to.deep.equal(cell);
+    expect(parseProblemFile(`\uFEFF${JSON.stringify(cell)}`)).to.deep.equal(cell);
   });
 
   it('refuses what is nested without end, and what is named without end, in a few characters', () => {
     const nested = `${'['.repeat(100_000)}${']'.repeat(100_000)}`;
-    const refusal = refusalOf(() =>
-      parseCell(`{"cell":"c","topology":[],"members":[],"${'x'.repeat(100_000)}":${nested}}`),
+    const refusal = apiErrorOf(() =>
+      parseProblemFile(
+        `{"cell":"c","topology":[],"members":[],"${'x'.repeat(100_000)}":${nested}}`,
+      ),
     );
     expect(refusal).to.match(/^\["x{60}"…\] is not known: wanted only cell, /);
-    expect(refusalOf(() => parseCell(`{"cell":${nested}}`))).to.equal(
+    expect(apiErrorOf(() => parseProblemFile(`{"cell":${nested}}`))).to.equal(
       'cell is a list: wanted text',
     );
   });
@@ -234,7 +236,7 @@ describe('parseCell()', () => {
           (before, [at, gone, added]) => before.slice(0, at) + added + before.slice(at + gone),
           json,
         );
-        expect(refusalOf(() => parseCell(text))).to.match(/^[^\n]+$/);
+        expect(apiErrorOf(() => parseProblemFile(text))).to.match(/^[^\n]+$/);
       }),
     );
   });
@@ -247,7 +249,7 @@ describe('parseCell()', () => {
     );
     fc.assert(
       fc.property(fc.constantFrom(...paths), values, (path, value) => {
-        const refusal = refusalOf(() => readCell(changed(path, value)));
+        const refusal = apiErrorOf(() => readProblemFile(changed(path, value)));
         expect(refusal).to.match(/^[^\n]+$/);
         // What became wrong elsewhere: a task that its subtopology does not have any more.
         if (refusal === 'none' || path[0] === 'topology') return;

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { byCodeUnits } from '../../machines/model/ids.ts';
-import { problemOfCell } from '../../src/problem/problem-file.ts';
-import { parseCell } from '../../src/problem/read-problem-file.ts';
+import { problemFromFile } from '../../src/problem/problem-file.ts';
+import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
 import { cellPieces, cellText } from '../../src/problem/write-problem-file.ts';
 import {
   assignDirectly,
@@ -112,7 +112,7 @@ describe('cellText()', () => {
               placeAsKafka: isKafka,
             };
             const text = cellText(one);
-            const again = problemOfCell(parseCell(text));
+            const again = problemFromFile(parseProblemFile(text));
             const name = `${assignor}, seed ${seed}`;
             expect(assignDirectly(again), name).to.deep.equal(assignDirectly(one));
             expect(cellText(again), name).to.equal(text);
@@ -146,7 +146,7 @@ describe('cellText()', () => {
             assignmentMember(`m${at}`, { ...each, processId: `p${at}`, topologyEpoch: 3 }),
           ),
         };
-        const again = problemOfCell(parseCell(cellText(asked)));
+        const again = problemFromFile(parseProblemFile(cellText(asked)));
         expect(assignDirectly(again)).to.deep.equal(assignDirectly(asked));
       }),
     );

@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'chai';
-import { UNHEARD_MEMBER } from '../../machines/model/empty.ts';
+import { INITIAL_MEMBER_TRANSIENT } from '../../machines/model/empty.ts';
 import type { RefinerMember } from '../../machines/model/movement-index.ts';
 import { UNREFINED } from '../../machines/model/refinement.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { DerivedRefinement } from '../../machines/model/transient-state.ts';
-import type { GroupSlot } from '../../machines/state/decision.ts';
+import type { GroupEntry } from '../../machines/state/decision.ts';
 import type { RefinerInput } from '../../machines/warmup/refine.ts';
 import { plain, refineSoundly } from '../support/warmup/refiner.ts';
 import { checkRefinement } from '../support/warmup/refiner-invariants.ts';
@@ -19,12 +19,12 @@ export class RefinementWatch {
   /** How many refinements were held to the laws in which tasks move. */
   checked = 0;
 
-  look({ soft }: GroupSlot): void {
-    const { derived } = soft;
+  look({ transient }: GroupEntry): void {
+    const { derived } = transient;
     const before = this.#last;
     this.#last = derived;
     if (derived === undefined || derived === before || derived.refinement === UNREFINED) return;
-    const input = inputOf(derived, soft.members, before?.refinement.waits ?? UNREFINED.waits);
+    const input = inputOf(derived, transient.members, before?.refinement.waits ?? UNREFINED.waits);
     checkRefinement(input, derived.refinement);
     const [found, again] = [plain(derived.refinement), plain(refineSoundly(input))];
     // Where they differ, chai says how.
@@ -36,7 +36,7 @@ export class RefinementWatch {
 /** What the refinement follows from, told of every member and backwards. */
 function inputOf(
   { members, targets, configured, limits }: DerivedRefinement,
-  heard: GroupSlot['soft']['members'],
+  heard: GroupEntry['transient']['members'],
   waits: RefinerInput['waits'],
 ): RefinerInput {
   return {
@@ -44,7 +44,7 @@ function inputOf(
     members: [...members.values()]
       .sort((a, b) => (a.memberId < b.memberId ? -1 : 1))
       .map(({ memberId, processId, assigned, pendingRevocation }): RefinerMember => {
-        const said = heard.get(memberId) ?? UNHEARD_MEMBER;
+        const said = heard.get(memberId) ?? INITIAL_MEMBER_TRANSIENT;
         return {
           memberId,
           processId,

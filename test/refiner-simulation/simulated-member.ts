@@ -3,8 +3,8 @@ import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import type { TaskList, TaskOffset, TasksByRole } from '../../machines/model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { Topology } from '../../machines/model/topology.ts';
-import type { HeartbeatAnswer, HeartbeatRequest } from '../../machines/state/commands.ts';
-import { steadyBeat } from '../support/machines/idle-heartbeat.ts';
+import type { HeartbeatRequest, HeartbeatResponse } from '../../machines/state/commands.ts';
+import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
 import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import type { Disks } from './disks.ts';
 
@@ -42,7 +42,7 @@ export class SimulatedMember {
     this.rackId = null;
     if (this.epoch === 0) {
       return {
-        ...steadyBeat(GROUP_ID, this.memberId, 0),
+        ...idleHeartbeat(GROUP_ID, this.memberId, 0),
         ...reported,
         rackId,
         rebalanceTimeoutMs: 60_000,
@@ -56,7 +56,7 @@ export class SimulatedMember {
     const own = this.has === this.#said ? undefined : this.has;
     this.#said = this.has;
     return {
-      ...steadyBeat(GROUP_ID, this.memberId, this.epoch),
+      ...idleHeartbeat(GROUP_ID, this.memberId, this.epoch),
       ...reported,
       rackId,
       activeTasks: own?.active ?? null,
@@ -73,11 +73,11 @@ export class SimulatedMember {
   }
 
   leave(): HeartbeatRequest {
-    return steadyBeat(GROUP_ID, this.memberId, -1);
+    return idleHeartbeat(GROUP_ID, this.memberId, -1);
   }
 
   /** @returns the tasks it had before, if it was told others. */
-  read(answer: HeartbeatAnswer): TasksByRole | undefined {
+  read(answer: HeartbeatResponse): TasksByRole | undefined {
     if (answer.error !== 'NONE') throw new Error(`${this.memberId}: ${answer.errorMessage}`);
     this.epoch = answer.memberEpoch;
     const { activeTasks, standbyTasks, warmupTasks } = answer;

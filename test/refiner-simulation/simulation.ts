@@ -1,9 +1,9 @@
 import { sameTasksByRole } from '../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
-import type { GroupSlot } from '../../machines/state/decision.ts';
+import type { GroupEntry } from '../../machines/state/decision.ts';
 import { stickyAssignor } from '../support/assignors/sticky-assignor.ts';
-import { LoneCoordinator, type Outcome } from '../support/machines/in-memory-coordinator.ts';
+import { InMemoryCoordinator, type Outcome } from '../support/machines/in-memory-coordinator.ts';
 import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
 import { Disks } from './disks.ts';
 import type { Event, Scenario } from './draw-scenario.ts';
@@ -35,7 +35,7 @@ export type Simulated = {
 export function simulate(
   scenario: Scenario,
   refines: boolean,
-  onHeartbeat: (slot: GroupSlot) => void = () => {},
+  onHeartbeat: (slot: GroupEntry) => void = () => {},
 ): Simulated {
   const simulation = new Simulation(scenario, refines, onHeartbeat);
   scenario.episodes.forEach((events, at) => {
@@ -50,11 +50,11 @@ export function simulate(
 class Simulation implements Simulated {
   readonly measures: Measures = { ...NO_MEASURES };
   readonly pingPongs: string[] = [];
-  readonly #coordinator = new LoneCoordinator(stickyAssignor);
+  readonly #coordinator = new InMemoryCoordinator(stickyAssignor);
   readonly #disks: Disks;
   readonly #members = new Map<string, SimulatedMember>();
   readonly #topology;
-  readonly #onHeartbeat: (slot: GroupSlot) => void;
+  readonly #onHeartbeat: (slot: GroupEntry) => void;
   /** Members that had a task in any role when this tick began, and the one before. */
   #holders: ReadonlyMap<string, ReadonlySet<SimulatedMember>> = new Map();
   #holdersBefore: ReadonlyMap<string, ReadonlySet<SimulatedMember>> = new Map();
@@ -62,7 +62,7 @@ class Simulation implements Simulated {
   readonly #runners = new Map<string, string[]>();
   #racks = 0;
 
-  constructor(scenario: Scenario, refines: boolean, onHeartbeat: (slot: GroupSlot) => void) {
+  constructor(scenario: Scenario, refines: boolean, onHeartbeat: (slot: GroupEntry) => void) {
     this.#disks = new Disks(scenario);
     this.#onHeartbeat = onHeartbeat;
     const counts = new Map<string, { tasks: number; isStateful: boolean }>();

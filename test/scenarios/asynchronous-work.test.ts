@@ -2,11 +2,11 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect } from 'chai';
 import type { RecordLog } from '../../actors/ports.ts';
-import { Harness, joinBeat, someClient } from '../support/actors/harness.ts';
+import { Harness, joinHeartbeat, someClient } from '../support/actors/harness.ts';
 import { assignDirectly } from '../support/assignors/assignment.ts';
-import { steadyBeat } from '../support/machines/idle-heartbeat.ts';
+import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
 import { MemoryLog } from '../support/store/memory-log.ts';
-import { Troupe } from './client-group.ts';
+import { ClientGroup } from './client-group.ts';
 
 const ALL_FOUR = ['0_0', '0_1', '0_2', '0_3'];
 /** Longer than an answer waits for its run, in either profile. */
@@ -34,7 +34,7 @@ for (const profile of ['kip', 'kafka'] as const) {
   describe(`asynchronous work, profile ${profile}`, () => {
     it("S62 An assignor's result fits the group as it is now", async () => {
       const memory = new MemoryLog();
-      const troupe = await Troupe.open({ recordLog: memory, profile, partitions: 4 });
+      const troupe = await ClientGroup.open({ recordLog: memory, profile, partitions: 4 });
       const { harness } = troupe;
       await troupe.join('A');
       await troupe.settle(['A']);
@@ -66,7 +66,7 @@ for (const profile of ['kip', 'kafka'] as const) {
 
     it('S63 A result is for the group it was computed for, not for a namesake', async () => {
       const recordLog = new MemoryLog();
-      const troupe = await Troupe.open({ recordLog, profile, partitions: 4 });
+      const troupe = await ClientGroup.open({ recordLog, profile, partitions: 4 });
       const { harness } = troupe;
       harness.assignor.hold();
       const joining = troupe.joining('A');
@@ -87,7 +87,7 @@ for (const profile of ['kip', 'kafka'] as const) {
 
     it('S63 A result is for the group it was computed for: a load in between, and a thread that dies', async () => {
       const memory = new MemoryLog();
-      const troupe = await Troupe.open({ recordLog: memory, profile, partitions: 4 });
+      const troupe = await ClientGroup.open({ recordLog: memory, profile, partitions: 4 });
       const old = troupe.harness;
       old.assignor.hold();
       void troupe.joining('A');
@@ -113,30 +113,32 @@ for (const profile of ['kip', 'kafka'] as const) {
 
     it('S65 A large group does not slow the small ones: nobody waits for its assignment', async () => {
       const recordLog = new MemoryLog();
-      const troupe = await Troupe.open({ recordLog, profile, partitions: 100, shardCount: 1 });
+      const troupe = await ClientGroup.open({ recordLog, profile, partitions: 100, shardCount: 1 });
       const { harness } = troupe;
       const { router } = harness;
       const small = Array.from({ length: 20 }, (_, at) => `small-${at}`);
       const epochs = await harness.soon(
-        Promise.all(small.map((groupId) => router.heartbeat(joinBeat(groupId, 'A'), someClient))),
+        Promise.all(
+          small.map((groupId) => router.heartbeat(joinHeartbeat(groupId, 'A'), someClient)),
+        ),
       );
-      const large = Array.from({ length: 300 }, (_, at) => joinBeat('large', `m${at}`));
+      const large = Array.from({ length: 300 }, (_, at) => joinHeartbeat('large', `m${at}`));
       const joined = await harness.soon(
         Promise.all(large.map((join) => router.heartbeat(join, someClient))),
       );
       harness.assignor.hold();
-      const waiting = router.heartbeat(joinBeat('large', 'one-more'), someClient);
+      const waiting = router.heartbeat(joinHeartbeat('large', 'one-more'), someClient);
       await harness.clock.settle();
       expect(harness.assignor.waiting).to.equal(1);
       const beats = await harness.soon(
         Promise.all(
           small.map((groupId, at) =>
-            router.heartbeat(steadyBeat(groupId, 'A', epochs[at]?.memberEpoch ?? 0), someClient),
+            router.heartbeat(idleHeartbeat(groupId, 'A', epochs[at]?.memberEpoch ?? 0), someClient),
           ),
         ),
       );
       expect(beats.map(({ error }) => error)).to.deep.equal(small.map(() => 'NONE'));
-      const other = steadyBeat('large', 'm7', joined[7]?.memberEpoch ?? 0);
+      const other = idleHeartbeat('large', 'm7', joined[7]?.memberEpoch ?? 0);
       const others = await harness.beat(other);
       expect(others.error, 'nor do the others of the large group').to.equal('NONE');
       harness.assignor.release();
@@ -158,9 +160,9 @@ describe('what members and groups leave behind', () => {
       const ids = Array.from({ length: groups }, (_, at) => `${name}-${at}`);
       const beat = (memberEpoch: number) =>
         Promise.all(
-          ids.map((id) => router.heartbeat(steadyBeat(id, 'A', memberEpoch), someClient)),
+          ids.map((id) => router.heartbeat(idleHeartbeat(id, 'A', memberEpoch), someClient)),
         );
-      const joins = ids.map((id) => router.heartbeat(joinBeat(id, 'A'), someClient));
+      const joins = ids.map((id) => router.heartbeat(joinHeartbeat(id, 'A'), someClient));
       const [joined] = await harness.soon(Promise.all(joins));
       for (let beats = 0; beats < 5; beats++) {
         await harness.soon(beat(joined?.memberEpoch ?? 0));

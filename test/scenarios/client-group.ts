@@ -1,11 +1,11 @@
 import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import type { Topology } from '../../machines/model/topology.ts';
-import type { HeartbeatAnswer, HeartbeatRequest } from '../../machines/state/commands.ts';
+import type { HeartbeatRequest, HeartbeatResponse } from '../../machines/state/commands.ts';
 import { Harness, type HarnessOptions, someClient } from '../support/actors/harness.ts';
 import { assignDirectly } from '../support/assignors/assignment.ts';
 import { topologyOf } from '../support/machines/group-fixture.ts';
-import { ToldTasks } from '../support/machines/ownership-checker.ts';
-import { PlayMember, type Said } from '../support/machines/simulated-member.ts';
+import { OwnershipChecker } from '../support/machines/ownership-checker.ts';
+import { type Said, SimulatedMember } from '../support/machines/simulated-member.ts';
 
 const SETTLED_ROUNDS = 3;
 const ROUNDS_MAX = 30;
@@ -16,11 +16,11 @@ type Extra = { readonly groupId?: string; readonly with?: Partial<HeartbeatReque
  * The members of the scenarios by name, over the real actors; the group is `g` unless said otherwise. Whatever a
  * scenario is about, S08 and S10 are held to in it.
  */
-export class Troupe {
+export class ClientGroup {
   harness: Harness;
   readonly topology: Topology;
-  readonly #members = new Map<string, PlayMember>();
-  readonly #told = new Map<string, ToldTasks>();
+  readonly #members = new Map<string, SimulatedMember>();
+  readonly #told = new Map<string, OwnershipChecker>();
 
   constructor(harness: Harness, topology: Topology = topologyOf('S')) {
     this.harness = harness;
@@ -33,18 +33,18 @@ export class Troupe {
       readonly partitions?: number;
       readonly topology?: 'S' | 'T';
     },
-  ): Promise<Troupe> {
+  ): Promise<ClientGroup> {
     const { partitions = 2, topology = 'S', ...given } = options;
     const harness = await new Harness({ compute: assignDirectly, ...given }).start();
     harness.topics.set('in', partitions);
     if (topology === 'T') harness.topics.set('app-store-changelog', partitions);
-    return new Troupe(harness, topologyOf(topology));
+    return new ClientGroup(harness, topologyOf(topology));
   }
 
-  member(name: string, processId = `p${name}`): PlayMember {
+  member(name: string, processId = `p${name}`): SimulatedMember {
     const known = this.#members.get(name);
     if (known !== undefined) return known;
-    const made = new PlayMember(name, processId, this.topology);
+    const made = new SimulatedMember(name, processId, this.topology);
     this.#members.set(name, made);
     return made;
   }
@@ -57,15 +57,15 @@ export class Troupe {
   joining(
     name: string,
     extra: Extra & { readonly processId?: string } = {},
-  ): Promise<HeartbeatAnswer> {
+  ): Promise<HeartbeatResponse> {
     return this.#send(name, this.member(name, extra.processId).join(), extra);
   }
 
-  beat(name: string, said: Said = 'silent', extra: Extra = {}): Promise<HeartbeatAnswer> {
+  beat(name: string, said: Said = 'silent', extra: Extra = {}): Promise<HeartbeatResponse> {
     return this.harness.soon(this.#send(name, this.member(name).request(said), extra));
   }
 
-  leave(name: string, extra: Extra = {}): Promise<HeartbeatAnswer> {
+  leave(name: string, extra: Extra = {}): Promise<HeartbeatResponse> {
     return this.harness.soon(this.#send(name, this.member(name).leave(), extra));
   }
 
@@ -99,10 +99,10 @@ export class Troupe {
     return `${epoch} ${JSON.stringify(told)}`;
   }
 
-  #send(name: string, request: HeartbeatRequest, extra: Extra): Promise<HeartbeatAnswer> {
+  #send(name: string, request: HeartbeatRequest, extra: Extra): Promise<HeartbeatResponse> {
     const { groupId = 'g' } = extra;
     const sent = { ...request, groupId, ...extra.with };
-    const told = this.#told.get(groupId) ?? new ToldTasks();
+    const told = this.#told.get(groupId) ?? new OwnershipChecker();
     this.#told.set(groupId, told);
     return this.harness.router.heartbeat(sent, someClient).then((answer) => {
       if (answer.error === 'NONE') {

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import type { RecordLog } from '../../actors/ports.ts';
-import { Harness, joinBeat, someClient } from '../support/actors/harness.ts';
+import { Harness, joinHeartbeat, someClient } from '../support/actors/harness.ts';
 import { assignDirectly } from '../support/assignors/assignment.ts';
-import { steadyBeat } from '../support/machines/idle-heartbeat.ts';
+import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
 import { FaultyLog } from '../support/store/faulty-log.ts';
 import { MemoryLog } from '../support/store/memory-log.ts';
-import { Troupe } from './client-group.ts';
+import { ClientGroup } from './client-group.ts';
 
 const RETRIABLE = ['COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_AVAILABLE', 'NOT_COORDINATOR'];
 const noOffsets = { groupId: 'g', memberId: null, memberEpoch: -1, topics: null };
@@ -40,7 +40,7 @@ for (const profile of ['kip', 'kafka'] as const) {
     async function settledTroupe() {
       const memory = new MemoryLog();
       const log = new FaultyLog(memory);
-      const troupe = await Troupe.open({ recordLog: log, profile });
+      const troupe = await ClientGroup.open({ recordLog: log, profile });
       await troupe.join('A');
       await troupe.settle(['A']);
       const described = async () =>
@@ -84,7 +84,7 @@ for (const profile of ['kip', 'kafka'] as const) {
         const { epoch } = troupe.member('A');
         log.failAppend(log.called + 1);
         const refused = await troupe.harness.beat({
-          ...steadyBeat('g', 'A', -1),
+          ...idleHeartbeat('g', 'A', -1),
           shutdownApplication,
         });
         expect(RETRIABLE).to.include(refused.error);
@@ -108,8 +108,8 @@ for (const profile of ['kip', 'kafka'] as const) {
       const loading = harness.start();
       const { router } = harness;
       const errors = [
-        (await harness.beat(joinBeat('g', 'new'))).error,
-        (await harness.beat(steadyBeat('g', 'A', 2))).error,
+        (await harness.beat(joinHeartbeat('g', 'new'))).error,
+        (await harness.beat(idleHeartbeat('g', 'A', 2))).error,
         (await harness.soon(router.describe(['g'])))[0]?.error,
         (await harness.soon(router.list({ states: [], types: [] }))).error,
         (await harness.soon(router.fetchOffsets(noOffsets, { stable: false }))).error,
@@ -186,14 +186,14 @@ describe('COORDINATOR_LOAD_IN_PROGRESS', () => {
     const loading = harness.start();
     const groups = Array.from({ length: 40 }, (_, at) => `g${at}`);
     const early = await Promise.all(
-      groups.map((id) => harness.router.heartbeat(joinBeat(id, 'A'), someClient)),
+      groups.map((id) => harness.router.heartbeat(joinHeartbeat(id, 'A'), someClient)),
     );
     expect(new Set(early.map(({ error }) => error))).to.deep.equal(
       new Set(['COORDINATOR_LOAD_IN_PROGRESS']),
     );
     log.open();
     await loading;
-    const late = groups.map((id) => harness.router.heartbeat(joinBeat(id, 'A'), someClient));
+    const late = groups.map((id) => harness.router.heartbeat(joinHeartbeat(id, 'A'), someClient));
     const answers = await harness.soon(Promise.all(late));
     expect(new Set(answers.map(({ error }) => error))).to.deep.equal(new Set(['NONE']));
   });

@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import { MemoryLog } from '../support/store/memory-log.ts';
-import { Troupe } from './client-group.ts';
+import { ClientGroup } from './client-group.ts';
 
 for (const profile of ['kip', 'kafka'] as const) {
   describe(`placement and statuses, profile ${profile}`, () => {
     it('S10 A process never holds two copies of a stateful task, at no moment and in no role', async () => {
-      const troupe = await Troupe.open({
+      const troupe = await ClientGroup.open({
         recordLog: new MemoryLog(),
         profile,
         topology: 'T',
@@ -54,7 +54,7 @@ for (const profile of ['kip', 'kafka'] as const) {
 
     it('S21 A status is repeated for as long as it is true', async () => {
       const recordLog = new MemoryLog();
-      const troupe = await Troupe.open({ recordLog, profile, topology: 'T', partitions: 0 });
+      const troupe = await ClientGroup.open({ recordLog, profile, topology: 'T', partitions: 0 });
       const { topics } = troupe.harness;
       const told = async () => {
         const { error, statuses } = await troupe.beat('A', 'told');
@@ -85,7 +85,7 @@ for (const profile of ['kip', 'kafka'] as const) {
     });
 
     it('S21 A status is repeated for as long as it is true: ASSIGNMENT_DELAYED', async () => {
-      const troupe = await Troupe.open({
+      const troupe = await ClientGroup.open({
         recordLog: new MemoryLog(),
         profile,
         settings: { initialRebalanceDelayMs: 3000 },
@@ -101,7 +101,7 @@ for (const profile of ['kip', 'kafka'] as const) {
     });
 
     it('S42 A request for another group, or by another member, is told so and creates nothing (step 3)', async () => {
-      const troupe = await Troupe.open({ recordLog: new MemoryLog(), profile });
+      const troupe = await ClientGroup.open({ recordLog: new MemoryLog(), profile });
       const { harness } = troupe;
       await troupe.join('A');
       const stranger = troupe.member('B');
@@ -122,7 +122,7 @@ for (const profile of ['kip', 'kafka'] as const) {
   });
 }
 
-function standbysOf(troupe: Troupe, names: ReadonlySet<string>): number {
+function standbysOf(troupe: ClientGroup, names: ReadonlySet<string>): number {
   return [...names]
     .flatMap((name) => troupe.member(name).told.standby)
     .reduce((sum, { partitions }) => sum + partitions.length, 0);

@@ -5,7 +5,7 @@ import type { ListenerInfo } from '../../src/server/dispatch.ts';
 import { createDispatch } from '../../src/server/dispatch.ts';
 import type { OpenServer } from '../support/server/open-server.ts';
 import { openServer } from '../support/server/open-server.ts';
-import { decodeAnswer, WireClient } from '../support/server/wire-client.ts';
+import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
 
 const ABILITIES: Abilities = {
   versions: new Map([
@@ -116,7 +116,7 @@ describe('apiVersionsHandler()', () => {
       client.write(client.request('ApiVersions', version, SOFTWARE));
       const [frame] = (await client.take(1)) as [Buffer];
       expect(frame.readInt16BE(4)).to.equal(0);
-      expect(decodeAnswer('ApiVersions', version, frame).apiKeys).to.deep.equal(API_KEYS);
+      expect(decodeResponseFrame('ApiVersions', version, frame).apiKeys).to.deep.equal(API_KEYS);
     }
   });
 

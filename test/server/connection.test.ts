@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import type {
-  Answer,
   ClientConnection,
   Handler,
+  HandlerResult,
   IncomingRequest,
 } from '../../src/server/dispatch.ts';
 import { apis } from '../../src/wire/apis.ts';
@@ -14,14 +14,17 @@ import { WireClient } from '../support/server/wire-client.ts';
 /** A handler whose answers come when told. */
 class Held {
   readonly requests: IncomingRequest[] = [];
-  private readonly settle: ((answer: Answer) => void)[] = [];
+  private readonly settle: ((answer: HandlerResult) => void)[] = [];
 
   readonly handler: Handler = (request) => {
     this.requests.push(request);
     return new Promise((resolve) => this.settle.push(resolve));
   };
 
-  answer(at: number, answer: Answer = heartbeatAnswer(this.requests[at] as IncomingRequest)): void {
+  answer(
+    at: number,
+    answer: HandlerResult = heartbeatAnswer(this.requests[at] as IncomingRequest),
+  ): void {
     this.settle[at]?.(answer);
   }
 }

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { Handler, IncomingRequest, VersionTable } from '../../src/server/dispatch.ts';
 import { createDispatch } from '../../src/server/dispatch.ts';
 import { encodeRequestFrame } from '../../src/wire/headers.ts';
-import { KeptLog } from '../support/recording-logger.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
 import { FakeConnection } from '../support/server/incoming.ts';
 
 const HEARTBEAT = 12;
@@ -19,7 +19,7 @@ function dispatchOf(
   handler: Handler,
   change: { readonly fallback?: Handler; readonly versions?: VersionTable } = {},
 ) {
-  const log = new KeptLog();
+  const log = new RecordingLogger();
   const versions: VersionTable = change.versions ?? new Map([[HEARTBEAT, { min: 1, max: 4 }]]);
   const { fallback } = change;
   const dispatch = createDispatch({

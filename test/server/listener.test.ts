@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import type { Answer, Handler } from '../../src/server/dispatch.ts';
+import type { Handler, HandlerResult } from '../../src/server/dispatch.ts';
 import { ListenError, openListener } from '../../src/server/listener.ts';
 import { apis } from '../../src/wire/apis.ts';
 import { encodeResponseFrame } from '../../src/wire/headers.ts';
 import { ManualClock } from '../support/manual-clock.ts';
-import { KeptLog } from '../support/recording-logger.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { openServer, serving, TEST_LIMITS, until } from '../support/server/open-server.ts';
 import { WireClient } from '../support/server/wire-client.ts';
@@ -52,10 +52,10 @@ describe('openListener()', () => {
       host: '127.0.0.1',
       port: 0,
       info: ({ host, port }) => ({ nodeId: 1, host, port }),
-      dispatch: at(answerAtOnce)(new KeptLog()),
+      dispatch: at(answerAtOnce)(new RecordingLogger()),
       limits: TEST_LIMITS,
       clock: new ManualClock(),
-      log: new KeptLog(),
+      log: new RecordingLogger(),
       metrics: {
         connectionOpened: () => told.push('opened'),
         connectionClosed: () => told.push('closed'),
@@ -94,7 +94,7 @@ describe('openListener()', () => {
   });
 
   it('stops gracefully: answers what was taken, takes nothing new, closes', async () => {
-    const settle: ((answer: Answer) => void)[] = [];
+    const settle: ((answer: HandlerResult) => void)[] = [];
     const frames: Buffer[] = [];
     const { listener, port } = await openServer(
       at(({ apiVersion, correlationId }) => {

@@ -5,11 +5,11 @@ import { createDispatch } from '../../src/server/dispatch.ts';
 import { createStandalone } from '../../src/server/standalone.ts';
 import type { ApiName } from '../../src/wire/apis.ts';
 import { apiByKey, apis } from '../../src/wire/apis.ts';
-import { IDLE_ANSWER } from '../support/server/fake-group-coordinator.ts';
+import { IDLE_RESPONSE } from '../support/server/fake-group-coordinator.ts';
 import type { OpenServer } from '../support/server/open-server.ts';
 import { openServer } from '../support/server/open-server.ts';
-import { standaloneParts } from '../support/server/standalone-dependencies.ts';
-import { decodeAnswer, WireClient } from '../support/server/wire-client.ts';
+import { standaloneDependencies } from '../support/server/standalone-dependencies.ts';
+import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
 
 const DESCRIBED: DescribedGroup = {
   error: 'NONE',
@@ -25,7 +25,7 @@ const DESCRIBED: DescribedGroup = {
 
 /** A coordinator in which one group is stable and everything succeeds. */
 const CALM: Partial<GroupCoordinator> = {
-  heartbeat: async () => IDLE_ANSWER,
+  heartbeat: async () => IDLE_RESPONSE,
   describe: async (ids) => ids.map((groupId) => ({ ...DESCRIBED, groupId })),
   list: async () => ({
     error: 'NONE',
@@ -50,7 +50,7 @@ describe('createStandalone()', () => {
   let client: WireClient;
 
   beforeEach(async () => {
-    const parts = await standaloneParts(CALM, { topics: { in: 2 } });
+    const parts = await standaloneDependencies(CALM, { topics: { in: 2 } });
     const standalone = createStandalone(parts);
     server = await openServer((log) =>
       createDispatch({
@@ -96,7 +96,10 @@ describe('createStandalone()', () => {
         const [frame] = await client.take(1);
         if (frame === undefined)
           throw new Error(`${name} version ${version} closed the connection`);
-        expect(() => decodeAnswer(name, version, frame), `${name} ${version}`).not.to.throw();
+        expect(
+          () => decodeResponseFrame(name, version, frame),
+          `${name} ${version}`,
+        ).not.to.throw();
       }
     }
     expect(server.log.lines.filter(({ level }) => level === 'error')).to.deep.equal([]);
@@ -169,10 +172,10 @@ describe('createStandalone()', () => {
 
   it('S56 A null task list means "as before"; only an empty list means "nothing"', async () => {
     const seen: unknown[] = [];
-    const { calls, ...parts } = await standaloneParts({
+    const { calls, ...parts } = await standaloneDependencies({
       heartbeat: async (request) => {
         seen.push([request.activeTasks, request.standbyTasks, request.warmupTasks]);
-        return IDLE_ANSWER;
+        return IDLE_RESPONSE;
       },
     });
     const standalone = createStandalone(parts);
@@ -199,10 +202,10 @@ describe('createStandalone()', () => {
 
   it('hands heartbeats over in the order they came, a join and the leave behind it included', async () => {
     const epochs: number[] = [];
-    const parts = await standaloneParts({
+    const parts = await standaloneDependencies({
       heartbeat: async ({ memberEpoch }) => {
         epochs.push(memberEpoch);
-        return IDLE_ANSWER;
+        return IDLE_RESPONSE;
       },
     });
     const { handlers, abilities } = createStandalone(parts);
@@ -226,7 +229,7 @@ describe('createStandalone()', () => {
   });
 
   it('hands requests of all kinds to the coordinator in the order they came', async () => {
-    const parts = await standaloneParts(CALM, { topics: { in: 1 } });
+    const parts = await standaloneDependencies(CALM, { topics: { in: 1 } });
     const { handlers, abilities } = createStandalone(parts);
     const own = await openServer((log) =>
       createDispatch({ handlers, versions: () => abilities.versions, log }),

@@ -3,7 +3,7 @@ import type { CommandIo, Started } from '../../src/cli/command-io.ts';
 import { runCommand } from '../../src/cli/run-command.ts';
 import type { Config } from '../../src/config/config.ts';
 import { ManualClock } from './manual-clock.ts';
-import { KeptLog } from './recording-logger.ts';
+import { RecordingLogger } from './recording-logger.ts';
 
 /** A world for commands that only remembers: what was written, started and asked. */
 export class FakeIo implements CommandIo {
@@ -13,7 +13,7 @@ export class FakeIo implements CommandIo {
   errors = '';
   isTerminal = false;
   environment: Readonly<Record<string, string | undefined>> = {};
-  readonly log = new KeptLog();
+  readonly log = new RecordingLogger();
   readonly clock = new ManualClock();
   readonly started: Config[] = [];
   readonly exits: number[] = [];

@@ -7,7 +7,7 @@ export type LogLine = {
 };
 
 /** A log that keeps its lines for a test to look at. */
-export class KeptLog implements Log {
+export class RecordingLogger implements Log {
   readonly lines: LogLine[] = [];
 
   debug(fields: object, text: string): void {

@@ -1,18 +1,18 @@
 import { expect } from 'chai';
-import type { KeptAddress } from '../../src/upstream/cluster-map.ts';
+import type { StoredAddress } from '../../src/upstream/cluster-map.ts';
 import { ClusterMap } from '../../src/upstream/cluster-map.ts';
 import { UpstreamError } from '../../src/upstream/upstream-error.ts';
-import { KeptLog } from '../support/recording-logger.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 /** A map whose listeners are pretended; ports in `taken` cannot be had. */
 function made(options: {
   bootstrapPort?: number;
-  kept?: readonly KeptAddress[];
+  kept?: readonly StoredAddress[];
   addresses?: ReadonlyMap<number, { host: string; port: number }>;
   taken?: readonly number[];
 }) {
-  const saved: KeptAddress[] = [];
+  const saved: StoredAddress[] = [];
   const opened: string[] = [];
   let free = 40_000;
   const map = new ClusterMap({
@@ -30,7 +30,7 @@ function made(options: {
       if (port === 0) free += 1;
       return { host: host ?? 'gate', port: port === 0 ? free : port };
     },
-    log: new KeptLog(),
+    log: new RecordingLogger(),
   });
   return { map, saved, opened };
 }

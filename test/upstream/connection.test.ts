@@ -36,7 +36,7 @@ describe('UpstreamConnection', () => {
         requestTimeoutMs: 30_000,
         inFlightMax: 3,
         clientId: 'headgate',
-        software: { name: 'soft', version: '1.2' },
+        software: { name: 'transient', version: '1.2' },
         firstCorrelationId,
         ...(signal === undefined ? {} : { signal }),
       },
@@ -59,7 +59,12 @@ describe('UpstreamConnection', () => {
   it('open() says whose software speaks and learns the versions', async () => {
     connection = await open(broker.port);
     expect(broker.asked('ApiVersions')).to.deep.equal([
-      { clientSoftwareName: 'soft', clientSoftwareVersion: '1.2', clusterId: null, nodeId: -1 },
+      {
+        clientSoftwareName: 'transient',
+        clientSoftwareVersion: '1.2',
+        clusterId: null,
+        nodeId: -1,
+      },
     ]);
     expect(connection.versions.ranges.get(12)).to.deep.equal({ min: 0, max: 4 });
     expect(connection.versions.finalizedFeaturesEpoch).to.equal(7n);

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { extentOf, NumberedTargets } from '../../machines/model/encoded-tasks.ts';
+import { EncodedTargets, extentOf } from '../../machines/model/encoded-tasks.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { TargetMemberRecord } from '../../machines/state/records.ts';
 import { encodeRecord } from '../../src/wire/records/group-record.ts';
@@ -43,7 +43,7 @@ describe('targetBytesMax()', () => {
     };
     const actives = { start: Int32Array.of(0, 3, 4), tasks: Int32Array.of(0, 1, 2, 3) };
     const standbys = { start: Int32Array.of(0, 0, 3), tasks: Int32Array.of(0, 1, 2) };
-    const value = new NumberedTargets(numbering, actives, standbys).at(1);
+    const value = new EncodedTargets(numbering, actives, standbys).at(1);
     if (value === undefined) throw new Error('Expected a target');
     const plain: TasksByRole = {
       active: [{ subtopologyId: 'long-id', partitions: [1] }],

@@ -125,11 +125,11 @@ describe('AssignorPool', () => {
 
   it('looks back on a run after its result, and says nothing once it is closed', async () => {
     const pool = start();
-    const { lookBack } = await pool.assign(gatherProblem(taskProblem(2)), PATIENCE);
-    expect((await lookBack)?.figures).to.deep.include({ tasks: 2, sharers: 1, moved: 0 });
+    const { analysis } = await pool.assign(gatherProblem(taskProblem(2)), PATIENCE);
+    expect((await analysis)?.figures).to.deep.include({ tasks: 2, sharers: 1, moved: 0 });
     const late = await pool.assign(gatherProblem(taskProblem(2)), PATIENCE);
     await pool.close();
-    expect(await late.lookBack).to.equal(undefined);
+    expect(await late.analysis).to.equal(undefined);
     expect(warnings).to.deep.equal([]);
   });
 

@@ -4,7 +4,7 @@ import { takeFigures } from './quality.ts';
 import { tallyRun } from './tally.ts';
 
 /** After a run: says why what moved is where it is, and takes its measures. */
-export function lookBack(dense: Dense): void {
+export function analyzeAssignment(dense: Dense): void {
   const tally = tallyRun(dense);
   explainMoves(dense, tally);
   takeFigures(dense, tally);

@@ -1,5 +1,5 @@
 import type { MoveReason, MoveReasons } from '../../machines/model/assignment-analysis.ts';
-import type { NumberedLists, TaskNumbering } from '../../machines/model/encoded-tasks.ts';
+import type { EncodedLists, TaskNumbering } from '../../machines/model/encoded-tasks.ts';
 import { at } from '../buffer/layout.ts';
 import { factualReasonOfCode, reasonOfCode } from './reason-codes.ts';
 
@@ -9,7 +9,7 @@ type ReasonOf = (partition: number) => MoveReason | undefined;
 type Codes = {
   readonly numbering: TaskNumbering;
   readonly memberIds: readonly string[];
-  readonly standbys: NumberedLists;
+  readonly standbys: EncodedLists;
   /** By task. */
   readonly activeCodes: Uint8Array;
   /** Beside the tasks of `standbys`. */
@@ -19,7 +19,7 @@ type Codes = {
 };
 
 /** The reasons of a run, in codes until somebody asks. */
-export class NumberedReasons implements MoveReasons {
+export class EncodedReasons implements MoveReasons {
   readonly #codes: Codes;
   readonly #reasonOfCode: typeof reasonOfCode;
   #subtopologies: ReadonlyMap<string, number> | undefined;

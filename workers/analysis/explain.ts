@@ -9,7 +9,7 @@ import type { Tally } from './tally.ts';
  * beside `dense.standbyTask`. Reads problem and result alone, so it is true whatever assignor ran; only what moved is looked
  * at closely.
  *
- * See `LEAVING` and `LANDING` for what each reason promises.
+ * See `DEPARTURE_REASONS` and `PLACEMENT_REASONS` for what each reason promises.
  */
 export function explainMoves(dense: Dense, tally: Tally): void {
   const standing = standingOf(dense, tally);

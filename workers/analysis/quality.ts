@@ -1,11 +1,11 @@
-import { type AssignmentFigures, FIGURES } from '../../machines/model/assignment-analysis.ts';
+import { QUALITY_METRICS, type QualityMetrics } from '../../machines/model/assignment-analysis.ts';
 import { at, type Dense, isSet } from '../buffer/layout.ts';
 import type { Tally } from './tally.ts';
 
-type FigureName = (typeof FIGURES)[number];
+type FigureName = (typeof QUALITY_METRICS)[number];
 
 /** The places of the figures in `dense.figures`; behind them there is one per tag. */
-const PLACE = Object.fromEntries(FIGURES.map((name, place) => [name, place])) as Readonly<
+const PLACE = Object.fromEntries(QUALITY_METRICS.map((name, place) => [name, place])) as Readonly<
   Record<FigureName, number>
 >;
 
@@ -35,12 +35,12 @@ export function takeFigures(dense: Dense, tally: Tally): void {
 }
 
 /** @param tags the names of the problem's tag keys, in their order. */
-export function readFigures({ figures }: Dense, tags: readonly string[]): AssignmentFigures {
-  const numbers = FIGURES.map((name, place) => [name, figures[place]] as const);
+export function readQualityMetrics({ figures }: Dense, tags: readonly string[]): QualityMetrics {
+  const numbers = QUALITY_METRICS.map((name, place) => [name, figures[place]] as const);
   return {
     ...(Object.fromEntries(numbers) as Record<FigureName, number>),
     tagDiversity: tags.map((tag, k) => {
-      const diversity = figures[FIGURES.length + k] as number;
+      const diversity = figures[QUALITY_METRICS.length + k] as number;
       return { tag, diversity: Number.isNaN(diversity) ? null : diversity };
     }),
   };
@@ -159,7 +159,7 @@ function takeDiversity(dense: Dense, statefulTasks: number): void {
   for (let k = 0; k < size.tagKeys; k++) {
     const valueCount = countValues(dense, k);
     if (valueCount < 2 || statefulTasks === 0) {
-      figures[FIGURES.length + k] = Number.NaN;
+      figures[QUALITY_METRICS.length + k] = Number.NaN;
       continue;
     }
     const seenFor = new Int32Array(valueCount).fill(-1);
@@ -174,7 +174,7 @@ function takeDiversity(dense: Dense, statefulTasks: number): void {
       }
     }
     const best = Math.min(1 + size.replicas, valueCount);
-    figures[FIGURES.length + k] = distinct / best / statefulTasks;
+    figures[QUALITY_METRICS.length + k] = distinct / best / statefulTasks;
   }
 }
 

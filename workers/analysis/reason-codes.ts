@@ -1,11 +1,15 @@
-import { LANDING, LEAVING, type MoveReason } from '../../machines/model/assignment-analysis.ts';
+import {
+  DEPARTURE_REASONS,
+  type MoveReason,
+  PLACEMENT_REASONS,
+} from '../../machines/model/assignment-analysis.ts';
 
 /** A reason is eight bits: one half says why the task left, the other why it is here, both counted from 1. 0: it is not new. */
 const HALF = 16;
 
 /** Halves of codes; a sum of one of each is a code. */
-export const LEAVE = halvesOf(LEAVING, HALF);
-export const LAND = halvesOf(LANDING, 1);
+export const LEAVE = halvesOf(DEPARTURE_REASONS, HALF);
+export const LAND = halvesOf(PLACEMENT_REASONS, 1);
 
 function halvesOf<K extends string>(
   names: readonly K[],
@@ -18,8 +22,8 @@ function halvesOf<K extends string>(
 const REASONS: readonly (MoveReason | undefined)[] = Array.from(
   { length: HALF * HALF },
   (_, code) => {
-    const leaving = LEAVING[Math.floor(code / HALF) - 1];
-    const landing = LANDING[(code % HALF) - 1];
+    const leaving = DEPARTURE_REASONS[Math.floor(code / HALF) - 1];
+    const landing = PLACEMENT_REASONS[(code % HALF) - 1];
     return leaving === undefined || landing === undefined ? undefined : { leaving, landing };
   },
 );

@@ -10,7 +10,7 @@ const SMALLEST_BYTES = 1 << 14;
  *
  * Source: assignors 9.2, 9.3.
  */
-export class SharedBuffers {
+export class BufferPool {
   readonly #free = new Map<number, SharedArrayBuffer[]>();
   readonly #keepMax: number;
   readonly #bytesMax: number;

@@ -1,4 +1,4 @@
-import { FIGURES } from '../../machines/model/assignment-analysis.ts';
+import { QUALITY_METRICS } from '../../machines/model/assignment-analysis.ts';
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
 
 /** Numbers of a problem that fix the length of every array. */
@@ -116,7 +116,7 @@ function layOut(size: DenseSizes, facts: DenseFacts, arena: Arena) {
     size,
     facts,
     /** A result: the measures of the run, and one per tag key. See figures.ts. */
-    figures: arena.f64(FIGURES.length + K),
+    figures: arena.f64(QUALITY_METRICS.length + K),
     // The problem, by task. These lie where they lay as long as the topology and the number of standbys are the same.
     /** First task of each subtopology. */
     base: arena.i32(S + 1),

@@ -1,20 +1,20 @@
 import {
   type AssignmentProblem,
-  type AssignmentQuestion,
+  type AssignmentRequest,
   type AssignmentResult,
   type GroupProblem,
   type GroupResult,
   gatherProblem,
 } from '../../machines/model/assignment.ts';
-import type { LookBack } from '../../machines/model/assignment-analysis.ts';
+import type { AssignmentAnalysis } from '../../machines/model/assignment-analysis.ts';
 import {
+  EncodedTargets,
   listTasks,
-  NumberedTargets,
   type TaskNumbering,
 } from '../../machines/model/encoded-tasks.ts';
-import { NumberedReasons } from '../analysis/encoded-reasons.ts';
-import { readFigures } from '../analysis/quality.ts';
-import type { SharedBuffers } from '../buffer/buffer-pool.ts';
+import { EncodedReasons } from '../analysis/encoded-reasons.ts';
+import { readQualityMetrics } from '../analysis/quality.ts';
+import type { BufferPool } from '../buffer/buffer-pool.ts';
 import { ALGORITHMS, at } from '../buffer/layout.ts';
 import { EncodedGroup } from './encoded-group.ts';
 import type { WrittenProblem } from './kept-buffer.ts';
@@ -33,7 +33,7 @@ export type EncodedProblem = WrittenProblem & {
 };
 
 /** How the assignor asked for looks at problems. */
-export function viewOf(question: AssignmentQuestion): ProblemView {
+export function viewOf(question: AssignmentRequest): ProblemView {
   return ALGORITHMS[algorithmOf(question)] === 'kafka_sticky' ? kafkaView : ownView;
 }
 
@@ -52,7 +52,7 @@ export function viewOf(question: AssignmentQuestion): ProblemView {
 export function writeProblem(
   group: EncodedGroup,
   problem: GroupProblem,
-  buffers: SharedBuffers,
+  buffers: BufferPool,
   withOffsets = false,
 ): EncodedProblem {
   const written = group.write(problem, algorithmOf(problem), buffers);
@@ -68,7 +68,7 @@ export function writeProblem(
 }
 
 /** A problem that nothing is kept of. Refuses two members of one id. */
-export function encodeProblem(problem: AssignmentProblem, buffers: SharedBuffers): EncodedProblem {
+export function encodeProblem(problem: AssignmentProblem, buffers: BufferPool): EncodedProblem {
   const gathered = gatherProblem(problem);
   const group = new EncodedGroup(viewOf(problem));
   group.follow(gathered);
@@ -89,7 +89,7 @@ export function readResult(encoded: EncodedProblem): GroupResult {
   return {
     memberIds,
     installed,
-    targets: new NumberedTargets(numbering, actives, standbys),
+    targets: new EncodedTargets(numbering, actives, standbys),
     unassigned: listTasks(numbering, unassigned, 0, found),
   };
 }
@@ -99,13 +99,13 @@ export function readResult(encoded: EncodedProblem): GroupResult {
  *
  * @param isByModule a user's own assignor placed the tasks.
  */
-export function readLookBack(
+export function readAnalysis(
   { dense, numbering, memberIds, tags }: EncodedProblem,
   isByModule: boolean,
-): LookBack {
+): AssignmentAnalysis {
   return {
-    figures: readFigures(dense, tags),
-    reasons: new NumberedReasons({
+    figures: readQualityMetrics(dense, tags),
+    reasons: new EncodedReasons({
       numbering,
       memberIds,
       standbys: { start: dense.standbyStart.slice(), tasks: dense.standbyTask.slice() },
@@ -131,7 +131,7 @@ export function listResult(problem: AssignmentProblem, result: GroupResult): Ass
 }
 
 /** Kafka's own placement is that of its sticky; the other assignors are ours in both profiles. */
-function algorithmOf({ assignor, placeAsKafka }: AssignmentQuestion): number {
+function algorithmOf({ assignor, placeAsKafka }: AssignmentRequest): number {
   const name = placeAsKafka === true && assignor === 'sticky' ? 'kafka_sticky' : assignor;
   return Math.max(0, (ALGORITHMS as readonly string[]).indexOf(name));
 }

@@ -1,13 +1,13 @@
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type {
   AssignmentHolder,
-  AssignmentQuestion,
+  AssignmentRequest,
   GroupProblem,
   TaskReports,
 } from '../../machines/model/assignment.ts';
 import { invariant } from '../../machines/model/errors.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
-import type { SharedBuffers } from '../buffer/buffer-pool.ts';
+import type { BufferPool } from '../buffer/buffer-pool.ts';
 import { at, type Dense, isSet } from '../buffer/layout.ts';
 import { KeptBuffer, type WrittenProblem } from './kept-buffer.ts';
 import type { Entry, Process } from './member-entry.ts';
@@ -18,7 +18,7 @@ import { StateByTask } from './state-by-task.ts';
 import { TaskNumbers } from './task-numbers.ts';
 import { tagsOf, writeProcesses } from './write-processes.ts';
 
-type WholeQuestion = AssignmentQuestion & Pick<GroupProblem, 'assignToStaleMembers'>;
+type WholeQuestion = AssignmentRequest & Pick<GroupProblem, 'assignToStaleMembers'>;
 
 /** Bytes of a group without anything, and of what it has, measured on a heap of thousands of groups. */
 const GROUP_BYTES = 6_000;
@@ -161,7 +161,7 @@ export class EncodedGroup {
   }
 
   /** Writes the problem down, in a buffer that is the caller's until it releases it. To be called when all is read. */
-  write(question: WholeQuestion, algorithm: number, buffers: SharedBuffers): WrittenProblem {
+  write(question: WholeQuestion, algorithm: number, buffers: BufferPool): WrittenProblem {
     const members = this.#memberOrder.items;
     const processes =
       this.#view.orderProcesses?.(members.map(({ process }) => process)) ??

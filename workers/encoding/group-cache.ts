@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import type { GroupProblem } from '../../machines/model/assignment.ts';
-import type { SharedBuffers } from '../buffer/buffer-pool.ts';
+import type { BufferPool } from '../buffer/buffer-pool.ts';
 import { type EncodedProblem, viewOf, writeProblem } from './encode.ts';
 import { EncodedGroup } from './encoded-group.ts';
 import type { ProblemView } from './problem-view.ts';
@@ -24,14 +24,14 @@ type Kept = {
 };
 
 /** Groups in numbers, each kept from run to run, those that have not been asked for the longest forgotten first. */
-export class EncodedGroups {
-  readonly #buffers: SharedBuffers;
+export class GroupCache {
+  readonly #buffers: BufferPool;
   readonly #bytesMax: number;
   /** The one asked for last comes last. */
   readonly #kept = new Map<string, Kept>();
   #bytes = 0;
 
-  constructor(buffers: SharedBuffers, { bytesMax = BYTES_MAX } = {}) {
+  constructor(buffers: BufferPool, { bytesMax = BYTES_MAX } = {}) {
     this.#buffers = buffers;
     this.#bytesMax = bytesMax;
   }

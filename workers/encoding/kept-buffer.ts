@@ -1,4 +1,4 @@
-import type { SharedBuffers } from '../buffer/buffer-pool.ts';
+import type { BufferPool } from '../buffer/buffer-pool.ts';
 import {
   createDense,
   type Dense,
@@ -51,7 +51,7 @@ export class KeptBuffer {
   }
 
   /** Writes tasks and who has which of them. All other arrays contain whatever was there. */
-  write({ size, facts, numbers, state }: WhatToWrite, buffers: SharedBuffers): WrittenProblem {
+  write({ size, facts, numbers, state }: WhatToWrite, buffers: BufferPool): WrittenProblem {
     const last = this.#take(denseBytes(size), buffers);
     const buffer = last?.buffer ?? buffers.take(denseBytes(size));
     const { activesVersion, candidatesVersion } = state;
@@ -78,7 +78,7 @@ export class KeptBuffer {
   }
 
   /** What is idle, if it is large enough and not far too large. */
-  #take(bytes: number, buffers: SharedBuffers): Written | undefined {
+  #take(bytes: number, buffers: BufferPool): Written | undefined {
     const idle = this.#idle;
     this.#idle = undefined;
     if (idle === undefined || idle.buffer.byteLength === buffers.classOf(bytes)) return idle;
@@ -86,7 +86,7 @@ export class KeptBuffer {
     return undefined;
   }
 
-  #giveBack(written: Written, buffers: SharedBuffers): void {
+  #giveBack(written: Written, buffers: BufferPool): void {
     if (this.#idle === undefined) this.#idle = written;
     else buffers.give(written.buffer);
   }

@@ -11,7 +11,7 @@ export type Placement = {
 
 /**
  * Makes a placement the result of a problem, as if one of our assignors had found it. Trusts nothing of it: members that
- * are none, and standbys of stateless tasks, are refused here, everything else is for `findBreach` to find.
+ * are none, and standbys of stateless tasks, are refused here, everything else is for `findViolation` to find.
  *
  * @returns what is wrong with it, beginning with the rule's id; undefined if the result is filled in.
  *

@@ -11,7 +11,7 @@ import { nameBreach } from './describe-violation.ts';
  *
  * Source: assignors 2 (H1 to H7), 2.1; coordination ASG-11. H8 is a matter of two runs.
  */
-export function findBreach(
+export function findViolation(
   dense: Dense,
   { promisesQuotas = ALGORITHMS[dense.facts.algorithm] === 'sticky' } = {},
 ): string | undefined {

@@ -1,5 +1,5 @@
 import { decodeBody } from '../../server/answering.ts';
-import type { Answer, Handler, IncomingRequest } from '../../server/dispatch.ts';
+import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import type {
   ApiName,
   RequestInput,
@@ -9,11 +9,11 @@ import type {
 } from '../../wire/apis.ts';
 import { apis } from '../../wire/apis.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
-import type { PassOn } from '../proxy/forward.ts';
-import { answerLocally } from '../proxy/local-response.ts';
+import type { Forwarder } from '../proxy/forward.ts';
+import { respondLocally } from '../proxy/local-response.ts';
 
-export type ConfigSplitParts = {
-  readonly passOn: PassOn;
+export type ConfigSplitDependencies = {
+  readonly passOn: Forwarder;
   /** The handlers that answer the local part, by API key. */
   readonly local: ReadonlyMap<number, Handler>;
 };
@@ -67,9 +67,9 @@ type Asked = DescribeBody['resources'][number];
  * Source: wire.md 4.4; records-and-configs 7, 8, GC-6.
  */
 export class ConfigSplits {
-  private readonly parts: ConfigSplitParts;
+  private readonly parts: ConfigSplitDependencies;
 
-  constructor(parts: ConfigSplitParts) {
+  constructor(parts: ConfigSplitDependencies) {
     this.parts = parts;
   }
 
@@ -99,7 +99,7 @@ export class ConfigSplits {
     answer: (request: IncomingRequest, body: RequestOf<N>) => Promise<ResponseInput<N>>,
   ): readonly [number, Handler] {
     const { passOn } = this.parts;
-    const handle = async (request: IncomingRequest): Promise<Answer> => {
+    const handle = async (request: IncomingRequest): Promise<HandlerResult> => {
       const { apiVersion, correlationId } = request;
       const body = decodeBody(name, request);
       if (!concernsUs(body)) return passOn.forwarded(request);
@@ -120,7 +120,7 @@ export class ConfigSplits {
     const asked = (body: AlterBody<ChangeOf<N>>) => body as RequestInput<N>;
     return {
       here: async (body) =>
-        (await answerLocally(this.localHandler(name), name, request, asked(body))).responses,
+        (await respondLocally(this.localHandler(name), name, request, asked(body))).responses,
       there: async (body) => (await link.request(name, asked(body), request.apiVersion)).responses,
     };
   }
@@ -141,7 +141,7 @@ export class ConfigSplits {
     const [here, there] = [part(0), part(1)];
     const link = this.parts.passOn.link(request.connection);
     const [ours, theirs] = await Promise.all([
-      answerLocally(this.localHandler(name), name, request, here).then(({ results }) => results),
+      respondLocally(this.localHandler(name), name, request, here).then(({ results }) => results),
       there.resources.length === 0
         ? []
         : link.request(name, there, request.apiVersion).then(({ results }) => results),
@@ -167,7 +167,7 @@ export class ConfigSplits {
     const wantsGroups =
       apiVersion >= RESOURCE_TYPES_SINCE && (wantsAll || resourceTypes.includes(GROUP_RESOURCE));
     const ours = wantsGroups
-      ? await answerLocally(this.localHandler(name), name, request, {
+      ? await respondLocally(this.localHandler(name), name, request, {
           resourceTypes: [GROUP_RESOURCE],
         })
       : { errorCode: 0, configResources: [] };

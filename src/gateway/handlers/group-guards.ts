@@ -1,16 +1,16 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock } from '../../../actors/ports.ts';
-import { within } from '../../lib/with-timeout.ts';
+import { withTimeout } from '../../lib/with-timeout.ts';
 import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
 import { apis, isFlexibleApi } from '../../wire/apis.ts';
 import type { Reader } from '../../wire/reader.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
-import type { PassOn } from '../proxy/forward.ts';
+import type { Forwarder } from '../proxy/forward.ts';
 import { readPrefix } from '../proxy/request-prefix.ts';
 
-export type GroupGuardParts = {
+export type GroupGuardDependencies = {
   readonly coordinator: () => GroupCoordinator;
-  readonly passOn: PassOn;
+  readonly passOn: Forwarder;
   readonly placeholders: Placeholders;
   readonly clock: Clock;
   /** The handlers that refuse for a streams group, by API key. */
@@ -34,9 +34,9 @@ const WAY_WAIT_MS = 10_000;
  * Source: wire.md 4.4; topology-and-admin 13, O-3; coordination MEM-2.
  */
 export class GroupGuards {
-  private readonly parts: GroupGuardParts;
+  private readonly parts: GroupGuardDependencies;
 
-  constructor(parts: GroupGuardParts) {
+  constructor(parts: GroupGuardDependencies) {
     this.parts = parts;
   }
 
@@ -57,8 +57,8 @@ export class GroupGuards {
   private async makeWay(request: IncomingRequest, groupId: string): Promise<Verdict> {
     if (!isNewcomer(request)) return 'refuse';
     const { coordinator, placeholders, clock } = this.parts;
-    const made = placeholders.whileAway(groupId, () => coordinator().giveWay(groupId));
-    const error = await within(clock, WAY_WAIT_MS, made);
+    const made = placeholders.whileAway(groupId, () => coordinator().convertToClassic(groupId));
+    const error = await withTimeout(clock, WAY_WAIT_MS, made);
     if (error === 'NONE' || error === 'GROUP_ID_NOT_FOUND') return 'pass';
     return error === 'INCONSISTENT_GROUP_PROTOCOL' ? 'refuse' : 'close';
   }

@@ -3,15 +3,15 @@ import type { Clock } from '../../../actors/ports.ts';
 import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
 import { requiredTopics } from '../../../machines/topology/topology.ts';
 import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
-import { within } from '../../lib/with-timeout.ts';
+import { withTimeout } from '../../lib/with-timeout.ts';
 import { decodeBody, reply } from '../../server/answering.ts';
-import type { Answer, Handler, IncomingRequest } from '../../server/dispatch.ts';
+import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Hold, Placeholders } from '../placeholder/placeholders.ts';
 import { readPrefix } from '../proxy/request-prefix.ts';
 
-export type HeartbeatGuardParts = {
+export type HeartbeatGuardDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly placeholders: Placeholders;
   readonly topics: UpstreamTopics;
@@ -45,11 +45,11 @@ const refusals: Readonly<Record<Exclude<Hold, 'joined'>, readonly [WireErrorName
  * Source: wire.md 4.10, 4.11, 6.4; coordination JOIN-3.
  */
 export class HeartbeatGuard {
-  private readonly parts: HeartbeatGuardParts;
+  private readonly parts: HeartbeatGuardDependencies;
   /** Groups whose topics were looked at. */
   private readonly prepared = new Set<string>();
 
-  constructor(parts: HeartbeatGuardParts) {
+  constructor(parts: HeartbeatGuardDependencies) {
     this.parts = parts;
   }
 
@@ -73,15 +73,15 @@ export class HeartbeatGuard {
     groupId: string,
     /** Undefined: it joins. */
     memberId: string | undefined,
-  ): Promise<Answer> {
+  ): Promise<HandlerResult> {
     const { clock } = this.parts;
     const isJoin = memberId === undefined;
     // The handler is called before the connection's next request is taken; its answer may take longer.
     const held = isJoin ? this.parts.placeholders.ensure(groupId) : Promise.resolve<Hold>('joined');
     const ready = Promise.all([this.prepare(groupId, isJoin ? request : undefined), held]);
-    const handedOver = within(clock, JOIN_WAIT_MS, ready).then((outcome) => ({
+    const handedOver = withTimeout(clock, JOIN_WAIT_MS, ready).then((outcome) => ({
       answer: this.handOver(request, outcome, () => {
-        if (memberId !== undefined) this.parts.coordinator().heard(groupId, memberId);
+        if (memberId !== undefined) this.parts.coordinator().extendSession(groupId, memberId);
       }),
     }));
     request.connection.holdUntil(handedOver);
@@ -92,7 +92,7 @@ export class HeartbeatGuard {
     request: IncomingRequest,
     outcome: readonly [isPrepared: boolean, hold: Hold] | undefined,
     heard: () => void,
-  ): Answer | Promise<Answer> {
+  ): HandlerResult | Promise<HandlerResult> {
     const [isPrepared, hold] = outcome ?? [false, 'joined' as const];
     if (hold !== 'joined') return refused(request, ...refusals[hold]);
     if (isPrepared) return this.parts.local(request);
@@ -124,7 +124,7 @@ function identityOf(request: IncomingRequest) {
   });
 }
 
-function refused(request: IncomingRequest, error: WireErrorName, text: string): Answer {
+function refused(request: IncomingRequest, error: WireErrorName, text: string): HandlerResult {
   return reply('StreamsGroupHeartbeat', request, {
     errorCode: errorCode(error),
     errorMessage: text,

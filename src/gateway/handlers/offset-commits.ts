@@ -3,7 +3,7 @@ import type { Log } from '../../../actors/ports.ts';
 import type { CommitRequest } from '../../../machines/state/commands.ts';
 import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
 import { decodeBody, reply } from '../../server/answering.ts';
-import type { Answer, Handler, IncomingRequest } from '../../server/dispatch.ts';
+import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
@@ -11,12 +11,12 @@ import { ZERO_UUID } from '../../wire/reader.ts';
 import type { KeyedLocks } from '../placeholder/keyed-locks.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Identity } from '../placeholder/requests.ts';
-import type { PassOn } from '../proxy/forward.ts';
+import type { Forwarder } from '../proxy/forward.ts';
 import { clientsError, shadowFault, verdictFor } from './commit-errors.ts';
 
-export type OffsetsParts = {
+export type OffsetsDependencies = {
   readonly coordinator: () => GroupCoordinator;
-  readonly passOn: PassOn;
+  readonly passOn: Forwarder;
   readonly placeholders: Placeholders;
   /** What exists, for the judging of commits. */
   readonly topics: Pick<UpstreamTopics, 'learns'>;
@@ -58,9 +58,9 @@ export function partitionKey(topic: string, partition: number): string {
  * Source: wire.md 4.10; topology-and-admin 13.2, 13.3.
  */
 export class OffsetCommits {
-  private readonly parts: OffsetsParts;
+  private readonly parts: OffsetsDependencies;
 
-  constructor(parts: OffsetsParts) {
+  constructor(parts: OffsetsDependencies) {
     this.parts = parts;
   }
 
@@ -74,7 +74,7 @@ export class OffsetCommits {
     name: CommitApi,
     request: IncomingRequest,
     passedOn: () => void,
-  ): Promise<Answer> {
+  ): Promise<HandlerResult> {
     const { coordinator, passOn } = this.parts;
     const body: CommitBody = decodeBody(name, request);
     const { error, state } = await coordinator().streamsGroup(body.groupId);
@@ -119,7 +119,7 @@ export class OffsetCommits {
 
   /** Our own verdict for each partition, as the client is told it. */
   private async judge(command: CommitRequest): Promise<Codes> {
-    const { topics } = await this.parts.coordinator().judgeCommit(command);
+    const { topics } = await this.parts.coordinator().validateCommit(command);
     return topics.map((topic) =>
       topic.partitions.map(({ error }) => errorCode(verdictFor(error, command))),
     );
@@ -233,7 +233,12 @@ function merge(first: Codes, second: Codes): Codes {
   );
 }
 
-function answerOf(name: CommitApi, request: IncomingRequest, topics: Topics, codes: Codes): Answer {
+function answerOf(
+  name: CommitApi,
+  request: IncomingRequest,
+  topics: Topics,
+  codes: Codes,
+): HandlerResult {
   const body: ResponseInput<CommitApi> = {
     topics: topics.map((topic, at) => ({
       name: topic.name,

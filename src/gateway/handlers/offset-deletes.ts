@@ -1,18 +1,18 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import type { OffsetDeleteAnswer } from '../../../machines/state/commands.ts';
+import type { OffsetDeleteResponse } from '../../../machines/state/commands.ts';
 import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
 import { decodeBody, reply } from '../../server/answering.ts';
 import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
 import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
-import type { PassOn } from '../proxy/forward.ts';
+import type { Forwarder } from '../proxy/forward.ts';
 import { clientsError } from './commit-errors.ts';
 import { partitionKey } from './offset-commits.ts';
 
-export type OffsetDeleteParts = {
+export type OffsetDeleteDependencies = {
   readonly coordinator: () => GroupCoordinator;
-  readonly passOn: PassOn;
+  readonly passOn: Forwarder;
   readonly placeholders: Placeholders;
   /** What exists, for the judging of deletions. */
   readonly topics: Pick<UpstreamTopics, 'learns'>;
@@ -28,7 +28,7 @@ const LOADING = errorCode('COORDINATOR_LOAD_IN_PROGRESS');
  *
  * Source: wire.md key 47, 4.10; topology-and-admin 13.
  */
-export function offsetDeleteHandler(parts: OffsetDeleteParts): Handler {
+export function offsetDeleteHandler(parts: OffsetDeleteDependencies): Handler {
   const { passOn, coordinator } = parts;
   return (request) =>
     passOn.inOrder(request, async (passedOn) => {
@@ -48,13 +48,13 @@ export function offsetDeleteHandler(parts: OffsetDeleteParts): Handler {
 }
 
 async function deleteOfStreamsGroup(
-  { coordinator, passOn, placeholders, topics: known }: OffsetDeleteParts,
+  { coordinator, passOn, placeholders, topics: known }: OffsetDeleteDependencies,
   { apiVersion, connection }: IncomingRequest,
   { groupId, topics }: Body,
 ): Promise<ResponseInput<'OffsetDelete'>> {
   // What is to be deleted is mostly of topics that no topology reads: nobody looked at those.
   if (!(await known.learns(topics.map(({ name }) => name)))) return { errorCode: LOADING };
-  const verdict = await coordinator().judgeOffsetDelete({
+  const verdict = await coordinator().validateOffsetDelete({
     groupId,
     topics: topics.map(({ name, partitions }) => ({
       name,
@@ -71,7 +71,7 @@ async function deleteOfStreamsGroup(
   return answerOf(verdict, codesOf(answer));
 }
 
-function acceptedOf({ topics }: OffsetDeleteAnswer): Body['topics'] {
+function acceptedOf({ topics }: OffsetDeleteResponse): Body['topics'] {
   return topics
     .map(({ name, partitions }) => ({
       name,
@@ -94,7 +94,7 @@ function codesOf({ topics }: ResponseOf<'OffsetDelete'>): ReadonlyMap<string, nu
 }
 
 function answerOf(
-  { topics }: OffsetDeleteAnswer,
+  { topics }: OffsetDeleteResponse,
   upstream: ReadonlyMap<string, number>,
 ): ResponseInput<'OffsetDelete'> {
   return {

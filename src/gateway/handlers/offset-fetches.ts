@@ -6,13 +6,13 @@ import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { KeyedLocks } from '../placeholder/keyed-locks.ts';
-import type { PassOn } from '../proxy/forward.ts';
+import type { Forwarder } from '../proxy/forward.ts';
 import { clientsError } from './commit-errors.ts';
 import { partitionKey } from './offset-commits.ts';
 
-export type OffsetFetchParts = {
+export type OffsetFetchDependencies = {
   readonly coordinator: () => GroupCoordinator;
-  readonly passOn: PassOn;
+  readonly passOn: Forwarder;
   /** Partitions under a commit: see offset-commits.ts. */
   readonly locks: KeyedLocks;
 };
@@ -48,7 +48,7 @@ const NO_OFFSET = { committedOffset: -1n, committedLeaderEpoch: -1, metadata: ''
  *
  * Source: wire.md key 9, 4.10; topology-and-admin 13.4.
  */
-export function offsetFetchHandler(parts: OffsetFetchParts): Handler {
+export function offsetFetchHandler(parts: OffsetFetchDependencies): Handler {
   const { passOn } = parts;
   return (request) =>
     passOn.inOrder(request, async (passedOn) => {
@@ -71,7 +71,7 @@ export function offsetFetchHandler(parts: OffsetFetchParts): Handler {
 }
 
 async function judge(
-  { coordinator, locks }: OffsetFetchParts,
+  { coordinator, locks }: OffsetFetchDependencies,
   group: Group,
   requireStable: boolean,
 ): Promise<Judged> {
@@ -83,7 +83,7 @@ async function judge(
     name,
     partitions,
   }));
-  const verdict = await coordinator().judgeFetch({
+  const verdict = await coordinator().validateFetch({
     groupId,
     memberId,
     memberEpoch,
@@ -95,7 +95,7 @@ async function judge(
 
 /** Asks upstream for the groups that were not refused. */
 async function fetchUpstream(
-  { passOn }: OffsetFetchParts,
+  { passOn }: OffsetFetchDependencies,
   request: IncomingRequest,
   { requireStable }: Body,
   judged: readonly Judged[],

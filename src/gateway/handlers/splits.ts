@@ -1,6 +1,6 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import { decodeBody } from '../../server/answering.ts';
-import type { Answer, Handler, IncomingRequest } from '../../server/dispatch.ts';
+import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import type { ClusterMap } from '../../upstream/cluster-map.ts';
 import type { UpstreamPool } from '../../upstream/pool.ts';
 import type {
@@ -14,12 +14,12 @@ import { apis } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
-import type { PassOn } from '../proxy/forward.ts';
-import { answerLocally } from '../proxy/local-response.ts';
+import type { Forwarder } from '../proxy/forward.ts';
+import { respondLocally } from '../proxy/local-response.ts';
 
-export type SplitParts = {
+export type SplitDependencies = {
   readonly coordinator: () => GroupCoordinator;
-  readonly passOn: PassOn;
+  readonly passOn: Forwarder;
   readonly pool: UpstreamPool;
   readonly clusterMap: ClusterMap;
   readonly placeholders: Placeholders;
@@ -48,9 +48,9 @@ const GONE: readonly number[] = [errorCode('NONE'), errorCode('GROUP_ID_NOT_FOUN
  * Source: wire.md 4.4.
  */
 export class Splits {
-  private readonly parts: SplitParts;
+  private readonly parts: SplitDependencies;
 
-  constructor(parts: SplitParts) {
+  constructor(parts: SplitDependencies) {
     this.parts = parts;
   }
 
@@ -85,7 +85,10 @@ export class Splits {
   >(name: N, split: Split<N, Q, A>): readonly [number, Handler] {
     const { passOn } = this.parts;
     const local = this.localHandler(name);
-    const handle = async (request: IncomingRequest, passedOn: () => void): Promise<Answer> => {
+    const handle = async (
+      request: IncomingRequest,
+      passedOn: () => void,
+    ): Promise<HandlerResult> => {
       const { apiVersion, correlationId, connection } = request;
       const body = decodeBody(name, request);
       const items = body[split.items] as readonly ItemOf<RequestOf<N>[Q]>[];
@@ -103,7 +106,7 @@ export class Splits {
       const asked = passOn.link(connection).request(name, part(false), apiVersion);
       passedOn();
       const [ours, theirs] = await Promise.all([
-        answerLocally(local, name, request, part(true)),
+        respondLocally(local, name, request, part(true)),
         asked,
       ]);
       const answers = [ours, theirs].flatMap((answer) => answer[split.answers] as unknown[]);
@@ -120,7 +123,7 @@ export class Splits {
     name: N,
     answer: (request: IncomingRequest, body: RequestOf<N>) => Promise<ResponseInput<N>>,
   ): readonly [number, Handler] {
-    const handle = async (request: IncomingRequest): Promise<Answer> => {
+    const handle = async (request: IncomingRequest): Promise<HandlerResult> => {
       const { apiVersion, correlationId } = request;
       const body = decodeBody(name, request);
       return encodeResponseFrame(name, apiVersion, correlationId, await answer(request, body));
@@ -140,7 +143,7 @@ export class Splits {
     const { nodeId } = request.connection.listener;
     const isTheOne = nodeId === 'bootstrap' || nodeId === (clusterMap.aliveIds[0] ?? nodeId);
     const [ours, theirs] = await Promise.all([
-      answerLocally(this.localHandler('ListGroups'), 'ListGroups', request, body),
+      respondLocally(this.localHandler('ListGroups'), 'ListGroups', request, body),
       this.groupsUpstream(request, body),
     ]);
     const streams = new Set(coordinator().groupIds());
@@ -209,7 +212,7 @@ export class Splits {
   ): Promise<ResponseOf<'DeleteGroups'>['results']> {
     const { coordinator, placeholders, pool } = this.parts;
     const deleteHere = async () =>
-      answerLocally(this.localHandler('DeleteGroups'), 'DeleteGroups', request, {
+      respondLocally(this.localHandler('DeleteGroups'), 'DeleteGroups', request, {
         groupsNames: [groupId],
       });
     const { state } = await coordinator().streamsGroup(groupId);

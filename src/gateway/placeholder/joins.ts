@@ -14,7 +14,7 @@ export type JoinOutcome =
   | { readonly hold: 'joined'; readonly identity: Identity }
   | { readonly hold: 'conflict' | 'forbidden' | 'unavailable'; readonly reason: string };
 
-export type ShadowJoinsParts = {
+export type ShadowJoinsDependencies = {
   readonly pool: UpstreamPool;
   readonly clock: Clock;
   readonly log: Log;
@@ -57,13 +57,13 @@ const CONFLICTS: readonly number[] = [
  * Source: wire.md 4.9, 4.10; coordination JOIN-3.
  */
 export class ShadowJoins {
-  private readonly parts: ShadowJoinsParts;
+  private readonly parts: ShadowJoinsDependencies;
   private readonly waiting: (() => void)[] = [];
   private underWay = 0;
   private sessionChoice = 0;
   private isClosed = false;
 
-  constructor(parts: ShadowJoinsParts) {
+  constructor(parts: ShadowJoinsDependencies) {
     this.parts = parts;
   }
 

@@ -12,7 +12,7 @@ import { beatShadowGroup, leaveShadowGroup } from './requests.ts';
 /** Whether a group upstream is held for us, see {@link JoinOutcome}; `fenced`: another gateway has taken it. */
 export type Hold = JoinOutcome['hold'] | 'fenced';
 
-export type PlaceholdersParts = {
+export type PlaceholdersDependencies = {
   readonly pool: UpstreamPool;
   readonly locks: KeyedLocks;
   readonly clock: Clock;
@@ -73,14 +73,14 @@ const FENCED = errorCode('FENCED_INSTANCE_ID');
  * Source: wire.md 4.9, 4.10; coordination JOIN-3.
  */
 export class Placeholders implements GroupWatcher {
-  private readonly parts: PlaceholdersParts;
+  private readonly parts: PlaceholdersDependencies;
   private readonly joins: ShadowJoins;
   private readonly byGroup = new Map<string, Placeholder>();
   /** Groups that have no placeholder for sure. Of other empty groups one of an earlier process may still be there. */
   private readonly tidied = new Set<string>();
   private isClosed = false;
 
-  constructor(parts: PlaceholdersParts) {
+  constructor(parts: PlaceholdersDependencies) {
     this.parts = parts;
     this.joins = new ShadowJoins(parts);
   }

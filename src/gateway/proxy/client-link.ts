@@ -6,7 +6,7 @@ import type { UpstreamPool } from '../../upstream/pool.ts';
 import { reasonOf } from '../../upstream/upstream-error.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 
-export type ClientLinkParts = {
+export type ClientLinkDependencies = {
   readonly pool: UpstreamPool;
   readonly clock: Clock;
   readonly log: Log;
@@ -40,7 +40,7 @@ export class ClientLink {
   private opening: Promise<UpstreamConnection> | undefined;
   private isWaiting = false;
 
-  constructor(client: ClientConnection, parts: ClientLinkParts) {
+  constructor(client: ClientConnection, parts: ClientLinkDependencies) {
     this.client = client;
     this.pool = parts.pool;
     this.clock = parts.clock;

@@ -1,16 +1,21 @@
-import { within } from '../../lib/with-timeout.ts';
+import { withTimeout } from '../../lib/with-timeout.ts';
 import { decodeBody, reply } from '../../server/answering.ts';
-import type { Answer, ClientConnection, Handler, IncomingRequest } from '../../server/dispatch.ts';
+import type {
+  ClientConnection,
+  Handler,
+  HandlerResult,
+  IncomingRequest,
+} from '../../server/dispatch.ts';
 import type { ClusterMap } from '../../upstream/cluster-map.ts';
 import { UpstreamError, undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { ClientLinkParts } from './client-link.ts';
+import type { ClientLinkDependencies } from './client-link.ts';
 import { ClientLink } from './client-link.ts';
 import { readPrefix } from './request-prefix.ts';
 import type { RewrittenApi } from './rewrite.ts';
 import { rewriteAnswer } from './rewrite.ts';
 
-export type PassOnParts = ClientLinkParts & { readonly clusterMap: ClusterMap };
+export type PassOnDependencies = ClientLinkDependencies & { readonly clusterMap: ClusterMap };
 
 const LENGTH_BYTES = 4;
 const BROKERS = 1;
@@ -28,11 +33,11 @@ const PRODUCE_TRANSACTIONAL_SINCE = 3;
  *
  * Source: wire.md 4.4, 4.5.
  */
-export class PassOn {
-  private readonly parts: PassOnParts;
+export class Forwarder {
+  private readonly parts: PassOnDependencies;
   private readonly links = new WeakMap<ClientConnection, ClientLink>();
 
-  constructor(parts: PassOnParts) {
+  constructor(parts: PassOnDependencies) {
     this.parts = parts;
   }
 
@@ -46,7 +51,7 @@ export class PassOn {
   }
 
   /** Turns a failure upstream into the end of the client's connection. */
-  async closing(request: IncomingRequest, work: Promise<Answer>): Promise<Answer> {
+  async closing(request: IncomingRequest, work: Promise<HandlerResult>): Promise<HandlerResult> {
     try {
       return await work;
     } catch (error) {
@@ -62,8 +67,8 @@ export class PassOn {
    */
   async inOrder(
     request: IncomingRequest,
-    work: (passedOn: () => void) => Promise<Answer>,
-  ): Promise<Answer> {
+    work: (passedOn: () => void) => Promise<HandlerResult>,
+  ): Promise<HandlerResult> {
     let passedOn = (): void => undefined;
     const gate = new Promise<void>((resolve) => {
       passedOn = resolve;
@@ -143,7 +148,7 @@ export class PassOn {
   private coordinatorHere(
     request: IncomingRequest,
     isStreamsGroup: (groupId: string) => boolean,
-  ): Answer | undefined {
+  ): HandlerResult | undefined {
     const body = decodeBody('FindCoordinator', request);
     const isBatched = request.apiVersion >= COORDINATOR_KEYS_SINCE;
     const keys = isBatched ? body.coordinatorKeys : [body.key];
@@ -155,10 +160,15 @@ export class PassOn {
   }
 
   /** Upstream's answer, or the one that is known if upstream is away or slow. */
-  private async orKnown(forwarded: Promise<Answer>, known: Answer): Promise<Answer> {
-    const answer = await within(this.parts.clock, FIND_COORDINATOR_PATIENCE_MS, forwarded).catch(
-      undefinedIfUnreachable,
-    );
+  private async orKnown(
+    forwarded: Promise<HandlerResult>,
+    known: HandlerResult,
+  ): Promise<HandlerResult> {
+    const answer = await withTimeout(
+      this.parts.clock,
+      FIND_COORDINATOR_PATIENCE_MS,
+      forwarded,
+    ).catch(undefinedIfUnreachable);
     return answer ?? known;
   }
 
@@ -171,14 +181,14 @@ export class PassOn {
   }
 
   /** The answer as it came, with its length in front. */
-  async forwarded(request: IncomingRequest): Promise<Answer> {
+  async forwarded(request: IncomingRequest): Promise<HandlerResult> {
     return framed(await this.link(request.connection).forward(request));
   }
 
   private async forwardedAndRewritten(
     name: RewrittenApi,
     request: IncomingRequest,
-  ): Promise<Answer> {
+  ): Promise<HandlerResult> {
     const answer = await this.link(request.connection).forward(request);
     const { clusterMap } = this.parts;
     return (await rewriteAnswer(name, request.apiVersion, answer, clusterMap)) ?? framed(answer);

@@ -1,5 +1,5 @@
 import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
-import { decodeAnswer } from '../../upstream/decode-response.ts';
+import { decodeResponseFrame } from '../../upstream/decode-response.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 import { decodeRequestHeader, encodeRequestFrame } from '../../wire/headers.ts';
 
@@ -10,7 +10,7 @@ const LENGTH_BYTES = 4;
  *
  * @throws Error when the handler gives no answer.
  */
-export async function answerLocally<N extends ApiName>(
+export async function respondLocally<N extends ApiName>(
   handler: Handler,
   name: N,
   request: IncomingRequest,
@@ -24,5 +24,5 @@ export async function answerLocally<N extends ApiName>(
   if (typeof answer === 'string') throw new Error(`No answer to ${name} from its handler`);
   const whole = Buffer.isBuffer(answer) ? answer : Buffer.concat([...answer]);
   const response = whole.subarray(LENGTH_BYTES);
-  return decodeAnswer(name, apiVersion, response).body;
+  return decodeResponseFrame(name, apiVersion, response).body;
 }

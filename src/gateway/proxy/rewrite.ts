@@ -1,6 +1,6 @@
 import type { ClusterMap } from '../../upstream/cluster-map.ts';
 import type { Address } from '../../upstream/connection.ts';
-import { decodeAnswer } from '../../upstream/decode-response.ts';
+import { decodeResponseFrame } from '../../upstream/decode-response.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import type { ApiName, ResponseOf } from '../../wire/apis.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
@@ -47,7 +47,7 @@ export async function rewriteAnswer<N extends RewrittenApi>(
   clusterMap: ClusterMap,
 ): Promise<Buffer | undefined> {
   if (name === 'Produce' && version < PRODUCE_ENDPOINTS_SINCE) return undefined;
-  const { correlationId, body } = decodeAnswer(name, version, answer);
+  const { correlationId, body } = decodeResponseFrame(name, version, answer);
   const rewriter: Rewriters[N] = rewriters[name];
   const rewritten = await rewriter(body, clusterMap);
   if (rewritten === body) return undefined;

@@ -1,7 +1,7 @@
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-dependencies.ts';
+import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { ConfigResources, Outcome } from '../ports.ts';
 import type { ConfigKind } from './config-resources.ts';
 import {
@@ -12,7 +12,7 @@ import {
   unknownResource,
 } from './config-resources.ts';
 
-type Parts = Pick<HandlerParts, 'configs' | 'authorizer'>;
+type Parts = Pick<HandlerDependencies, 'configs' | 'authorizer'>;
 type ResourceToAlter = RequestOf<'IncrementalAlterConfigs'>['resources'][number];
 type Step = ResourceToAlter['configs'][number];
 type Named = { readonly resourceType: number; readonly resourceName: string };
@@ -34,7 +34,7 @@ const SUBTRACT = 3;
  *
  * Source: records-and-configs GC-2 to GC-4, GC-8; wire.md key 44.
  */
-export function answerIncrementalAlterConfigs(parts: Parts): Answering<'IncrementalAlterConfigs'> {
+export function handleIncrementalAlterConfigs(parts: Parts): Answering<'IncrementalAlterConfigs'> {
   return async ({ resources, validateOnly }, { connection: { principal } }) => {
     const responses = await alterAll(parts, principal, resources, (resource, { kind, stored }) => {
       const changes = changesOf(resource, kind, stored);
@@ -51,7 +51,7 @@ export function answerIncrementalAlterConfigs(parts: Parts): Answering<'Incremen
  *
  * Source: wire.md key 33; records-and-configs GC-2.
  */
-export function answerAlterConfigs(parts: Parts): Answering<'AlterConfigs'> {
+export function handleAlterConfigs(parts: Parts): Answering<'AlterConfigs'> {
   return async ({ resources, validateOnly }, { connection: { principal } }) => {
     const responses = await alterAll(parts, principal, resources, (resource, { stored }) => {
       const { resourceName: name, configs } = resource;

@@ -2,7 +2,7 @@ import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-dependencies.ts';
+import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { ConfigEntry, ConfigSource, ConfigType, Outcome } from '../ports.ts';
 import {
   configKind,
@@ -13,7 +13,7 @@ import {
   unknownResource,
 } from './config-resources.ts';
 
-type Parts = Pick<HandlerParts, 'configs' | 'authorizer'>;
+type Parts = Pick<HandlerDependencies, 'configs' | 'authorizer'>;
 type Request = RequestOf<'DescribeConfigs'>;
 type ResourceAsked = Request['resources'][number];
 type ResourceAnswered = NonNullable<ResponseInput<'DescribeConfigs'>['results']>[number];
@@ -51,7 +51,7 @@ export function configSourceCode(source: ConfigSource): number {
  *
  * Source: records-and-configs 8, GC-7, GC-8; wire.md key 32.
  */
-export function answerDescribeConfigs({
+export function handleDescribeConfigs({
   configs,
   authorizer,
 }: Parts): Answering<'DescribeConfigs'> {
@@ -117,8 +117,8 @@ const FIRST_WITH_TYPES = 1;
  *
  * Source: GC-9; wire.md key 74.
  */
-export function answerListConfigResources(
-  parts: Pick<HandlerParts, 'configs' | 'catalogue' | 'identity' | 'authorizer'>,
+export function handleListConfigResources(
+  parts: Pick<HandlerDependencies, 'configs' | 'catalogue' | 'identity' | 'authorizer'>,
 ): Answering<'ListConfigResources'> {
   const { configs, catalogue, identity, authorizer } = parts;
 

@@ -4,7 +4,7 @@ import type { ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-dependencies.ts';
+import type { HandlerDependencies } from '../handler-dependencies.ts';
 
 type Entry = NonNullable<ResponseInput<'StreamsGroupDescribe'>['groups']>[number];
 
@@ -18,8 +18,8 @@ const FIRST_WITH_DESCRIPTION = 1;
  *
  * Source: topology-and-admin 12, 16.8.
  */
-export function answerDescribe(
-  parts: Pick<HandlerParts, 'coordinator' | 'authorizer' | 'streamsEnabled'>,
+export function handleDescribe(
+  parts: Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'streamsEnabled'>,
 ): Answering<'StreamsGroupDescribe'> {
   const { coordinator, authorizer, streamsEnabled } = parts;
 
@@ -87,8 +87,8 @@ function mentions({ subtopologies }: DescribedTopology): string[] {
  *
  * Source: topology-and-admin 16.7, steps 1 and 3.
  */
-export function answerTopologyDescription(
-  parts: Pick<HandlerParts, 'authorizer' | 'streamsEnabled'>,
+export function handleTopologyDescription(
+  parts: Pick<HandlerDependencies, 'authorizer' | 'streamsEnabled'>,
 ): Answering<'StreamsGroupTopologyDescriptionUpdate'> {
   const { authorizer, streamsEnabled } = parts;
   return ({ groupId }, { connection }) => {

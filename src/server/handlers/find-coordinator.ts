@@ -3,7 +3,7 @@ import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
 import type { IncomingRequest } from '../dispatch.ts';
-import type { HandlerParts } from '../handler-dependencies.ts';
+import type { HandlerDependencies } from '../handler-dependencies.ts';
 
 type Coordinator = NonNullable<ResponseInput<'FindCoordinator'>['coordinators']>[number];
 
@@ -18,10 +18,10 @@ const FIRST_WITH_KEYS = 4;
  *
  * Source: wire.md key 10; topology-and-admin 13, 18.
  */
-export function answerFindCoordinator({
+export function handleFindCoordinator({
   identity,
   authorizer,
-}: Pick<HandlerParts, 'identity' | 'authorizer'>): Answering<'FindCoordinator'> {
+}: Pick<HandlerDependencies, 'identity' | 'authorizer'>): Answering<'FindCoordinator'> {
   return (request, incoming) => {
     const { apiVersion } = incoming;
     if (apiVersion >= FIRST_WITH_KEYS) {

@@ -4,9 +4,9 @@ import { authorizedOperations, CLUSTER_RESOURCE, NOT_ASKED } from '../../securit
 import type { ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-dependencies.ts';
+import type { HandlerDependencies } from '../handler-dependencies.ts';
 
-type Parts = Pick<HandlerParts, 'coordinator' | 'authorizer'>;
+type Parts = Pick<HandlerDependencies, 'coordinator' | 'authorizer'>;
 type ClassicEntry = NonNullable<ResponseInput<'DescribeGroups'>['groups']>[number];
 
 /** DescribeGroups says that a group is not there, rather than showing it dead, from this version on. */
@@ -14,7 +14,7 @@ const FIRST_WITH_NOT_FOUND = 6;
 const FIRST_WITH_DELETION_FAILED = 3;
 
 /** Answers ListGroups, as of the last commit. Source: topology-and-admin 13.1. */
-export function answerListGroups({ coordinator, authorizer }: Parts): Answering<'ListGroups'> {
+export function handleListGroups({ coordinator, authorizer }: Parts): Answering<'ListGroups'> {
   return async ({ statesFilter, typesFilter }, { connection: { principal } }) => {
     const { error, groups } = await coordinator.list({ states: statesFilter, types: typesFilter });
     const seesAll = authorizer.allows(principal, 'DESCRIBE', 'CLUSTER', CLUSTER_RESOURCE);
@@ -31,7 +31,7 @@ export function answerListGroups({ coordinator, authorizer }: Parts): Answering<
  *
  * Source: topology-and-admin 13; wire.md key 15.
  */
-export function answerDescribeGroups(parts: Parts): Answering<'DescribeGroups'> {
+export function handleDescribeGroups(parts: Parts): Answering<'DescribeGroups'> {
   const { coordinator, authorizer } = parts;
   return async (request, { apiVersion, connection: { principal } }) => {
     const { error, groups } = await coordinator.list({ states: [], types: ['classic'] });
@@ -73,7 +73,7 @@ function classicEntry(groupId: string, { error, group, apiVersion }: Found): Cla
 }
 
 /** Answers DeleteGroups; one id twice is answered once. Source: topology-and-admin 13, 16.7a. */
-export function answerDeleteGroups({ coordinator, authorizer }: Parts): Answering<'DeleteGroups'> {
+export function handleDeleteGroups({ coordinator, authorizer }: Parts): Answering<'DeleteGroups'> {
   return async ({ groupsNames }, { apiVersion, connection: { principal } }) => {
     const ids = [...new Set(groupsNames)];
     const mayDelete = (id: string) => authorizer.allows(principal, 'DELETE', 'GROUP', id);

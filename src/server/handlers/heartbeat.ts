@@ -1,18 +1,18 @@
-import { Refusal } from '../../../machines/model/errors.ts';
+import { ApiError } from '../../../machines/model/errors.ts';
 import type { PatternSearch } from '../../../machines/model/patterns.ts';
 import type { Behaviour } from '../../../machines/model/profile.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import type {
   Client,
   EndpointToPartitions,
-  HeartbeatAnswer,
+  HeartbeatResponse,
   StatusName,
 } from '../../../machines/state/commands.ts';
 import { hasPatterns, patternsOf } from '../../../machines/topology/resolve-topology.ts';
 import {
   mentionedTopics,
-  refuseIllegalTopics,
   requiredTopics,
+  validateTopicNames,
 } from '../../../machines/topology/topology.ts';
 import { type Authorizer, allowAll, CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
@@ -20,13 +20,13 @@ import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
 import type { IncomingRequest } from '../dispatch.ts';
-import type { HandlerParts } from '../handler-dependencies.ts';
+import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { toldOnce } from '../told-once.ts';
 
 type Response = ResponseInput<'StreamsGroupHeartbeat'>;
 
-export type HeartbeatParts = Pick<
-  HandlerParts,
+export type HeartbeatDependencies = Pick<
+  HandlerDependencies,
   'coordinator' | 'topics' | 'patterns' | 'authorizer' | 'behaviour' | 'streamsEnabled' | 'log'
 >;
 
@@ -53,7 +53,7 @@ const NO_STATUSES: NonNullable<Response['status']> = [];
  *
  * Source: REQ-1 to REQ-4, A-1 to A-5; wire.md key 88 and 6.2.
  */
-export function answerHeartbeat(parts: HeartbeatParts): Answering<'StreamsGroupHeartbeat'> {
+export function handleHeartbeat(parts: HeartbeatDependencies): Answering<'StreamsGroupHeartbeat'> {
   const { coordinator, topics, authorizer, behaviour, streamsEnabled, log } = parts;
 
   return (request, incoming) => {
@@ -70,7 +70,7 @@ export function answerHeartbeat(parts: HeartbeatParts): Answering<'StreamsGroupH
         authorizer === allowAll ? undefined : rightToCreate(authorizer, connection.principal),
     };
 
-    const respond = (answer: HeartbeatAnswer) => {
+    const respond = (answer: HeartbeatResponse) => {
       const shown = filterEndpoints(answer, parts, connection.principal);
       return heartbeatResponse(shown, apiVersion, behaviour);
     };
@@ -117,7 +117,7 @@ function rightToCreate(authorizer: Authorizer, principal: string): Client['mayNo
 /** What the source topic patterns of a topology stand for; undefined when it has none, or none are taken (R-9). */
 function searchPatterns(
   topology: Topology,
-  { patterns, behaviour }: HeartbeatParts,
+  { patterns, behaviour }: HeartbeatDependencies,
 ): Promise<PatternSearch> | undefined {
   if (!behaviour.resolveSourceTopicRegex || !hasPatterns(topology)) return undefined;
   return patterns.search(patternsOf(topology));
@@ -130,9 +130,9 @@ function judgeTopics(
   { connection }: IncomingRequest,
 ): Response | undefined {
   try {
-    refuseIllegalTopics(topology);
+    validateTopicNames(topology);
   } catch (error) {
-    if (error instanceof Refusal) return refused(error.error, error.text);
+    if (error instanceof ApiError) return refused(error.error, error.text);
     throw error;
   }
   const isAllowed = mentionedTopics(topology).every((name) =>
@@ -143,10 +143,10 @@ function judgeTopics(
 
 /** Leaves out topics that this principal may not see now, though the map is one for all members (I-12). */
 function filterEndpoints(
-  answer: HeartbeatAnswer,
-  { authorizer, behaviour }: HeartbeatParts,
+  answer: HeartbeatResponse,
+  { authorizer, behaviour }: HeartbeatDependencies,
   principal: string,
-): HeartbeatAnswer {
+): HeartbeatResponse {
   const { partitionsByUserEndpoint } = answer;
   // The profile that merges endpoints is the one that filters them (X26).
   if (partitionsByUserEndpoint === null || !behaviour.mergeEndpoints) return answer;
@@ -174,7 +174,7 @@ export function refused(error: WireErrorName, message: string | null): Response 
  * always puts 0 (X25); version 1 has it as int64 behind, and says whether a topology description is wanted.
  */
 export function heartbeatResponse(
-  answer: HeartbeatAnswer,
+  answer: HeartbeatResponse,
   apiVersion: number,
   behaviour: Pick<Behaviour, 'recoveryLagInVersion0'>,
 ): Response {
@@ -209,7 +209,7 @@ function legacyLag(lag: bigint): number {
   return Number(lag > INT32_MAX ? INT32_MAX : lag);
 }
 
-function wireStatus({ status, detail }: HeartbeatAnswer['statuses'][number]) {
+function wireStatus({ status, detail }: HeartbeatResponse['statuses'][number]) {
   return { statusCode: STATUS_CODES[status], statusDetail: detail };
 }
 
@@ -220,7 +220,7 @@ const JOIN_EPOCH = 0;
  * application joins it well and then cannot fetch.
  */
 export function warnOfNoData(
-  log: HandlerParts['log'],
+  log: HandlerDependencies['log'],
   answer: Answering<'StreamsGroupHeartbeat'>,
 ): Answering<'StreamsGroupHeartbeat'> {
   const tell = toldOnce(

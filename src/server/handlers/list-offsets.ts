@@ -1,9 +1,9 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import type { PartitionsAsked } from '../../../machines/state/commands.ts';
+import type { RequestedPartitions } from '../../../machines/state/commands.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-dependencies.ts';
+import type { HandlerDependencies } from '../handler-dependencies.ts';
 
 type TopicAsked = RequestOf<'ListOffsets'>['topics'][number];
 type PartitionAsked = TopicAsked['partitions'][number];
@@ -24,8 +24,8 @@ const FIRST_WITH_LEADER_EPOCH = 4;
  *
  * Source: wire.md key 2.
  */
-export function answerListOffsets(
-  parts: Pick<HandlerParts, 'coordinator' | 'catalogue' | 'authorizer'>,
+export function handleListOffsets(
+  parts: Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>,
 ): Answering<'ListOffsets'> {
   const { coordinator, catalogue, authorizer } = parts;
 
@@ -77,9 +77,9 @@ function endKey(topic: string, partition: number): string {
 
 async function furthestCommits(
   coordinator: GroupCoordinator,
-  topics: readonly PartitionsAsked[],
+  topics: readonly RequestedPartitions[],
 ): Promise<Ends> {
-  const furthest = await coordinator.furthestOffsets(topics);
+  const furthest = await coordinator.maxOffsets(topics);
   return new Map(
     topics.flatMap(({ name, partitions }, topicAt) =>
       partitions.map((partition, at): [string, bigint] => {

@@ -6,10 +6,10 @@ import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-dependencies.ts';
+import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { CatalogueTopic } from '../ports.ts';
 
-type Parts = Pick<HandlerParts, 'catalogue' | 'identity' | 'authorizer'>;
+type Parts = Pick<HandlerDependencies, 'catalogue' | 'identity' | 'authorizer'>;
 type TopicAsked = NonNullable<RequestOf<'Metadata'>['topics']>[number];
 type TopicAnswered = NonNullable<ResponseInput<'Metadata'>['topics']>[number];
 type DescribedTopic = NonNullable<ResponseInput<'DescribeTopicPartitions'>['topics']>[number];
@@ -28,7 +28,7 @@ const LEGAL_NAME = /^(?!\.{1,2}$)[A-Za-z0-9._-]{1,249}$/;
  *
  * Source: wire.md key 3, 6.5.
  */
-export function answerMetadata(parts: Parts): Answering<'Metadata'> {
+export function handleMetadata(parts: Parts): Answering<'Metadata'> {
   const { catalogue, identity, authorizer } = parts;
 
   return (request, { apiVersion, connection }) => {
@@ -116,7 +116,7 @@ const PARTITIONS_AT_A_TIME_MAX = 2_000;
  *
  * Source: wire.md key 75, 6.5.
  */
-export function answerDescribeTopicPartitions(parts: Parts): Answering<'DescribeTopicPartitions'> {
+export function handleDescribeTopicPartitions(parts: Parts): Answering<'DescribeTopicPartitions'> {
   const { catalogue, identity, authorizer } = parts;
 
   return (request, { connection: { principal } }) => {
@@ -165,10 +165,10 @@ const BROKERS = 1;
 const CONTROLLERS = 2;
 
 /** Answers DescribeCluster: this node, which is its own controller. Source: wire.md key 60. */
-export function answerDescribeCluster({
+export function handleDescribeCluster({
   identity,
   authorizer,
-}: Pick<HandlerParts, 'identity' | 'authorizer'>): Answering<'DescribeCluster'> {
+}: Pick<HandlerDependencies, 'identity' | 'authorizer'>): Answering<'DescribeCluster'> {
   return (request, { connection: { principal, listener } }) => {
     const { clusterId, nodeId } = identity;
     const { endpointType } = request;

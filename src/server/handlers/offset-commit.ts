@@ -4,7 +4,7 @@ import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-dependencies.ts';
+import type { HandlerDependencies } from '../handler-dependencies.ts';
 
 type TopicAsked = RequestOf<'OffsetCommit'>['topics'][number];
 type TopicAnswered = NonNullable<ResponseInput<'OffsetCommit'>['topics']>[number];
@@ -20,8 +20,8 @@ const BY_THE_SETTINGS = -1n;
  *
  * Source: topology-and-admin 13.2, 18; wire.md key 8.
  */
-export function answerOffsetCommit(
-  parts: Pick<HandlerParts, 'coordinator' | 'catalogue' | 'authorizer'>,
+export function handleOffsetCommit(
+  parts: Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>,
 ): Answering<'OffsetCommit'> {
   const { coordinator, catalogue, authorizer } = parts;
 

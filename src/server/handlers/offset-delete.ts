@@ -2,7 +2,7 @@ import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-dependencies.ts';
+import type { HandlerDependencies } from '../handler-dependencies.ts';
 
 type TopicAsked = RequestOf<'OffsetDelete'>['topics'][number];
 type TopicAnswered = NonNullable<ResponseInput<'OffsetDelete'>['topics']>[number];
@@ -13,8 +13,8 @@ type TopicAnswered = NonNullable<ResponseInput<'OffsetDelete'>['topics']>[number
  *
  * Source: topology-and-admin 13, 18; wire.md key 47.
  */
-export function answerOffsetDelete(
-  parts: Pick<HandlerParts, 'coordinator' | 'catalogue' | 'authorizer'>,
+export function handleOffsetDelete(
+  parts: Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>,
 ): Answering<'OffsetDelete'> {
   const { coordinator, catalogue, authorizer } = parts;
 

@@ -1,12 +1,12 @@
-import type { OffsetFetchAnswer } from '../../../machines/state/commands.ts';
+import type { OffsetFetchResponse } from '../../../machines/state/commands.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-dependencies.ts';
+import type { HandlerDependencies } from '../handler-dependencies.ts';
 
-type Parts = Pick<HandlerParts, 'coordinator' | 'catalogue' | 'authorizer'>;
+type Parts = Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>;
 type GroupAsked = RequestOf<'OffsetFetch'>['groups'][number];
 type TopicAsked = NonNullable<GroupAsked['topics']>[number];
 type GroupAnswered = NonNullable<ResponseInput<'OffsetFetch'>['groups']>[number];
@@ -23,7 +23,7 @@ const FIRST_BY_ID = 10;
  *
  * Source: topology-and-admin 13.4, 18; wire.md key 9.
  */
-export function answerOffsetFetch(parts: Parts): Answering<'OffsetFetch'> {
+export function handleOffsetFetch(parts: Parts): Answering<'OffsetFetch'> {
   return async (request, { apiVersion, connection: { principal } }) => {
     const options = { apiVersion, principal, stable: request.requireStable };
     if (apiVersion >= FIRST_WITH_GROUPS) {
@@ -111,7 +111,7 @@ async function fetchGroup(
   }
 }
 
-type FetchedTopic = OffsetFetchAnswer['topics'][number];
+type FetchedTopic = OffsetFetchResponse['topics'][number];
 
 /** A topic that is asked for twice has its partitions answered where they were asked for. */
 function inOrder(asked: TopicAsked, fetched: FetchedTopic): PartitionAnswered[] {

@@ -2,10 +2,10 @@ import type { ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-dependencies.ts';
+import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { toldOnce } from '../told-once.ts';
 
-type Parts = Pick<HandlerParts, 'coordinator' | 'authorizer' | 'log'>;
+type Parts = Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'log'>;
 type OtherDescribe = 'ConsumerGroupDescribe' | 'ShareGroupDescribe';
 type OtherHeartbeat = 'ConsumerGroupHeartbeat' | 'ShareGroupHeartbeat';
 
@@ -25,7 +25,7 @@ const PROTOCOL_NAMED_SINCE = 5;
  *
  * Source: topology-and-admin 13, O-3; coordination MEM-2.
  */
-export function answerJoinGroup(parts: Parts): Answering<'JoinGroup'> {
+export function handleJoinGroup(parts: Parts): Answering<'JoinGroup'> {
   const tell = toldOnce(parts.log, TURNED_AWAY);
   return async ({ groupId, memberId }, { apiVersion, clientId, connection: { principal } }) => {
     const { error, state } = await lookUpClassic(parts, principal, groupId);
@@ -47,7 +47,7 @@ export function answerJoinGroup(parts: Parts): Answering<'JoinGroup'> {
  *
  * Source: topology-and-admin 13.
  */
-export function answerSyncGroup(parts: Parts): Answering<'SyncGroup'> {
+export function handleSyncGroup(parts: Parts): Answering<'SyncGroup'> {
   return async (request, { apiVersion, connection: { principal } }) => {
     const { groupId, protocolType, protocolName } = request;
     const namesNone = protocolType === null || protocolName === null;
@@ -58,8 +58,8 @@ export function answerSyncGroup(parts: Parts): Answering<'SyncGroup'> {
   };
 }
 
-/** Answers Heartbeat of the classic protocol, as {@link answerSyncGroup}. Source: topology-and-admin 13. */
-export function answerClassicHeartbeat(parts: Parts): Answering<'Heartbeat'> {
+/** Answers Heartbeat of the classic protocol, as {@link handleSyncGroup}. Source: topology-and-admin 13. */
+export function handleClassicHeartbeat(parts: Parts): Answering<'Heartbeat'> {
   return async ({ groupId }, { connection: { principal } }) => ({
     errorCode: errorCode(await judgeMember(parts, principal, groupId)),
   });
@@ -70,7 +70,7 @@ export function answerClassicHeartbeat(parts: Parts): Answering<'Heartbeat'> {
  *
  * Source: topology-and-admin 13.
  */
-export function answerLeaveGroup(parts: Parts): Answering<'LeaveGroup'> {
+export function handleLeaveGroup(parts: Parts): Answering<'LeaveGroup'> {
   return async ({ groupId, members }, { apiVersion, connection: { principal } }) => {
     const error = await judgeMember(parts, principal, groupId);
     const isEach = apiVersion >= SEVERAL_LEAVE_SINCE && error === 'UNKNOWN_MEMBER_ID';
@@ -91,7 +91,7 @@ export function answerLeaveGroup(parts: Parts): Answering<'LeaveGroup'> {
  *
  * Source: topology-and-admin 13; coordination MEM-2.
  */
-export function answerOtherHeartbeat(parts: Parts): Answering<OtherHeartbeat> {
+export function handleOtherHeartbeat(parts: Parts): Answering<OtherHeartbeat> {
   const tell = toldOnce(parts.log, TURNED_AWAY);
   return async ({ groupId }, { clientId, connection: { principal } }) => {
     const { error, state } = await lookUp(parts, principal, groupId);
@@ -108,7 +108,7 @@ export function answerOtherHeartbeat(parts: Parts): Answering<OtherHeartbeat> {
 }
 
 /** Answers the description of consumer or share groups: there are none. Source: topology-and-admin 13. */
-export function answerOtherDescribe(
+export function handleOtherDescribe(
   { authorizer }: Pick<Parts, 'authorizer'>,
   kind: 'consumer' | 'share',
 ): Answering<OtherDescribe> {

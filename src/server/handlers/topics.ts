@@ -5,12 +5,12 @@ import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { Answering } from '../answering.ts';
-import type { HandlerParts } from '../handler-dependencies.ts';
+import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { CatalogueTopic, NewTopic, Outcome, TopicOutcome } from '../ports.ts';
 import { configSourceCode } from './describe-configs.ts';
 
 type Parts = Pick<
-  HandlerParts,
+  HandlerDependencies,
   'catalogue' | 'configs' | 'coordinator' | 'identity' | 'authorizer'
 >;
 type TopicToCreate = RequestOf<'CreateTopics'>['topics'][number];
@@ -25,7 +25,7 @@ const REPLICAS = 1;
 const FIRST_WITH_STATES = 6;
 
 /** Answers CreateTopics. Source: wire.md key 19. */
-export function answerCreateTopics(
+export function handleCreateTopics(
   parts: Pick<Parts, 'catalogue' | 'configs' | 'identity' | 'authorizer'>,
 ): Answering<'CreateTopics'> {
   const { catalogue, configs, identity, authorizer } = parts;
@@ -131,7 +131,7 @@ function twice(name: string): Outcome {
 }
 
 /** Answers CreatePartitions. Source: wire.md key 37. */
-export function answerCreatePartitions(
+export function handleCreatePartitions(
   parts: Pick<Parts, 'catalogue' | 'identity' | 'authorizer'>,
 ): Answering<'CreatePartitions'> {
   const { catalogue, identity, authorizer } = parts;
@@ -165,7 +165,7 @@ export function answerCreatePartitions(
 }
 
 /** Answers DeleteTopics, and has every group forget what it committed there (EX-7). Source: wire.md key 20. */
-export function answerDeleteTopics(
+export function handleDeleteTopics(
   parts: Pick<Parts, 'catalogue' | 'coordinator' | 'authorizer'>,
 ): Answering<'DeleteTopics'> {
   const { catalogue, coordinator, authorizer } = parts;
@@ -211,6 +211,6 @@ export function answerDeleteTopics(
 }
 
 /** Answers ListPartitionReassignments: with one node there are none. Source: wire.md key 46. */
-export function answerListPartitionReassignments(): Answering<'ListPartitionReassignments'> {
+export function handleListPartitionReassignments(): Answering<'ListPartitionReassignments'> {
   return () => ({ errorMessage: null });
 }

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { type Length, Mailbox } from '../../../actors/runtime/mailbox.ts';
-import { TURN_MS_MAX, Turns, type TurnTaker } from '../../../actors/runtime/scheduler.ts';
+import { type Schedulable, Scheduler, TURN_MS_MAX } from '../../../actors/runtime/scheduler.ts';
 
 /** A message that says what it costs, ms, and is told when it was taken and when its answer left. */
 type Work = {
@@ -14,13 +14,13 @@ type Work = {
 };
 
 type Coming = Work & { readonly shard: number };
-type Shard = { readonly mailbox: Mailbox<Work>; readonly taker: TurnTaker };
+type Shard = { readonly mailbox: Mailbox<Work>; readonly taker: Schedulable };
 
 /** Shards that only let time pass, on a loop that reads its sockets between turns. */
 class Loop {
   nowMs = 0;
   readonly #soon: (() => void)[] = [];
-  readonly #turns = new Turns(
+  readonly #turns = new Scheduler(
     { monotonicMs: () => this.nowMs, soon: (callback) => this.#soon.push(callback) },
     { processed: (ms) => this.turnsMs.push(ms) },
   );
@@ -39,7 +39,7 @@ class Loop {
       lineOf: ({ group }) => group,
       lengthOf: ({ length }) => length,
     });
-    const taker: TurnTaker = {
+    const taker: Schedulable = {
       waits: (length) => mailbox.has(length),
       take: (length) => {
         const work = mailbox.take(length) as Work;

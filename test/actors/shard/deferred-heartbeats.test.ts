@@ -1,13 +1,13 @@
 import { expect } from 'chai';
-import { joinBeat, someClient } from '../../support/actors/harness.ts';
+import { joinHeartbeat, someClient } from '../../support/actors/harness.ts';
 import { allFour, harnessOnFaultyLog } from '../../support/actors/harness-on-faulty-log.ts';
-import { steadyBeat } from '../../support/machines/idle-heartbeat.ts';
+import { idleHeartbeat } from '../../support/machines/idle-heartbeat.ts';
 
 describe('ShardActor: answers that wait for a run', () => {
   it('an answer waits for its run only so long, then tells of the delay (OFF-8)', async () => {
     const { made } = await harnessOnFaultyLog();
     made.assignor.hold();
-    const pending = made.router.heartbeat(joinBeat('g', 'A'), {
+    const pending = made.router.heartbeat(joinHeartbeat('g', 'A'), {
       clientId: 'c',
       clientHost: '/1',
       apiVersion: 1,
@@ -18,30 +18,30 @@ describe('ShardActor: answers that wait for a run', () => {
     expect(answer.activeTasks).to.deep.equal([]);
     made.assignor.release();
     await made.clock.settle();
-    const next = await made.beat(steadyBeat('g', 'A', answer.memberEpoch));
+    const next = await made.beat(idleHeartbeat('g', 'A', answer.memberEpoch));
     expect(next.activeTasks).to.deep.equal(allFour);
   });
 
   it('a run that fails leaves the old target and is tried again at a later heartbeat (OFF-6)', async () => {
     const { made } = await harnessOnFaultyLog({ settings: { assignmentIntervalMs: 1000 } });
     made.assignor.failNext(new Error('the thread ended'));
-    const answer = await made.beat(joinBeat('g', 'A'));
+    const answer = await made.beat(joinHeartbeat('g', 'A'));
     expect([answer.error, answer.statuses.map((each) => each.status)]).to.deep.equal([
       'NONE',
       ['ASSIGNMENT_DELAYED'],
     ]);
-    const tooSoon = await made.beat(steadyBeat('g', 'A', answer.memberEpoch));
+    const tooSoon = await made.beat(idleHeartbeat('g', 'A', answer.memberEpoch));
     expect(tooSoon.statuses.map((each) => each.status)).to.deep.equal(['ASSIGNMENT_DELAYED']);
     expect(made.assignor.runs).to.equal(1);
     await made.clock.pass(1100);
-    const later = await made.beat(steadyBeat('g', 'A', tooSoon.memberEpoch));
+    const later = await made.beat(idleHeartbeat('g', 'A', tooSoon.memberEpoch));
     expect(later.activeTasks).to.deep.equal(allFour);
   });
 
   it('a target that the log would not take is a failed run: its group is told, and there is another (OFF-6)', async () => {
     const { made, log } = await harnessOnFaultyLog({ settings: { assignmentIntervalMs: 1000 } });
     log.refuseNextTarget();
-    const answer = await made.beat(joinBeat('g', 'A'));
+    const answer = await made.beat(joinHeartbeat('g', 'A'));
     expect([answer.error, answer.statuses.map((each) => each.status)]).to.deep.equal([
       'NONE',
       ['ASSIGNMENT_DELAYED'],
@@ -50,7 +50,7 @@ describe('ShardActor: answers that wait for a run', () => {
       'Computing the target of epoch 2 failed: A batch of 9 bytes, at most 8',
     );
     await made.clock.pass(1100);
-    const later = await made.beat(steadyBeat('g', 'A', answer.memberEpoch));
+    const later = await made.beat(idleHeartbeat('g', 'A', answer.memberEpoch));
     expect(later.activeTasks).to.deep.equal(allFour);
   });
 
@@ -58,9 +58,9 @@ describe('ShardActor: answers that wait for a run', () => {
     const { made } = await harnessOnFaultyLog();
     made.assignor.hold();
     const client = { clientId: 'c', clientHost: '/1', apiVersion: 1 };
-    const first = made.router.heartbeat(joinBeat('g', 'A'), client);
+    const first = made.router.heartbeat(joinHeartbeat('g', 'A'), client);
     await made.clock.settle();
-    const second = made.router.heartbeat(joinBeat('g', 'A'), client);
+    const second = made.router.heartbeat(joinHeartbeat('g', 'A'), client);
     await made.clock.settle();
     made.assignor.release();
     const [one, two] = await made.soon(Promise.all([first, second]));
@@ -70,12 +70,12 @@ describe('ShardActor: answers that wait for a run', () => {
 
   it('a member that leaves while its answer waits is told so (OFF-8)', async () => {
     const { made } = await harnessOnFaultyLog();
-    await made.beat(joinBeat('g', 'A'));
+    await made.beat(joinHeartbeat('g', 'A'));
     made.assignor.hold();
     const client = { clientId: 'c', clientHost: '/1', apiVersion: 1 };
-    const joining = made.router.heartbeat(joinBeat('g', 'B'), client);
+    const joining = made.router.heartbeat(joinHeartbeat('g', 'B'), client);
     await made.clock.settle();
-    const left = await made.beat(steadyBeat('g', 'B', -1));
+    const left = await made.beat(idleHeartbeat('g', 'B', -1));
     expect([left.error, left.memberEpoch]).to.deep.equal(['NONE', -1]);
     expect((await made.soon(joining)).error).to.equal('UNKNOWN_MEMBER_ID');
     made.assignor.release();
@@ -87,7 +87,7 @@ describe('ShardActor: answers that wait for a run', () => {
     made.assignor.hold();
     const answered: string[] = [];
     const ask = async (memberId: string) => {
-      void made.router.heartbeat(joinBeat('g', memberId), someClient).then(() => {
+      void made.router.heartbeat(joinHeartbeat('g', memberId), someClient).then(() => {
         answered.push(memberId);
       });
       await made.clock.settle();
@@ -105,12 +105,12 @@ describe('ShardActor: answers that wait for a run', () => {
   it('the result of an earlier life of the group takes nobody his wait (OFF-2, OFF-8)', async () => {
     const { made } = await harnessOnFaultyLog();
     made.assignor.hold();
-    const earlier = made.router.heartbeat(joinBeat('g', 'A'), someClient);
+    const earlier = made.router.heartbeat(joinHeartbeat('g', 'A'), someClient);
     await made.clock.settle();
-    await made.beat(steadyBeat('g', 'A', -1));
+    await made.beat(idleHeartbeat('g', 'A', -1));
     expect((await earlier).error).to.equal('UNKNOWN_MEMBER_ID');
     await made.soon(made.router.delete(['g']));
-    const answer = made.router.heartbeat(joinBeat('g', 'Z'), someClient);
+    const answer = made.router.heartbeat(joinHeartbeat('g', 'Z'), someClient);
     await made.clock.settle();
     made.assignor.release();
     const { statuses, activeTasks } = await made.soon(answer);

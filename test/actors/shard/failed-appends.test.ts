@@ -1,61 +1,61 @@
 import { expect } from 'chai';
-import type { HeartbeatAnswer } from '../../../machines/state/commands.ts';
+import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { LevelLog } from '../../../src/store/level/level-log.ts';
 import { MemoryKeyValues } from '../../../src/store/memory-key-values.ts';
-import { Harness, joinBeat, someClient } from '../../support/actors/harness.ts';
+import { Harness, joinHeartbeat, someClient } from '../../support/actors/harness.ts';
 import {
   acknowledge,
   allFour,
   harnessOnFaultyLog,
 } from '../../support/actors/harness-on-faulty-log.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
-import { steadyBeat } from '../../support/machines/idle-heartbeat.ts';
+import { idleHeartbeat } from '../../support/machines/idle-heartbeat.ts';
 import { info, subtopology, topology } from '../../support/machines/topology-samples.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 describe('ShardActor, when the log fails', () => {
   it('a lost append takes back records and memory, and answers with an error to retry (BA-3, ORD-2)', async () => {
     const { made, log } = await harnessOnFaultyLog();
-    const first = await made.beat(joinBeat('g', 'A'));
+    const first = await made.beat(joinHeartbeat('g', 'A'));
     await made.beat(acknowledge('g', 'A', first));
     const before = made.router.view('g');
     log.failAppend(log.called + 1, 'KAFKA_STORAGE_ERROR');
-    const refused = await made.beat(joinBeat('g', 'B'));
+    const refused = await made.beat(joinHeartbeat('g', 'B'));
     expect(refused.error).to.equal('NOT_COORDINATOR');
     const after = made.router.view('g');
     expect(after?.group).to.equal(before?.group);
     // Its topics are looked at anew, and runs of before are not waited for.
-    const { incarnation, refreshDue } = after?.soft ?? {};
-    expect({ ...before?.soft, incarnation, refreshDue }).to.deep.equal(after?.soft);
-    expect(incarnation).to.be.above(before?.soft.incarnation ?? 0);
+    const { incarnation, refreshDue } = after?.transient ?? {};
+    expect({ ...before?.transient, incarnation, refreshDue }).to.deep.equal(after?.transient);
+    expect(incarnation).to.be.above(before?.transient.incarnation ?? 0);
     expect(refreshDue).to.equal(true);
     // The same join is taken up as if nothing had been.
-    const again = await made.beat(joinBeat('g', 'B'));
+    const again = await made.beat(joinHeartbeat('g', 'B'));
     expect([again.error, again.memberEpoch]).to.deep.equal(['NONE', 3]);
   });
 
   it('a run whose end was lost with an append is not waited for (BA-3, OFF-1)', async () => {
     const { made, log } = await harnessOnFaultyLog({ settings: { initialRebalanceDelayMs: 3000 } });
-    const { memberEpoch } = await made.beat(joinBeat('g', 'A'));
+    const { memberEpoch } = await made.beat(joinHeartbeat('g', 'A'));
     log.failAppend(log.called + 1);
     await made.clock.pass(3000);
-    const next = await made.beat(steadyBeat('g', 'A', memberEpoch));
+    const next = await made.beat(idleHeartbeat('g', 'A', memberEpoch));
     expect([next.error, next.activeTasks]).to.deep.equal(['NONE', allFour]);
   });
 
   it('a run that was started in a lost append is not taken for a later one (BA-3, OFF-5)', async () => {
     const { made, log } = await harnessOnFaultyLog();
-    const { memberEpoch } = await made.beat(joinBeat('g', 'A'));
+    const { memberEpoch } = await made.beat(joinHeartbeat('g', 'A'));
     made.assignor.hold();
     log.failAppend(log.called + 1);
     // Both joins raise the epoch by one and start a run, of which only the second counts.
-    expect((await made.beat(joinBeat('g', 'B'))).error).to.equal('COORDINATOR_NOT_AVAILABLE');
-    const joining = made.router.heartbeat(joinBeat('g', 'C'), someClient);
+    expect((await made.beat(joinHeartbeat('g', 'B'))).error).to.equal('COORDINATOR_NOT_AVAILABLE');
+    const joining = made.router.heartbeat(joinHeartbeat('g', 'C'), someClient);
     await made.clock.settle();
     expect(made.assignor.runs).to.equal(3);
     made.assignor.release();
     await made.soon(joining);
-    await made.beat(steadyBeat('g', 'A', memberEpoch));
+    await made.beat(idleHeartbeat('g', 'A', memberEpoch));
     const targets = made.router.view('g')?.group.targets;
     expect([...(targets?.keys() ?? [])].sort()).to.deep.equal(['A', 'C']);
     expect(targets?.get('C')?.active).to.deep.equal([{ subtopologyId: '0', partitions: [2, 3] }]);
@@ -66,22 +66,22 @@ describe('ShardActor, when the log fails', () => {
     for (let nth = 1; ; nth++) {
       const { made, log, memory } = await harnessOnFaultyLog();
       log.failAppend(nth);
-      const told = new Map<string, HeartbeatAnswer>();
-      const beat = async (request: ReturnType<typeof steadyBeat>) => {
+      const told = new Map<string, HeartbeatResponse>();
+      const beat = async (request: ReturnType<typeof idleHeartbeat>) => {
         const answer = await made.beat(request);
         if (answer.error !== 'NONE') return undefined;
         if (request.memberEpoch < 0) told.delete(request.memberId);
         else told.set(request.memberId, answer);
         return answer;
       };
-      const a = await beat(joinBeat('g', 'A'));
+      const a = await beat(joinHeartbeat('g', 'A'));
       if (a !== undefined) await beat(acknowledge('g', 'A', a));
-      await beat(joinBeat('g', 'B'));
+      await beat(joinHeartbeat('g', 'B'));
       const a2 =
-        told.get('A') && (await beat(steadyBeat('g', 'A', told.get('A')?.memberEpoch ?? 0)));
+        told.get('A') && (await beat(idleHeartbeat('g', 'A', told.get('A')?.memberEpoch ?? 0)));
       if (a2 !== undefined) await beat(acknowledge('g', 'A', a2));
-      await beat(joinBeat('g', 'C'));
-      if (told.has('B')) await beat(steadyBeat('g', 'B', -1));
+      await beat(joinHeartbeat('g', 'C'));
+      if (told.has('B')) await beat(idleHeartbeat('g', 'B', -1));
       const met = log.called >= nth;
       if (met) faults++;
 
@@ -101,7 +101,7 @@ describe('ShardActor, when the log fails', () => {
 
   it('a removal that was not written is tried again a session later (TMR-2)', async () => {
     const { made, log } = await harnessOnFaultyLog();
-    await made.beat(joinBeat('g', 'A'));
+    await made.beat(joinHeartbeat('g', 'A'));
     log.failAppend(log.called + 1);
     await made.clock.pass(46_000);
     expect(made.router.view('g')?.group.state).to.equal('Stable');
@@ -111,25 +111,25 @@ describe('ShardActor, when the log fails', () => {
 
   it('a first target that was not written is computed by the next heartbeat (TMR-2, ASG-5)', async () => {
     const { made, log } = await harnessOnFaultyLog({ settings: { initialRebalanceDelayMs: 3000 } });
-    const { memberEpoch } = await made.beat(joinBeat('g', 'A'));
+    const { memberEpoch } = await made.beat(joinHeartbeat('g', 'A'));
     log.failAppend(log.called + 1);
     await made.clock.pass(6100);
     expect(made.router.view('g')?.group.state).to.equal('Assigning');
-    const answer = await made.beat(steadyBeat('g', 'A', memberEpoch));
+    const answer = await made.beat(idleHeartbeat('g', 'A', memberEpoch));
     expect(answer.activeTasks).to.deep.equal(allFour);
   });
 
   it('an initial delay that a lost deletion cancelled runs on (BA-3, TMR-2)', async () => {
     const { made, log } = await harnessOnFaultyLog({ settings: { initialRebalanceDelayMs: 3000 } });
-    await made.beat(joinBeat('g', 'A'));
-    await made.beat(steadyBeat('g', 'A', -1));
+    await made.beat(joinHeartbeat('g', 'A'));
+    await made.beat(idleHeartbeat('g', 'A', -1));
     log.failAppend(log.called + 1);
     const [deleted] = await made.soon(made.router.delete(['g']));
     expect(deleted?.error).to.equal('COORDINATOR_NOT_AVAILABLE');
-    const { memberEpoch, activeTasks } = await made.beat(joinBeat('g', 'B'));
+    const { memberEpoch, activeTasks } = await made.beat(joinHeartbeat('g', 'B'));
     expect(activeTasks).to.deep.equal([]);
     await made.clock.pass(3000);
-    const answer = await made.beat(steadyBeat('g', 'B', memberEpoch));
+    const answer = await made.beat(idleHeartbeat('g', 'B', memberEpoch));
     expect(answer.activeTasks).to.deep.equal(allFour);
   });
 
@@ -139,12 +139,12 @@ describe('ShardActor, when the log fails', () => {
       subtopology('0', { sourceTopics: ['in'], stateChangelogTopics: [info('app-c')] }),
     );
     log.failAppend(log.called + 1);
-    const lost = await made.beat(joinBeat('g', 'A', stateful));
+    const lost = await made.beat(joinHeartbeat('g', 'A', stateful));
     expect([lost.error, made.created]).to.deep.equal(['COORDINATOR_NOT_AVAILABLE', []]);
 
     log.hold();
     const createdByThen = made.router
-      .heartbeat(joinBeat('g', 'A', stateful), someClient)
+      .heartbeat(joinHeartbeat('g', 'A', stateful), someClient)
       .then(({ error }) => [error, made.created.flat().map(({ name }) => name)]);
     await made.clock.settle();
     expect(made.created).to.deep.equal([]);
@@ -155,7 +155,7 @@ describe('ShardActor, when the log fails', () => {
   it('records that are not written in time are answered with 15, and may still come (BA-9)', async () => {
     const { made, log } = await harnessOnFaultyLog();
     log.hold();
-    const pending = made.router.heartbeat(joinBeat('g', 'A'), {
+    const pending = made.router.heartbeat(joinHeartbeat('g', 'A'), {
       clientId: 'c',
       clientHost: '/1',
       apiVersion: 1,
@@ -181,9 +181,9 @@ describe('ShardActor, when the log fails', () => {
       shardCount: 1,
     }).start();
     made.topics.set('in', 4);
-    const huge = { ...joinBeat('big', 'B'), processId: 'p'.repeat(3000) };
+    const huge = { ...joinHeartbeat('big', 'B'), processId: 'p'.repeat(3000) };
     const [one, two] = [
-      made.router.heartbeat(joinBeat('g', 'A'), someClient),
+      made.router.heartbeat(joinHeartbeat('g', 'A'), someClient),
       made.router.heartbeat(huge, someClient),
     ];
     const answers = await made.soon(Promise.all([one, two]));

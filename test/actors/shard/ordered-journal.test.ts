@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { JournalEntry } from '../../../actors/ports.ts';
 import { OrderedJournal } from '../../../actors/shard/ordered-journal.ts';
-import { KeptLog } from '../../support/recording-logger.ts';
+import { RecordingLogger } from '../../support/recording-logger.ts';
 
 function entry(groupId: string, cause: string): JournalEntry {
   return {
@@ -40,12 +40,12 @@ const settled = () => new Promise<void>((done) => setImmediate(done));
 
 describe('OrderedJournal', () => {
   let told: string[];
-  let log: KeptLog;
+  let log: RecordingLogger;
   let journal: OrderedJournal;
 
   beforeEach(() => {
     told = [];
-    log = new KeptLog();
+    log = new RecordingLogger();
     const write = ({ groupId, cause }: JournalEntry) => void told.push(`${groupId} ${cause}`);
     journal = new OrderedJournal({ journal: { write }, log });
   });

@@ -3,11 +3,11 @@ import {
   FakePatterns,
   FakeTopics,
   Harness,
-  joinBeat,
+  joinHeartbeat,
   someClient,
 } from '../../support/actors/harness.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
-import { steadyBeat } from '../../support/machines/idle-heartbeat.ts';
+import { idleHeartbeat } from '../../support/machines/idle-heartbeat.ts';
 import { subtopology, topology } from '../../support/machines/topology-samples.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { FaultyLog } from '../../support/store/faulty-log.ts';
@@ -31,11 +31,11 @@ async function joined() {
   let { memberEpoch } = await join(made, 'A');
   await clock.pass(10_000);
   const beat = async () => {
-    const answer = await made.beat(steadyBeat('g', 'A', memberEpoch));
+    const answer = await made.beat(idleHeartbeat('g', 'A', memberEpoch));
     memberEpoch = answer.memberEpoch;
     return answer;
   };
-  const reads = () => made.router.view('g')?.soft.configured?.subtopologies[0]?.sourceTopics;
+  const reads = () => made.router.view('g')?.transient.configured?.subtopologies[0]?.sourceTopics;
   return { made, memory, log, topics, clock, beat, reads };
 }
 
@@ -46,7 +46,7 @@ async function join(made: Harness, memberId: string) {
 /** A join as the edge hands it over. */
 async function requestOf({ topics }: Harness, memberId: string) {
   const patternSearch = await new FakePatterns(topics).search(['in-.*']);
-  return { ...joinBeat('g', memberId, READS_PATTERN), patternSearch };
+  return { ...joinHeartbeat('g', memberId, READS_PATTERN), patternSearch };
 }
 
 describe('ShardActor with source topic patterns', () => {
@@ -91,7 +91,7 @@ describe('ShardActor with source topic patterns', () => {
     expect((await join(made, 'B')).error).to.equal('NOT_COORDINATOR');
     made.patterns.release();
     await clock.settle();
-    expect(made.router.view('g')?.soft.refreshDue).to.equal(true);
+    expect(made.router.view('g')?.transient.refreshDue).to.equal(true);
     await clock.pass(10_000);
     await beat();
     await clock.settle();
@@ -126,7 +126,7 @@ describe('ShardActor with source topic patterns', () => {
     const { memory, topics } = await joined();
     const log = new FaultyLog(memory);
     const again = await new Harness({ recordLog: log, compute: assignDirectly, topics }).start();
-    const beat = () => again.beat(steadyBeat('g', 'A', 2));
+    const beat = () => again.beat(idleHeartbeat('g', 'A', 2));
     expect((await beat()).error).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
     await again.clock.settle();
     expect((await beat()).error).to.equal('NONE');
@@ -142,7 +142,7 @@ describe('ShardActor with source topic patterns', () => {
       topics,
     }).start();
     again.patterns.hold();
-    const beat = async () => (await again.beat(steadyBeat('g', 'A', 2))).error;
+    const beat = async () => (await again.beat(idleHeartbeat('g', 'A', 2))).error;
     for (let told = 0; told < 6; told++) {
       expect(await beat()).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
       await again.clock.pass(10_000);
@@ -156,10 +156,10 @@ describe('ShardActor with source topic patterns', () => {
 
   it('searches for no group without patterns, whatever changes', async () => {
     const { made, topics, clock } = await joined();
-    await made.beat(joinBeat('other', 'A'));
+    await made.beat(joinHeartbeat('other', 'A'));
     const before = made.patterns.searches.length;
     await clock.pass(60_000);
-    await made.beat(steadyBeat('other', 'A', 2));
+    await made.beat(idleHeartbeat('other', 'A', 2));
     topics.set('new', 1);
     await clock.settle();
     // The group with the pattern is another; its member is gone by now.

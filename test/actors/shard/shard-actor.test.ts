@@ -1,22 +1,22 @@
 import { expect } from 'chai';
 import { TURN_MS_MAX } from '../../../actors/runtime/scheduler.ts';
-import type { AssignmentFigures } from '../../../machines/model/assignment-analysis.ts';
-import type { HeartbeatAnswer } from '../../../machines/state/commands.ts';
-import { Harness, joinBeat, someClient } from '../../support/actors/harness.ts';
+import type { QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
+import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
+import { Harness, joinHeartbeat, someClient } from '../../support/actors/harness.ts';
 import {
   acknowledge,
   allFour,
   harnessOnFaultyLog,
 } from '../../support/actors/harness-on-faulty-log.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
-import { steadyBeat } from '../../support/machines/idle-heartbeat.ts';
+import { idleHeartbeat } from '../../support/machines/idle-heartbeat.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { MemoryLog } from '../../support/store/memory-log.ts';
 
 describe('ShardActor', () => {
   it('answers a join with its first tasks: the answer waits for the run (OFF-8, E1)', async () => {
     const { made } = await harnessOnFaultyLog();
-    const answer = await made.beat(joinBeat('g', 'A'));
+    const answer = await made.beat(joinHeartbeat('g', 'A'));
     expect(answer.error).to.equal('NONE');
     expect(answer.memberEpoch).to.equal(2);
     expect(answer.activeTasks).to.deep.equal(allFour);
@@ -27,7 +27,7 @@ describe('ShardActor', () => {
     const { made, log } = await harnessOnFaultyLog();
     log.hold();
     let answered = false;
-    const answer = made.router.heartbeat(joinBeat('g', 'A'), {
+    const answer = made.router.heartbeat(joinHeartbeat('g', 'A'), {
       clientId: 'c',
       clientHost: '/1',
       apiVersion: 1,
@@ -44,9 +44,9 @@ describe('ShardActor', () => {
 
   it('a describe shows what is committed, not what is on its way (BA-4)', async () => {
     const { made, log } = await harnessOnFaultyLog();
-    await made.beat(joinBeat('g', 'A'));
+    await made.beat(joinHeartbeat('g', 'A'));
     log.hold();
-    const joining = made.router.heartbeat(joinBeat('g', 'B'), {
+    const joining = made.router.heartbeat(joinHeartbeat('g', 'B'), {
       clientId: 'c',
       clientHost: '/1',
       apiVersion: 1,
@@ -69,12 +69,12 @@ describe('ShardActor', () => {
       }
     })();
     const { made } = await harnessOnFaultyLog({ shardCount: 1, clock });
-    const { memberEpoch } = await made.beat(joinBeat('calm', 'A'));
+    const { memberEpoch } = await made.beat(joinHeartbeat('calm', 'A'));
     const before = made.assignor.runs;
     const joins = Array.from({ length: 20 }, (_, nth) =>
-      made.router.heartbeat(joinBeat(`g${nth}`, 'A'), someClient),
+      made.router.heartbeat(joinHeartbeat(`g${nth}`, 'A'), someClient),
     );
-    const beat = made.router.heartbeat(steadyBeat('calm', 'A', memberEpoch), someClient);
+    const beat = made.router.heartbeat(idleHeartbeat('calm', 'A', memberEpoch), someClient);
     const runs = beat.then(() => made.assignor.runs - before);
     expect(await made.soon(runs)).to.be.at.most(1);
     await made.soon(Promise.all(joins));
@@ -83,12 +83,12 @@ describe('ShardActor', () => {
 
   it('a heartbeat is not taken before what came earlier of its own group', async () => {
     const { made } = await harnessOnFaultyLog({ shardCount: 1 });
-    const { memberEpoch } = await made.beat(joinBeat('g', 'A'));
-    const leave = { ...steadyBeat('g', 'A', -1) };
+    const { memberEpoch } = await made.beat(joinHeartbeat('g', 'A'));
+    const leave = { ...idleHeartbeat('g', 'A', -1) };
     const [left, beat] = await made.soon(
       Promise.all([
         made.router.heartbeat(leave, someClient),
-        made.router.heartbeat(steadyBeat('g', 'A', memberEpoch), someClient),
+        made.router.heartbeat(idleHeartbeat('g', 'A', memberEpoch), someClient),
       ]),
     );
     expect([left.error, beat.error]).to.deep.equal(['NONE', 'UNKNOWN_MEMBER_ID']);
@@ -99,7 +99,7 @@ describe('ShardActor', () => {
     made.assignor.hold();
     const before = log.called;
     for (let nth = 0; nth < 50; nth++) {
-      void made.router.heartbeat(joinBeat(`g${nth}`, 'A'), someClient);
+      void made.router.heartbeat(joinHeartbeat(`g${nth}`, 'A'), someClient);
     }
     await made.clock.settle();
     expect(log.called - before).to.equal(1);
@@ -107,13 +107,13 @@ describe('ShardActor', () => {
 
   it('a target does not wait for its reasons, and the journal tells it when they are there', async () => {
     const { made } = await harnessOnFaultyLog();
-    const figures = { moved: 1 } as AssignmentFigures;
+    const figures = { moved: 1 } as QualityMetrics;
     const reasons = { ofActives: () => () => undefined, ofStandbys: () => () => undefined };
     let tell = () => {};
-    made.assignor.lookBack = new Promise((resolve) => {
+    made.assignor.analysis = new Promise((resolve) => {
       tell = () => resolve({ figures, reasons });
     });
-    const answer = await made.beat(joinBeat('g', 'A'));
+    const answer = await made.beat(joinHeartbeat('g', 'A'));
     expect(answer.activeTasks).to.deep.equal(allFour);
     const toldOf = () =>
       made.journal.flatMap(({ because }) => because).filter((line) => line.startsWith('Target'));
@@ -121,18 +121,18 @@ describe('ShardActor', () => {
     tell();
     await made.clock.settle();
     expect(toldOf()).to.deep.equal(['Target of epoch 2: 0_0, 0_1, 0_2, 0_3 go to A']);
-    expect(made.router.view('g')?.soft.targetFigures).to.equal(figures);
-    made.assignor.lookBack = undefined;
-    await made.beat(joinBeat('g', 'B'));
-    expect(made.router.view('g')?.soft.targetFigures).to.equal(undefined);
+    expect(made.router.view('g')?.transient.targetQuality).to.equal(figures);
+    made.assignor.analysis = undefined;
+    await made.beat(joinHeartbeat('g', 'B'));
+    expect(made.router.view('g')?.transient.targetQuality).to.equal(undefined);
   });
 
   it('an idle heartbeat of another group does not wait for a write on its way', async () => {
     const { made, log } = await harnessOnFaultyLog({ shardCount: 1 });
-    const first = await made.beat(joinBeat('one', 'A'));
-    await made.beat(joinBeat('two', 'B'));
+    const first = await made.beat(joinHeartbeat('one', 'A'));
+    await made.beat(joinHeartbeat('two', 'B'));
     log.hold();
-    void made.router.heartbeat(joinBeat('two', 'C'), {
+    void made.router.heartbeat(joinHeartbeat('two', 'C'), {
       clientId: 'c',
       clientHost: '/1',
       apiVersion: 1,
@@ -146,8 +146,8 @@ describe('ShardActor', () => {
 
   it('a group that is no more is forgotten by the assignor, one without members is not (GS-4)', async () => {
     const { made, log } = await harnessOnFaultyLog();
-    const { memberEpoch } = await made.beat(joinBeat('g', 'A'));
-    await made.beat({ ...steadyBeat('g', 'A', memberEpoch), memberEpoch: -1 });
+    const { memberEpoch } = await made.beat(joinHeartbeat('g', 'A'));
+    await made.beat({ ...idleHeartbeat('g', 'A', memberEpoch), memberEpoch: -1 });
     expect(made.assignor.forgotten).to.deep.equal([]);
     log.failAppend(log.called + 1);
     await made.soon(made.router.delete(['g']));
@@ -158,13 +158,13 @@ describe('ShardActor', () => {
 
   it('a session that runs out removes the member, a heartbeat in time keeps it (FENCE-1, TMR-1)', async () => {
     const { made } = await harnessOnFaultyLog();
-    const answer = await made.beat(joinBeat('g', 'A'));
+    const answer = await made.beat(joinHeartbeat('g', 'A'));
     await made.clock.pass(40_000);
     expect((await made.beat(acknowledge('g', 'A', answer))).error).to.equal('NONE');
     await made.clock.pass(40_000);
-    expect((await made.beat(steadyBeat('g', 'A', answer.memberEpoch))).error).to.equal('NONE');
+    expect((await made.beat(idleHeartbeat('g', 'A', answer.memberEpoch))).error).to.equal('NONE');
     await made.clock.pass(46_000);
-    expect((await made.beat(steadyBeat('g', 'A', answer.memberEpoch))).error).to.equal(
+    expect((await made.beat(idleHeartbeat('g', 'A', answer.memberEpoch))).error).to.equal(
       'UNKNOWN_MEMBER_ID',
     );
     expect(made.router.view('g')?.group.state).to.equal('Empty');
@@ -172,33 +172,33 @@ describe('ShardActor', () => {
 
   it('a member that keeps a task past its rebalance timeout is removed, heard of or not (REC-11, E13)', async () => {
     const { made } = await harnessOnFaultyLog();
-    const first = await made.beat(joinBeat('g', 'A'));
+    const first = await made.beat(joinHeartbeat('g', 'A'));
     await made.beat(acknowledge('g', 'A', first));
-    const { memberEpoch } = await made.beat(joinBeat('g', 'B'));
-    const told = await made.beat(steadyBeat('g', 'A', first.memberEpoch));
+    const { memberEpoch } = await made.beat(joinHeartbeat('g', 'B'));
+    const told = await made.beat(idleHeartbeat('g', 'A', first.memberEpoch));
     expect(told.activeTasks).to.have.deep.members([{ subtopologyId: '0', partitions: [0, 1] }]);
     for (const passedMs of [30_000, 29_000]) {
       await made.clock.pass(passedMs);
-      expect((await made.beat(steadyBeat('g', 'A', told.memberEpoch))).error).to.equal('NONE');
-      expect((await made.beat(steadyBeat('g', 'B', memberEpoch))).error).to.equal('NONE');
+      expect((await made.beat(idleHeartbeat('g', 'A', told.memberEpoch))).error).to.equal('NONE');
+      expect((await made.beat(idleHeartbeat('g', 'B', memberEpoch))).error).to.equal('NONE');
     }
     await made.clock.pass(2_000);
-    expect((await made.beat(steadyBeat('g', 'A', told.memberEpoch))).error).to.equal(
+    expect((await made.beat(idleHeartbeat('g', 'A', told.memberEpoch))).error).to.equal(
       'UNKNOWN_MEMBER_ID',
     );
     expect(made.journal.map(({ cause }) => cause)).to.include('rebalance timed out');
-    const { activeTasks } = await made.beat(steadyBeat('g', 'B', memberEpoch));
+    const { activeTasks } = await made.beat(idleHeartbeat('g', 'B', memberEpoch));
     expect(activeTasks).to.deep.equal(allFour);
   });
 
   it('a member that is heard of keeps its place, and nobody else is made a member (TMR-1)', async () => {
     const { made } = await harnessOnFaultyLog();
     const { sessionTimeoutMs } = made.settings;
-    await made.beat(joinBeat('g', 'A'));
+    await made.beat(joinHeartbeat('g', 'A'));
     for (let round = 0; round < 3; round++) {
       await made.clock.pass(sessionTimeoutMs - 1);
-      for (const memberId of ['A', 'B']) made.router.heard('g', memberId);
-      made.router.heard('h', 'A');
+      for (const memberId of ['A', 'B']) made.router.extendSession('g', memberId);
+      made.router.extendSession('h', 'A');
       await made.clock.settle();
     }
     expect([...(made.router.view('g')?.group.members.keys() ?? [])]).to.deep.equal(['A']);
@@ -209,7 +209,7 @@ describe('ShardActor', () => {
 
   it('timers run again after a restart (LOAD-1)', async () => {
     const { made, memory } = await harnessOnFaultyLog();
-    await made.beat(joinBeat('g', 'A'));
+    await made.beat(joinHeartbeat('g', 'A'));
     const again = await new Harness({ recordLog: memory, compute: assignDirectly }).start();
     again.topics.set('in', 4);
     await again.clock.pass(44_000);
@@ -222,26 +222,28 @@ describe('ShardActor', () => {
     const { made } = await harnessOnFaultyLog({ mailboxMax: 2, shardCount: 1 });
     const client = { clientId: 'c', clientHost: '/1', apiVersion: 1 };
     const answers = ['A', 'B', 'C'].map((member) =>
-      made.router.heartbeat(joinBeat('g', member), client),
+      made.router.heartbeat(joinHeartbeat('g', member), client),
     );
-    const third = await made.soon(answers[2] as Promise<HeartbeatAnswer>);
+    const third = await made.soon(answers[2] as Promise<HeartbeatResponse>);
     expect(third.error).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
     await made.soon(Promise.all(answers));
   });
 
   it('before the load 14, after the close 16 (BA-11)', async () => {
     const made = new Harness({ recordLog: new MemoryLog(), compute: assignDirectly });
-    expect((await made.beat(joinBeat('g', 'A'))).error).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
+    expect((await made.beat(joinHeartbeat('g', 'A'))).error).to.equal(
+      'COORDINATOR_LOAD_IN_PROGRESS',
+    );
     await made.start();
     const closing = made.shards.close(1000);
     await made.clock.pass(10);
     await closing;
-    expect((await made.beat(joinBeat('g', 'A'))).error).to.equal('NOT_COORDINATOR');
+    expect((await made.beat(joinHeartbeat('g', 'A'))).error).to.equal('NOT_COORDINATOR');
   });
 
   it('the journal tells what was decided and why', async () => {
     const { made } = await harnessOnFaultyLog();
-    await made.beat(joinBeat('g', 'A'));
+    await made.beat(joinHeartbeat('g', 'A'));
     expect(made.journal.length).to.be.greaterThan(0);
     for (const entry of made.journal) expect(entry.because, entry.cause).to.not.deep.equal([]);
   });

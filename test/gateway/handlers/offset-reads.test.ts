@@ -1,19 +1,19 @@
 import { expect } from 'chai';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
-import { GatewayStage } from '../../support/gateway/gateway-fixture.ts';
+import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { OpenGateway } from '../../support/gateway/open-gateway.ts';
 import { until } from '../../support/server/open-server.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
 import { codesOf, commitOf } from '../commits.ts';
 
 describe('Offsets of streams groups behind the gateway: reads and deletions', () => {
-  let stage: GatewayStage;
+  let stage: GatewayFixture;
   let cluster: FakeCluster;
   let open: OpenGateway;
   let client: WireClient;
 
   beforeEach(async () => {
-    stage = await GatewayStage.start();
+    stage = await GatewayFixture.start();
     ({ cluster, open } = stage);
     client = await open.client(1);
     await client.call('StreamsGroupHeartbeat', 1, { groupId: 'g', memberId: 'm', memberEpoch: 0 });
@@ -43,7 +43,7 @@ describe('Offsets of streams groups behind the gateway: reads and deletions', ()
 
     it('splits a request that mixes groups (key 9)', async () => {
       open.groups.states.set('h', 'Stable');
-      open.groups.judgeFetch = () => 'STALE_MEMBER_EPOCH';
+      open.groups.validateFetch = () => 'STALE_MEMBER_EPOCH';
       cluster.group('theirs').offsets.set('in 0', 8n);
       const theirs = ask('theirs', { memberId: 'x', memberEpoch: 1 });
       const { groups } = await client.call('OffsetFetch', 9, { groups: [ask('g'), theirs] });
@@ -89,7 +89,7 @@ describe('Offsets of streams groups behind the gateway: reads and deletions', ()
           errorCode: 0,
         });
       }
-      open.groups.judgeFetch = () => 'UNKNOWN_MEMBER_ID';
+      open.groups.validateFetch = () => 'UNKNOWN_MEMBER_ID';
       const body = { groupId: 'g', topics: [{ name: 'in', partitionIndexes: [0] }] };
       const oldest = await client.call('OffsetFetch', 1, body);
       expect(oldest.topics[0]?.partitions[0]?.errorCode).to.equal(25);

@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import type { ApiName } from '../../../src/wire/apis.ts';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
-import { GatewayStage } from '../../support/gateway/gateway-fixture.ts';
+import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { OpenGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
 import { until } from '../../support/server/open-server.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
-import { decodeAnswer } from '../../support/server/wire-client.ts';
+import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 import { codesOf, commitOf, MEMBER } from '../commits.ts';
 
 const IDENTITY = {
@@ -16,14 +16,14 @@ const IDENTITY = {
 };
 
 describe('Offsets of streams groups behind the gateway', () => {
-  let stage: GatewayStage;
+  let stage: GatewayFixture;
   let clock: ManualClock;
   let cluster: FakeCluster;
   let open: OpenGateway;
   let client: WireClient;
 
   beforeEach(async () => {
-    stage = await GatewayStage.start();
+    stage = await GatewayFixture.start();
     ({ clock, cluster, open } = stage);
     client = await open.client(1);
     await client.call('StreamsGroupHeartbeat', 1, { groupId: 'g', memberId: 'm', memberEpoch: 0 });
@@ -79,10 +79,10 @@ describe('Offsets of streams groups behind the gateway', () => {
   });
 
   it('forwards nothing that is refused here (4.10)', async () => {
-    open.groups.judgeCommit = () => 'STALE_MEMBER_EPOCH';
+    open.groups.validateCommit = () => 'STALE_MEMBER_EPOCH';
     expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0])))).to.deep.equal([113]);
     expect(codesOf(await client.call('TxnOffsetCommit', 5, commitOf([0])))).to.deep.equal([22]);
-    open.groups.judgeCommit = () => 'UNKNOWN_MEMBER_ID';
+    open.groups.validateCommit = () => 'UNKNOWN_MEMBER_ID';
     expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0])))).to.deep.equal([25]);
     const sent = cluster.broker(1).seen.filter(({ name }) => name.endsWith('OffsetCommit'));
     expect(sent).to.deep.equal([]);
@@ -94,7 +94,7 @@ describe('Offsets of streams groups behind the gateway', () => {
 
     it('are looked at before a commit is judged by them (4.11)', async () => {
       cluster.setTopic('in', 2);
-      open.groups.judgeCommit = ({ topics }) => isMissing(topics[0]?.name ?? '');
+      open.groups.validateCommit = ({ topics }) => isMissing(topics[0]?.name ?? '');
       expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0, 1])))).to.deep.equal([0, 0]);
       expect(codesOf(await client.call('TxnOffsetCommit', 5, commitOf([0])))).to.deep.equal([0]);
     });
@@ -179,11 +179,11 @@ describe('Offsets of streams groups behind the gateway', () => {
     const held = hold('TxnOffsetCommit', accepted);
     client.write(client.request('TxnOffsetCommit', 5, commitOf([0])));
     await until(() => held.length === 1);
-    open.groups.judgeCommit = () => 'STALE_MEMBER_EPOCH';
+    open.groups.validateCommit = () => 'STALE_MEMBER_EPOCH';
     held[0]?.();
     const [frame] = await client.take(1);
     if (frame === undefined) throw new Error('No answer');
-    expect(codesOf(decodeAnswer('TxnOffsetCommit', 5, frame))).to.deep.equal([22]);
+    expect(codesOf(decodeResponseFrame('TxnOffsetCommit', 5, frame))).to.deep.equal([22]);
   });
 
   it('puts a fetch off while a commit of the partition is under way (R2)', async () => {

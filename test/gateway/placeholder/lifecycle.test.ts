@@ -3,21 +3,21 @@ import { KeyedLocks } from '../../../src/gateway/placeholder/keyed-locks.ts';
 import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
 import type { UpstreamPool } from '../../../src/upstream/pool.ts';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
-import { GatewayStage } from '../../support/gateway/gateway-fixture.ts';
+import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { OpenGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
 import { passUntil } from '../../support/pass-until.ts';
-import { KeptLog } from '../../support/recording-logger.ts';
+import { RecordingLogger } from '../../support/recording-logger.ts';
 import { until } from '../../support/server/open-server.ts';
 
 describe('Placeholders of groups with members, and after them', () => {
-  let stage: GatewayStage;
+  let stage: GatewayFixture;
   let clock: ManualClock;
   let cluster: FakeCluster;
   let open: OpenGateway;
 
   beforeEach(async () => {
-    stage = await GatewayStage.start();
+    stage = await GatewayFixture.start();
     ({ clock, cluster, open } = stage);
   });
 
@@ -167,7 +167,7 @@ describe('Placeholders of groups with members, and after them', () => {
   });
 
   it('ensure() rejects for nothing: nobody waits for it where groups change', async () => {
-    const log = new KeptLog();
+    const log = new RecordingLogger();
     const pool = {
       coordinatorId: () => Promise.reject(new TypeError('not foreseen')),
       forgetCoordinator: () => undefined,

@@ -5,21 +5,21 @@ import type { UpstreamPool } from '../../../src/upstream/pool.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import { versionsWithoutStreams } from '../../support/gateway/fake-broker.ts';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
-import { GatewayStage } from '../../support/gateway/gateway-fixture.ts';
+import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { OpenGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
 import { passUntil } from '../../support/pass-until.ts';
-import { KeptLog } from '../../support/recording-logger.ts';
+import { RecordingLogger } from '../../support/recording-logger.ts';
 import { until } from '../../support/server/open-server.ts';
 
 describe('Placeholders', () => {
-  let stage: GatewayStage;
+  let stage: GatewayFixture;
   let clock: ManualClock;
   let cluster: FakeCluster;
   let open: OpenGateway;
 
   beforeEach(async () => {
-    stage = await GatewayStage.start();
+    stage = await GatewayFixture.start();
     ({ clock, cluster, open } = stage);
   });
 
@@ -76,7 +76,7 @@ describe('Placeholders', () => {
   });
 
   it('tries ever more rarely for a group that another kind of group has displaced, and warns once', async () => {
-    const log = new KeptLog();
+    const log = new RecordingLogger();
     const joinedAtMs: number[] = [];
     let code = 23;
     const connection = {

@@ -9,7 +9,7 @@ import { openGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { until } from '../../support/server/open-server.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
-import { decodeAnswer } from '../../support/server/wire-client.ts';
+import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
 const BEAT = { groupId: 'g', memberId: 'm', memberEpoch: 1 };
 
@@ -49,7 +49,7 @@ describe('Gateway, what passes through', () => {
       const [frame] = await client.take(1);
       if (frame === undefined) throw new Error(`${name} ${version} was not answered`);
       expect(leaks(frame), `${name} ${version}`).to.deep.equal([]);
-      answers.push(decodeAnswer(name, version, frame));
+      answers.push(decodeResponseFrame(name, version, frame));
     }
     expect(answers.length).to.be.greaterThan(0);
     return answers;

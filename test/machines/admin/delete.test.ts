@@ -1,18 +1,18 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { decideDelete } from '../../../machines/admin/delete.ts';
-import { emptySlot } from '../../../machines/model/empty.ts';
-import { Refusal } from '../../../machines/model/errors.ts';
+import { emptyGroupEntry } from '../../../machines/model/empty.ts';
+import { ApiError } from '../../../machines/model/errors.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupSlot } from '../../../machines/state/decision.ts';
+import type { GroupEntry } from '../../../machines/state/decision.ts';
 import { GROUP, groupRecords, offsetRecord, offsetTombstone, slotOf } from '../group-samples.ts';
 
-function refusalOf(slot: GroupSlot | undefined) {
+function apiErrorOf(slot: GroupEntry | undefined) {
   try {
     decideDelete(slot);
     return undefined;
   } catch (refusal) {
-    if (!(refusal instanceof Refusal)) throw refusal;
+    if (!(refusal instanceof ApiError)) throw refusal;
     return { error: refusal.error, text: refusal.text };
   }
 }
@@ -20,9 +20,9 @@ function refusalOf(slot: GroupSlot | undefined) {
 describe('decideDelete()', () => {
   it('S41 Deleting a live streams group is refused and touches nothing (13, GS-4)', () => {
     const live = slotOf([...groupRecords({ A: {} }), offsetRecord('in', 0)]);
-    expect(refusalOf(live)).to.deep.equal({ error: 'NON_EMPTY_GROUP', text: null });
+    expect(apiErrorOf(live)).to.deep.equal({ error: 'NON_EMPTY_GROUP', text: null });
     const notReady = slotOf(groupRecords({ A: {} }, { isReady: false }));
-    expect(refusalOf(notReady)).to.deep.equal({ error: 'NON_EMPTY_GROUP', text: null });
+    expect(apiErrorOf(notReady)).to.deep.equal({ error: 'NON_EMPTY_GROUP', text: null });
   });
 
   it('S41 An emptied group goes with its offsets, and is then not found (EX-8, RP-1)', () => {
@@ -32,7 +32,7 @@ describe('decideDelete()', () => {
       offsetRecord('in', 0),
       offsetRecord('a', 0),
     ]);
-    const left = { ...slot, soft: { ...slot.soft, incarnation: 4, delaying: true } };
+    const left = { ...slot, transient: { ...slot.transient, incarnation: 4, delaying: true } };
     const decision = decideDelete(left);
     expect(decision).to.deep.equal({
       records: [
@@ -43,12 +43,12 @@ describe('decideDelete()', () => {
         { type: 'groupMetadata', groupId: GROUP, value: null },
         { type: 'topology', groupId: GROUP, value: null },
       ],
-      soft: emptySlot(GROUP).soft,
+      transient: emptyGroupEntry(GROUP).transient,
       reply: { kind: 'answer', value: undefined },
       effects: [{ type: 'cancelInitialDelay' }],
       because: ['The group was deleted on request; offsets deleted with it: 3'],
     });
-    expect(refusalOf(decision.records.reduce(apply, left))).to.deep.equal({
+    expect(apiErrorOf(decision.records.reduce(apply, left))).to.deep.equal({
       error: 'GROUP_ID_NOT_FOUND',
       text: null,
     });
@@ -62,7 +62,7 @@ describe('decideDelete()', () => {
 
   it('finds nothing where nothing is (13)', () => {
     for (const slot of [undefined, slotOf([])]) {
-      expect(refusalOf(slot)).to.deep.equal({ error: 'GROUP_ID_NOT_FOUND', text: null });
+      expect(apiErrorOf(slot)).to.deep.equal({ error: 'GROUP_ID_NOT_FOUND', text: null });
     }
   });
 
@@ -79,9 +79,9 @@ describe('decideDelete()', () => {
           ...committed.map(({ topic, partition }) => offsetRecord(topic, partition)),
         ];
         const { records } = decideDelete(slotOf(before));
-        expect(slotOf([...before, ...records])).to.deep.equal(emptySlot(GROUP));
+        expect(slotOf([...before, ...records])).to.deep.equal(emptyGroupEntry(GROUP));
         // A compacted log may have lost the values and kept the tombstones (RP-5).
-        expect(slotOf(records)).to.deep.equal(emptySlot(GROUP));
+        expect(slotOf(records)).to.deep.equal(emptyGroupEntry(GROUP));
       }),
     );
   });

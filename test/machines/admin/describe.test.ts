@@ -6,11 +6,11 @@ import {
   matchesFilter,
 } from '../../../machines/admin/describe.ts';
 import { PersistentMap } from '../../../machines/lib/persistent-map.ts';
-import { UNHEARD_MEMBER } from '../../../machines/model/empty.ts';
+import { INITIAL_MEMBER_TRANSIENT } from '../../../machines/model/empty.ts';
 import { type Behaviour, resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { TopicsView } from '../../../machines/model/topics.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
-import type { GroupSlot } from '../../../machines/state/decision.ts';
+import type { GroupEntry } from '../../../machines/state/decision.ts';
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
 import {
   info,
@@ -24,11 +24,14 @@ import { groupRecords, offsetRecord, slotOf } from '../group-samples.ts';
 const kip = resolveBehaviour('kip');
 const kafka = resolveBehaviour('kafka');
 
-function configuredWith(slot: GroupSlot, one: Topology, topics: TopicsView): GroupSlot {
-  return { ...slot, soft: { ...slot.soft, configured: configureTopology(one, topics, kip) } };
+function configuredWith(slot: GroupEntry, one: Topology, topics: TopicsView): GroupEntry {
+  return {
+    ...slot,
+    transient: { ...slot.transient, configured: configureTopology(one, topics, kip) },
+  };
 }
 
-const describeAs = (slot: GroupSlot, behaviour: Behaviour) =>
+const describeAs = (slot: GroupEntry, behaviour: Behaviour) =>
   describeGroup(slot, {
     behaviour,
     settings: { assignorName: 'sticky', assignorSelected: true },
@@ -173,9 +176,9 @@ describe('describeGroup()', () => {
       }),
     );
     const taskOffsets = [{ subtopologyId: '0', partition: 2, offset: 2n ** 60n }];
-    const heard = { ...UNHEARD_MEMBER, taskOffsets };
-    const soft = { ...slot.soft, members: PersistentMap.from([['A', heard]]) };
-    expect(describeAs({ ...slot, soft }, kip)).to.deep.include({
+    const heard = { ...INITIAL_MEMBER_TRANSIENT, taskOffsets };
+    const transient = { ...slot.transient, members: PersistentMap.from([['A', heard]]) };
+    expect(describeAs({ ...slot, transient }, kip)).to.deep.include({
       groupId: 'g',
       groupState: 'Reconciling',
       groupEpoch: 3,

@@ -2,13 +2,13 @@ import { expect } from 'chai';
 import { decideCommit } from '../../../machines/admin/offsets.ts';
 import { UNKNOWN_TOPIC } from '../../../machines/model/topics.ts';
 import type { CommitRequest } from '../../../machines/state/commands.ts';
-import type { GroupSlot } from '../../../machines/state/decision.ts';
+import type { GroupEntry } from '../../../machines/state/decision.ts';
 import { decodeRecord, encodeRecord } from '../../../src/wire/records/group-record.ts';
 import { topicIdOf } from '../../support/machines/topology-samples.ts';
 import { GROUP, groupRecords, offsetRecord, slotOf } from '../group-samples.ts';
 import { byA, CONTEXT, commitOf, EMPTY, errorsOf, LIVE, SIMPLE } from './offset-samples.ts';
 
-describe('judgeCommit() and decideCommit()', () => {
+describe('validateCommit() and decideCommit()', () => {
   it('accepts anybody below epoch 0 in a group without members (13.2.1, OFF-C1)', () => {
     expect(errorsOf(EMPTY, commitOf({ in: [0] }))).to.deep.equal(['NONE']);
     expect(errorsOf(EMPTY, commitOf({ in: [0] }, byA(-1)))).to.deep.equal(['NONE']);
@@ -152,7 +152,7 @@ describe('judgeCommit() and decideCommit()', () => {
   it('judges a transaction alike, with older codes in older versions (13.3, OFF-C2)', () => {
     const inTransaction = (overrides: Partial<CommitRequest>) =>
       commitOf({ in: [1] }, { transactional: true, apiVersion: 6, ...overrides });
-    const error = (slot: GroupSlot | undefined, overrides: Partial<CommitRequest>) =>
+    const error = (slot: GroupEntry | undefined, overrides: Partial<CommitRequest>) =>
       errorsOf(slot, inTransaction(overrides))[0];
     expect(error(LIVE, {}), 'nobody').to.equal('NONE');
     expect(error(LIVE, { instanceId: 'i' }), 'an instance').to.equal('UNKNOWN_MEMBER_ID');
@@ -197,7 +197,7 @@ describe('judgeCommit() and decideCommit()', () => {
       }),
       offsetRecord('in', 1, { ...stored, offset: -5n, leaderEpoch: -1, metadata: '' }),
     ]);
-    expect(decision.soft).to.equal(LIVE.soft);
+    expect(decision.transient).to.equal(LIVE.transient);
     expect(decision.effects).to.deep.equal([]);
   });
 });

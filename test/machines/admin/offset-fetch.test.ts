@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import { fetchOffsets, judgeFetch } from '../../../machines/admin/offsets.ts';
+import { fetchOffsets, validateFetch } from '../../../machines/admin/offsets.ts';
 import type { OffsetFetchRequest } from '../../../machines/state/commands.ts';
 import { GROUP, offsetRecord, slotOf } from '../group-samples.ts';
 import { LIVE, SIMPLE } from './offset-samples.ts';
 
-describe('judgeFetch() and fetchOffsets()', () => {
+describe('validateFetch() and fetchOffsets()', () => {
   const fetchOf = (overrides: Partial<OffsetFetchRequest> = {}): OffsetFetchRequest => ({
     groupId: GROUP,
     memberId: null,
@@ -14,10 +14,10 @@ describe('judgeFetch() and fetchOffsets()', () => {
   });
 
   it('S47 Admins may read at any time (step 1; 13.4, OFF-C7)', () => {
-    expect(judgeFetch(LIVE, fetchOf())).to.equal('NONE');
-    expect(judgeFetch(LIVE, fetchOf({ memberId: 'A', memberEpoch: 5 }))).to.equal('NONE');
+    expect(validateFetch(LIVE, fetchOf())).to.equal('NONE');
+    expect(validateFetch(LIVE, fetchOf({ memberId: 'A', memberEpoch: 5 }))).to.equal('NONE');
     for (const memberEpoch of [-1, 4, 6]) {
-      expect(judgeFetch(LIVE, fetchOf({ memberId: 'A', memberEpoch }))).to.equal(
+      expect(validateFetch(LIVE, fetchOf({ memberId: 'A', memberEpoch }))).to.equal(
         'STALE_MEMBER_EPOCH',
       );
     }
@@ -28,13 +28,13 @@ describe('judgeFetch() and fetchOffsets()', () => {
       ['', 5],
       [null, 5],
     ] as const) {
-      expect(judgeFetch(LIVE, fetchOf({ memberId, memberEpoch }))).to.equal('UNKNOWN_MEMBER_ID');
+      expect(validateFetch(LIVE, fetchOf({ memberId, memberEpoch }))).to.equal('UNKNOWN_MEMBER_ID');
     }
   });
 
   it('checks nobody where there is no streams group (13.4)', () => {
     for (const slot of [undefined, SIMPLE]) {
-      expect(judgeFetch(slot, fetchOf({ memberId: 'A', memberEpoch: 2 }))).to.equal('NONE');
+      expect(validateFetch(slot, fetchOf({ memberId: 'A', memberEpoch: 2 }))).to.equal('NONE');
     }
   });
 

@@ -7,11 +7,11 @@ import {
   decideOffsetDelete,
   decideTopicsDeleted,
 } from '../../../machines/admin/offsets.ts';
-import { emptySlot } from '../../../machines/model/empty.ts';
-import { Refusal } from '../../../machines/model/errors.ts';
+import { emptyGroupEntry } from '../../../machines/model/empty.ts';
+import { ApiError } from '../../../machines/model/errors.ts';
 import { UNKNOWN_TOPIC } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupDecision, GroupSlot } from '../../../machines/state/decision.ts';
+import type { GroupDecision, GroupEntry } from '../../../machines/state/decision.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { topicIdOf, topicsOf } from '../../support/machines/topology-samples.ts';
 import { compacted } from '../../support/store/group-records.ts';
@@ -52,7 +52,7 @@ const steps = fc.array(
 );
 
 function decide(
-  slot: GroupSlot,
+  slot: GroupEntry,
   step: Step,
   nowMs: number,
 ): Pick<GroupDecision<unknown>, 'records'> | undefined {
@@ -119,7 +119,7 @@ class SlowGroup {
 }
 
 /** What can be seen of a slot, as plain data. */
-function seen(slot: GroupSlot) {
+function seen(slot: GroupEntry) {
   const offsets = [...slot.offsets].flatMap(([name, partitions]) =>
     [...partitions].map(([index, committed]) => [
       `${name}-${index}`,
@@ -139,7 +139,7 @@ describe('offsets, deletion and expiry over any history of a group without membe
       fc.property(steps, (history) => {
         const model = new SlowGroup();
         const log: GroupRecord[] = [];
-        let slot = emptySlot(GROUP);
+        let slot = emptyGroupEntry(GROUP);
         let nowMs = 0;
         for (const { afterMs, step } of history) {
           nowMs += afterMs;
@@ -147,7 +147,7 @@ describe('offsets, deletion and expiry over any history of a group without membe
           try {
             records = decide(slot, step, nowMs)?.records ?? [];
           } catch (refusal) {
-            if (!(refusal instanceof Refusal)) throw refusal;
+            if (!(refusal instanceof ApiError)) throw refusal;
             expect(refusal.error).to.equal('GROUP_ID_NOT_FOUND');
           }
           slot = records.reduce(apply, slot);

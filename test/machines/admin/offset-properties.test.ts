@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { decideCommit, decideExpiry, judgeCommit } from '../../../machines/admin/offsets.ts';
+import { decideCommit, decideExpiry, validateCommit } from '../../../machines/admin/offsets.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { COORDINATOR, offsetRecord, slotOf } from '../group-samples.ts';
 import { CONTEXT, commitOf, EMPTY, LIVE, SIMPLE, TOPICS, withOffsets } from './offset-samples.ts';
@@ -19,11 +19,11 @@ describe('offsets of any group', () => {
     })
     .map(({ in: ins, other, ...rest }) => commitOf({ in: ins, other }, rest));
 
-  it('judgeCommit() answers what decideCommit() answers, and what it accepts can be fetched', () => {
+  it('validateCommit() answers what decideCommit() answers, and what it accepts can be fetched', () => {
     fc.assert(
       fc.property(slots, requests, (slot, request) => {
         const decision = decideCommit(slot, request, CONTEXT);
-        const answer = judgeCommit(slot, request, TOPICS, COORDINATOR);
+        const answer = validateCommit(slot, request, TOPICS, COORDINATOR);
         expect(decision.reply).to.deep.equal({ kind: 'answer', value: answer });
         const after = decision.records.reduce(apply, slot ?? slotOf([]));
         const accepted = answer.topics.flatMap(({ name, partitions }) =>
@@ -43,7 +43,7 @@ describe('offsets of any group', () => {
   it('errors of one request are one error, apart from partitions that do not exist', () => {
     fc.assert(
       fc.property(slots, requests, (slot, request) => {
-        const errors = judgeCommit(slot, request, TOPICS, COORDINATOR).topics.flatMap((topic) =>
+        const errors = validateCommit(slot, request, TOPICS, COORDINATOR).topics.flatMap((topic) =>
           topic.partitions.map((one) => one.error),
         );
         const rest = errors.filter((error) => error !== 'UNKNOWN_TOPIC_OR_PARTITION');

@@ -3,11 +3,11 @@ import {
   decideExpiry,
   decideOffsetDelete,
   decideTopicsDeleted,
-  judgeOffsetDelete,
+  validateOffsetDelete,
 } from '../../../machines/admin/offsets.ts';
 import { UNKNOWN_TOPIC } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupSlot } from '../../../machines/state/decision.ts';
+import type { GroupEntry } from '../../../machines/state/decision.ts';
 import { REPARTITIONED, topicIdOf } from '../../support/machines/topology-samples.ts';
 import {
   COORDINATOR,
@@ -19,7 +19,7 @@ import {
 } from '../group-samples.ts';
 import { CONTEXT, EMPTY, LIVE, SIMPLE, TOPICS, withOffsets } from './offset-samples.ts';
 
-describe('judgeOffsetDelete() and decideOffsetDelete()', () => {
+describe('validateOffsetDelete() and decideOffsetDelete()', () => {
   const topics = [
     { name: 'in', partitions: [0, 9] },
     { name: 'app-r-repartition', partitions: [0] },
@@ -28,8 +28,8 @@ describe('judgeOffsetDelete() and decideOffsetDelete()', () => {
     { name: 'nowhere', partitions: [0] },
   ];
   const request = { groupId: GROUP, topics };
-  const errors = (slot: GroupSlot) =>
-    judgeOffsetDelete(slot, request, TOPICS).topics.flatMap((topic) =>
+  const errors = (slot: GroupEntry) =>
+    validateOffsetDelete(slot, request, TOPICS).topics.flatMap((topic) =>
       topic.partitions.map((one) => `${topic.name}-${one.partition} ${one.error}`),
     );
 
@@ -46,8 +46,8 @@ describe('judgeOffsetDelete() and decideOffsetDelete()', () => {
     ]);
     expect(decideOffsetDelete(live, request, CONTEXT)).to.deep.equal({
       records: [offsetTombstone('app-agg-changelog', 0), offsetTombstone('other', 0)],
-      soft: live.soft,
-      reply: { kind: 'answer', value: judgeOffsetDelete(live, request, TOPICS) },
+      transient: live.transient,
+      reply: { kind: 'answer', value: validateOffsetDelete(live, request, TOPICS) },
       effects: [],
       because: ['Offsets deleted on request: 2'],
     });
@@ -62,15 +62,15 @@ describe('judgeOffsetDelete() and decideOffsetDelete()', () => {
   });
 
   it('tells an unknown group from an empty id (13)', () => {
-    expect(judgeOffsetDelete(undefined, request, TOPICS)).to.deep.equal({
+    expect(validateOffsetDelete(undefined, request, TOPICS)).to.deep.equal({
       error: 'GROUP_ID_NOT_FOUND',
       topics: [],
     });
-    expect(judgeOffsetDelete(undefined, { ...request, groupId: '' }, TOPICS)).to.deep.equal({
+    expect(validateOffsetDelete(undefined, { ...request, groupId: '' }, TOPICS)).to.deep.equal({
       error: 'INVALID_GROUP_ID',
       topics: [],
     });
-    expect(judgeOffsetDelete(SIMPLE, { ...request, topics: [] }, TOPICS)).to.deep.equal({
+    expect(validateOffsetDelete(SIMPLE, { ...request, topics: [] }, TOPICS)).to.deep.equal({
       error: 'NONE',
       topics: [],
     });
@@ -89,7 +89,7 @@ describe('decideExpiry()', () => {
     const first = decideExpiry(empty, at(1_000));
     expect(first).to.deep.equal({
       records: [offsetTombstone('in', 0)],
-      soft: empty.soft,
+      transient: empty.transient,
       reply: { kind: 'answer', value: 1 },
       effects: [],
       because: ['Offsets expired: 1'],
@@ -145,11 +145,11 @@ describe('decideExpiry()', () => {
   });
 
   it('ends an empty group that never had offsets at once, and its delay (EX-5)', () => {
-    const delaying = { ...EMPTY, soft: { ...EMPTY.soft, delaying: true } };
+    const delaying = { ...EMPTY, transient: { ...EMPTY.transient, delaying: true } };
     const decision = decideExpiry(delaying, at(0));
     expect(decision?.effects).to.deep.equal([{ type: 'cancelInitialDelay' }]);
     expect(decision?.reply).to.deep.equal({ kind: 'answer', value: 0 });
-    expect(decision?.soft.delaying).to.equal(false);
+    expect(decision?.transient.delaying).to.equal(false);
     expect((decision?.records ?? []).reduce(apply, delaying).group).to.equal(undefined);
     expect(decideExpiry(slotOf([]), at(0))).to.equal(undefined);
   });
@@ -165,7 +165,7 @@ describe('decideTopicsDeleted()', () => {
     ]);
     expect(decideTopicsDeleted(slot, [{ name: 'in', topicId: topicIdOf('in') }])).to.deep.equal({
       records: [offsetTombstone('in', 0), offsetTombstone('in', 1)],
-      soft: slot.soft,
+      transient: slot.transient,
       reply: { kind: 'answer', value: 2 },
       effects: [],
       because: ['Offsets dropped with their topics: 2'],

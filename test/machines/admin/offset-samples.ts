@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import { decideCommit, judgeCommit } from '../../../machines/admin/offsets.ts';
+import { decideCommit, validateCommit } from '../../../machines/admin/offsets.ts';
 import type { ErrorName } from '../../../machines/model/errors.ts';
 import { UNKNOWN_TOPIC } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import type { CommitRequest } from '../../../machines/state/commands.ts';
-import type { GroupSlot } from '../../../machines/state/decision.ts';
+import type { GroupEntry } from '../../../machines/state/decision.ts';
 import { REPARTITIONED, topicsOf } from '../../support/machines/topology-samples.ts';
 import { COORDINATOR, GROUP, groupRecords, offsetRecord, slotOf } from '../group-samples.ts';
 
@@ -41,10 +41,10 @@ export function commitOf(
 
 /** The errors of a commit in the order of its partitions; deciding must answer what judging says. */
 export function errorsOf(
-  slot: GroupSlot | undefined,
+  slot: GroupEntry | undefined,
   request: CommitRequest,
 ): readonly ErrorName[] {
-  const judged = judgeCommit(slot, request, TOPICS, COORDINATOR);
+  const judged = validateCommit(slot, request, TOPICS, COORDINATOR);
   expect(decideCommit(slot, request, CONTEXT).reply).to.deep.equal({
     kind: 'answer',
     value: judged,
@@ -85,7 +85,7 @@ export const byA = (memberEpoch: number, overrides: Partial<CommitRequest> = {})
 });
 
 /** With an offset of each topic that the group reads, keeps or has nothing to do with. */
-export const withOffsets = (slot: GroupSlot) =>
+export const withOffsets = (slot: GroupEntry) =>
   [
     offsetRecord('in', 0),
     offsetRecord('in', 1),

@@ -3,13 +3,13 @@ import fc from 'fast-check';
 import { installResult } from '../../../machines/assignment/install.ts';
 import { prepareTarget } from '../../../machines/assignment/prepare-target.ts';
 import type { RunProblem } from '../../../machines/model/assignment.ts';
-import { emptySlot, newMember } from '../../../machines/model/empty.ts';
+import { emptyGroupEntry, newMember } from '../../../machines/model/empty.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import { ownedSince } from '../../../machines/model/task-list.ts';
 import type { TasksByRole } from '../../../machines/model/tasks.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { Context, GroupSlot } from '../../../machines/state/decision.ts';
-import { Draft } from '../../../machines/state/decision-builder.ts';
+import type { DecisionContext, GroupEntry } from '../../../machines/state/decision.ts';
+import { DecisionBuilder } from '../../../machines/state/decision-builder.ts';
 import { assignmentOf } from '../../../machines/state/member-fields.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { toEnd } from '../../support/machines/to-end.ts';
@@ -62,18 +62,18 @@ function recordsOf({
   ];
 }
 
-function play(before: GroupSlot, steps: readonly Step[]): GroupSlot {
+function play(before: GroupEntry, steps: readonly Step[]): GroupEntry {
   return steps.flatMap(recordsOf).reduce(apply, before);
 }
 
-function existing({ group }: GroupSlot): Group {
+function existing({ group }: GroupEntry): Group {
   if (group === undefined) throw new Error('no group');
   return group;
 }
 
 /** Installs what a run that began with one group found, in what has become of it. */
 function installIn(
-  now: GroupSlot,
+  now: GroupEntry,
   then: Group,
   found: ReadonlyMap<string, TasksByRole>,
   { isPrepared }: { readonly isPrepared: boolean },
@@ -92,7 +92,7 @@ function installIn(
     instanceIds: then.staticMembers,
     waitingMemberId: undefined,
   };
-  const draft = new Draft(now, { nowMs: 5 } as Context);
+  const draft = new DecisionBuilder(now, { nowMs: 5 } as DecisionContext);
   installResult(draft, run, {
     kind: 'assigned',
     incarnation: 1,
@@ -102,7 +102,7 @@ function installIn(
     result,
     ...(isPrepared && { prepared: toEnd(prepareTarget(then, result)).result }),
   });
-  return draft.done({ kind: 'answer', value: undefined });
+  return draft.build({ kind: 'answer', value: undefined });
 }
 
 /** Read slowly: what everybody is to have, by the rules (OFF-3). */
@@ -135,8 +135,16 @@ describe('installResult()', () => {
       has: '[]|[]|[]',
       target: undefined,
     });
-    const then = play(emptySlot('G'), [member('S1', 'i'), member('T', 'j'), member('gone', null)]);
-    const now = play(emptySlot('G'), [member('S2', 'i'), member('T', 'j'), member('late', null)]);
+    const then = play(emptyGroupEntry('G'), [
+      member('S1', 'i'),
+      member('T', 'j'),
+      member('gone', null),
+    ]);
+    const now = play(emptyGroupEntry('G'), [
+      member('S2', 'i'),
+      member('T', 'j'),
+      member('late', null),
+    ]);
     const found = new Map(
       ['S1', 'T', 'gone'].map((memberId, at) => [memberId, readRoles(`0:[${at}]|[]|[]`)]),
     );
@@ -160,7 +168,7 @@ describe('installResult()', () => {
         fc.array(tasks, { minLength: 4, maxLength: 4 }),
         fc.boolean(),
         (first, since, given, isPrepared) => {
-          const start = play(emptySlot('G'), [
+          const start = play(emptyGroupEntry('G'), [
             { memberId: 'A', has: '[]|[]|[]', target: undefined, instanceId: null },
             ...first,
           ]);
@@ -200,7 +208,7 @@ describe('prepareTarget()', () => {
     const members = ids.map(
       (memberId): Step => ({ memberId, has: '[]|[]|[]', target: undefined, instanceId: null }),
     );
-    const then = existing(play(emptySlot('G'), members));
+    const then = existing(play(emptyGroupEntry('G'), members));
     const result = {
       memberIds: ids,
       installed: ids.map(() => undefined),

@@ -2,12 +2,12 @@ import { expect } from 'chai';
 import { LogError } from '../../../actors/ports.ts';
 import { type Chart, charts } from '../../../machines/charts/index.ts';
 import type { ShardEvent } from '../../../machines/charts/shard-machine.ts';
-import { emptySlot } from '../../../machines/model/empty.ts';
+import { emptyGroupEntry } from '../../../machines/model/empty.ts';
 import { wander } from '../../model/walks.ts';
 import { PLANS } from '../../model/worlds.ts';
 import { Harness } from '../../support/actors/harness.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
-import { Stage } from '../../support/machines/group-fixture.ts';
+import { GroupFixture } from '../../support/machines/group-fixture.ts';
 import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';
 import type { Said } from '../../support/machines/simulated-member.ts';
 import { readTasks } from '../../support/machines/task-notation.ts';
@@ -87,7 +87,7 @@ describe('every edge is walked by real commands, or named with the reason why no
  * `waiting`: the run for its first tasks is still out, so there is nothing of it before.
  */
 function loadCompacted(edges: WalkedEdges, { waiting }: { readonly waiting: boolean }): void {
-  const stage = new Stage();
+  const stage = new GroupFixture();
   const { coordinator } = stage;
   const as = (port: number) => ({
     with: { instanceId: 'i', userEndpoint: { host: 'h', port } },
@@ -102,14 +102,14 @@ function loadCompacted(edges: WalkedEdges, { waiting }: { readonly waiting: bool
   const last = new Map(coordinator.log.map((record, at) => [recordKey(record), at]));
   const compacted = coordinator.log.filter((record, at) => last.get(recordKey(record)) === at);
   edges.applied(
-    emptySlot(GROUP_ID),
+    emptyGroupEntry(GROUP_ID),
     compacted.filter(({ value }) => value !== null),
   );
 }
 
 /** Targets that change while members still move: A owes more before it has let go, B owes while it waits. */
 function moveTargets(edges: WalkedEdges): void {
-  const stage = new Stage({ in: 4 });
+  const stage = new GroupFixture({ in: 4 });
   const { coordinator } = stage;
   const join = (name: string, target: Readonly<Record<string, string>>) => {
     coordinator.assignor = ({ members }) => ({
@@ -142,7 +142,7 @@ function moveTargets(edges: WalkedEdges): void {
  * so that it is let go on; before or after A let go, or it leaves.
  */
 function leaveUnknown(edges: WalkedEdges, next: 'waits' | 'gets its tasks' | 'leaves'): void {
-  const stage = new Stage();
+  const stage = new GroupFixture();
   const { coordinator } = stage;
   stage.join('A');
   stage.beat('A', 'told');

@@ -1,7 +1,7 @@
 import { charts } from '../../../machines/charts/index.ts';
-import { emptySlot } from '../../../machines/model/empty.ts';
+import { emptyGroupEntry } from '../../../machines/model/empty.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupSlot } from '../../../machines/state/decision.ts';
+import type { GroupEntry } from '../../../machines/state/decision.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { inKeyOrder } from '../../model/coordinator.ts';
 import type { Move, Played } from '../../model/moves.ts';
@@ -22,7 +22,8 @@ export class WalkedEdges {
   /** A move of the model. */
   watch(before: World, { kind }: Move, { world, records, sent }: Played): void {
     const { slot } = before.coordinator;
-    if (kind === 'restart') this.applied(emptySlot(GROUP_ID), inKeyOrder(world.coordinator.log));
+    if (kind === 'restart')
+      this.applied(emptyGroupEntry(GROUP_ID), inKeyOrder(world.coordinator.log));
     else this.applied(slot, records);
     for (const { memberId, answer } of sent) {
       if (answer.error !== 'NONE' || answer.memberEpoch < 0) continue;
@@ -31,7 +32,7 @@ export class WalkedEdges {
   }
 
   /** Records were folded into a slot, one after the other. */
-  applied(slot: GroupSlot, records: readonly GroupRecord[]): void {
+  applied(slot: GroupEntry, records: readonly GroupRecord[]): void {
     let before = slot;
     for (const record of records) {
       const after = apply(before, record);
@@ -46,7 +47,7 @@ export class WalkedEdges {
   }
 
   /** A heartbeat of a member came to its end; the member may have been made by it. */
-  concluded(memberId: string, before: GroupSlot, after: GroupSlot): void {
+  concluded(memberId: string, before: GroupEntry, after: GroupEntry): void {
     const was = before.group?.members.get(memberId);
     const is = after.group?.members.get(memberId);
     if (is === undefined) return;
@@ -57,7 +58,7 @@ export class WalkedEdges {
     else this.member.add(edgeIn(memberChart, from, 'HEARTBEAT', is.state));
   }
 
-  #removed(before: GroupSlot, after: GroupSlot): void {
+  #removed(before: GroupEntry, after: GroupEntry): void {
     for (const { memberId, state } of before.group?.members.values() ?? []) {
       if (after.group?.members.has(memberId) === true) continue;
       this.member.add(edgeIn(memberChart, state, 'REMOVED', 'removed'));

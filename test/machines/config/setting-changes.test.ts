@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import type { Profile } from '../../../machines/model/profile.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
-import { Stage, statusesOf } from '../../support/machines/group-fixture.ts';
+import { GroupFixture, statusesOf } from '../../support/machines/group-fixture.ts';
 import { writeTasks } from '../../support/machines/task-notation.ts';
 
 /** Two members at rest; one task each, with a changelog. */
-function settled(profile: Profile = 'kip', settings: Partial<GroupSettings> = {}): Stage {
-  const stage = new Stage({ topology: 'T', profile });
+function settled(profile: Profile = 'kip', settings: Partial<GroupSettings> = {}): GroupFixture {
+  const stage = new GroupFixture({ topology: 'T', profile });
   change(stage, settings);
   stage.join('A');
   stage.settle('A');
@@ -15,16 +15,16 @@ function settled(profile: Profile = 'kip', settings: Partial<GroupSettings> = {}
   return stage;
 }
 
-function change(stage: Stage, settings: Partial<GroupSettings>): void {
+function change(stage: GroupFixture, settings: Partial<GroupSettings>): void {
   stage.coordinator.settings = { ...stage.coordinator.settings, ...settings };
 }
 
-function groupEpoch({ coordinator }: Stage): number {
+function groupEpoch({ coordinator }: GroupFixture): number {
   return coordinator.slot.group?.groupEpoch ?? -1;
 }
 
 /** What is stored of the assignment configs, as `key=value`. */
-function storedConfigs({ coordinator }: Stage): readonly string[] {
+function storedConfigs({ coordinator }: GroupFixture): readonly string[] {
   const stored = coordinator.slot.group?.lastAssignmentConfigs ?? [];
   return stored.map(({ key, value }) => `${key}=${value}`);
 }
@@ -129,7 +129,7 @@ describe('a changed setting of a living group', () => {
   });
 
   it('raises the epoch at once inside the initial delay, with which the computation waits (RT-4)', () => {
-    const stage = new Stage({ topology: 'T' });
+    const stage = new GroupFixture({ topology: 'T' });
     change(stage, { initialRebalanceDelayMs: 3_000 });
     stage.join('A');
     stage.join('B');
@@ -201,7 +201,7 @@ describe('a changed setting of a living group', () => {
   });
 
   it('lets an initial delay that runs be, and takes the new one when the group is empty again', () => {
-    const stage = new Stage();
+    const stage = new GroupFixture();
     change(stage, { initialRebalanceDelayMs: 3_000 });
     stage.join('A');
     change(stage, { initialRebalanceDelayMs: 9_000 });

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { type ToldRun, tellMoves } from '../../../machines/explain/explain-moves.ts';
 import {
-  type AssignmentFigures,
-  FIGURES,
   type MoveReason,
   type MoveReasons,
+  QUALITY_METRICS,
+  type QualityMetrics,
   type TargetChange,
   type TargetReport,
 } from '../../../machines/model/assignment-analysis.ts';
@@ -36,7 +36,7 @@ function tell(
   const members = holder === undefined ? base.members : base.members.set(holder.memberId, holder);
   const draft = {
     group: { ...base, members, assignmentEpoch: 3 },
-    say: (line: string) => void lines.push(line.replace(/^Target of epoch 3: /, '')),
+    explain: (line: string) => void lines.push(line.replace(/^Target of epoch 3: /, '')),
   };
   const { result: report } = toEnd(tellMoves(draft, changes, run));
   return { lines, report };
@@ -106,15 +106,15 @@ describe('tellMoves()', () => {
 describe('tellMoves() of a run that tells why', () => {
   /** A was alone with 0_0 to 0_4 and 1_0; B came with 0_4 on disk. Five tasks have state, three standbys are wanted. */
   const figures = {
-    ...Object.fromEntries(FIGURES.map((name) => [name, 0])),
+    ...Object.fromEntries(QUALITY_METRICS.map((name) => [name, 0])),
     tasks: 6,
     statefulTasks: 5,
     sharers: 2,
     tagDiversity: [],
-  } as unknown as AssignmentFigures;
+  } as unknown as QualityMetrics;
 
   function runOf(reasons: MoveReasons): ToldRun {
-    return { assignor: 'sticky', lookBack: { figures, reasons } };
+    return { assignor: 'sticky', analysis: { figures, reasons } };
   }
 
   const toShare: MoveReason = { leaving: 'aboveStatefulShare', landing: 'belowShare' };

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { idleContext } from '../../../bench/heartbeat-decision.ts';
-import { sayRefined } from '../../../machines/explain/explain-refinement.ts';
+import { explainRefinement } from '../../../machines/explain/explain-refinement.ts';
 import { newGroup } from '../../../machines/model/empty.ts';
 import type { TaskMove } from '../../../machines/model/refinement.ts';
 
@@ -23,11 +23,15 @@ function staged(partition: number, change: Partial<Staged> = {}): TaskMove {
 function said(moves: readonly TaskMove[], before: readonly TaskMove[] = []): readonly string[] {
   const words: string[] = [];
   const group = { ...newGroup('G'), assignmentEpoch: 7 };
-  sayRefined({ context: idleContext(1), group, say: (text) => words.push(text) }, before, moves);
+  explainRefinement(
+    { context: idleContext(1), group, explain: (text) => words.push(text) },
+    before,
+    moves,
+  );
   return words;
 }
 
-describe('sayRefined()', () => {
+describe('explainRefinement()', () => {
   it('says in one line what is the same of many tasks, lags where it tells them', () => {
     const moves = [
       staged(0, { warming: 'warmup', lag: 50_000n }),

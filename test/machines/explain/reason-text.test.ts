@@ -1,21 +1,24 @@
 import { expect } from 'chai';
-import { reasonWords } from '../../../machines/explain/reason-text.ts';
-import { LANDING, LEAVING } from '../../../machines/model/assignment-analysis.ts';
+import { reasonText } from '../../../machines/explain/reason-text.ts';
+import {
+  DEPARTURE_REASONS,
+  PLACEMENT_REASONS,
+} from '../../../machines/model/assignment-analysis.ts';
 
-describe('reasonWords()', () => {
+describe('reasonText()', () => {
   const context = { to: 'B', assignor: 'sticky', statefulShare: 10.4, activeShare: 20 };
   const leftWords = (isOne: boolean) =>
-    LEAVING.map((leaving) =>
-      reasonWords({ leaving, landing: 'assignor' }, { ...context, isOne }).replace(/;.*$/, ''),
+    DEPARTURE_REASONS.map((leaving) =>
+      reasonText({ leaving, landing: 'assignor' }, { ...context, isOne }).replace(/;.*$/, ''),
     );
   const landedWords = (isOne: boolean) =>
-    LANDING.map((landing) =>
-      reasonWords({ leaving: 'unowned', landing }, { ...context, isOne }).replace(/^[^;]+; /, ''),
+    PLACEMENT_REASONS.map((landing) =>
+      reasonText({ leaving: 'unowned', landing }, { ...context, isOne }).replace(/^[^;]+; /, ''),
     );
 
   it('says that the owner left where that is known', () => {
-    const words = (leaving: (typeof LEAVING)[number]) =>
-      reasonWords({ leaving, landing: 'belowShare' }, { ...context, isOne: true, hasLeft: true });
+    const words = (leaving: (typeof DEPARTURE_REASONS)[number]) =>
+      reasonText({ leaving, landing: 'belowShare' }, { ...context, isOne: true, hasLeft: true });
     expect([words('unowned'), words('unheard')]).to.deep.equal([
       'its owner left; B needs it for an even share',
       'its owner left, and no member reports state of it; B needs it for an even share',

@@ -1,14 +1,14 @@
 import { expect } from 'chai';
 import type { Profile } from '../../../machines/model/profile.ts';
-import type { HeartbeatAnswer } from '../../../machines/state/commands.ts';
-import { Stage } from '../../support/machines/group-fixture.ts';
+import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
+import { GroupFixture } from '../../support/machines/group-fixture.ts';
 
 const HOST_A = { host: 'host-a', port: 50_000 };
 const HOST_B = { host: 'host-b', port: 65_535 };
 const SESSION_MS = 45_000;
 
 /** The endpoint epoch of an answer, and its map as text: `host-a:50000 in[0]/in[1]` is active 0, standby 1. */
-function told(answer: HeartbeatAnswer | undefined): readonly [number | undefined, unknown] {
+function told(answer: HeartbeatResponse | undefined): readonly [number | undefined, unknown] {
   const map = answer?.partitionsByUserEndpoint ?? null;
   return [
     answer?.endpointInformationEpoch,
@@ -21,12 +21,17 @@ function told(answer: HeartbeatAnswer | undefined): readonly [number | undefined
   ];
 }
 
-function staged(profile: Profile, partitions = 2): Stage {
-  return new Stage({ in: partitions, profile });
+function staged(profile: Profile, partitions = 2): GroupFixture {
+  return new GroupFixture({ in: partitions, profile });
 }
 
 /** What `name` is told when the last epoch it heard of is `epoch`. */
-function asked(stage: Stage, name: string, epoch: number, said: 'silent' | 'told' = 'silent') {
+function asked(
+  stage: GroupFixture,
+  name: string,
+  epoch: number,
+  said: 'silent' | 'told' = 'silent',
+) {
   return told(stage.beat(name, said, { with: { endpointInformationEpoch: epoch } }));
 }
 
@@ -87,7 +92,7 @@ describe('interactive-query endpoints', () => {
     it(`drops an endpoint whose member does not give up its tasks in time (I-3, ${profile})`, () => {
       const stage = staged(profile);
       stage.join('B', { with: { userEndpoint: HOST_B, rebalanceTimeoutMs: 10_000 } });
-      const before = stage.coordinator.slot.soft.endpointEpoch;
+      const before = stage.coordinator.slot.transient.endpointEpoch;
       stage.settle('B');
       stage.join('A', { with: news });
       // B is told to give up a task, beats on, and never says that it did.

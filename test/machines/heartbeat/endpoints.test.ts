@@ -6,7 +6,7 @@ import { type Behaviour, resolveBehaviour } from '../../../machines/model/profil
 import type { TopicsView } from '../../../machines/model/topics.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupSlot } from '../../../machines/state/decision.ts';
+import type { GroupEntry } from '../../../machines/state/decision.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
 import {
@@ -23,14 +23,17 @@ const kafka = resolveBehaviour('kafka');
 
 type Members = Parameters<typeof groupRecords>[0];
 
-function configuredSlot(members: Members, one: Topology, topics: TopicsView): GroupSlot {
+function configuredSlot(members: Members, one: Topology, topics: TopicsView): GroupEntry {
   const slot = slotOf(groupRecords(members, { topology: one }));
-  return { ...slot, soft: { ...slot.soft, configured: configureTopology(one, topics, kip) } };
+  return {
+    ...slot,
+    transient: { ...slot.transient, configured: configureTopology(one, topics, kip) },
+  };
 }
 
-function mapOf(slot: GroupSlot, topics: TopicsView, behaviour: Behaviour) {
+function mapOf(slot: GroupEntry, topics: TopicsView, behaviour: Behaviour) {
   invariant(slot.group !== undefined, 'the sample has a group');
-  return endpointMap({ group: slot.group, soft: slot.soft, topics, behaviour });
+  return endpointMap({ group: slot.group, transient: slot.transient, topics, behaviour });
 }
 
 const active = (subtopologyId: string, ...partitions: number[]) => ({
@@ -225,9 +228,9 @@ describe('endpointMap()', () => {
     const topics = topicsOf({ in: 3 });
     const slot = configuredSlot(threads, STATELESS, topics);
     const first = mapOf(slot, topics, kip);
-    expect(mapOf({ ...slot, soft: { ...slot.soft, endpointEpoch: 9 } }, topics, kip)).to.equal(
-      first,
-    );
+    expect(
+      mapOf({ ...slot, transient: { ...slot.transient, endpointEpoch: 9 } }, topics, kip),
+    ).to.equal(first);
     expect(mapOf(slot, topicsOf({ in: 1 }), kip)).to.deep.equal([
       {
         userEndpoint: HOST_A,

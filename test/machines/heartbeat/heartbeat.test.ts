@@ -2,37 +2,37 @@ import { expect } from 'chai';
 import { measureHeartbeatDecision } from '../../../bench/heartbeat-decision.ts';
 import { decideHeartbeat } from '../../../machines/heartbeat/heartbeat.ts';
 import { decideLoaded } from '../../../machines/heartbeat/loaded.ts';
-import { decideRunOver, decideWaitOver } from '../../../machines/heartbeat/target.ts';
+import { decideDeferralExpired, decideRunFinished } from '../../../machines/heartbeat/target.ts';
 import {
   decideRebalanceExpired,
   decideSessionExpired,
 } from '../../../machines/heartbeat/timeouts.ts';
 import { REPORTED_OFFSETS_MAX } from '../../../machines/heartbeat/validate.ts';
-import { Refusal } from '../../../machines/model/errors.ts';
+import { ApiError } from '../../../machines/model/errors.ts';
 import { LAST_EPOCH } from '../../../machines/model/ids.ts';
 import type { Profile } from '../../../machines/model/profile.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
-import type { HeldHeartbeat } from '../../../machines/state/decision.ts';
+import type { DeferredHeartbeat } from '../../../machines/state/decision.ts';
 import { topicsChanged } from '../../../machines/topology/topics-changed.ts';
 import { runAssignor } from '../../support/assignors/run-assignor.ts';
-import { errorOf, Stage, statusesOf } from '../../support/machines/group-fixture.ts';
+import { errorOf, GroupFixture, statusesOf } from '../../support/machines/group-fixture.ts';
 
 const CLIENT = { clientId: 'client-A', clientHost: '/127.0.0.1', apiVersion: 1 };
 
-function settled(): Stage {
-  const stage = new Stage();
+function settled(): GroupFixture {
+  const stage = new GroupFixture();
   stage.join('A');
   stage.settle('A');
   return stage;
 }
 
 describe('decideHeartbeat()', () => {
-  it('decides nothing for an idle heartbeat and keeps what is soft as it is', () => {
+  it('decides nothing for an idle heartbeat and keeps what is transient as it is', () => {
     const stage = settled();
     const { slot } = stage.coordinator;
     const request = stage.member('A').request('silent');
     const decision = decideHeartbeat(slot, request, CLIENT, stage.coordinator.context());
-    expect(decision.soft).to.equal(slot.soft);
+    expect(decision.transient).to.equal(slot.transient);
     expect([decision.records, decision.because]).to.deep.equal([[], []]);
     expect(decision.effects).to.deep.equal([
       { type: 'armSession', memberId: 'A', delayMs: 45_000 },
@@ -69,7 +69,7 @@ describe('decideHeartbeat()', () => {
     ['kafka', 'INVALID_REQUEST'],
   ] as const) {
     it(`a member of an older topology with a task of it: ${error} in profile ${profile} (REQ-16)`, () => {
-      const stage = new Stage({ profile });
+      const stage = new GroupFixture({ profile });
       const { coordinator, topology } = stage;
       const behaviour = { ...coordinator.behaviour, acceptStaleTopologyJoin: true };
       coordinator.behaviour = behaviour;
@@ -82,7 +82,7 @@ describe('decideHeartbeat()', () => {
   }
 
   it('knows no group and no member that was never there (MEM-1, MEM-3, LEAVE-1)', () => {
-    const stage = new Stage();
+    const stage = new GroupFixture();
     stage.member('A').epoch = 5;
     expect(errorOf(stage.beat('A'))).to.equal('GROUP_ID_NOT_FOUND');
     expect(errorOf(stage.leave('A'))).to.equal('GROUP_ID_NOT_FOUND');
@@ -93,7 +93,7 @@ describe('decideHeartbeat()', () => {
   });
 
   it('looks for group and instance before a break (MEM-1, STAT-6, LEAVE-3)', () => {
-    const stage = new Stage();
+    const stage = new GroupFixture();
     const pause = { memberEpoch: -2, instanceId: 'i' };
     expect(errorOf(stage.leave('A', pause))).to.equal('GROUP_ID_NOT_FOUND');
     stage.join('A');
@@ -109,10 +109,10 @@ describe('decideHeartbeat()', () => {
         offset: 1n,
       })),
     });
-    const { soft } = stage.coordinator.slot;
+    const { transient } = stage.coordinator.slot;
     const many = stage.beat('A', 'silent', { with: reported(REPORTED_OFFSETS_MAX + 1) });
     expect(errorOf(many)).to.equal('INVALID_REQUEST');
-    expect(stage.coordinator.slot.soft).to.equal(soft);
+    expect(stage.coordinator.slot.transient).to.equal(transient);
     const most = stage.beat('A', 'silent', { with: reported(REPORTED_OFFSETS_MAX) });
     expect(errorOf(most)).to.equal('NONE');
   });
@@ -129,15 +129,15 @@ describe('decideHeartbeat()', () => {
   it('keeps each offset list until it is replaced; an empty one clears (OFS-1, OFS-2)', () => {
     const stage = settled();
     const at = (offset: bigint) => [{ subtopologyId: '0', partition: 0, offset }];
-    const soft = () => stage.coordinator.slot.soft.members.get('A');
+    const transient = () => stage.coordinator.slot.transient.members.get('A');
     stage.beat('A', 'silent', { with: { taskOffsets: at(2n ** 60n), taskEndOffsets: at(9n) } });
     stage.beat('A', 'silent', { with: { taskOffsets: at(3n) } });
     stage.beat('A');
-    expect([soft()?.taskOffsets, soft()?.taskEndOffsets]).to.deep.equal([at(3n), at(9n)]);
+    expect([transient()?.taskOffsets, transient()?.taskEndOffsets]).to.deep.equal([at(3n), at(9n)]);
     stage.beat('A', 'silent', { with: { taskEndOffsets: [] } });
-    expect([soft()?.taskOffsets, soft()?.taskEndOffsets]).to.deep.equal([at(3n), []]);
+    expect([transient()?.taskOffsets, transient()?.taskEndOffsets]).to.deep.equal([at(3n), []]);
     stage.leave('A');
-    expect(soft()).to.equal(undefined);
+    expect(transient()).to.equal(undefined);
   });
 
   it('tells a member that lacks a configured tag, in version 1 only (RSP-3)', () => {
@@ -156,8 +156,8 @@ describe('decideHeartbeat()', () => {
   });
 });
 
-describe('decideWaitOver()', () => {
-  const held = (stage: Stage, memberEpoch: number): HeldHeartbeat => ({
+describe('decideDeferralExpired()', () => {
+  const held = (stage: GroupFixture, memberEpoch: number): DeferredHeartbeat => ({
     run: 1,
     request: { ...stage.member('B').join(), memberEpoch },
     client: CLIENT,
@@ -165,12 +165,12 @@ describe('decideWaitOver()', () => {
     created: false,
     endpointEpochRaised: false,
   });
-  const errorFor = (stage: Stage, memberEpoch: number) => {
+  const errorFor = (stage: GroupFixture, memberEpoch: number) => {
     const { slotOrNone, context } = bound(stage);
-    const { reply } = decideWaitOver(slotOrNone, held(stage, memberEpoch), context);
+    const { reply } = decideDeferralExpired(slotOrNone, held(stage, memberEpoch), context);
     return reply.kind === 'answer' ? reply.value.error : reply.kind;
   };
-  const bound = ({ coordinator }: Stage) => ({
+  const bound = ({ coordinator }: GroupFixture) => ({
     slotOrNone: coordinator.slotOrNone,
     context: coordinator.context(),
   });
@@ -178,12 +178,12 @@ describe('decideWaitOver()', () => {
   it('answers a member that is gone with what it would meet now (OFF-8)', () => {
     expect(errorFor(settled(), 0)).to.equal('UNKNOWN_MEMBER_ID');
     expect(errorFor(settled(), 5)).to.equal('UNKNOWN_MEMBER_ID');
-    expect(errorFor(new Stage(), 0)).to.equal('UNKNOWN_MEMBER_ID');
-    expect(errorFor(new Stage(), 5)).to.equal('GROUP_ID_NOT_FOUND');
+    expect(errorFor(new GroupFixture(), 0)).to.equal('UNKNOWN_MEMBER_ID');
+    expect(errorFor(new GroupFixture(), 5)).to.equal('GROUP_ID_NOT_FOUND');
   });
 });
 
-describe('decideRunOver()', () => {
+describe('decideRunFinished()', () => {
   it('drops what is not from the run in flight, and says status 5 to who waited (OFF-5)', () => {
     const stage = settled();
     const { coordinator } = stage;
@@ -194,8 +194,16 @@ describe('decideRunOver()', () => {
     const result = runAssignor(coordinator.assignor, run.problem);
     for (const other of [{ incarnation: run.incarnation + 1 }, { run: run.run + 1 }]) {
       const outcome = { kind: 'assigned', ...run, ...other, result } as const;
-      const decision = decideRunOver(coordinator.slot, outcome, undefined, coordinator.context());
-      expect([decision.records, decision.soft]).to.deep.equal([[], coordinator.slot.soft]);
+      const decision = decideRunFinished(
+        coordinator.slot,
+        outcome,
+        undefined,
+        coordinator.context(),
+      );
+      expect([decision.records, decision.transient]).to.deep.equal([
+        [],
+        coordinator.slot.transient,
+      ]);
     }
   });
 
@@ -240,26 +248,29 @@ describe('topicsChanged()', () => {
   it('marks a group only for topics that its topology names (TOP-12, H-4)', () => {
     const { slot } = settled().coordinator;
     expect(topicsChanged(slot, new Set(['other']))).to.equal(undefined);
-    expect(topicsChanged(slot, new Set(['in']))).to.deep.equal({ ...slot.soft, refreshDue: true });
-    const marked = { ...slot, soft: { ...slot.soft, refreshDue: true } };
+    expect(topicsChanged(slot, new Set(['in']))).to.deep.equal({
+      ...slot.transient,
+      refreshDue: true,
+    });
+    const marked = { ...slot, transient: { ...slot.transient, refreshDue: true } };
     expect(topicsChanged(marked, new Set(['in']))).to.equal(undefined);
   });
 });
 
-describe('Refusal', () => {
+describe('ApiError', () => {
   it('leaves everything as it was', () => {
     const stage = settled();
     const { slot } = stage.coordinator;
     const request = { ...stage.member('A').request('silent'), memberId: '' };
     const decide = () => decideHeartbeat(slot, request, CLIENT, stage.coordinator.context());
-    expect(decide).to.throw(Refusal);
+    expect(decide).to.throw(ApiError);
     expect(stage.coordinator.slot).to.equal(slot);
   });
 });
 
 describe('the initial delay', () => {
-  function delayed(profile: Profile = 'kip'): Stage {
-    const stage = new Stage({ profile });
+  function delayed(profile: Profile = 'kip'): GroupFixture {
+    const stage = new GroupFixture({ profile });
     const { coordinator } = stage;
     coordinator.settings = { ...coordinator.settings, initialRebalanceDelayMs: 3000 };
     return stage;
@@ -351,8 +362,8 @@ describe('the endpoint epoch', () => {
   const endpoint = { userEndpoint: { host: 'h', port: 1 } };
 
   it('moves with members that have an endpoint, when they go too (IQ-1)', () => {
-    const stage = new Stage();
-    const epoch = () => stage.coordinator.slot.soft.endpointEpoch;
+    const stage = new GroupFixture();
+    const epoch = () => stage.coordinator.slot.transient.endpointEpoch;
     stage.join('A');
     stage.settle('A');
     expect(epoch()).to.equal(0);
@@ -369,15 +380,15 @@ describe('the endpoint epoch', () => {
 
 describe('the quick hand-over', () => {
   it('hurries nobody when there is no room, and counts whom it does (RSP-8)', () => {
-    const intervals = (mayHurry: boolean) => {
+    const intervals = (mayShortenInterval: boolean) => {
       const stage = settled();
       const { coordinator } = stage;
-      coordinator.mayHurry = mayHurry;
+      coordinator.mayShortenInterval = mayShortenInterval;
       coordinator.coordinator = { ...coordinator.coordinator, handoverHeartbeatIntervalMs: 300 };
       const told = [stage.join('B'), stage.beat('A')].map((each) => each?.heartbeatIntervalMs);
-      const { hurriedMembers } = coordinator.slot.soft;
+      const { shortIntervalMembers } = coordinator.slot.transient;
       stage.leave('B');
-      return [...told, hurriedMembers, coordinator.slot.soft.hurriedMembers];
+      return [...told, shortIntervalMembers, coordinator.slot.transient.shortIntervalMembers];
     };
     expect(intervals(true)).to.deep.equal([300, 300, 2, 1]);
     expect(intervals(false)).to.deep.equal([5000, 5000, 0, 0]);

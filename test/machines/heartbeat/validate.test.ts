@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { refuseBadFields } from '../../../machines/heartbeat/validate.ts';
-import { Refusal } from '../../../machines/model/errors.ts';
+import { ApiError } from '../../../machines/model/errors.ts';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
 import { readTasks } from '../../support/machines/task-notation.ts';
@@ -53,7 +53,7 @@ function refusal(request: HeartbeatRequest, behaviour = kip): string | undefined
     refuseBadFields(request, behaviour);
     return undefined;
   } catch (error) {
-    if (!(error instanceof Refusal)) throw error;
+    if (!(error instanceof ApiError)) throw error;
     return `${error.error}: ${error.text}`;
   }
 }

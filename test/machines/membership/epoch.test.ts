@@ -1,35 +1,37 @@
 import { expect } from 'chai';
 import {
-  judgeEpoch,
   ownsOnlyAssigned,
-  refuseUnknownState,
+  rejectUnknownState,
+  validateMemberEpoch,
 } from '../../../machines/membership/epoch.ts';
 import { newMember } from '../../../machines/model/empty.ts';
-import { Refusal } from '../../../machines/model/errors.ts';
+import { ApiError } from '../../../machines/model/errors.ts';
 import { NO_TASKS_BY_ROLE } from '../../../machines/model/tasks.ts';
 import { readTasks } from '../../support/machines/task-notation.ts';
 
 const known = { memberEpoch: 5, previousMemberEpoch: 3 };
 
-describe('judgeEpoch()', () => {
+describe('validateMemberEpoch()', () => {
   it('takes the present epoch, whatever is owned (EPO-1)', () => {
-    expect(judgeEpoch(known, 5, false)).to.equal('current');
+    expect(validateMemberEpoch(known, 5, false)).to.equal('current');
   });
   it('fences a member that is ahead (EPO-2)', () => {
-    expect(judgeEpoch(known, 6, true)).to.equal('fenced');
+    expect(validateMemberEpoch(known, 6, true)).to.equal('fenced');
   });
   it('hears the previous epoch of a member that owns only what it was given (EPO-3)', () => {
-    expect(judgeEpoch(known, 3, true)).to.equal('replyLost');
+    expect(validateMemberEpoch(known, 3, true)).to.equal('replyLost');
   });
   it('fences the previous epoch of a member that owns more, or does not say (EPO-3)', () => {
-    expect(judgeEpoch(known, 3, false)).to.equal('fenced');
+    expect(validateMemberEpoch(known, 3, false)).to.equal('fenced');
   });
   it('fences any other older epoch, also between the two (EPO-4)', () => {
-    expect(judgeEpoch(known, 4, true)).to.equal('fenced');
-    expect(judgeEpoch(known, 2, true)).to.equal('fenced');
+    expect(validateMemberEpoch(known, 4, true)).to.equal('fenced');
+    expect(validateMemberEpoch(known, 2, true)).to.equal('fenced');
   });
   it('fences every positive epoch of a member on a break (STAT-6)', () => {
-    expect(judgeEpoch({ memberEpoch: -2, previousMemberEpoch: 3 }, 3, true)).to.equal('fenced');
+    expect(validateMemberEpoch({ memberEpoch: -2, previousMemberEpoch: 3 }, 3, true)).to.equal(
+      'fenced',
+    );
   });
 });
 
@@ -52,13 +54,13 @@ describe('ownsOnlyAssigned()', () => {
   });
 });
 
-describe('refuseUnknownState()', () => {
+describe('rejectUnknownState()', () => {
   const member = { ...newMember('A'), state: 'unknown' as const };
 
   it('lets a member in a state of a newer version on only when it owns nothing (REC-12)', () => {
-    expect(() => refuseUnknownState(member, NO_TASKS_BY_ROLE)).not.to.throw();
-    expect(() => refuseUnknownState(member, undefined)).to.throw(Refusal);
+    expect(() => rejectUnknownState(member, NO_TASKS_BY_ROLE)).not.to.throw();
+    expect(() => rejectUnknownState(member, undefined)).to.throw(ApiError);
     const own = { ...NO_TASKS_BY_ROLE, active: readTasks('0:[0]') };
-    expect(() => refuseUnknownState(member, own)).to.throw(Refusal);
+    expect(() => rejectUnknownState(member, own)).to.throw(ApiError);
   });
 });

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import { requireMember } from '../../../machines/membership/find-member.ts';
-import { emptySlot, newMember } from '../../../machines/model/empty.ts';
-import { Refusal } from '../../../machines/model/errors.ts';
+import { emptyGroupEntry, newMember } from '../../../machines/model/empty.ts';
+import { ApiError } from '../../../machines/model/errors.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { topologyOf } from '../../support/machines/group-fixture.ts';
-import { PlayMember } from '../../support/machines/simulated-member.ts';
+import { SimulatedMember } from '../../support/machines/simulated-member.ts';
 
 /** A group as a log with static members gives it: member id to instance id. */
 function groupOf(members: Readonly<Record<string, string | null>>): Group {
@@ -18,7 +18,7 @@ function groupOf(members: Readonly<Record<string, string | null>>): Group {
         memberId,
         value: { ...member, instanceId },
       }),
-    emptySlot('g'),
+    emptyGroupEntry('g'),
   );
   if (slot.group === undefined) throw new Error('no group');
   return slot.group;
@@ -27,11 +27,11 @@ function groupOf(members: Readonly<Record<string, string | null>>): Group {
 describe('requireMember()', () => {
   const group = groupOf({ A: null, S: 'i' });
   const find = (memberId: string, instanceId: string | null): string => {
-    const request = new PlayMember(memberId, 'p', topologyOf('S')).request('silent');
+    const request = new SimulatedMember(memberId, 'p', topologyOf('S')).request('silent');
     try {
       return requireMember(group, { ...request, instanceId }).memberId;
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error;
+      if (!(error instanceof ApiError)) throw error;
       return error.error;
     }
   };

@@ -1,18 +1,18 @@
 import { expect } from 'chai';
-import { activeOf, errorOf, Stage } from '../../support/machines/group-fixture.ts';
+import { activeOf, errorOf, GroupFixture } from '../../support/machines/group-fixture.ts';
 
 const I1 = { instanceId: 'i1' };
 const PAUSE = { memberEpoch: -2, ...I1 };
 
 /** S1 is instance i1 and has both tasks. */
-function settled(profile: 'kip' | 'kafka' = 'kip'): Stage {
-  const stage = new Stage({ profile });
+function settled(profile: 'kip' | 'kafka' = 'kip'): GroupFixture {
+  const stage = new GroupFixture({ profile });
   stage.join('S1', { processId: 'p', with: I1 });
   stage.settle('S1');
   return stage;
 }
 
-function returns(stage: Stage, name: string): string | undefined {
+function returns(stage: GroupFixture, name: string): string | undefined {
   return errorOf(stage.join(name, { processId: 'p', with: I1 }));
 }
 
@@ -56,8 +56,8 @@ describe('static members', () => {
     });
     stage.leave('S1', PAUSE);
     returns(stage, 'S2');
-    const { soft, group } = stage.coordinator.slot;
-    expect([...soft.members.keys()]).to.deep.equal(['S2']);
+    const { transient, group } = stage.coordinator.slot;
+    expect([...transient.members.keys()]).to.deep.equal(['S2']);
     expect([...(group?.members.keys() ?? [])]).to.deep.equal(['S2']);
     expect(stage.coordinator.timers).to.deep.equal(['session S2']);
   });
@@ -104,14 +104,14 @@ describe('static members', () => {
       expect(errorOf(other.join('S1', { with: { instanceId: 'i2' } }))).to.equal(wanted);
       const without = settled(profile);
       expect(errorOf(without.join('S1'))).to.equal(wanted);
-      const dynamic = new Stage({ profile });
+      const dynamic = new GroupFixture({ profile });
       dynamic.join('D');
       expect(errorOf(dynamic.join('D', { with: I1 }))).to.equal(wanted);
     }
   });
 
   it('that leaves while its answer waits is told to join again, and keeps its place (OFF-8, STAT-6)', () => {
-    const stage = new Stage();
+    const stage = new GroupFixture();
     stage.coordinator.holdRuns = true;
     expect(stage.join('S1', { with: I1 })).to.equal(undefined);
     stage.leave('S1', PAUSE);

@@ -1,40 +1,40 @@
 import { expect } from 'chai';
-import { decideGiveWay } from '../../../machines/migration/convert-to-classic.ts';
-import { emptySlot } from '../../../machines/model/empty.ts';
-import { Refusal } from '../../../machines/model/errors.ts';
+import { decideConvertToClassic } from '../../../machines/migration/convert-to-classic.ts';
+import { emptyGroupEntry } from '../../../machines/model/empty.ts';
+import { ApiError } from '../../../machines/model/errors.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupSlot } from '../../../machines/state/decision.ts';
+import type { GroupEntry } from '../../../machines/state/decision.ts';
 import { GROUP, groupRecords, offsetRecord, slotOf } from '../group-samples.ts';
 
-function errorOf(slot: GroupSlot | undefined): string | undefined {
+function errorOf(slot: GroupEntry | undefined): string | undefined {
   try {
-    decideGiveWay(slot);
+    decideConvertToClassic(slot);
     return undefined;
   } catch (refusal) {
-    if (!(refusal instanceof Refusal)) throw refusal;
+    if (!(refusal instanceof ApiError)) throw refusal;
     return refusal.error;
   }
 }
 
-describe('decideGiveWay()', () => {
+describe('decideConvertToClassic()', () => {
   it('ends an empty streams group and leaves its offsets (O-3, EX-10)', () => {
     const offset = offsetRecord('in', 0);
     const slot = slotOf([...groupRecords(), offset]);
-    const left = { ...slot, soft: { ...slot.soft, incarnation: 4, delaying: true } };
-    const decision = decideGiveWay(left);
+    const left = { ...slot, transient: { ...slot.transient, incarnation: 4, delaying: true } };
+    const decision = decideConvertToClassic(left);
     expect(decision).to.deep.equal({
       records: [
         { type: 'targetMetadata', groupId: GROUP, value: null },
         { type: 'groupMetadata', groupId: GROUP, value: null },
         { type: 'topology', groupId: GROUP, value: null },
       ],
-      soft: emptySlot(GROUP).soft,
+      transient: emptyGroupEntry(GROUP).transient,
       reply: { kind: 'answer', value: undefined },
       effects: [{ type: 'cancelInitialDelay' }],
       because: ['The group gave way to a classic one: its topology is forgotten, its offsets stay'],
     });
     const after = decision.records.reduce(apply, slot);
-    expect({ ...after, soft: decision.soft }).to.deep.equal(slotOf([offset]));
+    expect({ ...after, transient: decision.transient }).to.deep.equal(slotOf([offset]));
   });
 
   it('is refused by a group with members, which stays as it is (MEM-2)', () => {

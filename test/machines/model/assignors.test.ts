@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import { MODULE_FAULTS, standInText } from '../../../machines/model/assignors.ts';
+import { fallbackText, MODULE_FAULTS } from '../../../machines/model/assignors.ts';
 
-describe('standInText()', () => {
+describe('fallbackText()', () => {
   it('says of each fault whether the assignor failed, was not asked or is not there', () => {
     const texts = MODULE_FAULTS.map((fault) =>
-      standInText({ assignor: 'sticky', insteadOf: 'mine', fault, reason: 'So it is' }),
+      fallbackText({ assignor: 'sticky', insteadOf: 'mine', fault, reason: 'So it is' }),
     );
     const because = (what: string) => `Assigned by sticky, because ${what}: So it is`;
     expect(texts).to.deep.equal([

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import {
-  NumberedTargets,
-  NumberedTasks,
+  EncodedTargets,
+  EncodedTasks,
   type TaskNumbering,
 } from '../../../machines/model/encoded-tasks.ts';
 import { countTasksIn, sameTasksByRole } from '../../../machines/model/task-list.ts';
@@ -20,12 +20,12 @@ function numberingOf(taskCount: number): TaskNumbering {
 }
 
 /** A target whose lists begin somewhere in longer ones. */
-function numbered(numbering: TaskNumbering, active: number[], standby: number[]): NumberedTasks {
+function numbered(numbering: TaskNumbering, active: number[], standby: number[]): EncodedTasks {
   const list = (own: number[]) => ({
     start: Int32Array.of(0, 2, 2 + own.length),
     tasks: Int32Array.of(0, 1, ...own),
   });
-  return new NumberedTasks(new NumberedTargets(numbering, list(active), list(standby)), 1);
+  return new EncodedTasks(new EncodedTargets(numbering, list(active), list(standby)), 1);
 }
 
 /** The same as plain lists. */
@@ -44,7 +44,7 @@ const own = fc
   .uniqueArray(fc.nat({ max: 8 }), { maxLength: 5 })
   .map((tasks) => tasks.sort((a, b) => a - b));
 
-describe('NumberedTasks', () => {
+describe('EncodedTasks', () => {
   it('reads like plain lists, whoever looks', () => {
     fc.assert(
       fc.property(own, own, (active, standby) => {

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import { TaskPlaces } from '../../../machines/model/task-index.ts';
+import { TaskIndex } from '../../../machines/model/task-index.ts';
 
-describe('TaskPlaces', () => {
-  const places = new TaskPlaces([
+describe('TaskIndex', () => {
+  const places = new TaskIndex([
     { subtopologyId: '0', taskCount: 2, stateful: true },
     { subtopologyId: '1', taskCount: 5, stateful: false },
     { subtopologyId: '2', taskCount: 3, stateful: true },

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import { emptySlot, newGroup } from '../../../machines/model/empty.ts';
+import { emptyGroupEntry, newGroup } from '../../../machines/model/empty.ts';
 import type { CurrentAssignment, MemberMetadata } from '../../../machines/model/member.ts';
 import type { TasksByRole } from '../../../machines/model/tasks.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupSlot } from '../../../machines/state/decision.ts';
+import type { GroupEntry } from '../../../machines/state/decision.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { groupTombstones } from '../../../machines/state/tombstones.ts';
 import { topologyOf } from '../../support/machines/group-fixture.ts';
@@ -83,8 +83,8 @@ const offset = (value: boolean): GroupRecord => ({
     : null,
 });
 
-function fold(...records: readonly GroupRecord[]): GroupSlot {
-  return records.reduce(apply, emptySlot(groupId));
+function fold(...records: readonly GroupRecord[]): GroupEntry {
+  return records.reduce(apply, emptyGroupEntry(groupId));
 }
 
 const whole: readonly GroupRecord[] = [
@@ -110,7 +110,7 @@ describe('S34 Loading makes no assumption about the order of records', () => {
       current('A', null),
       offset(false),
     );
-    expect(slot).to.deep.equal(emptySlot(groupId));
+    expect(slot).to.deep.equal(emptyGroupEntry(groupId));
   });
 
   it('makes the group and the member from whichever record comes first (LOG-2, RP-2, RP-5)', () => {

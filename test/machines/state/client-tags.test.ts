@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import { newMember } from '../../../machines/model/empty.ts';
 import {
-  lackedTags,
-  lackedTagText,
+  findMissingTags,
+  missingTagText,
   storedTags,
-  tagsLackedBy,
+  tagsMissingFrom,
 } from '../../../machines/state/client-tags.ts';
-import { Stage } from '../../support/machines/group-fixture.ts';
+import { GroupFixture } from '../../support/machines/group-fixture.ts';
 
 const tagged = (memberId: string, ...keys: readonly string[]) => ({
   ...newMember(memberId),
@@ -22,18 +22,18 @@ describe('storedTags()', () => {
   });
 });
 
-describe('lackedTags()', () => {
+describe('findMissingTags()', () => {
   const members = [tagged('B', 'zone'), tagged('A', 'zone', 'rack'), tagged('C')];
 
   it('names the members that lack a tag, whatever its value is, in the order of the tags', () => {
-    expect(lackedTags(members, ['zoen', 'rack', 'zone'])).to.deep.equal([
+    expect(findMissingTags(members, ['zoen', 'rack', 'zone'])).to.deep.equal([
       { tag: 'zoen', memberIds: ['A', 'B', 'C'] },
       { tag: 'rack', memberIds: ['B', 'C'] },
       { tag: 'zone', memberIds: ['C'] },
     ]);
-    expect(lackedTags(members.slice(0, 2), ['zone'])).to.deep.equal([]);
-    expect(lackedTags([], ['zone'])).to.deep.equal([]);
-    expect(tagsLackedBy(tagged('B', 'zone'), ['zoen', 'zone', 'rack'])).to.deep.equal([
+    expect(findMissingTags(members.slice(0, 2), ['zone'])).to.deep.equal([]);
+    expect(findMissingTags([], ['zone'])).to.deep.equal([]);
+    expect(tagsMissingFrom(tagged('B', 'zone'), ['zoen', 'zone', 'rack'])).to.deep.equal([
       'zoen',
       'rack',
     ]);
@@ -41,7 +41,9 @@ describe('lackedTags()', () => {
 
   it('is told in a line that tells a tag that nobody has from one that some lack', () => {
     const named = members.map((member) => ({ ...member, clientId: 'app', processId: 'p' }));
-    const lines = lackedTags(members, ['zoen', 'zone']).map((each) => lackedTagText(each, named));
+    const lines = findMissingTags(members, ['zoen', 'zone']).map((each) =>
+      missingTagText(each, named),
+    );
     expect(lines).to.deep.equal([
       'No member has the client tag zoen, which rack.aware.assignment.tags names',
       '1 of 3 members lack the client tag zone, which rack.aware.assignment.tags names: C (client app, process p)',
@@ -51,11 +53,11 @@ describe('lackedTags()', () => {
 
 describe('the journal of a group with rack-aware tags', () => {
   const client = { clientId: 'c', clientHost: '/127.0.0.1', apiVersion: 1 };
-  const setTags = ({ coordinator }: Stage, ...tags: readonly string[]) => {
+  const setTags = ({ coordinator }: GroupFixture, ...tags: readonly string[]) => {
     coordinator.settings = { ...coordinator.settings, rackAwareAssignmentTags: tags };
   };
   /** What is said of epochs and tags when a member sends what it would send next, and these client tags. */
-  function said(stage: Stage, name: string, ...keys: readonly string[]): readonly string[] {
+  function said(stage: GroupFixture, name: string, ...keys: readonly string[]): readonly string[] {
     const member = stage.member(name);
     const { clientTags } = tagged(name, ...keys);
     const { answer, because } = stage.coordinator.heartbeat(
@@ -67,7 +69,7 @@ describe('the journal of a group with rack-aware tags', () => {
   }
 
   it('tells who lacks them on joining, and on changing its tags', () => {
-    const stage = new Stage();
+    const stage = new GroupFixture();
     setTags(stage, 'zone', 'rack');
     expect(said(stage, 'A', 'zone')).to.deep.equal([
       'A joined (it lacks the client tag rack); Topology 0 set by A; All topics of the topology are there: group epoch 1 -> 2',
@@ -79,7 +81,7 @@ describe('the journal of a group with rack-aware tags', () => {
   });
 
   it('tells of each new tag who lacks it', () => {
-    const stage = new Stage();
+    const stage = new GroupFixture();
     said(stage, 'A', 'zone');
     said(stage, 'B');
     setTags(stage, 'zone', 'zoen');

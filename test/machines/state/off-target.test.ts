@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { emptySlot, newMember } from '../../../machines/model/empty.ts';
+import { emptyGroupEntry, newMember } from '../../../machines/model/empty.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import { countTasks, ownedSince } from '../../../machines/model/task-list.ts';
 import { apply } from '../../../machines/state/apply.ts';
@@ -70,7 +70,7 @@ describe('members off target', () => {
   it('are those that have other tasks than the target gives them, after every record (WU-2)', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 24 }), (steps) => {
-        let slot = emptySlot('G');
+        let slot = emptyGroupEntry('G');
         for (const record of steps.flatMap(recordsOf)) {
           slot = apply(slot, record);
           const { group } = slot;

@@ -9,8 +9,8 @@ import type {
   Topology,
 } from '../../../machines/model/topology.ts';
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
-import { refuseInvalidTopology } from '../../../machines/topology/topology.ts';
-import { refusalOf } from '../../support/machines/api-error-of.ts';
+import { validateTopology } from '../../../machines/topology/topology.ts';
+import { apiErrorOf } from '../../support/machines/api-error-of.ts';
 import {
   copartition,
   info,
@@ -64,7 +64,7 @@ const anyTopology = fc
     );
     return topology(...subtopologies);
   })
-  .filter((one) => refusalOf(() => refuseInvalidTopology(one, kip)) === undefined);
+  .filter((one) => apiErrorOf(() => validateTopology(one, kip)) === undefined);
 const anyCounts = counts.map(
   (given) =>
     Object.fromEntries(Object.entries(given).filter(([, count]) => count !== undefined)) as Record<

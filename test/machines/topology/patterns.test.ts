@@ -4,11 +4,11 @@ import type { PatternSearch } from '../../../machines/model/patterns.ts';
 import type { Subtopology } from '../../../machines/model/topology.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
 import type { Effect } from '../../../machines/state/decision.ts';
-import { decideSearch, decideSearchOver } from '../../../machines/topology/patterns.ts';
+import { decideSearch, decideSearchFinished } from '../../../machines/topology/patterns.ts';
 import { resolveTopology } from '../../../machines/topology/resolve-topology.ts';
 import { copartitionedTopics } from '../../../machines/topology/topology.ts';
 import { keepingAssignor } from '../../support/assignors/keeping-assignor.ts';
-import { GROUP_ID, LoneCoordinator } from '../../support/machines/in-memory-coordinator.ts';
+import { GROUP_ID, InMemoryCoordinator } from '../../support/machines/in-memory-coordinator.ts';
 import {
   copartition,
   subtopology,
@@ -53,8 +53,8 @@ const beat = (memberEpoch: number): HeartbeatRequest =>
   });
 
 /** A group of one member that reads `in-a` through a pattern. */
-function joined(): LoneCoordinator {
-  const coordinator = new LoneCoordinator(keepingAssignor);
+function joined(): InMemoryCoordinator {
+  const coordinator = new InMemoryCoordinator(keepingAssignor);
   coordinator.setTopic('in-a', 2);
   coordinator.heartbeat(join(), client);
   return coordinator;
@@ -67,7 +67,8 @@ const found = (topicsVersion: number, ...topics: readonly string[]): PatternSear
 });
 
 /** What the group is told it reads. */
-const sources = ({ slot }: LoneCoordinator) => slot.soft.configured?.subtopologies[0]?.sourceTopics;
+const sources = ({ slot }: InMemoryCoordinator) =>
+  slot.transient.configured?.subtopologies[0]?.sourceTopics;
 
 describe('decideHeartbeat() with patterns', () => {
   it('takes a newer search of a join, and leaves an older one (R-6)', () => {
@@ -80,7 +81,7 @@ describe('decideHeartbeat() with patterns', () => {
   });
 
   it('has a new group come again while nobody can search, and makes no group (R-7)', () => {
-    const coordinator = new LoneCoordinator(keepingAssignor);
+    const coordinator = new InMemoryCoordinator(keepingAssignor);
     coordinator.searchFailure = 'away';
     const { answer, records } = coordinator.heartbeat(join(), client);
     expect([answer?.error, answer?.errorMessage, records, coordinator.slotOrNone]).to.deep.equal([
@@ -99,7 +100,7 @@ describe('decideHeartbeat() with patterns', () => {
   });
 
   it('says why a pattern can stand for nothing, and mends when it can (6.1)', () => {
-    const coordinator = new LoneCoordinator(keepingAssignor);
+    const coordinator = new InMemoryCoordinator(keepingAssignor);
     coordinator.setTopic('in-a', 2);
     const patternSearch = { kind: 'unusable', reason: 'pattern in-.* matches 7 topics' } as const;
     const { answer } = coordinator.heartbeat(join({ patternSearch }), client);
@@ -114,7 +115,7 @@ describe('decideHeartbeat() with patterns', () => {
   });
 
   it('tells of a fault as long as it lasts, though no topic changed', () => {
-    const coordinator = new LoneCoordinator(keepingAssignor);
+    const coordinator = new InMemoryCoordinator(keepingAssignor);
     const patternSearch = { kind: 'unusable', reason: 'it is too much' } as const;
     coordinator.heartbeat(join({ patternSearch }), client);
     const { answer } = coordinator.heartbeat(join({ patternSearch: found(1) }), client);
@@ -124,10 +125,10 @@ describe('decideHeartbeat() with patterns', () => {
   });
 });
 
-describe('decideSearchOver()', () => {
+describe('decideSearchFinished()', () => {
   const search = found(99, 'in-a', 'in-b');
-  const outcomeFor = ({ slot }: LoneCoordinator) => ({
-    incarnation: slot.soft.incarnation,
+  const outcomeFor = ({ slot }: InMemoryCoordinator) => ({
+    incarnation: slot.transient.incarnation,
     topologyEpoch: 0,
     search,
   });
@@ -135,9 +136,9 @@ describe('decideSearchOver()', () => {
   it('marks the group to look at its topics, and writes nothing (R-6, R-7)', () => {
     const coordinator = joined();
     const { slot } = coordinator;
-    const decision = decideSearchOver(slot, outcomeFor(coordinator), coordinator.context());
+    const decision = decideSearchFinished(slot, outcomeFor(coordinator), coordinator.context());
     expect(decision?.records).to.deep.equal([]);
-    expect(decision?.soft.refreshDue).to.equal(true);
+    expect(decision?.transient.refreshDue).to.equal(true);
     expect(decision?.because).to.deep.equal(['Source topic patterns match in-b as well']);
   });
 
@@ -145,11 +146,11 @@ describe('decideSearchOver()', () => {
     const coordinator = joined();
     const { slot } = coordinator;
     const outcome = { ...outcomeFor(coordinator), search: found(99, 'in-a') };
-    const decision = decideSearchOver(slot, outcome, coordinator.context());
+    const decision = decideSearchFinished(slot, outcome, coordinator.context());
     expect(decision?.because).to.deep.equal([]);
-    const { patterns, ...soft } = slot.soft;
-    expect(decision?.soft).to.deep.equal({
-      ...soft,
+    const { patterns, ...transient } = slot.transient;
+    expect(decision?.transient).to.deep.equal({
+      ...transient,
       patterns: { ...patterns, resolved: { ...patterns.resolved, topicsVersion: 99 } },
     });
   });
@@ -158,16 +159,19 @@ describe('decideSearchOver()', () => {
     const coordinator = joined();
     const outcome = { ...outcomeFor(coordinator), incarnation: 77 };
     const context = coordinator.context();
-    expect(decideSearchOver(coordinator.slot, outcome, context)).to.equal(undefined);
-    expect(decideSearchOver(undefined, outcome, context)).to.equal(undefined);
+    expect(decideSearchFinished(coordinator.slot, outcome, context)).to.equal(undefined);
+    expect(decideSearchFinished(undefined, outcome, context)).to.equal(undefined);
   });
 
   it('for another topology only makes another search due', () => {
     const coordinator = joined();
     const outcome = { ...outcomeFor(coordinator), topologyEpoch: 4 };
-    const decision = decideSearchOver(coordinator.slot, outcome, coordinator.context());
-    const { soft } = coordinator.slot;
-    expect(decision?.soft).to.deep.equal({ ...soft, patterns: { ...soft.patterns, due: true } });
+    const decision = decideSearchFinished(coordinator.slot, outcome, coordinator.context());
+    const { transient } = coordinator.slot;
+    expect(decision?.transient).to.deep.equal({
+      ...transient,
+      patterns: { ...transient.patterns, due: true },
+    });
   });
 
   for (const bad of [
@@ -178,10 +182,10 @@ describe('decideSearchOver()', () => {
     it(`leaves the group what it has when the search is ${bad.kind} (R-7)`, () => {
       const coordinator = joined();
       const outcome = { ...outcomeFor(coordinator), search: bad };
-      const decision = decideSearchOver(coordinator.slot, outcome, coordinator.context());
-      const { soft } = coordinator.slot;
-      expect(decision?.soft.patterns.resolved).to.deep.equal(soft.patterns.resolved);
-      expect(decision?.soft.refreshDue).to.equal(false);
+      const decision = decideSearchFinished(coordinator.slot, outcome, coordinator.context());
+      const { transient } = coordinator.slot;
+      expect(decision?.transient.patterns.resolved).to.deep.equal(transient.patterns.resolved);
+      expect(decision?.transient.refreshDue).to.equal(false);
       expect(decision?.because.join()).to.contain(bad.reason);
     });
   }
@@ -195,18 +199,25 @@ describe('decideSearch()', () => {
     const coordinator = joined();
     const due = () => ({
       ...coordinator.slot,
-      soft: {
-        ...coordinator.slot.soft,
-        patterns: { ...coordinator.slot.soft.patterns, due: true },
+      transient: {
+        ...coordinator.slot.transient,
+        patterns: { ...coordinator.slot.transient.patterns, due: true },
       },
     });
     expect(decideSearch(due(), coordinator.context())).to.equal(undefined);
     coordinator.nowMs += 10_000;
     const decision = decideSearch(due(), coordinator.context());
     expect(searches(decision?.effects ?? [])).to.deep.equal([
-      { incarnation: coordinator.slot.soft.incarnation, topologyEpoch: 0, patterns: ['in-.*'] },
+      {
+        incarnation: coordinator.slot.transient.incarnation,
+        topologyEpoch: 0,
+        patterns: ['in-.*'],
+      },
     ]);
-    const out = { ...coordinator.slot, soft: decision?.soft ?? coordinator.slot.soft };
+    const out = {
+      ...coordinator.slot,
+      transient: decision?.transient ?? coordinator.slot.transient,
+    };
     coordinator.nowMs += 600_000;
     expect(decideSearch(out, coordinator.context())).to.equal(undefined);
   });
@@ -215,8 +226,8 @@ describe('decideSearch()', () => {
     const coordinator = joined();
     coordinator.nowMs -= 1;
     const { slot } = coordinator;
-    const soft = { ...slot.soft, patterns: { ...slot.soft.patterns, due: true } };
-    const decision = decideSearch({ ...slot, soft }, coordinator.context());
+    const transient = { ...slot.transient, patterns: { ...slot.transient.patterns, due: true } };
+    const decision = decideSearch({ ...slot, transient }, coordinator.context());
     expect(searches(decision?.effects ?? [])).to.have.length(1);
   });
 

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { Subtopology, Topology } from '../../../machines/model/topology.ts';
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
-import { refuseInvalidTopology } from '../../../machines/topology/topology.ts';
+import { validateTopology } from '../../../machines/topology/topology.ts';
 import { SUBTOPOLOGIES_MAX } from '../../../machines/topology/topology-size.ts';
 import { info, subtopology, topicsOf, topology } from '../../support/machines/topology-samples.ts';
 
@@ -94,7 +94,7 @@ describe('repartition topics in chains and rings', () => {
         const configure = () => configureTopology(given, topicsOf(SOURCES), kip);
         if (isUnsized) {
           expect(configure).to.throw('nothing says how many partitions they have');
-          expect(() => refuseInvalidTopology(given, kip)).to.throw();
+          expect(() => validateTopology(given, kip)).to.throw();
         } else if (reads) {
           sized++;
           const found = new Map(
@@ -112,7 +112,7 @@ describe('repartition topics in chains and rings', () => {
   it('are looked at a few times each, however long the chain (V-8, 6.4)', () => {
     const looksFor = (length: number): number => {
       const { topology: given, looks } = chain(length);
-      refuseInvalidTopology(given, kip);
+      validateTopology(given, kip);
       const { problem, subtopologies } = configureTopology(given, topicsOf(SOURCES), kip);
       expect(problem?.status).to.equal('MISSING_INTERNAL_TOPICS');
       expect(subtopologies.every(({ taskCount }) => taskCount === 2)).to.equal(true);

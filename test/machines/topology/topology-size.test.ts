@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import { Refusal } from '../../../machines/model/errors.ts';
+import { ApiError } from '../../../machines/model/errors.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import {
   RECORD_BYTES_MAX,
-  refuseTooLarge,
   SUBTOPOLOGIES_MAX,
+  validateTopologySize,
 } from '../../../machines/topology/topology-size.ts';
 import { encodeRecord } from '../../../src/wire/records/group-record.ts';
 
@@ -38,7 +38,7 @@ function wide(topics: number): Topology {
   };
 }
 
-describe('refuseTooLarge()', () => {
+describe('validateTopologySize()', () => {
   it('refuses more subtopologies than any application has, before it looks at them', () => {
     const [one] = wide(1).subtopologies;
     if (one === undefined) throw new Error('no subtopology');
@@ -49,16 +49,16 @@ describe('refuseTooLarge()', () => {
         subtopologyId: String(at),
       })),
     });
-    expect(() => refuseTooLarge(of(SUBTOPOLOGIES_MAX))).not.to.throw();
-    expect(() => refuseTooLarge(of(SUBTOPOLOGIES_MAX + 1)))
-      .to.throw(Refusal)
+    expect(() => validateTopologySize(of(SUBTOPOLOGIES_MAX))).not.to.throw();
+    expect(() => validateTopologySize(of(SUBTOPOLOGIES_MAX + 1)))
+      .to.throw(ApiError)
       .that.includes({ error: 'STREAMS_INVALID_TOPOLOGY' });
   });
 
   it('refuses what no log would take, for good, and names both sizes (records 5.2, check 17)', () => {
-    expect(() => refuseTooLarge(wide(1000))).to.not.throw();
-    expect(() => refuseTooLarge(wide(12_000)))
-      .to.throw(Refusal, new RegExp(`about \\d+ bytes, at most ${RECORD_BYTES_MAX}`))
+    expect(() => validateTopologySize(wide(1000))).to.not.throw();
+    expect(() => validateTopologySize(wide(12_000)))
+      .to.throw(ApiError, new RegExp(`about \\d+ bytes, at most ${RECORD_BYTES_MAX}`))
       .with.property('error', 'STREAMS_INVALID_TOPOLOGY');
   });
 
@@ -68,7 +68,7 @@ describe('refuseTooLarge()', () => {
       const real = encodeRecord({ type: 'topology', groupId: 'g', value }).value?.length ?? 0;
       let refused = false;
       try {
-        refuseTooLarge(value);
+        validateTopologySize(value);
       } catch {
         refused = true;
       }

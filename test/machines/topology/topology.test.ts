@@ -3,11 +3,11 @@ import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { Subtopology, Topology } from '../../../machines/model/topology.ts';
 import {
   mentionedTopics,
-  refuseIllegalTopics,
-  refuseInvalidTopology,
   requiredTopics,
+  validateTopicNames,
+  validateTopology,
 } from '../../../machines/topology/topology.ts';
-import { refusalOf } from '../../support/machines/api-error-of.ts';
+import { apiErrorOf } from '../../support/machines/api-error-of.ts';
 import {
   copartition,
   info,
@@ -26,9 +26,9 @@ function refused(text: string) {
 }
 
 const judgedAs = (behaviour: typeof kip, one: Topology) =>
-  refusalOf(() => refuseInvalidTopology(one, behaviour));
+  apiErrorOf(() => validateTopology(one, behaviour));
 
-describe('refuseIllegalTopics()', () => {
+describe('validateTopicNames()', () => {
   const source = (name: string) => topology(reading('0', { sourceTopics: [name] }));
 
   it("names Kafka's own topics in every role (A-3)", () => {
@@ -39,27 +39,27 @@ describe('refuseIllegalTopics()', () => {
       { stateChangelogTopics: [info('__consumer_offsets')] },
     ];
     for (const role of roles) {
-      expect(refusalOf(() => refuseIllegalTopics(topology(reading('0', role))))).to.deep.equal(
+      expect(apiErrorOf(() => validateTopicNames(topology(reading('0', role))))).to.deep.equal(
         refused("it names topics of Kafka's own: __consumer_offsets"),
       );
     }
-    expect(refusalOf(() => refuseIllegalTopics(source('__transaction_state')))?.error).to.equal(
+    expect(apiErrorOf(() => validateTopicNames(source('__transaction_state')))?.error).to.equal(
       'STREAMS_INVALID_TOPOLOGY',
     );
-    expect(refusalOf(() => refuseIllegalTopics(source('__share_group_state')))?.error).to.equal(
+    expect(apiErrorOf(() => validateTopicNames(source('__share_group_state')))?.error).to.equal(
       'STREAMS_INVALID_TOPOLOGY',
     );
   });
 
   it('lets other names with two underscores pass (A-3)', () => {
-    expect(refusalOf(() => refuseIllegalTopics(source('__cluster_metadata')))).to.equal(undefined);
-    expect(refusalOf(() => refuseIllegalTopics(source('__my_topic')))).to.equal(undefined);
+    expect(apiErrorOf(() => validateTopicNames(source('__cluster_metadata')))).to.equal(undefined);
+    expect(apiErrorOf(() => validateTopicNames(source('__my_topic')))).to.equal(undefined);
   });
 
   it('refuses what no topic can be called (A-4)', () => {
     for (const name of ['', '.', '..', 'a/b', 'a b', 'ä', 'n'.repeat(250)]) {
       expect(
-        refusalOf(() => refuseIllegalTopics(source(name))),
+        apiErrorOf(() => validateTopicNames(source(name))),
         JSON.stringify(name),
       ).to.deep.equal(
         refused(
@@ -68,8 +68,8 @@ describe('refuseIllegalTopics()', () => {
         ),
       );
     }
-    expect(refusalOf(() => refuseIllegalTopics(source('n'.repeat(249))))).to.equal(undefined);
-    expect(refusalOf(() => refuseIllegalTopics(source('a.B_0-')))).to.equal(undefined);
+    expect(apiErrorOf(() => validateTopicNames(source('n'.repeat(249))))).to.equal(undefined);
+    expect(apiErrorOf(() => validateTopicNames(source('a.B_0-')))).to.equal(undefined);
   });
 
   it('S68 Every field that names a topic is checked (step 2)', () => {
@@ -80,7 +80,7 @@ describe('refuseIllegalTopics()', () => {
       { stateChangelogTopics: [info('a/b')] },
     ];
     for (const role of roles) {
-      expect(refusalOf(() => refuseIllegalTopics(topology(reading('0', role))))?.error).to.equal(
+      expect(apiErrorOf(() => validateTopicNames(topology(reading('0', role))))?.error).to.equal(
         'STREAMS_INVALID_TOPOLOGY',
       );
     }
@@ -101,12 +101,12 @@ describe('requiredTopics() and mentionedTopics()', () => {
   });
 });
 
-describe('refuseInvalidTopology() in profile kip', () => {
+describe('validateTopology() in profile kip', () => {
   it('takes -1 replicas, which released clients send for the default (V-12)', () => {
     const asked = topology(
       reading('0', { stateChangelogTopics: [info('c', { replicationFactor: -1 })] }),
     );
-    expect(() => refuseInvalidTopology(asked, resolveBehaviour('kip'))).to.not.throw();
+    expect(() => validateTopology(asked, resolveBehaviour('kip'))).to.not.throw();
   });
 
   const faults: [string, Topology, string][] = [
@@ -269,7 +269,7 @@ describe('refuseInvalidTopology() in profile kip', () => {
   });
 });
 
-describe('refuseInvalidTopology() in profile kafka', () => {
+describe('validateTopology() in profile kafka', () => {
   it('refuses a changelog with any partition count (V-1)', () => {
     for (const partitions of [2, -1]) {
       const one = topology(reading('0', { stateChangelogTopics: [info('c', { partitions })] }));

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
-import { refusalOf } from '../../support/machines/api-error-of.ts';
+import { apiErrorOf } from '../../support/machines/api-error-of.ts';
 import { info, subtopology, topicsOf, topology } from '../../support/machines/topology-samples.ts';
 import { sizesOf } from './configured-sizes.ts';
 
@@ -21,7 +21,7 @@ describe('configureTopology() in profile kafka', () => {
     );
     const bare = topology(subtopology('0', { sourceTopics: ['in'] }), subtopology('1'));
     for (const one of [unwritten, closed, bare]) {
-      expect(refusalOf(() => configureTopology(one, topicsOf({ in: 2 }), kafka))?.error).to.equal(
+      expect(apiErrorOf(() => configureTopology(one, topicsOf({ in: 2 }), kafka))?.error).to.equal(
         'STREAMS_INVALID_TOPOLOGY',
       );
     }

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { emptySlot, newMember } from '../../../machines/model/empty.ts';
+import { emptyGroupEntry, newMember } from '../../../machines/model/empty.ts';
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
 import { ownedSince } from '../../../machines/model/task-list.ts';
 import { NO_HELD_TASKS } from '../../../machines/model/tasks.ts';
@@ -105,7 +105,7 @@ function mattersIn(members: readonly RefinerMember[]): WhoMatters {
       },
     ];
   });
-  const { group } = records.reduce(apply, emptySlot('G'));
+  const { group } = records.reduce(apply, emptyGroupEntry('G'));
   if (group === undefined) throw new Error('Records of members make a group');
   const subtopology = {
     subtopologyId: '0',

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { TaskOffset } from '../../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
 import { makesDifference, type Reporter } from '../../../machines/warmup/relevant-reports.ts';
-import { Stage } from '../../support/machines/group-fixture.ts';
+import { GroupFixture } from '../../support/machines/group-fixture.ts';
 import { readReports, refinedSoundly, refinerInput } from '../../support/warmup/refiner.ts';
 
 const of = (partition: number): readonly TaskOffset[] => [
@@ -45,14 +45,14 @@ describe('makesDifference() (WU-2)', () => {
 
 describe('a report in a group where one task moves', () => {
   it('has the refinement found anew only when it can make a difference', () => {
-    const stage = new Stage({ in: 4, topology: 'T' });
+    const stage = new GroupFixture({ in: 4, topology: 'T' });
     const { coordinator } = stage;
     coordinator.settings = { ...coordinator.settings, numWarmupReplicas: 2 };
     stage.join('A');
     stage.settle('A');
     stage.join('B');
     stage.settle('A', 'B');
-    const derived = () => coordinator.slot.soft.derived;
+    const derived = () => coordinator.slot.transient.derived;
     const isKeptAfter = (memberId: string, said: Partial<HeartbeatRequest>) => {
       stage.beat('A');
       const before = derived();

@@ -1,16 +1,16 @@
 import { expect } from 'chai';
 import { describeGroup } from '../../../machines/admin/describe.ts';
 import type { TaskOffset } from '../../../machines/model/tasks.ts';
-import type { HeartbeatAnswer, HeartbeatRequest } from '../../../machines/state/commands.ts';
+import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { stickyAssignor } from '../../support/assignors/sticky-assignor.ts';
-import { Stage } from '../../support/machines/group-fixture.ts';
+import { GroupFixture } from '../../support/machines/group-fixture.ts';
 import { readTasks, writeTasks } from '../../support/machines/task-notation.ts';
 
 const MAX = 2n ** 63n - 1n;
 
 /** TOPO-T over `in(4)` with so many warm-ups; the usual assignor of tests unless `sticky`. */
-function stageWith(warmups: number, assignor?: 'sticky'): Stage {
-  const stage = new Stage({ in: 4, topology: 'T' });
+function stageWith(warmups: number, assignor?: 'sticky'): GroupFixture {
+  const stage = new GroupFixture({ in: 4, topology: 'T' });
   const { coordinator } = stage;
   coordinator.settings = { ...coordinator.settings, numWarmupReplicas: warmups };
   if (assignor === 'sticky') coordinator.assignor = stickyAssignor;
@@ -27,12 +27,12 @@ function report(
   return { with: { taskOffsets: list(offset), taskEndOffsets: list(end) } };
 }
 
-const groupOf = (stage: Stage) => stage.coordinator.slot.group;
-const warmupsOf = (stage: Stage, name: string) => writeTasks(stage.member(name).told.warmup);
-const activeOf = (stage: Stage, name: string) => writeTasks(stage.member(name).told.active);
+const groupOf = (stage: GroupFixture) => stage.coordinator.slot.group;
+const warmupsOf = (stage: GroupFixture, name: string) => writeTasks(stage.member(name).told.warmup);
+const activeOf = (stage: GroupFixture, name: string) => writeTasks(stage.member(name).told.active);
 
 /** Records of the targets so far; none are added by a refinement step. */
-const targetsWritten = (stage: Stage) =>
+const targetsWritten = (stage: GroupFixture) =>
   stage.coordinator.log.filter(({ type }) => type === 'targetMember').length;
 
 describe('scenarios WU: warm-ups', () => {
@@ -144,11 +144,11 @@ describe('scenarios WU: warm-ups', () => {
 
   it('S20 Version 0 members get no warm-ups: their moves are granted without staging (step 2)', () => {
     const stage = stageWith(2);
-    const warmups: (HeartbeatAnswer['warmupTasks'] | undefined)[] = [];
+    const warmups: (HeartbeatResponse['warmupTasks'] | undefined)[] = [];
     stage.join('B');
     stage.settle('B');
     warmups.push(stage.join('A', { version: 0 })?.warmupTasks);
-    const { intermediate } = stage.coordinator.slot.soft;
+    const { intermediate } = stage.coordinator.slot.transient;
     expect([...(intermediate?.refinement.slices ?? ['none'])]).to.deep.equal([]);
     stage.beat('B');
     stage.beat('B', 'told');
@@ -195,9 +195,9 @@ describe('scenarios WU: warm-ups', () => {
     promote(0);
     expect(warmupsOf(stage, 'B')).to.equal('0:[1]');
     expect(places()).to.deep.equal(['a in:1,2,3|', 'b in:0|in:1', 'c |in:1']);
-    const before = coordinator.slot.soft.endpointEpoch;
+    const before = coordinator.slot.transient.endpointEpoch;
     promote(1);
     expect(places()).to.deep.equal(['a in:2,3|', 'b in:0,1|in:2', 'c |in:1']);
-    expect(coordinator.slot.soft.endpointEpoch).to.be.above(before);
+    expect(coordinator.slot.transient.endpointEpoch).to.be.above(before);
   });
 });

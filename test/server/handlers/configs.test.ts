@@ -2,14 +2,14 @@ import { expect } from 'chai';
 import type { Profile } from '../../../machines/model/profile.ts';
 import type { Authorizer } from '../../../src/security/authorize.ts';
 import {
-  answerAlterConfigs,
-  answerIncrementalAlterConfigs,
+  handleAlterConfigs,
+  handleIncrementalAlterConfigs,
 } from '../../../src/server/handlers/alter-configs.ts';
-import { answerDescribeConfigs } from '../../../src/server/handlers/describe-configs.ts';
+import { handleDescribeConfigs } from '../../../src/server/handlers/describe-configs.ts';
 import { MemoryKeyValues } from '../../../src/store/memory-key-values.ts';
 import { incoming } from '../../support/server/incoming.ts';
-import type { TestParts } from '../../support/server/standalone-dependencies.ts';
-import { standaloneParts } from '../../support/server/standalone-dependencies.ts';
+import type { TestDependencies } from '../../support/server/standalone-dependencies.ts';
+import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
 
 const TOPIC = 2;
 const BROKER = 4;
@@ -31,7 +31,7 @@ type Step = readonly [name: string, operation: number, value: string | null];
 type Resource = readonly [type: number, name: string, steps: readonly Step[]];
 
 async function alter(
-  parts: TestParts,
+  parts: TestDependencies,
   resources: readonly Resource[],
   options: { readonly validateOnly?: boolean; readonly authorizer?: Authorizer } = {},
 ) {
@@ -44,14 +44,14 @@ async function alter(
       configs: steps.map(([name, configOperation, value]) => ({ name, configOperation, value })),
     })),
   };
-  const answer = answerIncrementalAlterConfigs({ ...parts, authorizer });
+  const answer = handleIncrementalAlterConfigs({ ...parts, authorizer });
   const { responses = [] } = await answer(request, incoming(1));
   return responses.map(({ errorCode }) => errorCode);
 }
 
 /** Of one resource: the error, or per setting its value and source. */
 async function describeOne(
-  parts: TestParts,
+  parts: TestDependencies,
   resource: readonly [type: number, name: string, keys: readonly string[] | null],
   authorizer: Authorizer = parts.authorizer,
 ) {
@@ -61,7 +61,7 @@ async function describeOne(
     includeSynonyms: false,
     includeDocumentation: false,
   };
-  const answer = answerDescribeConfigs({ ...parts, authorizer });
+  const answer = handleDescribeConfigs({ ...parts, authorizer });
   const { results = [] } = await answer(request, incoming(4));
   const { errorCode = 0, configs = [] } = results[0] ?? {};
   if (errorCode !== 0) return errorCode;
@@ -70,9 +70,9 @@ async function describeOne(
   );
 }
 
-describe('answerDescribeConfigs()', () => {
+describe('handleDescribeConfigs()', () => {
   it("shows a group that nobody has configured with the broker's values (GC-7, 13.5)", async () => {
-    const parts = await standaloneParts({}, { settings: { [INTERVAL]: '0' } });
+    const parts = await standaloneDependencies({}, { settings: { [INTERVAL]: '0' } });
     const interval = 'streams.assignment.interval.ms';
     expect(await describeOne(parts, [GROUP, 'g', [STANDBYS, interval, 'unknown']])).to.deep.equal({
       [STANDBYS]: ['0', 5],
@@ -81,11 +81,11 @@ describe('answerDescribeConfigs()', () => {
   });
 
   it('shows one row in full, with synonyms and documentation when asked', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     await alter(parts, [[GROUP, 'g', [[STANDBYS, SET, '1']]]]);
     const resources = [{ resourceType: GROUP, resourceName: 'g', configurationKeys: [STANDBYS] }];
     const ask = (all: boolean) =>
-      answerDescribeConfigs(parts)(
+      handleDescribeConfigs(parts)(
         { resources, includeSynonyms: all, includeDocumentation: all },
         incoming(4),
       );
@@ -111,14 +111,14 @@ describe('answerDescribeConfigs()', () => {
   });
 
   it('shows every setting for null and for an empty list of names', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     const all = await describeOne(parts, [GROUP, 'g', null]);
     expect(Object.keys(all)).to.include.members([STANDBYS, WARMUPS, TAGS]);
     expect(await describeOne(parts, [GROUP, 'g', []])).to.deep.equal(all);
   });
 
   it('lists some settings only where a group overrides them in profile kafka (FINDINGS A4)', async () => {
-    const parts = await standaloneParts({}, { profile: 'kafka' });
+    const parts = await standaloneDependencies({}, { profile: 'kafka' });
     const keys = [STANDBYS, WARMUPS];
     expect(await describeOne(parts, [GROUP, 'g', keys])).to.deep.equal({ [STANDBYS]: ['0', 5] });
     await alter(parts, [[GROUP, 'g', [[WARMUPS, SET, '3']]]]);
@@ -130,7 +130,7 @@ describe('answerDescribeConfigs()', () => {
 
   it('takes changes of other settings when what is kept is not allowed any more since a restart (GC-2, GC-5, BC-1)', async () => {
     const keyValues = new MemoryKeyValues();
-    const before = await standaloneParts(
+    const before = await standaloneDependencies(
       {},
       {
         keyValues,
@@ -148,7 +148,7 @@ describe('answerDescribeConfigs()', () => {
         [BROKER, '1', [[INTERVAL, SET, '20000']]],
       ]),
     ).to.deep.equal([0, 0]);
-    const after = await standaloneParts({}, { keyValues });
+    const after = await standaloneDependencies({}, { keyValues });
     const bufferMax = 'group.coordinator.cached.buffer.max.bytes';
     expect(
       await alter(after, [
@@ -179,7 +179,7 @@ describe('answerDescribeConfigs()', () => {
       'group.streams.task.offset.interval.ms',
     ];
     const listed = async (profile: Profile, settings: Readonly<Record<string, string>>) => {
-      const parts = await standaloneParts({}, { profile, settings });
+      const parts = await standaloneDependencies({}, { profile, settings });
       await alter(parts, [[BROKER, '1', [['group.streams.assignor.offload.enable', SET, 'true']]]]);
       return Object.keys(await describeOne(parts, [BROKER, '1', rare])).sort();
     };
@@ -193,7 +193,7 @@ describe('answerDescribeConfigs()', () => {
   });
 
   it('judges a dynamic setting with what is set on all nodes, and names what is wanted (BC-1)', async () => {
-    const parts = await standaloneParts(
+    const parts = await standaloneDependencies(
       {},
       { settings: { 'group.streams.max.assignment.interval.ms': '5000' } },
     );
@@ -202,7 +202,7 @@ describe('answerDescribeConfigs()', () => {
       value: string,
       { name = INTERVAL, validateOnly = false } = {},
     ) => {
-      const answer = answerIncrementalAlterConfigs(parts);
+      const answer = handleIncrementalAlterConfigs(parts);
       const configs = [{ name, configOperation: SET, value }];
       const resources = [{ resourceType: BROKER, resourceName: node, configs }];
       const { responses } = await answer({ resources, validateOnly }, incoming(1));
@@ -225,11 +225,11 @@ describe('answerDescribeConfigs()', () => {
   });
 
   it('refuses a group without an id (42)', async () => {
-    expect(await describeOne(await standaloneParts(), [GROUP, '', null])).to.equal(42);
+    expect(await describeOne(await standaloneDependencies(), [GROUP, '', null])).to.equal(42);
   });
 
   it('shows a topic, and 3 for one that is not there', async () => {
-    const parts = await standaloneParts({}, { topics: { in: 1 } });
+    const parts = await standaloneDependencies({}, { topics: { in: 1 } });
     await alter(parts, [[TOPIC, 'in', [['cleanup.policy', SET, 'compact']]]]);
     expect(
       await describeOne(parts, [TOPIC, 'in', ['cleanup.policy', 'retention.ms']]),
@@ -241,7 +241,7 @@ describe('answerDescribeConfigs()', () => {
   });
 
   it('shows this node, what is set on all nodes, and 42 for another node or kind', async () => {
-    const parts = await standaloneParts({}, { settings: { 'group.streams.max.size': '7' } });
+    const parts = await standaloneDependencies({}, { settings: { 'group.streams.max.size': '7' } });
     const keys = [INTERVAL, 'group.streams.max.size', 'group.streams.num.standby.replicas'];
     expect(await describeOne(parts, [BROKER, '1', keys])).to.deep.equal({
       [INTERVAL]: ['1000', 5],
@@ -263,7 +263,7 @@ describe('answerDescribeConfigs()', () => {
   });
 
   it('refuses who may not look, each resource by its kind (GC-8)', async () => {
-    const parts = await standaloneParts({}, { topics: { in: 1 } });
+    const parts = await standaloneDependencies({}, { topics: { in: 1 } });
     const denied = without(
       'DESCRIBE_CONFIGS GROUP g',
       'DESCRIBE_CONFIGS TOPIC in',
@@ -275,9 +275,9 @@ describe('answerDescribeConfigs()', () => {
   });
 });
 
-describe('answerIncrementalAlterConfigs()', () => {
+describe('handleIncrementalAlterConfigs()', () => {
   it('answers as the recorded trace of operations (GC-2, GC-3)', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     const one = async (...steps: Step[]) => (await alter(parts, [[GROUP, 'g', steps]]))[0];
     expect(await one([STANDBYS, DELETE, null])).to.equal(0);
     expect(await one([TAGS, APPEND, 'zone'])).to.equal(40);
@@ -293,7 +293,7 @@ describe('answerIncrementalAlterConfigs()', () => {
   });
 
   it('refuses one resource that is named twice, both times, and does the others (GC-2)', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     const twice: Resource = [GROUP, 'g', [[STANDBYS, SET, '1']]];
     const other: Resource = [GROUP, 'h', [[STANDBYS, SET, '1']]];
     expect(await alter(parts, [twice, other, twice])).to.deep.equal([42, 0, 42]);
@@ -301,7 +301,7 @@ describe('answerIncrementalAlterConfigs()', () => {
   });
 
   it('sets all of a resource or nothing', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     const steps: Step[] = [
       [STANDBYS, SET, '1'],
       [WARMUPS, SET, '99'],
@@ -313,7 +313,7 @@ describe('answerIncrementalAlterConfigs()', () => {
   });
 
   it('only judges with validateOnly (GC-4)', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     const judge = (value: string) =>
       alter(parts, [[GROUP, 'g', [[STANDBYS, SET, value]]]], { validateOnly: true });
     expect(await judge('1')).to.deep.equal([0]);
@@ -322,7 +322,7 @@ describe('answerIncrementalAlterConfigs()', () => {
   });
 
   it('changes the dynamic settings of a node alone (records-and-configs 7)', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     const one = async (name: string, value: string, node = '1') =>
       (await alter(parts, [[BROKER, node, [[name, SET, value]]]]))[0];
     expect(await one(INTERVAL, '20')).to.equal(0);
@@ -341,7 +341,7 @@ describe('answerIncrementalAlterConfigs()', () => {
   });
 
   it('appends to and subtracts from a list of a topic', async () => {
-    const parts = await standaloneParts({}, { topics: { in: 1 } });
+    const parts = await standaloneDependencies({}, { topics: { in: 1 } });
     const policy = async (operation: number, value: string) => {
       const codes = await alter(parts, [[TOPIC, 'in', [['cleanup.policy', operation, value]]]]);
       const shown = await describeOne(parts, [TOPIC, 'in', ['cleanup.policy']]);
@@ -357,7 +357,7 @@ describe('answerIncrementalAlterConfigs()', () => {
   });
 
   it('refuses who may not change, and changes nothing (GC-8)', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     const authorizer = without('ALTER_CONFIGS GROUP g');
     const resources: Resource[] = [[GROUP, 'g', [[STANDBYS, SET, '1']]]];
     expect(await alter(parts, resources, { authorizer })).to.deep.equal([30]);
@@ -365,13 +365,13 @@ describe('answerIncrementalAlterConfigs()', () => {
   });
 });
 
-describe('answerAlterConfigs()', () => {
+describe('handleAlterConfigs()', () => {
   it('makes the values given all the values that are set (wire key 33)', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     await alter(parts, [[GROUP, 'g', [[STANDBYS, SET, '1']]]]);
     const replace = async (configs: readonly { name: string; value: string | null }[]) => {
       const resources = [{ resourceType: GROUP, resourceName: 'g', configs }];
-      const answer = answerAlterConfigs(parts);
+      const answer = handleAlterConfigs(parts);
       const { responses } = await answer({ resources, validateOnly: false }, incoming(2));
       return responses?.[0]?.errorCode;
     };

@@ -1,8 +1,11 @@
 import { expect } from 'chai';
-import { answerIncrementalAlterConfigs } from '../../../src/server/handlers/alter-configs.ts';
-import { answerDescribeConfigs } from '../../../src/server/handlers/describe-configs.ts';
+import { handleIncrementalAlterConfigs } from '../../../src/server/handlers/alter-configs.ts';
+import { handleDescribeConfigs } from '../../../src/server/handlers/describe-configs.ts';
 import { incoming } from '../../support/server/incoming.ts';
-import { standaloneParts, type TestParts } from '../../support/server/standalone-dependencies.ts';
+import {
+  standaloneDependencies,
+  type TestDependencies,
+} from '../../support/server/standalone-dependencies.ts';
 
 const GROUP = 32;
 const SET = 0;
@@ -103,27 +106,27 @@ const wanted: ReadonlyMap<string, Row> = new Map([
   ],
 ]);
 
-async function alter(parts: TestParts, name: string, value: string | null) {
+async function alter(parts: TestDependencies, name: string, value: string | null) {
   const configs = [{ name, configOperation: value === null ? DELETE : SET, value }];
   const resources = [{ resourceType: GROUP, resourceName: 'g', configs }];
-  const answer = answerIncrementalAlterConfigs(parts);
+  const answer = handleIncrementalAlterConfigs(parts);
   const { responses = [] } = await answer({ resources, validateOnly: false }, incoming(1));
   return responses.map(({ errorCode, errorMessage }) => [errorCode, errorMessage]);
 }
 
-async function describeOne(parts: TestParts, name: string) {
+async function describeOne(parts: TestDependencies, name: string) {
   const request = {
     resources: [{ resourceType: GROUP, resourceName: 'g', configurationKeys: [name] }],
     includeSynonyms: true,
     includeDocumentation: false,
   };
-  const { results = [] } = await answerDescribeConfigs(parts)(request, incoming(4));
+  const { results = [] } = await handleDescribeConfigs(parts)(request, incoming(4));
   return results.flatMap(({ configs = [] }) => configs);
 }
 
 describe('settings of a group', () => {
   it('are all in this table', async () => {
-    const { results = [] } = await answerDescribeConfigs(await standaloneParts())(
+    const { results = [] } = await handleDescribeConfigs(await standaloneDependencies())(
       {
         resources: [{ resourceType: GROUP, resourceName: 'g', configurationKeys: null }],
         includeSynonyms: false,
@@ -155,7 +158,7 @@ describe('settings of a group', () => {
     });
 
     it(`${name}: is taken at its bounds, shown, and the broker's again when taken away (GC-1, GC-2, GC-7, GC-9)`, async () => {
-      const parts = await standaloneParts();
+      const parts = await standaloneDependencies();
       expect(await describeOne(parts, name)).to.deep.equal([shown(undefined)]);
       for (const value of row.good) {
         expect(await alter(parts, name, value), value).to.deep.equal([[0, null]]);
@@ -169,7 +172,7 @@ describe('settings of a group', () => {
     });
 
     it(`${name}: is refused beyond them with what is allowed, and nothing is kept (GC-2)`, async () => {
-      const parts = await standaloneParts();
+      const parts = await standaloneDependencies();
       for (const value of row.bad) {
         const text = `Cannot alter configs: ${name} is "${value}", wanted ${row.allowed}`;
         expect(await alter(parts, name, value), value).to.deep.equal([[INVALID_CONFIG, text]]);
@@ -179,7 +182,7 @@ describe('settings of a group', () => {
   }
 
   it('are refused under a name that no group has: the name is wrong, and not the value', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     const wrong: readonly (readonly [name: string, hint: string])[] = [
       ['streams.sesion.timeout.ms', ' (the nearest is streams.session.timeout.ms)'],
       ['STREAMS.ASSIGNOR.NAME', ' (the nearest is streams.assignor.name)'],

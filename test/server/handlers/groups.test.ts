@@ -3,18 +3,18 @@ import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { DescribedGroup, ListedGroup } from '../../../machines/state/commands.ts';
 import type { Authorizer } from '../../../src/security/authorize.ts';
 import {
-  answerDescribe,
-  answerTopologyDescription,
+  handleDescribe,
+  handleTopologyDescription,
 } from '../../../src/server/handlers/describe.ts';
 import {
-  answerDeleteGroups,
-  answerDescribeGroups,
-  answerListGroups,
+  handleDeleteGroups,
+  handleDescribeGroups,
+  handleListGroups,
 } from '../../../src/server/handlers/groups.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { incoming } from '../../support/server/incoming.ts';
-import { standaloneParts } from '../../support/server/standalone-dependencies.ts';
-import { decodeAnswer } from '../../support/server/wire-client.ts';
+import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
+import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
 const without = (...denied: readonly string[]): Authorizer => ({
   allows: (_, operation, type, name) => !denied.includes(`${operation} ${type} ${name}`),
@@ -33,14 +33,14 @@ const SIMPLE: ListedGroup = {
   groupType: 'classic',
 };
 
-describe('answerListGroups()', () => {
+describe('handleListGroups()', () => {
   const request = { statesFilter: ['Stable'], typesFilter: ['Streams'] };
 
   it('hands both filters over and shows what comes', async () => {
-    const parts = await standaloneParts({
+    const parts = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [STREAMS] }),
     });
-    const response = await answerListGroups(parts)(request, incoming(5));
+    const response = await handleListGroups(parts)(request, incoming(5));
     expect(response).to.deep.equal({ errorCode: 0, groups: [STREAMS] });
     expect(parts.calls).to.deep.equal([
       { method: 'list', args: [{ states: ['Stable'], types: ['Streams'] }] },
@@ -48,14 +48,14 @@ describe('answerListGroups()', () => {
   });
 
   it('has state and type only in the versions that can carry them', async () => {
-    const parts = await standaloneParts({
+    const parts = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [STREAMS] }),
     });
     const seen = [];
     for (const version of [0, 3, 4, 5]) {
-      const body = await answerListGroups(parts)(request, incoming(version));
+      const body = await handleListGroups(parts)(request, incoming(version));
       const frame = encodeResponseFrame('ListGroups', version, 1, body).subarray(4);
-      const [group] = decodeAnswer('ListGroups', version, frame).groups;
+      const [group] = decodeResponseFrame('ListGroups', version, frame).groups;
       seen.push([group?.groupId, group?.protocolType, group?.groupState, group?.groupType]);
     }
     expect(seen).to.deep.equal([
@@ -67,11 +67,11 @@ describe('answerListGroups()', () => {
   });
 
   it('shows those one may describe, without an error, unless one may describe the cluster (13.1)', async () => {
-    const parts = await standaloneParts({
+    const parts = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [STREAMS, SIMPLE] }),
     });
     const list = async (...denied: readonly string[]) => {
-      const answer = answerListGroups({ ...parts, authorizer: without(...denied) });
+      const answer = handleListGroups({ ...parts, authorizer: without(...denied) });
       const { errorCode, groups } = await answer(request, incoming(5));
       return [errorCode, groups?.map(({ groupId }) => groupId)];
     };
@@ -83,23 +83,23 @@ describe('answerListGroups()', () => {
   });
 
   it('answers with the error of a shard that cannot tell', async () => {
-    const parts = await standaloneParts({
+    const parts = await standaloneDependencies({
       list: async () => ({ error: 'COORDINATOR_LOAD_IN_PROGRESS', groups: [] }),
     });
-    expect(await answerListGroups(parts)(request, incoming(5))).to.deep.equal({
+    expect(await handleListGroups(parts)(request, incoming(5))).to.deep.equal({
       errorCode: 14,
       groups: [],
     });
   });
 });
 
-describe('answerDescribeGroups()', () => {
+describe('handleDescribeGroups()', () => {
   async function describeGroups(version: number, error: ErrorName = 'NONE') {
-    const parts = await standaloneParts({
+    const parts = await standaloneDependencies({
       list: async ({ types }) => ({ error, groups: types[0] === 'classic' ? [SIMPLE] : [] }),
     });
     const request = { groups: ['g', 's'], includeAuthorizedOperations: false };
-    const { groups = [] } = await answerDescribeGroups(parts)(request, incoming(version));
+    const { groups = [] } = await handleDescribeGroups(parts)(request, incoming(version));
     return groups.map(({ groupId, errorCode = 0, groupState, protocolType, errorMessage }) => ({
       groupId,
       errorCode,
@@ -134,10 +134,10 @@ describe('answerDescribeGroups()', () => {
   });
 
   it('tells the operations that are allowed when asked', async () => {
-    const parts = await standaloneParts({
+    const parts = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [SIMPLE] }),
     });
-    const answer = answerDescribeGroups({ ...parts, authorizer: without('DELETE GROUP s') });
+    const answer = handleDescribeGroups({ ...parts, authorizer: without('DELETE GROUP s') });
     const request = { groups: ['s'], includeAuthorizedOperations: true };
     const { groups } = await answer(request, incoming(5));
     // Read 3, describe 8, describe configs 10, alter configs 11.
@@ -145,10 +145,12 @@ describe('answerDescribeGroups()', () => {
   });
 
   it('tells no operations of a group that is not there, in the version that says so (FINDINGS)', async () => {
-    const parts = await standaloneParts({ list: async () => ({ error: 'NONE', groups: [] }) });
+    const parts = await standaloneDependencies({
+      list: async () => ({ error: 'NONE', groups: [] }),
+    });
     const request = { groups: ['none'], includeAuthorizedOperations: true };
     const shown = async (version: number) => {
-      const { groups } = await answerDescribeGroups(parts)(request, incoming(version));
+      const { groups } = await handleDescribeGroups(parts)(request, incoming(version));
       return [groups?.[0]?.errorCode ?? 0, groups?.[0]?.authorizedOperations];
     };
     expect([await shown(5), await shown(6)]).to.deep.equal([
@@ -158,12 +160,12 @@ describe('answerDescribeGroups()', () => {
   });
 });
 
-describe('answerDeleteGroups()', () => {
+describe('handleDeleteGroups()', () => {
   async function deleteGroups(version: number, error: ErrorName, ids: readonly string[] = ['g']) {
-    const parts = await standaloneParts({
+    const parts = await standaloneDependencies({
       delete: async (groupIds) => groupIds.map((groupId) => ({ groupId, error, message: 'text' })),
     });
-    const answer = answerDeleteGroups({ ...parts, authorizer: without('DELETE GROUP no') });
+    const answer = handleDeleteGroups({ ...parts, authorizer: without('DELETE GROUP no') });
     const { results } = await answer({ groupsNames: ids }, incoming(version));
     return results?.map(({ groupId, errorCode }) => [groupId, errorCode]);
   }
@@ -244,7 +246,7 @@ const MISSING: DescribedGroup = {
   assignorName: null,
 };
 
-describe('answerDescribe()', () => {
+describe('handleDescribe()', () => {
   const all = {
     groupIds: ['g'],
     includeAuthorizedOperations: false,
@@ -257,12 +259,12 @@ describe('answerDescribe()', () => {
     request = all,
   ) {
     const { group = GROUP, ...rest } = change;
-    const parts = await standaloneParts({
+    const parts = await standaloneDependencies({
       describe: async (ids) => ids.map((groupId) => ({ ...group, groupId })),
     });
-    const body = await answerDescribe({ ...parts, ...rest })(request, incoming(version));
+    const body = await handleDescribe({ ...parts, ...rest })(request, incoming(version));
     const frame = encodeResponseFrame('StreamsGroupDescribe', version, 1, body).subarray(4);
-    return decodeAnswer('StreamsGroupDescribe', version, frame).groups;
+    return decodeResponseFrame('StreamsGroupDescribe', version, frame).groups;
   }
 
   const { error: _error, ...shown } = GROUP;
@@ -340,7 +342,7 @@ describe('answerDescribe()', () => {
   }
 });
 
-describe('answerTopologyDescription()', () => {
+describe('handleTopologyDescription()', () => {
   const request = {
     groupId: '',
     memberId: '',
@@ -349,13 +351,16 @@ describe('answerTopologyDescription()', () => {
   };
 
   it('answers 35 with a text before anything is looked at: no plugin (16.7)', async () => {
-    const response = await answerTopologyDescription(await standaloneParts())(request, incoming(0));
+    const response = await handleTopologyDescription(await standaloneDependencies())(
+      request,
+      incoming(0),
+    );
     expect(response).to.deep.include({ errorCode: 35 });
     expect(response.errorMessage).to.include('no plugin');
   });
 
   it('answers 30 first to who may not read the group', async () => {
-    const parts = { ...(await standaloneParts()), authorizer: without('READ GROUP ') };
-    expect((await answerTopologyDescription(parts)(request, incoming(0))).errorCode).to.equal(30);
+    const parts = { ...(await standaloneDependencies()), authorizer: without('READ GROUP ') };
+    expect((await handleTopologyDescription(parts)(request, incoming(0))).errorCode).to.equal(30);
   });
 });

@@ -1,13 +1,13 @@
 import { expect } from 'chai';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
-import type { HeartbeatAnswer } from '../../../machines/state/commands.ts';
+import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { heartbeatResponse } from '../../../src/server/handlers/heartbeat.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
-import { IDLE_ANSWER } from '../../support/server/fake-group-coordinator.ts';
-import { decodeAnswer } from '../../support/server/wire-client.ts';
+import { IDLE_RESPONSE } from '../../support/server/fake-group-coordinator.ts';
+import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
-const FULL: HeartbeatAnswer = {
-  ...IDLE_ANSWER,
+const FULL: HeartbeatResponse = {
+  ...IDLE_RESPONSE,
   statuses: [
     { status: 'STALE_TOPOLOGY', detail: 'a' },
     { status: 'MISSING_SOURCE_TOPICS', detail: 'b' },
@@ -31,14 +31,14 @@ const FULL: HeartbeatAnswer = {
   topologyDescriptionRequired: true,
 };
 
-function onTheWire(answer: HeartbeatAnswer, version: number, profile: 'kip' | 'kafka' = 'kip') {
+function onTheWire(answer: HeartbeatResponse, version: number, profile: 'kip' | 'kafka' = 'kip') {
   const body = heartbeatResponse(answer, version, resolveBehaviour(profile));
   return encodeResponseFrame('StreamsGroupHeartbeat', version, 1, body);
 }
 
-function roundTrip(answer: HeartbeatAnswer, version: number, profile: 'kip' | 'kafka' = 'kip') {
+function roundTrip(answer: HeartbeatResponse, version: number, profile: 'kip' | 'kafka' = 'kip') {
   const frame = onTheWire(answer, version, profile).subarray(4);
-  return decodeAnswer('StreamsGroupHeartbeat', version, frame);
+  return decodeResponseFrame('StreamsGroupHeartbeat', version, frame);
 }
 
 describe('heartbeatResponse()', () => {
@@ -83,8 +83,8 @@ describe('heartbeatResponse()', () => {
     ]);
   });
 
-  const assigned: HeartbeatAnswer = {
-    ...IDLE_ANSWER,
+  const assigned: HeartbeatResponse = {
+    ...IDLE_RESPONSE,
     activeTasks: [{ subtopologyId: '0', partitions: [0, 1] }],
     standbyTasks: [],
     warmupTasks: [],

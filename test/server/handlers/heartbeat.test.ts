@@ -1,15 +1,18 @@
 import { expect } from 'chai';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
-import type { HeartbeatAnswer } from '../../../machines/state/commands.ts';
+import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { type Authorizer, allowAll } from '../../../src/security/authorize.ts';
-import type { HeartbeatParts } from '../../../src/server/handlers/heartbeat.ts';
-import { answerHeartbeat, warnOfNoData } from '../../../src/server/handlers/heartbeat.ts';
+import type { HeartbeatDependencies } from '../../../src/server/handlers/heartbeat.ts';
+import { handleHeartbeat, warnOfNoData } from '../../../src/server/handlers/heartbeat.ts';
 import type { RequestOf } from '../../../src/wire/apis.ts';
 import { decodeRequest } from '../../../src/wire/apis.ts';
 import { decodeRequestHeader, encodeRequestFrame } from '../../../src/wire/headers.ts';
 import { Reader } from '../../../src/wire/reader.ts';
-import { KeptLog } from '../../support/recording-logger.ts';
-import { fakeGroupCoordinator, IDLE_ANSWER } from '../../support/server/fake-group-coordinator.ts';
+import { RecordingLogger } from '../../support/recording-logger.ts';
+import {
+  fakeGroupCoordinator,
+  IDLE_RESPONSE,
+} from '../../support/server/fake-group-coordinator.ts';
 import { FakeConnection, incoming } from '../../support/server/incoming.ts';
 
 type Request = RequestOf<'StreamsGroupHeartbeat'>;
@@ -49,12 +52,12 @@ function topology(names: {
 }
 
 function parts(
-  change: Partial<HeartbeatParts> = {},
-  answer: () => Promise<HeartbeatAnswer> = () => Promise.resolve(IDLE_ANSWER),
+  change: Partial<HeartbeatDependencies> = {},
+  answer: () => Promise<HeartbeatResponse> = () => Promise.resolve(IDLE_RESPONSE),
 ) {
   const { coordinator, calls } = fakeGroupCoordinator({ heartbeat: answer });
-  const log = new KeptLog();
-  const made: HeartbeatParts = {
+  const log = new RecordingLogger();
+  const made: HeartbeatDependencies = {
     coordinator,
     topics: { ensureKnown: () => Promise.resolve(true) },
     patterns: { search: () => Promise.reject(new Error('Nothing is searched for')) },
@@ -64,7 +67,7 @@ function parts(
     log,
     ...change,
   };
-  return { answer: answerHeartbeat(made), calls, log };
+  return { answer: handleHeartbeat(made), calls, log };
 }
 
 /** Allows all but these. */
@@ -72,11 +75,11 @@ const without = (...denied: readonly string[]): Authorizer => ({
   allows: (_, operation, type, name) => !denied.includes(`${operation} ${type} ${name}`),
 });
 
-describe('answerHeartbeat()', () => {
+describe('handleHeartbeat()', () => {
   it('sends an empty status list rather than null when there is nothing to say (X12, 9.1)', async () => {
     const { answer } = parts();
     const response = await answer(heartbeat({ memberEpoch: 2 }), incoming(1));
-    expect([IDLE_ANSWER.statuses, response.status]).to.deep.equal([[], []]);
+    expect([IDLE_RESPONSE.statuses, response.status]).to.deep.equal([[], []]);
   });
 
   it('hands the decoded request over as it is, with who asks', async () => {
@@ -178,7 +181,7 @@ describe('answerHeartbeat()', () => {
 
   it('S68 leaves topics one may not see out of the endpoint map, the entry stays (I-12, IQ-4)', async () => {
     const { answer } = parts({ authorizer: without('DESCRIBE TOPIC secret') }, () =>
-      Promise.resolve({ ...IDLE_ANSWER, partitionsByUserEndpoint: MAP }),
+      Promise.resolve({ ...IDLE_RESPONSE, partitionsByUserEndpoint: MAP }),
     );
     const response = await answer(heartbeat({ memberEpoch: 2 }), incoming(1));
     expect(response.partitionsByUserEndpoint).to.deep.equal([
@@ -196,7 +199,7 @@ describe('answerHeartbeat()', () => {
         authorizer: without('DESCRIBE TOPIC secret'),
         behaviour: resolveBehaviour('kafka'),
       },
-      () => Promise.resolve({ ...IDLE_ANSWER, partitionsByUserEndpoint: MAP }),
+      () => Promise.resolve({ ...IDLE_RESPONSE, partitionsByUserEndpoint: MAP }),
     );
     const response = await answer(heartbeat({ memberEpoch: 2 }), incoming(1));
     expect(response.partitionsByUserEndpoint).to.deep.equal(MAP);
@@ -292,7 +295,7 @@ describe('answerHeartbeat()', () => {
 
 describe('warnOfNoData()', () => {
   it('tells once per client that joins, and never for other heartbeats', async () => {
-    const log = new KeptLog();
+    const log = new RecordingLogger();
     const answer = warnOfNoData(log, () => ({}));
     const from = (clientId: string) => ({ ...incoming(1), clientId });
     await answer(heartbeat({ memberEpoch: 3 }), from('a'));
@@ -306,7 +309,7 @@ describe('warnOfNoData()', () => {
   });
 
   it('remembers a bounded number of clients', async () => {
-    const log = new KeptLog();
+    const log = new RecordingLogger();
     const answer = warnOfNoData(log, () => ({}));
     for (let id = 0; id < 2_000; id++) {
       await answer(heartbeat({ memberEpoch: 0 }), { ...incoming(1), clientId: String(id) });

@@ -1,21 +1,21 @@
 import { expect } from 'chai';
-import { answerIncrementalAlterConfigs } from '../../../src/server/handlers/alter-configs.ts';
-import { answerListConfigResources } from '../../../src/server/handlers/describe-configs.ts';
+import { handleIncrementalAlterConfigs } from '../../../src/server/handlers/alter-configs.ts';
+import { handleListConfigResources } from '../../../src/server/handlers/describe-configs.ts';
 import { incoming } from '../../support/server/incoming.ts';
-import { standaloneParts } from '../../support/server/standalone-dependencies.ts';
+import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
 
 const TOPIC = 2;
 const BROKER = 4;
 const GROUP = 32;
 const SET = 0;
 
-describe('answerListConfigResources()', () => {
+describe('handleListConfigResources()', () => {
   async function list(resourceTypes: readonly number[], version = 1) {
-    const parts = await standaloneParts({}, { topics: { in: 1 } });
+    const parts = await standaloneDependencies({}, { topics: { in: 1 } });
     const standbys = { name: 'streams.num.standby.replicas', configOperation: SET, value: '1' };
     const resources = [{ resourceType: GROUP, resourceName: 'g', configs: [standbys] }];
-    await answerIncrementalAlterConfigs(parts)({ validateOnly: false, resources }, incoming(1));
-    const response = await answerListConfigResources(parts)({ resourceTypes }, incoming(version));
+    await handleIncrementalAlterConfigs(parts)({ validateOnly: false, resources }, incoming(1));
+    const response = await handleListConfigResources(parts)({ resourceTypes }, incoming(version));
     return [
       response.errorCode ?? 0,
       (response.configResources ?? []).map(({ resourceType, resourceName }) => [

@@ -1,18 +1,18 @@
 import { expect } from 'chai';
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import { answerListOffsets } from '../../../src/server/handlers/list-offsets.ts';
+import { handleListOffsets } from '../../../src/server/handlers/list-offsets.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { incoming } from '../../support/server/incoming.ts';
-import { standaloneParts } from '../../support/server/standalone-dependencies.ts';
-import { decodeAnswer } from '../../support/server/wire-client.ts';
+import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
+import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
 const TOPICS = { topics: { in: 3, out: 1 } };
 
-describe('answerListOffsets()', () => {
+describe('handleListOffsets()', () => {
   const LATEST = -1n;
   const EARLIEST = -2n;
   const answers: Partial<GroupCoordinator> = {
-    furthestOffsets: async (asked) =>
+    maxOffsets: async (asked) =>
       asked.map(({ partitions }) =>
         partitions.map((partition) => (partition === 0 ? 2n ** 60n : -1n)),
       ),
@@ -23,7 +23,7 @@ describe('answerListOffsets()', () => {
     version = 11,
     name = 'in',
   ) {
-    const parts = await standaloneParts(answers, TOPICS);
+    const parts = await standaloneDependencies(answers, TOPICS);
     const request = {
       replicaId: -1,
       isolationLevel: 0,
@@ -39,9 +39,9 @@ describe('answerListOffsets()', () => {
         },
       ],
     };
-    const body = await answerListOffsets(parts)(request, incoming(version));
+    const body = await handleListOffsets(parts)(request, incoming(version));
     const frame = encodeResponseFrame('ListOffsets', version, 1, body).subarray(4);
-    return decodeAnswer('ListOffsets', version, frame).topics[0]?.partitions.map(
+    return decodeResponseFrame('ListOffsets', version, frame).topics[0]?.partitions.map(
       ({ errorCode, offset, timestamp, leaderEpoch }) => [
         errorCode,
         offset,

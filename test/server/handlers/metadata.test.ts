@@ -1,14 +1,14 @@
 import { expect } from 'chai';
 import type { Authorizer } from '../../../src/security/authorize.ts';
-import { answerFindCoordinator } from '../../../src/server/handlers/find-coordinator.ts';
+import { handleFindCoordinator } from '../../../src/server/handlers/find-coordinator.ts';
 import {
-  answerDescribeCluster,
-  answerDescribeTopicPartitions,
-  answerMetadata,
+  handleDescribeCluster,
+  handleDescribeTopicPartitions,
+  handleMetadata,
 } from '../../../src/server/handlers/metadata.ts';
 import { ZERO_UUID } from '../../../src/wire/reader.ts';
 import { incoming } from '../../support/server/incoming.ts';
-import { standaloneParts } from '../../support/server/standalone-dependencies.ts';
+import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
 
 const hiding = (hidden: string): Authorizer => ({
   allows: (_, _operation, _type, name) => name !== hidden,
@@ -20,14 +20,14 @@ const PLAIN = {
   includeTopicAuthorizedOperations: false,
 };
 
-describe('answerMetadata()', () => {
+describe('handleMetadata()', () => {
   async function ask(
     topics: readonly { readonly name: string | null; readonly topicId?: string }[] | null,
     version = 13,
     change: { readonly authorizer?: Authorizer; readonly operations?: boolean } = {},
   ) {
-    const parts = await standaloneParts({}, { topics: { b: 2, a: 1 } });
-    const answer = answerMetadata({ ...parts, authorizer: change.authorizer ?? parts.authorizer });
+    const parts = await standaloneDependencies({}, { topics: { b: 2, a: 1 } });
+    const answer = handleMetadata({ ...parts, authorizer: change.authorizer ?? parts.authorizer });
     const asked = topics?.map(({ name, topicId = ZERO_UUID }) => ({ name, topicId })) ?? null;
     const request = {
       ...PLAIN,
@@ -80,19 +80,19 @@ describe('answerMetadata()', () => {
   });
 
   it('finds topics by id, and answers 100 without a name for one that is not there', async () => {
-    const parts = await standaloneParts({}, { topics: { a: 1 } });
+    const parts = await standaloneDependencies({}, { topics: { a: 1 } });
     const topicId = parts.catalogue.byName('a')?.topicId ?? '';
     const topics = [
       { name: null, topicId },
       { name: null, topicId: UNKNOWN_ID },
     ];
-    const response = await answerMetadata(parts)({ ...PLAIN, topics }, incoming(12));
+    const response = await handleMetadata(parts)({ ...PLAIN, topics }, incoming(12));
     expect(response.topics?.map(({ name, errorCode }) => [name, errorCode])).to.deep.equal([
       ['a', undefined],
       [null, 100],
     ]);
     expect(response.topics?.[1]?.topicId).to.equal(UNKNOWN_ID);
-    const old = await answerMetadata(parts)({ ...PLAIN, topics }, incoming(11));
+    const old = await handleMetadata(parts)({ ...PLAIN, topics }, incoming(11));
     expect(old.topics?.[1]?.name).to.equal('');
   });
 
@@ -121,13 +121,13 @@ describe('answerMetadata()', () => {
   });
 });
 
-describe('answerDescribeTopicPartitions()', () => {
+describe('handleDescribeTopicPartitions()', () => {
   type Cursor = { readonly topicName: string; readonly partitionIndex: number };
 
   /** Asks until nothing is left, as the admin client does; gives what each answer held. */
   async function askAll(names: readonly string[], limit: number): Promise<unknown[][]> {
-    const parts = await standaloneParts({}, { topics: { a: 3, b: 1, c: 2 } });
-    const answer = answerDescribeTopicPartitions(parts);
+    const parts = await standaloneDependencies({}, { topics: { a: 3, b: 1, c: 2 } });
+    const answer = handleDescribeTopicPartitions(parts);
     const rounds: unknown[][] = [];
     let cursor: Cursor | null = null;
     do {
@@ -156,7 +156,9 @@ describe('answerDescribeTopicPartitions()', () => {
   });
 
   it('sends lists of eligible leaders, not null: the Java admin client fails on that', async () => {
-    const answer = answerDescribeTopicPartitions(await standaloneParts({}, { topics: { a: 1 } }));
+    const answer = handleDescribeTopicPartitions(
+      await standaloneDependencies({}, { topics: { a: 1 } }),
+    );
     const request = { topics: [{ name: 'a' }], responsePartitionLimit: 10, cursor: null };
     const { topics = [] } = await answer(request, incoming(0));
     expect(topics[0]?.partitions).to.deep.equal([
@@ -200,11 +202,11 @@ describe('answerDescribeTopicPartitions()', () => {
   });
 });
 
-describe('answerDescribeCluster()', () => {
+describe('handleDescribeCluster()', () => {
   const request = { includeClusterAuthorizedOperations: false, includeFencedBrokers: false };
 
   it('shows this node, its own controller', async () => {
-    const answer = answerDescribeCluster(await standaloneParts());
+    const answer = handleDescribeCluster(await standaloneDependencies());
     expect(await answer({ ...request, endpointType: 1 }, incoming(2))).to.deep.equal({
       clusterId: 'cluster-1',
       controllerId: 1,
@@ -214,18 +216,18 @@ describe('answerDescribeCluster()', () => {
   });
 
   it('refuses to describe controllers (114) and what is unknown (115)', async () => {
-    const answer = answerDescribeCluster(await standaloneParts());
+    const answer = handleDescribeCluster(await standaloneDependencies());
     const code = async (endpointType: number) =>
       (await answer({ ...request, endpointType }, incoming(2))).errorCode;
     expect([await code(2), await code(3)]).to.deep.equal([114, 115]);
   });
 });
 
-describe('answerFindCoordinator()', () => {
+describe('handleFindCoordinator()', () => {
   const nowhere = { nodeId: -1, host: '', port: -1 };
 
   async function find(keyType: number, keys: readonly string[], version = 6) {
-    const answer = answerFindCoordinator(await standaloneParts());
+    const answer = handleFindCoordinator(await standaloneDependencies());
     return answer({ key: keys[0] ?? '', keyType, coordinatorKeys: keys }, incoming(version));
   }
 

@@ -1,14 +1,14 @@
 import { expect } from 'chai';
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Authorizer } from '../../../src/security/authorize.ts';
-import { answerOffsetCommit } from '../../../src/server/handlers/offset-commit.ts';
-import { answerOffsetDelete } from '../../../src/server/handlers/offset-delete.ts';
-import { answerOffsetFetch } from '../../../src/server/handlers/offset-fetch.ts';
+import { handleOffsetCommit } from '../../../src/server/handlers/offset-commit.ts';
+import { handleOffsetDelete } from '../../../src/server/handlers/offset-delete.ts';
+import { handleOffsetFetch } from '../../../src/server/handlers/offset-fetch.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { ZERO_UUID } from '../../../src/wire/reader.ts';
 import { incoming } from '../../support/server/incoming.ts';
-import { standaloneParts } from '../../support/server/standalone-dependencies.ts';
-import { decodeAnswer } from '../../support/server/wire-client.ts';
+import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
+import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
 const without = (...denied: readonly string[]): Authorizer => ({
   allows: (_, operation, type, name) => !denied.includes(`${operation} ${type} ${name}`),
@@ -16,7 +16,7 @@ const without = (...denied: readonly string[]): Authorizer => ({
 const UNKNOWN_ID = 'BBBBBBBBBBBBBBBBBBBBBA';
 const TOPICS = { topics: { in: 3, out: 1 } };
 
-describe('answerOffsetCommit()', () => {
+describe('handleOffsetCommit()', () => {
   /** Partition 1 is refused, all others are committed. */
   const commit: GroupCoordinator['commit'] = async ({ topics }) => ({
     topics: topics.map(({ name, partitions }) => ({
@@ -47,24 +47,24 @@ describe('answerOffsetCommit()', () => {
   ) => topics.map(({ partitions = [] }) => partitions.map(({ errorCode }) => errorCode));
 
   it('leaves a topic out of which no partition is asked about, if it exists', async () => {
-    const parts = await standaloneParts({ commit }, TOPICS);
+    const parts = await standaloneDependencies({ commit }, TOPICS);
     const topics = ['in', 'none', 'out'].map((name) => ({
       name,
       topicId: ZERO_UUID,
       partitions: name === 'out' ? [partition(0)] : [],
     }));
-    const response = await answerOffsetCommit(parts)({ ...request, topics }, incoming(9));
+    const response = await handleOffsetCommit(parts)({ ...request, topics }, incoming(9));
     expect(response.topics?.map(({ name }) => name)).to.deep.equal(['none', 'out']);
     expect(errors(response.topics)).to.deep.equal([[], [0]]);
   });
 
   it('hands names, ids and numbers over exactly, and answers at each partition', async () => {
-    const parts = await standaloneParts({ commit }, TOPICS);
+    const parts = await standaloneDependencies({ commit }, TOPICS);
     const topics = [
       { name: 'in', topicId: ZERO_UUID, partitions: [partition(0), partition(1, null)] },
       { name: 'none', topicId: ZERO_UUID, partitions: [partition(0)] },
     ];
-    const response = await answerOffsetCommit(parts)({ ...request, topics }, incoming(9));
+    const response = await handleOffsetCommit(parts)({ ...request, topics }, incoming(9));
     expect(errors(response.topics)).to.deep.equal([[0, 12], [0]]);
     const handed = (index: number, metadata: string) => ({
       partition: index,
@@ -94,25 +94,25 @@ describe('answerOffsetCommit()', () => {
   });
 
   it('hands over how long old clients want their offsets kept', async () => {
-    const parts = await standaloneParts({ commit }, TOPICS);
+    const parts = await standaloneDependencies({ commit }, TOPICS);
     const topics = [{ name: 'in', topicId: ZERO_UUID, partitions: [partition(0)] }];
     for (const retentionTimeMs of [0n, 5_000n, -7n, 2n ** 63n - 1n])
-      await answerOffsetCommit(parts)({ ...request, retentionTimeMs, topics }, incoming(4));
+      await handleOffsetCommit(parts)({ ...request, retentionTimeMs, topics }, incoming(4));
     expect(
       parts.calls.map(({ args }) => (args[0] as { retentionMs?: number }).retentionMs),
     ).to.deep.equal([0, 5_000, 0, Number.MAX_SAFE_INTEGER]);
   });
 
   it('finds topics by id from version 10 on, answers by id, and 100 for one that is not there', async () => {
-    const parts = await standaloneParts({ commit }, TOPICS);
+    const parts = await standaloneDependencies({ commit }, TOPICS);
     const id = parts.catalogue.byName('in')?.topicId ?? '';
     const topics = [
       { name: '', topicId: UNKNOWN_ID, partitions: [partition(0), partition(2)] },
       { name: '', topicId: id, partitions: [partition(2)] },
     ];
-    const body = await answerOffsetCommit(parts)({ ...request, topics }, incoming(10));
+    const body = await handleOffsetCommit(parts)({ ...request, topics }, incoming(10));
     const frame = encodeResponseFrame('OffsetCommit', 10, 1, body).subarray(4);
-    expect(decodeAnswer('OffsetCommit', 10, frame).topics).to.deep.equal([
+    expect(decodeResponseFrame('OffsetCommit', 10, frame).topics).to.deep.equal([
       {
         name: '',
         topicId: UNKNOWN_ID,
@@ -126,14 +126,14 @@ describe('answerOffsetCommit()', () => {
   });
 
   it('answers 30 everywhere without READ on the group, 29 for topics one may not read', async () => {
-    const parts = await standaloneParts({ commit }, TOPICS);
+    const parts = await standaloneDependencies({ commit }, TOPICS);
     const topics = ['in', 'out'].map((name) => ({
       name,
       topicId: ZERO_UUID,
       partitions: [partition(0)],
     }));
     const codes = async (...denied: readonly string[]) => {
-      const answer = answerOffsetCommit({ ...parts, authorizer: without(...denied) });
+      const answer = handleOffsetCommit({ ...parts, authorizer: without(...denied) });
       return errors((await answer({ ...request, topics }, incoming(9))).topics);
     };
     expect(await codes('READ GROUP g')).to.deep.equal([[30], [30]]);
@@ -143,7 +143,7 @@ describe('answerOffsetCommit()', () => {
   });
 });
 
-describe('answerOffsetFetch()', () => {
+describe('handleOffsetFetch()', () => {
   const fetched = (name: string, partition: number, offset: bigint) => ({
     name,
     partitions: [{ partition, offset, leaderEpoch: 7, metadata: 'm', error: 'NONE' as const }],
@@ -193,16 +193,20 @@ describe('answerOffsetFetch()', () => {
   });
 
   async function answered(
-    request: Parameters<ReturnType<typeof answerOffsetFetch>>[0],
+    request: Parameters<ReturnType<typeof handleOffsetFetch>>[0],
     version: number,
     change: { answers?: Partial<GroupCoordinator>; authorizer?: Authorizer } = {},
   ) {
-    const parts = await standaloneParts(change.answers ?? { fetchOffsets }, TOPICS);
+    const parts = await standaloneDependencies(change.answers ?? { fetchOffsets }, TOPICS);
     const { authorizer = parts.authorizer } = change;
-    const body = await answerOffsetFetch({ ...parts, authorizer })(request, incoming(version));
+    const body = await handleOffsetFetch({ ...parts, authorizer })(request, incoming(version));
     const frame = encodeResponseFrame('OffsetFetch', version, 1, body).subarray(4);
     const idOf = (name: string) => parts.catalogue.byName(name)?.topicId ?? '';
-    return { response: decodeAnswer('OffsetFetch', version, frame), calls: parts.calls, idOf };
+    return {
+      response: decodeResponseFrame('OffsetFetch', version, frame),
+      calls: parts.calls,
+      idOf,
+    };
   }
 
   it('answers one group without member below version 8', async () => {
@@ -302,7 +306,7 @@ describe('answerOffsetFetch()', () => {
   });
 });
 
-describe('answerOffsetDelete()', () => {
+describe('handleOffsetDelete()', () => {
   const deleteOffsets: GroupCoordinator['deleteOffsets'] = async ({ groupId, topics }) =>
     groupId === 'none'
       ? { error: 'GROUP_ID_NOT_FOUND', topics: [] }
@@ -322,12 +326,12 @@ describe('answerOffsetDelete()', () => {
     groupId = 'g',
     authorizer: Authorizer = without(),
   ) {
-    const parts = await standaloneParts({ deleteOffsets }, TOPICS);
+    const parts = await standaloneDependencies({ deleteOffsets }, TOPICS);
     const asked = Object.entries(topics).map(([name, partitions]) => ({
       name,
       partitions: partitions.map((partitionIndex) => ({ partitionIndex })),
     }));
-    const answer = answerOffsetDelete({ ...parts, authorizer });
+    const answer = handleOffsetDelete({ ...parts, authorizer });
     const response = await answer({ groupId, topics: asked }, incoming(0));
     const codes = response.topics?.map(({ name, partitions = [] }) => [
       name,

@@ -4,16 +4,16 @@ import type { GroupState } from '../../../machines/model/group.ts';
 import type { Authorizer } from '../../../src/security/authorize.ts';
 import type { Handler } from '../../../src/server/dispatch.ts';
 import {
-  answerJoinGroup,
-  answerOtherHeartbeat,
+  handleJoinGroup,
+  handleOtherHeartbeat,
 } from '../../../src/server/handlers/other-groups.ts';
 import { createStandalone } from '../../../src/server/standalone.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import { decodeRequestHeader, encodeRequestFrame } from '../../../src/wire/headers.ts';
 import { incoming } from '../../support/server/incoming.ts';
-import { standaloneParts } from '../../support/server/standalone-dependencies.ts';
-import { decodeAnswer } from '../../support/server/wire-client.ts';
+import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
+import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
 /** What has the id `g`; `simple` holds offsets alone and is no streams group. */
 type Holder = Extract<GroupState, 'Stable' | 'Empty'> | 'nothing';
@@ -30,7 +30,7 @@ async function ask<N extends ApiName>(
   change: { readonly authorizer?: Authorizer } = {},
 ): Promise<ResponseOf<N>> {
   const isState = holder === 'Stable' || holder === 'Empty';
-  const parts = await standaloneParts({
+  const parts = await standaloneDependencies({
     streamsGroup: async () => ({
       error: isState || holder === 'nothing' ? 'NONE' : holder,
       state: isState ? holder : undefined,
@@ -42,7 +42,7 @@ async function ask<N extends ApiName>(
   const frame = encodeRequestFrame(name, version, header, body).subarray(LENGTH_BYTES);
   const { bodyOffset } = decodeRequestHeader(frame);
   const answer = await handler({ ...incoming(version), frame, bodyOffset });
-  return decodeAnswer(name, version, (answer as Buffer).subarray(LENGTH_BYTES));
+  return decodeResponseFrame(name, version, (answer as Buffer).subarray(LENGTH_BYTES));
 }
 
 const consumers = { protocolType: 'consumer', protocolName: 'range' };
@@ -167,9 +167,11 @@ describe('groups of other types at a standalone coordinator (topology-and-admin 
 
   it('says so in the log once per client, and not of a streams group that refuses', async () => {
     let state: GroupState | undefined;
-    const parts = await standaloneParts({ streamsGroup: async () => ({ error: 'NONE', state }) });
-    const join = answerJoinGroup(parts);
-    const beat = answerOtherHeartbeat(parts);
+    const parts = await standaloneDependencies({
+      streamsGroup: async () => ({ error: 'NONE', state }),
+    });
+    const join = handleJoinGroup(parts);
+    const beat = handleOtherHeartbeat(parts);
     const request = { ...classicJoin, sessionTimeoutMs: 1, rebalanceTimeoutMs: 1 };
     const ask = async () => {
       const more = { groupInstanceId: null, protocols: [], reason: null };

@@ -1,15 +1,15 @@
 import { expect } from 'chai';
 import type { Authorizer } from '../../../src/security/authorize.ts';
 import {
-  answerCreatePartitions,
-  answerCreateTopics,
-  answerDeleteTopics,
-  answerListPartitionReassignments,
+  handleCreatePartitions,
+  handleCreateTopics,
+  handleDeleteTopics,
+  handleListPartitionReassignments,
 } from '../../../src/server/handlers/topics.ts';
 import { ZERO_UUID } from '../../../src/wire/reader.ts';
 import { incoming } from '../../support/server/incoming.ts';
-import type { TestParts } from '../../support/server/standalone-dependencies.ts';
-import { standaloneParts } from '../../support/server/standalone-dependencies.ts';
+import type { TestDependencies } from '../../support/server/standalone-dependencies.ts';
+import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
 
 const without = (...denied: readonly string[]): Authorizer => ({
   allows: (_, operation, type, name) => !denied.includes(`${operation} ${type} ${name}`),
@@ -24,7 +24,7 @@ type Wanted = {
 };
 
 async function create(
-  parts: TestParts,
+  parts: TestDependencies,
   topics: readonly Wanted[],
   options: { readonly validateOnly?: boolean; readonly authorizer?: Authorizer } = {},
 ) {
@@ -40,7 +40,7 @@ async function create(
       ...one,
     })),
   };
-  const { topics: created = [] } = await answerCreateTopics({ ...parts, authorizer })(
+  const { topics: created = [] } = await handleCreateTopics({ ...parts, authorizer })(
     request,
     incoming(7),
   );
@@ -49,9 +49,9 @@ async function create(
 const codes = (answers: readonly { readonly errorCode?: number | undefined }[] = []) =>
   answers.map(({ errorCode = 0 }) => errorCode);
 
-describe('answerCreateTopics()', () => {
+describe('handleCreateTopics()', () => {
   it('creates topics, with the default count for -1, and tells what they are', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     const created = await create(parts, [
       { name: 'a', numPartitions: 4, configs: [{ name: 'retention.ms', value: '5' }] },
       { name: 'b' },
@@ -84,7 +84,7 @@ describe('answerCreateTopics()', () => {
   });
 
   it('refuses 36, 17, 37, 38, 40, and a topic that is named twice with 42', async () => {
-    const parts = await standaloneParts({}, { topics: { there: 1 } });
+    const parts = await standaloneDependencies({}, { topics: { there: 1 } });
     const created = await create(parts, [
       { name: 'there' },
       { name: 'a/b' },
@@ -104,7 +104,7 @@ describe('answerCreateTopics()', () => {
   });
 
   it('only judges with validateOnly', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     const options = { validateOnly: true };
     const [judged] = await create(parts, [{ name: 'a', numPartitions: 2 }], options);
     expect(judged).to.deep.include({ topicId: ZERO_UUID, numPartitions: 2 });
@@ -115,7 +115,7 @@ describe('answerCreateTopics()', () => {
   });
 
   it('takes replicas that are listed if they are on this node alone', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     const on = (...brokers: number[]) =>
       brokers.map((broker, partitionIndex) => ({ partitionIndex, brokerIds: [broker] }));
     const created = await create(parts, [
@@ -129,7 +129,7 @@ describe('answerCreateTopics()', () => {
   });
 
   it('needs CREATE on the cluster or on the topic', async () => {
-    const parts = await standaloneParts();
+    const parts = await standaloneDependencies();
     const both = ['CREATE CLUSTER kafka-cluster', 'CREATE TOPIC a'];
     const authorizer = without(...both);
     expect(
@@ -138,18 +138,18 @@ describe('answerCreateTopics()', () => {
   });
 });
 
-describe('answerCreatePartitions()', () => {
-  async function grow(parts: TestParts, ...topics: readonly (readonly [string, number])[]) {
+describe('handleCreatePartitions()', () => {
+  async function grow(parts: TestDependencies, ...topics: readonly (readonly [string, number])[]) {
     const request = {
       timeoutMs: 1_000,
       validateOnly: false,
       topics: topics.map(([name, count]) => ({ name, count, assignments: null })),
     };
-    return codes((await answerCreatePartitions(parts)(request, incoming(3))).results);
+    return codes((await handleCreatePartitions(parts)(request, incoming(3))).results);
   }
 
   it('raises a count, and refuses the same, fewer (37), unknown (3) and twice (42)', async () => {
-    const parts = await standaloneParts({}, { topics: { a: 2, b: 2, c: 2 } });
+    const parts = await standaloneDependencies({}, { topics: { a: 2, b: 2, c: 2 } });
     expect(await grow(parts, ['a', 5], ['b', 2], ['none', 3], ['c', 3], ['c', 4])).to.deep.equal([
       0, 37, 3, 42, 42,
     ]);
@@ -159,12 +159,12 @@ describe('answerCreatePartitions()', () => {
   });
 
   it('takes new replicas that are on this node, one list for each new partition', async () => {
-    const parts = await standaloneParts({}, { topics: { a: 2 } });
+    const parts = await standaloneDependencies({}, { topics: { a: 2 } });
     const assign = async (...lists: number[][]) => {
       const assignments = lists.map((brokerIds) => ({ brokerIds }));
       const topics = [{ name: 'a', count: 4, assignments }];
       const request = { topics, timeoutMs: 1_000, validateOnly: true };
-      return codes((await answerCreatePartitions(parts)(request, incoming(3))).results)[0];
+      return codes((await handleCreatePartitions(parts)(request, incoming(3))).results)[0];
     };
     expect(await assign([1], [1])).to.equal(0);
     expect(await assign([1])).to.equal(42);
@@ -172,22 +172,22 @@ describe('answerCreatePartitions()', () => {
   });
 });
 
-describe('answerDeleteTopics()', () => {
+describe('handleDeleteTopics()', () => {
   type Named = { readonly name: string | null; readonly topicId: string };
 
-  async function remove(parts: TestParts, topics: readonly Named[], version = 6) {
+  async function remove(parts: TestDependencies, topics: readonly Named[], version = 6) {
     const request = {
       timeoutMs: 1_000,
       topics: version >= 6 ? topics : [],
       topicNames: version >= 6 ? [] : topics.map(({ name }) => name ?? ''),
     };
-    return (await answerDeleteTopics(parts)(request, incoming(version))).responses ?? [];
+    return (await handleDeleteTopics(parts)(request, incoming(version))).responses ?? [];
   }
   const named = (name: string): Named => ({ name, topicId: ZERO_UUID });
 
   it('deletes by name and by id, and has groups forget what they committed there (EX-7)', async () => {
     const forgotten: string[] = [];
-    const parts = await standaloneParts(
+    const parts = await standaloneDependencies(
       { topicsDeleted: (topics) => void forgotten.push(...topics.map(({ name }) => name)) },
       { topics: { a: 1, b: 1, c: 1 } },
     );
@@ -213,12 +213,12 @@ describe('answerDeleteTopics()', () => {
   });
 
   it('deletes by name in old versions', async () => {
-    const parts = await standaloneParts({ topicsDeleted: () => {} }, { topics: { a: 1 } });
+    const parts = await standaloneDependencies({ topicsDeleted: () => {} }, { topics: { a: 1 } });
     expect(codes(await remove(parts, [named('a'), named('a')], 5))).to.deep.equal([0, 3]);
   });
 
   it('does not tell the name behind an id to who may not delete it', async () => {
-    const parts = await standaloneParts({}, { topics: { a: 1 } });
+    const parts = await standaloneDependencies({}, { topics: { a: 1 } });
     const topicId = parts.catalogue.byName('a')?.topicId ?? '';
     const denied = { ...parts, authorizer: without('DELETE TOPIC a') };
     expect(await remove(denied, [{ name: null, topicId }])).to.deep.equal([
@@ -228,9 +228,9 @@ describe('answerDeleteTopics()', () => {
   });
 });
 
-describe('answerListPartitionReassignments()', () => {
+describe('handleListPartitionReassignments()', () => {
   it('knows of none', async () => {
-    const answer = answerListPartitionReassignments();
+    const answer = handleListPartitionReassignments();
     const response = await answer({ timeoutMs: 1_000, topics: null }, incoming(0));
     expect(response).to.deep.equal({ errorMessage: null });
   });

@@ -6,7 +6,7 @@ import { keyOf, prefixes } from '../../../src/store/layout.ts';
 import { type JournalBounds, LevelJournal } from '../../../src/store/level/level-journal.ts';
 import { LevelKeyValues } from '../../../src/store/level/level-key-values.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { KeptLog } from '../../support/recording-logger.ts';
+import { RecordingLogger } from '../../support/recording-logger.ts';
 import { ScriptedKeyValues } from '../../support/store/scripted-key-values.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
 
@@ -27,7 +27,7 @@ function entry(groupId: string, groupEpoch: number, atMs = 0): JournalEntry {
 
 async function setUp(options: { bounds?: JournalBounds; keyValues?: KeyValues } = {}) {
   const clock = new ManualClock(0);
-  const log = new KeptLog();
+  const log = new RecordingLogger();
   const keyValues = options.keyValues ?? new ScriptedKeyValues();
   const bounds = options.bounds ?? roomy;
   const journal = await LevelJournal.open({ keyValues, clock, log, bounds });

@@ -17,7 +17,7 @@ const storeProcess = fileURLToPath(
   new URL('../../support/store/store-process.js', import.meta.url),
 );
 
-async function refusalOf(folder: string, shardCount: number): Promise<[string, string]> {
+async function apiErrorOf(folder: string, shardCount: number): Promise<[string, string]> {
   const thrown = await rejectionOf(LevelKeyValues.open({ folder, shardCount }));
   if (!(thrown instanceof StoreError)) throw thrown;
   expect(thrown.message).not.to.include('\n');
@@ -40,7 +40,7 @@ describe('LevelKeyValues.open()', () => {
   it('refuses by name a folder of another number of shards (LG-2)', () =>
     inTemporaryFolder(async (folder) => {
       await (await LevelKeyValues.open({ folder, shardCount: 50 })).close();
-      expect(await refusalOf(folder, 12)).to.deep.equal([
+      expect(await apiErrorOf(folder, 12)).to.deep.equal([
         'wrongShardCount',
         `Open the store in ${folder}: it was made with offsets.topic.num.partitions=50, not 12`,
       ]);
@@ -53,7 +53,7 @@ describe('LevelKeyValues.open()', () => {
       const value = Buffer.from('{"format":2,"shards":50}');
       await store.write([{ type: 'put', key: Buffer.of(0), value }], { sync: true });
       await store.close();
-      expect(await refusalOf(folder, 50)).to.deep.equal([
+      expect(await apiErrorOf(folder, 50)).to.deep.equal([
         'newerFormat',
         `Open the store in ${folder}: its format is 2, this build knows up to 1`,
       ]);
@@ -64,7 +64,7 @@ describe('LevelKeyValues.open()', () => {
       const other = new ClassicLevel(folder);
       await other.put('key', 'theirs');
       await other.close();
-      expect(await refusalOf(folder, 50)).to.deep.equal([
+      expect(await apiErrorOf(folder, 50)).to.deep.equal([
         'foreign',
         `Open the store in ${folder}: it holds other data`,
       ]);
@@ -77,7 +77,7 @@ describe('LevelKeyValues.open()', () => {
     inTemporaryFolder(async (parent) => {
       const file = join(parent, 'file');
       await writeFile(file, 'not a folder');
-      expect((await refusalOf(file, 50))[0]).to.equal('unreadable');
+      expect((await apiErrorOf(file, 50))[0]).to.equal('unreadable');
     }));
 
   it('refuses a folder that another process holds, until that lets go', () =>

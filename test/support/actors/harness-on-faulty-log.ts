@@ -1,6 +1,6 @@
-import type { HeartbeatAnswer } from '../../../machines/state/commands.ts';
+import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { assignDirectly } from '../assignors/assignment.ts';
-import { steadyBeat } from '../machines/idle-heartbeat.ts';
+import { idleHeartbeat } from '../machines/idle-heartbeat.ts';
 import { FaultyLog } from '../store/faulty-log.ts';
 import { MemoryLog } from '../store/memory-log.ts';
 import { Harness, type HarnessOptions } from './harness.ts';
@@ -15,9 +15,9 @@ export async function harnessOnFaultyLog(options: Partial<HarnessOptions> = {}) 
 }
 
 /** A member confirms the tasks it was just given. */
-export function acknowledge(groupId: string, memberId: string, answer: HeartbeatAnswer) {
+export function acknowledge(groupId: string, memberId: string, answer: HeartbeatResponse) {
   return {
-    ...steadyBeat(groupId, memberId, answer.memberEpoch),
+    ...idleHeartbeat(groupId, memberId, answer.memberEpoch),
     activeTasks: answer.activeTasks ?? [],
     standbyTasks: answer.standbyTasks ?? [],
     warmupTasks: answer.warmupTasks ?? [],

@@ -4,13 +4,13 @@ import type {
   GroupWatcher,
   JournalEntry,
   PatternsPort,
+  PendingAnalysis,
   RecordLog,
-  RunLookBack,
   RuntimeMetrics,
   TopicsPort,
 } from '../../../actors/ports.ts';
 import { Router } from '../../../actors/router.ts';
-import { Shards } from '../../../actors/shard-registry.ts';
+import { ShardRegistry } from '../../../actors/shard-registry.ts';
 import type {
   AssignmentProblem,
   AssignmentResult,
@@ -23,16 +23,16 @@ import type { TopicMetadata } from '../../../machines/model/topics.ts';
 import type { CreatableTopic, Topology } from '../../../machines/model/topology.ts';
 import type {
   Client,
-  HeartbeatAnswer,
   HeartbeatRequest,
+  HeartbeatResponse,
 } from '../../../machines/state/commands.ts';
 import { runAssignor } from '../assignors/run-assignor.ts';
-import { steadyBeat } from '../machines/idle-heartbeat.ts';
+import { idleHeartbeat } from '../machines/idle-heartbeat.ts';
 import { GROUP_SETTINGS } from '../machines/in-memory-coordinator.ts';
 import { searchNames } from '../machines/search-names.ts';
 import { subtopology, topology } from '../machines/topology-samples.ts';
 import { ManualClock } from '../manual-clock.ts';
-import { KeptLog } from '../recording-logger.ts';
+import { RecordingLogger } from '../recording-logger.ts';
 
 /** Topics that a test makes, grows and deletes by hand. */
 export class FakeTopics implements TopicsPort {
@@ -87,7 +87,7 @@ export class ManualAssignor implements AssignorPort {
   /** Groups that it was told are no more. */
   readonly forgotten: string[] = [];
   /** What runs say of themselves. */
-  lookBack: RunLookBack | undefined;
+  analysis: PendingAnalysis | undefined;
 
   constructor(compute: (problem: AssignmentProblem) => AssignmentResult) {
     this.#compute = compute;
@@ -124,7 +124,7 @@ export class ManualAssignor implements AssignorPort {
     if (this.#held) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     if (failure !== undefined) throw failure;
     const result = runAssignor(this.#compute, problem);
-    return this.lookBack === undefined ? result : { ...result, lookBack: this.lookBack };
+    return this.analysis === undefined ? result : { ...result, analysis: this.analysis };
   }
 }
 
@@ -177,7 +177,7 @@ const noMetrics: RuntimeMetrics = {
   loaded() {},
   assignmentRun() {},
   targetInstalled() {},
-  assignorStoodIn() {},
+  fallbackUsed() {},
 };
 
 export type HarnessOptions = {
@@ -200,11 +200,11 @@ export class Harness {
   readonly topics: FakeTopics;
   readonly patterns: FakePatterns;
   readonly assignor: ManualAssignor;
-  readonly log = new KeptLog();
+  readonly log = new RecordingLogger();
   readonly journal: JournalEntry[] = [];
   readonly created: (readonly CreatableTopic[])[] = [];
   readonly states: [string, string][] = [];
-  readonly shards: Shards;
+  readonly shards: ShardRegistry;
   readonly router: Router;
   settings: GroupSettings;
 
@@ -236,7 +236,7 @@ export class Harness {
       topics: this.topics,
       metrics: noMetrics,
     };
-    this.shards = new Shards({
+    this.shards = new ShardRegistry({
       ...shared,
       clock: this.clock,
       recordLog: options.recordLog,
@@ -273,7 +273,7 @@ export class Harness {
     return first as T;
   }
 
-  beat(request: HeartbeatRequest, client = someClient): Promise<HeartbeatAnswer> {
+  beat(request: HeartbeatRequest, client = someClient): Promise<HeartbeatResponse> {
     return this.soon(this.router.heartbeat(request, client));
   }
 }
@@ -284,13 +284,13 @@ export const someClient: Client = { clientId: 'c', clientHost: '/127.0.0.1', api
 const SIMPLE_TOPOLOGY = topology(subtopology('0', { sourceTopics: ['in'] }));
 
 /** A join of a member that lives in a process of its own. */
-export function joinBeat(
+export function joinHeartbeat(
   groupId: string,
   memberId: string,
   joined: Topology = SIMPLE_TOPOLOGY,
 ): HeartbeatRequest {
   return {
-    ...steadyBeat(groupId, memberId, 0),
+    ...idleHeartbeat(groupId, memberId, 0),
     rebalanceTimeoutMs: 60_000,
     topology: joined,
     activeTasks: [],

@@ -1,12 +1,12 @@
 import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
-import type { AssignmentFigures, MoveReason } from '../../../machines/model/assignment-analysis.ts';
+import type { MoveReason, QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
 import { taskKey } from '../../../machines/model/task-list.ts';
 import type { TaskList } from '../../../machines/model/tasks.ts';
-import { SharedBuffers } from '../../../workers/buffer/buffer-pool.ts';
+import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import {
   encodeProblem,
   listResult,
-  readLookBack,
+  readAnalysis,
   readResult,
 } from '../../../workers/encoding/encode.ts';
 import runAssignment from '../../../workers/thread.ts';
@@ -20,22 +20,22 @@ export type ToldMove = {
 };
 
 /** What a run made, what it says of it, and how it is measured. */
-export type LookedBack = {
+export type QualityUpdate = {
   readonly result: AssignmentResult;
-  readonly figures: AssignmentFigures;
+  readonly figures: QualityMetrics;
   readonly moves: readonly ToldMove[];
 };
 
-const buffers = new SharedBuffers();
+const buffers = new BufferPool();
 
 /** Assigns on this thread and reads all that the run says of itself. Throws what is not an assignment. */
-export function assignAndLookBack(problem: AssignmentProblem): LookedBack {
+export function assignAndAnalyze(problem: AssignmentProblem): QualityUpdate {
   const encoded = encodeProblem(problem, buffers);
   const outcome = runAssignment({ buffer: encoded.dense.buffer });
   if (outcome.status !== 'assigned') throw new Error(JSON.stringify(outcome));
-  runAssignment({ buffer: encoded.dense.buffer, looksBack: true });
+  runAssignment({ buffer: encoded.dense.buffer, hasPendingAnalysis: true });
   const read = readResult(encoded);
-  const lookBack = readLookBack(encoded, false);
+  const analysis = readAnalysis(encoded, false);
   buffers.give(encoded.dense.buffer);
   const { memberIds, targets } = read;
   const moves = memberIds.flatMap((to, at) => {
@@ -54,7 +54,7 @@ export function assignAndLookBack(problem: AssignmentProblem): LookedBack {
             : [{ task: taskKey(subtopologyId, partition), role, to, why }];
         });
       });
-    const { reasons } = lookBack;
+    const { reasons } = analysis;
     return [
       ...told('active', active, (subtopologyId) => reasons.ofActives(subtopologyId)),
       ...told('standby', standby, (subtopologyId) => reasons.ofStandbys(to, subtopologyId)),
@@ -63,7 +63,7 @@ export function assignAndLookBack(problem: AssignmentProblem): LookedBack {
   const key = ({ task, role, to }: ToldMove): string => `${task} ${role} ${to}`;
   return {
     result: listResult(problem, read),
-    figures: lookBack.figures,
+    figures: analysis.figures,
     moves: moves.sort((a, b) => (key(a) < key(b) ? -1 : 1)),
   };
 }

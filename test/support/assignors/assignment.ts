@@ -7,7 +7,7 @@ import {
 } from '../../../machines/model/assignment.ts';
 import { subtractTasks } from '../../../machines/model/task-list.ts';
 import type { TaskList } from '../../../machines/model/tasks.ts';
-import { SharedBuffers } from '../../../workers/buffer/buffer-pool.ts';
+import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import { encodeProblem, listResult, readResult } from '../../../workers/encoding/encode.ts';
 import runAssignment from '../../../workers/thread.ts';
 
@@ -55,7 +55,7 @@ export function assignmentProblem(overrides: Partial<AssignmentProblem> = {}): A
   };
 }
 
-const buffers = new SharedBuffers();
+const buffers = new BufferPool();
 
 /** Assigns on this thread, through the very steps a pool takes; buffers come back dirty. Throws what is not an assignment. */
 export function assignDirectly(problem: AssignmentProblem): AssignmentResult {

@@ -33,7 +33,7 @@ export function ownProblem(groupId: string): AssignmentProblem {
 }
 
 /** Pools with an assignor of the user's own, all that they start and say; to be closed. */
-export class OwnAssignorStage {
+export class CustomAssignorFixture {
   /** What was logged, the text first. */
   readonly said: [string, object][] = [];
   /** Of which modules a process ended while idle, with the fault. */

@@ -3,13 +3,17 @@ import type {
   AssignmentProblem,
   AssignmentResult,
 } from '../../../machines/model/assignment.ts';
-import { LANDING, LEAVING, type MoveReason } from '../../../machines/model/assignment-analysis.ts';
+import {
+  DEPARTURE_REASONS,
+  type MoveReason,
+  PLACEMENT_REASONS,
+} from '../../../machines/model/assignment-analysis.ts';
 import { taskKey } from '../../../machines/model/task-list.ts';
 import type { TaskList, TaskOffset } from '../../../machines/model/tasks.ts';
 import type { ToldMove } from './analyze.ts';
 
-type Leaving = (typeof LEAVING)[number];
-type Landing = (typeof LANDING)[number];
+type Leaving = (typeof DEPARTURE_REASONS)[number];
+type Landing = (typeof PLACEMENT_REASONS)[number];
 
 type After = {
   readonly member: AssignmentMember;
@@ -18,7 +22,7 @@ type After = {
 
 /**
  * Problem and result read once more, in words and with sets, slowly: what each reason of a move promises, written down
- * from `LEAVING` and `LANDING` alone. Nobody may claim an active that another claims, nor a copy of what it has as active.
+ * from `DEPARTURE_REASONS` and `PLACEMENT_REASONS` alone. Nobody may claim an active that another claims, nor a copy of what it has as active.
  */
 export class MovePredicates {
   readonly #problem: AssignmentProblem;
@@ -59,12 +63,12 @@ export class MovePredicates {
   /** The first reason that is true of the move, each half in the order of its list. */
   reasonFor({ task, role, to }: Omit<ToldMove, 'why'>): Partial<MoveReason> {
     const newcomer = this.#after.find(({ member }) => member.memberId === to);
-    const leaving = LEAVING.find((each) =>
+    const leaving = DEPARTURE_REASONS.find((each) =>
       role === 'active'
         ? this.#activeLeaves(task, each)
         : newcomer !== undefined && this.#standbyIsNeeded(task, newcomer, each),
     );
-    const landing = LANDING.find((each) => this.#lands(task, role, newcomer, each));
+    const landing = PLACEMENT_REASONS.find((each) => this.#lands(task, role, newcomer, each));
     return { ...(leaving && { leaving }), ...(landing && { landing }) };
   }
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
-import { type Cell, describeResult } from '../../../src/problem/problem-file.ts';
+import { describeResult, type ProblemFile } from '../../../src/problem/problem-file.ts';
 import { cellText } from '../../../src/problem/write-problem-file.ts';
 import { projectRoot } from '../oracle.ts';
 
@@ -11,7 +11,7 @@ export type Grade = {
   readonly diversity: Readonly<Record<string, number | null>>;
 };
 
-type Grader = { grade(cell: Cell, answer: object): Grade };
+type Grader = { grade(cell: ProblemFile, answer: object): Grade };
 
 /** Has the grader of the assignment cells judge a result. */
 export async function openGrader(): Promise<

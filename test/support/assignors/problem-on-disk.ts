@@ -2,10 +2,10 @@ import { writeFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Cell } from '../../../src/problem/problem-file.ts';
+import type { ProblemFile } from '../../../src/problem/problem-file.ts';
 
 /** Three members; a has one stateful task too many, b and c a copy each. */
-export const CELL: Cell = {
+export const CELL: ProblemFile = {
   cell: 'orders',
   assignor: 'sticky',
   group: { id: 'orders', epoch: 7 },

@@ -1,11 +1,11 @@
 import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
-import { SharedBuffers } from '../../../workers/buffer/buffer-pool.ts';
+import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import { encodeProblem, listResult, readResult } from '../../../workers/encoding/encode.ts';
 import runAssignment from '../../../workers/thread.ts';
 
 /** Sticky, as it is, and its checker, at once and without a thread. */
 export function stickyAssignor(problem: AssignmentProblem): AssignmentResult {
-  const encoded = encodeProblem({ ...problem, assignor: 'sticky' }, new SharedBuffers());
+  const encoded = encodeProblem({ ...problem, assignor: 'sticky' }, new BufferPool());
   const outcome = runAssignment({ buffer: encoded.dense.buffer });
   if (outcome.status !== 'assigned') throw new Error(`No assignment: ${JSON.stringify(outcome)}`);
   return listResult(problem, readResult(encoded));

@@ -2,8 +2,8 @@ import type { Clock } from '../../../actors/ports.ts';
 import type { Feature } from '../../../src/server/api-versions.ts';
 import { apiVersionsHandler } from '../../../src/server/api-versions.ts';
 import type {
-  Answer,
   Handler,
+  HandlerResult,
   IncomingRequest,
   VersionRange,
 } from '../../../src/server/dispatch.ts';
@@ -14,7 +14,7 @@ import type { ApiName, RequestOf, ResponseInput } from '../../../src/wire/apis.t
 import { apiByKey, apis, decodeRequest } from '../../../src/wire/apis.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { Reader } from '../../../src/wire/reader.ts';
-import { KeptLog } from '../recording-logger.ts';
+import { RecordingLogger } from '../recording-logger.ts';
 import { TEST_LIMITS } from '../server/open-server.ts';
 
 /** One request as the broker got it. */
@@ -32,7 +32,7 @@ export type Seen = {
 type Script<N extends ApiName> = (
   body: RequestOf<N>,
   incoming: IncomingRequest,
-) => ResponseInput<N> | Answer | Promise<ResponseInput<N> | Answer>;
+) => ResponseInput<N> | HandlerResult | Promise<ResponseInput<N> | HandlerResult>;
 
 export type FakeBrokerOptions = {
   readonly nodeId: number;
@@ -57,7 +57,7 @@ export function versionsWithoutStreams(): Map<number, VersionRange> {
 /** A broker on a real socket that answers what a test scripts, and keeps what it was asked. */
 export class FakeBroker {
   readonly nodeId: number;
-  readonly log = new KeptLog();
+  readonly log = new RecordingLogger();
   readonly seen: Seen[] = [];
   /** May be changed: the next connection is told. */
   versions: ReadonlyMap<number, VersionRange>;
@@ -105,7 +105,7 @@ export class FakeBroker {
       const answer = await script(body, incoming);
       const isReady =
         typeof answer === 'string' || Buffer.isBuffer(answer) || Array.isArray(answer);
-      if (isReady) return answer as Answer;
+      if (isReady) return answer as HandlerResult;
       return encodeResponseFrame(name, apiVersion, correlationId, answer as ResponseInput<N>);
     });
   }
@@ -170,7 +170,7 @@ export class FakeBroker {
     this.lastPort = this.listener.port;
   }
 
-  private answer(request: IncomingRequest): Answer | Promise<Answer> {
+  private answer(request: IncomingRequest): HandlerResult | Promise<HandlerResult> {
     const { apiKey: key, apiVersion: version, clientId, frame, bodyOffset, connection } = request;
     const api = apiByKey(key);
     const body =

@@ -3,7 +3,7 @@ import { FakeCluster } from './fake-cluster.ts';
 import { type OpenGateway, openGateway } from './open-gateway.ts';
 
 /** A gateway in front of a cluster that is none, on a clock that moves when told. */
-export class GatewayStage {
+export class GatewayFixture {
   readonly clock: ManualClock;
   readonly cluster: FakeCluster;
   /** The placeholder's in group `g`: abs(hash of "g") mod 50 = 103 mod 50. */
@@ -18,10 +18,10 @@ export class GatewayStage {
     this.#open = open;
   }
 
-  static async start(): Promise<GatewayStage> {
+  static async start(): Promise<GatewayFixture> {
     const clock = new ManualClock();
     const cluster = await FakeCluster.open(clock);
-    return new GatewayStage(clock, cluster, await openGateway(cluster, clock));
+    return new GatewayFixture(clock, cluster, await openGateway(cluster, clock));
   }
 
   get open(): OpenGateway {

@@ -1,21 +1,21 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import { newSoft } from '../../../machines/model/empty.ts';
+import { newTransientState } from '../../../machines/model/empty.ts';
 import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { Group, GroupState } from '../../../machines/model/group.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
-import type { CommitAnswer, CommitRequest } from '../../../machines/state/commands.ts';
-import type { Gateway, GatewayParts } from '../../../src/gateway/gateway.ts';
+import type { CommitRequest, CommitResponse } from '../../../machines/state/commands.ts';
+import type { Gateway, GatewayDependencies } from '../../../src/gateway/gateway.ts';
 import { createGateway } from '../../../src/gateway/gateway.ts';
 import { createDispatch, type ListenerInfo } from '../../../src/server/dispatch.ts';
 import type { Listener } from '../../../src/server/listener.ts';
 import { openListener } from '../../../src/server/listener.ts';
 import { createStandalone } from '../../../src/server/standalone.ts';
-import type { AddressBook, KeptAddress } from '../../../src/upstream/cluster-map.ts';
+import type { AddressBook, StoredAddress } from '../../../src/upstream/cluster-map.ts';
 import type { ManualClock } from '../manual-clock.ts';
-import { KeptLog } from '../recording-logger.ts';
-import { IDLE_ANSWER } from '../server/fake-group-coordinator.ts';
+import { RecordingLogger } from '../recording-logger.ts';
+import { IDLE_RESPONSE } from '../server/fake-group-coordinator.ts';
 import { TEST_LIMITS } from '../server/open-server.ts';
-import { standaloneParts } from '../server/standalone-dependencies.ts';
+import { standaloneDependencies } from '../server/standalone-dependencies.ts';
 import { WireClient } from '../server/wire-client.ts';
 
 /** Streams groups as a test says they are; what members may do is scripted. */
@@ -32,17 +32,17 @@ export class ScriptedGroups {
   readonly judged: CommitRequest[] = [];
   /** A shard error answers everything. */
   shardError: ErrorName = 'NONE';
-  judgeCommit: (request: CommitRequest) => ErrorName = () => 'NONE';
-  judgeFetch: () => ErrorName = () => 'NONE';
+  validateCommit: (request: CommitRequest) => ErrorName = () => 'NONE';
+  validateFetch: () => ErrorName = () => 'NONE';
   judgeDelete: (topic: string) => ErrorName = () => 'NONE';
 
   answers(): Partial<GroupCoordinator> {
     return {
       heartbeat: async (request) => {
         this.heartbeats.push({ groupId: request.groupId, memberEpoch: request.memberEpoch });
-        return { ...IDLE_ANSWER, memberId: request.memberId };
+        return { ...IDLE_RESPONSE, memberId: request.memberId };
       },
-      heard: (groupId, memberId) => void this.heard.push([groupId, memberId]),
+      extendSession: (groupId, memberId) => void this.heard.push([groupId, memberId]),
       streamsGroup: async (groupId) => ({
         error: this.shardError,
         state: this.states.get(groupId),
@@ -51,15 +51,15 @@ export class ScriptedGroups {
         const state = this.states.get(groupId);
         if (state === undefined) return undefined;
         const group = { groupId, state, topology: this.topologies.get(groupId) };
-        return { group: group as unknown as Group, soft: newSoft(1) };
+        return { group: group as unknown as Group, transient: newTransientState(1) };
       },
       groupIds: () => [...this.states.keys()].sort(),
-      judgeCommit: async (request) => {
+      validateCommit: async (request) => {
         this.judged.push(request);
-        return this.commitAnswer(request, this.judgeCommit(request));
+        return this.commitAnswer(request, this.validateCommit(request));
       },
-      judgeFetch: async () => this.judgeFetch(),
-      judgeOffsetDelete: async ({ topics }) => ({
+      validateFetch: async () => this.validateFetch(),
+      validateOffsetDelete: async ({ topics }) => ({
         error: 'NONE',
         topics: topics.map(({ name, partitions }) => ({
           name,
@@ -80,7 +80,7 @@ export class ScriptedGroups {
           }),
         ),
       }),
-      giveWay: async (groupId) => {
+      convertToClassic: async (groupId) => {
         if (this.stuck.has(groupId)) await new Promise(() => {});
         const state = this.states.get(groupId);
         if (state === undefined) return 'GROUP_ID_NOT_FOUND';
@@ -100,7 +100,7 @@ export class ScriptedGroups {
     };
   }
 
-  private commitAnswer({ topics }: CommitRequest, error: ErrorName): CommitAnswer {
+  private commitAnswer({ topics }: CommitRequest, error: ErrorName): CommitResponse {
     return {
       topics: topics.map(({ name, partitions }) => ({
         name,
@@ -110,12 +110,12 @@ export class ScriptedGroups {
   }
 }
 
-export class KeptAddresses implements AddressBook {
-  readonly entries: KeptAddress[] = [];
-  async load(): Promise<readonly KeptAddress[]> {
+export class StoredAddresses implements AddressBook {
+  readonly entries: StoredAddress[] = [];
+  async load(): Promise<readonly StoredAddress[]> {
     return [...this.entries];
   }
-  async save(address: KeptAddress): Promise<void> {
+  async save(address: StoredAddress): Promise<void> {
     this.entries.push(address);
   }
 }
@@ -124,12 +124,12 @@ export class KeptAddresses implements AddressBook {
 export class OpenGateway {
   readonly gateway: Gateway;
   readonly groups: ScriptedGroups;
-  readonly log: KeptLog;
+  readonly log: RecordingLogger;
   readonly listeners = new Map<ListenerInfo['nodeId'], Listener>();
   private readonly clients: WireClient[] = [];
   private readonly clock: ManualClock;
 
-  constructor(gateway: Gateway, groups: ScriptedGroups, log: KeptLog, clock: ManualClock) {
+  constructor(gateway: Gateway, groups: ScriptedGroups, log: RecordingLogger, clock: ManualClock) {
     this.gateway = gateway;
     this.groups = groups;
     this.log = log;
@@ -159,7 +159,7 @@ export class OpenGateway {
 
 export type OpenGatewayOptions = Partial<
   Pick<
-    GatewayParts,
+    GatewayDependencies,
     'addresses' | 'addressBook' | 'metadataPollMs' | 'topicListPollMs' | 'bootstrap'
   >
 > & {
@@ -174,8 +174,8 @@ export async function openGateway(
   options: OpenGatewayOptions = {},
 ): Promise<OpenGateway> {
   const groups = options.groups ?? new ScriptedGroups();
-  const parts = await standaloneParts(groups.answers(), { standsForAll: true });
-  const log = new KeptLog();
+  const parts = await standaloneDependencies(groups.answers(), { standsForAll: true });
+  const log = new RecordingLogger();
   const listen = async (nodeId: ListenerInfo['nodeId'], host: string, port: number) => {
     const listener = await openListener({
       host,
@@ -198,7 +198,7 @@ export async function openGateway(
     createTimeoutMs: 30_000,
     shardCount: 50,
     coordinator: () => parts.coordinator,
-    addressBook: new KeptAddresses(),
+    addressBook: new StoredAddresses(),
     openListener: ({ nodeId, host, port }) => listen(nodeId, host ?? '127.0.0.1', port),
     clock,
     log,

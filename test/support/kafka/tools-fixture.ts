@@ -47,16 +47,16 @@ const counting: MemberTopology = {
  * What tools are shown, the same whoever coordinates: topics with records, a running group of two members, a group that
  * waits for its source topic, one that is empty and has committed offsets, and offsets of a simple group.
  */
-export class ToolsWorld {
+export class ToolsFixture {
   readonly #connection: ClientConnection;
   readonly #carriesData: boolean;
   readonly #members: ScriptedMember[];
   readonly #waiting: ScriptedMember;
 
   /** @param carriesData the server keeps records; else offsets end where somebody has committed. */
-  static async open(address: HostPort, carriesData: boolean): Promise<ToolsWorld> {
+  static async open(address: HostPort, carriesData: boolean): Promise<ToolsFixture> {
     const connection = await ClientConnection.open(address, { clientId: 'scripted' });
-    return new ToolsWorld(connection, carriesData);
+    return new ToolsFixture(connection, carriesData);
   }
 
   private constructor(connection: ClientConnection, carriesData: boolean) {

@@ -3,13 +3,13 @@ import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { Profile } from '../../../machines/model/profile.ts';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
-import type { HeartbeatAnswer, HeartbeatRequest } from '../../../machines/state/commands.ts';
+import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { keepingAssignor } from '../assignors/keeping-assignor.ts';
 import type { Outcome } from './in-memory-coordinator.ts';
-import { LoneCoordinator } from './in-memory-coordinator.ts';
-import { ToldTasks } from './ownership-checker.ts';
+import { InMemoryCoordinator } from './in-memory-coordinator.ts';
+import { OwnershipChecker } from './ownership-checker.ts';
 import type { Said } from './simulated-member.ts';
-import { PlayMember } from './simulated-member.ts';
+import { SimulatedMember } from './simulated-member.ts';
 import { writeTasks } from './task-notation.ts';
 import { info, subtopology, topology } from './topology-samples.ts';
 
@@ -23,11 +23,11 @@ export function topologyOf(kind: 'S' | 'T'): Topology {
  * The fixtures of the scenarios: a lone coordinator, topics, and members by name in processes. Whatever a scenario is
  * about, S08 and S10 are held to in it.
  */
-export class Stage {
-  readonly coordinator = new LoneCoordinator(keepingAssignor);
+export class GroupFixture {
+  readonly coordinator = new InMemoryCoordinator(keepingAssignor);
   readonly topology: Topology;
-  readonly #members = new Map<string, PlayMember>();
-  readonly #told = new ToldTasks();
+  readonly #members = new Map<string, SimulatedMember>();
+  readonly #told = new OwnershipChecker();
 
   constructor(
     given: { readonly in?: number; readonly topology?: 'S' | 'T'; readonly profile?: Profile } = {},
@@ -39,10 +39,10 @@ export class Stage {
     if (topology === 'T') this.coordinator.setTopic('app-store-changelog', partitions);
   }
 
-  member(name: string, processId = `p${name}`): PlayMember {
+  member(name: string, processId = `p${name}`): SimulatedMember {
     const known = this.#members.get(name);
     if (known !== undefined) return known;
-    const made = new PlayMember(name, processId, this.topology);
+    const made = new SimulatedMember(name, processId, this.topology);
     this.#members.set(name, made);
     return made;
   }
@@ -55,7 +55,7 @@ export class Stage {
       readonly with?: Partial<HeartbeatRequest>;
       readonly version?: number;
     } = {},
-  ): HeartbeatAnswer | undefined {
+  ): HeartbeatResponse | undefined {
     const member = this.member(name, options.processId);
     return this.#send(member, { ...member.join(), ...options.with }, options);
   }
@@ -69,12 +69,12 @@ export class Stage {
       readonly with?: Partial<HeartbeatRequest>;
       readonly version?: number;
     } = {},
-  ): HeartbeatAnswer | undefined {
+  ): HeartbeatResponse | undefined {
     const member = this.member(name);
     return this.#send(member, { ...member.request(said), ...options.with }, options);
   }
 
-  leave(name: string, fields: Partial<HeartbeatRequest> = {}): HeartbeatAnswer | undefined {
+  leave(name: string, fields: Partial<HeartbeatRequest> = {}): HeartbeatResponse | undefined {
     const member = this.member(name);
     return this.#send(member, { ...member.leave(), ...fields }, { lost: true });
   }
@@ -113,7 +113,7 @@ export class Stage {
 
   /** Deletes the group, as DeleteGroups would. */
   deleteGroup(): void {
-    this.coordinator.carryOut(decideDelete(this.coordinator.slotOrNone));
+    this.coordinator.execute(decideDelete(this.coordinator.slotOrNone));
   }
 
   /** The answer of a step that was nobody's request reaches the member it is for. */
@@ -126,10 +126,10 @@ export class Stage {
   }
 
   #send(
-    member: PlayMember,
+    member: SimulatedMember,
     request: HeartbeatRequest,
     { lost = false, version = 1 }: { readonly lost?: boolean; readonly version?: number },
-  ): HeartbeatAnswer | undefined {
+  ): HeartbeatResponse | undefined {
     const client = {
       clientId: `client-${member.memberId}`,
       clientHost: '/127.0.0.1',
@@ -145,17 +145,17 @@ export class Stage {
 }
 
 /** The error of an answer. */
-export function errorOf(answer: HeartbeatAnswer | undefined): ErrorName | undefined {
+export function errorOf(answer: HeartbeatResponse | undefined): ErrorName | undefined {
   return answer?.error;
 }
 
 /** The active tasks of an answer as text; undefined where it carries no lists. */
-export function activeOf(answer: HeartbeatAnswer | undefined): string | undefined {
+export function activeOf(answer: HeartbeatResponse | undefined): string | undefined {
   const tasks = answer?.activeTasks ?? null;
   return tasks === null ? undefined : writeTasks(tasks);
 }
 
 /** The names of an answer's statuses. */
-export function statusesOf(answer: HeartbeatAnswer | undefined): readonly string[] {
+export function statusesOf(answer: HeartbeatResponse | undefined): readonly string[] {
   return answer?.statuses.map(({ status }) => status) ?? [];
 }

@@ -1,7 +1,7 @@
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
 
 /** A heartbeat that says nothing new. */
-export function steadyBeat(
+export function idleHeartbeat(
   groupId: string,
   memberId: string,
   memberEpoch: number,

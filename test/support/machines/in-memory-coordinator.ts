@@ -1,16 +1,16 @@
 import { expect } from 'chai';
 import { decideHeartbeat } from '../../../machines/heartbeat/heartbeat.ts';
 import { decideLoaded } from '../../../machines/heartbeat/loaded.ts';
-import { refusedAnswer } from '../../../machines/heartbeat/response.ts';
-import { decideRunOver, decideWaitOver } from '../../../machines/heartbeat/target.ts';
+import { heartbeatErrorResponse } from '../../../machines/heartbeat/response.ts';
+import { decideDeferralExpired, decideRunFinished } from '../../../machines/heartbeat/target.ts';
 import {
-  decideInitialDelayOver,
+  decideInitialDelayExpired,
   decideRebalanceExpired,
   decideSessionExpired,
 } from '../../../machines/heartbeat/timeouts.ts';
 import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
-import { emptySlot, newSoft } from '../../../machines/model/empty.ts';
-import { Refusal } from '../../../machines/model/errors.ts';
+import { emptyGroupEntry, newTransientState } from '../../../machines/model/empty.ts';
+import { ApiError } from '../../../machines/model/errors.ts';
 import type { PatternSearch } from '../../../machines/model/patterns.ts';
 import type { Behaviour } from '../../../machines/model/profile.ts';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
@@ -19,19 +19,19 @@ import type { TopicMetadata, TopicsView } from '../../../machines/model/topics.t
 import { apply } from '../../../machines/state/apply.ts';
 import type {
   Client,
-  HeartbeatAnswer,
   HeartbeatRequest,
+  HeartbeatResponse,
 } from '../../../machines/state/commands.ts';
 import type {
   AssignmentRun,
-  Context,
+  DecisionContext,
+  DeferredHeartbeat,
   Effect,
   GroupDecision,
-  GroupSlot,
-  HeldHeartbeat,
+  GroupEntry,
 } from '../../../machines/state/decision.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
-import { decideSearch, decideSearchOver } from '../../../machines/topology/patterns.ts';
+import { decideSearch, decideSearchFinished } from '../../../machines/topology/patterns.ts';
 import { hasPatterns, patternsOf } from '../../../machines/topology/resolve-topology.ts';
 import { topicsChanged } from '../../../machines/topology/topics-changed.ts';
 import { runAssignor } from '../assignors/run-assignor.ts';
@@ -70,10 +70,10 @@ export const COORDINATOR_SETTINGS: CoordinatorSettings = {
   offsetsRetentionMs: 7 * 24 * 3600 * 1000,
 };
 
-/** What one step of a {@link LoneCoordinator} did. */
+/** What one step of a {@link InMemoryCoordinator} did. */
 export type Outcome = {
   /** Undefined: nobody was answered, or the answer still waits. */
-  readonly answer: HeartbeatAnswer | undefined;
+  readonly answer: HeartbeatResponse | undefined;
   readonly records: readonly GroupRecord[];
   readonly because: readonly string[];
 };
@@ -82,8 +82,8 @@ export type Outcome = {
  * Decisions about one group, carried out at once and one after the other: what a shard does without its mailbox,
  * disk and threads. Time stands still until {@link advance}. A run of the assignor ends at once unless it is held.
  */
-export class LoneCoordinator {
-  slot: GroupSlot = emptySlot(GROUP_ID);
+export class InMemoryCoordinator {
+  slot: GroupEntry = emptyGroupEntry(GROUP_ID);
   nowMs = 10_000;
   settings: GroupSettings = GROUP_SETTINGS;
   coordinator: CoordinatorSettings = COORDINATOR_SETTINGS;
@@ -92,7 +92,7 @@ export class LoneCoordinator {
   /** Runs started from now on do not end by themselves. */
   holdRuns = false;
   creationFailures: string | undefined;
-  mayHurry = true;
+  mayShortenInterval = true;
   /** Searches for patterns fail with this reason. */
   searchFailure: string | undefined;
   readonly log: GroupRecord[] = [];
@@ -100,10 +100,10 @@ export class LoneCoordinator {
   readonly heldRuns: AssignmentRun[] = [];
   readonly #topics = new Map<string, TopicMetadata>();
   readonly #timers = new Map<string, { readonly atMs: number; readonly fire: () => void }>();
-  readonly #parked = new Map<number, HeldHeartbeat>();
+  readonly #parked = new Map<number, DeferredHeartbeat>();
   #incarnation = 0;
   #topicsVersion = 0;
-  #outcome: { answer: HeartbeatAnswer | undefined; records: GroupRecord[]; because: string[] } = {
+  #outcome: { answer: HeartbeatResponse | undefined; records: GroupRecord[]; because: string[] } = {
     answer: undefined,
     records: [],
     because: [],
@@ -122,10 +122,10 @@ export class LoneCoordinator {
       try {
         const asked = this.#withSearch(request);
         const decision = decideHeartbeat(this.slotOrNone, asked, client, this.context());
-        this.#carryOut(decision);
+        this.#execute(decision);
       } catch (refusal) {
-        if (!(refusal instanceof Refusal)) throw refusal;
-        this.#outcome.answer = refusedAnswer(refusal.error, refusal.text);
+        if (!(refusal instanceof ApiError)) throw refusal;
+        this.#outcome.answer = heartbeatErrorResponse(refusal.error, refusal.text);
       }
       this.#endOrphanedWaits();
     });
@@ -154,11 +154,11 @@ export class LoneCoordinator {
       this.#topics.set(name, { name, topicId, partitionCount, racks });
     }
     this.#topicsVersion++;
-    const soft = topicsChanged(this.slot, new Set([name]));
-    if (soft === undefined) return;
-    this.slot = { ...this.slot, soft };
-    const decision = soft.patterns.due ? decideSearch(this.slot, this.context()) : undefined;
-    if (decision !== undefined) this.#carryOut(decision);
+    const transient = topicsChanged(this.slot, new Set([name]));
+    if (transient === undefined) return;
+    this.slot = { ...this.slot, transient };
+    const decision = transient.patterns.due ? decideSearch(this.slot, this.context()) : undefined;
+    if (decision !== undefined) this.#execute(decision);
   }
 
   /** What a search for patterns finds now, with the patterns of JavaScript. */
@@ -216,8 +216,8 @@ export class LoneCoordinator {
       this.#timers.clear();
       this.#parked.clear();
       this.#incarnation++;
-      const loaded = this.log.reduce(apply, emptySlot(GROUP_ID));
-      this.slot = { ...loaded, soft: newSoft(this.#incarnation) };
+      const loaded = this.log.reduce(apply, emptyGroupEntry(GROUP_ID));
+      this.slot = { ...loaded, transient: newTransientState(this.#incarnation) };
       for (const effect of decideLoaded(this.slot, this.context())) this.#perform(effect);
     });
   }
@@ -242,11 +242,11 @@ export class LoneCoordinator {
   }
 
   /** Carries out the decision of some other command, as a shard would. */
-  carryOut<T>(decision: GroupDecision<T>): Outcome {
-    return this.#step(() => this.#carryOut(decision as GroupDecision<never>));
+  execute<T>(decision: GroupDecision<T>): Outcome {
+    return this.#step(() => this.#execute(decision as GroupDecision<never>));
   }
 
-  context(): Context {
+  context(): DecisionContext {
     const topics: TopicsView = { topic: (name) => this.#topics.get(name) };
     return {
       nowMs: this.nowMs,
@@ -255,12 +255,12 @@ export class LoneCoordinator {
       behaviour: this.behaviour,
       topics,
       freshIncarnation: this.#incarnation + 1,
-      mayHurry: this.mayHurry,
+      mayShortenInterval: this.mayShortenInterval,
       creationFailures: () => this.creationFailures,
     };
   }
 
-  get slotOrNone(): GroupSlot | undefined {
+  get slotOrNone(): GroupEntry | undefined {
     const { group, offsets } = this.slot;
     return group === undefined && offsets.size === 0 ? undefined : this.slot;
   }
@@ -271,16 +271,16 @@ export class LoneCoordinator {
     return this.#outcome;
   }
 
-  #carryOut(decision: GroupDecision<HeartbeatAnswer | undefined>): void {
-    const { records, folded, soft, reply, effects, because } = decision;
+  #execute(decision: GroupDecision<HeartbeatResponse | undefined>): void {
+    const { records, folded, transient, reply, effects, because } = decision;
     const after = records.reduce(apply, this.slot);
     // What a decision folded itself is what its records give to whoever replays them.
     if (folded !== undefined && records.length > 0) {
       expect(plainGroup(folded.group)).to.deep.equal(plainGroup(after.group));
       expect([...folded.offsets]).to.deep.equal([...after.offsets]);
     }
-    this.slot = { ...after, soft };
-    this.#incarnation = Math.max(this.#incarnation, soft.incarnation);
+    this.slot = { ...after, transient };
+    this.#incarnation = Math.max(this.#incarnation, transient.incarnation);
     this.log.push(...records);
     this.#outcome.records.push(...records);
     this.#outcome.because.push(...because);
@@ -308,7 +308,7 @@ export class LoneCoordinator {
         return;
       case 'armInitialDelay':
         this.#arm('initial delay', effect.delayMs, () =>
-          decideInitialDelayOver(this.slotOrNone, this.context()),
+          decideInitialDelayExpired(this.slotOrNone, this.context()),
         );
         return;
       case 'cancelRebalance':
@@ -330,7 +330,7 @@ export class LoneCoordinator {
         this.#arm('search', SEARCH_MS, () => {
           const { incarnation, topologyEpoch, patterns } = effect.query;
           const outcome = { incarnation, topologyEpoch, search: this.search(patterns) };
-          return decideSearchOver(this.slotOrNone, outcome, this.context());
+          return decideSearchFinished(this.slotOrNone, outcome, this.context());
         });
         return;
       case 'startRun':
@@ -343,7 +343,7 @@ export class LoneCoordinator {
   #arm(key: string, delayMs: number, decide: () => GroupDecision<undefined> | undefined): void {
     const fire = () => {
       const decision = decide();
-      if (decision !== undefined) this.#carryOut(decision);
+      if (decision !== undefined) this.#execute(decision);
       this.#endOrphanedWaits();
     };
     this.#timers.set(key, { atMs: this.nowMs + delayMs, fire });
@@ -354,16 +354,16 @@ export class LoneCoordinator {
     this.#runOver({ kind: 'assigned', incarnation, run, groupEpoch, problem, result });
   }
 
-  #runOver(outcome: Parameters<typeof decideRunOver>[1]): void {
-    const isOurs = outcome.incarnation === this.slot.soft.incarnation;
+  #runOver(outcome: Parameters<typeof decideRunFinished>[1]): void {
+    const isOurs = outcome.incarnation === this.slot.transient.incarnation;
     const held = isOurs ? this.#parked.get(outcome.run) : undefined;
     if (held !== undefined) this.#parked.delete(outcome.run);
-    this.#carryOut(decideRunOver(this.slotOrNone, outcome, held, this.context()));
+    this.#execute(decideRunFinished(this.slotOrNone, outcome, held, this.context()));
   }
 
-  #endWait(held: HeldHeartbeat): void {
+  #endWait(held: DeferredHeartbeat): void {
     this.#parked.delete(held.run);
-    this.#carryOut(decideWaitOver(this.slotOrNone, held, this.context()));
+    this.#execute(decideDeferralExpired(this.slotOrNone, held, this.context()));
   }
 
   /** A member that is gone waits for nothing. Its answer is lost here: the step's own answer is the one to show. */

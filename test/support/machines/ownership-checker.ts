@@ -13,7 +13,7 @@ import {
   type TaskList,
   type TasksByRole,
 } from '../../../machines/model/tasks.ts';
-import type { HeartbeatAnswer, HeartbeatRequest } from '../../../machines/state/commands.ts';
+import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
 
 /**
  * What the clients of one group were told to run and have not reported as dropped: the most that they can be running,
@@ -21,7 +21,7 @@ import type { HeartbeatAnswer, HeartbeatRequest } from '../../../machines/state/
  *
  * Source: scenarios S08 and S10.
  */
-export class ToldTasks {
+export class OwnershipChecker {
   readonly #told = new Map<string, TasksByRole>();
 
   /** A request that was accepted: what it says it owns is all it still runs; a join starts with nothing. */
@@ -36,7 +36,7 @@ export class ToldTasks {
   }
 
   /** An answer was sent, whether or not it arrives. Without lists it tells nothing new. */
-  told({ memberId, activeTasks, standbyTasks, warmupTasks }: HeartbeatAnswer): void {
+  told({ memberId, activeTasks, standbyTasks, warmupTasks }: HeartbeatResponse): void {
     if (activeTasks === null || standbyTasks === null || warmupTasks === null) return;
     const lists = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
     this.#change(memberId, (role, told) => unionTasks(told, lists[role]));

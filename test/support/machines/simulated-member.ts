@@ -2,15 +2,15 @@ import { forEachTask, subtractTasks, unionTasks } from '../../../machines/model/
 import type { TaskOffset, TasksByRole } from '../../../machines/model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../../../machines/model/tasks.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
-import type { HeartbeatAnswer, HeartbeatRequest } from '../../../machines/state/commands.ts';
-import { steadyBeat } from './idle-heartbeat.ts';
+import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
+import { idleHeartbeat } from './idle-heartbeat.ts';
 import { GROUP_ID } from './in-memory-coordinator.ts';
 
 /** What a member says it owns in a heartbeat: nothing, what it was last told, or also what it has not closed yet. */
 export type Said = 'silent' | 'told' | 'all';
 
 /** A client of the protocol in a test, honest and slow: it runs what it was told, and what it has not closed yet. */
-export class PlayMember {
+export class SimulatedMember {
   readonly memberId: string;
   readonly processId: string;
   readonly topology: Topology;
@@ -33,7 +33,7 @@ export class PlayMember {
     if (said === 'told') this.runs = this.told;
     const own = said === 'silent' ? undefined : this.runs;
     return {
-      ...steadyBeat(GROUP_ID, this.memberId, this.epoch),
+      ...idleHeartbeat(GROUP_ID, this.memberId, this.epoch),
       activeTasks: own?.active ?? null,
       standbyTasks: own?.standby ?? null,
       warmupTasks: own?.warmup ?? null,
@@ -44,7 +44,7 @@ export class PlayMember {
     this.told = NO_TASKS_BY_ROLE;
     this.runs = NO_TASKS_BY_ROLE;
     return {
-      ...steadyBeat(GROUP_ID, this.memberId, 0),
+      ...idleHeartbeat(GROUP_ID, this.memberId, 0),
       rebalanceTimeoutMs: 60_000,
       topology: this.topology,
       activeTasks: [],
@@ -56,7 +56,7 @@ export class PlayMember {
 
   leave(): HeartbeatRequest {
     this.#drop();
-    return steadyBeat(GROUP_ID, this.memberId, -1);
+    return idleHeartbeat(GROUP_ID, this.memberId, -1);
   }
 
   /** What it says of the copies it was told to have: all are this far behind; nothing without a lag. */
@@ -71,7 +71,7 @@ export class PlayMember {
   }
 
   /** Reads an answer to one of its requests. */
-  read(answer: HeartbeatAnswer): void {
+  read(answer: HeartbeatResponse): void {
     if (answer.error !== 'NONE') {
       this.#drop();
       return;

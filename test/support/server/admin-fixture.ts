@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import type { GroupView, ShardStatus } from '../../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../../actors/ports.ts';
 import { type GroupProblem, gatherProblem } from '../../../machines/model/assignment.ts';
-import { newGroup, newMember, newSoft } from '../../../machines/model/empty.ts';
+import { newGroup, newMember, newTransientState } from '../../../machines/model/empty.ts';
 import type { Member } from '../../../machines/model/member.ts';
 import { UNREFINED } from '../../../machines/model/refinement.ts';
 import type { TaskList } from '../../../machines/model/tasks.ts';
@@ -48,7 +48,7 @@ function orders(): GroupView {
     pendingRevocation: { active: owned(1), standby: [], warmup: [] },
   });
   const b = member('B', { memberEpoch: 3, state: 'unreleasedTasks' });
-  const soft = newSoft(1);
+  const transient = newTransientState(1);
   return {
     group: {
       ...base,
@@ -79,15 +79,15 @@ function orders(): GroupView {
         .set('A', { active: tasks(0), standby: [], warmup: [] })
         .set('B', { active: tasks(1, 2), standby: [], warmup: [] }),
     },
-    soft: {
-      ...soft,
-      members: soft.members.set('B', {
+    transient: {
+      ...transient,
+      members: transient.members.set('B', {
         taskOffsets: [{ subtopologyId: '0', partition: 1, offset: 2n ** 60n }],
         taskEndOffsets: [],
         reportedAtMs: 1,
         heartbeatVersion: 1,
         acknowledged: true,
-        hurried: true,
+        onShortInterval: true,
       }),
       intermediate: {
         assignmentEpoch: 3,
@@ -129,7 +129,7 @@ export function entry(changes: Partial<JournalEntry>): JournalEntry {
 type Answer = { readonly status: number; readonly type: string; readonly body: string };
 
 /** An admin server over what its fields say at the time of a request, and a client of it. */
-export class AdminStage {
+export class AdminFixture {
   shards: readonly ShardStatus[] = Array.from({ length: SHARDS }, (_, at) => shardStatus(at));
   upstreamReached = true;
   addresses = [{ host: '127.0.0.1', port: 9_092 }];

@@ -1,10 +1,10 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import type { HeartbeatAnswer } from '../../../machines/state/commands.ts';
+import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
 
 type Call = { readonly method: string; readonly args: readonly unknown[] };
 
 /** The answer to a heartbeat in which nothing happened. */
-export const IDLE_ANSWER: HeartbeatAnswer = {
+export const IDLE_RESPONSE: HeartbeatResponse = {
   error: 'NONE',
   errorMessage: null,
   memberId: 'm',

@@ -1,13 +1,13 @@
 import { type RunningCoordinator, startCoordinator } from '../../../src/app/coordinator.ts';
 import { ClientConnection } from '../../../src/client/connection.ts';
 import { resolveConfig } from '../../../src/config/resolve.ts';
-import { KeptLog } from '../recording-logger.ts';
+import { RecordingLogger } from '../recording-logger.ts';
 
 /** A whole standalone coordinator in this process, and a client connected to it. */
 export type OpenCoordinator = {
   readonly running: RunningCoordinator;
   readonly connection: ClientConnection;
-  readonly log: KeptLog;
+  readonly log: RecordingLogger;
   /** What the admin server says, as text. */
   get(path: string): Promise<string>;
   /** Stops the coordinator; its folder can be opened again. */
@@ -39,7 +39,7 @@ export async function openCoordinator(
       ...settings,
     },
   });
-  const log = new KeptLog();
+  const log = new RecordingLogger();
   const running = await startCoordinator(config, { log, ...parts });
   const connection = await ClientConnection.open(running.address, { clientId: 'scripted' });
   const { host, port } = running.adminAddress ?? { host: '', port: 0 };

@@ -4,7 +4,7 @@ import type { Listener, ListenerLimits } from '../../../src/server/listener.ts';
 import { openListener } from '../../../src/server/listener.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import { ManualClock } from '../manual-clock.ts';
-import { KeptLog } from '../recording-logger.ts';
+import { RecordingLogger } from '../recording-logger.ts';
 
 export const TEST_LIMITS: ListenerLimits = {
   requestsInFlightMax: 100,
@@ -19,17 +19,17 @@ export type OpenServer = {
   readonly listener: Listener;
   readonly port: number;
   readonly clock: ManualClock;
-  readonly log: KeptLog;
+  readonly log: RecordingLogger;
 };
 
 /** Opens a listener on a free port of the loopback, with a clock that stands still until it is told to move. */
 export async function openServer(
-  dispatch: (log: KeptLog) => Dispatch,
+  dispatch: (log: RecordingLogger) => Dispatch,
   limits: Partial<ListenerLimits> = {},
   nodeId: ListenerInfo['nodeId'] = 1,
 ): Promise<OpenServer> {
   const clock = new ManualClock();
-  const log = new KeptLog();
+  const log = new RecordingLogger();
   const listener = await openListener({
     host: '127.0.0.1',
     port: 0,
@@ -43,7 +43,9 @@ export async function openServer(
 }
 
 /** A dispatch that serves every API of the codec in all its versions, through these handlers. */
-export function serving(handlers: ReadonlyMap<number, Handler>): (log: KeptLog) => Dispatch {
+export function serving(
+  handlers: ReadonlyMap<number, Handler>,
+): (log: RecordingLogger) => Dispatch {
   const versions = new Map(
     Object.values(apis).map((api) => [api.key, { min: api.minVersion, max: api.maxVersion }]),
   );

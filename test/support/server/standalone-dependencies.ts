@@ -8,15 +8,15 @@ import { resolveConfig } from '../../../src/config/resolve.ts';
 import { allowAll } from '../../../src/security/authorize.ts';
 import { brokerConfigResources } from '../../../src/server/broker-config-resources.ts';
 import { groupConfigResources } from '../../../src/server/group-config-resources.ts';
-import type { HandlerParts } from '../../../src/server/handler-dependencies.ts';
+import type { HandlerDependencies } from '../../../src/server/handler-dependencies.ts';
 import { ConfigOverrides } from '../../../src/store/config-overrides.ts';
 import { MemoryKeyValues } from '../../../src/store/memory-key-values.ts';
-import { KeptLog } from '../recording-logger.ts';
+import { RecordingLogger } from '../recording-logger.ts';
 import { fakeGroupCoordinator } from './fake-group-coordinator.ts';
 
-export type TestParts = HandlerParts & {
+export type TestDependencies = HandlerDependencies & {
   readonly catalogue: Catalogue;
-  readonly log: KeptLog;
+  readonly log: RecordingLogger;
   readonly calls: ReturnType<typeof fakeGroupCoordinator>['calls'];
 };
 
@@ -25,7 +25,7 @@ export type TestParts = HandlerParts & {
  *
  * @param topics partition counts by name.
  */
-export async function standaloneParts(
+export async function standaloneDependencies(
   answers: Partial<GroupCoordinator> = {},
   options: {
     readonly topics?: Readonly<Record<string, number>>;
@@ -36,7 +36,7 @@ export async function standaloneParts(
     /** Of an earlier call, for a start with what was kept then. */
     readonly keyValues?: MemoryKeyValues;
   } = {},
-): Promise<TestParts> {
+): Promise<TestDependencies> {
   const { topics = {}, settings = {}, profile = 'kip', standsForAll = false } = options;
   const { keyValues = new MemoryKeyValues() } = options;
   let ids = 0;
@@ -58,7 +58,7 @@ export async function standaloneParts(
     standsForAll,
   });
   const behaviour = resolveBehaviour(profile);
-  const log = new KeptLog();
+  const log = new RecordingLogger();
   const inForce = new GroupSettingsInForce({ config, overrides, nodeId: 1, log });
   const { coordinator, calls } = fakeGroupCoordinator(answers);
   return {

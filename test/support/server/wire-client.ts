@@ -72,7 +72,7 @@ export class WireClient {
     this.write(this.request(name, version, body));
     const [frame] = await this.take(1);
     if (frame === undefined) throw new Error('The connection ended without an answer');
-    return decodeAnswer(name, version, frame);
+    return decodeResponseFrame(name, version, frame);
   }
 
   /** Resolves once everything written has been handed to the system. */
@@ -92,7 +92,7 @@ export class WireClient {
 }
 
 /** Reads an answer of that API and version. */
-export function decodeAnswer<N extends ApiName>(
+export function decodeResponseFrame<N extends ApiName>(
   name: N,
   version: number,
   frame: Buffer,

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import type { RecordBatch } from '../../../actors/ports.ts';
-import { emptySlot } from '../../../machines/model/empty.ts';
+import { emptyGroupEntry } from '../../../machines/model/empty.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupSlot } from '../../../machines/state/decision.ts';
+import type { GroupEntry } from '../../../machines/state/decision.ts';
 
 /**
  * Folds a log append by append, and sees to it that within the life of a group no epoch ever falls.
@@ -18,7 +18,7 @@ export function foldAppends(
     readonly appends: readonly (readonly RecordBatch[])[];
   },
 ): ReadonlyMap<string, readonly (Group | undefined)[]> {
-  const slots = new Map<string, GroupSlot>();
+  const slots = new Map<string, GroupEntry>();
   const appended = log.appends.flat().length;
   for (const batch of log.batches.slice(0, log.batches.length - appended)) fold(slots, batch);
   const folded = new Map(groupIds.map((groupId) => [groupId, [slots.get(groupId)?.group]]));
@@ -31,10 +31,10 @@ export function foldAppends(
 }
 
 /** One decision. A group that was deleted and made anew in one append is another life. */
-function fold(slots: Map<string, GroupSlot>, { records }: RecordBatch): void {
+function fold(slots: Map<string, GroupEntry>, { records }: RecordBatch): void {
   const before = new Map(slots);
   for (const record of records) {
-    const slot = slots.get(record.groupId) ?? emptySlot(record.groupId);
+    const slot = slots.get(record.groupId) ?? emptyGroupEntry(record.groupId);
     slots.set(record.groupId, apply(slot, record));
   }
   for (const [groupId, { group }] of slots) {

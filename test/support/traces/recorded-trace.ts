@@ -6,7 +6,11 @@ import type { TaskIds } from '../../../machines/model/tasks.ts';
 import type { Subtopology, Topology } from '../../../machines/model/topology.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
 import { stickyAssignor } from '../assignors/sticky-assignor.ts';
-import { GROUP_ID, GROUP_SETTINGS, LoneCoordinator } from '../machines/in-memory-coordinator.ts';
+import {
+  GROUP_ID,
+  GROUP_SETTINGS,
+  InMemoryCoordinator,
+} from '../machines/in-memory-coordinator.ts';
 import { DEFAULTS, SETTINGS } from './recorded-settings.ts';
 import { ERROR_CODES, exactOffsets, onTheWire, plain } from './recorded-wire.ts';
 
@@ -85,7 +89,7 @@ const ROLES = ['activeTasks', 'standbyTasks', 'warmupTasks'] as const;
 class RecordedPlay {
   readonly #trace: RecordedTrace;
   readonly #answers: Answers;
-  readonly #coordinator = new LoneCoordinator(stickyAssignor);
+  readonly #coordinator = new InMemoryCoordinator(stickyAssignor);
   readonly #members = new Map<string, PlayedMember>();
   readonly #names: { hide(text: string): string };
 

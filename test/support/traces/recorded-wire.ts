@@ -1,5 +1,5 @@
 import type { ErrorName } from '../../../machines/model/errors.ts';
-import type { HeartbeatAnswer, StatusName } from '../../../machines/state/commands.ts';
+import type { HeartbeatResponse, StatusName } from '../../../machines/state/commands.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 type Body = Record<string, unknown>;
@@ -39,7 +39,7 @@ export function exactOffsets(list: unknown): unknown {
 }
 
 /** The answer as its wire form names things, for a version. */
-export function onTheWire(answer: HeartbeatAnswer, version: number): Body {
+export function onTheWire(answer: HeartbeatResponse, version: number): Body {
   const { error, statuses, acceptableRecoveryLag, topologyDescriptionRequired, ...rest } = answer;
   const errorCode = ERROR_CODES[error];
   if (errorCode === undefined) throw new Error(`No code known for ${error}`);

@@ -1,7 +1,7 @@
 import { decideCommit, decideOffsetDelete, fetchOffsets } from '../../../machines/admin/offsets.ts';
-import type { CommitRequest, PartitionsAsked } from '../../../machines/state/commands.ts';
+import type { CommitRequest, RequestedPartitions } from '../../../machines/state/commands.ts';
 import type { Decision } from '../../../machines/state/decision.ts';
-import { GROUP_ID, type LoneCoordinator } from '../machines/in-memory-coordinator.ts';
+import { GROUP_ID, type InMemoryCoordinator } from '../machines/in-memory-coordinator.ts';
 import type { Words } from './trace-request.ts';
 import { showRecords } from './trace-response.ts';
 
@@ -12,7 +12,7 @@ import { showRecords } from './trace-response.ts';
  * error for each partition, and the records where there are any.
  */
 export function commitOffsets(
-  coordinator: LoneCoordinator,
+  coordinator: InMemoryCoordinator,
   { plain, named }: Words,
 ): readonly string[] {
   const name = plain[0] ?? '';
@@ -37,14 +37,14 @@ export function commitOffsets(
     })),
   };
   const decision = decideCommit(coordinator.slotOrNone, request, coordinator.context());
-  coordinator.carryOut(silently(decision));
+  coordinator.execute(silently(decision));
   if (decision.reply.kind !== 'answer') return [];
   return [`${name} committed: ${showErrors(decision.reply.value.topics)}`];
 }
 
 /** `A fetches in-0 epoch=3`: the offsets, `-` where there is none. */
 export function fetchCommitted(
-  { slotOrNone }: LoneCoordinator,
+  { slotOrNone }: InMemoryCoordinator,
   { plain, named }: Words,
 ): readonly string[] {
   const name = plain[0] ?? '';
@@ -62,10 +62,13 @@ export function fetchCommitted(
 }
 
 /** `forget in-0,in-1`: OffsetDelete. */
-export function deleteOffsets(coordinator: LoneCoordinator, { plain }: Words): readonly string[] {
+export function deleteOffsets(
+  coordinator: InMemoryCoordinator,
+  { plain }: Words,
+): readonly string[] {
   const request = { groupId: GROUP_ID, topics: readPartitions(plain[1]) };
   const decision = decideOffsetDelete(coordinator.slotOrNone, request, coordinator.context());
-  coordinator.carryOut(silently(decision));
+  coordinator.execute(silently(decision));
   if (decision.reply.kind !== 'answer') return [];
   const { error, topics } = decision.reply.value;
   return [
@@ -79,7 +82,7 @@ export function silently<R, S, T, E>(decision: Decision<R, S, T, E>): Decision<R
   return { ...decision, reply: { kind: 'answer', value: undefined } };
 }
 
-function readPartitions(text = ''): readonly PartitionsAsked[] {
+function readPartitions(text = ''): readonly RequestedPartitions[] {
   const topics = new Map<string, number[]>();
   for (const word of text.split(',')) {
     const at = word.lastIndexOf('-');

@@ -6,7 +6,7 @@ import type { KeyValue } from '../../../machines/model/topology.ts';
 import type {
   DescribedGroup,
   EndpointToPartitions,
-  HeartbeatAnswer,
+  HeartbeatResponse,
 } from '../../../machines/state/commands.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import type { Outcome } from '../machines/in-memory-coordinator.ts';
@@ -111,7 +111,7 @@ export function showDescribed(described: DescribedGroup): readonly string[] {
   ];
 }
 
-function showAnswer(name: string, answer: HeartbeatAnswer): string {
+function showAnswer(name: string, answer: HeartbeatResponse): string {
   if (answer.error !== 'NONE') return `${name} error=${answer.error}`;
   const words = [`${name} epoch=${answer.memberEpoch}`];
   const { activeTasks, standbyTasks, warmupTasks } = answer;

@@ -1,10 +1,10 @@
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
-import type { LoneCoordinator } from '../machines/in-memory-coordinator.ts';
+import type { InMemoryCoordinator } from '../machines/in-memory-coordinator.ts';
 import { SETTINGS } from './recorded-settings.ts';
 
 /** What the words of `set` in a trace change. */
 export const TRACE_SETTINGS: Readonly<
-  Record<string, (on: LoneCoordinator, value: string) => void>
+  Record<string, (on: InMemoryCoordinator, value: string) => void>
 > = {
   session: group('session.timeout.ms'),
   heartbeat: group('heartbeat.interval.ms'),
@@ -57,7 +57,7 @@ export const TRACE_SETTINGS: Readonly<
 };
 
 /** A setting of the group, by its Kafka name without prefix. */
-function group(kafkaName: string): (on: LoneCoordinator, value: string) => void {
+function group(kafkaName: string): (on: InMemoryCoordinator, value: string) => void {
   return (on, value) => {
     on.settings = { ...on.settings, ...SETTINGS[kafkaName]?.(value) };
   };

@@ -7,14 +7,18 @@ import {
 } from '../../../machines/admin/describe.ts';
 import { decideExpiry } from '../../../machines/admin/offsets.ts';
 import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
-import { emptySlot } from '../../../machines/model/empty.ts';
-import { Refusal } from '../../../machines/model/errors.ts';
+import { emptyGroupEntry } from '../../../machines/model/empty.ts';
+import { ApiError } from '../../../machines/model/errors.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { keepingAssignor } from '../assignors/keeping-assignor.ts';
 import type { Outcome } from '../machines/in-memory-coordinator.ts';
-import { GROUP_ID, LoneCoordinator, type TestAssignor } from '../machines/in-memory-coordinator.ts';
-import { ToldTasks } from '../machines/ownership-checker.ts';
+import {
+  GROUP_ID,
+  InMemoryCoordinator,
+  type TestAssignor,
+} from '../machines/in-memory-coordinator.ts';
+import { OwnershipChecker } from '../machines/ownership-checker.ts';
 import { plainGroup } from '../machines/plain-group.ts';
 import { readTasks } from '../machines/task-notation.ts';
 import { commitOffsets, deleteOffsets, fetchCommitted, silently } from './trace-offsets.ts';
@@ -30,7 +34,7 @@ import { TRACE_SETTINGS } from './trace-settings.ts';
  * "not sent". Verbs are the functions of {@link VERBS}.
  *
  * Three laws are held to after every command, whatever the trace is about: one owner, one copy per process
- * ({@link ToldTasks}), and a group that is what its log folds to. Every answer's error is one that a client can act upon.
+ * ({@link OwnershipChecker}), and a group that is what its log folds to. Every answer's error is one that a client can act upon.
  */
 export function playTrace(text: string): string {
   const player = new Player();
@@ -42,13 +46,13 @@ export function playTrace(text: string): string {
 }
 
 class Player {
-  readonly coordinator = new LoneCoordinator((problem) => this.assign(problem));
+  readonly coordinator = new InMemoryCoordinator((problem) => this.assign(problem));
   /** What every run of the assignor gives. */
   assignor: TestAssignor = keepingAssignor;
   /** What the last run was shown. */
   problem: AssignmentProblem | undefined;
   readonly topologies = new Map<number, Topology>();
-  readonly told = new ToldTasks();
+  readonly told = new OwnershipChecker();
   /** The endpoint epoch each member was last told. */
   readonly endpointEpochs = new Map<string, number>();
   topologyEpoch = 0;
@@ -105,7 +109,7 @@ class Player {
   holdToLaws(line: string): void {
     const { slot, log, behaviour } = this.coordinator;
     const broken = [...this.told.violations(slot.group)];
-    const { group } = log.reduce(apply, emptySlot(GROUP_ID));
+    const { group } = log.reduce(apply, emptyGroupEntry(GROUP_ID));
     if (
       JSON.stringify(plainGroup(group), plainly) !== JSON.stringify(plainGroup(slot.group), plainly)
     ) {
@@ -237,7 +241,7 @@ const VERBS: Readonly<Record<string, (player: Player, words: Words) => readonly 
     const { coordinator } = player;
     const decision = decideExpiry(coordinator.slot, coordinator.context());
     if (decision === undefined) return ['swept: nothing'];
-    return player.show('', coordinator.carryOut(silently(decision)));
+    return player.show('', coordinator.execute(silently(decision)));
   },
   /** Another coordinator takes over, with nothing but the log. */
   failover: (player) => player.show('', player.coordinator.failOver()),
@@ -260,9 +264,9 @@ function nameIn(plain: readonly string[]): string {
 function deleteGroup(player: Player): readonly string[] {
   const { coordinator } = player;
   try {
-    return player.show('', coordinator.carryOut(decideDelete(coordinator.slotOrNone)));
+    return player.show('', coordinator.execute(decideDelete(coordinator.slotOrNone)));
   } catch (refusal) {
-    if (!(refusal instanceof Refusal)) throw refusal;
+    if (!(refusal instanceof ApiError)) throw refusal;
     return [`deletion: ${refusal.error}`];
   }
 }

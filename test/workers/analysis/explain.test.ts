@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { AssignmentMember, AssignmentProblem } from '../../../machines/model/assignment.ts';
-import { assignAndLookBack } from '../../support/assignors/analyze.ts';
+import { assignAndAnalyze } from '../../support/assignors/analyze.ts';
 import {
   assignmentMember,
   assignmentProblem,
@@ -22,7 +22,7 @@ describe('explainMoves()', () => {
           const isKafka = assignor === "Kafka's sticky";
           const sound = eachTaskOnce(scenario.problem);
           const problem = isKafka ? asKafkaHasIt(sound) : { ...sound, assignor };
-          const { result, moves } = assignAndLookBack(problem);
+          const { result, moves } = assignAndAnalyze(problem);
           const truth = new MovePredicates(problem, result);
           const told = moves.map(({ role, task, to }) => `${role} ${task} ${to}`).sort();
           expect(told).to.deep.equal(truth.expectedMoves());
@@ -40,12 +40,12 @@ describe('explainMoves()', () => {
   }
 });
 
-describe('lookBack()', () => {
+describe('analysis()', () => {
   it('says the same whatever the order of lists (P2)', () => {
     for (const seed of SEEDS) {
       forEachState(seed, 'small', (scenario) => {
-        const { result, ...said } = assignAndLookBack(scenario.problem);
-        const { result: _, ...again } = assignAndLookBack(scenario.shuffled());
+        const { result, ...said } = assignAndAnalyze(scenario.problem);
+        const { result: _, ...again } = assignAndAnalyze(scenario.shuffled());
         expect(again).to.deep.equal(said);
         return result;
       });
@@ -80,7 +80,7 @@ describe('reasons of moves', () => {
     members: readonly AssignmentMember[],
     overrides: Partial<AssignmentProblem>,
   ): readonly string[] {
-    return assignAndLookBack(assignmentProblem({ members, ...overrides })).moves.map(
+    return assignAndAnalyze(assignmentProblem({ members, ...overrides })).moves.map(
       ({ role, task, to, why }) => `${role} ${task} to ${to}: ${why.leaving}, ${why.landing}`,
     );
   }

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import type { AssignmentFigures } from '../../../machines/model/assignment-analysis.ts';
-import { assignAndLookBack } from '../../support/assignors/analyze.ts';
+import type { QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
+import { assignAndAnalyze } from '../../support/assignors/analyze.ts';
 import {
   assignmentMember,
   assignmentProblem,
@@ -15,7 +15,7 @@ const SEEDS = seeds(40);
 
 describe('takeFigures()', () => {
   it('measures a run in which a member comes back to its state on disk', () => {
-    const { figures } = assignAndLookBack(
+    const { figures } = assignAndAnalyze(
       assignmentProblem({
         subtopologies: [
           { subtopologyId: '0', taskCount: 4, stateful: true },
@@ -70,7 +70,7 @@ describe('takeFigures()', () => {
         forEachState(seed, 'small', (scenario) => {
           // A task that two members claim, or one in two roles, the grader counts in its own way.
           const problem = eachTaskOnce({ ...scenario.problem, assignor });
-          const { result, figures } = assignAndLookBack(problem);
+          const { result, figures } = assignAndAnalyze(problem);
           expect(inGradersWords(figures)).to.deep.equal(measured(grade(problem, result)));
           expect(figures.unassigned).to.equal(
             result.unassigned.reduce((count, { partitions }) => count + partitions.length, 0),
@@ -82,7 +82,7 @@ describe('takeFigures()', () => {
   }
 });
 
-function inGradersWords(figures: AssignmentFigures): Record<string, unknown> {
+function inGradersWords(figures: QualityMetrics): Record<string, unknown> {
   const share = (part: number, whole: number) => (whole > 0 ? rounded(part / whole) : null);
   return {
     Q1: figures.statefulSpread,

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { AssignmentProblem } from '../../../machines/model/assignment.ts';
 import { ASSIGNORS } from '../../../machines/model/assignors.ts';
-import { SharedBuffers } from '../../../workers/buffer/buffer-pool.ts';
+import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import { encodeProblem, listResult, readResult } from '../../../workers/encoding/encode.ts';
 import runAssignment from '../../../workers/thread.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
@@ -10,7 +10,7 @@ import { seeds } from '../../support/seeds.ts';
 
 /** Assigns in a buffer of which every byte had this value before the problem was written into it. */
 function assignIn(problem: AssignmentProblem, byte: number) {
-  const buffers = new SharedBuffers();
+  const buffers = new BufferPool();
   const { buffer } = encodeProblem(problem, buffers).dense;
   new Uint8Array(buffer).fill(byte);
   buffers.give(buffer);

@@ -7,7 +7,7 @@ import {
   gatherProblem,
 } from '../../../machines/model/assignment.ts';
 import { ASSIGNORS } from '../../../machines/model/assignors.ts';
-import { SharedBuffers } from '../../../workers/buffer/buffer-pool.ts';
+import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import {
   type EncodedProblem,
   encodeProblem,
@@ -15,7 +15,7 @@ import {
   writeProblem,
 } from '../../../workers/encoding/encode.ts';
 import { EncodedGroup } from '../../../workers/encoding/encoded-group.ts';
-import { EncodedGroups } from '../../../workers/encoding/group-cache.ts';
+import { GroupCache } from '../../../workers/encoding/group-cache.ts';
 import runAssignment from '../../../workers/thread.ts';
 import {
   assignDirectly,
@@ -68,7 +68,8 @@ function inputsOf({ dense, memberIds, numbering, candOffset }: EncodedProblem): 
 
 /** Has a thread's work done in a problem's buffer, which is not to touch the problem itself. */
 function runIn({ dense: { buffer } }: EncodedProblem): void {
-  if (runAssignment({ buffer }).status === 'assigned') runAssignment({ buffer, looksBack: true });
+  if (runAssignment({ buffer }).status === 'assigned')
+    runAssignment({ buffer, hasPendingAnalysis: true });
 }
 
 /** The next problem as a group's maps have it: who did not change is the same value as before. */
@@ -97,7 +98,7 @@ function shared<V extends object>(
 function writeOnce(group: EncodedGroup, problem: GroupProblem): object {
   group.follow(problem);
   group.read();
-  const written = writeProblem(group, problem, new SharedBuffers(), true);
+  const written = writeProblem(group, problem, new BufferPool(), true);
   const inputs = inputsOf(written);
   written.release();
   return inputs;
@@ -112,7 +113,7 @@ describe('EncodedGroup', () => {
         const question = { assignor, placeAsKafka };
         let problem = gatherProblem({ ...scenario.problem, ...question });
         const group = new EncodedGroup(viewOf(problem));
-        const buffers = new SharedBuffers();
+        const buffers = new BufferPool();
         for (let round = 0; round < 6; round++) {
           group.follow(problem);
           while (!group.read(7));
@@ -137,7 +138,7 @@ describe('EncodedGroup', () => {
     for (let seed = 0; seed < 60; seed++) {
       const scenario = new AssignmentScenario(seed, 'small');
       for (let round = 0; round < 4; round++) {
-        const { dense } = encodeProblem(scenario.problem, new SharedBuffers());
+        const { dense } = encodeProblem(scenario.problem, new BufferPool());
         const { size, facts, prevActive, candStart, candDisk, candMember } = dense;
         const tasks = range(0, size.tasks - 1);
         const members = range(0, size.members - 1);
@@ -207,7 +208,7 @@ describe('EncodedGroup', () => {
         problem = follow(problem, next);
         const kept = writeOnce(group, problem);
         expect(kept).to.deep.equal(
-          inputsOf(encodeProblem(next, new SharedBuffers())),
+          inputsOf(encodeProblem(next, new BufferPool())),
           `seed ${seed}, step ${step}`,
         );
         const memberId = `m${10 + chance.between(0, 19)}`;
@@ -284,13 +285,13 @@ describe('a member that reports a great many sums', () => {
           assignmentMember('b', what),
         ],
       });
-      const { dense } = encodeProblem(problem, new SharedBuffers());
+      const { dense } = encodeProblem(problem, new BufferPool());
       expect(dense.size.candidates).to.equal(taskCount);
     }).timeout(10_000);
   }
 });
 
-describe('EncodedGroups', () => {
+describe('GroupCache', () => {
   const problemOf = (groupId: string, taskCount: number, members = 1) =>
     gatherProblem(
       assignmentProblem({
@@ -301,7 +302,7 @@ describe('EncodedGroups', () => {
     );
 
   it('forgets the groups that were not asked for the longest when it keeps too much', () => {
-    const groups = new EncodedGroups(new SharedBuffers(), { bytesMax: 28_000 });
+    const groups = new GroupCache(new BufferPool(), { bytesMax: 28_000 });
     for (const groupId of ['g', 'h', 'i']) groups.prepare(problemOf(groupId, 40));
     expect(groups.kept).to.deep.equal(['h', 'i']);
     groups.prepare(problemOf('h', 40));
@@ -313,7 +314,7 @@ describe('EncodedGroups', () => {
   });
 
   it('keeps nothing of a group that is no more, nor of a run of it that ends later', async () => {
-    const groups = new EncodedGroups(new SharedBuffers());
+    const groups = new GroupCache(new BufferPool());
     for (const groupId of ['g', 'h']) groups.prepare(problemOf(groupId, 40));
     const running = groups.encode(problemOf('h', 40, 300));
     groups.forget('g');
@@ -326,7 +327,7 @@ describe('EncodedGroups', () => {
   });
 
   it('lets the event loop have its turn between the steps of a group that is new, and of one that is large', async () => {
-    const groups = new EncodedGroups(new SharedBuffers());
+    const groups = new GroupCache(new BufferPool());
     const turnsOf = async (problem: GroupProblem) => {
       let turns = 0;
       let next = setImmediate(function count() {
@@ -343,7 +344,7 @@ describe('EncodedGroups', () => {
   });
 
   it('counts the buffers of groups, too, those that are out as well', async () => {
-    const groups = new EncodedGroups(new SharedBuffers(), { bytesMax: 12 << 20 });
+    const groups = new GroupCache(new BufferPool(), { bytesMax: 12 << 20 });
     const encoded = [];
     for (const groupId of ['g', 'h', 'i', 'j']) {
       encoded.push(await groups.encode(problemOf(groupId, 20_000)));
@@ -355,7 +356,7 @@ describe('EncodedGroups', () => {
   });
 
   it('writes two problems of one group down at once without mixing them', async () => {
-    const groups = new EncodedGroups(new SharedBuffers());
+    const groups = new GroupCache(new BufferPool());
     const many = Array.from({ length: 3 }, (_, i) => problemOf('g', 6000 + i));
     const busy = many.map((problem) =>
       groups.encode({

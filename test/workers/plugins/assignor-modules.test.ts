@@ -6,7 +6,10 @@ import type { TaskList } from '../../../machines/model/tasks.ts';
 import { listResult } from '../../../workers/encoding/encode.ts';
 import { AssignorModuleError } from '../../../workers/plugins/assignor-modules.ts';
 import { assignmentMember, tasks } from '../../support/assignors/assignment.ts';
-import { OwnAssignorStage, ownProblem } from '../../support/assignors/custom-assignor-fixture.ts';
+import {
+  CustomAssignorFixture,
+  ownProblem,
+} from '../../support/assignors/custom-assignor-fixture.ts';
 import { found, gone } from '../../support/found.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
@@ -45,7 +48,7 @@ export default ({ groupId }) => misdeeds[groupId](groupId);
 
 describe("assignors of one's own", function () {
   this.timeout(60_000);
-  const stage = new OwnAssignorStage();
+  const stage = new CustomAssignorFixture();
 
   afterEach(() => stage.close());
 
@@ -66,7 +69,7 @@ describe("assignors of one's own", function () {
     const asker = (assign: (groupId: string) => Promise<GroupResult>) => {
       return async (...groups: readonly string[]) => {
         const found: (string | undefined)[] = [];
-        for (const group of groups) found.push((await assign(group)).standIn?.fault);
+        for (const group of groups) found.push((await assign(group)).fallback?.fault);
         return found;
       };
     };
@@ -89,7 +92,7 @@ describe("assignors of one's own", function () {
         stage.nowMs += 1;
         expect(await faults('ill')).to.deep.equal(['threw']);
         stage.nowMs += 19_999;
-        expect((await assign('ill')).standIn?.reason).to.match(
+        expect((await assign('ill')).fallback?.reason).to.match(
           /^It rests until 1970-01-01T00:00:30Z, and is asked at the next assignment after that; 4 faults in a row, the last: ill \(at /,
         );
         await writeFile(join(folder, MENDED), '');
@@ -123,7 +126,7 @@ describe("assignors of one's own", function () {
       const assign = await stage.start(folder, GOOD_AND_HANGING, { timeoutMs: 1_200, turnMs: 600 });
       const order: string[] = [];
       const note = async (groupId: string) => {
-        const { standIn } = await assign(groupId);
+        const { fallback: standIn } = await assign(groupId);
         order.push(`${groupId}: ${standIn?.fault ?? 'good'}`);
       };
       // The thread of the pool runs.
@@ -144,7 +147,7 @@ describe("assignors of one's own", function () {
       const assign = await stage.start(folder, GOOD_AND_HANGING, bounds);
       const order: string[] = [];
       const note = async (groupId: string, overrides = {}) => {
-        const { standIn } = await assign(groupId, overrides);
+        const { fallback: standIn } = await assign(groupId, overrides);
         order.push(`${groupId}: ${standIn?.reason ?? 'good'}`);
       };
       await assign('ours', { assignor: 'sticky' });
@@ -179,8 +182,8 @@ describe("assignors of one's own", function () {
           assignmentMember('a', { processId: 'a', active: a ?? [] }),
           assignmentMember('b', { processId: 'b', standby: b ?? [] }),
         ];
-        const { lookBack } = await assign(groupId, { members });
-        const reasons = (await lookBack)?.reasons;
+        const { analysis } = await assign(groupId, { members });
+        const reasons = (await analysis)?.reasons;
         const [active, standbyOfA] = [reasons?.ofActives('0')(0), reasons?.ofStandbys('a', '0')(0)];
         return [active, standbyOfA];
       };
@@ -218,14 +221,14 @@ describe("assignors of one's own", function () {
       );
       const endAfter = async (groupId: string) => {
         const { length } = stage.idleEnds;
-        expect((await assign(groupId)).standIn, groupId).to.equal(undefined);
+        expect((await assign(groupId)).fallback, groupId).to.equal(undefined);
         await found('the end', async () => (stage.idleEnds.length > length ? true : undefined));
       };
       await endAfter('late');
       await endAfter('killed');
       stage.nowMs += 60_000;
       await endAfter('killed');
-      expect((await assign('good')).standIn).to.equal(undefined);
+      expect((await assign('good')).fallback).to.equal(undefined);
       expect(stage.idleEnds).to.deep.equal(Array(3).fill(['mine', 'ended']));
       const ENDED = 'Process of assignor module ended while nothing was asked of it';
       const told = stage.said.map(([text, fields]) => [
@@ -248,7 +251,7 @@ describe("assignors of one's own", function () {
         ['leaves one behind', 'ended', patient],
         ['leaves one behind, and eats memory', 'memory', patient],
       ] as const) {
-        expect((await assign(groupId)).standIn?.fault, groupId).to.equal(fault);
+        expect((await assign(groupId)).fallback?.fault, groupId).to.equal(fault);
         await gone(Number(await readFile(join(folder, groupId), 'utf8')));
       }
     }));
@@ -259,7 +262,7 @@ describe("assignors of one's own", function () {
         folder,
         'export default () => { throw new Error("asked"); }',
       );
-      const { standIn, ...result } = await assign('empty', { subtopologies: [] });
+      const { fallback: standIn, ...result } = await assign('empty', { subtopologies: [] });
       const { unassigned } = listResult({ ...ownProblem('empty'), subtopologies: [] }, result);
       expect([standIn, unassigned]).to.deep.equal([undefined, []]);
     }));

@@ -1,9 +1,12 @@
 import { expect } from 'chai';
-import type { ModuleFaultName, StandIn } from '../../../machines/model/assignors.ts';
+import type { AssignorFallback, ModuleFaultName } from '../../../machines/model/assignors.ts';
 import { listResult } from '../../../workers/encoding/encode.ts';
 import { frameOf } from '../../../workers/plugins/frames.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
-import { OwnAssignorStage, ownProblem } from '../../support/assignors/custom-assignor-fixture.ts';
+import {
+  CustomAssignorFixture,
+  ownProblem,
+} from '../../support/assignors/custom-assignor-fixture.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
 
 const HOUR_MS = 3_600_000;
@@ -28,7 +31,7 @@ const MISDEEDS: Readonly<Record<string, readonly [ModuleFaultName, reason: RegEx
       "throw new Error('one\\n\\ttwo\\x1b[2J\\r\\n three')",
     ],
     'throws nothing': ['threw', /^It threw undefined, which is no Error$/, 'throw undefined'],
-    'throws something untold': [
+    'throws something pendingExplanation': [
       'threw',
       /cannot be told/,
       "throw Object.defineProperty(new Error(), 'message', { get() { throw 1 } })",
@@ -140,7 +143,7 @@ const ALL_TO_FIRST = {
 };
 
 describe("what assignors of one's own do wrong", () => {
-  const stage = new OwnAssignorStage();
+  const stage = new CustomAssignorFixture();
 
   afterEach(() => stage.close());
 
@@ -153,17 +156,17 @@ describe("what assignors of one's own do wrong", () => {
         const assign = fault === 'timeout' ? hurried : patient;
         // Every time after any rest.
         stage.nowMs += HOUR_MS;
-        const { standIn, ...result } = await assign(groupId);
+        const { fallback: standIn, ...result } = await assign(groupId);
         expect(standIn, groupId).to.include({
           assignor: 'highly_available',
           insteadOf: 'mine',
           fault,
-        } satisfies Partial<StandIn>);
+        } satisfies Partial<AssignorFallback>);
         expect(standIn?.reason, groupId).to.match(reason);
         expect(listResult(ownProblem(groupId), result), groupId).to.deep.equal(
           standInResult(groupId),
         );
-        const { standIn: none, ...good } = await assign('good');
+        const { fallback: none, ...good } = await assign('good');
         expect([none, listResult(ownProblem('good'), good)], `after ${groupId}`).to.deep.equal([
           undefined,
           ALL_TO_FIRST,

@@ -10,7 +10,7 @@ import type {
   Task,
   TaskId,
 } from '../../../workers/assignor-api.d.ts';
-import { SharedBuffers } from '../../../workers/buffer/buffer-pool.ts';
+import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import { encodeProblem, listResult, readResult } from '../../../workers/encoding/encode.ts';
 import { readAssignment, readQuestion } from '../../../workers/plugins/module-problem.ts';
 import { parseQuestion, writeQuestion } from '../../../workers/plugins/module-request.ts';
@@ -24,7 +24,7 @@ import {
 import { AssignmentScenario } from '../../support/assignors/assignment-scenario.ts';
 import { projectRoot } from '../../support/oracle.ts';
 
-const buffers = new SharedBuffers();
+const buffers = new BufferPool();
 
 /** The way of a problem to a module and back, without the process in between. */
 function ask(problem: AssignmentProblem) {

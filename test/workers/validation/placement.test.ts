@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { MODULE_FAULTS } from '../../../machines/model/assignors.ts';
-import { SharedBuffers } from '../../../workers/buffer/buffer-pool.ts';
+import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import { encodeProblem } from '../../../workers/encoding/encode.ts';
 import {
   type ModuleAnswer,
@@ -9,10 +9,10 @@ import {
   writeAnswer,
 } from '../../../workers/plugins/module-frames.ts';
 import { takePlacement } from '../../../workers/validation/placement.ts';
-import { findBreach } from '../../../workers/validation/validate.ts';
+import { findViolation } from '../../../workers/validation/validate.ts';
 import { assignmentMember, assignmentProblem } from '../../support/assignors/assignment.ts';
 
-const buffers = new SharedBuffers();
+const buffers = new BufferPool();
 
 /** Two tasks with state and one without, on three members of two processes; one standby each. */
 const PROBLEM = assignmentProblem({
@@ -49,7 +49,7 @@ describe('takePlacement()', () => {
         ([active, standby]) => {
           const placement = { active: Int32Array.from(active), standby: Int32Array.from(standby) };
           const breach =
-            takePlacement(dense, placement) ?? findBreach(dense, { promisesQuotas: false });
+            takePlacement(dense, placement) ?? findViolation(dense, { promisesQuotas: false });
           expect(breach === undefined, breach).to.equal(isSound(active, standby));
           if (breach === undefined) sound++;
         },

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { assignSticky } from '../../../workers/assignors/sticky/sticky.ts';
-import { SharedBuffers } from '../../../workers/buffer/buffer-pool.ts';
+import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import type { Dense } from '../../../workers/buffer/layout.ts';
 import { encodeProblem } from '../../../workers/encoding/encode.ts';
-import { findBreach } from '../../../workers/validation/validate.ts';
+import { findViolation } from '../../../workers/validation/validate.ts';
 import { assignmentMember, assignmentProblem, tasks } from '../../support/assignors/assignment.ts';
 
 /**
@@ -24,10 +24,10 @@ function breachOf(break_: (dense: Dense) => void, frozenMember?: number): string
     { subtopologyId: 's', taskCount: 6, stateful: true },
   ];
   const problem = assignmentProblem({ members, subtopologies, numStandbyReplicas: 1 });
-  const { dense } = encodeProblem(problem, new SharedBuffers());
+  const { dense } = encodeProblem(problem, new BufferPool());
   assignSticky(dense);
   break_(dense);
-  return findBreach(dense);
+  return findViolation(dense);
 }
 
 /** Writes per-member lists as they are handed out, and the owners to match. */
@@ -52,7 +52,7 @@ function setStandbys(dense: Dense, lists: readonly (readonly number[])[]): void 
 
 const STANDBYS = [[8], [9], [10], [11], [6], [7]];
 
-describe('findBreach()', () => {
+describe('findViolation()', () => {
   it('finds nothing in a sound result', () => {
     expect(breachOf(() => {})).to.equal(undefined);
     expect(breachOf(() => {}, 3)).to.equal(undefined);
@@ -182,13 +182,13 @@ describe('findBreach()', () => {
           for (let wrong = -1; wrong <= 12; wrong++) {
             if (wrong === right || isUnused(dense, name, i)) continue;
             dense[name][i] = wrong;
-            const breach = findBreach(dense);
+            const breach = findViolation(dense);
             expect(breach, `${name}[${i}] = ${wrong} instead of ${right}`).to.not.equal(undefined);
             words.add(breach?.slice(0, 2) ?? '');
           }
           dense[name][i] = right;
         }
-        expect(findBreach(dense)).to.equal(undefined);
+        expect(findViolation(dense)).to.equal(undefined);
       });
     }
     expect([...words].sort()).to.deep.equal(['H1', 'H2', 'H3', 'H4', 'H5']);

@@ -5,7 +5,7 @@ import { fanOutActives, fanOutStandbys } from '../common/fan-out.ts';
 import { listAll } from '../common/member-lists.ts';
 import { keepStaleStandbys, listHolders, markHolders, onProcess } from '../common/replicas.ts';
 import { NO_NEW_VALUE, pickForDiversity } from '../standby/racks.ts';
-import { ManyGroups } from '../standby/tag-index.ts';
+import { TagIndex } from '../standby/tag-index.ts';
 import { levelStandbys } from './level-standbys.ts';
 
 /**
@@ -57,7 +57,7 @@ function placeStandbys(run: Run): void {
   if (size.tagKeys > 0) {
     groupRoom.fill(NO_LIMIT);
     const processes = leastLoadedBy(run, procCount, dense.tagGroup);
-    const many = ManyGroups.where(run, (group, scratch) =>
+    const many = TagIndex.where(run, (group, scratch) =>
       leastLoadedBy(run, procCount, group, scratch),
     );
     forEachTask(dense, 'stateful', (task) => {

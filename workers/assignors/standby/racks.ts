@@ -1,10 +1,10 @@
 import { at } from '../../buffer/layout.ts';
 import { STALE } from '../common/context.ts';
 import { hasRoom, isNewValue, limitOf, type RackPass } from './rack-pass.ts';
-import type { ManyGroups } from './tag-index.ts';
+import type { TagIndex } from './tag-index.ts';
 
 /** A pass that knows a shorter way where there are many groups of equal tags; undefined where they are few. */
-export type DiversityPass = RackPass & { readonly many: ManyGroups | undefined };
+export type DiversityPass = RackPass & { readonly many: TagIndex | undefined };
 
 /** No process brings a new value of the priority key. */
 export const NO_NEW_VALUE = -1;

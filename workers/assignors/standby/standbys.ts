@@ -15,7 +15,7 @@ import { planUncontested, settlePlanned, takeBack } from './place-uncontested.ts
 import { findRackRoom } from './rack-capacity.ts';
 import { NO_HOLDER, NO_NEW_VALUE, pickForDiversity } from './racks.ts';
 import { handOverCopies } from './reuse-local-state.ts';
-import { ManyGroups } from './tag-index.ts';
+import { TagIndex } from './tag-index.ts';
 
 /**
  * Gives every stateful task its standbys, after the actives are placed: first what stale members keep, then for the
@@ -53,7 +53,7 @@ function placeForRacks(run: Run): number {
   findRackRoom(dense);
   orderTasks(dense, 'stateful', order);
   const processes = leastLoadedProcesses(run, 'stateful', dense.tagGroup);
-  const many = ManyGroups.where(run, (group, scratch) =>
+  const many = TagIndex.where(run, (group, scratch) =>
     leastLoadedProcesses(run, 'stateful', group, scratch),
   );
   let placed = 0;

@@ -20,7 +20,7 @@ export const LOOKS = { groups: 128, processes: 16, parts: 64 };
  *
  * Source: assignors 5.
  */
-export class ManyGroups {
+export class TagIndex {
   readonly #processes: LeastLoaded;
   readonly #partCount: number;
   /** By key: 1 = processes of one part have one value of it. */
@@ -40,8 +40,8 @@ export class ManyGroups {
   static where(
     run: Pick<Run, 'dense' | 'members'>,
     processesBy: (group: Int32Array, scratch: LeastLoadedScratch) => LeastLoaded,
-  ): ManyGroups | undefined {
-    return run.dense.size.tagGroups > LOOKS.groups ? new ManyGroups(run, processesBy) : undefined;
+  ): TagIndex | undefined {
+    return run.dense.size.tagGroups > LOOKS.groups ? new TagIndex(run, processesBy) : undefined;
   }
 
   private constructor(

@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import { forEachTask, taskKey } from '../../../../machines/model/task-list.ts';
-import { problemOfCell } from '../../../../src/problem/problem-file.ts';
+import { problemFromFile } from '../../../../src/problem/problem-file.ts';
 import { assignDirectly } from '../../../support/assignors/assignment.ts';
 import { forEachState } from '../../../support/assignors/assignment-scenario.ts';
 
 describe('balanced, what is left to level (assignors 6.2)', () => {
   it('leaves no process with two tasks more than another one that could take a standby', () => {
-    const problem = problemOfCell({
+    const problem = problemFromFile({
       cell: 'c',
       assignor: 'balanced',
       configs: { numStandbyReplicas: 1 },

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { ProcessMembers } from '../../../../workers/assignors/common/process-members.ts';
-import { SharedBuffers } from '../../../../workers/buffer/buffer-pool.ts';
+import { BufferPool } from '../../../../workers/buffer/buffer-pool.ts';
 import type { Dense } from '../../../../workers/buffer/layout.ts';
 import { encodeProblem } from '../../../../workers/encoding/encode.ts';
 import { assignmentMember, assignmentProblem } from '../../../support/assignors/assignment.ts';
@@ -23,7 +23,7 @@ describe('ProcessMembers', () => {
               assignmentMember(`m${m}`, { processId: `p${process}` }),
             ),
           });
-          const { dense } = encodeProblem(problem, new SharedBuffers());
+          const { dense } = encodeProblem(problem, new BufferPool());
           dense.count.set(members.map(({ count }) => count));
           const processMembers = new ProcessMembers(dense);
           for (const { process, other } of steps) {
@@ -58,7 +58,7 @@ describe('ProcessMembers', () => {
           ),
         });
         const [dealt, asked] = [0, 0].map(() => {
-          const { dense } = encodeProblem(problem, new SharedBuffers());
+          const { dense } = encodeProblem(problem, new BufferPool());
           dense.count.set(members.map(({ count }) => count));
           return { dense, members: new ProcessMembers(dense) };
         }) as [Side, Side];

@@ -24,7 +24,7 @@ describe('assignSticky() over random groups that change', () => {
     let secondMoves = 0;
     for (const seed of SMALL) {
       forEachState(seed, 'small', (scenario) => {
-        // Every direct run is checked by findBreach(), as in production (P1).
+        // Every direct run is checked by findViolation(), as in production (P1).
         const { problem } = scenario;
         const result = assignDirectly(problem);
         expect(result, 'P9').to.deep.equal(referenceSticky(problem));
