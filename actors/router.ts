@@ -17,11 +17,10 @@ import {
 import { problemOf } from '../machines/assignment/assignment-run.ts';
 import { decideExtendSession } from '../machines/heartbeat/extend-session.ts';
 import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
-import { heartbeatErrorResponse } from '../machines/heartbeat/response.ts';
 import { decideConvertToClassic } from '../machines/migration/convert-to-classic.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
 import type { ErrorName } from '../machines/model/errors.ts';
-import type { GroupState } from '../machines/model/group.ts';
+import type { GroupEntry, GroupState } from '../machines/model/group.ts';
 import { byCodeUnits, shardOf } from '../machines/model/ids.ts';
 import type {
   Client,
@@ -37,7 +36,7 @@ import type {
   OffsetFetchResponse,
   RequestedPartitions,
 } from '../machines/state/commands.ts';
-import type { GroupEntry } from '../machines/state/decision.ts';
+import { heartbeatErrorResponse } from '../machines/state/commands.ts';
 import type { ShardsOptions } from './environment.ts';
 import type { GroupCoordinator, GroupView, ListFilter, ShardStatus } from './group-coordinator.ts';
 import type { GroupCommand, Query } from './shard/messages.ts';

@@ -2,12 +2,13 @@ import { argv } from 'node:process';
 import { pathToFileURL } from 'node:url';
 import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
 import { emptyGroupEntry, newTransientState } from '../machines/model/empty.ts';
+import type { GroupEntry } from '../machines/model/group.ts';
 import { resolveBehaviour } from '../machines/model/profile.ts';
 import { ownedSince } from '../machines/model/task-list.ts';
 import type { TasksByRole } from '../machines/model/tasks.ts';
 import { apply } from '../machines/state/apply.ts';
 import type { Client, HeartbeatRequest } from '../machines/state/commands.ts';
-import type { DecisionContext, GroupEntry } from '../machines/state/decision.ts';
+import type { DecisionContext } from '../machines/state/decision.ts';
 import type { GroupRecord } from '../machines/state/records.ts';
 
 /** Nanoseconds of one idle heartbeat's decision in a group of some size; `check` is the same for every run. */

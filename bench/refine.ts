@@ -6,10 +6,11 @@ import {
   INITIAL_MEMBER_TRANSIENT,
   newTransientState,
 } from '../machines/model/empty.ts';
+import type { GroupEntry } from '../machines/model/group.ts';
 import type { TaskList, TaskOffset, TasksByRole } from '../machines/model/tasks.ts';
 import { apply } from '../machines/state/apply.ts';
 import type { Client } from '../machines/state/commands.ts';
-import type { DecisionContext, GroupEntry } from '../machines/state/decision.ts';
+import type { DecisionContext } from '../machines/state/decision.ts';
 import type { GroupRecord } from '../machines/state/records.ts';
 import { amount, flag, legend, runBench, showFigures } from './command-line.ts';
 import { type TimingLimits, timeRuns } from './cpu-time.ts';

@@ -42,7 +42,7 @@ describe('the house', () => {
   });
 
   const rules: readonly [room: RegExp, mayImport: RegExp][] = [
-    [/^machines\//, /^(machines\/|xstate$)/],
+    [/^machines\//, /^(machines\/|xstate$|hash-wasm$)/],
     [/^actors\//, /^(actors|machines)\//],
     [/^workers\//, /^(workers\/|machines\/(lib|model)\/|actors\/ports\.ts$|node:|piscina$)/],
     [/^src\/wire\//, /^(src\/wire\/|machines\/(lib\/|model\/|state\/records\.ts)|node:)/],
@@ -55,7 +55,7 @@ describe('the house', () => {
       /^src\/problem\//,
       /^(src\/(problem\/|lib\/version\.ts$)|machines\/(lib|model)\/|actors\/ports\.ts$|workers\/pool\.ts$|node:)/,
     ],
-    [/^src\/client\//, /^(src\/(client|wire)\/|src\/lib\/version\.ts$|node:)/],
+    [/^src\/client\//, /^(src\/(client|wire)\/|machines\/lib\/|src\/lib\/version\.ts$|node:)/],
     [/^src\/server\//, /^(src\/(server|security|wire|config)\/|actors\/|machines\/|node:)/],
   ];
   for (const [room, mayImport] of rules) {

@@ -2,8 +2,9 @@ import type { QualityUpdate } from '../../machines/assignment/record-quality.ts'
 import { explainTarget } from '../../machines/explain/explain-moves.ts';
 import type { PendingExplanation } from '../../machines/model/assignment-analysis.ts';
 import { emptyGroupEntry } from '../../machines/model/empty.ts';
+import type { GroupEntry } from '../../machines/model/group.ts';
 import { apply } from '../../machines/state/apply.ts';
-import type { Effect, GroupDecision, GroupEntry } from '../../machines/state/decision.ts';
+import type { Effect, GroupDecision } from '../../machines/state/decision.ts';
 import type { ShardEnvironment } from '../environment.ts';
 import type { JournalEntry, PendingAnalysis } from '../ports.ts';
 import { runCooperatively } from '../runtime/run-cooperatively.ts';

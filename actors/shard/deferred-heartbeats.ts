@@ -1,10 +1,11 @@
-import { heartbeatErrorResponse } from '../../machines/heartbeat/response.ts';
 import { decideDeferralExpired, decideRunFinished } from '../../machines/heartbeat/target.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
 import { ApiError } from '../../machines/model/errors.ts';
+import type { GroupEntry } from '../../machines/model/group.ts';
 import type { HeartbeatResponse } from '../../machines/state/commands.ts';
-import type { DeferredHeartbeat, GroupEntry, RunOutcome } from '../../machines/state/decision.ts';
+import { heartbeatErrorResponse } from '../../machines/state/commands.ts';
+import type { DeferredHeartbeat, RunOutcome } from '../../machines/state/decision.ts';
 import { contextOf, type ShardEnvironment } from '../environment.ts';
 import type { PendingAnalysis } from '../ports.ts';
 import type { Timers } from '../runtime/timers.ts';

@@ -1,5 +1,5 @@
 import type { TargetReport } from '../../machines/model/assignment-analysis.ts';
-import type { GroupEntry } from '../../machines/state/decision.ts';
+import type { GroupEntry } from '../../machines/model/group.ts';
 import type { JournalEntry } from '../ports.ts';
 
 /** What the journal keeps of a decision: the group as it left it, and why. */

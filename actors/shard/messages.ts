@@ -1,13 +1,9 @@
 import type { QualityUpdate } from '../../machines/assignment/record-quality.ts';
 import type { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type { ErrorName } from '../../machines/model/errors.ts';
+import type { GroupEntry } from '../../machines/model/group.ts';
 import type { SearchOutcome } from '../../machines/model/patterns.ts';
-import type {
-  DecisionContext,
-  GroupDecision,
-  GroupEntry,
-  RunOutcome,
-} from '../../machines/state/decision.ts';
+import type { DecisionContext, GroupDecision, RunOutcome } from '../../machines/state/decision.ts';
 import type { PendingAnalysis } from '../ports.ts';
 import type { Length } from '../runtime/mailbox.ts';
 import type { Fired } from '../runtime/timers.ts';

@@ -6,7 +6,8 @@ import {
   type ShardEvent,
 } from '../../machines/charts/shard-machine.ts';
 import { ApiError } from '../../machines/model/errors.ts';
-import type { DecisionContext, GroupDecision, GroupEntry } from '../../machines/state/decision.ts';
+import type { GroupEntry } from '../../machines/model/group.ts';
+import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
 import { decideSearch, decideSearchFinished } from '../../machines/topology/patterns.ts';
 import { topicsChanged } from '../../machines/topology/topics-changed.ts';
 import { contextOf, type ShardEnvironment } from '../environment.ts';

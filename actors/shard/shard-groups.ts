@@ -1,8 +1,7 @@
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { invariant } from '../../machines/model/errors.ts';
-import type { GroupState } from '../../machines/model/group.ts';
+import type { GroupEntry, GroupState } from '../../machines/model/group.ts';
 import { NO_PATTERNS } from '../../machines/model/patterns.ts';
-import type { GroupEntry } from '../../machines/state/decision.ts';
 import type { JournalEntry, RecordBatch } from '../ports.ts';
 import type { Slots } from './messages.ts';
 import type { LaterEntry } from './ordered-journal.ts';

@@ -1,4 +1,4 @@
-import type { GroupEntry } from '../../machines/state/decision.ts';
+import type { GroupEntry } from '../../machines/model/group.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
 import type { ShardEnvironment } from '../environment.ts';
 import { type JournalEntry, LogError, type RecordBatch } from '../ports.ts';

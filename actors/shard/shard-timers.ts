@@ -1,5 +1,6 @@
 import { decideLoaded } from '../../machines/heartbeat/loaded.ts';
-import type { DecisionContext, GroupEntry } from '../../machines/state/decision.ts';
+import type { GroupEntry } from '../../machines/model/group.ts';
+import type { DecisionContext } from '../../machines/state/decision.ts';
 import type { Timers } from '../runtime/timers.ts';
 import type { Slots } from './messages.ts';
 import type { TimerPurpose } from './timer-purpose.ts';

@@ -3,7 +3,8 @@ import {
   decideRebalanceExpired,
   decideSessionExpired,
 } from '../../machines/heartbeat/timeouts.ts';
-import type { DecisionContext, GroupDecision, GroupEntry } from '../../machines/state/decision.ts';
+import type { GroupEntry } from '../../machines/model/group.ts';
+import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
 type GroupTimer = Extract<TimerPurpose, { type: 'session' | 'rebalance' | 'initialDelay' }>;

@@ -1,5 +1,6 @@
 import { ApiError } from '../model/errors.ts';
-import type { GroupDecision, GroupEntry } from '../state/decision.ts';
+import type { GroupEntry } from '../model/group.ts';
+import type { GroupDecision } from '../state/decision.ts';
 import { endGroup } from './end-group.ts';
 import { offsetTombstones } from './offsets.ts';
 

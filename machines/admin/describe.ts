@@ -1,6 +1,6 @@
 import { type AssignorChoice, assignorInUse } from '../assignment/assignor-in-use.ts';
 import { invariant } from '../model/errors.ts';
-import type { Group } from '../model/group.ts';
+import type { Group, GroupEntry } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { Behaviour } from '../model/profile.ts';
@@ -16,7 +16,6 @@ import type {
   DescribedTopology,
   ListedGroup,
 } from '../state/commands.ts';
-import type { GroupEntry } from '../state/decision.ts';
 import { effectiveTopology } from '../topology/resolve-topology.ts';
 
 /**

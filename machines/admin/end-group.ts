@@ -1,5 +1,6 @@
 import { newTransientState } from '../model/empty.ts';
-import type { GroupDecision, GroupEntry } from '../state/decision.ts';
+import type { GroupEntry } from '../model/group.ts';
+import type { GroupDecision } from '../state/decision.ts';
 import { groupTombstones } from '../state/tombstones.ts';
 
 /** The incarnation of no group. */

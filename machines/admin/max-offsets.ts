@@ -1,5 +1,5 @@
+import type { GroupEntry } from '../model/group.ts';
 import type { MaxOffsets, RequestedPartitions } from '../state/commands.ts';
-import type { GroupEntry } from '../state/decision.ts';
 
 /** The furthest offset committed to each partition asked for, over all these groups; -1 where none has committed. */
 export function maxOffsets(

@@ -1,6 +1,6 @@
 import { emptyGroupEntry } from '../model/empty.ts';
 import type { ErrorName } from '../model/errors.ts';
-import type { CommittedOffset, Group } from '../model/group.ts';
+import type { CommittedOffset, Group, GroupEntry } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { CoordinatorSettings } from '../model/settings.ts';
@@ -14,7 +14,7 @@ import type {
   OffsetFetchRequest,
   OffsetFetchResponse,
 } from '../state/commands.ts';
-import type { DecisionContext, GroupDecision, GroupEntry } from '../state/decision.ts';
+import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import type { OffsetCommitRecord } from '../state/records.ts';
 import { effectiveTopology, isUnresolved } from '../topology/resolve-topology.ts';
 import { endGroup } from './end-group.ts';

@@ -1,6 +1,6 @@
 import type { PendingExplanation, QualityMetrics } from '../model/assignment-analysis.ts';
+import type { GroupEntry } from '../model/group.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
-import type { GroupEntry } from '../state/decision.ts';
 
 /** The figures of a target that was installed a moment ago. */
 export type QualityUpdate = Pick<PendingExplanation, 'incarnation' | 'group'> & {

@@ -1,5 +1,6 @@
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
-import type { DecisionContext, GroupDecision, GroupEntry } from '../state/decision.ts';
+import type { GroupEntry } from '../model/group.ts';
+import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 
 /**

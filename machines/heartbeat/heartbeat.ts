@@ -11,6 +11,7 @@ import {
 } from '../membership/static-member.ts';
 import { newGroup, newMember, newTransientState } from '../model/empty.ts';
 import { ApiError, unreachable } from '../model/errors.ts';
+import type { GroupEntry } from '../model/group.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { GroupSettings } from '../model/settings.ts';
@@ -21,7 +22,8 @@ import {
   tagsMissingFrom,
 } from '../state/client-tags.ts';
 import type { Client, HeartbeatRequest } from '../state/commands.ts';
-import type { DecisionContext, GroupEntry, HeartbeatDecision } from '../state/decision.ts';
+import { heartbeatErrorResponse } from '../state/commands.ts';
+import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentConfigs, bumpGroupEpoch, changedConfigs } from '../state/group-epoch.ts';
 import {
@@ -37,7 +39,6 @@ import { adoptTopology, refreshTopology, validatedEpoch } from '../topology/topo
 import { maybeStepOn, noteReport } from '../warmup/intermediate.ts';
 import { concludeHeartbeat } from './conclude.ts';
 import { decideLeave, noteShutdown } from './leave.ts';
-import { heartbeatErrorResponse } from './response.ts';
 import { findTarget } from './target.ts';
 import { refuseBadFields, refuseBadOffsets, refuseUnknownTasks } from './validate.ts';
 

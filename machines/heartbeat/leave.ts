@@ -3,12 +3,14 @@ import { giveUpWait } from '../membership/forget-member.ts';
 import { removeMember } from '../membership/remove-member.ts';
 import { leaveTemporarily } from '../membership/static-member.ts';
 import { ApiError } from '../model/errors.ts';
+import type { GroupEntry } from '../model/group.ts';
 import { STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
-import type { DecisionContext, GroupEntry, HeartbeatDecision } from '../state/decision.ts';
+import { heartbeatErrorResponse } from '../state/commands.ts';
+import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
-import { heartbeatErrorResponse, leaveAnswer } from './response.ts';
+import { leaveAnswer } from './response.ts';
 
 /**
  * A member leaves, for good with epoch -1 (LEAVE-1, LEAVE-2) or, if it is static, for a while with -2 (LEAVE-3). Its

@@ -1,4 +1,5 @@
-import type { DecisionContext, Effect, GroupEntry } from '../state/decision.ts';
+import type { GroupEntry } from '../model/group.ts';
+import type { DecisionContext, Effect } from '../state/decision.ts';
 
 /**
  * The timers of a group that was just loaded: a full session for every member, a full rebalance timeout for

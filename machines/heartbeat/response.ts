@@ -1,6 +1,5 @@
 import type { Delay } from '../assignment/assignment-run.ts';
 import { truncateList } from '../lib/truncate-list.ts';
-import type { ErrorName } from '../model/errors.ts';
 import type { Group } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import { sameTasksByRole, withoutEpochs } from '../model/task-list.ts';
@@ -14,32 +13,10 @@ import type {
   HeartbeatResponse,
   Status,
 } from '../state/commands.ts';
+import { heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext } from '../state/decision.ts';
 
 const NO_STATUSES: readonly Status[] = [];
-
-/** The answer that carries an error: everything else has the wire's default. */
-export function heartbeatErrorResponse(
-  error: ErrorName,
-  errorMessage: string | null,
-): HeartbeatResponse {
-  return {
-    error,
-    errorMessage,
-    memberId: '',
-    memberEpoch: 0,
-    heartbeatIntervalMs: 0,
-    acceptableRecoveryLag: -1n,
-    taskOffsetIntervalMs: 0,
-    statuses: NO_STATUSES,
-    activeTasks: null,
-    standbyTasks: null,
-    warmupTasks: null,
-    endpointInformationEpoch: 0,
-    partitionsByUserEndpoint: null,
-    topologyDescriptionRequired: false,
-  };
-}
 
 /** The answer to a leave: the epoch echoed, an empty status list, defaults (LEAVE-6). */
 export function leaveAnswer(request: HeartbeatRequest): HeartbeatResponse {

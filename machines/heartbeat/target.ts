@@ -4,19 +4,19 @@ import { installEmptyTarget, installResult } from '../assignment/install.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import { fallbackText } from '../model/assignors.ts';
 import { emptyGroupEntry } from '../model/empty.ts';
+import type { GroupEntry } from '../model/group.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
 import type { HeartbeatResponse } from '../state/commands.ts';
+import { heartbeatErrorResponse } from '../state/commands.ts';
 import type {
   DecisionContext,
   DeferredHeartbeat,
   GroupDecision,
-  GroupEntry,
   HeartbeatDecision,
   RunOutcome,
 } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { concludeHeartbeat } from './conclude.ts';
-import { heartbeatErrorResponse } from './response.ts';
 
 /** What a heartbeat found about the target. */
 export type TargetFound =

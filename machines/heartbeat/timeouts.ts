@@ -1,7 +1,8 @@
 import { startRun } from '../assignment/assignment-run.ts';
 import { installEmptyTarget } from '../assignment/install.ts';
 import { removeMember } from '../membership/remove-member.ts';
-import type { DecisionContext, GroupDecision, GroupEntry } from '../state/decision.ts';
+import type { GroupEntry } from '../model/group.ts';
+import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { withStoredConfigs } from '../state/group-epoch.ts';
 

@@ -1,8 +1,7 @@
 import { ApiError } from '../model/errors.ts';
-import type { Group } from '../model/group.ts';
+import type { Group, GroupEntry } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
-import type { GroupEntry } from '../state/decision.ts';
 
 /** The slot that a member of a streams group speaks to; there is a group in it (MEM-1). @throws ApiError GROUP_ID_NOT_FOUND. */
 export function requireGroup(entry: GroupEntry | undefined, groupId: string): GroupEntry {

@@ -1,6 +1,7 @@
 import { endGroup } from '../admin/end-group.ts';
 import { ApiError } from '../model/errors.ts';
-import type { GroupDecision, GroupEntry } from '../state/decision.ts';
+import type { GroupEntry } from '../model/group.ts';
+import type { GroupDecision } from '../state/decision.ts';
 
 /**
  * An empty streams group gives way to a classic one that takes its id: the group goes, its offsets stay for the other

@@ -1,6 +1,5 @@
 import { PersistentMap } from '../lib/persistent-map.ts';
-import type { GroupEntry } from '../state/decision.ts';
-import type { Group, Holders } from './group.ts';
+import type { Group, GroupEntry, Holders } from './group.ts';
 import { FIRST_GROUP_EPOCH, NOT_VALIDATED } from './ids.ts';
 import type { Member } from './member.ts';
 import { NO_PATTERNS } from './patterns.ts';

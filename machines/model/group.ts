@@ -2,6 +2,7 @@ import type { PersistentMap } from '../lib/persistent-map.ts';
 import type { Member } from './member.ts';
 import type { TasksByRole } from './tasks.ts';
 import type { KeyValue, Topology } from './topology.ts';
+import type { GroupTransientState } from './transient-state.ts';
 
 /** Kafka's print form of a streams group's state (GS-3). */
 export type GroupState = 'Empty' | 'NotReady' | 'Assigning' | 'Reconciling' | 'Stable' | 'Dead';
@@ -64,3 +65,12 @@ export type CommittedOffset = {
 
 /** Committed offsets by topic, then partition. */
 export type Offsets = PersistentMap<ReadonlyMap<number, CommittedOffset>>;
+
+/** All that is known under one group id. Several of them make a shard's state. */
+export type GroupEntry = {
+  readonly groupId: string;
+  /** Undefined: no streams group; the id may still hold offsets (a simple group). */
+  readonly group: Group | undefined;
+  readonly transient: GroupTransientState;
+  readonly offsets: Offsets;
+};

@@ -2,10 +2,9 @@ import { nextGroupState } from '../charts/group-machine.ts';
 import type { PersistentMap } from '../lib/persistent-map.ts';
 import { newGroup, newMember } from '../model/empty.ts';
 import { invariant, unreachable } from '../model/errors.ts';
-import type { CommittedOffset, Group, Offsets } from '../model/group.ts';
+import type { CommittedOffset, Group, GroupEntry, Offsets } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import { NO_HELD_TASKS } from '../model/tasks.ts';
-import type { GroupEntry } from './decision.ts';
 import { moveHoldings } from './holders.ts';
 import { type TargetsOfGroup, targetsChanged, tasksChanged } from './off-target.ts';
 import type {

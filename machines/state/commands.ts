@@ -213,3 +213,26 @@ export type OffsetDeleteResponse = {
     readonly partitions: readonly { readonly partition: number; readonly error: ErrorName }[];
   }[];
 };
+
+/** The answer that carries an error: everything else has the wire's default. */
+export function heartbeatErrorResponse(
+  error: ErrorName,
+  errorMessage: string | null,
+): HeartbeatResponse {
+  return {
+    error,
+    errorMessage,
+    memberId: '',
+    memberEpoch: 0,
+    heartbeatIntervalMs: 0,
+    acceptableRecoveryLag: -1n,
+    taskOffsetIntervalMs: 0,
+    statuses: [],
+    activeTasks: null,
+    standbyTasks: null,
+    warmupTasks: null,
+    endpointInformationEpoch: 0,
+    partitionsByUserEndpoint: null,
+    topologyDescriptionRequired: false,
+  };
+}

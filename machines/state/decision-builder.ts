@@ -1,11 +1,11 @@
 import type { PendingExplanation } from '../model/assignment-analysis.ts';
 import { emptyGroupEntry, INITIAL_MEMBER_TRANSIENT } from '../model/empty.ts';
 import { invariant } from '../model/errors.ts';
-import type { Group } from '../model/group.ts';
+import type { Group, GroupEntry } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import type { GroupTransientState, MemberTransientState } from '../model/transient-state.ts';
 import { apply, applyTargets } from './apply.ts';
-import type { DecisionContext, Effect, GroupDecision, GroupEntry, Reply } from './decision.ts';
+import type { DecisionContext, Effect, GroupDecision, Reply } from './decision.ts';
 import type { TargetsOfGroup } from './off-target.ts';
 import type { GroupRecord, MadeTarget } from './records.ts';
 

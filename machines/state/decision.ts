@@ -1,6 +1,6 @@
 import type { GroupProblem, GroupResult, RunProblem } from '../model/assignment.ts';
 import type { PendingExplanation } from '../model/assignment-analysis.ts';
-import type { Group, Offsets } from '../model/group.ts';
+import type { GroupEntry } from '../model/group.ts';
 import type { PatternQuery } from '../model/patterns.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { CoordinatorSettings, GroupSettings } from '../model/settings.ts';
@@ -46,15 +46,6 @@ export type DeferredHeartbeat = {
   readonly created: boolean;
   /** It raised the endpoint epoch already: once per heartbeat, whatever follows (IQ-1). */
   readonly endpointEpochRaised: boolean;
-};
-
-/** All that is known under one group id. Several of them make a shard's state. */
-export type GroupEntry = {
-  readonly groupId: string;
-  /** Undefined: no streams group; the id may still hold offsets (a simple group). */
-  readonly group: Group | undefined;
-  readonly transient: GroupTransientState;
-  readonly offsets: Offsets;
 };
 
 /** What a decision may look at beside the slot; the same for all decisions of one turn. */

@@ -1,5 +1,5 @@
+import type { GroupEntry } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
-import type { GroupEntry } from './decision.ts';
 import type { GroupRecord } from './records.ts';
 
 /**

@@ -1,6 +1,6 @@
-import { heartbeatErrorResponse } from '../heartbeat/response.ts';
 import { truncateList } from '../lib/truncate-list.ts';
 import { ApiError } from '../model/errors.ts';
+import type { GroupEntry } from '../model/group.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
 import {
   type GroupPatterns,
@@ -12,12 +12,8 @@ import {
 import type { Behaviour } from '../model/profile.ts';
 import type { Topology } from '../model/topology.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
-import type {
-  DecisionContext,
-  GroupDecision,
-  GroupEntry,
-  HeartbeatDecision,
-} from '../state/decision.ts';
+import { heartbeatErrorResponse } from '../state/commands.ts';
+import type { DecisionContext, GroupDecision, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { hasPatterns, isUnresolved, patternsOf, resolveTopology } from './resolve-topology.ts';
 

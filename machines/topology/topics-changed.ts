@@ -1,5 +1,5 @@
+import type { GroupEntry } from '../model/group.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
-import type { GroupEntry } from '../state/decision.ts';
 import { effectiveTopology, hasPatterns } from './resolve-topology.ts';
 import { requiredTopics } from './topology.ts';
 

@@ -1,3 +1,4 @@
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import { loadRe2 } from '../../workers/regex/re2.ts';
 import { HttpError } from './http-error.ts';
 
@@ -24,7 +25,7 @@ export async function compilePattern(pattern: string | null): Promise<(text: str
     const compiled = new RE2(pattern, 'u');
     return (text) => compiled.test(text);
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = errorMessage(cause);
     throw new HttpError(400, `Cannot use the pattern "${pattern}": ${reason}`, { cause });
   }
 }

@@ -4,6 +4,7 @@ import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { AssignorPort, Log } from '../../actors/ports.ts';
 import { Router } from '../../actors/router.ts';
 import { ShardRegistry } from '../../actors/shard-registry.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
 import { AssignorPool } from '../../workers/pool.ts';
 import { PatternPool } from '../../workers/regex/pattern-pool.ts';
@@ -317,7 +318,7 @@ async function startAdmin(
 /** Whoever installed without RE2 hears of it before an application does. */
 function warnWithoutRe2(log: Log): void {
   loadRe2().catch((cause: unknown) => {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = errorMessage(cause);
     log.warn({ reason }, 'Source topic patterns will be refused: the package re2 is not installed');
   });
 }

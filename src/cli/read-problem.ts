@@ -1,5 +1,6 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { HostPort } from '../config/host-port.ts';
 import type { ProblemFile } from '../problem/problem-file.ts';
 import {
@@ -102,5 +103,5 @@ async function askFor({ group, admin }: { group: string; admin: HostPort }): Pro
 }
 
 function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return errorMessage(error);
 }

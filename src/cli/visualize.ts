@@ -1,5 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { type Chart, charts } from '../../machines/charts/index.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import { type ChartModel, readChartModel } from '../charts/chart-model.ts';
 import { type ChartFormat, renderChart } from '../charts/render-chart.ts';
 import type { HostPort } from '../config/host-port.ts';
@@ -37,9 +38,7 @@ export async function visualize(
   try {
     writeFileSync(out, text);
   } catch (error) {
-    throw new CommandError(
-      `Cannot write ${out}: ${error instanceof Error ? error.message : error}`,
-    );
+    throw new CommandError(`Cannot write ${out}: ${errorMessage(error)}`);
   }
   io.err(`${chart.title}: ${out}\n`);
 }

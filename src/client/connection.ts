@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import { VERSION } from '../lib/version.ts';
 import {
   type ApiName,
@@ -85,7 +86,7 @@ export class ClientConnection {
       return connection;
     } catch (cause) {
       connection.close();
-      const reason = cause instanceof Error ? cause.message : String(cause);
+      const reason = errorMessage(cause);
       const message = `Cannot speak to ${title(address)} as to a Kafka broker: ${reason}`;
       throw new ClientError('protocol', message, { cause });
     }
@@ -182,7 +183,7 @@ export class ClientConnection {
         next.settle(frame);
       }
     } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
+      const reason = errorMessage(cause);
       this.#end('protocol', `sent what is no answer: ${reason}`, cause);
     }
   }
@@ -195,7 +196,7 @@ export class ClientConnection {
       const { bodyOffset } = decodeResponseHeader(frame, apis[name].key, answered);
       return decodeResponse(name, answered, new Reader(frame, bodyOffset));
     } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
+      const reason = errorMessage(cause);
       const message = `Cannot read the answer to ${name} from ${title(this.address)}: ${reason}`;
       throw new ClientError('protocol', message, { cause });
     }

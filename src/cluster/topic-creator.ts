@@ -1,4 +1,5 @@
 import type { Clock, Log, TopicCreatorPort } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import { truncateList } from '../../machines/lib/truncate-list.ts';
 import type { CreatableTopic } from '../../machines/model/topology.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
@@ -99,7 +100,7 @@ export class TopicCreator implements TopicCreatorPort {
       }
       return texts;
     } catch (thrown) {
-      const text = shorten(thrown instanceof Error ? thrown.message : String(thrown));
+      const text = shorten(errorMessage(thrown));
       return new Map(topics.map(({ name }) => [name, text]));
     }
   }

@@ -1,4 +1,5 @@
 import type { PatternsPort, TopicList, TopicsPort } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { PatternSearch } from '../../machines/model/patterns.ts';
 import type { PatternOutcome } from '../../workers/regex/pattern-thread.ts';
 
@@ -44,7 +45,7 @@ export class TopicPatterns implements PatternsPort {
       // A topic that nobody could look at would be taken for missing, and cost the group its tasks.
       return { kind: 'failed', reason: 'Not all topics that match could be looked at' };
     } catch (cause) {
-      return { kind: 'failed', reason: cause instanceof Error ? cause.message : String(cause) };
+      return { kind: 'failed', reason: errorMessage(cause) };
     }
   }
 

@@ -1,4 +1,5 @@
 import type { Clock, Log, TopicList, TopicsPort } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { TopicMetadata, TopicsView } from '../../machines/model/topics.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { UpstreamNames } from './upstream-names.ts';
@@ -254,7 +255,7 @@ export class UpstreamTopics implements TopicsPort {
   }
 
   private logFailure(error: unknown): void {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = errorMessage(error);
     this.parts.log.debug({ reason }, 'Topics upstream could not be looked at');
   }
 }

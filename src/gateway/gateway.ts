@@ -1,5 +1,6 @@
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { Clock, GroupWatcher, Log, TopicCreatorPort, TopicsPort } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import { effectiveTopology } from '../../machines/topology/resolve-topology.ts';
 import { requiredTopics } from '../../machines/topology/topology.ts';
@@ -12,7 +13,7 @@ import type { Address } from '../upstream/connection.ts';
 import { upstreamTopicCreator } from '../upstream/create-topics.ts';
 import { allTopicsFetcher, topicFetcher } from '../upstream/fetch-metadata.ts';
 import { UpstreamPool } from '../upstream/pool.ts';
-import { reasonOf, UpstreamError } from '../upstream/upstream-error.ts';
+import { UpstreamError } from '../upstream/upstream-error.ts';
 import { apis } from '../wire/apis.ts';
 import { GatewayAbilities } from './api-versions.ts';
 import { ConfigSplits } from './handlers/config-splits.ts';
@@ -175,7 +176,7 @@ export function createGateway(parts: GatewayDependencies): Gateway {
       if (!isReachable) log.info({ brokers: clusterMap.aliveIds }, 'Upstream is reachable');
       isReachable = true;
     } catch (error) {
-      if (isReachable) log.warn({ reason: reasonOf(error) }, 'Upstream cannot be reached');
+      if (isReachable) log.warn({ reason: errorMessage(error) }, 'Upstream cannot be reached');
       isReachable = false;
       throw error;
     }

@@ -1,3 +1,4 @@
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { Outcome, OverrideStore } from './ports.ts';
 
 /** One change of a resource's kept values. */
@@ -19,7 +20,7 @@ export async function alterOverrides(
     const refusal = await overrides.alter(kind, name, changes, { judge, validateOnly });
     return refusal ?? { error: 'NONE', message: null };
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = errorMessage(error);
     return { error: 'UNKNOWN_SERVER_ERROR', message: `Cannot keep configs: ${reason}` };
   }
 }

@@ -1,3 +1,4 @@
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { ApiName, RequestOf, ResponseInput } from '../wire/apis.ts';
 import { apis, decodeRequest } from '../wire/apis.ts';
 import { errorsIn } from '../wire/errors-in.ts';
@@ -21,7 +22,7 @@ export function decodeBody<N extends ApiName>(name: N, incoming: IncomingRequest
     const reader = new Reader(incoming.frame, incoming.bodyOffset);
     return decodeRequest(name, incoming.apiVersion, reader);
   } catch (error) {
-    throw new MalformedRequest(error instanceof Error ? error.message : String(error));
+    throw new MalformedRequest(errorMessage(error));
   }
 }
 

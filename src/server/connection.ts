@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Clock, Log } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import { ANONYMOUS } from '../security/authorize.ts';
 import { FrameSplitter } from '../wire/frame.ts';
 import { clientHost } from './client-host.ts';
@@ -211,7 +212,7 @@ export class Connection implements ClientConnection {
     try {
       frames = this.splitter.push(chunk);
     } catch (error) {
-      this.fault(error instanceof Error ? error.message : String(error));
+      this.fault(errorMessage(error));
       return;
     }
     if (this.splitter.isBetweenFrames) this.frameBeganMs = undefined;

@@ -1,3 +1,4 @@
+import { errorMessage } from '../../machines/lib/error-message.ts';
 /** What is wrong with the store: `locked`, `wrongShardCount`, `wrongMode`, `wrongCluster`, `newerFormat` and `foreign` end the start. */
 export type StoreFault =
   | 'locked'
@@ -24,6 +25,6 @@ export class StoreError extends Error {
 
 /** The text of whatever was thrown, on one line. */
 export function reasonOf(thrown: unknown): string {
-  const text = thrown instanceof Error ? thrown.message : String(thrown);
+  const text = errorMessage(thrown);
   return text.replaceAll(/\s*\n\s*/g, ' ');
 }

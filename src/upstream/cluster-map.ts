@@ -1,6 +1,7 @@
 import type { Log } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { Address } from './connection.ts';
-import { reasonOf, UpstreamError } from './upstream-error.ts';
+import { UpstreamError } from './upstream-error.ts';
 
 /** A broker as upstream tells of it. */
 export type UpstreamNode = Address & { readonly nodeId: number; readonly rack: string | null };
@@ -169,7 +170,7 @@ export class ClusterMap {
   private async openNow(nodeId: number): Promise<Address> {
     await this.load();
     const address = await this.listen(nodeId).catch((error: unknown) => {
-      const text = `Cannot open an address for upstream broker ${nodeId}: ${reasonOf(error)}`;
+      const text = `Cannot open an address for upstream broker ${nodeId}: ${errorMessage(error)}`;
       this.parts.log.error({ nodeId }, text);
       throw new UpstreamError('refused', text, { cause: error });
     });
@@ -190,7 +191,10 @@ export class ClusterMap {
     const address = await openListener({ nodeId, host: undefined, port }).catch(
       async (error: unknown) => {
         if (bootstrapPort !== 0 || port === 0) throw error;
-        log.warn({ nodeId, port, reason: reasonOf(error) }, 'Kept port is taken, another is used');
+        log.warn(
+          { nodeId, port, reason: errorMessage(error) },
+          'Kept port is taken, another is used',
+        );
         return openListener({ nodeId, host: undefined, port: 0 });
       },
     );

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import type { Clock } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../wire/apis.ts';
 import { apis, decodeResponse } from '../wire/apis.ts';
 import { FrameSplitter } from '../wire/frame.ts';
@@ -9,7 +10,7 @@ import { Reader } from '../wire/reader.ts';
 import type { BrokerVersions } from './broker-versions.ts';
 import { brokerVersions, highestCommon, NO_VERSIONS } from './broker-versions.ts';
 import { decodeResponseFrame } from './decode-response.ts';
-import { reasonOf, UpstreamError } from './upstream-error.ts';
+import { UpstreamError } from './upstream-error.ts';
 
 export type Address = { readonly host: string; readonly port: number };
 
@@ -107,7 +108,7 @@ export class UpstreamConnection {
       connection.known = await connection.negotiate();
       return connection;
     } catch (error) {
-      const reason = reasonOf(error);
+      const reason = errorMessage(error);
       connection.destroy('unreachable', `Cannot speak to ${connection.title}: ${reason}`);
       throw new UpstreamError('unreachable', `Cannot speak to ${connection.title}: ${reason}`, {
         cause: error,
@@ -278,7 +279,7 @@ export class UpstreamConnection {
     try {
       for (const frame of this.splitter.push(chunk)) this.answer(frame);
     } catch (error) {
-      const reason = reasonOf(error);
+      const reason = errorMessage(error);
       this.destroy('lost', `Bad frame from upstream ${this.title}: ${reason}`, error);
     }
   }

@@ -1,8 +1,9 @@
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { ApiName, ResponseOf } from '../wire/apis.ts';
 import { apis, decodeResponse } from '../wire/apis.ts';
 import { decodeResponseHeader } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
-import { reasonOf, UpstreamError } from './upstream-error.ts';
+import { UpstreamError } from './upstream-error.ts';
 
 /**
  * Reads a whole answer.
@@ -20,7 +21,7 @@ export function decodeResponseFrame<N extends ApiName>(
     const body = decodeResponse(name, version, new Reader(answer, bodyOffset));
     return { correlationId, body };
   } catch (error) {
-    const text = `Cannot read the answer to ${name} ${version}: ${reasonOf(error)}`;
+    const text = `Cannot read the answer to ${name} ${version}: ${errorMessage(error)}`;
     throw new UpstreamError('refused', text, { cause: error });
   }
 }

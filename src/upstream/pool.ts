@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { Clock, Log } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import { VERSION } from '../lib/version.ts';
 import type { ResponseOf } from '../wire/apis.ts';
 import type { BrokerVersions } from './broker-versions.ts';
@@ -7,7 +8,7 @@ import { highestCommon } from './broker-versions.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import type { Address, ConnectionOptions, Software } from './connection.ts';
 import { UpstreamConnection } from './connection.ts';
-import { reasonOf, UpstreamError } from './upstream-error.ts';
+import { UpstreamError } from './upstream-error.ts';
 
 export type PoolDependencies = {
   readonly bootstrap: readonly Address[];
@@ -215,7 +216,7 @@ export class UpstreamPool {
         last = error;
       }
     }
-    const text = `No broker upstream can be reached: ${reasonOf(last)}`;
+    const text = `No broker upstream can be reached: ${errorMessage(last)}`;
     throw new UpstreamError('unreachable', text, { cause: last });
   }
 
@@ -261,9 +262,9 @@ export class UpstreamPool {
       const backOffMs = Math.min(BACK_OFF_FIRST_MS * 2 ** place.failures, BACK_OFF_MAX_MS);
       place.failures = Math.min(place.failures + 1, 16);
       place.retryAtMs = this.parts.clock.monotonicMs() + backOffMs;
-      place.lastError = new UpstreamError('unreachable', reasonOf(error), { cause: error });
+      place.lastError = new UpstreamError('unreachable', errorMessage(error), { cause: error });
       this.parts.log.debug(
-        { ...address, reason: reasonOf(error), backOffMs },
+        { ...address, reason: errorMessage(error), backOffMs },
         'Upstream not reached',
       );
       throw place.lastError;

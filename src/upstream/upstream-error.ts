@@ -16,11 +16,6 @@ export class UpstreamError extends Error {
   }
 }
 
-/** The text of anything thrown, for a log line. */
-export function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
 /**
  * For a `catch`: undefined when nothing was sent, so that an answer may say that upstream is away; throws what else
  * went wrong.

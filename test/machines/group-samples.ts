@@ -1,11 +1,11 @@
 import { emptyGroupEntry } from '../../machines/model/empty.ts';
+import type { GroupEntry } from '../../machines/model/group.ts';
 import type { CurrentAssignment, MemberMetadata } from '../../machines/model/member.ts';
 import type { CoordinatorSettings } from '../../machines/model/settings.ts';
 import { NO_HELD_TASKS, NO_TASKS_BY_ROLE, type TasksByRole } from '../../machines/model/tasks.ts';
 import { UNKNOWN_TOPIC } from '../../machines/model/topics.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import { apply } from '../../machines/state/apply.ts';
-import type { GroupEntry } from '../../machines/state/decision.ts';
 import type { GroupRecord, OffsetCommitRecord } from '../../machines/state/records.ts';
 import { STATELESS } from '../support/machines/topology-samples.ts';
 

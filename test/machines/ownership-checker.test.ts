@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { heartbeatErrorResponse } from '../../machines/heartbeat/response.ts';
 import type { HeartbeatResponse } from '../../machines/state/commands.ts';
+import { heartbeatErrorResponse } from '../../machines/state/commands.ts';
 import { GroupFixture } from '../support/machines/group-fixture.ts';
 import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
 import { OwnershipChecker } from '../support/machines/ownership-checker.ts';

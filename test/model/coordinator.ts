@@ -1,6 +1,6 @@
-import { heartbeatErrorResponse } from '../../machines/heartbeat/response.ts';
 import { emptyGroupEntry, newTransientState } from '../../machines/model/empty.ts';
 import { ApiError } from '../../machines/model/errors.ts';
+import type { GroupEntry } from '../../machines/model/group.ts';
 import { resolveBehaviour } from '../../machines/model/profile.ts';
 import type { TopicsView } from '../../machines/model/topics.ts';
 import { apply } from '../../machines/state/apply.ts';
@@ -9,12 +9,12 @@ import type {
   HeartbeatRequest,
   HeartbeatResponse,
 } from '../../machines/state/commands.ts';
+import { heartbeatErrorResponse } from '../../machines/state/commands.ts';
 import type {
   DecisionContext,
   DeferredHeartbeat,
   Effect,
   GroupDecision,
-  GroupEntry,
   RunOutcome,
 } from '../../machines/state/decision.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';

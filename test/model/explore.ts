@@ -1,3 +1,4 @@
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import { brokenRest, FAIR_MOVES_MAX, FairSchedule, type Violation } from './fair-schedule.ts';
 import { fingerprint } from './fingerprint.ts';
 import { brokenLaw, brokenStepLaw } from './laws.ts';
@@ -137,7 +138,7 @@ class Explorer {
       if (broken === undefined) return played.world;
       this.#violation = { broken, path: [...this.#pathTo(index), move] };
     } catch (cause) {
-      const broken = cause instanceof Error ? cause.message : String(cause);
+      const broken = errorMessage(cause);
       this.#violation = { broken, path: [...this.#pathTo(index), move] };
     }
     return undefined;

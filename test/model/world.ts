@@ -1,13 +1,10 @@
 import type { GroupResult } from '../../machines/model/assignment.ts';
 import { emptyGroupEntry } from '../../machines/model/empty.ts';
+import type { GroupEntry } from '../../machines/model/group.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
-import type {
-  AssignmentRun,
-  DeferredHeartbeat,
-  GroupEntry,
-} from '../../machines/state/decision.ts';
+import type { AssignmentRun, DeferredHeartbeat } from '../../machines/state/decision.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
 import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import type { Setup } from './setup.ts';

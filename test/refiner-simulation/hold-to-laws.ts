@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'chai';
 import { INITIAL_MEMBER_TRANSIENT } from '../../machines/model/empty.ts';
+import type { GroupEntry } from '../../machines/model/group.ts';
 import type { RefinerMember } from '../../machines/model/movement-index.ts';
 import { UNREFINED } from '../../machines/model/refinement.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { DerivedRefinement } from '../../machines/model/transient-state.ts';
-import type { GroupEntry } from '../../machines/state/decision.ts';
 import type { RefinerInput } from '../../machines/warmup/refine.ts';
 import { plain, refineSoundly } from '../support/warmup/refiner.ts';
 import { checkRefinement } from '../support/warmup/refiner-invariants.ts';

@@ -1,7 +1,7 @@
+import type { GroupEntry } from '../../machines/model/group.ts';
 import { sameTasksByRole } from '../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
-import type { GroupEntry } from '../../machines/state/decision.ts';
 import { stickyAssignor } from '../support/assignors/sticky-assignor.ts';
 import { InMemoryCoordinator, type Outcome } from '../support/machines/in-memory-coordinator.ts';
 import { info, subtopology, topology } from '../support/machines/topology-samples.ts';

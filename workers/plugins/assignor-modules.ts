@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs';
 import type { Log } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 import type { Placement } from '../validation/placement.ts';
 import { ModuleConduct, ModuleFault } from './circuit-breaker.ts';
@@ -164,7 +165,7 @@ class OwnAssignor {
       await this.#process.load();
       return undefined;
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = errorMessage(error);
       return `Cannot use assignor module "${this.#name}" (${this.#file}): ${reason}`;
     }
   }

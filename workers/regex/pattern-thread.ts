@@ -1,3 +1,4 @@
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import { loadRe2, type Re2 } from './re2.ts';
 
 /** What the thread is given. */
@@ -46,7 +47,7 @@ export default async function matchPatterns(job: PatternJob): Promise<PatternOut
     try {
       sets.push(compile(re2, [pattern]));
     } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
+      const reason = errorMessage(cause);
       return { status: 'invalid', pattern, reason };
     }
     if (performance.now() > untilMs) return { status: 'slow' };

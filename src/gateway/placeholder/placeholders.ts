@@ -1,7 +1,8 @@
 import type { Clock, GroupWatcher, Log } from '../../../actors/ports.ts';
+import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import type { UpstreamPool } from '../../upstream/pool.ts';
-import { reasonOf, UpstreamError } from '../../upstream/upstream-error.ts';
+import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { JoinOutcome } from './joins.ts';
 import { MOVED, ShadowJoins } from './joins.ts';
@@ -292,7 +293,7 @@ export class Placeholders implements GroupWatcher {
       const connection = await pool.node(await pool.coordinatorId(groupId));
       return await beatShadowGroup(connection, groupId, identity);
     } catch (error) {
-      log.debug({ groupId, reason: reasonOf(error) }, 'Placeholder could not beat');
+      log.debug({ groupId, reason: errorMessage(error) }, 'Placeholder could not beat');
       return undefined;
     }
   }
@@ -328,7 +329,7 @@ export class Placeholders implements GroupWatcher {
     });
     left.catch((error: unknown) => {
       // The sweep comes by again.
-      const reason = reasonOf(error);
+      const reason = errorMessage(error);
       this.parts.log.debug({ groupId, reason }, 'Placeholder could not leave');
     });
   }

@@ -1,9 +1,9 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
+import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts';
 import type { BrokerVersions } from '../../upstream/broker-versions.ts';
 import type { UpstreamConnection } from '../../upstream/connection.ts';
 import type { UpstreamPool } from '../../upstream/pool.ts';
-import { reasonOf } from '../../upstream/upstream-error.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 
 export type ClientLinkDependencies = {
@@ -151,7 +151,7 @@ export class ClientLink {
   logFailure(request: IncomingRequest, error: unknown): void {
     const { apiKey, connection } = request;
     const { nodeId } = connection.listener;
-    const fields = { apiKey, connection: connection.id, nodeId, reason: reasonOf(error) };
+    const fields = { apiKey, connection: connection.id, nodeId, reason: errorMessage(error) };
     this.log.debug(fields, 'Request was not answered upstream');
   }
 }

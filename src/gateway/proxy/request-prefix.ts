@@ -1,6 +1,6 @@
+import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { IncomingRequest } from '../../server/dispatch.ts';
 import { MalformedRequest } from '../../server/dispatch.ts';
-import { reasonOf } from '../../upstream/upstream-error.ts';
 import { Reader } from '../../wire/reader.ts';
 
 /**
@@ -12,6 +12,6 @@ export function readPrefix<T>(incoming: IncomingRequest, read: (reader: Reader) 
   try {
     return read(new Reader(incoming.frame, incoming.bodyOffset));
   } catch (error) {
-    throw new MalformedRequest(reasonOf(error));
+    throw new MalformedRequest(errorMessage(error));
   }
 }

@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { decideDelete } from '../../../machines/admin/delete.ts';
 import { emptyGroupEntry } from '../../../machines/model/empty.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
+import type { GroupEntry } from '../../../machines/model/group.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupEntry } from '../../../machines/state/decision.ts';
 import { GROUP, groupRecords, offsetRecord, offsetTombstone, slotOf } from '../group-samples.ts';
 
 function apiErrorOf(slot: GroupEntry | undefined) {

@@ -7,10 +7,10 @@ import {
 } from '../../../machines/admin/describe.ts';
 import { PersistentMap } from '../../../machines/lib/persistent-map.ts';
 import { INITIAL_MEMBER_TRANSIENT } from '../../../machines/model/empty.ts';
+import type { GroupEntry } from '../../../machines/model/group.ts';
 import { type Behaviour, resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { TopicsView } from '../../../machines/model/topics.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
-import type { GroupEntry } from '../../../machines/state/decision.ts';
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
 import {
   info,

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { decideCommit } from '../../../machines/admin/offsets.ts';
+import type { GroupEntry } from '../../../machines/model/group.ts';
 import { UNKNOWN_TOPIC } from '../../../machines/model/topics.ts';
 import type { CommitRequest } from '../../../machines/state/commands.ts';
-import type { GroupEntry } from '../../../machines/state/decision.ts';
 import { decodeRecord, encodeRecord } from '../../../src/wire/records/group-record.ts';
 import { topicIdOf } from '../../support/machines/topology-samples.ts';
 import { GROUP, groupRecords, offsetRecord, slotOf } from '../group-samples.ts';

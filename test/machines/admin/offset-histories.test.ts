@@ -9,9 +9,10 @@ import {
 } from '../../../machines/admin/offsets.ts';
 import { emptyGroupEntry } from '../../../machines/model/empty.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
+import type { GroupEntry } from '../../../machines/model/group.ts';
 import { UNKNOWN_TOPIC } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupDecision, GroupEntry } from '../../../machines/state/decision.ts';
+import type { GroupDecision } from '../../../machines/state/decision.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { topicIdOf, topicsOf } from '../../support/machines/topology-samples.ts';
 import { compacted } from '../../support/store/group-records.ts';

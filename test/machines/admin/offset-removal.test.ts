@@ -5,9 +5,9 @@ import {
   decideTopicsDeleted,
   validateOffsetDelete,
 } from '../../../machines/admin/offsets.ts';
+import type { GroupEntry } from '../../../machines/model/group.ts';
 import { UNKNOWN_TOPIC } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupEntry } from '../../../machines/state/decision.ts';
 import { REPARTITIONED, topicIdOf } from '../../support/machines/topology-samples.ts';
 import {
   COORDINATOR,

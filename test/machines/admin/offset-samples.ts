@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { decideCommit, validateCommit } from '../../../machines/admin/offsets.ts';
 import type { ErrorName } from '../../../machines/model/errors.ts';
+import type { GroupEntry } from '../../../machines/model/group.ts';
 import { UNKNOWN_TOPIC } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import type { CommitRequest } from '../../../machines/state/commands.ts';
-import type { GroupEntry } from '../../../machines/state/decision.ts';
 import { REPARTITIONED, topicsOf } from '../../support/machines/topology-samples.ts';
 import { COORDINATOR, GROUP, groupRecords, offsetRecord, slotOf } from '../group-samples.ts';
 

@@ -1,7 +1,7 @@
 import { charts } from '../../../machines/charts/index.ts';
 import { emptyGroupEntry } from '../../../machines/model/empty.ts';
+import type { GroupEntry } from '../../../machines/model/group.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupEntry } from '../../../machines/state/decision.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { inKeyOrder } from '../../model/coordinator.ts';
 import type { Move, Played } from '../../model/moves.ts';

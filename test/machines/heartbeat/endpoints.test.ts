@@ -2,11 +2,11 @@ import { expect } from 'chai';
 import { endpointMap } from '../../../machines/heartbeat/endpoints.ts';
 import { newMember } from '../../../machines/model/empty.ts';
 import { invariant } from '../../../machines/model/errors.ts';
+import type { GroupEntry } from '../../../machines/model/group.ts';
 import { type Behaviour, resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { TopicsView } from '../../../machines/model/topics.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupEntry } from '../../../machines/state/decision.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
 import {

@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import { decideConvertToClassic } from '../../../machines/migration/convert-to-classic.ts';
 import { emptyGroupEntry } from '../../../machines/model/empty.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
+import type { GroupEntry } from '../../../machines/model/group.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupEntry } from '../../../machines/state/decision.ts';
 import { GROUP, groupRecords, offsetRecord, slotOf } from '../group-samples.ts';
 
 function errorOf(slot: GroupEntry | undefined): string | undefined {

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { emptyGroupEntry, newGroup } from '../../../machines/model/empty.ts';
+import type { GroupEntry } from '../../../machines/model/group.ts';
 import type { CurrentAssignment, MemberMetadata } from '../../../machines/model/member.ts';
 import type { TasksByRole } from '../../../machines/model/tasks.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupEntry } from '../../../machines/state/decision.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { groupTombstones } from '../../../machines/state/tombstones.ts';
 import { topologyOf } from '../../support/machines/group-fixture.ts';

@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import { decideHeartbeat } from '../../../machines/heartbeat/heartbeat.ts';
 import { decideLoaded } from '../../../machines/heartbeat/loaded.ts';
-import { heartbeatErrorResponse } from '../../../machines/heartbeat/response.ts';
 import { decideDeferralExpired, decideRunFinished } from '../../../machines/heartbeat/target.ts';
 import {
   decideInitialDelayExpired,
@@ -11,6 +10,7 @@ import {
 import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
 import { emptyGroupEntry, newTransientState } from '../../../machines/model/empty.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
+import type { GroupEntry } from '../../../machines/model/group.ts';
 import type { PatternSearch } from '../../../machines/model/patterns.ts';
 import type { Behaviour } from '../../../machines/model/profile.ts';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
@@ -22,13 +22,13 @@ import type {
   HeartbeatRequest,
   HeartbeatResponse,
 } from '../../../machines/state/commands.ts';
+import { heartbeatErrorResponse } from '../../../machines/state/commands.ts';
 import type {
   AssignmentRun,
   DecisionContext,
   DeferredHeartbeat,
   Effect,
   GroupDecision,
-  GroupEntry,
 } from '../../../machines/state/decision.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { decideSearch, decideSearchFinished } from '../../../machines/topology/patterns.ts';

@@ -1,9 +1,8 @@
 import { expect } from 'chai';
 import type { RecordBatch } from '../../../actors/ports.ts';
 import { emptyGroupEntry } from '../../../machines/model/empty.ts';
-import type { Group } from '../../../machines/model/group.ts';
+import type { Group, GroupEntry } from '../../../machines/model/group.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type { GroupEntry } from '../../../machines/state/decision.ts';
 
 /**
  * Folds a log append by append, and sees to it that within the life of a group no epoch ever falls.
