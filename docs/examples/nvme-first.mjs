@@ -1,20 +1,21 @@
-// An assignor of one's own, in full: docs/own-assignor.md tells how to use it.
+// A complete custom assignor. See docs/custom-assignors.md for how to register it.
 
 /** @import { Assignor, Member, Task } from 'headgate/assignor' */
 
 /**
- * Tasks with state go to members whose client tag `disk` is `nvme`, as long as there are any. Beyond that a task goes to a member
- * that is not full, rather to one that has it already, then to one whose copy is caught up, then to the one with the least to do.
- * Standbys stay where they are before others are placed: a member that comes gets those that its elders have too many of.
- * It looks at every member for every task: enough for some hundreds of each.
+ * Places stateful tasks on members with the client tag `disk=nvme`, if there are any.
+ *
+ * Ties go to a member below its quota, then to the current owner, then to a member with a caught-up
+ * replica, then to the least loaded member. Existing standbys are kept, up to the quota, before new
+ * ones are placed. The cost is O(tasks * members), which suits a few hundred of each.
  *
  * @type {Assignor}
  */
 export default function nvmeFirst({ tasks, members, standbysPerTask }) {
-  const withState = tasks.filter((task) => task.stateful);
-  const share = {
+  const statefulTasks = tasks.filter((task) => task.stateful);
+  const quota = {
     active: Math.ceil(tasks.length / members.length),
-    standby: Math.ceil((withState.length * standbysPerTask) / members.length),
+    standby: Math.ceil((statefulTasks.length * standbysPerTask) / members.length),
   };
   /** @type {Map<string, { active: string[], standby: string[] }>} */
   const assignment = new Map(
@@ -23,52 +24,52 @@ export default function nvmeFirst({ tasks, members, standbysPerTask }) {
   /** @type {Map<string, Set<string>>} */
   const processesOf = new Map(tasks.map(({ taskId }) => [taskId, new Set()]));
 
-  /** What counts when a member is chosen, the most important first; the smallest wins. */
+  /** Returns a member's sort key for a task, most significant criterion first. Lower is better. */
   const ranks = (
     /** @type {Task} */ task,
     /** @type {'active' | 'standby'} */ role,
     /** @type {Member} */ member,
   ) => {
-    const given = assignment.get(member.memberId) ?? { active: [], standby: [] };
-    const copy = task.copies.find(({ memberId }) => memberId === member.memberId);
+    const assigned = assignment.get(member.memberId) ?? { active: [], standby: [] };
+    const replica = task.copies.find(({ memberId }) => memberId === member.memberId);
     return [
       task.stateful && member.clientTags.disk !== 'nvme' ? 1 : 0,
-      given[role].length >= share[role] ? 1 : 0,
-      task.activeOn === member.memberId ? 0 : copy?.caughtUp ? 1 : copy ? 2 : 3,
-      given.active.length + given.standby.length,
+      assigned[role].length >= quota[role] ? 1 : 0,
+      task.activeOn === member.memberId ? 0 : replica?.caughtUp ? 1 : replica ? 2 : 3,
+      assigned.active.length + assigned.standby.length,
     ];
   };
 
-  /** Chooses a member outside the processes that have the task, if there is one among these. */
+  /** Assigns the task to the best candidate whose process does not already have it, if any. */
   const place = (
     /** @type {Task} */ task,
     /** @type {'active' | 'standby'} */ role,
-    /** @type {(member: Member) => boolean} */ isMeant,
+    /** @type {(member: Member) => boolean} */ isCandidate,
   ) => {
     const processes = processesOf.get(task.taskId);
-    const able = members.filter(
+    const eligible = members.filter(
       (member) =>
-        isMeant(member) &&
+        isCandidate(member) &&
         !processes?.has(member.processId) &&
         (member.takesNewTasks || member[role].includes(task.taskId)),
     );
-    const [first] = able;
+    const [first] = eligible;
     if (first === undefined) return;
     const better = (/** @type {Member} */ a, /** @type {Member} */ b) =>
       compare(ranks(task, role, a), ranks(task, role, b)) <= 0 ? a : b;
-    const best = able.reduce(better, first);
+    const best = eligible.reduce(better, first);
     processes?.add(best.processId);
     assignment.get(best.memberId)?.[role].push(task.taskId);
   };
 
-  // Those with state first: they are the ones that are dear to move.
-  for (const task of withState) place(task, 'active', () => true);
+  // Place stateful tasks first, because they are the most expensive to move.
+  for (const task of statefulTasks) place(task, 'active', () => true);
   for (const task of tasks) if (!task.stateful) place(task, 'active', () => true);
 
-  const isShortOf = (/** @type {Task} */ task) =>
+  const needsStandby = (/** @type {Task} */ task) =>
     (processesOf.get(task.taskId)?.size ?? 0) < 1 + standbysPerTask;
   for (let i = 0; i < standbysPerTask; i++) {
-    for (const task of withState) {
+    for (const task of statefulTasks) {
       place(task, 'standby', (member) => {
         const [slow, full] = ranks(task, 'standby', member);
         return member.standby.includes(task.taskId) && slow === 0 && full === 0;
@@ -76,12 +77,12 @@ export default function nvmeFirst({ tasks, members, standbysPerTask }) {
     }
   }
   for (let i = 0; i < standbysPerTask; i++) {
-    for (const task of withState) if (isShortOf(task)) place(task, 'standby', () => true);
+    for (const task of statefulTasks) if (needsStandby(task)) place(task, 'standby', () => true);
   }
   return assignment;
 }
 
-/** Lists of numbers by their first difference. */
+/** Compares two lists of numbers lexicographically. */
 function compare(/** @type {number[]} */ a, /** @type {number[]} */ b) {
   for (const [i, rank] of a.entries()) if (rank !== b[i]) return rank - (b[i] ?? 0);
   return 0;
