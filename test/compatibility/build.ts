@@ -1,0 +1,94 @@
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { WireClient } from '../support/wire-client.ts';
+
+const PROCESS_TIMEOUT_MS = 300_000;
+const WAIT_TIMEOUT_MS = 30_000;
+
+export type Settings = Readonly<Record<string, string | number>>;
+type LogRecord = { level?: number | string; admin?: string; nodeId?: number; port?: number };
+
+export type Server = {
+  readonly client: WireClient;
+  readonly admin: string;
+  readonly log: readonly LogRecord[];
+  request(path: string): Promise<Response>;
+  get<T = unknown>(path: string): Promise<T>;
+};
+
+/** A built checkout of Headgate, used only through its executable. */
+export class Build {
+  readonly root: string;
+  readonly #main: string;
+
+  constructor(root: string) {
+    this.root = root;
+    this.#main = join(root, 'dist/src/main.js');
+  }
+
+  /** Returns standard output, and rejects on an unexpected exit code. */
+  async run(args: readonly string[], { env = {}, input = '', exitCode = 0 } = {}): Promise<string> {
+    const options = { env, timeout: PROCESS_TIMEOUT_MS };
+    const running = promisify(execFile)(process.execPath, [this.#main, ...args], options);
+    running.child.stdin?.end(input);
+    const { stdout, stderr, code = 0 } = await running.catch((error) => error);
+    if (code !== exitCode) throw new Error(`"${args.join(' ')}" exited with ${code}: ${stderr}`);
+    return stdout;
+  }
+
+  async json<T = unknown>(...args: Parameters<Build['run']>): Promise<T> {
+    return JSON.parse(await this.run(...args));
+  }
+
+  /** Runs `work` against a server on free ports, then shuts the server down cleanly. */
+  async serve<T>(settings: Settings, work: (server: Server) => Promise<T>): Promise<T> {
+    const flags = Object.entries({ port: 0, 'admin.port': 0, ...settings }).map(
+      ([name, value]) => `--set=${name}=${value}`,
+    );
+    const options = { env: {}, timeout: PROCESS_TIMEOUT_MS };
+    const child = spawn(process.execPath, [this.#main, 'serve', ...flags], options);
+    const closed = once(child, 'close');
+    const stdout: string[] = [];
+    const stderr: string[] = [];
+    const log: LogRecord[] = [];
+    createInterface(child.stdout).on('line', (line) => stdout.push(line));
+    createInterface(child.stderr).on('line', (line) => {
+      stderr.push(line);
+      if (line.startsWith('{')) log.push(JSON.parse(line));
+    });
+    let client: WireClient | undefined;
+    try {
+      const port = await waitFor('the "Headgate ready on" line', () => {
+        if (child.exitCode !== null) throw new Error(`The server exited: ${stderr.join('\n')}`);
+        return /^Headgate ready on 127\.0\.0\.1:(\d+)$/m.exec(stdout.join('\n'))?.[1];
+      });
+      const admin = await waitFor('"admin" in the log', () => log.find((r) => r.admin)?.admin);
+      const request = (path: string) => fetch(`http://${admin}${path}`);
+      const get = async <R>(path: string) => (await (await request(path)).json()) as R;
+      client = await WireClient.connect(Number(port));
+      return await work({ client, admin, log, request, get });
+    } finally {
+      client?.destroy();
+      child.kill('SIGTERM');
+      await closed;
+    }
+  }
+}
+
+/** Polls until `read` returns a truthy value. A separate process cannot use a fake clock. */
+export async function waitFor<T>(
+  what: string,
+  read: () => T | Promise<T>,
+): Promise<NonNullable<T>> {
+  const deadline = performance.now() + WAIT_TIMEOUT_MS;
+  while (performance.now() < deadline) {
+    const value = await read();
+    if (value) return value;
+    await sleep(20);
+  }
+  throw new Error(`Timed out waiting for ${what}`);
+}

@@ -1,0 +1,166 @@
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Build } from './build.ts';
+import { withDeployment } from './scenario.ts';
+import { probeGroupCommands, probeServer, probeStore } from './server-probes.ts';
+import { collect, fixture, type Probe, readSnapshot, shapeOf } from './snapshot.ts';
+
+const COMMANDS = [
+  ...['', 'serve', 'config', 'visualize', 'assign', 'demo', 'codec'],
+  ...['list', 'describe', 'members', 'offsets', 'delete', 'config', 'why'].map(
+    (c) => `groups ${c}`,
+  ),
+  ...['assign', 'churn', 'heartbeats', 'refine'].map((name) => `bench ${name}`),
+];
+const BENCHMARKS = [
+  'churn --groups 1 --members 2 --tasks 10 --bystanders 10 --rate 50 --seconds 1 --rounds 1',
+  'heartbeats --members 20 --group-size 10 --beats 2000',
+  'refine --seconds 0',
+];
+/** Values that the scenario does not produce. They are only checked to exist as string literals. */
+const RARE_ENUMS = [
+  ...['rebalance timed out', 'initial delay over', 'classic join', 'expired'],
+  ...['offset commit', 'offset delete', 'topics changed', 'topics deleted', 'topics searched'],
+  ...['load', 'threw', 'timeout', 'ended', 'memory', 'broken', 'busy', 'resting', 'missing'],
+  ...['ownerGone', 'INCORRECTLY_PARTITIONED_TOPICS', 'MISSING_INTERNAL_TOPICS'],
+];
+
+/** The probes of `npm test`, by snapshot name. */
+export const FAST_PROBES: Record<string, Probe> = {
+  'standalone-data': (build) => probeStore(build, 'standalone'),
+  'gateway-data': (build) => probeStore(build, 'gateway'),
+  'standalone-server': (build) => probeServer(build, 'standalone'),
+  'group-commands': probeGroupCommands,
+
+  'problem-file': (build) =>
+    withDeployment('standalone', async (_, copy) => {
+      const flags = ['--assignor', 'sticky', '--assignor', 'balanced', '--write', copy, '--json'];
+      const result = await build.json([
+        'assign',
+        '--problem',
+        fixture('saved-problem.jsonl'),
+        ...flags,
+      ]);
+      return { result, rewritten: JSON.parse(await readFile(copy, 'utf8')) };
+    }),
+
+  settings: (build) =>
+    collect(['kip', 'kafka'], (profile) =>
+      readSettings(build, [`--set=protocol.profile=${profile}`]),
+    ),
+
+  async environment(build) {
+    const recorded: Record<string, { value: string | null }> = readSnapshot('settings').kip.values;
+    const variables = Object.entries(recorded).map(([name, { value }]) => [
+      `HEADGATE_${name.toUpperCase().replaceAll('.', '_')}`,
+      value ?? '',
+    ]);
+    const env = Object.fromEntries(variables);
+    const rows = await build.json<Setting[]>(['config', '--json'], { env });
+    return Object.fromEntries(rows.map(({ name, source }) => [name, source]));
+  },
+
+  async manifest(build) {
+    const { name, bin, exports } = JSON.parse(
+      await readFile(join(build.root, 'package.json'), 'utf8'),
+    );
+    return { name, bin, exports };
+  },
+};
+
+/** The probes that start many processes or run benchmarks. */
+export const SLOW_PROBES: Record<string, Probe> = {
+  'gateway-server': (build) => probeServer(build, 'gateway'),
+
+  flags: (build) =>
+    collect(COMMANDS, async (command) => {
+      const help = await build.run(`${command} --help`.trim().split(' '));
+      // An unknown command prints its parent's help, so check which command is described.
+      const exists = help.includes(`headgate ${command}`);
+      const options = help.match(/^ {2}(-\w, )?--[\w-]+/gm) ?? [];
+      return { exists, flags: new Set(options.flatMap((option) => option.trim().split(', '))) };
+    }),
+
+  charts: (build) =>
+    collect(['group', 'member', 'shard', 'description'], async (name) => {
+      const chart = await build.json<{ states: { name: string }[] }>([
+        'visualize',
+        name,
+        '--format=json',
+      ]);
+      return { shape: shapeOf(chart), states: new Set(chart.states.map((state) => state.name)) };
+    }),
+
+  'chart-formats': (build) =>
+    collect(
+      ['svg', 'dot', 'mermaid'],
+      async (format) =>
+        /<svg|digraph|stateDiagram/.exec(await build.run(['visualize', '--format', format]))?.[0],
+    ),
+
+  'codec-keys': async (build) =>
+    new Set((await build.json<number[]>(['codec', '--keys'])).map(String)),
+
+  async assignments(build) {
+    const input = await readFile(fixture('reason-problems.jsonl'), 'utf8');
+    const results = [];
+    for (const problem of input.trim().split('\n')) {
+      results.push(await build.json(['assign', '--problem=-', '--json'], { input: problem }));
+    }
+    const once = parseLines(await build.run(['assign', '--cells', '--once'], { input }));
+    return {
+      results,
+      cells: shapeOf(...once),
+      assignments: once.map(({ assignment = null }) => assignment),
+    };
+  },
+
+  async 'bench-assign'(build) {
+    const args = 'bench assign --grid small --rounds 1 --warm 0 --measure 0 --json'.split(' ');
+    const report = await build.json<{ rows: { cell: string; checkValue: string }[] }>(args);
+    const checkValues = Object.fromEntries(report.rows.map((row) => [row.cell, row.checkValue]));
+    return { keys: keysOf(report), checkValues };
+  },
+
+  benchmarks: (build) =>
+    collect(BENCHMARKS, async (command) =>
+      keysOf(parseLines(await build.run(`bench ${command} --json`.split(' ')))),
+    ),
+
+  async 'rare-enums'(build) {
+    let code = '';
+    for (const folder of ['actors', 'machines', 'src', 'workers']) {
+      for (const file of await readdir(join(build.root, folder), { recursive: true })) {
+        if (file.endsWith('.ts')) code += await readFile(join(build.root, folder, file), 'utf8');
+      }
+    }
+    return new Set(RARE_ENUMS.filter((value) => code.includes(`'${value}'`)));
+  },
+};
+
+type Setting = {
+  name: string;
+  value: string | null;
+  source: string;
+  type: string;
+  dynamic: boolean;
+};
+
+async function readSettings(build: Build, flags: string[]) {
+  const rows = await build.json<Setting[]>(['config', '--json', ...flags]);
+  const values = Object.fromEntries(rows.map(({ name, value, type }) => [name, { value, type }]));
+  const dynamic = new Set(rows.filter((row) => row.dynamic).map((row) => row.name));
+  return { shape: shapeOf(rows), values, dynamic };
+}
+
+/** Omits value types, because a measurement may be null on some platforms or in a short run. */
+function keysOf(report: unknown): Set<string> {
+  return new Set([...shapeOf(report)].filter((line) => !line.includes(': ')));
+}
+
+function parseLines(output: string) {
+  return output
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+}

@@ -1,0 +1,179 @@
+import { cp, readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ClassicLevel } from 'classic-level';
+import type { Build, Server } from './build.ts';
+import { GROUPS, type Mode, RESOURCE_TYPE, runScenario, withDeployment } from './scenario.ts';
+import { collect, fixture, shapeOf } from './snapshot.ts';
+
+const ROUTES = [
+  '/',
+  '/health/live',
+  '/health/ready',
+  '/status',
+  '/groups',
+  '/groups/unknown/state',
+  '/groups?limit=0',
+  '/groups/not-ready/problem',
+  '/charts/group.json?group=orders',
+];
+const QUERIES = [
+  '/groups?match=ord',
+  '/groups?after=expired&limit=1',
+  '/groups/orders/journal?word=no-such-word',
+  '/groups/orders/journal?match=no-such-text',
+];
+/** The `configSource` values of topic, broker, cluster-wide and group overrides. */
+const OVERRIDE_SOURCES = [1, 2, 3, 8];
+/** The key prefix of Kafka's binary records. All other stored values are JSON. */
+const RECORD_PREFIX = '10';
+
+/** Opens a copy of the recorded store and reads all of its data. */
+export function probeStore(build: Build, mode: Mode) {
+  return withDeployment(mode, async (settings, dataDir) => {
+    await cp(fixture(mode), dataDir, { recursive: true });
+    return build.serve(settings, async (server) => {
+      const { client, get, log } = server;
+      const { clusterId, brokers, topics } = await client.call('Metadata', 12, { topics: null });
+      const common = {
+        clusterId,
+        nodeIds: brokers.map(({ nodeId }) => nodeId),
+        groups: await get('/groups'),
+        states: await collect(GROUPS, (group) => get(`/groups/${group}/state`)),
+        journals: await collect(GROUPS, (group) => get(`/groups/${group}/journal`)),
+        descriptions: await client.call('StreamsGroupDescribe', 0, { groupIds: GROUPS }),
+        groupConfigs: await readOverrides(server, 'group', GROUPS),
+        brokerConfigs: await readOverrides(server, 'broker', ['']),
+      };
+      if (mode === 'gateway') {
+        // If a stored port is in use, the gateway logs that port and listens on another.
+        const warnings = log.filter(({ level }) => level === 'warn' || level === 40);
+        const ports = brokers.map(
+          ({ nodeId, port }) => warnings.find((r) => r.nodeId === nodeId)?.port ?? port,
+        );
+        return { ...common, ports };
+      }
+      const groups = ['orders', 'offsets-only'].map((groupId) => ({ groupId, topics: null }));
+      return {
+        ...common,
+        topics,
+        topicConfigs: await readOverrides(server, 'topic', ['input', 'changelog']),
+        offsets: await client.call('OffsetFetch', 8, { groups }),
+      };
+    });
+  });
+}
+
+/** Runs the scenario on an empty store and observes routes, metrics and the JSON written to disk. */
+export function probeServer(build: Build, mode: Mode) {
+  return withDeployment(mode, async (settings, dataDir) => {
+    const observed = await build.serve(settings, async (server) => {
+      const { client, get, request } = server;
+      const { states, problems } = await runScenario(server, mode);
+      // The unknown group adds a series to the error metric.
+      await client.call('DeleteGroups', 2, { groupsNames: ['expired', 'unknown'] });
+      const metrics = parseMetrics(await (await request('/metrics')).text());
+      if (mode === 'gateway') return { metrics };
+      return {
+        metrics,
+        state: shapeOf(...states),
+        problem: shapeOf(...problems),
+        journal: shapeOf(...(await Promise.all(GROUPS.map((id) => get(`/groups/${id}/journal`))))),
+        queries: await collect(QUERIES, get),
+        routes: await collect(ROUTES, async (path) => {
+          const response = await request(path);
+          return { status: response.status, body: shapeOf(await response.json()) };
+        }),
+        contentTypes: await collect(
+          ['/status', '/metrics', '/charts/group.svg'],
+          async (path) => (await (await request(path)).blob()).type.split(';')[0],
+        ),
+      };
+    });
+    const problemFile = shapeOf(JSON.parse(await readProblemFile(dataDir)));
+    return { ...observed, problemFile, stored: await readStoredShapes(dataDir) };
+  });
+}
+
+/** Runs each `--json` command that needs a server. */
+export function probeGroupCommands(build: Build) {
+  return withDeployment('standalone', (settings) =>
+    build.serve(settings, async (server) => {
+      await runScenario(server, 'standalone');
+      const admin = `--admin=${server.admin}`;
+      const bootstrap = `--bootstrap=127.0.0.1:${server.client.socket.remotePort}`;
+      const run = (target: string, commands: string[], exitCode = 0) =>
+        collect(commands, async (command) =>
+          shapeOf(await build.json([...command.split(' '), target, '--json'], { exitCode })),
+        );
+      return {
+        admin: await run(admin, [
+          'groups describe orders',
+          'groups members orders',
+          'groups why orders',
+          'assign --group orders',
+        ]),
+        bootstrap: await run(bootstrap, [
+          'groups list --all',
+          'groups members orders',
+          'groups offsets orders',
+          'groups config orders',
+        ]),
+        partialFailure: await run(bootstrap, ['groups delete expired orders'], 1),
+      };
+    }),
+  );
+}
+
+/** Returns the problem file that the server saved when the custom assignor failed. */
+async function readProblemFile(dataDir: string): Promise<string> {
+  const [name = ''] = (await readdir(join(dataDir, 'problems'))).sort();
+  return readFile(join(dataDir, 'problems', name), 'utf8');
+}
+
+async function readOverrides(
+  { client }: Server,
+  type: keyof typeof RESOURCE_TYPE,
+  names: string[],
+) {
+  const resourceType = RESOURCE_TYPE[type];
+  const resources = names.map((resourceName) => ({
+    resourceType,
+    resourceName,
+    configurationKeys: null,
+  }));
+  const { results } = await client.call('DescribeConfigs', 4, { resources });
+  return results.flatMap(({ resourceName, configs }) =>
+    configs
+      .filter(({ configSource }) => OVERRIDE_SOURCES.includes(configSource))
+      .map(({ name, value, configSource }) => `${resourceName}/${name}=${value} (${configSource})`)
+      .sort(),
+  );
+}
+
+/** Covers stored keys that no API returns, such as the journal's totals and pruning index. */
+async function readStoredShapes(dataDir: string) {
+  const store = new ClassicLevel(dataDir, { keyEncoding: 'hex', createIfMissing: false });
+  const entries = await store.iterator().all();
+  await store.close();
+  const prefixes = new Set(entries.map(([key]) => key.slice(0, 2)));
+  prefixes.delete(RECORD_PREFIX);
+  return collect([...prefixes], async (prefix) =>
+    shapeOf(
+      ...entries.filter(([key]) => key.startsWith(prefix)).map(([, value]) => JSON.parse(value)),
+    ),
+  );
+}
+
+/** Lists metric types, series and labels, except the runtime metrics that vary by platform. */
+function parseMetrics(text: string): Set<string> {
+  const found = text.split('\n').flatMap((line) => {
+    if (line.startsWith('# TYPE ')) return [line.slice('# TYPE '.length)];
+    const [, name, labels = ''] = /^(\w+)(?:\{(.*)\})? /.exec(line) ?? [];
+    if (name === undefined) return [];
+    return labels
+      .split(',')
+      .map((label) => `${name}{${label.replace(/^(le|version)=.*/, '$1')}}`)
+      .concat(`${name}{}`);
+  });
+  return new Set(found.filter((line) => !/^(nodejs|process)_/.test(line)));
+}

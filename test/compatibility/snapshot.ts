@@ -1,0 +1,83 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { Build } from './build.ts';
+
+export const PROJECT_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+
+/** Observes one part of a build's interface. A `Set` in the result may gain elements later. */
+export type Probe = (build: Build) => Promise<unknown>;
+
+/** Paths whose string values are enums. Other strings are pinned by type only. */
+const ENUM_PATH =
+  /\.(state|groupState|groupType|protocolType|type|cause|role|until|warming|leaving|landing|fault|status|assignor|why|source|mode)$/;
+
+export function fixture(...path: string[]): string {
+  return join(PROJECT_ROOT, 'test/compatibility/fixtures', ...path);
+}
+
+export function readSnapshot(name: string) {
+  return JSON.parse(readFileSync(fixture(`${name}.json`), 'utf8'));
+}
+
+/** Lists the key paths, value types and enum values that occur in any of the samples. */
+export function shapeOf(...samples: unknown[]): Set<string> {
+  const shape = new Set<string>();
+  const visit = (value: unknown, path: string): void => {
+    shape.add(path);
+    if (Array.isArray(value)) for (const item of value) visit(item, `${path}[]`);
+    else if (isObject(value)) for (const key in value) visit(value[key], `${path}.${key}`);
+    else if (typeof value === 'string' && ENUM_PATH.test(path)) shape.add(`${path} = ${value}`);
+    else if (value !== null) shape.add(`${path}: ${typeof value}`);
+  };
+  for (const sample of samples) visit(sample, '$');
+  return shape;
+}
+
+/** Converts an observation to JSON, omitting shape paths that a longer line implies. */
+export function serialize(observed: unknown): string {
+  return JSON.stringify(observed, (_, value) => {
+    if (!(value instanceof Set)) return typeof value === 'bigint' ? String(value) : value;
+    const lines: string[] = [...value].sort();
+    const isImplied = (path: string) =>
+      ['.', '[', ':', ' ='].some((next) => lines.some((line) => line.startsWith(path + next)));
+    return lines.filter((line) => !(line.startsWith('$') && isImplied(line)));
+  });
+}
+
+/** Lists what was removed or changed. New object keys and new set elements are allowed. */
+export function breakingChanges(recorded: unknown, actual: unknown, path = ''): string[] {
+  if (Array.isArray(recorded) && actual instanceof Set) {
+    return recorded.filter((item) => !actual.has(item)).map((item) => `${path}: missing ${item}`);
+  }
+  if (Array.isArray(recorded) && Array.isArray(actual) && recorded.length === actual.length) {
+    return recorded.flatMap((item, i) => breakingChanges(item, actual[i], `${path}[${i}]`));
+  }
+  if (isObject(recorded) && isObject(actual)) {
+    return Object.keys(recorded).flatMap((key) =>
+      breakingChanges(recorded[key], actual[key], `${path}.${key}`),
+    );
+  }
+  const [expected, found] = [serialize(recorded), serialize(actual)];
+  return expected === found ? [] : [`${path}: expected ${expected}, found ${found}`];
+}
+
+/** Declares one test per probe, which compares this checkout with the recorded release. */
+export function testProbes(probes: Record<string, Probe>): void {
+  for (const [name, probe] of Object.entries(probes)) {
+    it(`preserves everything recorded in ${name}.json`, async () => {
+      const changes = breakingChanges(readSnapshot(name), await probe(new Build(PROJECT_ROOT)));
+      if (changes.length > 0) throw new Error(`Breaking changes:\n${changes.join('\n')}`);
+    }).timeout(300_000);
+  }
+}
+
+/** Reads all keys concurrently and returns the results by key. */
+export async function collect<T>(keys: readonly string[], read: (key: string) => Promise<T>) {
+  const entries = keys.map(async (key) => [key, await read(key)] as const);
+  return Object.fromEntries(await Promise.all(entries));
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
