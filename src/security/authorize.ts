@@ -31,7 +31,7 @@ export interface Authorizer {
 export const allowAll: Authorizer = { allows: () => true };
 
 /** Codes of the operations; bit 1 << code in an answer's AuthorizedOperations (wire.md 3.1). */
-const CODES = {
+const OPERATION_CODES = {
   READ: 3,
   WRITE: 4,
   CREATE: 5,
@@ -42,7 +42,7 @@ const CODES = {
   ALTER_CONFIGS: 11,
 } as const satisfies Record<Operation, number>;
 
-const OPERATIONS = {
+const OPERATIONS_BY_RESOURCE_TYPE = {
   GROUP: ['READ', 'DELETE', 'DESCRIBE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS'],
   TOPIC: [
     'READ',
@@ -58,7 +58,7 @@ const OPERATIONS = {
 } as const satisfies Record<ResourceType, readonly Operation[]>;
 
 /** AuthorizedOperations that were not asked for. */
-export const NOT_ASKED = -(2 ** 31);
+export const AUTHORIZED_OPERATIONS_OMITTED = -(2 ** 31);
 
 /** The AuthorizedOperations field: the operations that apply to the type and are allowed, as bits. */
 export function authorizedOperations(
@@ -68,8 +68,9 @@ export function authorizedOperations(
   name: string,
 ): number {
   let bits = 0;
-  for (const operation of OPERATIONS[type]) {
-    if (authorizer.allows(principal, operation, type, name)) bits |= 1 << CODES[operation];
+  for (const operation of OPERATIONS_BY_RESOURCE_TYPE[type]) {
+    if (authorizer.allows(principal, operation, type, name))
+      bits |= 1 << OPERATION_CODES[operation];
   }
   return bits;
 }

@@ -8,17 +8,17 @@ export type OverrideChange = {
   readonly changes: ReadonlyMap<string, string | null>;
   readonly validateOnly: boolean;
   /** The refusal of the change, if any, by the complete set after it. */
-  readonly judge: (wanted: ReadonlyMap<string, string>) => Outcome | undefined;
+  readonly validate: (proposed: ReadonlyMap<string, string>) => Outcome | undefined;
 };
 
 /** Makes the change and says what became of it; a store that fails is an outcome too. */
 export async function alterOverrides(
   overrides: OverrideStore,
-  { kind, name, changes, validateOnly, judge }: OverrideChange,
+  { kind, name, changes, validateOnly, validate }: OverrideChange,
 ): Promise<Outcome> {
   try {
-    const refusal = await overrides.alter(kind, name, changes, { judge, validateOnly });
-    return refusal ?? { error: 'NONE', message: null };
+    const rejection = await overrides.alter(kind, name, changes, { judge: validate, validateOnly });
+    return rejection ?? { error: 'NONE', message: null };
   } catch (error) {
     const reason = errorMessage(error);
     return { error: 'UNKNOWN_SERVER_ERROR', message: `Cannot keep configs: ${reason}` };

@@ -1,7 +1,7 @@
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { ApiName, RequestOf, ResponseInput } from '../wire/apis.ts';
 import { apis, decodeRequest } from '../wire/apis.ts';
-import { errorsIn } from '../wire/errors-in.ts';
+import { collectErrorCodes } from '../wire/errors-in.ts';
 import { encodeResponseFrame } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
 import type { Handler, IncomingRequest } from './dispatch.ts';
@@ -11,7 +11,7 @@ import { MalformedRequest } from './dispatch.ts';
  * Answers one API in terms of its messages. The request is decoded; fields that its version lacks have their default.
  * The answer must hold no field that the version lacks, unless that may be dropped (wire.md 1.5).
  */
-export type Answering<N extends ApiName> = (
+export type ApiHandler<N extends ApiName> = (
   request: RequestOf<N>,
   incoming: IncomingRequest,
 ) => ResponseInput<N> | Promise<ResponseInput<N>>;
@@ -32,19 +32,22 @@ export function decodeBody<N extends ApiName>(name: N, incoming: IncomingRequest
  */
 export function reply<N extends ApiName>(
   name: N,
-  { apiVersion, correlationId, tally }: IncomingRequest,
+  { apiVersion, correlationId, tally: errorCounter }: IncomingRequest,
   body: ResponseInput<N>,
 ): Buffer {
-  for (const code of errorsIn(name, body)) tally.errorAnswered(name, code);
+  for (const code of collectErrorCodes(name, body)) errorCounter.errorAnswered(name, code);
   return encodeResponseFrame(name, apiVersion, correlationId, body);
 }
 
 /** An entry of the dispatch's table: decodes, lets answer, encodes. */
-export function bind<N extends ApiName>(name: N, answer: Answering<N>): readonly [number, Handler] {
+export function bindHandler<N extends ApiName>(
+  name: N,
+  handle: ApiHandler<N>,
+): readonly [number, Handler] {
   const handler: Handler = (incoming) => {
-    const body = answer(decodeBody(name, incoming), incoming);
+    const body = handle(decodeBody(name, incoming), incoming);
     if (!(body instanceof Promise)) return reply(name, incoming, body);
-    return body.then((ready) => reply(name, incoming, ready));
+    return body.then((response) => reply(name, incoming, response));
   };
   return [apis[name].key, handler];
 }

@@ -34,7 +34,7 @@ const FIRST_FLEXIBLE = 3;
 const FIRST_WITH_ZERO_FEATURES = 4;
 const FIRST_WITH_CLUSTER_CHECK = 5;
 const NO_NODE = -1;
-const SOFTWARE_WORD = /^[A-Za-z0-9](?:[A-Za-z0-9.-]*[A-Za-z0-9])?$/;
+const SOFTWARE_PATTERN = /^[A-Za-z0-9](?:[A-Za-z0-9.-]*[A-Za-z0-9])?$/;
 
 /**
  * Answers ApiVersions: in any version, at any time on a connection, before anyone said who they are.
@@ -44,52 +44,56 @@ const SOFTWARE_WORD = /^[A-Za-z0-9](?:[A-Za-z0-9.-]*[A-Za-z0-9])?$/;
  *
  * Source: wire.md 1.6, 2.4; KIP-511, KIP-1242.
  */
-export function apiVersionsHandler(abilities: (listener: ListenerInfo) => Abilities): Handler {
+export function apiVersionsHandler(
+  getCapabilities: (listener: ListenerInfo) => Abilities,
+): Handler {
   return (request) => {
-    const known = abilities(request.connection.listener);
+    const capabilities = getCapabilities(request.connection.listener);
     const { key } = apis.ApiVersions;
-    const range = known.versions.get(key) ?? { min: 0, max: 0 };
+    const range = capabilities.versions.get(key) ?? { min: 0, max: 0 };
     const { apiVersion } = request;
     if (apiVersion < range.min || apiVersion > range.max) {
-      return frame(request, 0, {
+      return replyInVersion(request, 0, {
         errorCode: errorCode('UNSUPPORTED_VERSION'),
         apiKeys: [{ apiKey: key, minVersion: range.min, maxVersion: range.max }],
       });
     }
-    const error = refusal(request, known.clusterId);
-    const body = error === 'NONE' ? describe(known, apiVersion) : { errorCode: errorCode(error) };
-    return frame(request, apiVersion, body);
+    const error = validateRequest(request, capabilities.clusterId);
+    const body =
+      error === 'NONE' ? buildResponse(capabilities, apiVersion) : { errorCode: errorCode(error) };
+    return replyInVersion(request, apiVersion, body);
   };
 }
 
 /** Judges what the client says of itself and of where it thinks it is; keeps the former. */
-function refusal(request: IncomingRequest, clusterId: string | undefined): WireErrorName {
+function validateRequest(request: IncomingRequest, clusterId: string | undefined): WireErrorName {
   const { apiVersion, connection } = request;
   const body = decodeBody('ApiVersions', request);
   if (apiVersion < FIRST_FLEXIBLE) return 'NONE';
   const { clientSoftwareName: name, clientSoftwareVersion: version } = body;
-  if (!SOFTWARE_WORD.test(name) || !SOFTWARE_WORD.test(version)) return 'INVALID_REQUEST';
+  if (!SOFTWARE_PATTERN.test(name) || !SOFTWARE_PATTERN.test(version)) return 'INVALID_REQUEST';
   connection.software = { name, version };
   if (apiVersion < FIRST_WITH_CLUSTER_CHECK) return 'NONE';
-  const saysCluster = body.clusterId !== null;
-  const saysNode = body.nodeId !== NO_NODE;
-  if (saysCluster !== saysNode) return 'INVALID_REQUEST';
-  if (!saysCluster || clusterId === undefined) return 'NONE';
+  const hasClusterId = body.clusterId !== null;
+  const hasNodeId = body.nodeId !== NO_NODE;
+  if (hasClusterId !== hasNodeId) return 'INVALID_REQUEST';
+  if (!hasClusterId || clusterId === undefined) return 'NONE';
   const { nodeId } = connection.listener;
-  const isHere = body.clusterId === clusterId && (nodeId === 'bootstrap' || body.nodeId === nodeId);
-  return isHere ? 'NONE' : 'REBOOTSTRAP_REQUIRED';
+  const isThisNode =
+    body.clusterId === clusterId && (nodeId === 'bootstrap' || body.nodeId === nodeId);
+  return isThisNode ? 'NONE' : 'REBOOTSTRAP_REQUIRED';
 }
 
-function describe(known: Abilities, apiVersion: number): ResponseInput<'ApiVersions'> {
-  const apiKeys = [...known.versions]
+function buildResponse(capabilities: Abilities, apiVersion: number): ResponseInput<'ApiVersions'> {
+  const apiKeys = [...capabilities.versions]
     .sort(([a], [b]) => a - b)
     .map(([apiKey, { min, max }]) => ({ apiKey, minVersion: min, maxVersion: max }));
   if (apiVersion < FIRST_FLEXIBLE) return { apiKeys };
   // Clients before version 4 cannot read a feature whose lowest level is 0.
-  const supported = known.features.filter(
+  const supported = capabilities.features.filter(
     ({ supported: { min } }) => apiVersion >= FIRST_WITH_ZERO_FEATURES || min > 0,
   );
-  const finalized = known.features.filter(({ level }) => level > 0);
+  const finalized = capabilities.features.filter(({ level }) => level > 0);
   return {
     apiKeys,
     supportedFeatures: supported.map(({ name, supported: { min, max } }) => ({
@@ -97,7 +101,7 @@ function describe(known: Abilities, apiVersion: number): ResponseInput<'ApiVersi
       minVersion: min,
       maxVersion: max,
     })),
-    finalizedFeaturesEpoch: known.featuresEpoch,
+    finalizedFeaturesEpoch: capabilities.featuresEpoch,
     finalizedFeatures: finalized.map(({ name, level }) => ({
       name,
       maxVersionLevel: level,
@@ -106,7 +110,7 @@ function describe(known: Abilities, apiVersion: number): ResponseInput<'ApiVersi
   };
 }
 
-function frame(
+function replyInVersion(
   request: IncomingRequest,
   version: number,
   body: ResponseInput<'ApiVersions'>,

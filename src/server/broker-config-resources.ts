@@ -31,37 +31,41 @@ export type BrokerConfigResources = ConfigResources & {
  *
  * Source: records-and-configs 7, BC-1; wire.md key 32.
  */
-export function brokerConfigResources(parts: BrokerConfigDependencies): BrokerConfigResources {
-  const { overrides, standsForAll } = parts;
-  const { settings, values, behaviour } = parts.config;
-  const thisNode = String(parts.nodeId);
-  const resolved = new Map<string, ResolvedSetting>(settings.map((one) => [one.name, one]));
+export function brokerConfigResources(
+  dependencies: BrokerConfigDependencies,
+): BrokerConfigResources {
+  const { overrides, standsForAll: representsAllBrokers } = dependencies;
+  const { settings, values, behaviour } = dependencies.config;
+  const thisNode = String(dependencies.nodeId);
+  const resolved = new Map<string, ResolvedSetting>(
+    settings.map((setting) => [setting.name, setting]),
+  );
 
-  function chain(name: string): readonly BrokerSynonym[] {
+  function synonymsOf(name: string): readonly BrokerSynonym[] {
     if (!isSettingName(name)) return [];
-    const start = resolved.get(name);
-    const fixed = start?.source === 'default' ? null : (start?.text ?? null);
+    const startup = resolved.get(name);
+    const staticValue = startup?.source === 'default' ? null : (startup?.text ?? null);
     const row = rows[name];
-    const links = [
+    const candidates = [
       { value: overrides.of('broker', thisNode).get(name), source: 'DYNAMIC_BROKER_CONFIG' },
       {
         value: overrides.of('broker', ALL_BROKERS).get(name),
         source: 'DYNAMIC_DEFAULT_BROKER_CONFIG',
       },
-      { value: fixed, source: 'STATIC_BROKER_CONFIG' },
+      { value: staticValue, source: 'STATIC_BROKER_CONFIG' },
       { value: row.format(row.defaultFor(behaviour.profile)), source: 'DEFAULT_CONFIG' },
     ] as const;
-    return links.flatMap(({ value, source }) =>
+    return candidates.flatMap(({ value, source }) =>
       value === undefined || value === null ? [] : [{ name, value, source }],
     );
   }
 
-  function entry(name: SettingName): ConfigEntry {
+  function describeSetting(name: SettingName): ConfigEntry {
     const { type, dynamic, about } = rows[name];
-    const synonyms = chain(name);
+    const synonyms = synonymsOf(name);
     return {
       name,
-      value: plainValue(name, synonyms[0]?.value),
+      value: normalizeValue(name, synonyms[0]?.value),
       source: synonyms[0]?.source ?? 'DEFAULT_CONFIG',
       type,
       readOnly: !dynamic,
@@ -77,40 +81,42 @@ export function brokerConfigResources(parts: BrokerConfigDependencies): BrokerCo
   }
 
   /** Of all brokers only what was set on all is told. */
-  function entryOfAll([name, value]: readonly [string, string]): ConfigEntry[] {
+  function describeClusterDefault([name, value]: readonly [string, string]): ConfigEntry[] {
     if (!isSettingName(name)) return [];
     const source = 'DYNAMIC_DEFAULT_BROKER_CONFIG';
-    return [{ ...entry(name), value, source, synonyms: [{ name, value, source }] }];
+    return [{ ...describeSetting(name), value, source, synonyms: [{ name, value, source }] }];
   }
 
   /** The name that a resource is kept under. */
-  function keptName(name: string): string {
-    return standsForAll && name !== ALL_BROKERS ? thisNode : name;
+  function storageName(name: string): string {
+    return representsAllBrokers && name !== ALL_BROKERS ? thisNode : name;
   }
 
   return {
-    chain,
+    chain: synonymsOf,
     describe: (resource) => {
-      const name = keptName(resource);
-      if (name === ALL_BROKERS) return [...overrides.of('broker', name)].flatMap(entryOfAll);
+      const name = storageName(resource);
+      if (name === ALL_BROKERS)
+        return [...overrides.of('broker', name)].flatMap(describeClusterDefault);
       if (name !== thisNode) return undefined;
-      return settings.map((one) => entry(one.name)).filter(isListed);
+      return settings.map((setting) => describeSetting(setting.name)).filter(isListed);
     },
-    overrides: (resource) => overrides.of('broker', keptName(resource)),
+    overrides: (resource) => overrides.of('broker', storageName(resource)),
     alter: async (resource, changes, { validateOnly }) => {
-      const name = keptName(resource);
+      const name = storageName(resource);
       for (const key of changes.keys()) {
         if (!isSettingName(key)) return unknownSetting(key);
         if (!rows[key].dynamic) return invalidRequest(`${key} takes effect at the start alone`);
       }
       // What is not set on one node is what is set on all.
-      const below = name === ALL_BROKERS ? [] : [...overrides.of('broker', ALL_BROKERS)];
+      const clusterDefaults = name === ALL_BROKERS ? [] : [...overrides.of('broker', ALL_BROKERS)];
       return alterOverrides(overrides, {
         kind: 'broker',
         name,
         changes,
         validateOnly,
-        judge: (wanted) => judge(new Map([...below, ...wanted]), values, changes),
+        validate: (proposed) =>
+          validate(new Map([...clusterDefaults, ...proposed]), values, changes),
       });
     },
     overridden: () => overrides.names('broker'),
@@ -118,7 +124,7 @@ export function brokerConfigResources(parts: BrokerConfigDependencies): BrokerCo
 }
 
 /** A value as it is understood, without blanks and needless signs. */
-function plainValue(name: SettingName, text: string | undefined): string | null {
+function normalizeValue(name: SettingName, text: string | undefined): string | null {
   if (text === undefined) return null;
   const parsed = rows[name].parse(text.trim());
   return parsed === undefined ? text : rows[name].format(parsed.value);
@@ -128,13 +134,13 @@ function plainValue(name: SettingName, text: string | undefined): string | null 
  * The refusal of a change of the values above those of the start, if any: a changed one that is not allowed, or that others
  * do not bear (BC-1). What was kept before is not judged: settings of the start may have changed below it since.
  */
-function judge(
-  wanted: ReadonlyMap<string, string>,
-  start: SettingValues,
+function validate(
+  proposed: ReadonlyMap<string, string>,
+  startup: SettingValues,
   changes: ReadonlyMap<string, string | null>,
 ): Outcome | undefined {
-  const values: Record<string, unknown> = { ...start };
-  for (const [key, text] of wanted) {
+  const values: Record<string, unknown> = { ...startup };
+  for (const [key, text] of proposed) {
     if (!isSettingName(key)) continue;
     const parsed = rows[key].parse(text.trim());
     if (parsed === undefined) {
@@ -144,11 +150,11 @@ function judge(
     values[key] = parsed.value;
   }
   // Each value was made by its own row, which is what the type says.
-  const broken = contradictionsIn(values as SettingValues).find(({ keys }) =>
+  const conflict = contradictionsIn(values as SettingValues).find(({ keys }) =>
     keys.some((key) => changes.has(key)),
   );
-  if (broken === undefined) return undefined;
-  return invalidRequest(`${broken.keys[0]} is "${broken.seen}", wanted ${broken.wanted}`);
+  if (conflict === undefined) return undefined;
+  return invalidRequest(`${conflict.keys[0]} is "${conflict.seen}", wanted ${conflict.wanted}`);
 }
 
 function unknownSetting(key: string): Outcome {
@@ -158,6 +164,6 @@ function unknownSetting(key: string): Outcome {
   return { error: 'INVALID_CONFIG', message };
 }
 
-function invalidRequest(what: string): Outcome {
-  return { error: 'INVALID_REQUEST', message: `Cannot alter configs: ${what}` };
+function invalidRequest(reason: string): Outcome {
+  return { error: 'INVALID_REQUEST', message: `Cannot alter configs: ${reason}` };
 }

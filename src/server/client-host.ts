@@ -13,10 +13,10 @@ export function clientHost(address: string | undefined): string {
   if (address.startsWith(MAPPED_PREFIX) && address.includes('.')) {
     return `/${address.slice(MAPPED_PREFIX.length)}`;
   }
-  return address.includes(':') ? `/${expanded(address)}` : `/${address}`;
+  return address.includes(':') ? `/${expandIpv6(address)}` : `/${address}`;
 }
 
-function expanded(address: string): string {
+function expandIpv6(address: string): string {
   const [front = '', back] = address.split('::');
   const head = front === '' ? [] : front.split(':');
   if (back === undefined) return head.join(':');

@@ -7,7 +7,7 @@ import { clientHost } from './client-host.ts';
 import type { ClientConnection, Dispatch, HandlerResult, ListenerInfo } from './dispatch.ts';
 import type { ServerMetrics } from './ports.ts';
 import type { Slot } from './response-queue.ts';
-import { AnswerQueue, bytesOf } from './response-queue.ts';
+import { ResponseQueue, responseBytes } from './response-queue.ts';
 
 /** The bounds of one connection. */
 export type ConnectionLimits = {
@@ -41,7 +41,7 @@ const API_KEY_BYTES = 2;
 const NO_API = -1;
 const NO_FRAMES: readonly Buffer[] = [];
 
-let connectionsMade = 0;
+let lastConnectionId = 0;
 
 /**
  * One client connection: bytes to frames, frames to the dispatch, answers back in the order of the requests.
@@ -70,16 +70,16 @@ export class Connection implements ClientConnection {
   private readonly splitter: FrameSplitter;
 
   /** Whole frames not handed over yet: at most what one chunk held, as reading stops meanwhile. */
-  private waiting: readonly Buffer[] = NO_FRAMES;
-  private waitingFrom = 0;
-  private holds = 0;
+  private pendingFrames: readonly Buffer[] = NO_FRAMES;
+  private nextFrameIndex = 0;
+  private holdCount = 0;
 
-  private readonly answers = new AnswerQueue();
+  private readonly responses = new ResponseQueue();
   private readonly outgoing: Buffer[] = [];
   private outgoingBytes = 0;
-  private isFlushPlanned = false;
+  private isFlushScheduled = false;
   private readonly flush = () => {
-    this.isFlushPlanned = false;
+    this.isFlushScheduled = false;
     this.writeOutgoing();
     // What the system took at once is followed by no `drain`.
     this.proceed();
@@ -91,34 +91,34 @@ export class Connection implements ClientConnection {
   private isFinishing = false;
   private isEnded = false;
   /** An answer that waits for its turn is the last one: nothing behind it is taken. */
-  private isClosing = false;
+  private isCloseQueued = false;
   /** Set once the connection is to be closed whatever waits. */
-  private isDoomed = false;
+  private isAborted = false;
   private closingSinceMs: number | undefined;
   private lastActivityMs: number;
-  private frameBeganMs: number | undefined;
+  private frameStartedMs: number | undefined;
 
   private closeListeners: (() => void)[] = [];
-  private takingListeners: (() => void)[] = [];
+  private writableListeners: (() => void)[] = [];
 
-  constructor(parts: ConnectionDependencies) {
-    const { socket, limits, clock } = parts;
-    connectionsMade += 1;
-    this.id = connectionsMade;
+  constructor(dependencies: ConnectionDependencies) {
+    const { socket, limits, clock } = dependencies;
+    lastConnectionId += 1;
+    this.id = lastConnectionId;
     this.clientHost = clientHost(socket.remoteAddress);
-    this.listener = parts.listener;
+    this.listener = dependencies.listener;
     this.socket = socket;
-    this.dispatch = parts.dispatch;
+    this.dispatch = dependencies.dispatch;
     this.limits = limits;
     this.clock = clock;
-    this.log = parts.log;
-    this.metrics = parts.metrics;
+    this.log = dependencies.log;
+    this.metrics = dependencies.metrics;
     this.splitter = new FrameSplitter(limits.requestBytesMax);
     this.lastActivityMs = clock.monotonicMs();
-    socket.on('data', (chunk: Buffer) => this.receive(chunk));
-    socket.on('end', () => this.clientEnd());
-    socket.on('drain', () => this.drained());
-    socket.on('close', () => this.closed());
+    socket.on('data', (chunk: Buffer) => this.handleData(chunk));
+    socket.on('end', () => this.handleEnd());
+    socket.on('drain', () => this.handleDrain());
+    socket.on('close', () => this.handleClose());
     // A peer that resets or vanishes is no event of ours; `close` follows.
     socket.on('error', (error) =>
       this.log.debug({ err: error, connection: this.id }, 'Socket error'),
@@ -131,12 +131,12 @@ export class Connection implements ClientConnection {
 
   /** Requests taken and not answered. */
   get requestsInFlight(): number {
-    return this.answers.size;
+    return this.responses.size;
   }
 
   whenTaking(callback: () => void): void {
     if (this.isClosed || !this.isCongested) callback();
-    else this.takingListeners.push(callback);
+    else this.writableListeners.push(callback);
   }
 
   onClose(callback: () => void): void {
@@ -145,24 +145,24 @@ export class Connection implements ClientConnection {
   }
 
   holdUntil(settled: Promise<unknown>): void {
-    this.holds += 1;
+    this.holdCount += 1;
     const release = () => {
-      this.holds -= 1;
+      this.holdCount -= 1;
       this.proceed();
     };
     settled.then(release, release);
   }
 
   closeSoon(reason: string): void {
-    if (this.isClosed || this.isDoomed) return;
+    if (this.isClosed || this.isAborted) return;
     this.log.debug({ connection: this.id, client: this.clientHost, reason }, 'Connection closing');
-    this.doom();
+    this.abort();
   }
 
   /** Stops reading, answers what was taken, then closes; at once when nothing is owed. */
   finish(): void {
     this.isFinishing = true;
-    if (this.owesNothing && this.unsentBytes === 0) this.socket.destroy();
+    if (this.hasNoPendingRequests && this.unsentBytes === 0) this.socket.destroy();
     else this.proceed();
   }
 
@@ -172,7 +172,7 @@ export class Connection implements ClientConnection {
   }
 
   /** Closes what idles, what never completes its frame and what does not take its last answers. */
-  sweep(nowMs: number): void {
+  checkTimeouts(nowMs: number): void {
     const { idleMs, frameCompletionMs } = this.limits;
     if (this.closingSinceMs !== undefined) {
       if (nowMs - this.closingSinceMs > LINGER_MS) this.socket.destroy();
@@ -180,11 +180,11 @@ export class Connection implements ClientConnection {
     }
     const isFrameLate =
       this.isReading &&
-      this.frameBeganMs !== undefined &&
-      nowMs - this.frameBeganMs > frameCompletionMs;
-    if (isFrameLate) this.fault(`A frame was not whole after ${frameCompletionMs} ms`);
-    const isAtRest = this.answers.size === 0 || this.isCongested;
-    if (isAtRest && nowMs - this.lastActivityMs > idleMs) {
+      this.frameStartedMs !== undefined &&
+      nowMs - this.frameStartedMs > frameCompletionMs;
+    if (isFrameLate) this.abortOnBadFrame(`A frame was not whole after ${frameCompletionMs} ms`);
+    const canIdleOut = this.responses.size === 0 || this.isCongested;
+    if (canIdleOut && nowMs - this.lastActivityMs > idleMs) {
       const fields = { connection: this.id, client: this.clientHost, idleMs };
       this.log.debug(fields, 'Connection closed: idle');
       this.socket.destroy();
@@ -192,47 +192,49 @@ export class Connection implements ClientConnection {
   }
 
   private get unsentBytes(): number {
-    return this.socket.writableLength + this.outgoingBytes + this.answers.heldBytes;
+    return this.socket.writableLength + this.outgoingBytes + this.responses.bufferedBytes;
   }
 
-  private get hasWaiting(): boolean {
-    return this.waitingFrom < this.waiting.length;
+  private get hasPendingFrames(): boolean {
+    return this.nextFrameIndex < this.pendingFrames.length;
   }
 
   /** Every request taken has its answer, on its way at least. */
-  private get owesNothing(): boolean {
-    return !this.hasWaiting && this.answers.size === 0 && this.holds === 0;
+  private get hasNoPendingRequests(): boolean {
+    return !this.hasPendingFrames && this.responses.size === 0 && this.holdCount === 0;
   }
 
-  private receive(chunk: Buffer): void {
-    if (this.isDoomed || this.isFinishing) return;
+  private handleData(chunk: Buffer): void {
+    if (this.isAborted || this.isFinishing) return;
     const nowMs = this.clock.monotonicMs();
     this.lastActivityMs = nowMs;
     let frames: Buffer[];
     try {
       frames = this.splitter.push(chunk);
     } catch (error) {
-      this.fault(errorMessage(error));
+      this.abortOnBadFrame(errorMessage(error));
       return;
     }
-    if (this.splitter.isBetweenFrames) this.frameBeganMs = undefined;
-    else if (frames.length > 0 || this.frameBeganMs === undefined) this.frameBeganMs = nowMs;
-    this.waiting = this.hasWaiting ? [...this.waiting.slice(this.waitingFrom), ...frames] : frames;
-    this.waitingFrom = 0;
+    if (this.splitter.isBetweenFrames) this.frameStartedMs = undefined;
+    else if (frames.length > 0 || this.frameStartedMs === undefined) this.frameStartedMs = nowMs;
+    this.pendingFrames = this.hasPendingFrames
+      ? [...this.pendingFrames.slice(this.nextFrameIndex), ...frames]
+      : frames;
+    this.nextFrameIndex = 0;
     this.proceed();
   }
 
-  private clientEnd(): void {
+  private handleEnd(): void {
     this.clientEnded = true;
     this.proceed();
   }
 
-  private drained(): void {
+  private handleDrain(): void {
     this.lastActivityMs = this.clock.monotonicMs();
     this.proceed();
   }
 
-  private closed(): void {
+  private handleClose(): void {
     this.isClosed = true;
     this.outgoing.length = 0;
     this.outgoingBytes = 0;
@@ -243,90 +245,90 @@ export class Connection implements ClientConnection {
   }
 
   /** Bytes that cannot be followed: one log line, and the end of this connection. */
-  private fault(reason: string): void {
+  private abortOnBadFrame(reason: string): void {
     const fields = { connection: this.id, client: this.clientHost, reason };
     this.log.info(fields, 'Connection closed: bad frame');
-    this.doom();
+    this.abort();
   }
 
   /** Hands over what may be, and settles what follows from it: reading or not, ending or not. */
   private proceed(): void {
-    while (this.hasWaiting && this.mayTake()) {
-      const frame = this.waiting[this.waitingFrom] as Buffer;
-      this.waitingFrom += 1;
-      this.handOver(frame);
+    while (this.hasPendingFrames && this.canDispatch()) {
+      const frame = this.pendingFrames[this.nextFrameIndex] as Buffer;
+      this.nextFrameIndex += 1;
+      this.dispatchFrame(frame);
     }
-    if (!this.hasWaiting) this.dropWaiting();
-    if (this.isClosed || !this.isCongested) this.tellTaking();
+    if (!this.hasPendingFrames) this.clearPendingFrames();
+    if (this.isClosed || !this.isCongested) this.notifyWritable();
     this.maybeEnd();
-    this.settleReading();
+    this.updateReading();
   }
 
-  private mayTake(): boolean {
-    if (this.isDoomed || this.isClosing || this.holds > 0) return false;
-    if (this.answers.size >= this.limits.requestsInFlightMax) return false;
+  private canDispatch(): boolean {
+    if (this.isAborted || this.isCloseQueued || this.holdCount > 0) return false;
+    if (this.responses.size >= this.limits.requestsInFlightMax) return false;
     return this.isClosed || !this.isCongested;
   }
 
-  private handOver(frame: Buffer): void {
-    const answer = this.dispatch.handle(frame, this);
+  private dispatchFrame(frame: Buffer): void {
+    const result = this.dispatch.handle(frame, this);
     const apiKey = frame.length < API_KEY_BYTES ? NO_API : frame.readInt16BE(0);
-    const takenMs = this.lastActivityMs;
-    if (answer instanceof Promise) {
-      const slot = this.answers.append();
+    const receivedMs = this.lastActivityMs;
+    if (result instanceof Promise) {
+      const slot = this.responses.append();
       const settle = (settled: HandlerResult) => {
-        this.measure(apiKey, takenMs);
+        this.recordLatency(apiKey, receivedMs);
         this.complete(slot, settled);
       };
-      answer.then(settle, () => settle('close'));
+      result.then(settle, () => settle('close'));
       return;
     }
-    this.measure(apiKey, takenMs);
-    if (this.answers.size === 0) {
-      this.emit(answer);
-      this.planFlush();
+    this.recordLatency(apiKey, receivedMs);
+    if (this.responses.size === 0) {
+      this.bufferResponse(result);
+      this.scheduleFlush();
     } else {
-      this.answers.append(answer);
-      if (answer === 'close') this.isClosing = true;
+      this.responses.append(result);
+      if (result === 'close') this.isCloseQueued = true;
     }
   }
 
-  private measure(apiKey: number, takenMs: number): void {
+  private recordLatency(apiKey: number, receivedMs: number): void {
     if (this.metrics === undefined) return;
-    this.metrics.requestAnswered(apiKey, this.clock.monotonicMs() - takenMs);
+    this.metrics.requestAnswered(apiKey, this.clock.monotonicMs() - receivedMs);
   }
 
-  private dropWaiting(): void {
-    this.waiting = NO_FRAMES;
-    this.waitingFrom = 0;
+  private clearPendingFrames(): void {
+    this.pendingFrames = NO_FRAMES;
+    this.nextFrameIndex = 0;
   }
 
-  private complete(slot: Slot, answer: HandlerResult): void {
-    this.answers.settle(slot, answer);
-    for (let next = this.answers.take(); next !== undefined; next = this.answers.take()) {
-      this.emit(next);
+  private complete(slot: Slot, result: HandlerResult): void {
+    this.responses.settle(slot, result);
+    for (let next = this.responses.take(); next !== undefined; next = this.responses.take()) {
+      this.bufferResponse(next);
     }
     // With nothing left to wait for, nothing could join this write.
-    if (this.answers.size === 0) this.writeOutgoing();
-    else this.planFlush();
+    if (this.responses.size === 0) this.writeOutgoing();
+    else this.scheduleFlush();
     this.proceed();
   }
 
-  private planFlush(): void {
-    if (this.isFlushPlanned || this.outgoing.length === 0) return;
-    this.isFlushPlanned = true;
+  private scheduleFlush(): void {
+    if (this.isFlushScheduled || this.outgoing.length === 0) return;
+    this.isFlushScheduled = true;
     process.nextTick(this.flush);
   }
 
-  private emit(answer: HandlerResult): void {
-    if (answer === 'none' || this.isClosed || this.isDoomed) return;
-    if (answer === 'close') {
-      this.doom();
+  private bufferResponse(result: HandlerResult): void {
+    if (result === 'none' || this.isClosed || this.isAborted) return;
+    if (result === 'close') {
+      this.abort();
       return;
     }
-    if (Buffer.isBuffer(answer)) this.outgoing.push(answer);
-    else this.outgoing.push(...answer);
-    this.outgoingBytes += bytesOf(answer);
+    if (Buffer.isBuffer(result)) this.outgoing.push(result);
+    else this.outgoing.push(...result);
+    this.outgoingBytes += responseBytes(result);
   }
 
   /** All answers of a turn go down in one write. */
@@ -347,20 +349,20 @@ export class Connection implements ClientConnection {
     outgoing.length = 0;
   }
 
-  private doom(): void {
-    if (this.isDoomed) return;
-    this.isDoomed = true;
+  private abort(): void {
+    if (this.isAborted) return;
+    this.isAborted = true;
     this.closingSinceMs = this.clock.monotonicMs();
-    this.dropWaiting();
+    this.clearPendingFrames();
     this.writeOutgoing();
     this.socket.destroySoon();
   }
 
   /** Sends our end when nothing is left to say. */
   private maybeEnd(): void {
-    const isOver = this.clientEnded || this.isFinishing;
-    if (!isOver || this.isEnded || this.isDoomed || this.isClosed) return;
-    if (!this.owesNothing) return;
+    const shouldEnd = this.clientEnded || this.isFinishing;
+    if (!shouldEnd || this.isEnded || this.isAborted || this.isClosed) return;
+    if (!this.hasNoPendingRequests) return;
     this.isEnded = true;
     this.closingSinceMs = this.clock.monotonicMs();
     this.writeOutgoing();
@@ -370,31 +372,34 @@ export class Connection implements ClientConnection {
     });
   }
 
-  private settleReading(): void {
-    if (this.isClosed || this.isDoomed) return;
+  private updateReading(): void {
+    if (this.isClosed || this.isAborted) return;
     // After our end the rest is read and thrown away, so that the client's end is seen.
-    const wanted = this.isEnded || (!this.isFinishing && !this.hasWaiting && !this.isFull());
-    if (wanted === this.isReading) return;
-    this.isReading = wanted;
-    if (!wanted) {
+    const shouldRead =
+      this.isEnded || (!this.isFinishing && !this.hasPendingFrames && !this.isFull());
+    if (shouldRead === this.isReading) return;
+    this.isReading = shouldRead;
+    if (!shouldRead) {
       this.socket.pause();
       return;
     }
     // The time it stood still here was not the client's.
-    if (this.frameBeganMs !== undefined) this.frameBeganMs = this.clock.monotonicMs();
+    if (this.frameStartedMs !== undefined) this.frameStartedMs = this.clock.monotonicMs();
     this.socket.resume();
   }
 
   private isFull(): boolean {
     return (
-      this.holds > 0 || this.answers.size >= this.limits.requestsInFlightMax || this.isCongested
+      this.holdCount > 0 ||
+      this.responses.size >= this.limits.requestsInFlightMax ||
+      this.isCongested
     );
   }
 
-  private tellTaking(): void {
-    if (this.takingListeners.length === 0) return;
-    const listeners = this.takingListeners;
-    this.takingListeners = [];
+  private notifyWritable(): void {
+    if (this.writableListeners.length === 0) return;
+    const listeners = this.writableListeners;
+    this.writableListeners = [];
     for (const listener of listeners) listener();
   }
 }

@@ -48,11 +48,11 @@ export type IncomingRequest = {
   /** Where the body begins in the frame. */
   readonly bodyOffset: number;
   readonly connection: ClientConnection;
-  readonly tally: ErrorTally;
+  readonly tally: ErrorCounter;
 };
 
 /** Counts the errors of answers that are made here. */
-export interface ErrorTally {
+export interface ErrorCounter {
   /** An answer carries this code; called once for each code of an answer. Cheap, never throws. */
   errorAnswered(api: ApiName, code: number): void;
 }
@@ -83,7 +83,7 @@ export type DispatchDependencies = {
   readonly versions: (listener: ListenerInfo) => VersionTable;
   readonly log: Log;
   /** Left out: nobody counts. */
-  readonly tally?: ErrorTally;
+  readonly tally?: ErrorCounter;
 };
 
 /** The body of a request does not decode: the client's mistake, not ours. */
@@ -91,7 +91,7 @@ export class MalformedRequest extends Error {
   override readonly name = 'MalformedRequest';
 }
 
-const NO_TALLY: ErrorTally = { errorAnswered: () => undefined };
+const NOOP_ERROR_COUNTER: ErrorCounter = { errorAnswered: () => undefined };
 const API_VERSIONS_KEY = 18;
 const KEY_AND_VERSION_BYTES = 4;
 
@@ -104,8 +104,14 @@ const KEY_AND_VERSION_BYTES = 4;
  *
  * Source: wire.md 1.6.
  */
-export function createDispatch(parts: DispatchDependencies): Dispatch {
-  const { handlers, fallback, versions, log, tally = NO_TALLY } = parts;
+export function createDispatch(dependencies: DispatchDependencies): Dispatch {
+  const {
+    handlers,
+    fallback,
+    versions,
+    log,
+    tally: errorCounter = NOOP_ERROR_COUNTER,
+  } = dependencies;
 
   function close(connection: ClientConnection, reason: string): 'close' {
     const fields = { connection: connection.id, client: connection.clientHost, reason };
@@ -113,7 +119,7 @@ export function createDispatch(parts: DispatchDependencies): Dispatch {
     return 'close';
   }
 
-  function failed(request: IncomingRequest, error: unknown): 'close' {
+  function closeOnError(request: IncomingRequest, error: unknown): 'close' {
     const { apiKey, apiVersion, connection } = request;
     if (error instanceof MalformedRequest) {
       return close(connection, `API key ${apiKey} version ${apiVersion}: ${error.message}`);
@@ -134,8 +140,8 @@ export function createDispatch(parts: DispatchDependencies): Dispatch {
     const range = versions(connection.listener).get(apiKey);
     if (range === undefined) return close(connection, `API key ${apiKey} is not served`);
     if (apiKey !== API_VERSIONS_KEY && (apiVersion < range.min || apiVersion > range.max)) {
-      const served = `${range.min} to ${range.max}`;
-      return close(connection, `API key ${apiKey}: version ${apiVersion}, served are ${served}`);
+      const supported = `${range.min} to ${range.max}`;
+      return close(connection, `API key ${apiKey}: version ${apiVersion}, served are ${supported}`);
     }
     const handler = handlers.get(apiKey) ?? fallback;
     if (handler === undefined) return close(connection, `API key ${apiKey} has no handler`);
@@ -150,16 +156,18 @@ export function createDispatch(parts: DispatchDependencies): Dispatch {
         frame,
         bodyOffset,
         connection,
-        tally,
+        tally: errorCounter,
       };
     } catch (error) {
       return close(connection, `Header: ${String(error)}`);
     }
     try {
-      const answer = handler(request);
-      return answer instanceof Promise ? answer.catch((error) => failed(request, error)) : answer;
+      const result = handler(request);
+      return result instanceof Promise
+        ? result.catch((error) => closeOnError(request, error))
+        : result;
     } catch (error) {
-      return failed(request, error);
+      return closeOnError(request, error);
     }
   }
 

@@ -33,19 +33,19 @@ export type BrokerSynonym = ConfigSynonym & {
  *
  * Source: records-and-configs 8, GC-1 to GC-9.
  */
-export function groupConfigResources(parts: GroupConfigDependencies): ConfigResources {
-  const { overrides, broker, brokerChain, behaviour } = parts;
+export function groupConfigResources(dependencies: GroupConfigDependencies): ConfigResources {
+  const { overrides, broker, brokerChain: brokerSynonyms, behaviour } = dependencies;
 
-  function judge(
-    wanted: ReadonlyMap<string, string>,
+  function validate(
+    proposed: ReadonlyMap<string, string>,
     changes: ReadonlyMap<string, string | null>,
   ): Outcome | undefined {
-    const faults = validateGroupConfigs(wanted, broker(), changes);
-    if (faults.length === 0) return undefined;
-    const texts = faults.map(({ key, seen, wanted }) =>
-      groupConfigs.has(key) ? `${key} is "${seen}", wanted ${wanted}` : noSuchConfig(key),
+    const violations = validateGroupConfigs(proposed, broker(), changes);
+    if (violations.length === 0) return undefined;
+    const messages = violations.map(({ key, seen, wanted: expected }) =>
+      groupConfigs.has(key) ? `${key} is "${seen}", wanted ${expected}` : unknownConfigMessage(key),
     );
-    return { error: 'INVALID_CONFIG', message: `Cannot alter configs: ${texts.join('; ')}` };
+    return { error: 'INVALID_CONFIG', message: `Cannot alter configs: ${messages.join('; ')}` };
   }
 
   return {
@@ -53,7 +53,7 @@ export function groupConfigResources(parts: GroupConfigDependencies): ConfigReso
       describeGroupConfigs({
         overrides: overrides.of('group', name),
         broker: broker(),
-        brokerChain,
+        brokerChain: brokerSynonyms,
         names: null,
         behaviour,
       }).map((row) => ({ ...row, readOnly: false, sensitive: false, documentation: null })),
@@ -64,17 +64,19 @@ export function groupConfigResources(parts: GroupConfigDependencies): ConfigReso
         name,
         changes,
         validateOnly,
-        judge: (wanted) => judge(wanted, changes),
+        validate: (proposed) => validate(proposed, changes),
       }),
     overridden: () => overrides.names('group'),
   };
 }
 
 /** Blames the name, whatever the value. */
-function noSuchConfig(key: string): string {
-  const own = [...groupConfigs.values()].find(({ brokerConfig }) => brokerConfig === key)?.name;
-  if (own !== undefined)
-    return `groups have no config "${key}" (it is the broker's: wanted ${own})`;
+function unknownConfigMessage(key: string): string {
+  const groupConfigName = [...groupConfigs.values()].find(
+    ({ brokerConfig }) => brokerConfig === key,
+  )?.name;
+  if (groupConfigName !== undefined)
+    return `groups have no config "${key}" (it is the broker's: wanted ${groupConfigName})`;
   const nearest = nearestName(key, [...groupConfigs.keys()]);
   const hint = nearest === undefined ? '' : ` (the nearest is ${nearest})`;
   return `groups have no config "${key}"${hint}`;

@@ -98,11 +98,11 @@ class OpenListener implements Listener {
   readonly info: ListenerInfo;
   private readonly server: Server;
   private readonly options: ListenerOptions;
-  private readonly open = new Set<Connection>();
+  private readonly openConnections = new Set<Connection>();
   private readonly sweepMs: number;
   private cancelSweep: () => void;
-  private refused = 0;
-  private stopped: (() => void)[] = [];
+  private refusedCount = 0;
+  private stopListeners: (() => void)[] = [];
   private isStopping = false;
   private isServerClosed = false;
 
@@ -115,7 +115,7 @@ class OpenListener implements Listener {
     const { idleMs, frameCompletionMs } = options.limits;
     const quarter = Math.min(idleMs, frameCompletionMs) / 4;
     this.sweepMs = Math.max(SWEEP_MIN_MS, Math.min(SWEEP_MAX_MS, quarter));
-    this.cancelSweep = this.armSweep();
+    this.cancelSweep = this.scheduleSweep();
     server.on('connection', (socket) => this.accept(socket));
     server.on('drop', () => this.drop());
     server.on('error', (error) =>
@@ -124,15 +124,15 @@ class OpenListener implements Listener {
   }
 
   get connections(): number {
-    return this.open.size;
+    return this.openConnections.size;
   }
 
   stop(graceMs: number): Promise<void> {
     const cancel = this.options.clock.after(graceMs, () => {
-      for (const connection of this.open) connection.destroy();
+      for (const connection of this.openConnections) connection.destroy();
     });
     const done = new Promise<void>((resolve) => {
-      this.stopped.push(() => {
+      this.stopListeners.push(() => {
         cancel();
         resolve();
       });
@@ -144,7 +144,7 @@ class OpenListener implements Listener {
         this.maybeStopped();
       });
     }
-    for (const connection of this.open) connection.finish();
+    for (const connection of this.openConnections) connection.finish();
     this.maybeStopped();
     return done;
   }
@@ -160,10 +160,10 @@ class OpenListener implements Listener {
       log,
       metrics,
     });
-    this.open.add(connection);
+    this.openConnections.add(connection);
     metrics?.connectionOpened();
     connection.onClose(() => {
-      this.open.delete(connection);
+      this.openConnections.delete(connection);
       metrics?.connectionClosed();
       this.maybeStopped();
     });
@@ -173,8 +173,8 @@ class OpenListener implements Listener {
   /** Told at once for the first, then once per sweep: a flood must not fill the log. */
   private drop(): void {
     this.options.metrics?.connectionRefused();
-    if (this.refused === 0) this.logRefused(1);
-    this.refused += 1;
+    if (this.refusedCount === 0) this.logRefused(1);
+    this.refusedCount += 1;
   }
 
   private logRefused(count: number): void {
@@ -182,25 +182,25 @@ class OpenListener implements Listener {
     this.options.log.warn({ port: this.port, connectionsMax, count }, 'Connections refused');
   }
 
-  private armSweep(): () => void {
+  private scheduleSweep(): () => void {
     return this.options.clock.after(this.sweepMs, () => {
       this.sweep();
-      this.cancelSweep = this.armSweep();
+      this.cancelSweep = this.scheduleSweep();
     });
   }
 
   private sweep(): void {
     const nowMs = this.options.clock.monotonicMs();
-    for (const connection of this.open) connection.sweep(nowMs);
-    if (this.refused > 1) this.logRefused(this.refused - 1);
-    this.refused = 0;
+    for (const connection of this.openConnections) connection.checkTimeouts(nowMs);
+    if (this.refusedCount > 1) this.logRefused(this.refusedCount - 1);
+    this.refusedCount = 0;
   }
 
   private maybeStopped(): void {
-    if (!this.isServerClosed || this.open.size > 0) return;
+    if (!this.isServerClosed || this.openConnections.size > 0) return;
     this.cancelSweep();
-    const waiters = this.stopped;
-    this.stopped = [];
+    const waiters = this.stopListeners;
+    this.stopListeners = [];
     for (const done of waiters) done();
   }
 }

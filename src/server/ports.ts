@@ -116,15 +116,15 @@ export interface OverrideStore {
    * Sets values (null takes one away), all or none. `judge` sees the complete set as it would be; what it returns other
    * than undefined is given back and nothing is changed. Rejects when the change could not be kept.
    */
-  alter<TRefusal>(
+  alter<TRejection>(
     kind: 'broker' | 'group',
     name: string,
     changes: ReadonlyMap<string, string | null>,
     options: {
-      readonly judge: (wanted: ReadonlyMap<string, string>) => TRefusal | undefined;
+      readonly judge: (proposed: ReadonlyMap<string, string>) => TRejection | undefined;
       readonly validateOnly: boolean;
     },
-  ): Promise<TRefusal | undefined>;
+  ): Promise<TRejection | undefined>;
 }
 
 /** Settings that clients may look at and change, by kind of resource. */

@@ -1,6 +1,6 @@
 import { invariant } from '../../machines/model/errors.ts';
 import { apiByKey, apis } from '../wire/apis.ts';
-import { bind } from './answering.ts';
+import { bindHandler } from './answering.ts';
 import type { Abilities } from './api-versions.ts';
 import { apiVersionsHandler } from './api-versions.ts';
 import type { Handler, VersionRange } from './dispatch.ts';
@@ -10,7 +10,7 @@ import { handleDescribe, handleTopologyDescription } from './handlers/describe.t
 import { handleDescribeConfigs, handleListConfigResources } from './handlers/describe-configs.ts';
 import { handleFindCoordinator } from './handlers/find-coordinator.ts';
 import { handleDeleteGroups, handleDescribeGroups, handleListGroups } from './handlers/groups.ts';
-import { handleHeartbeat, warnOfNoData } from './handlers/heartbeat.ts';
+import { handleHeartbeat, withNoDataNotice } from './handlers/heartbeat.ts';
 import { handleListOffsets } from './handlers/list-offsets.ts';
 import {
   handleDescribeCluster,
@@ -48,58 +48,60 @@ export type Standalone = {
  *
  * Source: wire.md 2.4, S.
  */
-export function createStandalone(parts: HandlerDependencies): Standalone {
-  const answered = handleHeartbeat(parts);
-  const heartbeats = parts.carriesData ? answered : warnOfNoData(parts.log, answered);
+export function createStandalone(dependencies: HandlerDependencies): Standalone {
+  const heartbeatHandler = handleHeartbeat(dependencies);
+  const heartbeats = dependencies.carriesData
+    ? heartbeatHandler
+    : withNoDataNotice(dependencies.log, heartbeatHandler);
   const handlers = new Map<number, Handler>([
-    bind('ListOffsets', handleListOffsets(parts)),
-    bind('Metadata', handleMetadata(parts)),
-    bind('OffsetCommit', handleOffsetCommit(parts)),
-    bind('OffsetFetch', handleOffsetFetch(parts)),
-    bind('FindCoordinator', handleFindCoordinator(parts)),
-    bind('JoinGroup', handleJoinGroup(parts)),
-    bind('Heartbeat', handleClassicHeartbeat(parts)),
-    bind('LeaveGroup', handleLeaveGroup(parts)),
-    bind('SyncGroup', handleSyncGroup(parts)),
-    bind('DescribeGroups', handleDescribeGroups(parts)),
-    bind('ListGroups', handleListGroups(parts)),
-    bind('CreateTopics', handleCreateTopics(parts)),
-    bind('DeleteTopics', handleDeleteTopics(parts)),
-    bind('DescribeConfigs', handleDescribeConfigs(parts)),
-    bind('AlterConfigs', handleAlterConfigs(parts)),
-    bind('CreatePartitions', handleCreatePartitions(parts)),
-    bind('DeleteGroups', handleDeleteGroups(parts)),
-    bind('IncrementalAlterConfigs', handleIncrementalAlterConfigs(parts)),
-    bind('ListPartitionReassignments', handleListPartitionReassignments()),
-    bind('OffsetDelete', handleOffsetDelete(parts)),
-    bind('DescribeCluster', handleDescribeCluster(parts)),
-    bind('ConsumerGroupHeartbeat', handleOtherHeartbeat(parts)),
-    bind('ConsumerGroupDescribe', handleOtherDescribe(parts, 'consumer')),
-    bind('ListConfigResources', handleListConfigResources(parts)),
-    bind('DescribeTopicPartitions', handleDescribeTopicPartitions(parts)),
-    bind('ShareGroupHeartbeat', handleOtherHeartbeat(parts)),
-    bind('ShareGroupDescribe', handleOtherDescribe(parts, 'share')),
-    bind('StreamsGroupHeartbeat', heartbeats),
-    bind('StreamsGroupDescribe', handleDescribe(parts)),
-    bind('StreamsGroupTopologyDescriptionUpdate', handleTopologyDescription(parts)),
+    bindHandler('ListOffsets', handleListOffsets(dependencies)),
+    bindHandler('Metadata', handleMetadata(dependencies)),
+    bindHandler('OffsetCommit', handleOffsetCommit(dependencies)),
+    bindHandler('OffsetFetch', handleOffsetFetch(dependencies)),
+    bindHandler('FindCoordinator', handleFindCoordinator(dependencies)),
+    bindHandler('JoinGroup', handleJoinGroup(dependencies)),
+    bindHandler('Heartbeat', handleClassicHeartbeat(dependencies)),
+    bindHandler('LeaveGroup', handleLeaveGroup(dependencies)),
+    bindHandler('SyncGroup', handleSyncGroup(dependencies)),
+    bindHandler('DescribeGroups', handleDescribeGroups(dependencies)),
+    bindHandler('ListGroups', handleListGroups(dependencies)),
+    bindHandler('CreateTopics', handleCreateTopics(dependencies)),
+    bindHandler('DeleteTopics', handleDeleteTopics(dependencies)),
+    bindHandler('DescribeConfigs', handleDescribeConfigs(dependencies)),
+    bindHandler('AlterConfigs', handleAlterConfigs(dependencies)),
+    bindHandler('CreatePartitions', handleCreatePartitions(dependencies)),
+    bindHandler('DeleteGroups', handleDeleteGroups(dependencies)),
+    bindHandler('IncrementalAlterConfigs', handleIncrementalAlterConfigs(dependencies)),
+    bindHandler('ListPartitionReassignments', handleListPartitionReassignments()),
+    bindHandler('OffsetDelete', handleOffsetDelete(dependencies)),
+    bindHandler('DescribeCluster', handleDescribeCluster(dependencies)),
+    bindHandler('ConsumerGroupHeartbeat', handleOtherHeartbeat(dependencies)),
+    bindHandler('ConsumerGroupDescribe', handleOtherDescribe(dependencies, 'consumer')),
+    bindHandler('ListConfigResources', handleListConfigResources(dependencies)),
+    bindHandler('DescribeTopicPartitions', handleDescribeTopicPartitions(dependencies)),
+    bindHandler('ShareGroupHeartbeat', handleOtherHeartbeat(dependencies)),
+    bindHandler('ShareGroupDescribe', handleOtherDescribe(dependencies, 'share')),
+    bindHandler('StreamsGroupHeartbeat', heartbeats),
+    bindHandler('StreamsGroupDescribe', handleDescribe(dependencies)),
+    bindHandler('StreamsGroupTopologyDescriptionUpdate', handleTopologyDescription(dependencies)),
   ]);
-  const abilities: Abilities = {
+  const capabilities: Abilities = {
     versions: new Map([...handlers.keys(), apis.ApiVersions.key].map(rangeOf)),
     features: [
       {
         name: 'streams.version',
         supported: { min: 0, max: 1 },
-        level: parts.streamsEnabled ? 1 : 0,
+        level: dependencies.streamsEnabled ? 1 : 0,
       },
     ],
     featuresEpoch: 0n,
-    clusterId: parts.identity.clusterId,
+    clusterId: dependencies.identity.clusterId,
   };
   handlers.set(
     apis.ApiVersions.key,
-    apiVersionsHandler(() => abilities),
+    apiVersionsHandler(() => capabilities),
   );
-  return { handlers, abilities };
+  return { handlers, abilities: capabilities };
 }
 
 /** All versions that can be read and written are served. */

@@ -91,7 +91,7 @@ import type { Reader } from './reader.ts';
 import type { AnyMessage, InputOf, Message } from './schema.ts';
 import type { Writer } from './writer.ts';
 
-const tables = {
+const schemas = {
   Produce: { key: 0, request: produceRequest, response: produceResponse },
   Fetch: { key: 1, request: fetchRequest, response: fetchResponse },
   ListOffsets: { key: 2, request: listOffsetsRequest, response: listOffsetsResponse },
@@ -204,14 +204,14 @@ const tables = {
   },
 } as const;
 
-type Tables = typeof tables;
+type Schemas = typeof schemas;
 /** An API whose messages can be read and written here; of ShareFetch and ShareAcknowledge only the responses. */
-export type ApiName = keyof Tables;
+export type ApiName = keyof Schemas;
 type Decoded<M> = M extends Message<infer T> ? T : never;
 
 /** What a request of that API decodes to: every field, those its version lacks at their default. */
-export type RequestOf<N extends ApiName> = Decoded<Tables[N]['request']>;
-export type ResponseOf<N extends ApiName> = Decoded<Tables[N]['response']>;
+export type RequestOf<N extends ApiName> = Decoded<Schemas[N]['request']>;
+export type ResponseOf<N extends ApiName> = Decoded<Schemas[N]['response']>;
 /** What may be encoded: any field left out has its default. */
 export type RequestInput<N extends ApiName> = InputOf<RequestOf<N>>;
 export type ResponseInput<N extends ApiName> = InputOf<ResponseOf<N>>;
@@ -232,7 +232,7 @@ export type Api = {
 export const apis: { readonly [N in ApiName]: Api } = describeAll();
 
 function describeAll(): { readonly [N in ApiName]: Api } {
-  const entries = Object.entries(tables).map(([name, { key, request, response }]) => {
+  const entries = Object.entries(schemas).map(([name, { key, request, response }]) => {
     const { minVersion, maxVersion, flexibleSince } = response;
     return [name, { name, key, minVersion, maxVersion, flexibleSince, request, response }];
   });
@@ -251,7 +251,7 @@ export function apiByKey(key: number): Api | undefined {
  *
  * Source: wire.md 1.2.
  */
-const PASSED_ON_FLEXIBLE_SINCE = new Map<number, number>([
+const FORWARDED_FLEXIBLE_SINCE = new Map<number, number>([
   [29, 2],
   [30, 2],
   [31, 2],
@@ -266,14 +266,14 @@ const PASSED_ON_FLEXIBLE_SINCE = new Map<number, number>([
   [48, 1],
   [49, 1],
 ]);
-const FLEXIBLE_FROM_THE_START = 50;
+const FIRST_ALWAYS_FLEXIBLE_KEY = 50;
 
 /** Says whether a version of an API uses tagged fields, in headers too; for any key that clients use. */
 export function isFlexibleApi(apiKey: number, version: number): boolean {
   const api = byKey.get(apiKey);
   if (api !== undefined) return api.flexibleSince !== undefined && version >= api.flexibleSince;
   const since =
-    PASSED_ON_FLEXIBLE_SINCE.get(apiKey) ?? (apiKey >= FLEXIBLE_FROM_THE_START ? 0 : Infinity);
+    FORWARDED_FLEXIBLE_SINCE.get(apiKey) ?? (apiKey >= FIRST_ALWAYS_FLEXIBLE_KEY ? 0 : Infinity);
   return version >= since;
 }
 

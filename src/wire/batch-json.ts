@@ -31,24 +31,24 @@ function base64(bytes: Buffer | null): string | null {
 
 /** A batch to encode, from JSON as {@link batchToJson} makes it; what is left out has its default. */
 export function batchFromJson(json: Json): RecordBatchInput {
-  const batch = objectOf(json, 'batch');
-  const records = listOf(batch['records'] ?? []).map(recordFromJson);
-  const whole: Record<string, unknown> = { ...batch, records };
+  const batch = requireObject(json, 'batch');
+  const records = requireArray(batch['records'] ?? []).map(recordFromJson);
+  const input: Record<string, unknown> = { ...batch, records };
   for (const name of ['baseOffset', 'baseTimestamp', 'maxTimestamp', 'producerId']) {
-    if (batch[name] !== undefined) whole[name] = bigintOf(batch[name]);
+    if (batch[name] !== undefined) input[name] = bigintOf(batch[name]);
   }
-  return whole as RecordBatchInput;
+  return input as RecordBatchInput;
 }
 
 function recordFromJson(json: Json): LogRecord {
-  const record = objectOf(json, 'record');
+  const record = requireObject(json, 'record');
   return {
     offset: bigintOf(record['offset']),
     timestamp: bigintOf(record['timestamp']),
     key: bytesOf(record['key']),
     value: bytesOf(record['value']),
-    headers: listOf(record['headers'] ?? []).map((header) => {
-      const { key, value } = objectOf(header, 'header');
+    headers: requireArray(record['headers'] ?? []).map((header) => {
+      const { key, value } = requireObject(header, 'header');
       return { key: String(key), value: bytesOf(value) };
     }),
   };
@@ -58,12 +58,12 @@ function bytesOf(json: Json | undefined): Buffer | null {
   return typeof json === 'string' ? Buffer.from(json, 'base64') : null;
 }
 
-function objectOf(json: Json, what: string): JsonObject {
-  if (!isObject(json)) throw new WireError(`Not a ${what}: ${JSON.stringify(json)}`, 0);
+function requireObject(json: Json, label: string): JsonObject {
+  if (!isObject(json)) throw new WireError(`Not a ${label}: ${JSON.stringify(json)}`, 0);
   return json;
 }
 
-function listOf(json: Json): readonly Json[] {
+function requireArray(json: Json): readonly Json[] {
   if (!Array.isArray(json)) throw new WireError(`Not a list: ${JSON.stringify(json)}`, 0);
   return json;
 }

@@ -24,22 +24,22 @@ export class Codecs {
   }
 
   decoder(version: number): Decoder<unknown> {
-    const known = this.decoders[version];
-    if (known !== undefined) return known;
-    const made = compileDecoder(this.checked(version), version);
-    this.decoders[version] = made;
-    return made;
+    const cached = this.decoders[version];
+    if (cached !== undefined) return cached;
+    const compiled = compileDecoder(this.schemaFor(version), version);
+    this.decoders[version] = compiled;
+    return compiled;
   }
 
   encoder(version: number): Encoder {
-    const known = this.encoders[version];
-    if (known !== undefined) return known;
-    const made = compileEncoder(this.checked(version), version);
-    this.encoders[version] = made;
-    return made;
+    const cached = this.encoders[version];
+    if (cached !== undefined) return cached;
+    const compiled = compileEncoder(this.schemaFor(version), version);
+    this.encoders[version] = compiled;
+    return compiled;
   }
 
-  private checked(version: number): AnyMessage {
+  private schemaFor(version: number): AnyMessage {
     const { message, title } = this;
     if (message === undefined) throw new WireError(`${title} is not known here`, 0);
     const { minVersion, maxVersion } = message;

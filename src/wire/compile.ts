@@ -1,7 +1,7 @@
 import type { Reader } from './reader.ts';
 import type { AnyField, AnyMessage, Fields, Message, Primitive } from './schema.ts';
 import { hasField, isFlexible, isNullable } from './schema.ts';
-import { inside, WireError } from './wire-error.ts';
+import { WireError, withPathPrefix } from './wire-error.ts';
 import type { Writer } from './writer.ts';
 
 export type Decoder<T> = (reader: Reader) => T;
@@ -19,9 +19,9 @@ export type Encoder = (writer: Writer, value: object) => void;
  * The decoded object has every field of the message in the table's order, whatever the version, so that all
  * versions share one object shape.
  */
-export function compileDecoder<T>(of: Message<T>, version: number): Decoder<T> {
-  const source = new DecoderSource(version, isFlexible(of, version));
-  const main = source.struct(of.fields);
+export function compileDecoder<T>(schema: Message<T>, version: number): Decoder<T> {
+  const source = new DecoderSource(version, isFlexible(schema, version));
+  const main = source.struct(schema.fields);
   return assemble(source.lines, main) as Decoder<T>;
 }
 
@@ -31,9 +31,9 @@ export function compileDecoder<T>(of: Message<T>, version: number): Decoder<T> {
  * It refuses null where the version does not allow it and a field that the version lacks, unless that field has
  * its default or is ignorable (wire.md 1.5).
  */
-export function compileEncoder(of: AnyMessage, version: number): Encoder {
-  const source = new EncoderSource(version, isFlexible(of, version));
-  const main = source.struct(of.fields);
+export function compileEncoder(schema: AnyMessage, version: number): Encoder {
+  const source = new EncoderSource(version, isFlexible(schema, version));
+  const main = source.struct(schema.fields);
   return assemble(source.lines, main) as Encoder;
 }
 
@@ -41,7 +41,7 @@ const NO_BYTES = Buffer.alloc(0);
 
 function assemble(lines: readonly string[], main: string): unknown {
   const body = `'use strict';\n${lines.join('\n')}\nreturn ${main};`;
-  return new Function('inside', 'WireError', 'NO_BYTES', body)(inside, WireError, NO_BYTES);
+  return new Function('inside', 'WireError', 'NO_BYTES', body)(withPathPrefix, WireError, NO_BYTES);
 }
 
 /** What both directions need to know about a version of a field. */
@@ -49,16 +49,16 @@ abstract class Source {
   readonly lines: string[] = [];
   protected readonly version: number;
   protected readonly flexible: boolean;
-  private names = 0;
+  private nameCount = 0;
 
   constructor(version: number, flexible: boolean) {
     this.version = version;
     this.flexible = flexible;
   }
 
-  protected fresh(prefix: string): string {
-    this.names += 1;
-    return `${prefix}${this.names}`;
+  protected uniqueName(prefix: string): string {
+    this.nameCount += 1;
+    return `${prefix}${this.nameCount}`;
   }
 
   protected isTagged(field: AnyField): boolean {
@@ -78,23 +78,23 @@ abstract class Source {
     return lowerFirst(`${this.flexible ? 'Compact' : ''}${nullable ? 'Nullable' : ''}Count`);
   }
 
-  protected known(fields: Fields): [name: string, field: AnyField][] {
+  protected presentFields(fields: Fields): [name: string, field: AnyField][] {
     return Object.entries(fields).filter(([, field]) => hasField(field, this.version));
   }
 
   /** Tagged fields in the order in which they are written. */
-  protected tagged(fields: Fields): [name: string, field: AnyField, tag: number][] {
-    return this.known(fields)
+  protected taggedFields(fields: Fields): [name: string, field: AnyField, tag: number][] {
+    return this.presentFields(fields)
       .filter(([, field]) => this.isTagged(field))
       .map(([name, field]): [string, AnyField, number] => [name, field, field.traits.tag ?? 0])
-      .sort(([, , one], [, , other]) => one - other);
+      .sort(([, , a], [, , b]) => a - b);
   }
 }
 
 class DecoderSource extends Source {
   /** Adds a function that reads the fields and returns its name. */
   struct(fields: Fields): string {
-    const name = this.fresh('readStruct');
+    const name = this.uniqueName('readStruct');
     const lines: string[] = [];
     const values: string[] = [];
     for (const [key, field] of Object.entries(fields)) {
@@ -121,7 +121,7 @@ class DecoderSource extends Source {
   }
 
   private tagSection(fields: Fields): string {
-    const tagged = this.tagged(fields);
+    const tagged = this.taggedFields(fields);
     if (tagged.length === 0) return `at = '(tags)'; r.skipTags();`;
     const order = Object.keys(fields);
     const cases = tagged.map(([key, field, tag]) => {
@@ -151,7 +151,7 @@ class DecoderSource extends Source {
 
   private array(item: AnyField, nullable: boolean): string {
     const read = this.read(item);
-    const name = this.fresh('readArray');
+    const name = this.uniqueName('readArray');
     this.lines.push(
       `function ${name}(r) {`,
       `const count = r.${this.countMethod(nullable)}();`,
@@ -169,12 +169,12 @@ class DecoderSource extends Source {
 class EncoderSource extends Source {
   /** Adds a function that writes the fields of `m` and returns its name. */
   struct(fields: Fields): string {
-    const name = this.fresh('writeStruct');
+    const name = this.uniqueName('writeStruct');
     const lines: string[] = [];
     for (const [key, field] of Object.entries(fields)) {
       if (hasField(field, this.version)) {
         if (this.isTagged(field)) continue;
-        lines.push(`at = '${key}'; { ${this.take(key, field)} ${this.write(field)} }`);
+        lines.push(`at = '${key}'; { ${this.declareValue(key, field)} ${this.write(field)} }`);
       } else if (!field.traits.ignorable) {
         lines.push(
           `at = '${key}'; if (m.${key} !== undefined && ${this.differs(field, `m.${key}`)})`,
@@ -196,21 +196,21 @@ class EncoderSource extends Source {
   }
 
   private tagSection(fields: Fields): string {
-    const tagged = this.tagged(fields);
+    const tagged = this.taggedFields(fields);
     if (tagged.length === 0) return `w.uvarint(0);`;
-    const wanted = tagged.map(([key, field], index) => {
-      return `at = '${key}'; ${this.take(key, field, `t${index}`)} const has${index} = ${this.differs(field, `t${index}`)};`;
+    const declarations = tagged.map(([key, field], index) => {
+      return `at = '${key}'; ${this.declareValue(key, field, `t${index}`)} const has${index} = ${this.differs(field, `t${index}`)};`;
     });
-    const written = tagged.map(([key, field, tag], index) => {
+    const writes = tagged.map(([key, field, tag], index) => {
       return `if (has${index}) { at = '${key}'; const v = t${index}, size = w.openTag(${tag}); ${this.write(field)} w.closeTag(size); }`;
     });
     const count = tagged.map((_, index) => `has${index}`).join(' + ');
     // Unary plus: the sum of one boolean would stay a boolean.
-    return [...wanted, `w.uvarint(+(${count}));`, ...written].join('\n');
+    return [...declarations, `w.uvarint(+(${count}));`, ...writes].join('\n');
   }
 
   /** Declares `local` as the caller's value or the default. */
-  private take(key: string, field: AnyField, local = 'v'): string {
+  private declareValue(key: string, field: AnyField, local = 'v'): string {
     return `let ${local} = m.${key}; if (${local} === undefined) ${local} = ${defaultInput(field)};`;
   }
 
@@ -222,17 +222,17 @@ class EncoderSource extends Source {
     if (type.kind !== 'struct') return `w.${this.method(type.kind, nullable)}(v);`;
     const name = this.struct(type.fields);
     if (!nullable) return `${name}(w, v);`;
-    const none = this.isTagged(field) ? 0 : -1;
-    return `if (v === null) w.i8(${none}); else { w.i8(1); ${name}(w, v); }`;
+    const nullMarker = this.isTagged(field) ? 0 : -1;
+    return `if (v === null) w.i8(${nullMarker}); else { w.i8(1); ${name}(w, v); }`;
   }
 
   private writeArray(item: AnyField, nullable: boolean): string {
-    const name = this.fresh('writeArray');
+    const name = this.uniqueName('writeArray');
     const write = this.write(item);
-    const none = this.flexible ? 'w.uvarint(0)' : 'w.i32(-1)';
+    const nullMarker = this.flexible ? 'w.uvarint(0)' : 'w.i32(-1)';
     this.lines.push(
       `function ${name}(w, items) {`,
-      nullable ? `if (items === null) { ${none}; return; }` : '',
+      nullable ? `if (items === null) { ${nullMarker}; return; }` : '',
       `w.${this.countMethod(false)}(items);`,
       `let index = 0;`,
       `try { for (; index < items.length; index++) { const v = items[index]; ${write} } }`,
@@ -250,11 +250,11 @@ class EncoderSource extends Source {
       return `(${value} === null || ${value}.length > 0)`;
     }
     if (type.kind !== 'struct') return `${value} !== ${defaultOf(field)}`;
-    const name = this.fresh('differs');
-    const parts = Object.entries(type.fields).map(([key, inner]) => {
+    const name = this.uniqueName('differs');
+    const conditions = Object.entries(type.fields).map(([key, inner]) => {
       return `(m.${key} !== undefined && ${this.differs(inner, `m.${key}`)})`;
     });
-    this.lines.push(`function ${name}(m) { return m === null || ${parts.join(' || ')}; }`);
+    this.lines.push(`function ${name}(m) { return m === null || ${conditions.join(' || ')}; }`);
     return `${name}(${value})`;
   }
 }

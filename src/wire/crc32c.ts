@@ -16,8 +16,8 @@ for (let byte = 0; byte < 256; byte++) {
  */
 export function crc32c(bytes: Uint8Array, start = 0, end: number = bytes.length): number {
   let crc = -1;
-  for (let at = start; at < end; at++) {
-    crc = (crc >>> 8) ^ (table[(crc ^ (bytes[at] as number)) & 0xff] as number);
+  for (let position = start; position < end; position++) {
+    crc = (crc >>> 8) ^ (table[(crc ^ (bytes[position] as number)) & 0xff] as number);
   }
   return ~crc >>> 0;
 }

@@ -3,50 +3,53 @@ import { apis } from './apis.ts';
 import type { Fields } from './schema.ts';
 
 /** Where a response, or a part of one, has error codes. */
-type Places = {
-  readonly hasOwn: boolean;
-  readonly inside: readonly { readonly field: string; readonly places: Places }[];
+type ErrorPaths = {
+  readonly hasErrorCode: boolean;
+  readonly children: readonly { readonly field: string; readonly paths: ErrorPaths }[];
 };
 type Body = Readonly<Record<string, unknown>>;
 
 const ERROR_CODE = 'errorCode';
 const NONE: ReadonlySet<number> = new Set();
 
-const placesByApi: ReadonlyMap<ApiName, Places | undefined> = new Map(
-  Object.values(apis).map(({ name, response }) => [name, placesIn(response.fields)]),
+const pathsByApi: ReadonlyMap<ApiName, ErrorPaths | undefined> = new Map(
+  Object.values(apis).map(({ name, response }) => [name, findErrorPaths(response.fields)]),
 );
 
 /** The error codes other than 0 that a response carries, anywhere in it; each once. Looks at lists that can have any. */
-export function errorsIn<N extends ApiName>(name: N, body: ResponseInput<N>): ReadonlySet<number> {
-  const places = placesByApi.get(name);
-  return (places && collect(places, body as Body, undefined)) ?? NONE;
+export function collectErrorCodes<N extends ApiName>(
+  name: N,
+  body: ResponseInput<N>,
+): ReadonlySet<number> {
+  const paths = pathsByApi.get(name);
+  return (paths && collect(paths, body as Body, undefined)) ?? NONE;
 }
 
-function placesIn(fields: Fields): Places | undefined {
-  const inside = Object.entries(fields).flatMap(([field, { type }]) => {
+function findErrorPaths(fields: Fields): ErrorPaths | undefined {
+  const children = Object.entries(fields).flatMap(([field, { type }]) => {
     const inner = type.kind === 'array' ? type.item.type : type;
-    const places = inner.kind === 'struct' ? placesIn(inner.fields) : undefined;
-    return places === undefined ? [] : [{ field, places }];
+    const paths = inner.kind === 'struct' ? findErrorPaths(inner.fields) : undefined;
+    return paths === undefined ? [] : [{ field, paths }];
   });
-  const hasOwn = ERROR_CODE in fields;
-  return hasOwn || inside.length > 0 ? { hasOwn, inside } : undefined;
+  const hasErrorCode = ERROR_CODE in fields;
+  return hasErrorCode || children.length > 0 ? { hasErrorCode, children } : undefined;
 }
 
 /** Adds to what was found so far; makes a set when the first error is there, since most answers have none. */
 function collect(
-  { hasOwn, inside }: Places,
+  { hasErrorCode, children }: ErrorPaths,
   body: Body,
-  soFar: Set<number> | undefined,
+  accumulator: Set<number> | undefined,
 ): Set<number> | undefined {
-  let found = soFar;
-  const code = hasOwn ? body[ERROR_CODE] : 0;
-  if (typeof code === 'number' && code !== 0) found = (found ?? new Set()).add(code);
-  for (const { field, places } of inside) {
+  let codes = accumulator;
+  const code = hasErrorCode ? body[ERROR_CODE] : 0;
+  if (typeof code === 'number' && code !== 0) codes = (codes ?? new Set()).add(code);
+  for (const { field, paths } of children) {
     const value = body[field];
-    if (Array.isArray(value)) for (const item of value) found = collect(places, item, found);
+    if (Array.isArray(value)) for (const item of value) codes = collect(paths, item, codes);
     else if (typeof value === 'object' && value !== null) {
-      found = collect(places, value as Body, found);
+      codes = collect(paths, value as Body, codes);
     }
   }
-  return found;
+  return codes;
 }

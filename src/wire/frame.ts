@@ -4,7 +4,7 @@ import { WireError } from './wire-error.ts';
 export const REQUEST_BYTES_MAX = 104_857_600;
 
 const LENGTH_BYTES = 4;
-const FIRST_ROOM_BYTES = 1 << 16;
+const INITIAL_BUFFER_BYTES = 1 << 16;
 const TLS_ALERT = 0x15;
 const TLS_HANDSHAKE = 0x16;
 const TLS_MAJOR = 0x03;
@@ -29,8 +29,8 @@ export class FrameSplitter {
   private lengthRead = 0;
   /** Of the frame under way; undefined while its length is incomplete. */
   private frameBytes: number | undefined;
-  private room: Buffer = NO_BYTES;
-  private held = 0;
+  private buffer: Buffer = NO_BYTES;
+  private filled = 0;
 
   /** @param frameBytesMax the longest frame that is accepted, in bytes without the length. */
   constructor(frameBytesMax: number = REQUEST_BYTES_MAX) {
@@ -43,8 +43,8 @@ export class FrameSplitter {
   }
 
   /** Bytes of an unfinished frame that are kept here. */
-  get bytesHeld(): number {
-    return this.held;
+  get bufferedBytes(): number {
+    return this.filled;
   }
 
   /**
@@ -54,32 +54,32 @@ export class FrameSplitter {
    */
   push(chunk: Buffer): Buffer[] {
     const frames: Buffer[] = [];
-    let at = 0;
-    while (at < chunk.length || this.frameBytes === 0) {
+    let position = 0;
+    while (position < chunk.length || this.frameBytes === 0) {
       if (this.frameBytes === undefined) {
-        at = this.readLength(chunk, at);
+        position = this.readLength(chunk, position);
         if (this.frameBytes === undefined) break;
       }
-      const wanted = this.frameBytes - this.held;
-      if (this.held === 0 && chunk.length - at >= wanted) {
-        frames.push(chunk.subarray(at, at + wanted));
+      const missing = this.frameBytes - this.filled;
+      if (this.filled === 0 && chunk.length - position >= missing) {
+        frames.push(chunk.subarray(position, position + missing));
       } else {
-        const part = chunk.subarray(at, at + wanted);
-        this.hold(part, this.frameBytes);
-        if (part.length < wanted) break;
-        frames.push(this.room.subarray(0, this.frameBytes));
+        const part = chunk.subarray(position, position + missing);
+        this.append(part, this.frameBytes);
+        if (part.length < missing) break;
+        frames.push(this.buffer.subarray(0, this.frameBytes));
       }
-      at += wanted;
-      this.begin();
+      position += missing;
+      this.reset();
     }
     return frames;
   }
 
-  private begin(): void {
+  private reset(): void {
     this.lengthRead = 0;
     this.frameBytes = undefined;
-    this.room = NO_BYTES;
-    this.held = 0;
+    this.buffer = NO_BYTES;
+    this.filled = 0;
   }
 
   /** Takes what is missing of the length and returns where the rest of the chunk begins. */
@@ -89,23 +89,23 @@ export class FrameSplitter {
     this.lengthRead += count;
     if (this.lengthRead === LENGTH_BYTES) {
       const length = this.lengthBytes.readInt32BE(0);
-      this.refuseBadLength(length);
+      this.validateLength(length);
       this.frameBytes = length;
     }
     return start + count;
   }
 
-  private refuseBadLength(length: number): void {
+  private validateLength(length: number): void {
     if (length < 0) throw new WireError(`A frame claims ${length} bytes, a length below zero`, 0);
     if (length <= this.frameBytesMax) return;
     throw new WireError(
-      `A frame claims ${length} bytes, at most ${this.frameBytesMax} are allowed${this.otherProtocol()}`,
+      `A frame claims ${length} bytes, at most ${this.frameBytesMax} are allowed${this.protocolHint()}`,
       0,
     );
   }
 
   /** What these bytes are rather than a length, if that is known. */
-  private otherProtocol(): string {
+  private protocolHint(): string {
     const [first, second] = this.lengthBytes;
     const isTls = (first === TLS_HANDSHAKE || first === TLS_ALERT) && second === TLS_MAJOR;
     if (isTls) return ': these look like the first bytes of TLS, on a port without it';
@@ -113,15 +113,18 @@ export class FrameSplitter {
     return '';
   }
 
-  private hold(part: Buffer, frameBytes: number): void {
-    const least = this.held + part.length;
-    if (least > this.room.length) {
-      const bytes = Math.min(frameBytes, Math.max(least, 2 * this.room.length, FIRST_ROOM_BYTES));
+  private append(part: Buffer, frameBytes: number): void {
+    const required = this.filled + part.length;
+    if (required > this.buffer.length) {
+      const bytes = Math.min(
+        frameBytes,
+        Math.max(required, 2 * this.buffer.length, INITIAL_BUFFER_BYTES),
+      );
       const grown = Buffer.allocUnsafeSlow(bytes);
-      this.room.copy(grown, 0, 0, this.held);
-      this.room = grown;
+      this.buffer.copy(grown, 0, 0, this.filled);
+      this.buffer = grown;
     }
-    part.copy(this.room, this.held);
-    this.held = least;
+    part.copy(this.buffer, this.filled);
+    this.filled = required;
   }
 }

@@ -1,6 +1,6 @@
 import type { AnyField, Fields, FieldType, Primitive } from './schema.ts';
 import { hasField } from './schema.ts';
-import { inside, WireError } from './wire-error.ts';
+import { WireError, withPathPrefix } from './wire-error.ts';
 
 /** A value as JSON has it. */
 export type Json = null | boolean | number | string | readonly Json[] | JsonObject;
@@ -41,13 +41,13 @@ function jsonOf(type: FieldType, version: number, value: unknown): Json {
 export function fromJson(fields: Fields, json: Json | undefined): object {
   if (!isObject(json)) throw new WireError(`Not an object: ${JSON.stringify(json)}`, 0);
   const value: Record<string, unknown> = {};
-  for (const [name, given] of Object.entries(json)) {
+  for (const [name, fieldJson] of Object.entries(json)) {
     const field = Object.hasOwn(fields, name) ? fields[name] : undefined;
     if (field === undefined) throw new WireError(`No field is called ${JSON.stringify(name)}`, 0);
     try {
-      value[name] = inputOf(field, given);
+      value[name] = inputOf(field, fieldJson);
     } catch (error) {
-      throw inside(error, name);
+      throw withPathPrefix(error, name);
     }
   }
   return value;
@@ -63,7 +63,7 @@ function inputOf(field: AnyField, json: Json): unknown {
     try {
       return inputOf(type.item, item);
     } catch (error) {
-      throw inside(error, `[${index}]`);
+      throw withPathPrefix(error, `[${index}]`);
     }
   });
 }
@@ -84,15 +84,17 @@ const JSON_TYPES: Readonly<Record<Primitive, 'boolean' | 'number' | 'string'>> =
 
 function primitiveOf(kind: Primitive, json: Json): unknown {
   if (kind === 'i64') return bigintOf(json);
-  const wanted = JSON_TYPES[kind];
-  if (typeof json !== wanted) throw new WireError(`Not a ${wanted}: ${JSON.stringify(json)}`, 0);
+  const expected = JSON_TYPES[kind];
+  if (typeof json !== expected)
+    throw new WireError(`Not a ${expected}: ${JSON.stringify(json)}`, 0);
   return kind === 'bytes' || kind === 'records' ? Buffer.from(String(json), 'base64') : json;
 }
 
 /** A decimal string or a whole number as a bigint. */
 export function bigintOf(json: Json | undefined): bigint {
-  const isWhole = typeof json === 'string' ? /^-?\d{1,20}$/.test(json) : Number.isSafeInteger(json);
-  if (!isWhole) throw new WireError(`Not a whole number: ${JSON.stringify(json)}`, 0);
+  const isInteger =
+    typeof json === 'string' ? /^-?\d{1,20}$/.test(json) : Number.isSafeInteger(json);
+  if (!isInteger) throw new WireError(`Not a whole number: ${JSON.stringify(json)}`, 0);
   return BigInt(json as string | number);
 }
 

@@ -5,19 +5,23 @@ const SHIFT = 24;
 /** MurmurHash2 in 32 bits as Kafka's producers hash keys; a signed int32. */
 export function murmur2(bytes: Uint8Array): number {
   const { length } = bytes;
-  const at = (index: number): number => bytes[index] as number;
+  const byteAt = (index: number): number => bytes[index] as number;
   let hash = SEED ^ length;
-  const whole = length - (length % 4);
-  for (let index = 0; index < whole; index += 4) {
-    let word = at(index) | (at(index + 1) << 8) | (at(index + 2) << 16) | (at(index + 3) << 24);
+  const tailStart = length - (length % 4);
+  for (let index = 0; index < tailStart; index += 4) {
+    let word =
+      byteAt(index) |
+      (byteAt(index + 1) << 8) |
+      (byteAt(index + 2) << 16) |
+      (byteAt(index + 3) << 24);
     word = Math.imul(word, MULTIPLIER);
     word = Math.imul(word ^ (word >>> SHIFT), MULTIPLIER);
     hash = Math.imul(hash, MULTIPLIER) ^ word;
   }
-  const left = length - whole;
-  if (left === 3) hash ^= at(whole + 2) << 16;
-  if (left >= 2) hash ^= at(whole + 1) << 8;
-  if (left >= 1) hash = Math.imul(hash ^ at(whole), MULTIPLIER);
+  const tailLength = length - tailStart;
+  if (tailLength === 3) hash ^= byteAt(tailStart + 2) << 16;
+  if (tailLength >= 2) hash ^= byteAt(tailStart + 1) << 8;
+  if (tailLength >= 1) hash = Math.imul(hash ^ byteAt(tailStart), MULTIPLIER);
   hash = Math.imul(hash ^ (hash >>> 13), MULTIPLIER);
   return hash ^ (hash >>> 15);
 }

@@ -45,11 +45,12 @@ export class Reader {
   }
 
   /** Takes `count` bytes and returns where they start. */
-  private take(count: number): number {
-    const at = this.offset;
-    if (count > this.end - at) throw this.error(`${count} bytes wanted, ${this.end - at} left`);
-    this.offset = at + count;
-    return at;
+  private advance(count: number): number {
+    const position = this.offset;
+    if (count > this.end - position)
+      throw this.error(`${count} bytes wanted, ${this.end - position} left`);
+    this.offset = position + count;
+    return position;
   }
 
   error(detail: string): WireError {
@@ -61,11 +62,11 @@ export class Reader {
   }
 
   i8(): number {
-    return ((this.buffer[this.take(1)] as number) << 24) >> 24;
+    return ((this.buffer[this.advance(1)] as number) << 24) >> 24;
   }
 
   u8(): number {
-    return this.buffer[this.take(1)] as number;
+    return this.buffer[this.advance(1)] as number;
   }
 
   i16(): number {
@@ -73,19 +74,19 @@ export class Reader {
   }
 
   u16(): number {
-    const at = this.take(2);
+    const position = this.advance(2);
     const { buffer } = this;
-    return ((buffer[at] as number) << 8) | (buffer[at + 1] as number);
+    return ((buffer[position] as number) << 8) | (buffer[position + 1] as number);
   }
 
   i32(): number {
-    const at = this.take(4);
+    const position = this.advance(4);
     const { buffer } = this;
     return (
-      ((buffer[at] as number) << 24) |
-      ((buffer[at + 1] as number) << 16) |
-      ((buffer[at + 2] as number) << 8) |
-      (buffer[at + 3] as number)
+      ((buffer[position] as number) << 24) |
+      ((buffer[position + 1] as number) << 16) |
+      ((buffer[position + 2] as number) << 8) |
+      (buffer[position + 3] as number)
     );
   }
 
@@ -102,7 +103,7 @@ export class Reader {
   }
 
   f64(): number {
-    return this.buffer.readDoubleBE(this.take(8));
+    return this.buffer.readDoubleBE(this.advance(8));
   }
 
   /** 0 to 2^31 - 1, in at most five bytes. */
@@ -147,8 +148,8 @@ export class Reader {
 
   /** As 22 characters of URL-safe base64. */
   uuid(): string {
-    const at = this.take(UUID_BYTES);
-    return this.buffer.toString('base64url', at, at + UUID_BYTES);
+    const position = this.advance(UUID_BYTES);
+    return this.buffer.toString('base64url', position, position + UUID_BYTES);
   }
 
   str(): string {
@@ -177,21 +178,21 @@ export class Reader {
     if (length > STRING_BYTES_MAX) {
       throw this.error(`A string of ${length} bytes, at most ${STRING_BYTES_MAX} are allowed`);
     }
-    const at = this.take(length);
+    const position = this.advance(length);
     const { buffer } = this;
-    if (length > SHORT_STRING) return this.longText(at, length);
+    if (length > SHORT_STRING) return this.longText(position, length);
     let text = '';
-    for (let next = at; next < at + length; next++) {
+    for (let next = position; next < position + length; next++) {
       const byte = buffer[next] as number;
-      if (byte > 0x7f) return utf8(buffer, at, at + length);
+      if (byte > 0x7f) return utf8(buffer, position, position + length);
       text += String.fromCharCode(byte);
     }
     return text;
   }
 
   /** What replaces bad bytes is longer than they are: a text that could not be written again is refused here. */
-  private longText(at: number, length: number): string {
-    const text = utf8(this.buffer, at, at + length);
+  private longText(position: number, length: number): string {
+    const text = utf8(this.buffer, position, position + length);
     if (length * REPLACEMENT_BYTES <= STRING_BYTES_MAX) return text;
     const bytes = Buffer.byteLength(text);
     if (bytes <= STRING_BYTES_MAX) return text;
@@ -219,8 +220,8 @@ export class Reader {
   /** The next `length` bytes as a view. */
   view(length: number): Buffer {
     if (length < 0) throw this.error('Bytes are null where null is not allowed');
-    const at = this.take(length);
-    return this.buffer.subarray(at, at + length);
+    const position = this.advance(length);
+    return this.buffer.subarray(position, position + length);
   }
 
   /** Number of items of an array that may not be null. */

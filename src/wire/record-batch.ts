@@ -1,7 +1,7 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { crc32c } from './crc32c.ts';
 import { Reader } from './reader.ts';
-import { inside, WireError } from './wire-error.ts';
+import { WireError, withPathPrefix } from './wire-error.ts';
 import { Writer } from './writer.ts';
 
 export type Compression = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd';
@@ -54,10 +54,10 @@ const MAGIC = 2;
 const PREFIX_BYTES = 12;
 /** From leader epoch to record count. */
 const FIXED_BYTES = 49;
-const CHECKED_FROM = 21;
+const CRC_START_OFFSET = 21;
 const NO_ID = -1;
 /** The most that the records of one batch may unpack to. */
-const UNPACKED_BYTES_MAX = 64 * 1024 * 1024;
+const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * Reads a `records` field: batches one after the other. Keys and values are views of the bytes.
@@ -74,16 +74,16 @@ export function decodeRecordBatches(
   const batches: RecordBatch[] = [];
   try {
     while (reader.remaining > 0) {
-      if (tail === 'ignore' && isUnfinished(reader)) break;
+      if (tail === 'ignore' && isTruncated(reader)) break;
       batches.push(decodeBatch(reader));
     }
   } catch (error) {
-    throw inside(error, `[${batches.length}]`);
+    throw withPathPrefix(error, `[${batches.length}]`);
   }
   return batches;
 }
 
-function isUnfinished(reader: Reader): boolean {
+function isTruncated(reader: Reader): boolean {
   const { buffer, offset, remaining } = reader;
   return remaining < PREFIX_BYTES || remaining - PREFIX_BYTES < buffer.readInt32BE(offset + 8);
 }
@@ -101,12 +101,12 @@ function decodeBatch(reader: Reader): RecordBatch {
   const partitionLeaderEpoch = reader.i32();
   const magic = reader.i8();
   if (magic !== MAGIC) throw reader.error(`A batch has magic ${magic}, ${MAGIC} wanted`);
-  const claimed = reader.u32();
-  const actual = crc32c(reader.buffer, start + CHECKED_FROM, end);
-  if (claimed !== actual)
-    throw reader.error(`A batch has checksum ${actual}, it claims ${claimed}`);
+  const expected = reader.u32();
+  const actual = crc32c(reader.buffer, start + CRC_START_OFFSET, end);
+  if (expected !== actual)
+    throw reader.error(`A batch has checksum ${actual}, it claims ${expected}`);
   const attributes = reader.i16();
-  const fixed = {
+  const header = {
     baseOffset,
     partitionLeaderEpoch,
     compression: compressionOf(attributes, reader),
@@ -123,8 +123,8 @@ function decodeBatch(reader: Reader): RecordBatch {
   };
   const count = reader.i32();
   const block = reader.view(end - reader.offset);
-  const records = decodeRecords(unpack(fixed.compression, block), count, fixed);
-  return { ...fixed, records };
+  const records = decodeRecords(decompress(header.compression, block), count, header);
+  return { ...header, records };
 }
 
 function compressionOf(attributes: number, reader: Reader): Compression {
@@ -135,11 +135,11 @@ function compressionOf(attributes: number, reader: Reader): Compression {
   return compression;
 }
 
-function unpack(compression: Compression, block: Buffer): Buffer {
+function decompress(compression: Compression, block: Buffer): Buffer {
   if (compression === 'none') return block;
   if (compression !== 'gzip') throw unsupported(compression);
   try {
-    return gunzipSync(block, { maxOutputLength: UNPACKED_BYTES_MAX });
+    return gunzipSync(block, { maxOutputLength: DECOMPRESSED_BYTES_MAX });
   } catch (cause) {
     throw new WireError(`The records of a batch do not unpack: ${String(cause)}`, 0);
   }
@@ -163,7 +163,7 @@ function decodeRecords(
   try {
     while (records.length < count) records.push(decodeRecord(reader, batch));
   } catch (error) {
-    throw inside(error, `records[${records.length}]`);
+    throw withPathPrefix(error, `records[${records.length}]`);
   }
   if (reader.remaining > 0)
     throw reader.error(`${reader.remaining} bytes are left after the records`);
@@ -179,8 +179,8 @@ function decodeRecord(reader: Reader, batch: Omit<RecordBatch, 'records'>): LogR
   reader.i8();
   const timestampDelta = reader.varlong();
   const offsetDelta = reader.varint();
-  const key = nullable(reader);
-  const value = nullable(reader);
+  const key = readNullableBytes(reader);
+  const value = readNullableBytes(reader);
   const headers = decodeHeaders(reader);
   if (reader.offset !== end) throw reader.error(`A record should end at byte ${end}`);
   const { baseOffset, baseTimestamp, maxTimestamp, timestampType } = batch;
@@ -194,7 +194,7 @@ function decodeRecord(reader: Reader, batch: Omit<RecordBatch, 'records'>): LogR
   };
 }
 
-function nullable(reader: Reader): Buffer | null {
+function readNullableBytes(reader: Reader): Buffer | null {
   const length = reader.varint();
   if (length < -1) throw reader.error(`A length of ${length}`);
   return length === -1 ? null : reader.view(length);
@@ -208,7 +208,7 @@ function decodeHeaders(reader: Reader): LogRecord['headers'] {
   const headers: { key: string; value: Buffer | null }[] = [];
   while (headers.length < count) {
     const key = reader.view(reader.varint()).toString('utf8');
-    headers.push({ key, value: nullable(reader) });
+    headers.push({ key, value: readNullableBytes(reader) });
   }
   return headers;
 }
@@ -225,13 +225,13 @@ export function encodeRecordBatches(batches: readonly RecordBatchInput[]): Buffe
 }
 
 function encodeBatch(writer: Writer, input: RecordBatchInput): void {
-  const batch = complete(input);
+  const batch = withDefaults(input);
   const start = writer.offset;
   writer.i64(batch.baseOffset);
-  const lengthAt = writer.reserveI32();
+  const lengthOffset = writer.reserveI32();
   writer.i32(batch.partitionLeaderEpoch);
   writer.i8(MAGIC);
-  const checksumAt = writer.reserveI32();
+  const checksumOffset = writer.reserveI32();
   writer.i16(attributesOf(batch));
   writer.i32(batch.lastOffsetDelta);
   writer.i64(batch.baseTimestamp);
@@ -240,13 +240,13 @@ function encodeBatch(writer: Writer, input: RecordBatchInput): void {
   writer.i16(batch.producerEpoch);
   writer.i32(batch.baseSequence);
   writer.i32(batch.records.length);
-  writer.raw(pack(batch.compression, encodeRecords(batch)));
-  writer.patchI32(lengthAt, writer.offset - start - PREFIX_BYTES);
+  writer.raw(compress(batch.compression, encodeRecords(batch)));
+  writer.patchI32(lengthOffset, writer.offset - start - PREFIX_BYTES);
   // Signed: the same four bytes.
-  writer.patchI32(checksumAt, crc32c(writer.finish(), start + CHECKED_FROM) | 0);
+  writer.patchI32(checksumOffset, crc32c(writer.finish(), start + CRC_START_OFFSET) | 0);
 }
 
-function complete(input: RecordBatchInput): RecordBatch {
+function withDefaults(input: RecordBatchInput): RecordBatch {
   const { records, baseOffset = records[0]?.offset ?? 0n } = input;
   const last = records.at(-1);
   return {
@@ -259,7 +259,7 @@ function complete(input: RecordBatchInput): RecordBatch {
     deleteHorizon: false,
     lastOffsetDelta: last === undefined ? 0 : Number(last.offset - baseOffset),
     baseTimestamp: records[0]?.timestamp ?? -1n,
-    maxTimestamp: latestOf(records),
+    maxTimestamp: maxTimestampOf(records),
     producerId: BigInt(NO_ID),
     producerEpoch: NO_ID,
     baseSequence: NO_ID,
@@ -267,7 +267,7 @@ function complete(input: RecordBatchInput): RecordBatch {
   };
 }
 
-function latestOf(records: readonly LogRecord[]): bigint {
+function maxTimestampOf(records: readonly LogRecord[]): bigint {
   let latest = -1n;
   for (const { timestamp } of records) if (timestamp > latest) latest = timestamp;
   return latest;
@@ -283,7 +283,7 @@ function attributesOf(batch: RecordBatch): number {
   );
 }
 
-function pack(compression: Compression, block: Buffer): Buffer {
+function compress(compression: Compression, block: Buffer): Buffer {
   if (compression === 'none') return block;
   if (compression !== 'gzip') throw unsupported(compression);
   return gzipSync(block);
@@ -297,12 +297,12 @@ function encodeRecords(batch: RecordBatch): Buffer {
     body.i8(0);
     body.varlong(record.timestamp - batch.baseTimestamp);
     body.varint(Number(record.offset - batch.baseOffset));
-    putNullable(body, record.key);
-    putNullable(body, record.value);
+    writeNullableBytes(body, record.key);
+    writeNullableBytes(body, record.value);
     body.varint(record.headers.length);
     for (const { key, value } of record.headers) {
-      putNullable(body, Buffer.from(key));
-      putNullable(body, value);
+      writeNullableBytes(body, Buffer.from(key));
+      writeNullableBytes(body, value);
     }
     writer.varint(body.offset);
     writer.raw(body.finish());
@@ -310,7 +310,7 @@ function encodeRecords(batch: RecordBatch): Buffer {
   return writer.finish();
 }
 
-function putNullable(writer: Writer, bytes: Buffer | null): void {
+function writeNullableBytes(writer: Writer, bytes: Buffer | null): void {
   writer.varint(bytes === null ? -1 : bytes.length);
   if (bytes !== null) writer.raw(bytes);
 }

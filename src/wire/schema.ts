@@ -106,9 +106,9 @@ export type InputOf<T> = T extends Uint8Array
       ? { readonly [K in keyof T]?: InputOf<T[K]> | undefined }
       : T;
 
-function primitive<T>(kind: Primitive, natural: unknown): Field<T> {
+function primitive<T>(kind: Primitive, defaultValue: unknown): Field<T> {
   const traits = { versions: ALWAYS, nullable: undefined, tag: undefined, ignorable: false };
-  return new Field<T>({ kind }, { ...traits, default: natural });
+  return new Field<T>({ kind }, { ...traits, default: defaultValue });
 }
 
 const NO_BYTES = Buffer.alloc(0);
@@ -174,6 +174,6 @@ export function isNullable(field: AnyField, version: number): boolean {
   return nullable !== undefined && version >= nullable.since && version <= nullable.until;
 }
 
-export function isFlexible(of: AnyMessage, version: number): boolean {
-  return of.flexibleSince !== undefined && version >= of.flexibleSince;
+export function isFlexible(schema: AnyMessage, version: number): boolean {
+  return schema.flexibleSince !== undefined && version >= schema.flexibleSince;
 }

@@ -20,14 +20,14 @@ export class WireError extends Error {
 
   /** Says in which field or item the error happened; called from the inside out. */
   inside(segment: string): this {
-    const joint = this.path === '' || this.path.startsWith('[') ? '' : '.';
-    this.path = `${segment}${joint}${this.path}`;
+    const separator = this.path === '' || this.path.startsWith('[') ? '' : '.';
+    this.path = `${segment}${separator}${this.path}`;
     this.message = `${this.path}: ${this.detail} (byte ${this.offset})`;
     return this;
   }
 }
 
 /** Adds a path segment to a {@link WireError}; anything else passes unchanged. */
-export function inside(error: unknown, segment: string): unknown {
+export function withPathPrefix(error: unknown, segment: string): unknown {
   return error instanceof WireError ? error.inside(segment) : error;
 }

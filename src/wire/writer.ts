@@ -1,13 +1,13 @@
 import { STRING_BYTES_MAX } from './reader.ts';
 import { WireError } from './wire-error.ts';
 
-const FIRST_BYTES = 512;
+const INITIAL_BYTES = 512;
 /** Up to this length a string is written character by character while it is ASCII. */
 const SHORT_STRING = 64;
 const UUID_CHARACTERS = 22;
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
-const SAFE = BigInt(Number.MAX_SAFE_INTEGER);
+const SAFE_INTEGER_MAX = BigInt(Number.MAX_SAFE_INTEGER);
 
 /**
  * Writes the primitive types of the protocol into a buffer that grows.
@@ -21,8 +21,8 @@ export class Writer {
   private buffer: Buffer;
   offset = 0;
 
-  constructor(firstBytes: number = FIRST_BYTES) {
-    this.buffer = Buffer.allocUnsafe(firstBytes);
+  constructor(initialBytes: number = INITIAL_BYTES) {
+    this.buffer = Buffer.allocUnsafe(initialBytes);
   }
 
   /** Starts again at the front, in the same buffer. */
@@ -47,27 +47,27 @@ export class Writer {
   }
 
   /** Makes room for `count` bytes, counts them as written and returns where they start. */
-  private room(count: number): number {
-    const at = this.offset;
-    if (at + count > this.buffer.length) this.grow(at + count);
-    this.offset = at + count;
-    return at;
+  private reserve(count: number): number {
+    const position = this.offset;
+    if (position + count > this.buffer.length) this.grow(position + count);
+    this.offset = position + count;
+    return position;
   }
 
-  private grow(least: number): void {
-    const grown = Buffer.allocUnsafe(Math.max(least, this.buffer.length * 2));
+  private grow(required: number): void {
+    const grown = Buffer.allocUnsafe(Math.max(required, this.buffer.length * 2));
     this.buffer.copy(grown, 0, 0, this.offset);
     this.buffer = grown;
   }
 
   /** Leaves four bytes for a length or checksum and returns where they are. */
   reserveI32(): number {
-    return this.room(4);
+    return this.reserve(4);
   }
 
   /** Writes an int32 over bytes written before. */
-  patchI32(at: number, value: number): void {
-    this.buffer.writeInt32BE(value, at);
+  patchI32(position: number, value: number): void {
+    this.buffer.writeInt32BE(value, position);
   }
 
   bool(value: boolean): void {
@@ -75,75 +75,75 @@ export class Writer {
   }
 
   i8(value: number): void {
-    if ((value << 24) >> 24 !== value) throw this.notA('int8', value);
+    if ((value << 24) >> 24 !== value) throw this.invalidValue('int8', value);
     this.put8(value);
   }
 
   i16(value: number): void {
-    if ((value << 16) >> 16 !== value) throw this.notA('int16', value);
+    if ((value << 16) >> 16 !== value) throw this.invalidValue('int16', value);
     this.put16(value);
   }
 
   u16(value: number): void {
-    if ((value & 0xffff) !== value) throw this.notA('uint16', value);
+    if ((value & 0xffff) !== value) throw this.invalidValue('uint16', value);
     this.put16(value);
   }
 
   private put8(value: number): void {
     // The room first: growing replaces the buffer.
-    const at = this.room(1);
-    this.buffer[at] = value;
+    const position = this.reserve(1);
+    this.buffer[position] = value;
   }
 
   private put16(value: number): void {
-    const at = this.room(2);
+    const position = this.reserve(2);
     const { buffer } = this;
-    buffer[at] = value >> 8;
-    buffer[at + 1] = value;
+    buffer[position] = value >> 8;
+    buffer[position + 1] = value;
   }
 
   i32(value: number): void {
-    if ((value | 0) !== value) throw this.notA('int32', value);
+    if ((value | 0) !== value) throw this.invalidValue('int32', value);
     this.put32(value);
   }
 
   u32(value: number): void {
-    if (value >>> 0 !== value) throw this.notA('uint32', value);
+    if (value >>> 0 !== value) throw this.invalidValue('uint32', value);
     this.put32(value);
   }
 
   private put32(value: number): void {
-    const at = this.room(4);
+    const position = this.reserve(4);
     const { buffer } = this;
-    buffer[at] = value >> 24;
-    buffer[at + 1] = value >> 16;
-    buffer[at + 2] = value >> 8;
-    buffer[at + 3] = value;
+    buffer[position] = value >> 24;
+    buffer[position + 1] = value >> 16;
+    buffer[position + 2] = value >> 8;
+    buffer[position + 3] = value;
   }
 
   i64(value: bigint): void {
-    if (typeof value !== 'bigint') throw this.notA('int64', value);
-    if (value >= -SAFE && value <= SAFE) {
+    if (typeof value !== 'bigint') throw this.invalidValue('int64', value);
+    if (value >= -SAFE_INTEGER_MAX && value <= SAFE_INTEGER_MAX) {
       // Small values go through a double: exact, and cheaper than shifting bigints.
-      const whole = Number(value);
-      const high = Math.floor(whole / 0x1_0000_0000);
+      const asNumber = Number(value);
+      const high = Math.floor(asNumber / 0x1_0000_0000);
       this.put32(high);
-      this.put32(whole - high * 0x1_0000_0000);
+      this.put32(asNumber - high * 0x1_0000_0000);
       return;
     }
-    if (value < INT64_MIN || value > INT64_MAX) throw this.notA('int64', value);
-    const at = this.room(8);
-    this.buffer.writeBigInt64BE(value, at);
+    if (value < INT64_MIN || value > INT64_MAX) throw this.invalidValue('int64', value);
+    const position = this.reserve(8);
+    this.buffer.writeBigInt64BE(value, position);
   }
 
   f64(value: number): void {
-    const at = this.room(8);
-    this.buffer.writeDoubleBE(value, at);
+    const position = this.reserve(8);
+    this.buffer.writeDoubleBE(value, position);
   }
 
   /** 0 to 2^32 - 1. */
   uvarint(value: number): void {
-    if (value >>> 0 !== value) throw this.notA('uvarint', value);
+    if (value >>> 0 !== value) throw this.invalidValue('uvarint', value);
     let left = value;
     while (left > 0x7f) {
       this.put8((left & 0x7f) | 0x80);
@@ -153,12 +153,12 @@ export class Writer {
   }
 
   varint(value: number): void {
-    if ((value | 0) !== value) throw this.notA('varint', value);
+    if ((value | 0) !== value) throw this.invalidValue('varint', value);
     this.uvarint(((value << 1) ^ (value >> 31)) >>> 0);
   }
 
   varlong(value: bigint): void {
-    if (value < INT64_MIN || value > INT64_MAX) throw this.notA('varlong', value);
+    if (value < INT64_MIN || value > INT64_MAX) throw this.invalidValue('varlong', value);
     let left = BigInt.asUintN(64, (value << 1n) ^ (value >> 63n));
     while (left > 0x7fn) {
       this.put8(Number(left & 0x7fn) | 0x80);
@@ -168,14 +168,14 @@ export class Writer {
   }
 
   uuid(value: string): void {
-    const at = this.room(16);
-    const written = isUuid(value) ? this.buffer.write(value, at, 'base64url') : 0;
-    if (written !== 16) throw this.notA('uuid', value);
+    const position = this.reserve(16);
+    const written = isUuid(value) ? this.buffer.write(value, position, 'base64url') : 0;
+    if (written !== 16) throw this.invalidValue('uuid', value);
   }
 
   str(value: string): void {
-    if (typeof value !== 'string') throw this.notA('string', value);
-    const start = this.room(2);
+    if (typeof value !== 'string') throw this.invalidValue('string', value);
+    const start = this.reserve(2);
     const length = this.text(value);
     this.buffer.writeInt16BE(length, start);
   }
@@ -186,7 +186,7 @@ export class Writer {
   }
 
   compactStr(value: string): void {
-    if (typeof value !== 'string') throw this.notA('string', value);
+    if (typeof value !== 'string') throw this.invalidValue('string', value);
     const start = this.offset;
     // While the text is short and ASCII its length is known before it is looked at.
     if (value.length <= SHORT_STRING) {
@@ -211,28 +211,28 @@ export class Writer {
     if (length > STRING_BYTES_MAX) {
       throw this.error(`A string of ${length} bytes, at most ${STRING_BYTES_MAX} are allowed`);
     }
-    const at = this.room(length);
-    this.buffer.write(value, at, length, 'utf8');
+    const position = this.reserve(length);
+    this.buffer.write(value, position, length, 'utf8');
     return length;
   }
 
   /** Writes the text if it is ASCII; otherwise writes nothing and returns false. */
   private ascii(value: string): boolean {
-    const at = this.room(value.length);
+    const position = this.reserve(value.length);
     const { buffer } = this;
     for (let next = 0; next < value.length; next++) {
       const code = value.charCodeAt(next);
       if (code > 0x7f) {
-        this.offset = at;
+        this.offset = position;
         return false;
       }
-      buffer[at + next] = code;
+      buffer[position + next] = code;
     }
     return true;
   }
 
   bytes(value: Uint8Array): void {
-    if (value === null) throw this.notA('byte array', value);
+    if (value === null) throw this.invalidValue('byte array', value);
     this.i32(value.length);
     this.raw(value);
   }
@@ -243,7 +243,7 @@ export class Writer {
   }
 
   compactBytes(value: Uint8Array): void {
-    if (value === null) throw this.notA('byte array', value);
+    if (value === null) throw this.invalidValue('byte array', value);
     this.uvarint(value.length + 1);
     this.raw(value);
   }
@@ -255,46 +255,46 @@ export class Writer {
 
   /** Bytes as they are, without a length. */
   raw(value: Uint8Array): void {
-    const at = this.room(value.length);
-    this.buffer.set(value, at);
+    const position = this.reserve(value.length);
+    this.buffer.set(value, position);
   }
 
   /** The count of an array; `null` is refused. */
   count(items: readonly unknown[]): void {
-    if (items === null) throw this.notA('array', items);
+    if (items === null) throw this.invalidValue('array', items);
     this.i32(items.length);
   }
 
   compactCount(items: readonly unknown[]): void {
-    if (items === null) throw this.notA('array', items);
+    if (items === null) throw this.invalidValue('array', items);
     this.uvarint(items.length + 1);
   }
 
   /** Begins a tagged field; give what it returns to {@link closeTag} after the value. */
   openTag(tag: number): number {
     this.uvarint(tag);
-    return this.room(1);
+    return this.reserve(1);
   }
 
   /** Writes the size of a tagged field whose value has just been written. */
-  closeTag(sizeAt: number): void {
-    const start = sizeAt + 1;
+  closeTag(sizeOffset: number): void {
+    const start = sizeOffset + 1;
     const size = this.offset - start;
     if (size <= 0x7f) {
-      this.buffer[sizeAt] = size;
+      this.buffer[sizeOffset] = size;
       return;
     }
     // The size takes more than the one byte kept for it: move the value up.
     const extra = Math.floor(Math.log2(size) / 7);
-    this.room(extra);
+    this.reserve(extra);
     this.buffer.copyWithin(start + extra, start, start + size);
     const end = this.offset;
-    this.offset = sizeAt;
+    this.offset = sizeOffset;
     this.uvarint(size);
     this.offset = end;
   }
 
-  private notA(type: string, value: unknown): WireError {
+  private invalidValue(type: string, value: unknown): WireError {
     return this.error(`Not a value of type ${type}: ${String(value)}`);
   }
 }

@@ -7,7 +7,7 @@ describe('alterOverrides()', () => {
     name: 'g',
     changes: new Map([['key', 'value']]),
     validateOnly: false,
-    judge: () => undefined,
+    validate: () => undefined,
   } as const;
 
   it('makes an outcome of a change that could not be kept', async () => {

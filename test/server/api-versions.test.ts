@@ -7,7 +7,7 @@ import type { OpenServer } from '../support/server/open-server.ts';
 import { openServer } from '../support/server/open-server.ts';
 import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
 
-const ABILITIES: Abilities = {
+const CAPABILITIES: Abilities = {
   versions: new Map([
     [88, { min: 0, max: 1 }],
     [18, { min: 0, max: 5 }],
@@ -35,8 +35,8 @@ describe('apiVersionsHandler()', () => {
   let client: WireClient;
   let software: { readonly name: string; readonly version: string } | undefined;
 
-  async function open(nodeId: ListenerInfo['nodeId'], abilities = ABILITIES): Promise<void> {
-    const handler = apiVersionsHandler(() => abilities);
+  async function open(nodeId: ListenerInfo['nodeId'], capabilities = CAPABILITIES): Promise<void> {
+    const handler = apiVersionsHandler(() => capabilities);
     server = await openServer(
       (log) =>
         createDispatch({
@@ -44,13 +44,13 @@ describe('apiVersionsHandler()', () => {
             [
               18,
               (request) => {
-                const answer = handler(request);
+                const response = handler(request);
                 software = request.connection.software;
-                return answer;
+                return response;
               },
             ],
           ]),
-          versions: () => abilities.versions,
+          versions: () => capabilities.versions,
           log,
         }),
       {},
@@ -68,14 +68,14 @@ describe('apiVersionsHandler()', () => {
 
   it('tells keys alone up to version 2', async () => {
     for (const version of [0, 1, 2]) {
-      const answer = await client.call('ApiVersions', version, {});
-      expect(answer).to.deep.include({ errorCode: 0, apiKeys: API_KEYS, supportedFeatures: [] });
+      const response = await client.call('ApiVersions', version, {});
+      expect(response).to.deep.include({ errorCode: 0, apiKeys: API_KEYS, supportedFeatures: [] });
     }
   });
 
   it('leaves out features whose lowest level is 0 in version 3 (wire 2.4)', async () => {
-    const answer = await client.call('ApiVersions', 3, SOFTWARE);
-    expect(answer).to.deep.include({
+    const response = await client.call('ApiVersions', 3, SOFTWARE);
+    expect(response).to.deep.include({
       errorCode: 0,
       supportedFeatures: [{ name: 'metadata.version', minVersion: 7, maxVersion: 25 }],
       finalizedFeaturesEpoch: 3n,
@@ -85,8 +85,8 @@ describe('apiVersionsHandler()', () => {
 
   it('tells all features, and as finalized those in force, from version 4 on', async () => {
     for (const version of [4, 5]) {
-      const answer = await client.call('ApiVersions', version, SOFTWARE);
-      expect(answer).to.deep.include({
+      const response = await client.call('ApiVersions', version, SOFTWARE);
+      expect(response).to.deep.include({
         errorCode: 0,
         apiKeys: API_KEYS,
         supportedFeatures: [
@@ -124,15 +124,15 @@ describe('apiVersionsHandler()', () => {
     await client.call('ApiVersions', 3, SOFTWARE);
     expect(software).to.deep.equal({ name: 'apache-kafka-java', version: '4.4.0' });
     for (const name of ['', '-a', 'a.', 'a b', 'ä']) {
-      const refused = { ...SOFTWARE, clientSoftwareName: name };
-      const answer = await client.call('ApiVersions', 4, refused);
-      expect(answer).to.deep.include({ errorCode: 42, apiKeys: [] });
+      const invalid = { ...SOFTWARE, clientSoftwareName: name };
+      const response = await client.call('ApiVersions', 4, invalid);
+      expect(response).to.deep.include({ errorCode: 42, apiKeys: [] });
     }
     const short = { clientSoftwareName: 'x', clientSoftwareVersion: '1' };
     expect((await client.call('ApiVersions', 4, short)).errorCode).to.equal(0);
   });
 
-  const claims = [
+  const cases = [
     { clusterId: 'k', nodeId: 2, error: 0 },
     { clusterId: null, nodeId: -1, error: 0 },
     { clusterId: 'other', nodeId: 2, error: 129 },
@@ -140,10 +140,10 @@ describe('apiVersionsHandler()', () => {
     { clusterId: 'k', nodeId: -1, error: 42 },
     { clusterId: null, nodeId: 2, error: 42 },
   ];
-  for (const { error, ...claim } of claims) {
-    it(`answers ${error} to a client that looks for ${claim.clusterId}/${claim.nodeId} (KIP-1242)`, async () => {
-      const answer = await client.call('ApiVersions', 5, { ...SOFTWARE, ...claim });
-      expect(answer.errorCode).to.equal(error);
+  for (const { error, ...target } of cases) {
+    it(`answers ${error} to a client that looks for ${target.clusterId}/${target.nodeId} (KIP-1242)`, async () => {
+      const response = await client.call('ApiVersions', 5, { ...SOFTWARE, ...target });
+      expect(response.errorCode).to.equal(error);
     });
   }
 

@@ -85,10 +85,10 @@ describe('createDispatch()', () => {
     ]);
     const header = { correlationId: 1, clientId: 'c' };
     const metadata = encodeRequestFrame('Metadata', 13, header, {}).subarray(4);
-    const passedOn = Buffer.from('passed on');
+    const forwarded = Buffer.from('passed on');
     const handler: Handler = () => DONE;
-    expect(dispatchOf(handler, { versions, fallback: () => passedOn }).handle(metadata)).to.equal(
-      passedOn,
+    expect(dispatchOf(handler, { versions, fallback: () => forwarded }).handle(metadata)).to.equal(
+      forwarded,
     );
     expect(dispatchOf(handler, { versions }).handle(metadata)).to.equal('close');
   });

@@ -24,7 +24,7 @@ const DESCRIBED: DescribedGroup = {
 };
 
 /** A coordinator in which one group is stable and everything succeeds. */
-const CALM: Partial<GroupCoordinator> = {
+const STABLE_GROUP: Partial<GroupCoordinator> = {
   heartbeat: async () => IDLE_RESPONSE,
   describe: async (ids) => ids.map((groupId) => ({ ...DESCRIBED, groupId })),
   list: async () => ({
@@ -50,8 +50,8 @@ describe('createStandalone()', () => {
   let client: WireClient;
 
   beforeEach(async () => {
-    const parts = await standaloneDependencies(CALM, { topics: { in: 2 } });
-    const standalone = createStandalone(parts);
+    const dependencies = await standaloneDependencies(STABLE_GROUP, { topics: { in: 2 } });
+    const standalone = createStandalone(dependencies);
     server = await openServer((log) =>
       createDispatch({
         handlers: standalone.handlers,
@@ -105,7 +105,7 @@ describe('createStandalone()', () => {
     expect(server.log.lines.filter(({ level }) => level === 'error')).to.deep.equal([]);
   });
 
-  for (const [key, version, what] of [
+  for (const [key, version, label] of [
     [apis.Produce.key, 9, 'Produce'],
     [apis.Fetch.key, 12, 'Fetch'],
     [apis.InitProducerId.key, 5, 'InitProducerId'],
@@ -113,7 +113,7 @@ describe('createStandalone()', () => {
     [apis.StreamsGroupHeartbeat.key, 2, 'a heartbeat that is too new'],
     [apis.OffsetCommit.key, 1, 'a commit that is too old'],
   ] as const) {
-    it(`S60 closes on ${what}`, async () => {
+    it(`S60 closes on ${label}`, async () => {
       const bytes = Buffer.alloc(16);
       bytes.writeInt32BE(12);
       bytes.writeInt16BE(key, 4);
@@ -129,22 +129,22 @@ describe('createStandalone()', () => {
 
   it('S57 A count that the frame cannot hold is refused before memory is reserved', async () => {
     const other = await WireClient.connect(server.port);
-    const claim = 'ffffffff07';
+    const hugeCount = 'ffffffff07';
     const header = '005800010000000100016300';
     const member = '0267026d';
     // Epoch, endpoint epoch, no instance, no rack, timeout; then the topology, its epoch and its list.
     const join = `${header}${member}00000000ffffffff0000000493e00100000000`;
-    const beat = `${header}${member}00000002ffffffff0000ffffffffff`;
+    const heartbeat = `${header}${member}00000002ffffffff0000ffffffffff`;
     const frames: Readonly<Record<string, string>> = {
-      'tagged fields of the header': `0058000100000001000163${claim}`,
-      'bytes of the group id': `${header}${claim}`,
-      subtopologies: `${join}${claim}`,
-      'source topics': `${join}020230${claim}`,
-      'configs of a changelog': `${join}0202300101020263000000000000${claim}`,
-      'active tasks': `${beat}${claim}`,
-      'partitions of a task': `${beat}020230${claim}`,
-      'task offsets': `${beat}00000000ff00${claim}`,
-      'tagged fields of the body': `${beat}00000000ff00000000${claim}`,
+      'tagged fields of the header': `0058000100000001000163${hugeCount}`,
+      'bytes of the group id': `${header}${hugeCount}`,
+      subtopologies: `${join}${hugeCount}`,
+      'source topics': `${join}020230${hugeCount}`,
+      'configs of a changelog': `${join}0202300101020263000000000000${hugeCount}`,
+      'active tasks': `${heartbeat}${hugeCount}`,
+      'partitions of a task': `${heartbeat}020230${hugeCount}`,
+      'task offsets': `${heartbeat}00000000ff00${hugeCount}`,
+      'tagged fields of the body': `${heartbeat}00000000ff00000000${hugeCount}`,
     };
     const heapBefore = process.memoryUsage().heapTotal;
     for (let round = 0; round < 25; round++) {
@@ -152,15 +152,15 @@ describe('createStandalone()', () => {
         const body = Buffer.concat([Buffer.from(frame, 'hex'), Buffer.alloc(20)]);
         const length = Buffer.alloc(4);
         length.writeInt32BE(body.length);
-        const one = await WireClient.connect(server.port);
-        one.write(Buffer.concat([length, body]));
-        await one.closed;
-        expect(one.frames).to.deep.equal([]);
+        const sender = await WireClient.connect(server.port);
+        sender.write(Buffer.concat([length, body]));
+        await sender.closed;
+        expect(sender.frames).to.deep.equal([]);
       }
     }
     expect(process.memoryUsage().heapTotal - heapBefore).to.be.lessThan(200_000_000);
-    const calm = { groupId: 'g', memberId: 'm', memberEpoch: 2 };
-    expect((await other.call('StreamsGroupHeartbeat', 1, calm)).errorCode).to.equal(0);
+    const valid = { groupId: 'g', memberId: 'm', memberEpoch: 2 };
+    expect((await other.call('StreamsGroupHeartbeat', 1, valid)).errorCode).to.equal(0);
     other.destroy();
     const { told } = server.log;
     expect(told).to.have.length(225);
@@ -172,48 +172,48 @@ describe('createStandalone()', () => {
 
   it('S56 A null task list means "as before"; only an empty list means "nothing"', async () => {
     const seen: unknown[] = [];
-    const { calls, ...parts } = await standaloneDependencies({
+    const { calls, ...dependencies } = await standaloneDependencies({
       heartbeat: async (request) => {
         seen.push([request.activeTasks, request.standbyTasks, request.warmupTasks]);
         return IDLE_RESPONSE;
       },
     });
-    const standalone = createStandalone(parts);
-    const own = await openServer((log) =>
+    const standalone = createStandalone(dependencies);
+    const secondServer = await openServer((log) =>
       createDispatch({
         handlers: standalone.handlers,
         versions: () => standalone.abilities.versions,
         log,
       }),
     );
-    const member = await WireClient.connect(own.port);
-    const beat = { groupId: 'g', memberId: 'm', memberEpoch: 2 };
-    await member.call('StreamsGroupHeartbeat', 1, beat);
+    const member = await WireClient.connect(secondServer.port);
+    const heartbeat = { groupId: 'g', memberId: 'm', memberEpoch: 2 };
+    await member.call('StreamsGroupHeartbeat', 1, heartbeat);
     const empty = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
-    await member.call('StreamsGroupHeartbeat', 1, { ...beat, ...empty });
+    await member.call('StreamsGroupHeartbeat', 1, { ...heartbeat, ...empty });
     expect(seen).to.deep.equal([
       [null, null, null],
       [[], [], []],
     ]);
     expect(calls).to.have.length(2);
     member.destroy();
-    await own.listener.stop(0);
+    await secondServer.listener.stop(0);
   });
 
   it('hands heartbeats over in the order they came, a join and the leave behind it included', async () => {
     const epochs: number[] = [];
-    const parts = await standaloneDependencies({
+    const dependencies = await standaloneDependencies({
       heartbeat: async ({ memberEpoch }) => {
         epochs.push(memberEpoch);
         return IDLE_RESPONSE;
       },
     });
-    const { handlers, abilities } = createStandalone(parts);
-    const own = await openServer((log) =>
-      createDispatch({ handlers, versions: () => abilities.versions, log }),
+    const { handlers, abilities: capabilities } = createStandalone(dependencies);
+    const secondServer = await openServer((log) =>
+      createDispatch({ handlers, versions: () => capabilities.versions, log }),
     );
-    const member = await WireClient.connect(own.port);
-    const beat = (memberEpoch: number, more: object = {}) =>
+    const member = await WireClient.connect(secondServer.port);
+    const heartbeat = (memberEpoch: number, more: object = {}) =>
       member.request('StreamsGroupHeartbeat', 1, {
         groupId: 'g',
         memberId: 'm',
@@ -221,35 +221,35 @@ describe('createStandalone()', () => {
         ...more,
       });
     const topology = { epoch: 0, subtopologies: [{ subtopologyId: '0', sourceTopics: ['in'] }] };
-    member.write(Buffer.concat([beat(0, { topology }), beat(2), beat(-1)]));
+    member.write(Buffer.concat([heartbeat(0, { topology }), heartbeat(2), heartbeat(-1)]));
     expect(await member.take(3)).to.have.length(3);
     expect(epochs).to.deep.equal([0, 2, -1]);
     member.destroy();
-    await own.listener.stop(0);
+    await secondServer.listener.stop(0);
   });
 
   it('hands requests of all kinds to the coordinator in the order they came', async () => {
-    const parts = await standaloneDependencies(CALM, { topics: { in: 1 } });
-    const { handlers, abilities } = createStandalone(parts);
-    const own = await openServer((log) =>
-      createDispatch({ handlers, versions: () => abilities.versions, log }),
+    const dependencies = await standaloneDependencies(STABLE_GROUP, { topics: { in: 1 } });
+    const { handlers, abilities: capabilities } = createStandalone(dependencies);
+    const secondServer = await openServer((log) =>
+      createDispatch({ handlers, versions: () => capabilities.versions, log }),
     );
-    const one = await WireClient.connect(own.port);
-    const beat = { groupId: 'g', memberId: 'm' };
+    const sender = await WireClient.connect(secondServer.port);
+    const heartbeat = { groupId: 'g', memberId: 'm' };
     const topics = [{ name: 'in', partitions: [{ partitionIndex: 0, committedOffset: 1n }] }];
-    one.write(
+    sender.write(
       Buffer.concat([
-        one.request('OffsetCommit', 9, { ...beat, generationIdOrMemberEpoch: 2, topics }),
-        one.request('StreamsGroupHeartbeat', 1, { ...beat, memberEpoch: -1 }),
-        one.request('OffsetFetch', 9, { groups: [{ groupId: 'g', topics: null }] }),
-        one.request('StreamsGroupDescribe', 1, { groupIds: ['g'] }),
-        one.request('OffsetDelete', 0, { groupId: 'g', topics: [{ name: 'in' }] }),
-        one.request('ListGroups', 5, {}),
-        one.request('DeleteGroups', 2, { groupsNames: ['g'] }),
+        sender.request('OffsetCommit', 9, { ...heartbeat, generationIdOrMemberEpoch: 2, topics }),
+        sender.request('StreamsGroupHeartbeat', 1, { ...heartbeat, memberEpoch: -1 }),
+        sender.request('OffsetFetch', 9, { groups: [{ groupId: 'g', topics: null }] }),
+        sender.request('StreamsGroupDescribe', 1, { groupIds: ['g'] }),
+        sender.request('OffsetDelete', 0, { groupId: 'g', topics: [{ name: 'in' }] }),
+        sender.request('ListGroups', 5, {}),
+        sender.request('DeleteGroups', 2, { groupsNames: ['g'] }),
       ]),
     );
-    expect(await one.take(7)).to.have.length(7);
-    expect(parts.calls.map(({ method }) => method)).to.deep.equal([
+    expect(await sender.take(7)).to.have.length(7);
+    expect(dependencies.calls.map(({ method }) => method)).to.deep.equal([
       'commit',
       'heartbeat',
       'fetchOffsets',
@@ -258,7 +258,7 @@ describe('createStandalone()', () => {
       'list',
       'delete',
     ]);
-    one.destroy();
-    await own.listener.stop(0);
+    sender.destroy();
+    await secondServer.listener.stop(0);
   });
 });

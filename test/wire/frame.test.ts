@@ -9,7 +9,7 @@ function framed(payload: Uint8Array): Buffer {
   return Buffer.concat([length, payload]);
 }
 
-function claim(length: number): Buffer {
+function lengthPrefix(length: number): Buffer {
   const bytes = Buffer.alloc(4);
   bytes.writeInt32BE(length);
   return bytes;
@@ -23,17 +23,19 @@ describe('FrameSplitter', () => {
       fc.property(payloads, cuts, (frames, sizes) => {
         const stream = Buffer.concat(frames.map(framed));
         const splitter = new FrameSplitter(50);
-        const found: Buffer[] = [];
-        let turn = 0;
-        for (let at = 0; at < stream.length; ) {
-          const size = sizes[turn % sizes.length] ?? 1;
-          found.push(...splitter.push(stream.subarray(at, at + size)));
-          at += size;
-          turn++;
+        const received: Buffer[] = [];
+        let chunkIndex = 0;
+        for (let offset = 0; offset < stream.length; ) {
+          const size = sizes[chunkIndex % sizes.length] ?? 1;
+          received.push(...splitter.push(stream.subarray(offset, offset + size)));
+          offset += size;
+          chunkIndex++;
         }
-        expect(found.map((frame) => [...frame])).to.deep.equal(frames.map((frame) => [...frame]));
+        expect(received.map((frame) => [...frame])).to.deep.equal(
+          frames.map((frame) => [...frame]),
+        );
         expect(splitter.isBetweenFrames).to.equal(true);
-        expect(splitter.bytesHeld).to.equal(0);
+        expect(splitter.bufferedBytes).to.equal(0);
       }),
     );
   });
@@ -42,12 +44,12 @@ describe('FrameSplitter', () => {
     const payload = Buffer.alloc(5_000_000, 'headgate');
     const stream = framed(payload);
     const splitter = new FrameSplitter();
-    const found: Buffer[] = [];
-    for (let at = 0; at < stream.length; at += 65_536) {
-      found.push(...splitter.push(stream.subarray(at, at + 65_536)));
+    const received: Buffer[] = [];
+    for (let offset = 0; offset < stream.length; offset += 65_536) {
+      received.push(...splitter.push(stream.subarray(offset, offset + 65_536)));
     }
-    expect(found.length).to.equal(1);
-    expect(found[0]?.equals(payload)).to.equal(true);
+    expect(received.length).to.equal(1);
+    expect(received[0]?.equals(payload)).to.equal(true);
   });
 
   it('does not copy a frame that lies within one chunk', () => {
@@ -58,28 +60,30 @@ describe('FrameSplitter', () => {
   });
 
   it('gives an empty frame at once', () => {
-    expect(new FrameSplitter().push(claim(0))).to.deep.equal([Buffer.alloc(0)]);
+    expect(new FrameSplitter().push(lengthPrefix(0))).to.deep.equal([Buffer.alloc(0)]);
   });
 
   it('refuses a length above the limit or below zero, before allocating (1.1)', () => {
     for (const length of [-1, -(2 ** 31), 101, 2 ** 31 - 1]) {
-      expect(() => new FrameSplitter(100).push(claim(length)), String(length)).to.throw(WireError);
+      expect(() => new FrameSplitter(100).push(lengthPrefix(length)), String(length)).to.throw(
+        WireError,
+      );
     }
-    expect(new FrameSplitter(100).push(claim(100))).to.deep.equal([]);
-    const refusal = () => new FrameSplitter().push(claim(REQUEST_BYTES_MAX + 1));
-    expect(refusal).to.throw(WireError, 'A frame claims 104857601 bytes');
+    expect(new FrameSplitter(100).push(lengthPrefix(100))).to.deep.equal([]);
+    const push = () => new FrameSplitter().push(lengthPrefix(REQUEST_BYTES_MAX + 1));
+    expect(push).to.throw(WireError, 'A frame claims 104857601 bytes');
   });
 
   it('keeps room for what came, not for what is claimed (4.12)', () => {
     const before = process.memoryUsage().arrayBuffers;
     const splitters = Array.from({ length: 50 }, () => {
       const splitter = new FrameSplitter();
-      splitter.push(claim(REQUEST_BYTES_MAX));
+      splitter.push(lengthPrefix(REQUEST_BYTES_MAX));
       splitter.push(Buffer.alloc(1000));
       return splitter;
     });
     const grown = process.memoryUsage().arrayBuffers - before;
-    expect(splitters.map(({ bytesHeld }) => bytesHeld)).to.deep.equal(Array(50).fill(1000));
+    expect(splitters.map(({ bufferedBytes }) => bufferedBytes)).to.deep.equal(Array(50).fill(1000));
     expect(grown).to.be.lessThan(20_000_000);
   });
 

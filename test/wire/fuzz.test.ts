@@ -13,23 +13,23 @@ import { readVectors } from './vectors.ts';
 /** Damage: a cut, or some bytes overwritten with values that hurt. */
 type Damage = {
   readonly cut: number | undefined;
-  readonly writes: readonly { readonly at: number; readonly byte: number }[];
+  readonly writes: readonly { readonly offset: number; readonly byte: number }[];
 };
 
 const damages: fc.Arbitrary<Damage> = fc.record({
   cut: fc.option(fc.nat(), { nil: undefined, freq: 2 }),
   writes: fc.array(
     fc.record({
-      at: fc.nat(),
+      offset: fc.nat(),
       byte: fc.oneof(fc.constantFrom(0x00, 0xff, 0x7f, 0x80), fc.nat(255)),
     }),
     { maxLength: 4 },
   ),
 });
 
-function damaged(bytes: Buffer, { cut, writes }: Damage): Buffer {
+function corrupt(bytes: Buffer, { cut, writes }: Damage): Buffer {
   const copy = Buffer.from(bytes);
-  for (const { at, byte } of copy.length === 0 ? [] : writes) copy[at % copy.length] = byte;
+  for (const { offset, byte } of copy.length === 0 ? [] : writes) copy[offset % copy.length] = byte;
   return cut === undefined ? copy : copy.subarray(0, cut % (copy.length + 1));
 }
 
@@ -38,7 +38,7 @@ const sampleOf = (vectors: readonly JsonObject[]) =>
   fc.constantFrom(...vectors.filter(({ hex }) => String(hex).length < SMALL));
 
 /** A decoder may give a value or a WireError, and nothing else. */
-function survives(decode: () => unknown): void {
+function expectValueOrWireError(decode: () => unknown): void {
   try {
     decode();
   } catch (error) {
@@ -47,7 +47,7 @@ function survives(decode: () => unknown): void {
 }
 
 /** Decoders make views, so whatever a message claims, no memory is set aside for it. */
-function allocatesLittle(run: () => void): void {
+function expectBoundedAllocation(run: () => void): void {
   const before = process.memoryUsage().arrayBuffers;
   run();
   expect(process.memoryUsage().arrayBuffers - before).to.be.lessThan(64 * 1024 * 1024);
@@ -61,31 +61,33 @@ describe('damaged bytes', () => {
     });
     const property = fc.property(sampleOf(known), damages, (vector, damage) => {
       const api = Object.values(apis).find(({ name }) => name === vector['api']);
-      const reader = new Reader(damaged(Buffer.from(String(vector['hex']), 'hex'), damage));
+      const reader = new Reader(corrupt(Buffer.from(String(vector['hex']), 'hex'), damage));
       const decode = vector['direction'] === 'request' ? decodeRequest : decodeResponse;
-      survives(() => decode(api?.name ?? 'Heartbeat', Number(vector['version']), reader));
+      expectValueOrWireError(() =>
+        decode(api?.name ?? 'Heartbeat', Number(vector['version']), reader),
+      );
     });
-    allocatesLittle(() => fc.assert(property, { numRuns: 5000 }));
+    expectBoundedAllocation(() => fc.assert(property, { numRuns: 5000 }));
   });
 
   it('noise decodes to a value or a WireError in every message', () => {
     const bytes = fc.uint8Array({ maxLength: 60 }).map((array) => Buffer.from(array));
     const property = fc.property(fc.constantFrom(...Object.values(apis)), bytes, (api, noise) => {
       for (let version = api.minVersion; version <= api.maxVersion; version++) {
-        survives(() => decodeRequest(api.name, version, new Reader(noise)));
-        survives(() => decodeResponse(api.name, version, new Reader(noise)));
+        expectValueOrWireError(() => decodeRequest(api.name, version, new Reader(noise)));
+        expectValueOrWireError(() => decodeResponse(api.name, version, new Reader(noise)));
       }
     });
-    allocatesLittle(() => fc.assert(property, { numRuns: 1000 }));
+    expectBoundedAllocation(() => fc.assert(property, { numRuns: 1000 }));
   });
 
   it('frames and headers decode to a value or a WireError', () => {
     const frames = readVectors('headers.jsonl').filter(({ kind }) => kind === 'request-frame');
     const property = fc.property(sampleOf(frames), damages, (vector, damage) => {
-      const stream = damaged(Buffer.from(String(vector['hex']), 'hex'), damage);
-      survives(() => new FrameSplitter().push(stream).map(decodeRequestHeader));
+      const stream = corrupt(Buffer.from(String(vector['hex']), 'hex'), damage);
+      expectValueOrWireError(() => new FrameSplitter().push(stream).map(decodeRequestHeader));
     });
-    allocatesLittle(() => fc.assert(property, { numRuns: 2000 }));
+    expectBoundedAllocation(() => fc.assert(property, { numRuns: 2000 }));
   });
 
   it('records decode to a value or a WireError', () => {
@@ -94,11 +96,13 @@ describe('damaged bytes', () => {
       damages,
       damages,
       (vector, keyDamage, valueDamage) => {
-        const key = damaged(hexOf(vector['key']), keyDamage);
-        survives(() => decodeRecord(key, damaged(hexOf(vector['value']), valueDamage)));
+        const key = corrupt(hexOf(vector['key']), keyDamage);
+        expectValueOrWireError(() =>
+          decodeRecord(key, corrupt(hexOf(vector['value']), valueDamage)),
+        );
       },
     );
-    allocatesLittle(() => fc.assert(property, { numRuns: 3000 }));
+    expectBoundedAllocation(() => fc.assert(property, { numRuns: 3000 }));
   });
 
   it('record batches decode to a value or a WireError', () => {
@@ -107,11 +111,11 @@ describe('damaged bytes', () => {
       damages,
       fc.boolean(),
       (vector, damage, ignoreTail) => {
-        const bytes = damaged(Buffer.from(String(vector['hex']), 'hex'), damage);
-        survives(() => decodeRecordBatches(bytes, ignoreTail ? 'ignore' : 'refuse'));
+        const bytes = corrupt(Buffer.from(String(vector['hex']), 'hex'), damage);
+        expectValueOrWireError(() => decodeRecordBatches(bytes, ignoreTail ? 'ignore' : 'refuse'));
       },
     );
-    allocatesLittle(() => fc.assert(property, { numRuns: 3000 }));
+    expectBoundedAllocation(() => fc.assert(property, { numRuns: 3000 }));
   });
 });
 

@@ -46,7 +46,7 @@ const steady: RequestInput<'StreamsGroupHeartbeat'> = {
   endpointInformationEpoch: -1,
 };
 
-const answer = {
+const heartbeatResponse = {
   memberId: 'm',
   memberEpoch: 2,
   heartbeatIntervalMs: 5000,
@@ -58,7 +58,7 @@ const answer = {
 };
 
 describe('golden bytes (wire.md 1.8)', () => {
-  request(
+  testRequest(
     'ApiVersions v3',
     'ApiVersions',
     3,
@@ -69,7 +69,7 @@ describe('golden bytes (wire.md 1.8)', () => {
     '00000011 0012 0003 00000001 0001 63 00 02 78 02 31 00',
   );
 
-  request(
+  testRequest(
     'ApiVersions v5 with cluster and node',
     'ApiVersions',
     5,
@@ -82,7 +82,7 @@ describe('golden bytes (wire.md 1.8)', () => {
     '00000017 0012 0005 00000001 0001 63 00 02 78 02 31 02 6b 00000002 00',
   );
 
-  response(
+  testResponse(
     'ApiVersions "unsupported", body v0',
     'ApiVersions',
     0,
@@ -93,7 +93,7 @@ describe('golden bytes (wire.md 1.8)', () => {
     '00000010 00000001 0023 00000001 0012 0000 0004',
   );
 
-  response(
+  testResponse(
     'ApiVersions v4 with features',
     'ApiVersions',
     4,
@@ -112,7 +112,7 @@ describe('golden bytes (wire.md 1.8)', () => {
       02 16 021073747265616d732e76657273696f6e 0001 0001 00`,
   );
 
-  request(
+  testRequest(
     'FindCoordinator v6',
     'FindCoordinator',
     6,
@@ -120,7 +120,7 @@ describe('golden bytes (wire.md 1.8)', () => {
     '00000011 000a 0006 00000001 0001 63 00 00 02 02 67 00',
   );
 
-  response(
+  testResponse(
     'FindCoordinator v6',
     'FindCoordinator',
     6,
@@ -130,7 +130,7 @@ describe('golden bytes (wire.md 1.8)', () => {
     '0000001b 00000001 00 00000000 02 0267 00000000 0268 00002384 0000 00 00 00',
   );
 
-  request(
+  testRequest(
     'StreamsGroupHeartbeat v0, joining',
     'StreamsGroupHeartbeat',
     0,
@@ -139,7 +139,7 @@ describe('golden bytes (wire.md 1.8)', () => {
      01 00000000 02 0230 02 03696e 01 01 01 01 01 00 00 01 01 01 0270 ff 01 00 00 00 00`,
   );
 
-  request(
+  testRequest(
     'StreamsGroupHeartbeat v0, steady',
     'StreamsGroupHeartbeat',
     0,
@@ -148,20 +148,20 @@ describe('golden bytes (wire.md 1.8)', () => {
      00 ff 00 00 00 00 00`,
   );
 
-  response(
+  testResponse(
     'StreamsGroupHeartbeat v0',
     'StreamsGroupHeartbeat',
     0,
-    { ...answer, acceptableRecoveryLagLegacy: 10_000 },
+    { ...heartbeatResponse, acceptableRecoveryLagLegacy: 10_000 },
     `00000034 00000001 00 00000000 0000 00 026d 00000002 00001388 00002710 0000ea60 01
      02 0230 03 00000000 00000001 00 01 01 00000000 00 00`,
   );
 
-  response(
+  testResponse(
     'StreamsGroupHeartbeat v1',
     'StreamsGroupHeartbeat',
     1,
-    { ...answer, acceptableRecoveryLag: 10_000n },
+    { ...heartbeatResponse, acceptableRecoveryLag: 10_000n },
     `00000039 00000001 00 00000000 0000 00 026d 00000002 00001388 0000ea60 0000000000002710 01
      02 0230 03 00000000 00000001 00 01 01 00 00000000 00 00`,
   );
@@ -214,7 +214,7 @@ function plainHex(spaced: string): string {
 }
 
 /** Encodes the frame, then holds what its bytes decode to against what was encoded. */
-function request<N extends ApiName>(
+function testRequest<N extends ApiName>(
   title: string,
   name: N,
   version: number,
@@ -233,7 +233,7 @@ function request<N extends ApiName>(
   });
 }
 
-function response<N extends ApiName>(
+function testResponse<N extends ApiName>(
   title: string,
   name: N,
   version: number,

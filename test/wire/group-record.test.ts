@@ -13,7 +13,7 @@ import { WireError } from '../../src/wire/wire-error.ts';
 import { golden, hex } from './golden-records.ts';
 
 const taskIds = fc.uniqueArray(fc.nat(9), { minLength: 1, maxLength: 3 }).map((partitions) => {
-  return partitions.sort((one, other) => one - other);
+  return partitions.sort((a, b) => a - b);
 });
 const plainTasks = fc
   .uniqueArray(fc.constantFrom('0', '1', '10', '2'), { maxLength: 3 })
@@ -30,7 +30,7 @@ const activeTasks = plainTasks.map((tasks) =>
     assignmentEpochs: item.partitions.map((partition) => partition + 1),
   })),
 );
-const held = fc.record(
+const ownedTasks = fc.record(
   { active: activeTasks, standby: plainTasks, warmup: plainTasks },
   { noNullPrototype: true },
 );
@@ -43,8 +43,8 @@ const current: fc.Arbitrary<CurrentAssignment> = fc.record(
       'unrevokedTasks' as const,
       'unreleasedTasks' as const,
     ),
-    assigned: held,
-    pendingRevocation: held,
+    assigned: ownedTasks,
+    pendingRevocation: ownedTasks,
   },
   { noNullPrototype: true },
 );

@@ -4,14 +4,14 @@ import { ARRAY_ITEMS_MAX, Reader, TAGS_MAX, ZERO_UUID } from '../../src/wire/rea
 import { WireError } from '../../src/wire/wire-error.ts';
 import { Writer } from '../../src/wire/writer.ts';
 
-function written(write: (writer: Writer) => void): Buffer {
+function encode(write: (writer: Writer) => void): Buffer {
   // One byte to begin with, so that every test also grows the buffer.
   const writer = new Writer(1);
   write(writer);
   return writer.copy();
 }
 
-function reading(hex: string): Reader {
+function readerOf(hex: string): Reader {
   return new Reader(Buffer.from(hex, 'hex'));
 }
 
@@ -48,7 +48,7 @@ describe('Reader and Writer', () => {
     it(`${name}() gives back what was written, and needs every byte of it`, () => {
       fc.assert(
         fc.property(values, (value) => {
-          const bytes = written((writer) => (writer as unknown as Primitives)[name]?.(value));
+          const bytes = encode((writer) => (writer as unknown as Primitives)[name]?.(value));
           const reader = new Reader(bytes);
           expect((reader as unknown as Primitives)[name]?.()).to.deep.equal(value);
           expect(reader.remaining).to.equal(0);
@@ -60,62 +60,68 @@ describe('Reader and Writer', () => {
   }
 
   it('Reader.uvarint() takes one that is longer than needed, not one beyond 31 bits (1.3)', () => {
-    expect(reading('8200').uvarint()).to.equal(2);
-    expect(reading('ffffffff07').uvarint()).to.equal(2 ** 31 - 1);
+    expect(readerOf('8200').uvarint()).to.equal(2);
+    expect(readerOf('ffffffff07').uvarint()).to.equal(2 ** 31 - 1);
     for (const hex of ['ffffffff08', 'ffffffff0f', '808080808000', '8080808080']) {
-      expect(() => reading(hex).uvarint(), hex).to.throw(WireError, 'more than 31 bits');
+      expect(() => readerOf(hex).uvarint(), hex).to.throw(WireError, 'more than 31 bits');
     }
   });
 
   it('Reader.varint() and varlong() end with their fifth and tenth byte', () => {
-    expect(reading('ffffffff0f').varint()).to.equal(-(2 ** 31));
-    expect(() => reading('ffffffffff01').varint()).to.throw(WireError, 'more than five bytes');
-    expect(reading('ffffffffffffffffff01').varlong()).to.equal(-(2n ** 63n));
-    expect(() => reading('ffffffffffffffffffff01').varlong()).to.throw(WireError, 'ten bytes');
+    expect(readerOf('ffffffff0f').varint()).to.equal(-(2 ** 31));
+    expect(() => readerOf('ffffffffff01').varint()).to.throw(WireError, 'more than five bytes');
+    expect(readerOf('ffffffffffffffffff01').varlong()).to.equal(-(2n ** 63n));
+    expect(() => readerOf('ffffffffffffffffffff01').varlong()).to.throw(WireError, 'ten bytes');
   });
 
   it('Reader takes any negative length of a nullable value as null (1.3)', () => {
-    expect(reading('fffe').nullableStr()).to.equal(null);
-    expect(reading('80000000').nullableBytes()).to.equal(null);
-    expect(reading('fffffffe').nullableCount()).to.be.lessThan(0);
-    expect(() => reading('ffff').str()).to.throw(WireError, 'null where null is not allowed');
-    expect(() => reading('ffffffff').bytes()).to.throw(WireError, 'null where null is not allowed');
-    expect(() => reading('ffffffff').count()).to.throw(WireError, 'null where null is not allowed');
+    expect(readerOf('fffe').nullableStr()).to.equal(null);
+    expect(readerOf('80000000').nullableBytes()).to.equal(null);
+    expect(readerOf('fffffffe').nullableCount()).to.be.lessThan(0);
+    expect(() => readerOf('ffff').str()).to.throw(WireError, 'null where null is not allowed');
+    expect(() => readerOf('ffffffff').bytes()).to.throw(
+      WireError,
+      'null where null is not allowed',
+    );
+    expect(() => readerOf('ffffffff').count()).to.throw(
+      WireError,
+      'null where null is not allowed',
+    );
   });
 
   it('Reader refuses counts that the bytes left cannot hold, before allocating (1.6)', () => {
-    expect(reading('00000002aaaa').count()).to.equal(2);
-    expect(() => reading('00000003aaaa').count()).to.throw(WireError, 'claims 3 items, 2 bytes');
-    expect(() => reading('7fffffff00').count()).to.throw(WireError, 'claims 2147483647 items');
-    expect(() => reading('ffffffff0700').compactCount()).to.throw(WireError, '2147483646 items');
-    expect(() => reading('7fffffff00').bytes()).to.throw(WireError, '2147483647 bytes wanted');
-    expect(() => reading('ffffffff07').tagCount()).to.throw(WireError, 'tagged fields');
+    expect(readerOf('00000002aaaa').count()).to.equal(2);
+    expect(() => readerOf('00000003aaaa').count()).to.throw(WireError, 'claims 3 items, 2 bytes');
+    expect(() => readerOf('7fffffff00').count()).to.throw(WireError, 'claims 2147483647 items');
+    expect(() => readerOf('ffffffff0700').compactCount()).to.throw(WireError, '2147483646 items');
+    expect(() => readerOf('7fffffff00').bytes()).to.throw(WireError, '2147483647 bytes wanted');
+    expect(() => readerOf('ffffffff07').tagCount()).to.throw(WireError, 'tagged fields');
   });
 
   it('Reader refuses more than a million items and ten thousand tags, whatever the room (1.6)', () => {
-    const room = Buffer.alloc(ARRAY_ITEMS_MAX + 10);
-    room.writeInt32BE(ARRAY_ITEMS_MAX, 0);
-    expect(new Reader(room).count()).to.equal(ARRAY_ITEMS_MAX);
-    room.writeInt32BE(ARRAY_ITEMS_MAX + 1, 0);
-    expect(() => new Reader(room).count()).to.throw(WireError, 'claims 1000001 items');
-    const tags = written((writer) => writer.uvarint(TAGS_MAX + 1));
+    const buffer = Buffer.alloc(ARRAY_ITEMS_MAX + 10);
+    buffer.writeInt32BE(ARRAY_ITEMS_MAX, 0);
+    expect(new Reader(buffer).count()).to.equal(ARRAY_ITEMS_MAX);
+    buffer.writeInt32BE(ARRAY_ITEMS_MAX + 1, 0);
+    expect(() => new Reader(buffer).count()).to.throw(WireError, 'claims 1000001 items');
+    const tags = encode((writer) => writer.uvarint(TAGS_MAX + 1));
     const long = Buffer.concat([tags, Buffer.alloc(2 * TAGS_MAX)]);
     expect(() => new Reader(long).tagCount()).to.throw(WireError, 'claims 10001 tagged fields');
   });
 
   it('Reader.str() puts U+FFFD for what is not UTF-8, one for a surrogate (1.3)', () => {
-    expect(reading('0002fffe').str()).to.equal('\ufffd\ufffd');
-    expect(reading('0003eda080').str()).to.equal('\ufffd');
-    expect(reading('0003efbbbf').str()).to.equal('\ufeff');
+    expect(readerOf('0002fffe').str()).to.equal('\ufffd\ufffd');
+    expect(readerOf('0003eda080').str()).to.equal('\ufffd');
+    expect(readerOf('0003efbbbf').str()).to.equal('\ufeff');
   });
 
   it('Reader refuses a string that U+FFFD makes too long to be written again (1.3)', () => {
     const bytes = (length: number) =>
       Buffer.concat([Buffer.of(0x7f, 0xff), Buffer.alloc(length, 0xff)]);
     expect(() => new Reader(bytes(32_767)).str()).to.throw(WireError, '98301 bytes');
-    const most = Buffer.concat([Buffer.of(0x2a, 0xaa), Buffer.alloc(10_922, 0xff)]);
-    const text = new Reader(most).str();
-    expect(written((writer) => writer.str(text))).to.have.length(32_768);
+    const longest = Buffer.concat([Buffer.of(0x2a, 0xaa), Buffer.alloc(10_922, 0xff)]);
+    const text = new Reader(longest).str();
+    expect(encode((writer) => writer.str(text))).to.have.length(32_768);
   });
 
   it('Reader.bytes() gives a view, not a copy', () => {
@@ -127,17 +133,17 @@ describe('Reader and Writer', () => {
 
   it('uuids are 22 characters of URL-safe base64', () => {
     const text = 'S4KYo2iHDtqP7aVz1MZ6MA';
-    const bytes = written((writer) => writer.uuid(text));
+    const bytes = encode((writer) => writer.uuid(text));
     expect(bytes.toString('hex')).to.equal('4b8298a368870eda8feda573d4c67a30');
     expect(new Reader(bytes).uuid()).to.equal(text);
     expect(new Reader(Buffer.alloc(16)).uuid()).to.equal(ZERO_UUID);
     for (const bad of ['', 'x', `${text}A`, 'S4KYo2iHDtqP7aVz1MZ6M+', 'S4KYo2iHDtqP7aVz1MZ6M=']) {
-      expect(() => written((writer) => writer.uuid(bad)), bad).to.throw(WireError, 'uuid');
+      expect(() => encode((writer) => writer.uuid(bad)), bad).to.throw(WireError, 'uuid');
     }
   });
 
   it('Writer refuses numbers that their type cannot hold', () => {
-    const refused: readonly ((writer: Writer) => void)[] = [
+    const invalidWrites: readonly ((writer: Writer) => void)[] = [
       (writer) => writer.i8(128),
       (writer) => writer.i16(-32_769),
       (writer) => writer.u16(65_536),
@@ -151,6 +157,7 @@ describe('Reader and Writer', () => {
       (writer) => writer.str('x'.repeat(32_768)),
       (writer) => writer.compactStr('é'.repeat(16_384)),
     ];
-    for (const write of refused) expect(() => written(write), String(write)).to.throw(WireError);
+    for (const write of invalidWrites)
+      expect(() => encode(write), String(write)).to.throw(WireError);
   });
 });

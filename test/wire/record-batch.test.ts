@@ -50,8 +50,8 @@ const batches = fc.array(
 describe('record batches (wire.md 3.4)', () => {
   it('decodeRecordBatches() gives back what encodeRecordBatches() wrote', () => {
     fc.assert(
-      fc.property(batches, (drawn) => {
-        const given: RecordBatch[] = drawn.map((batch) => ({
+      fc.property(batches, (generated) => {
+        const given: RecordBatch[] = generated.map((batch) => ({
           ...batch,
           records: batch.records.map((record) => ({
             ...record,
@@ -101,19 +101,19 @@ describe('record batches (wire.md 3.4)', () => {
   it('decodeRecordBatches() refuses a flipped bit anywhere behind the checksum', () => {
     const record = { offset: 0n, timestamp: 1n, key: Buffer.from('k'), value: null, headers: [] };
     const whole = encodeRecordBatches([{ records: [record] }]);
-    for (let at = 16; at < whole.length; at++) {
+    for (let offset = 16; offset < whole.length; offset++) {
       const flipped = Buffer.from(whole);
-      flipped.writeUInt8((flipped[at] ?? 0) ^ 0x10, at);
-      expect(() => decodeRecordBatches(flipped), `byte ${at}`).to.throw(WireError);
+      flipped.writeUInt8((flipped[offset] ?? 0) ^ 0x10, offset);
+      expect(() => decodeRecordBatches(flipped), `byte ${offset}`).to.throw(WireError);
     }
   });
 
   it('decodeRecordBatches() stops unpacking a small block that would become huge', () => {
     const value = Buffer.alloc(70 * 1024 * 1024);
     const record = { offset: 0n, timestamp: 1n, key: null, value, headers: [] };
-    const packed = encodeRecordBatches([{ compression: 'gzip', records: [record] }]);
-    expect(packed.length).to.be.lessThan(100_000);
-    expect(() => decodeRecordBatches(packed)).to.throw(WireError, 'do not unpack');
+    const compressed = encodeRecordBatches([{ compression: 'gzip', records: [record] }]);
+    expect(compressed.length).to.be.lessThan(100_000);
+    expect(() => decodeRecordBatches(compressed)).to.throw(WireError, 'do not unpack');
   });
 
   it('names the compressions that are not supported', () => {

@@ -13,24 +13,24 @@ import { valueOfMessage } from './arbitraries.ts';
 
 const RUNS = { numRuns: 25 };
 
-function encoded(of: AnyMessage, version: number, value: object): Buffer {
+function encoded(schema: AnyMessage, version: number, value: object): Buffer {
   const writer = new Writer(1);
-  compileEncoder(of, version)(writer, value);
+  compileEncoder(schema, version)(writer, value);
   return writer.copy();
 }
 
-function decoded(of: AnyMessage, version: number, bytes: Buffer): unknown {
+function decoded(schema: AnyMessage, version: number, bytes: Buffer): unknown {
   const reader = new Reader(bytes);
-  const value = compileDecoder(of, version)(reader);
+  const value = compileDecoder(schema, version)(reader);
   expect(reader.remaining).to.equal(0);
   return value;
 }
 
-function giveBackWhatWasEncoded(of: AnyMessage): void {
-  for (let version = of.minVersion; version <= of.maxVersion; version++) {
-    const encode = compileEncoder(of, version);
-    const decode = compileDecoder(of, version);
-    const property = fc.property(valueOfMessage(of, version), (value) => {
+function expectRoundTrip(schema: AnyMessage): void {
+  for (let version = schema.minVersion; version <= schema.maxVersion; version++) {
+    const encode = compileEncoder(schema, version);
+    const decode = compileDecoder(schema, version);
+    const property = fc.property(valueOfMessage(schema, version), (value) => {
       const writer = new Writer(1);
       encode(writer, value);
       const reader = new Reader(writer.copy());
@@ -44,15 +44,15 @@ function giveBackWhatWasEncoded(of: AnyMessage): void {
 describe('messages', () => {
   for (const api of Object.values<Api>(apis)) {
     it(`${api.name}: decode(encode(x)) = x in versions ${api.minVersion} to ${api.maxVersion}`, () => {
-      if (api.request !== undefined) giveBackWhatWasEncoded(api.request);
-      giveBackWhatWasEncoded(api.response);
+      if (api.request !== undefined) expectRoundTrip(api.request);
+      expectRoundTrip(api.response);
     });
   }
 
   for (const { name, key, value } of Object.values(recordTypes)) {
     it(`record ${name}: decode(encode(x)) = x for key and value`, () => {
-      giveBackWhatWasEncoded(key);
-      giveBackWhatWasEncoded(value);
+      expectRoundTrip(key);
+      expectRoundTrip(value);
     });
   }
 
@@ -68,7 +68,7 @@ describe('messages', () => {
 });
 
 describe('compileEncoder()', () => {
-  const one = message(
+  const schema = message(
     { versions: [0, 2], flexibleSince: 1 },
     {
       name: str,
@@ -82,7 +82,7 @@ describe('compileEncoder()', () => {
         .tagged(2),
     },
   );
-  const hex = (version: number, value: object) => encoded(one, version, value).toString('hex');
+  const hex = (version: number, value: object) => encoded(schema, version, value).toString('hex');
 
   it('gives fields that are left out their defaults', () => {
     expect(hex(0, {})).to.equal('0000ffffffff');
@@ -104,19 +104,21 @@ describe('compileEncoder()', () => {
 
   it('writes a tagged null as a value of its own where the default is empty (LG-8)', () => {
     expect(hex(1, { tag1: null })).to.equal('01ffffffff0001010100');
-    expect(decoded(one, 1, encoded(one, 1, { tag1: null }))).to.deep.include({ tag1: null });
-    expect(decoded(one, 1, encoded(one, 1, {}))).to.deep.include({ tag1: [] });
+    expect(decoded(schema, 1, encoded(schema, 1, { tag1: null }))).to.deep.include({ tag1: null });
+    expect(decoded(schema, 1, encoded(schema, 1, {}))).to.deep.include({ tag1: [] });
   });
 
   it('writes the size of a tagged value longer than one byte can say', () => {
     for (const length of [30, 31, 32, 4095, 4096, 600_000]) {
       const value = { tag1: Array.from({ length }, (_, index) => index) };
-      expect(decoded(one, 1, encoded(one, 1, value)), `${length} items`).to.deep.include(value);
+      expect(decoded(schema, 1, encoded(schema, 1, value)), `${length} items`).to.deep.include(
+        value,
+      );
     }
   });
 
   it('names the field that cannot be written, from the outside in', () => {
-    const refusal = (value: object) => {
+    const errorPath = (value: object) => {
       try {
         hex(1, value);
       } catch (error) {
@@ -124,14 +126,14 @@ describe('compileEncoder()', () => {
       }
       return 'accepted';
     };
-    expect(refusal({ name: null })).to.equal('name');
-    expect(refusal({ since1: 2 ** 31 })).to.equal('since1');
-    expect(refusal({ since1: 1.5 })).to.equal('since1');
-    expect(refusal({ list: [{ item: null }, { item: 5 }] })).to.equal('list[1].item');
-    expect(refusal({ list: [null] })).to.equal('list[0]');
-    expect(refusal({ list: [{ item: 'x'.repeat(32_768) }] })).to.equal('list[0].item');
-    expect(refusal({ list: [{ item: 'é'.repeat(16_384) }] })).to.equal('list[0].item');
-    expect(refusal({ list: [{ item: 'x'.repeat(32_767) }] })).to.equal('accepted');
+    expect(errorPath({ name: null })).to.equal('name');
+    expect(errorPath({ since1: 2 ** 31 })).to.equal('since1');
+    expect(errorPath({ since1: 1.5 })).to.equal('since1');
+    expect(errorPath({ list: [{ item: null }, { item: 5 }] })).to.equal('list[1].item');
+    expect(errorPath({ list: [null] })).to.equal('list[0]');
+    expect(errorPath({ list: [{ item: 'x'.repeat(32_768) }] })).to.equal('list[0].item');
+    expect(errorPath({ list: [{ item: 'é'.repeat(16_384) }] })).to.equal('list[0].item');
+    expect(errorPath({ list: [{ item: 'x'.repeat(32_767) }] })).to.equal('accepted');
   });
 
   it('wants records to be set where they may not be null (1.5)', () => {
@@ -142,7 +144,7 @@ describe('compileEncoder()', () => {
 });
 
 describe('compileDecoder()', () => {
-  const one = message(
+  const schema = message(
     { versions: [0, 0], flexibleSince: 0 },
     { topics: array(struct({ name: str, partitions: array(i32) })), tag: i32.tagged(0) },
   );
@@ -150,7 +152,7 @@ describe('compileDecoder()', () => {
   it('names the field that cannot be read and the byte, from the outside in', () => {
     const bytes = Buffer.from('0302610100027805', 'hex');
     try {
-      decoded(one, 0, bytes);
+      decoded(schema, 0, bytes);
       expect.fail('accepted');
     } catch (error) {
       expect(error).to.be.instanceOf(WireError);
@@ -164,12 +166,12 @@ describe('compileDecoder()', () => {
 
   it('skips tags that it does not know and keeps those that it does (1.4)', () => {
     const bytes = Buffer.from('01' + '03' + '000400000007' + '0501ff' + '0600', 'hex');
-    expect(decoded(one, 0, bytes)).to.deep.equal({ topics: [], tag: 7 });
+    expect(decoded(schema, 0, bytes)).to.deep.equal({ topics: [], tag: 7 });
   });
 
   it('refuses a known tag whose value does not end where its size says', () => {
     const bytes = Buffer.from('0101000500000007ff', 'hex');
-    expect(() => decoded(one, 0, bytes)).to.throw(WireError, 'tag: A tagged field should end');
+    expect(() => decoded(schema, 0, bytes)).to.throw(WireError, 'tag: A tagged field should end');
   });
 
   it('gives all versions of a message the same fields', () => {

@@ -15,9 +15,9 @@ const keyOfApi = new Map(
   ]),
 );
 
-function ask(question: JsonObject): JsonObject {
+function runCodec(request: JsonObject): JsonObject {
   // As the process does, so that the answer is what JSON can carry.
-  return JSON.parse(JSON.stringify(answerLine(JSON.stringify(question))));
+  return JSON.parse(JSON.stringify(answerLine(JSON.stringify(request))));
 }
 
 function isKnown(vector: JsonObject): boolean {
@@ -27,8 +27,8 @@ function isKnown(vector: JsonObject): boolean {
 }
 
 /** Only what `like` names. */
-function pick(from: JsonObject, like: JsonObject): JsonObject {
-  return Object.fromEntries(Object.keys(like).map((name) => [name, from[name] ?? null]));
+function pick(from: JsonObject, template: JsonObject): JsonObject {
+  return Object.fromEntries(Object.keys(template).map((name) => [name, from[name] ?? null]));
 }
 
 describe("byte vectors of Kafka's own classes", () => {
@@ -36,16 +36,16 @@ describe("byte vectors of Kafka's own classes", () => {
     let checks = 0;
     for (const vector of readVectors('messages.jsonl').filter(isKnown)) {
       const { api, version, direction, json, hex, note } = vector;
-      const about = { kind: direction ?? '', api: api ?? '', version: version ?? 0 };
-      const where = `${api} v${version} ${direction}: ${note}`;
+      const subject = { kind: direction ?? '', api: api ?? '', version: version ?? 0 };
+      const label = `${api} v${version} ${direction}: ${note}`;
       if (vector['encodeOnly'] !== true) {
-        const answer = ask({ op: 'decode', ...about, hex: hex ?? '' });
-        expect(answer, where).to.deep.equal({ json });
+        const response = runCodec({ op: 'decode', ...subject, hex: hex ?? '' });
+        expect(response, label).to.deep.equal({ json });
         checks++;
       }
       if (vector['decodeOnly'] !== true) {
-        const answer = ask({ op: 'encode', ...about, json: json ?? null });
-        expect(answer, where).to.deep.equal({ hex });
+        const response = runCodec({ op: 'encode', ...subject, json: json ?? null });
+        expect(response, label).to.deep.equal({ hex });
         checks++;
       }
     }
@@ -55,20 +55,20 @@ describe("byte vectors of Kafka's own classes", () => {
   it('headers.jsonl: headers and whole frames', () => {
     let checks = 0;
     for (const vector of readVectors('headers.jsonl')) {
-      const { note, json, hex, header, decodeOnly, unsupportedVersion, ...about } = vector;
-      const where = `${JSON.stringify(about)}: ${note}`;
-      const decoded = ask({ op: 'decode', ...about, hex: hex ?? '' });
-      expect(decoded['error'], where).to.equal(undefined);
-      expect(decoded['json'], where).to.deep.equal(json);
-      expect(decoded['unsupportedVersion'], where).to.equal(unsupportedVersion);
+      const { note, json, hex, header, decodeOnly, unsupportedVersion, ...subject } = vector;
+      const label = `${JSON.stringify(subject)}: ${note}`;
+      const decoded = runCodec({ op: 'decode', ...subject, hex: hex ?? '' });
+      expect(decoded['error'], label).to.equal(undefined);
+      expect(decoded['json'], label).to.deep.equal(json);
+      expect(decoded['unsupportedVersion'], label).to.equal(unsupportedVersion);
       if (header !== undefined) {
-        const wanted = header as JsonObject;
-        expect(pick(decoded['header'] as JsonObject, wanted), where).to.deep.equal(wanted);
+        const expected = header as JsonObject;
+        expect(pick(decoded['header'] as JsonObject, expected), label).to.deep.equal(expected);
       }
       checks++;
       if (decodeOnly === true || unsupportedVersion === true) continue;
-      const question = { op: 'encode', ...about, json: json ?? null, header: header ?? null };
-      expect(ask(question), where).to.deep.equal({ hex });
+      const request = { op: 'encode', ...subject, json: json ?? null, header: header ?? null };
+      expect(runCodec(request), label).to.deep.equal({ hex });
       checks++;
     }
     expect(checks).to.be.greaterThan(150);
@@ -80,29 +80,34 @@ describe("byte vectors of Kafka's own classes", () => {
       const { record, type, version, error, note, decodeOnly } = vector;
       const key = vector['key'] as JsonObject;
       const value = vector['value'] as JsonObject | null;
-      const where = `${record ?? type} v${version}: ${note}`;
-      const answer = ask({ op: 'record', key: key['hex'] ?? '', value: value?.['hex'] ?? null });
+      const label = `${record ?? type} v${version}: ${note}`;
+      const response = runCodec({
+        op: 'record',
+        key: key['hex'] ?? '',
+        value: value?.['hex'] ?? null,
+      });
       checks++;
       if (error !== undefined) {
-        const failure = answer['error'] as JsonObject;
-        const wanted = error === 'UnknownRecordTypeException' ? 'UnknownRecordType' : 'WireError';
-        expect(failure?.['class'], where).to.equal(wanted);
+        const failure = response['error'] as JsonObject;
+        const expected = error === 'UnknownRecordTypeException' ? 'UnknownRecordType' : 'WireError';
+        expect(failure?.['class'], label).to.equal(expected);
         continue;
       }
-      expect(pick(answer, { type: 0, key: 0, value: 0 }), where).to.deep.equal({
+      expect(pick(response, { type: 0, key: 0, value: 0 }), label).to.deep.equal({
         type,
         key: key['json'],
         value: value?.['json'] ?? null,
       });
-      const about = { op: 'encode', record: record ?? '' };
-      expect(ask({ ...about, kind: 'record-key', json: key['json'] ?? null }), where).to.deep.equal(
-        {
-          hex: key['hex'],
-        },
-      );
+      const subject = { op: 'encode', record: record ?? '' };
+      expect(
+        runCodec({ ...subject, kind: 'record-key', json: key['json'] ?? null }),
+        label,
+      ).to.deep.equal({
+        hex: key['hex'],
+      });
       if (value === null || decodeOnly === true) continue;
-      const question = { ...about, kind: 'record-value', version: version ?? 0 };
-      expect(ask({ ...question, json: value['json'] ?? null }), where).to.deep.equal({
+      const request = { ...subject, kind: 'record-value', version: version ?? 0 };
+      expect(runCodec({ ...request, json: value['json'] ?? null }), label).to.deep.equal({
         hex: value['hex'],
       });
       checks++;
@@ -112,57 +117,57 @@ describe("byte vectors of Kafka's own classes", () => {
 
   it('batches.jsonl: batches, plain and gzip', () => {
     let plain = 0;
-    let packed = 0;
+    let compressed = 0;
     for (const vector of readVectors('batches.jsonl')) {
       const { json, hex, note, decodeOnly } = vector;
       const compression = (json as readonly JsonObject[])[0]?.['compression'] ?? 'none';
       if (UNSUPPORTED.has(compression)) continue;
-      const where = String(note);
-      const question = { kind: 'batches' };
-      expect(ask({ op: 'decode', ...question, hex: hex ?? '' }), where).to.deep.equal({ json });
+      const label = String(note);
+      const request = { kind: 'batches' };
+      expect(runCodec({ op: 'decode', ...request, hex: hex ?? '' }), label).to.deep.equal({ json });
       if (decodeOnly === true) continue;
-      const encoded = ask({ op: 'encode', ...question, json: json ?? null });
+      const encoded = runCodec({ op: 'encode', ...request, json: json ?? null });
       if (decodeOnly === 'compressed') {
-        const again = ask({ op: 'decode', ...question, hex: encoded['hex'] ?? '' });
-        expect(again, where).to.deep.equal({ json });
-        packed++;
+        const again = runCodec({ op: 'decode', ...request, hex: encoded['hex'] ?? '' });
+        expect(again, label).to.deep.equal({ json });
+        compressed++;
       } else {
-        expect(encoded, where).to.deep.equal({ hex });
+        expect(encoded, label).to.deep.equal({ hex });
         plain++;
       }
     }
     expect(plain).to.be.greaterThan(20);
-    expect(packed).to.be.greaterThan(0);
+    expect(compressed).to.be.greaterThan(0);
   });
 
   it('hashes.jsonl: partitions, murmur2, CRC-32C, topic and metadata hashes', () => {
     const ops = new Set<Json | undefined>();
-    for (const { expect: wanted, note, ...question } of readVectors('hashes.jsonl')) {
-      const like = wanted as JsonObject;
-      expect(pick(ask(question), like), JSON.stringify(question)).to.deep.equal(like);
-      ops.add(question['op']);
+    for (const { expect: expected, note, ...request } of readVectors('hashes.jsonl')) {
+      const template = expected as JsonObject;
+      expect(pick(runCodec(request), template), JSON.stringify(request)).to.deep.equal(template);
+      ops.add(request['op']);
     }
     expect(ops.size).to.equal(6);
   });
 
   it('malformed.jsonl: damaged input is refused or read as Kafka reads it (wire.md 1.3 to 1.6)', () => {
-    const refused = new Map<Json | undefined, number>();
+    const rejections = new Map<Json | undefined, number>();
     for (const vector of readVectors('malformed.jsonl').filter(isKnown)) {
-      const { expect: wanted, kafka, note, read, ...question } = vector;
-      const answer = ask({ op: 'decode', ...question });
-      const where = `${note} (Kafka: ${kafka}): ${JSON.stringify(answer)}`;
-      const isRefused = answer['error'] !== undefined;
-      refused.set(wanted, (refused.get(wanted) ?? 0) + (isRefused ? 1 : 0));
-      if (isRefused) {
-        expect(wanted, where).to.be.oneOf(['error', 'either', 'any', 'incomplete']);
-      } else if (wanted === 'incomplete') {
-        expect(answer, where).to.deep.equal({ incomplete: true });
-      } else if (wanted !== 'any') {
-        const like = read as JsonObject;
-        expect(pick(answer, like ?? {}), where).to.deep.equal(like);
+      const { expect: expected, kafka, note, read, ...request } = vector;
+      const response = runCodec({ op: 'decode', ...request });
+      const label = `${note} (Kafka: ${kafka}): ${JSON.stringify(response)}`;
+      const isRejected = response['error'] !== undefined;
+      rejections.set(expected, (rejections.get(expected) ?? 0) + (isRejected ? 1 : 0));
+      if (isRejected) {
+        expect(expected, label).to.be.oneOf(['error', 'either', 'any', 'incomplete']);
+      } else if (expected === 'incomplete') {
+        expect(response, label).to.deep.equal({ incomplete: true });
+      } else if (expected !== 'any') {
+        const template = read as JsonObject;
+        expect(pick(response, template ?? {}), label).to.deep.equal(template);
       }
     }
-    expect(refused.get('error')).to.be.greaterThan(150);
-    expect(refused.get('accept')).to.equal(0);
+    expect(rejections.get('error')).to.be.greaterThan(150);
+    expect(rejections.get('accept')).to.equal(0);
   });
 });

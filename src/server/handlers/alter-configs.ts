@@ -1,22 +1,22 @@
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { Answering } from '../answering.ts';
+import type { ApiHandler } from '../answering.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { ConfigResources, Outcome } from '../ports.ts';
 import type { ConfigKind } from './config-resources.ts';
 import {
+  authorizeConfigAccess,
   configKind,
-  namelessGroup,
-  refusalToConfigure,
+  emptyGroupId,
   unknownKind,
   unknownResource,
 } from './config-resources.ts';
 
-type Parts = Pick<HandlerDependencies, 'configs' | 'authorizer'>;
+type Dependencies = Pick<HandlerDependencies, 'configs' | 'authorizer'>;
 type ResourceToAlter = RequestOf<'IncrementalAlterConfigs'>['resources'][number];
-type Step = ResourceToAlter['configs'][number];
-type Named = { readonly resourceType: number; readonly resourceName: string };
-type ResourceAnswered = NonNullable<ResponseInput<'IncrementalAlterConfigs'>['responses']>[number];
+type ConfigChange = ResourceToAlter['configs'][number];
+type ResourceId = { readonly resourceType: number; readonly resourceName: string };
+type ResponseResource = NonNullable<ResponseInput<'IncrementalAlterConfigs'>['responses']>[number];
 type Changes = ReadonlyMap<string, string | null>;
 
 /** Numbers of the operations (wire.md 3.1). */
@@ -34,14 +34,21 @@ const SUBTRACT = 3;
  *
  * Source: records-and-configs GC-2 to GC-4, GC-8; wire.md key 44.
  */
-export function handleIncrementalAlterConfigs(parts: Parts): Answering<'IncrementalAlterConfigs'> {
+export function handleIncrementalAlterConfigs(
+  dependencies: Dependencies,
+): ApiHandler<'IncrementalAlterConfigs'> {
   return async ({ resources, validateOnly }, { connection: { principal } }) => {
-    const responses = await alterAll(parts, principal, resources, (resource, { kind, stored }) => {
-      const changes = changesOf(resource, kind, stored);
-      return 'error' in changes
-        ? changes
-        : stored.alter(resource.resourceName, changes, { validateOnly });
-    });
+    const responses = await alterAll(
+      dependencies,
+      principal,
+      resources,
+      (resource, { kind, store }) => {
+        const changes = resolveChanges(resource, kind, store);
+        return 'error' in changes
+          ? changes
+          : store.alter(resource.resourceName, changes, { validateOnly });
+      },
+    );
     return { responses };
   };
 }
@@ -51,71 +58,75 @@ export function handleIncrementalAlterConfigs(parts: Parts): Answering<'Incremen
  *
  * Source: wire.md key 33; records-and-configs GC-2.
  */
-export function handleAlterConfigs(parts: Parts): Answering<'AlterConfigs'> {
+export function handleAlterConfigs(dependencies: Dependencies): ApiHandler<'AlterConfigs'> {
   return async ({ resources, validateOnly }, { connection: { principal } }) => {
-    const responses = await alterAll(parts, principal, resources, (resource, { stored }) => {
+    const responses = await alterAll(dependencies, principal, resources, (resource, { store }) => {
       const { resourceName: name, configs } = resource;
-      const repeated = firstRepeated(configs);
-      if (repeated !== undefined) return invalid(`"${repeated}" is named twice`);
+      const duplicate = findDuplicateName(configs);
+      if (duplicate !== undefined) return invalidRequest(`"${duplicate}" is named twice`);
       const changes = new Map<string, string | null>();
-      for (const key of stored.overrides(name).keys()) changes.set(key, null);
+      for (const key of store.overrides(name).keys()) changes.set(key, null);
       for (const { name: key, value } of configs) {
-        if (value === null) return invalid(`"${key}" has no value`);
+        if (value === null) return invalidRequest(`"${key}" has no value`);
         changes.set(key, value);
       }
-      return stored.alter(name, changes, { validateOnly });
+      return store.alter(name, changes, { validateOnly });
     });
     return { responses };
   };
 }
 
-type Target = { readonly kind: ConfigKind; readonly stored: ConfigResources };
+type Target = { readonly kind: ConfigKind; readonly store: ConfigResources };
 
 /** What both APIs check alike, then `alter` for each resource that is left. */
-async function alterAll<R extends Named>(
-  { configs, authorizer }: Parts,
+async function alterAll<R extends ResourceId>(
+  { configs, authorizer }: Dependencies,
   principal: string,
   resources: readonly R[],
   alter: (resource: R, target: Target) => Outcome | Promise<Outcome>,
-): Promise<ResourceAnswered[]> {
+): Promise<ResponseResource[]> {
   const counts = new Map<string, number>();
-  for (const one of resources) counts.set(idOf(one), (counts.get(idOf(one)) ?? 0) + 1);
-  const answered: ResourceAnswered[] = [];
+  for (const resource of resources)
+    counts.set(idOf(resource), (counts.get(idOf(resource)) ?? 0) + 1);
+  const responses: ResponseResource[] = [];
   for (const resource of resources) {
     const { resourceType, resourceName } = resource;
     const { error, message } = await alterOne(resource);
-    answered.push({
+    responses.push({
       errorCode: errorCode(error),
       errorMessage: message,
       resourceType,
       resourceName,
     });
   }
-  return answered;
+  return responses;
 
   async function alterOne(resource: R): Promise<Outcome> {
     const { resourceType, resourceName: name } = resource;
-    if ((counts.get(idOf(resource)) ?? 0) > 1) return invalid('the resource is named twice');
+    if ((counts.get(idOf(resource)) ?? 0) > 1) return invalidRequest('the resource is named twice');
     const kind = configKind(resourceType);
     if (kind === undefined) return unknownKind(resourceType);
-    const refusal = refusalToConfigure(authorizer, principal, 'ALTER_CONFIGS', { kind, name });
-    if (refusal !== undefined) return { error: refusal, message: null };
-    if (kind === 'group' && name === '') return namelessGroup();
-    const stored = configs[kind];
-    if (stored.describe(name) === undefined) return unknownResource(kind, name);
-    return alter(resource, { kind, stored });
+    const authorizationError = authorizeConfigAccess(authorizer, principal, 'ALTER_CONFIGS', {
+      kind,
+      name,
+    });
+    if (authorizationError !== undefined) return { error: authorizationError, message: null };
+    if (kind === 'group' && name === '') return emptyGroupId();
+    const store = configs[kind];
+    if (store.describe(name) === undefined) return unknownResource(kind, name);
+    return alter(resource, { kind, store });
   }
 }
 
-function idOf({ resourceType, resourceName }: Named): string {
+function idOf({ resourceType, resourceName }: ResourceId): string {
   return `${resourceType} ${resourceName}`;
 }
 
-function invalid(what: string): Outcome {
-  return { error: 'INVALID_REQUEST', message: `Cannot alter configs: ${what}` };
+function invalidRequest(reason: string): Outcome {
+  return { error: 'INVALID_REQUEST', message: `Cannot alter configs: ${reason}` };
 }
 
-function firstRepeated(configs: readonly { readonly name: string }[]): string | undefined {
+function findDuplicateName(configs: readonly { readonly name: string }[]): string | undefined {
   const seen = new Set<string>();
   for (const { name } of configs) {
     if (seen.has(name)) return name;
@@ -125,28 +136,28 @@ function firstRepeated(configs: readonly { readonly name: string }[]): string | 
 }
 
 /** Turns the steps into values to set (null: to take away); the first step that cannot be refuses them all. */
-function changesOf(
+function resolveChanges(
   { configs, resourceName }: ResourceToAlter,
   kind: ConfigKind,
-  stored: ConfigResources,
+  store: ConfigResources,
 ): Changes | Outcome {
-  const repeated = firstRepeated(configs);
-  if (repeated !== undefined) return invalid(`"${repeated}" is named twice`);
+  const duplicate = findDuplicateName(configs);
+  if (duplicate !== undefined) return invalidRequest(`"${duplicate}" is named twice`);
   const changes = new Map<string, string | null>();
-  for (const step of configs) {
-    const { name, configOperation: operation, value } = step;
+  for (const change of configs) {
+    const { name, configOperation: operation, value } = change;
     if (operation === DELETE) {
       changes.set(name, null);
       continue;
     }
     if (operation < SET || operation > SUBTRACT) return unknownOperation(kind, operation);
-    if (value === null) return invalid(`"${name}" has no value`);
+    if (value === null) return invalidRequest(`"${name}" has no value`);
     if (operation === SET) {
       changes.set(name, value);
       continue;
     }
     const outcome =
-      kind === 'group' ? noList(name) : editList({ ...step, value }, resourceName, stored);
+      kind === 'group' ? notAList(name) : editList({ ...change, value }, resourceName, store);
     if (typeof outcome !== 'string') return outcome;
     changes.set(name, outcome);
   }
@@ -156,33 +167,33 @@ function changesOf(
 /** Brokers say what is wrong, where the controller of a cluster fails: that is what Kafka's clients see. */
 function unknownOperation(kind: ConfigKind, operation: number): Outcome {
   return kind === 'broker'
-    ? invalid(`there is no operation ${operation}, wanted ${SET} to ${SUBTRACT}`)
+    ? invalidRequest(`there is no operation ${operation}, wanted ${SET} to ${SUBTRACT}`)
     : { error: 'UNKNOWN_SERVER_ERROR', message: null };
 }
 
-function noList(name: string): Outcome {
+function notAList(name: string): Outcome {
   const message = `Cannot append to or subtract from "${name}": it is no list that could be changed so`;
   return { error: 'INVALID_CONFIG', message };
 }
 
 /** The list after the step; an item is there once. */
 function editList(
-  step: Step & { readonly value: string },
+  change: ConfigChange & { readonly value: string },
   resourceName: string,
-  stored: ConfigResources,
+  store: ConfigResources,
 ): string | Outcome {
-  const entry = stored.describe(resourceName)?.find(({ name }) => name === step.name);
-  if (entry?.type !== 'list') return noList(step.name);
-  const before = itemsOf(entry.value ?? '');
-  const named = itemsOf(step.value);
+  const entry = store.describe(resourceName)?.find(({ name }) => name === change.name);
+  if (entry?.type !== 'list') return notAList(change.name);
+  const before = parseList(entry.value ?? '');
+  const items = parseList(change.value);
   const after =
-    step.configOperation === APPEND
-      ? [...before, ...named.filter((item) => !before.includes(item))]
-      : before.filter((item) => !named.includes(item));
+    change.configOperation === APPEND
+      ? [...before, ...items.filter((item) => !before.includes(item))]
+      : before.filter((item) => !items.includes(item));
   return after.join(',');
 }
 
-function itemsOf(list: string): string[] {
+function parseList(list: string): string[] {
   return list
     .split(',')
     .map((item) => item.trim())

@@ -26,13 +26,13 @@ export function configKind(resourceType: number): ConfigKind | undefined {
 
 /** The answer to a resource type that has no settings here. */
 export function unknownKind(resourceType: number): Outcome {
-  const wanted = Object.values(RESOURCE_TYPES).join(', ');
-  const message = `Cannot configure resource type ${resourceType}, wanted one of ${wanted}`;
+  const expected = Object.values(RESOURCE_TYPES).join(', ');
+  const message = `Cannot configure resource type ${resourceType}, wanted one of ${expected}`;
   return { error: 'INVALID_REQUEST', message };
 }
 
 /** Any id is a group's, but for the empty one (GC-2). */
-export function namelessGroup(): Outcome {
+export function emptyGroupId(): Outcome {
   return { error: 'INVALID_REQUEST', message: 'Cannot configure a group: its id is empty' };
 }
 
@@ -43,14 +43,14 @@ export function unknownResource(kind: ConfigKind, name: string): Outcome {
     : { error: 'INVALID_REQUEST', message: `Cannot find ${kind} "${name}"` };
 }
 
-const REFUSALS = {
+const AUTHORIZATION_ERRORS = {
   topic: 'TOPIC_AUTHORIZATION_FAILED',
   broker: 'CLUSTER_AUTHORIZATION_FAILED',
   group: 'GROUP_AUTHORIZATION_FAILED',
 } as const satisfies Record<ConfigKind, WireErrorName>;
 
 /** The error when the principal may not look at or change these settings; undefined when it may (GC-8). */
-export function refusalToConfigure(
+export function authorizeConfigAccess(
   authorizer: Authorizer,
   principal: string,
   operation: 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS',
@@ -61,5 +61,5 @@ export function refusalToConfigure(
     kind === 'broker'
       ? authorizer.allows(principal, operation, 'CLUSTER', CLUSTER_RESOURCE)
       : authorizer.allows(principal, operation, kind === 'topic' ? 'TOPIC' : 'GROUP', name);
-  return isAllowed ? undefined : REFUSALS[kind];
+  return isAllowed ? undefined : AUTHORIZATION_ERRORS[kind];
 }

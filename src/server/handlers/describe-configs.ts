@@ -1,23 +1,23 @@
 import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { Answering } from '../answering.ts';
+import type { ApiHandler } from '../answering.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { ConfigEntry, ConfigSource, ConfigType, Outcome } from '../ports.ts';
 import {
+  authorizeConfigAccess,
   configKind,
-  namelessGroup,
+  emptyGroupId,
   RESOURCE_TYPES,
-  refusalToConfigure,
   unknownKind,
   unknownResource,
 } from './config-resources.ts';
 
-type Parts = Pick<HandlerDependencies, 'configs' | 'authorizer'>;
+type Dependencies = Pick<HandlerDependencies, 'configs' | 'authorizer'>;
 type Request = RequestOf<'DescribeConfigs'>;
-type ResourceAsked = Request['resources'][number];
-type ResourceAnswered = NonNullable<ResponseInput<'DescribeConfigs'>['results']>[number];
-type Setting = NonNullable<ResourceAnswered['configs']>[number];
+type RequestResource = Request['resources'][number];
+type ResponseResource = NonNullable<ResponseInput<'DescribeConfigs'>['results']>[number];
+type ResponseConfig = NonNullable<ResponseResource['configs']>[number];
 
 const SOURCES = {
   TOPIC_CONFIG: 1,
@@ -54,21 +54,31 @@ export function configSourceCode(source: ConfigSource): number {
 export function handleDescribeConfigs({
   configs,
   authorizer,
-}: Parts): Answering<'DescribeConfigs'> {
+}: Dependencies): ApiHandler<'DescribeConfigs'> {
   return (request, { connection: { principal } }) => {
-    return { results: request.resources.map((asked) => describe(asked, request, principal)) };
+    return {
+      results: request.resources.map((requested) => describe(requested, request, principal)),
+    };
   };
 
-  function describe(asked: ResourceAsked, request: Request, principal: string): ResourceAnswered {
-    const { resourceType, resourceName: name, configurationKeys: keys } = asked;
+  function describe(
+    requested: RequestResource,
+    request: Request,
+    principal: string,
+  ): ResponseResource {
+    const { resourceType, resourceName: name, configurationKeys: keys } = requested;
     const kind = configKind(resourceType);
-    if (kind === undefined) return refuse(asked, unknownKind(resourceType));
-    const refusal = refusalToConfigure(authorizer, principal, 'DESCRIBE_CONFIGS', { kind, name });
-    if (refusal !== undefined) return refuse(asked, { error: refusal, message: null });
-    if (kind === 'group' && name === '') return refuse(asked, namelessGroup());
+    if (kind === undefined) return errorResult(requested, unknownKind(resourceType));
+    const authorizationError = authorizeConfigAccess(authorizer, principal, 'DESCRIBE_CONFIGS', {
+      kind,
+      name,
+    });
+    if (authorizationError !== undefined)
+      return errorResult(requested, { error: authorizationError, message: null });
+    if (kind === 'group' && name === '') return errorResult(requested, emptyGroupId());
     const entries = configs[kind].describe(name);
-    if (entries === undefined) return refuse(asked, unknownResource(kind, name));
-    const wanted =
+    if (entries === undefined) return errorResult(requested, unknownResource(kind, name));
+    const selected =
       keys === null || keys.length === 0
         ? entries
         : entries.filter((entry) => keys.includes(entry.name));
@@ -76,21 +86,21 @@ export function handleDescribeConfigs({
       errorMessage: '',
       resourceType,
       resourceName: name,
-      configs: wanted.map((entry) => setting(entry, request)),
+      configs: selected.map((entry) => toResponseConfig(entry, request)),
     };
   }
 }
 
-function setting(entry: ConfigEntry, request: Request): Setting {
+function toResponseConfig(entry: ConfigEntry, request: Request): ResponseConfig {
   const { name, value, source, type, readOnly, sensitive, synonyms, documentation } = entry;
-  const shown = request.includeSynonyms ? synonyms : [];
+  const includedSynonyms = request.includeSynonyms ? synonyms : [];
   return {
     name,
     value: sensitive ? null : value,
     readOnly,
     configSource: SOURCES[source],
     isSensitive: sensitive,
-    synonyms: shown.map((synonym) => ({
+    synonyms: includedSynonyms.map((synonym) => ({
       name: synonym.name,
       value: sensitive ? null : synonym.value,
       source: SOURCES[synonym.source],
@@ -100,8 +110,8 @@ function setting(entry: ConfigEntry, request: Request): Setting {
   };
 }
 
-function refuse(asked: ResourceAsked, { error, message }: Outcome): ResourceAnswered {
-  const { resourceType, resourceName } = asked;
+function errorResult(requested: RequestResource, { error, message }: Outcome): ResponseResource {
+  const { resourceType, resourceName } = requested;
   return { errorCode: errorCode(error), errorMessage: message, resourceType, resourceName };
 }
 
@@ -118,9 +128,9 @@ const FIRST_WITH_TYPES = 1;
  * Source: GC-9; wire.md key 74.
  */
 export function handleListConfigResources(
-  parts: Pick<HandlerDependencies, 'configs' | 'catalogue' | 'identity' | 'authorizer'>,
-): Answering<'ListConfigResources'> {
-  const { configs, catalogue, identity, authorizer } = parts;
+  dependencies: Pick<HandlerDependencies, 'configs' | 'catalogue' | 'identity' | 'authorizer'>,
+): ApiHandler<'ListConfigResources'> {
+  const { configs, catalogue, identity, authorizer } = dependencies;
 
   return ({ resourceTypes }, { apiVersion, connection: { principal } }) => {
     if (!authorizer.allows(principal, 'DESCRIBE_CONFIGS', 'CLUSTER', CLUSTER_RESOURCE)) {

@@ -1,9 +1,9 @@
 import type { DescribedGroup, DescribedTopology } from '../../../machines/state/commands.ts';
-import { authorizedOperations, NOT_ASKED } from '../../security/authorize.ts';
+import { AUTHORIZED_OPERATIONS_OMITTED, authorizedOperations } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { Answering } from '../answering.ts';
+import type { ApiHandler } from '../answering.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 
 type Entry = NonNullable<ResponseInput<'StreamsGroupDescribe'>['groups']>[number];
@@ -19,30 +19,30 @@ const FIRST_WITH_DESCRIPTION = 1;
  * Source: topology-and-admin 12, 16.8.
  */
 export function handleDescribe(
-  parts: Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'streamsEnabled'>,
-): Answering<'StreamsGroupDescribe'> {
-  const { coordinator, authorizer, streamsEnabled } = parts;
+  dependencies: Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'streamsEnabled'>,
+): ApiHandler<'StreamsGroupDescribe'> {
+  const { coordinator, authorizer, streamsEnabled } = dependencies;
 
   return async (request, { apiVersion, connection }) => {
     const { groupIds, includeAuthorizedOperations } = request;
     if (!streamsEnabled) {
-      return { groups: groupIds.map((id) => refusedEntry(id, 'UNSUPPORTED_VERSION', null)) };
+      return { groups: groupIds.map((id) => errorEntry(id, 'UNSUPPORTED_VERSION', null)) };
     }
     const { principal } = connection;
     const mayDescribe = (id: string) => authorizer.allows(principal, 'DESCRIBE', 'GROUP', id);
-    const refused = groupIds
+    const unauthorized = groupIds
       .filter((id) => !mayDescribe(id))
-      .map((id) => refusedEntry(id, 'GROUP_AUTHORIZATION_FAILED', null));
+      .map((id) => errorEntry(id, 'GROUP_AUTHORIZATION_FAILED', null));
     const described = await coordinator.describe(groupIds.filter(mayDescribe));
-    return { groups: [...refused, ...described.map(entry)] };
+    return { groups: [...unauthorized, ...described.map(toEntry)] };
 
-    function entry(group: DescribedGroup): Entry {
+    function toEntry(group: DescribedGroup): Entry {
       const { groupId, topology } = group;
-      if (topology !== null && !mentions(topology).every(maySee)) {
+      if (topology !== null && !topicNamesOf(topology).every(mayDescribeTopic)) {
         const text = 'Cannot describe group: it uses topics this client may not describe';
-        return refusedEntry(groupId, 'TOPIC_AUTHORIZATION_FAILED', text);
+        return errorEntry(groupId, 'TOPIC_AUTHORIZATION_FAILED', text);
       }
-      const isShown = group.error === 'NONE' && request.includeTopologyDescription;
+      const includesDescription = group.error === 'NONE' && request.includeTopologyDescription;
       return {
         errorCode: errorCode(group.error),
         errorMessage: group.errorMessage,
@@ -55,29 +55,29 @@ export function handleDescribe(
         authorizedOperations:
           includeAuthorizedOperations && group.error === 'NONE'
             ? authorizedOperations(authorizer, principal, 'GROUP', groupId)
-            : NOT_ASKED,
+            : AUTHORIZED_OPERATIONS_OMITTED,
         topologyDescriptionStatus:
-          isShown && apiVersion >= FIRST_WITH_DESCRIPTION ? NOT_STORED : NOT_REQUESTED,
+          includesDescription && apiVersion >= FIRST_WITH_DESCRIPTION ? NOT_STORED : NOT_REQUESTED,
         assignorName: group.assignorName,
       };
     }
 
-    function maySee(topic: string): boolean {
+    function mayDescribeTopic(topic: string): boolean {
       return authorizer.allows(principal, 'DESCRIBE', 'TOPIC', topic);
     }
   };
 }
 
-function refusedEntry(groupId: string, error: WireErrorName, message: string | null): Entry {
+function errorEntry(groupId: string, error: WireErrorName, message: string | null): Entry {
   return { groupId, errorCode: errorCode(error), errorMessage: message };
 }
 
-function mentions({ subtopologies }: DescribedTopology): string[] {
-  return subtopologies.flatMap((one) => [
-    ...one.sourceTopics,
-    ...one.repartitionSinkTopics,
-    ...one.stateChangelogTopics.map(({ name }) => name),
-    ...one.repartitionSourceTopics.map(({ name }) => name),
+function topicNamesOf({ subtopologies }: DescribedTopology): string[] {
+  return subtopologies.flatMap((subtopology) => [
+    ...subtopology.sourceTopics,
+    ...subtopology.repartitionSinkTopics,
+    ...subtopology.stateChangelogTopics.map(({ name }) => name),
+    ...subtopology.repartitionSourceTopics.map(({ name }) => name),
   ]);
 }
 
@@ -88,9 +88,9 @@ function mentions({ subtopologies }: DescribedTopology): string[] {
  * Source: topology-and-admin 16.7, steps 1 and 3.
  */
 export function handleTopologyDescription(
-  parts: Pick<HandlerDependencies, 'authorizer' | 'streamsEnabled'>,
-): Answering<'StreamsGroupTopologyDescriptionUpdate'> {
-  const { authorizer, streamsEnabled } = parts;
+  dependencies: Pick<HandlerDependencies, 'authorizer' | 'streamsEnabled'>,
+): ApiHandler<'StreamsGroupTopologyDescriptionUpdate'> {
+  const { authorizer, streamsEnabled } = dependencies;
   return ({ groupId }, { connection }) => {
     if (!streamsEnabled) return { errorCode: errorCode('UNSUPPORTED_VERSION') };
     if (!authorizer.allows(connection.principal, 'READ', 'GROUP', groupId)) {

@@ -1,7 +1,7 @@
 import type { ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { Answering } from '../answering.ts';
+import type { ApiHandler } from '../answering.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 
@@ -21,7 +21,7 @@ const FIRST_WITH_KEYS = 4;
 export function handleFindCoordinator({
   identity,
   authorizer,
-}: Pick<HandlerDependencies, 'identity' | 'authorizer'>): Answering<'FindCoordinator'> {
+}: Pick<HandlerDependencies, 'identity' | 'authorizer'>): ApiHandler<'FindCoordinator'> {
   return (request, incoming) => {
     const { apiVersion } = incoming;
     if (apiVersion >= FIRST_WITH_KEYS) {
@@ -44,30 +44,34 @@ export function handleFindCoordinator({
     switch (keyType) {
       case GROUP: {
         if (!authorizer.allows(connection.principal, 'DESCRIBE', 'GROUP', key)) {
-          return nowhere(key, 'GROUP_AUTHORIZATION_FAILED', null);
+          return errorEntry(key, 'GROUP_AUTHORIZATION_FAILED', null);
         }
         const { host, port } = connection.listener;
         return { key, nodeId: identity.nodeId, host, port, errorCode: 0, errorMessage: '' };
       }
       case TRANSACTION:
-        return nowhere(
+        return errorEntry(
           key,
           'COORDINATOR_NOT_AVAILABLE',
           'Transactions need a cluster: see --upstream',
         );
       case SHARE:
         return apiVersion >= FIRST_WITH_SHARE && isShareKey(key)
-          ? nowhere(key, 'COORDINATOR_NOT_AVAILABLE', 'Share groups need a cluster: see --upstream')
-          : nowhere(key, 'INVALID_REQUEST', '');
+          ? errorEntry(
+              key,
+              'COORDINATOR_NOT_AVAILABLE',
+              'Share groups need a cluster: see --upstream',
+            )
+          : errorEntry(key, 'INVALID_REQUEST', '');
       default: {
         const text = `Cannot find coordinator: key type ${keyType}, wanted 0, 1 or 2`;
-        return nowhere(key, 'INVALID_REQUEST', text);
+        return errorEntry(key, 'INVALID_REQUEST', text);
       }
     }
   }
 }
 
-function nowhere(key: string, error: WireErrorName, message: string | null): Coordinator {
+function errorEntry(key: string, error: WireErrorName, message: string | null): Coordinator {
   return {
     key,
     nodeId: -1,

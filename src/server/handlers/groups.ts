@@ -1,12 +1,16 @@
 import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { ListedGroup } from '../../../machines/state/commands.ts';
-import { authorizedOperations, CLUSTER_RESOURCE, NOT_ASKED } from '../../security/authorize.ts';
+import {
+  AUTHORIZED_OPERATIONS_OMITTED,
+  authorizedOperations,
+  CLUSTER_RESOURCE,
+} from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { Answering } from '../answering.ts';
+import type { ApiHandler } from '../answering.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 
-type Parts = Pick<HandlerDependencies, 'coordinator' | 'authorizer'>;
+type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer'>;
 type ClassicEntry = NonNullable<ResponseInput<'DescribeGroups'>['groups']>[number];
 
 /** DescribeGroups says that a group is not there, rather than showing it dead, from this version on. */
@@ -14,14 +18,23 @@ const FIRST_WITH_NOT_FOUND = 6;
 const FIRST_WITH_DELETION_FAILED = 3;
 
 /** Answers ListGroups, as of the last commit. Source: topology-and-admin 13.1. */
-export function handleListGroups({ coordinator, authorizer }: Parts): Answering<'ListGroups'> {
+export function handleListGroups({
+  coordinator,
+  authorizer,
+}: Dependencies): ApiHandler<'ListGroups'> {
   return async ({ statesFilter, typesFilter }, { connection: { principal } }) => {
     const { error, groups } = await coordinator.list({ states: statesFilter, types: typesFilter });
-    const seesAll = authorizer.allows(principal, 'DESCRIBE', 'CLUSTER', CLUSTER_RESOURCE);
-    const shown = groups.filter(
-      ({ groupId }) => seesAll || authorizer.allows(principal, 'DESCRIBE', 'GROUP', groupId),
+    const mayDescribeCluster = authorizer.allows(
+      principal,
+      'DESCRIBE',
+      'CLUSTER',
+      CLUSTER_RESOURCE,
     );
-    return { errorCode: errorCode(error), groups: shown };
+    const visible = groups.filter(
+      ({ groupId }) =>
+        mayDescribeCluster || authorizer.allows(principal, 'DESCRIBE', 'GROUP', groupId),
+    );
+    return { errorCode: errorCode(error), groups: visible };
   };
 }
 
@@ -31,8 +44,8 @@ export function handleListGroups({ coordinator, authorizer }: Parts): Answering<
  *
  * Source: topology-and-admin 13; wire.md key 15.
  */
-export function handleDescribeGroups(parts: Parts): Answering<'DescribeGroups'> {
-  const { coordinator, authorizer } = parts;
+export function handleDescribeGroups(dependencies: Dependencies): ApiHandler<'DescribeGroups'> {
+  const { coordinator, authorizer } = dependencies;
   return async (request, { apiVersion, connection: { principal } }) => {
     const { error, groups } = await coordinator.list({ states: [], types: ['classic'] });
     const classic = new Map(groups.map((group) => [group.groupId, group]));
@@ -42,23 +55,24 @@ export function handleDescribeGroups(parts: Parts): Answering<'DescribeGroups'> 
       }
       const entry = classicEntry(groupId, { error, group: classic.get(groupId), apiVersion });
       // What may be done to a group that cannot be shown is not told.
-      const isTold = request.includeAuthorizedOperations && (entry.errorCode ?? 0) === 0;
-      const operations = isTold
+      const includesOperations =
+        request.includeAuthorizedOperations && (entry.errorCode ?? 0) === 0;
+      const operations = includesOperations
         ? authorizedOperations(authorizer, principal, 'GROUP', groupId)
-        : NOT_ASKED;
+        : AUTHORIZED_OPERATIONS_OMITTED;
       return { ...entry, authorizedOperations: operations };
     });
     return { groups: entries };
   };
 }
 
-type Found = {
+type GroupLookup = {
   readonly error: ErrorName;
   readonly group: ListedGroup | undefined;
   readonly apiVersion: number;
 };
 
-function classicEntry(groupId: string, { error, group, apiVersion }: Found): ClassicEntry {
+function classicEntry(groupId: string, { error, group, apiVersion }: GroupLookup): ClassicEntry {
   if (error !== 'NONE') return { groupId, errorCode: errorCode(error) };
   if (group !== undefined) {
     return { groupId, groupState: group.groupState, protocolType: group.protocolType };
@@ -73,25 +87,29 @@ function classicEntry(groupId: string, { error, group, apiVersion }: Found): Cla
 }
 
 /** Answers DeleteGroups; one id twice is answered once. Source: topology-and-admin 13, 16.7a. */
-export function handleDeleteGroups({ coordinator, authorizer }: Parts): Answering<'DeleteGroups'> {
+export function handleDeleteGroups({
+  coordinator,
+  authorizer,
+}: Dependencies): ApiHandler<'DeleteGroups'> {
   return async ({ groupsNames }, { apiVersion, connection: { principal } }) => {
     const ids = [...new Set(groupsNames)];
     const mayDelete = (id: string) => authorizer.allows(principal, 'DELETE', 'GROUP', id);
-    const refused = ids
+    const unauthorized = ids
       .filter((id) => !mayDelete(id))
       .map((groupId) => ({ groupId, errorCode: errorCode('GROUP_AUTHORIZATION_FAILED') }));
     const deleted = await coordinator.delete(ids.filter(mayDelete));
     const results = deleted.map(({ groupId, error, message }) => ({
       groupId,
-      errorCode: errorCode(knownTo(apiVersion, error)),
+      errorCode: errorCode(errorForVersion(apiVersion, error)),
       errorMessage: message,
     }));
-    return { results: [...refused, ...results] };
+    return { results: [...unauthorized, ...results] };
   };
 }
 
 /** Clients of older versions do not know the code for a plugin that failed (wire.md key 42). */
-function knownTo(apiVersion: number, error: ErrorName): ErrorName {
-  const isNew = error === 'GROUP_DELETION_FAILED' && apiVersion < FIRST_WITH_DELETION_FAILED;
-  return isNew ? 'UNKNOWN_SERVER_ERROR' : error;
+function errorForVersion(apiVersion: number, error: ErrorName): ErrorName {
+  const isUnknownToClient =
+    error === 'GROUP_DELETION_FAILED' && apiVersion < FIRST_WITH_DELETION_FAILED;
+  return isUnknownToClient ? 'UNKNOWN_SERVER_ERROR' : error;
 }

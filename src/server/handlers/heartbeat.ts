@@ -18,10 +18,10 @@ import { type Authorizer, allowAll, CLUSTER_RESOURCE } from '../../security/auth
 import type { ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { Answering } from '../answering.ts';
+import type { ApiHandler } from '../answering.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
-import { toldOnce } from '../told-once.ts';
+import { logOncePerClient } from '../told-once.ts';
 
 type Response = ResponseInput<'StreamsGroupHeartbeat'>;
 
@@ -53,30 +53,34 @@ const NO_STATUSES: NonNullable<Response['status']> = [];
  *
  * Source: REQ-1 to REQ-4, A-1 to A-5; wire.md key 88 and 6.2.
  */
-export function handleHeartbeat(parts: HeartbeatDependencies): Answering<'StreamsGroupHeartbeat'> {
-  const { coordinator, topics, authorizer, behaviour, streamsEnabled, log } = parts;
+export function handleHeartbeat(
+  dependencies: HeartbeatDependencies,
+): ApiHandler<'StreamsGroupHeartbeat'> {
+  const { coordinator, topics, authorizer, behaviour, streamsEnabled, log } = dependencies;
 
   return (request, incoming) => {
     const { apiVersion, clientId, connection } = incoming;
-    if (!streamsEnabled) return refused('UNSUPPORTED_VERSION', null);
+    if (!streamsEnabled) return rejectHeartbeat('UNSUPPORTED_VERSION', null);
     if (!authorizer.allows(connection.principal, 'READ', 'GROUP', request.groupId)) {
-      return refused('GROUP_AUTHORIZATION_FAILED', null);
+      return rejectHeartbeat('GROUP_AUTHORIZATION_FAILED', null);
     }
     const client: Client = {
       clientId,
       clientHost: connection.clientHost,
       apiVersion,
       mayNotCreate:
-        authorizer === allowAll ? undefined : rightToCreate(authorizer, connection.principal),
+        authorizer === allowAll
+          ? undefined
+          : createPermissionCheck(authorizer, connection.principal),
     };
 
-    const respond = (answer: HeartbeatResponse) => {
-      const shown = filterEndpoints(answer, parts, connection.principal);
-      return heartbeatResponse(shown, apiVersion, behaviour);
+    const respond = (result: HeartbeatResponse) => {
+      const filtered = filterEndpoints(result, dependencies, connection.principal);
+      return toWireResponse(filtered, apiVersion, behaviour);
     };
     const fail = (error: unknown) => {
       log.error({ err: error, groupId: request.groupId }, 'Heartbeat failed');
-      return refused('COORDINATOR_NOT_AVAILABLE', null);
+      return rejectHeartbeat('COORDINATOR_NOT_AVAILABLE', null);
     };
 
     if (request.topology === null) {
@@ -86,28 +90,28 @@ export function handleHeartbeat(parts: HeartbeatDependencies): Answering<'Stream
         return fail(error);
       }
     }
-    const fault = judgeTopics(request.topology, authorizer, incoming);
-    if (fault !== undefined) return fault;
-    const looked = Promise.all([
+    const rejection = checkTopics(request.topology, authorizer, incoming);
+    if (rejection !== undefined) return rejection;
+    const lookups = Promise.all([
       topics.ensureKnown(requiredTopics(request.topology)),
-      searchPatterns(request.topology, parts),
+      searchPatterns(request.topology, dependencies),
     ]);
-    const handedOver = looked.then(([, patternSearch]) => ({
-      answered: coordinator.heartbeat(
+    const submitted = lookups.then(([, patternSearch]) => ({
+      pending: coordinator.heartbeat(
         patternSearch === undefined ? request : { ...request, patternSearch },
         client,
       ),
     }));
-    connection.holdUntil(handedOver);
-    return handedOver
-      .then(({ answered }) => answered)
+    connection.holdUntil(submitted);
+    return submitted
+      .then(({ pending }) => pending)
       .then(respond)
       .catch(fail);
   };
 }
 
 /** CREATE on the cluster, or else on each topic (C-3). */
-function rightToCreate(authorizer: Authorizer, principal: string): Client['mayNotCreate'] {
+function createPermissionCheck(authorizer: Authorizer, principal: string): Client['mayNotCreate'] {
   return (names) =>
     authorizer.allows(principal, 'CREATE', 'CLUSTER', CLUSTER_RESOURCE)
       ? []
@@ -124,7 +128,7 @@ function searchPatterns(
 }
 
 /** REQ-3 and REQ-4; the names are looked at before an authorizer is asked about any. */
-function judgeTopics(
+function checkTopics(
   topology: Topology,
   authorizer: Authorizer,
   { connection }: IncomingRequest,
@@ -132,24 +136,24 @@ function judgeTopics(
   try {
     validateTopicNames(topology);
   } catch (error) {
-    if (error instanceof ApiError) return refused(error.error, error.text);
+    if (error instanceof ApiError) return rejectHeartbeat(error.error, error.text);
     throw error;
   }
   const isAllowed = mentionedTopics(topology).every((name) =>
     authorizer.allows(connection.principal, 'DESCRIBE', 'TOPIC', name),
   );
-  return isAllowed ? undefined : refused('TOPIC_AUTHORIZATION_FAILED', null);
+  return isAllowed ? undefined : rejectHeartbeat('TOPIC_AUTHORIZATION_FAILED', null);
 }
 
 /** Leaves out topics that this principal may not see now, though the map is one for all members (I-12). */
 function filterEndpoints(
-  answer: HeartbeatResponse,
+  result: HeartbeatResponse,
   { authorizer, behaviour }: HeartbeatDependencies,
   principal: string,
 ): HeartbeatResponse {
-  const { partitionsByUserEndpoint } = answer;
+  const { partitionsByUserEndpoint } = result;
   // The profile that merges endpoints is the one that filters them (X26).
-  if (partitionsByUserEndpoint === null || !behaviour.mergeEndpoints) return answer;
+  if (partitionsByUserEndpoint === null || !behaviour.mergeEndpoints) return result;
   const isVisible = ({ topic }: { readonly topic: string }) =>
     authorizer.allows(principal, 'DESCRIBE', 'TOPIC', topic);
   const filtered = partitionsByUserEndpoint.map(
@@ -159,11 +163,11 @@ function filterEndpoints(
       standbyPartitions: entry.standbyPartitions.filter(isVisible),
     }),
   );
-  return { ...answer, partitionsByUserEndpoint: filtered };
+  return { ...result, partitionsByUserEndpoint: filtered };
 }
 
 /** A heartbeat's answer that carries an error alone; every other field has the wire's default. */
-export function refused(error: WireErrorName, message: string | null): Response {
+export function rejectHeartbeat(error: WireErrorName, message: string | null): Response {
   return { errorCode: errorCode(error), errorMessage: message };
 }
 
@@ -173,29 +177,29 @@ export function refused(error: WireErrorName, message: string | null): Response 
  * Version 0 and 1 differ in the middle: version 0 has the lag as int32 before the offset interval, where Kafka 4.4.0
  * always puts 0 (X25); version 1 has it as int64 behind, and says whether a topology description is wanted.
  */
-export function heartbeatResponse(
-  answer: HeartbeatResponse,
+export function toWireResponse(
+  result: HeartbeatResponse,
   apiVersion: number,
   behaviour: Pick<Behaviour, 'recoveryLagInVersion0'>,
 ): Response {
-  const { statuses, acceptableRecoveryLag } = answer;
+  const { statuses, acceptableRecoveryLag } = result;
   const response = {
     throttleTimeMs: 0,
-    errorCode: errorCode(answer.error),
-    errorMessage: answer.errorMessage,
-    memberId: answer.memberId,
-    memberEpoch: answer.memberEpoch,
-    heartbeatIntervalMs: answer.heartbeatIntervalMs,
+    errorCode: errorCode(result.error),
+    errorMessage: result.errorMessage,
+    memberId: result.memberId,
+    memberEpoch: result.memberEpoch,
+    heartbeatIntervalMs: result.heartbeatIntervalMs,
     acceptableRecoveryLagLegacy: 0,
-    taskOffsetIntervalMs: answer.taskOffsetIntervalMs,
+    taskOffsetIntervalMs: result.taskOffsetIntervalMs,
     acceptableRecoveryLag,
-    status: statuses.length === 0 ? NO_STATUSES : statuses.map(wireStatus),
-    activeTasks: answer.activeTasks,
-    standbyTasks: answer.standbyTasks,
-    warmupTasks: answer.warmupTasks,
-    topologyDescriptionRequired: apiVersion > 0 && answer.topologyDescriptionRequired,
-    endpointInformationEpoch: answer.endpointInformationEpoch,
-    partitionsByUserEndpoint: answer.partitionsByUserEndpoint,
+    status: statuses.length === 0 ? NO_STATUSES : statuses.map(toWireStatus),
+    activeTasks: result.activeTasks,
+    standbyTasks: result.standbyTasks,
+    warmupTasks: result.warmupTasks,
+    topologyDescriptionRequired: apiVersion > 0 && result.topologyDescriptionRequired,
+    endpointInformationEpoch: result.endpointInformationEpoch,
+    partitionsByUserEndpoint: result.partitionsByUserEndpoint,
   };
   if (apiVersion === 0 && behaviour.recoveryLagInVersion0) {
     response.acceptableRecoveryLagLegacy = legacyLag(acceptableRecoveryLag);
@@ -209,7 +213,7 @@ function legacyLag(lag: bigint): number {
   return Number(lag > INT32_MAX ? INT32_MAX : lag);
 }
 
-function wireStatus({ status, detail }: HeartbeatResponse['statuses'][number]) {
+function toWireStatus({ status, detail }: HeartbeatResponse['statuses'][number]) {
   return { statusCode: STATUS_CODES[status], statusDetail: detail };
 }
 
@@ -219,16 +223,16 @@ const JOIN_EPOCH = 0;
  * Says in the log, once per client id, that a coordinator without a cluster behind it carries no data: a Kafka Streams
  * application joins it well and then cannot fetch.
  */
-export function warnOfNoData(
+export function withNoDataNotice(
   log: HandlerDependencies['log'],
-  answer: Answering<'StreamsGroupHeartbeat'>,
-): Answering<'StreamsGroupHeartbeat'> {
-  const tell = toldOnce(
+  handler: ApiHandler<'StreamsGroupHeartbeat'>,
+): ApiHandler<'StreamsGroupHeartbeat'> {
+  const logOnce = logOncePerClient(
     log,
     'A member joins a coordinator without data: Produce and Fetch need --upstream',
   );
   return (request, incoming) => {
-    if (request.memberEpoch === JOIN_EPOCH) tell(incoming.clientId, request.groupId);
-    return answer(request, incoming);
+    if (request.memberEpoch === JOIN_EPOCH) logOnce(incoming.clientId, request.groupId);
+    return handler(request, incoming);
   };
 }

@@ -2,12 +2,12 @@ import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { RequestedPartitions } from '../../../machines/state/commands.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { Answering } from '../answering.ts';
+import type { ApiHandler } from '../answering.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 
-type TopicAsked = RequestOf<'ListOffsets'>['topics'][number];
-type PartitionAsked = TopicAsked['partitions'][number];
-type PartitionAnswered = NonNullable<
+type RequestTopic = RequestOf<'ListOffsets'>['topics'][number];
+type RequestPartition = RequestTopic['partitions'][number];
+type ResponsePartition = NonNullable<
   NonNullable<ResponseInput<'ListOffsets'>['topics']>[number]['partitions']
 >[number];
 
@@ -25,9 +25,9 @@ const FIRST_WITH_LEADER_EPOCH = 4;
  * Source: wire.md key 2.
  */
 export function handleListOffsets(
-  parts: Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>,
-): Answering<'ListOffsets'> {
-  const { coordinator, catalogue, authorizer } = parts;
+  dependencies: Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>,
+): ApiHandler<'ListOffsets'> {
+  const { coordinator, catalogue, authorizer } = dependencies;
 
   return async ({ topics }, { apiVersion, connection: { principal } }) => {
     const latest = topics
@@ -38,15 +38,16 @@ export function handleListOffsets(
           .map(({ partitionIndex }) => partitionIndex),
       }))
       .filter(({ name, partitions }) => partitions.length > 0 && catalogue.byName(name));
-    const ends = latest.length > 0 ? await furthestCommits(coordinator, latest) : NO_ENDS;
+    const endOffsets =
+      latest.length > 0 ? await fetchEndOffsets(coordinator, latest) : NO_END_OFFSETS;
     return {
       topics: topics.map(({ name, partitions }) => ({
         name,
-        partitions: partitions.map((asked) => answered(name, asked)),
+        partitions: partitions.map((requested) => listOffset(name, requested)),
       })),
     };
 
-    function answered(name: string, { partitionIndex, timestamp }: PartitionAsked) {
+    function listOffset(name: string, { partitionIndex, timestamp }: RequestPartition) {
       if (!authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name)) {
         return { partitionIndex, errorCode: errorCode('TOPIC_AUTHORIZATION_FAILED') };
       }
@@ -55,36 +56,44 @@ export function handleListOffsets(
         return { partitionIndex, errorCode: errorCode('UNKNOWN_TOPIC_OR_PARTITION') };
       }
       if (timestamp === LATEST) {
-        return found(partitionIndex, ends.get(endKey(name, partitionIndex)) ?? 0n, apiVersion);
+        return offsetEntry(
+          partitionIndex,
+          endOffsets.get(partitionKey(name, partitionIndex)) ?? 0n,
+          apiVersion,
+        );
       }
       const isStart = timestamp === EARLIEST || timestamp === EARLIEST_LOCAL;
-      return isStart ? found(partitionIndex, 0n, apiVersion) : { partitionIndex };
+      return isStart ? offsetEntry(partitionIndex, 0n, apiVersion) : { partitionIndex };
     }
   };
 }
 
-function found(partitionIndex: number, offset: bigint, apiVersion: number): PartitionAnswered {
+function offsetEntry(
+  partitionIndex: number,
+  offset: bigint,
+  apiVersion: number,
+): ResponsePartition {
   if (apiVersion < FIRST_WITH_LEADER_EPOCH) return { partitionIndex, offset };
   return { partitionIndex, offset, leaderEpoch: LEADER_EPOCH };
 }
 
-type Ends = ReadonlyMap<string, bigint>;
-const NO_ENDS: Ends = new Map();
+type EndOffsets = ReadonlyMap<string, bigint>;
+const NO_END_OFFSETS: EndOffsets = new Map();
 
-function endKey(topic: string, partition: number): string {
+function partitionKey(topic: string, partition: number): string {
   return `${partition} ${topic}`;
 }
 
-async function furthestCommits(
+async function fetchEndOffsets(
   coordinator: GroupCoordinator,
   topics: readonly RequestedPartitions[],
-): Promise<Ends> {
-  const furthest = await coordinator.maxOffsets(topics);
+): Promise<EndOffsets> {
+  const maxOffsets = await coordinator.maxOffsets(topics);
   return new Map(
-    topics.flatMap(({ name, partitions }, topicAt) =>
-      partitions.map((partition, at): [string, bigint] => {
-        const offset = furthest[topicAt]?.[at] ?? 0n;
-        return [endKey(name, partition), offset > 0n ? offset : 0n];
+    topics.flatMap(({ name, partitions }, topicIndex) =>
+      partitions.map((partition, index): [string, bigint] => {
+        const offset = maxOffsets[topicIndex]?.[index] ?? 0n;
+        return [partitionKey(name, partition), offset > 0n ? offset : 0n];
       }),
     ),
   );

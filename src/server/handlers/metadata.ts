@@ -1,17 +1,21 @@
 import { byCodeUnits } from '../../../machines/model/ids.ts';
 import type { ResourceType } from '../../security/authorize.ts';
-import { authorizedOperations, CLUSTER_RESOURCE, NOT_ASKED } from '../../security/authorize.ts';
+import {
+  AUTHORIZED_OPERATIONS_OMITTED,
+  authorizedOperations,
+  CLUSTER_RESOURCE,
+} from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
-import type { Answering } from '../answering.ts';
+import type { ApiHandler } from '../answering.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { CatalogueTopic } from '../ports.ts';
 
-type Parts = Pick<HandlerDependencies, 'catalogue' | 'identity' | 'authorizer'>;
-type TopicAsked = NonNullable<RequestOf<'Metadata'>['topics']>[number];
-type TopicAnswered = NonNullable<ResponseInput<'Metadata'>['topics']>[number];
+type Dependencies = Pick<HandlerDependencies, 'catalogue' | 'identity' | 'authorizer'>;
+type RequestTopic = NonNullable<RequestOf<'Metadata'>['topics']>[number];
+type ResponseTopic = NonNullable<ResponseInput<'Metadata'>['topics']>[number];
 type DescribedTopic = NonNullable<ResponseInput<'DescribeTopicPartitions'>['topics']>[number];
 
 const FIRST_WITH_NULL_TOPICS = 1;
@@ -28,8 +32,8 @@ const LEGAL_NAME = /^(?!\.{1,2}$)[A-Za-z0-9._-]{1,249}$/;
  *
  * Source: wire.md key 3, 6.5.
  */
-export function handleMetadata(parts: Parts): Answering<'Metadata'> {
-  const { catalogue, identity, authorizer } = parts;
+export function handleMetadata(dependencies: Dependencies): ApiHandler<'Metadata'> {
+  const { catalogue, identity, authorizer } = dependencies;
 
   return (request, { apiVersion, connection }) => {
     const { principal, listener } = connection;
@@ -38,63 +42,72 @@ export function handleMetadata(parts: Parts): Answering<'Metadata'> {
     const wantsOperations = hasOperations && request.includeTopicAuthorizedOperations;
     const mayDescribe = (name: string) => authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name);
     const { min, max } = WITH_CLUSTER_OPERATIONS;
-    const wantsCluster =
+    const wantsClusterOperations =
       apiVersion >= min && apiVersion <= max && request.includeClusterAuthorizedOperations;
     return {
       brokers: [{ nodeId, host: listener.host, port: listener.port }],
       clusterId,
       controllerId: nodeId,
-      topics: topics(request.topics),
-      clusterAuthorizedOperations: wantsCluster
-        ? operations('CLUSTER', CLUSTER_RESOURCE)
-        : NOT_ASKED,
+      topics: describeTopics(request.topics),
+      clusterAuthorizedOperations: wantsClusterOperations
+        ? operationsOn('CLUSTER', CLUSTER_RESOURCE)
+        : AUTHORIZED_OPERATIONS_OMITTED,
     };
 
-    function topics(asked: readonly TopicAsked[] | null): TopicAnswered[] {
+    function describeTopics(requested: readonly RequestTopic[] | null): ResponseTopic[] {
       const wantsAll =
-        asked === null || (asked.length === 0 && apiVersion < FIRST_WITH_NULL_TOPICS);
-      if (!wantsAll) return asked.map(lookUp);
+        requested === null || (requested.length === 0 && apiVersion < FIRST_WITH_NULL_TOPICS);
+      if (!wantsAll) return requested.map(lookUp);
       return catalogue
         .list()
         .filter(({ name }) => mayDescribe(name))
-        .map(shown);
+        .map(describeTopic);
     }
 
-    function lookUp({ name, topicId }: TopicAsked): TopicAnswered {
+    function lookUp({ name, topicId }: RequestTopic): ResponseTopic {
       if (name === null || topicId !== ZERO_UUID) {
         const topic = catalogue.byId(topicId);
-        if (topic !== undefined && mayDescribe(topic.name)) return shown(topic);
+        if (topic !== undefined && mayDescribe(topic.name)) return describeTopic(topic);
         const noName = apiVersion >= FIRST_WITH_NULL_NAME ? null : '';
         return { name: noName, topicId, errorCode: errorCode('UNKNOWN_TOPIC_ID') };
       }
-      if (!LEGAL_NAME.test(name)) return missing(name, 'INVALID_TOPIC_EXCEPTION');
-      if (!mayDescribe(name)) return missing(name, 'TOPIC_AUTHORIZATION_FAILED');
+      if (!LEGAL_NAME.test(name)) return errorEntry(name, 'INVALID_TOPIC_EXCEPTION');
+      if (!mayDescribe(name)) return errorEntry(name, 'TOPIC_AUTHORIZATION_FAILED');
       const topic = catalogue.byName(name);
-      return topic === undefined ? missing(name, 'UNKNOWN_TOPIC_OR_PARTITION') : shown(topic);
+      return topic === undefined
+        ? errorEntry(name, 'UNKNOWN_TOPIC_OR_PARTITION')
+        : describeTopic(topic);
     }
 
-    function shown({ name, topicId, internal, partitionCount }: CatalogueTopic): TopicAnswered {
+    function describeTopic({
+      name,
+      topicId,
+      internal,
+      partitionCount,
+    }: CatalogueTopic): ResponseTopic {
       return {
         name,
         topicId,
         isInternal: internal,
-        partitions: partitions(nodeId, 0, partitionCount),
-        topicAuthorizedOperations: wantsOperations ? operations('TOPIC', name) : NOT_ASKED,
+        partitions: describePartitions(nodeId, 0, partitionCount),
+        topicAuthorizedOperations: wantsOperations
+          ? operationsOn('TOPIC', name)
+          : AUTHORIZED_OPERATIONS_OMITTED,
       };
     }
 
-    function operations(type: ResourceType, name: string): number {
+    function operationsOn(type: ResourceType, name: string): number {
       return authorizedOperations(authorizer, principal, type, name);
     }
   };
 }
 
-function missing(name: string, error: WireErrorName): TopicAnswered {
+function errorEntry(name: string, error: WireErrorName): ResponseTopic {
   return { name, errorCode: errorCode(error) };
 }
 
 /** The partitions from `start` up to `end`, which is not among them. */
-function partitions(nodeId: number, start: number, end: number) {
+function describePartitions(nodeId: number, start: number, end: number) {
   const replicas = [nodeId];
   return Array.from({ length: end - start }, (_, index) => ({
     partitionIndex: start + index,
@@ -108,7 +121,7 @@ function partitions(nodeId: number, start: number, end: number) {
 /** Nullable on the wire, but the Java admin client fails on null. */
 const NO_ELIGIBLE_LEADERS = { eligibleLeaderReplicas: [], lastKnownElr: [] };
 /** At most this many partitions are described at a time, whatever the client allows. */
-const PARTITIONS_AT_A_TIME_MAX = 2_000;
+const RESPONSE_PARTITIONS_MAX = 2_000;
 
 /**
  * Answers DescribeTopicPartitions: every topic asked for is answered, also one that is not there, or the answer says
@@ -116,42 +129,46 @@ const PARTITIONS_AT_A_TIME_MAX = 2_000;
  *
  * Source: wire.md key 75, 6.5.
  */
-export function handleDescribeTopicPartitions(parts: Parts): Answering<'DescribeTopicPartitions'> {
-  const { catalogue, identity, authorizer } = parts;
+export function handleDescribeTopicPartitions(
+  dependencies: Dependencies,
+): ApiHandler<'DescribeTopicPartitions'> {
+  const { catalogue, identity, authorizer } = dependencies;
 
   return (request, { connection: { principal } }) => {
     const { cursor } = request;
-    const asked = request.topics.map(({ name }) => name);
-    const wanted = asked.length > 0 ? asked : catalogue.list().map(({ name }) => name);
-    const names = [...new Set(wanted)]
+    const requested = request.topics.map(({ name }) => name);
+    const candidates = requested.length > 0 ? requested : catalogue.list().map(({ name }) => name);
+    const names = [...new Set(candidates)]
       .sort(byCodeUnits)
       .filter((name) => cursor === null || name >= cursor.topicName);
     const topics: DescribedTopic[] = [];
-    let room = Math.max(1, Math.min(request.responsePartitionLimit, PARTITIONS_AT_A_TIME_MAX));
+    let remaining = Math.max(1, Math.min(request.responsePartitionLimit, RESPONSE_PARTITIONS_MAX));
     for (const name of names) {
       const topic = catalogue.byName(name);
       if (topic === undefined || !authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name)) {
         // Of what one may not see, not even the absence is told, unless it was asked for by name.
-        if (asked.length > 0) topics.push({ name, errorCode: errorCode(errorOf(topic)) });
+        if (requested.length > 0) topics.push({ name, errorCode: errorCode(errorOf(topic)) });
         continue;
       }
-      if (room === 0) return { topics, nextCursor: { topicName: name, partitionIndex: 0 } };
+      if (remaining === 0) return { topics, nextCursor: { topicName: name, partitionIndex: 0 } };
       const start = cursor?.topicName === name ? Math.max(0, cursor.partitionIndex) : 0;
-      const end = Math.min(topic.partitionCount, start + room);
+      const end = Math.min(topic.partitionCount, start + remaining);
       topics.push({
         name,
         topicId: topic.topicId,
         isInternal: topic.internal,
-        partitions: partitions(identity.nodeId, Math.min(start, end), end).map((one) => ({
-          ...one,
-          ...NO_ELIGIBLE_LEADERS,
-        })),
+        partitions: describePartitions(identity.nodeId, Math.min(start, end), end).map(
+          (partition) => ({
+            ...partition,
+            ...NO_ELIGIBLE_LEADERS,
+          }),
+        ),
         topicAuthorizedOperations: authorizedOperations(authorizer, principal, 'TOPIC', name),
       });
       if (end < topic.partitionCount) {
         return { topics, nextCursor: { topicName: name, partitionIndex: end } };
       }
-      room -= Math.max(0, end - start);
+      remaining -= Math.max(0, end - start);
     }
     return { topics, nextCursor: null };
   };
@@ -168,7 +185,7 @@ const CONTROLLERS = 2;
 export function handleDescribeCluster({
   identity,
   authorizer,
-}: Pick<HandlerDependencies, 'identity' | 'authorizer'>): Answering<'DescribeCluster'> {
+}: Pick<HandlerDependencies, 'identity' | 'authorizer'>): ApiHandler<'DescribeCluster'> {
   return (request, { connection: { principal, listener } }) => {
     const { clusterId, nodeId } = identity;
     const { endpointType } = request;
@@ -184,7 +201,7 @@ export function handleDescribeCluster({
       brokers: [{ brokerId: nodeId, host: listener.host, port: listener.port }],
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
         ? authorizedOperations(authorizer, principal, 'CLUSTER', CLUSTER_RESOURCE)
-        : NOT_ASKED,
+        : AUTHORIZED_OPERATIONS_OMITTED,
     };
   };
 }

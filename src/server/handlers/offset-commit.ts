@@ -3,16 +3,16 @@ import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
-import type { Answering } from '../answering.ts';
+import type { ApiHandler } from '../answering.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 
-type TopicAsked = RequestOf<'OffsetCommit'>['topics'][number];
-type TopicAnswered = NonNullable<ResponseInput<'OffsetCommit'>['topics']>[number];
+type RequestTopic = RequestOf<'OffsetCommit'>['topics'][number];
+type ResponseTopic = NonNullable<ResponseInput<'OffsetCommit'>['topics']>[number];
 type TopicToCommit = CommitRequest['topics'][number];
 
 /** Topics are named by id, and by nothing else, from this version on. */
 const FIRST_BY_ID = 10;
-const BY_THE_SETTINGS = -1n;
+const DEFAULT_RETENTION = -1n;
 
 /**
  * Answers OffsetCommit: every partition asked about is answered, in the order and by the identifier of the request; a
@@ -21,23 +21,34 @@ const BY_THE_SETTINGS = -1n;
  * Source: topology-and-admin 13.2, 18; wire.md key 8.
  */
 export function handleOffsetCommit(
-  parts: Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>,
-): Answering<'OffsetCommit'> {
-  const { coordinator, catalogue, authorizer } = parts;
+  dependencies: Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>,
+): ApiHandler<'OffsetCommit'> {
+  const { coordinator, catalogue, authorizer } = dependencies;
 
   return async (request, { apiVersion, connection: { principal } }) => {
     const { groupId } = request;
     if (!authorizer.allows(principal, 'READ', 'GROUP', groupId)) {
-      return { topics: request.topics.map((one) => refuse(one, 'GROUP_AUTHORIZATION_FAILED')) };
+      return {
+        topics: request.topics.map((topic) => errorEntry(topic, 'GROUP_AUTHORIZATION_FAILED')),
+      };
     }
-    const judged = request.topics
-      .map((asked) => ({ asked, found: find(asked) }))
-      .filter(({ asked, found }) => asked.partitions.length > 0 || isUnknown(found));
-    const topics = judged.flatMap(({ found }) => (typeof found === 'string' ? [] : [found]));
+    const lookups = request.topics
+      .map((requested) => ({ asked: requested, found: resolveTopic(requested) }))
+      .filter(
+        ({ asked: requested, found: resolved }) =>
+          requested.partitions.length > 0 || isUnknown(resolved),
+      );
+    const topics = lookups.flatMap(({ found: resolved }) =>
+      typeof resolved === 'string' ? [] : [resolved],
+    );
     if (topics.length === 0) {
-      return { topics: judged.map(({ asked, found }) => refuse(asked, asError(found))) };
+      return {
+        topics: lookups.map(({ asked: requested, found: resolved }) =>
+          errorEntry(requested, asError(resolved)),
+        ),
+      };
     }
-    const answer = await coordinator.commit({
+    const result = await coordinator.commit({
       groupId,
       memberId: request.memberId,
       memberEpoch: request.generationIdOrMemberEpoch,
@@ -49,35 +60,37 @@ export function handleOffsetCommit(
     });
     // The answer has the topics that were handed over, in their order.
     let next = 0;
-    const answered = judged.map(({ asked, found }): TopicAnswered => {
-      if (typeof found === 'string') return refuse(asked, found);
-      const partitions = answer.topics[next]?.partitions ?? [];
+    const responseTopics = lookups.map(({ asked: requested, found: resolved }): ResponseTopic => {
+      if (typeof resolved === 'string') return errorEntry(requested, resolved);
+      const partitions = result.topics[next]?.partitions ?? [];
       next += 1;
       return {
-        name: asked.name,
-        topicId: asked.topicId,
+        name: requested.name,
+        topicId: requested.topicId,
         partitions: partitions.map(({ partition, error }) => ({
           partitionIndex: partition,
           errorCode: errorCode(error),
         })),
       };
     });
-    return { topics: answered };
+    return { topics: responseTopics };
 
-    function find(asked: TopicAsked): TopicToCommit | WireErrorName {
-      const known =
-        apiVersion >= FIRST_BY_ID ? catalogue.byId(asked.topicId) : catalogue.byName(asked.name);
-      if (known === undefined && apiVersion >= FIRST_BY_ID) return 'UNKNOWN_TOPIC_ID';
-      const name = known?.name ?? asked.name;
+    function resolveTopic(requested: RequestTopic): TopicToCommit | WireErrorName {
+      const existing =
+        apiVersion >= FIRST_BY_ID
+          ? catalogue.byId(requested.topicId)
+          : catalogue.byName(requested.name);
+      if (existing === undefined && apiVersion >= FIRST_BY_ID) return 'UNKNOWN_TOPIC_ID';
+      const name = existing?.name ?? requested.name;
       if (!authorizer.allows(principal, 'READ', 'TOPIC', name)) return 'TOPIC_AUTHORIZATION_FAILED';
       return {
         name,
-        topicId: known?.topicId ?? ZERO_UUID,
-        partitions: asked.partitions.map((one) => ({
-          partition: one.partitionIndex,
-          offset: one.committedOffset,
-          leaderEpoch: one.committedLeaderEpoch,
-          metadata: one.committedMetadata ?? '',
+        topicId: existing?.topicId ?? ZERO_UUID,
+        partitions: requested.partitions.map((partition) => ({
+          partition: partition.partitionIndex,
+          offset: partition.committedOffset,
+          leaderEpoch: partition.committedLeaderEpoch,
+          metadata: partition.committedMetadata ?? '',
         })),
       };
     }
@@ -86,23 +99,23 @@ export function handleOffsetCommit(
 
 /** Undefined = as the settings say. What no clock reaches is as good as for ever; less than nothing is nothing. */
 function retentionOf({ retentionTimeMs }: RequestOf<'OffsetCommit'>): number | undefined {
-  if (retentionTimeMs === BY_THE_SETTINGS) return undefined;
+  if (retentionTimeMs === DEFAULT_RETENTION) return undefined;
   return Math.max(0, Math.min(Number(retentionTimeMs), Number.MAX_SAFE_INTEGER));
 }
 
-function isUnknown(found: TopicToCommit | WireErrorName): boolean {
-  return typeof found === 'string' || found.topicId === ZERO_UUID;
+function isUnknown(resolved: TopicToCommit | WireErrorName): boolean {
+  return typeof resolved === 'string' || resolved.topicId === ZERO_UUID;
 }
 
-function asError(found: TopicToCommit | WireErrorName): WireErrorName {
-  return typeof found === 'string' ? found : 'NONE';
+function asError(resolved: TopicToCommit | WireErrorName): WireErrorName {
+  return typeof resolved === 'string' ? resolved : 'NONE';
 }
 
-function refuse(asked: TopicAsked, error: WireErrorName): TopicAnswered {
+function errorEntry(requested: RequestTopic, error: WireErrorName): ResponseTopic {
   return {
-    name: asked.name,
-    topicId: asked.topicId,
-    partitions: asked.partitions.map(({ partitionIndex }) => ({
+    name: requested.name,
+    topicId: requested.topicId,
+    partitions: requested.partitions.map(({ partitionIndex }) => ({
       partitionIndex,
       errorCode: errorCode(error),
     })),

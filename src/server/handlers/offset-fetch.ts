@@ -3,15 +3,15 @@ import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
-import type { Answering } from '../answering.ts';
+import type { ApiHandler } from '../answering.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 
-type Parts = Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>;
-type GroupAsked = RequestOf<'OffsetFetch'>['groups'][number];
-type TopicAsked = NonNullable<GroupAsked['topics']>[number];
-type GroupAnswered = NonNullable<ResponseInput<'OffsetFetch'>['groups']>[number];
-type TopicAnswered = NonNullable<GroupAnswered['topics']>[number];
-type PartitionAnswered = NonNullable<TopicAnswered['partitions']>[number];
+type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>;
+type RequestGroup = RequestOf<'OffsetFetch'>['groups'][number];
+type RequestTopic = NonNullable<RequestGroup['topics']>[number];
+type ResponseGroup = NonNullable<ResponseInput<'OffsetFetch'>['groups']>[number];
+type ResponseTopic = NonNullable<ResponseGroup['topics']>[number];
+type ResponsePartition = NonNullable<ResponseTopic['partitions']>[number];
 
 const FIRST_WITH_GROUPS = 8;
 const FIRST_WITH_TOP_LEVEL_ERROR = 2;
@@ -23,31 +23,35 @@ const FIRST_BY_ID = 10;
  *
  * Source: topology-and-admin 13.4, 18; wire.md key 9.
  */
-export function handleOffsetFetch(parts: Parts): Answering<'OffsetFetch'> {
+export function handleOffsetFetch(dependencies: Dependencies): ApiHandler<'OffsetFetch'> {
   return async (request, { apiVersion, connection: { principal } }) => {
     const options = { apiVersion, principal, stable: request.requireStable };
     if (apiVersion >= FIRST_WITH_GROUPS) {
-      const groups = request.groups.map((group) => fetchGroup(parts, group, options));
+      const groups = request.groups.map((group) => fetchGroup(dependencies, group, options));
       return { groups: await Promise.all(groups) };
     }
     const topics = request.topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null;
-    const asked = { groupId: request.groupId, memberId: null, memberEpoch: -1, topics };
-    return flat(asked, await fetchGroup(parts, asked, options), apiVersion);
+    const requested = { groupId: request.groupId, memberId: null, memberEpoch: -1, topics };
+    return toSingleGroupResponse(
+      requested,
+      await fetchGroup(dependencies, requested, options),
+      apiVersion,
+    );
   };
 }
 
 /** The layout without groups; in version 1 an error of the group stands at each partition. */
-function flat(
-  asked: GroupAsked,
-  answered: GroupAnswered,
+function toSingleGroupResponse(
+  requested: RequestGroup,
+  group: ResponseGroup,
   apiVersion: number,
 ): ResponseInput<'OffsetFetch'> {
-  const { errorCode: code = 0, topics = [] } = answered;
+  const { errorCode: code = 0, topics = [] } = group;
   if (apiVersion >= FIRST_WITH_TOP_LEVEL_ERROR) return { errorCode: code, topics };
   if (code === 0) return { topics };
-  const failed = asked.topics?.map(({ name, partitionIndexes }) => ({
+  const failed = requested.topics?.map(({ name, partitionIndexes }) => ({
     name,
-    partitions: partitionIndexes.map((index) => nothing(index, code)),
+    partitions: partitionIndexes.map((index) => noOffsetEntry(index, code)),
   }));
   return { topics: failed ?? [] };
 }
@@ -59,42 +63,47 @@ type FetchOptions = {
 };
 
 async function fetchGroup(
-  parts: Parts,
-  asked: GroupAsked,
+  dependencies: Dependencies,
+  requested: RequestGroup,
   options: FetchOptions,
-): Promise<GroupAnswered> {
-  const { coordinator, catalogue, authorizer } = parts;
+): Promise<ResponseGroup> {
+  const { coordinator, catalogue, authorizer } = dependencies;
   const { apiVersion, principal, stable } = options;
-  const { groupId, memberId, memberEpoch } = asked;
+  const { groupId, memberId, memberEpoch } = requested;
   if (!authorizer.allows(principal, 'DESCRIBE', 'GROUP', groupId)) {
     return { groupId, errorCode: errorCode('GROUP_AUTHORIZATION_FAILED') };
   }
   const isById = apiVersion >= FIRST_BY_ID;
-  const judged = asked.topics?.map((topic) => ({ topic, found: find(topic) })) ?? null;
+  const lookups = requested.topics?.map((topic) => ({ topic, found: resolveTopic(topic) })) ?? null;
   const topics =
-    judged?.flatMap(({ topic, found }) =>
-      found.error === 'NONE' ? [{ name: found.name, partitions: topic.partitionIndexes }] : [],
+    lookups?.flatMap(({ topic, found: resolved }) =>
+      resolved.error === 'NONE'
+        ? [{ name: resolved.name, partitions: topic.partitionIndexes }]
+        : [],
     ) ?? null;
-  const answer = await coordinator.fetchOffsets(
+  const result = await coordinator.fetchOffsets(
     { groupId, memberId, memberEpoch, topics },
     { stable },
   );
-  if (answer.error !== 'NONE') return { groupId, errorCode: errorCode(answer.error) };
-  if (judged === null) return { groupId, topics: answer.topics.flatMap(everything) };
-  const byName = new Map(answer.topics.map((topic) => [topic.name, topic]));
+  if (result.error !== 'NONE') return { groupId, errorCode: errorCode(result.error) };
+  if (lookups === null) return { groupId, topics: result.topics.flatMap(toVisibleTopic) };
+  const byName = new Map(result.topics.map((topic) => [topic.name, topic]));
   return {
     groupId,
-    topics: judged.map(({ topic, found }) => {
-      const fetched = byName.get(found.name);
+    topics: lookups.map(({ topic, found: resolved }) => {
+      const fetched = byName.get(resolved.name);
       const partitions =
-        found.error === 'NONE' && fetched !== undefined
-          ? inOrder(topic, fetched)
-          : topic.partitionIndexes.map((index) => nothing(index, errorCode(found.error)));
+        resolved.error === 'NONE' && fetched !== undefined
+          ? inRequestOrder(topic, fetched)
+          : topic.partitionIndexes.map((index) => noOffsetEntry(index, errorCode(resolved.error)));
       return { name: topic.name, topicId: topic.topicId, partitions };
     }),
   };
 
-  function find(topic: TopicAsked): { readonly name: string; readonly error: WireErrorName } {
+  function resolveTopic(topic: RequestTopic): {
+    readonly name: string;
+    readonly error: WireErrorName;
+  } {
     const name = isById ? catalogue.byId(topic.topicId)?.name : topic.name;
     if (name === undefined) return { name: '', error: 'UNKNOWN_TOPIC_ID' };
     const isAllowed = authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name);
@@ -102,37 +111,37 @@ async function fetchGroup(
   }
 
   /** Where everything is asked for, what may not be seen, or has no id to be named by, is left out. */
-  function everything(fetched: FetchedTopic): readonly TopicAnswered[] {
+  function toVisibleTopic(fetched: FetchedTopic): readonly ResponseTopic[] {
     const { name } = fetched;
     const topicId = catalogue.byName(name)?.topicId ?? ZERO_UUID;
     if (!authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name)) return [];
     if (isById && topicId === ZERO_UUID) return [];
-    return [{ name, topicId, partitions: fetched.partitions.map(something) }];
+    return [{ name, topicId, partitions: fetched.partitions.map(offsetEntry) }];
   }
 }
 
 type FetchedTopic = OffsetFetchResponse['topics'][number];
 
 /** A topic that is asked for twice has its partitions answered where they were asked for. */
-function inOrder(asked: TopicAsked, fetched: FetchedTopic): PartitionAnswered[] {
-  const byIndex = new Map(fetched.partitions.map((one) => [one.partition, one]));
-  return asked.partitionIndexes.map((index) => {
-    const found = byIndex.get(index);
-    return found === undefined ? nothing(index, 0) : something(found);
+function inRequestOrder(requested: RequestTopic, fetched: FetchedTopic): ResponsePartition[] {
+  const byIndex = new Map(fetched.partitions.map((offset) => [offset.partition, offset]));
+  return requested.partitionIndexes.map((index) => {
+    const offset = byIndex.get(index);
+    return offset === undefined ? noOffsetEntry(index, 0) : offsetEntry(offset);
   });
 }
 
-function something(one: FetchedTopic['partitions'][number]): PartitionAnswered {
+function offsetEntry(offset: FetchedTopic['partitions'][number]): ResponsePartition {
   return {
-    partitionIndex: one.partition,
-    committedOffset: one.offset,
-    committedLeaderEpoch: one.leaderEpoch,
-    metadata: one.metadata,
-    errorCode: errorCode(one.error),
+    partitionIndex: offset.partition,
+    committedOffset: offset.offset,
+    committedLeaderEpoch: offset.leaderEpoch,
+    metadata: offset.metadata,
+    errorCode: errorCode(offset.error),
   };
 }
 
-function nothing(partitionIndex: number, code: number): PartitionAnswered {
+function noOffsetEntry(partitionIndex: number, code: number): ResponsePartition {
   return {
     partitionIndex,
     committedOffset: -1n,

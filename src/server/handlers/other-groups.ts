@@ -1,21 +1,22 @@
 import type { ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { Answering } from '../answering.ts';
+import type { ApiHandler } from '../answering.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
-import { toldOnce } from '../told-once.ts';
+import { logOncePerClient } from '../told-once.ts';
 
-type Parts = Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'log'>;
+type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'log'>;
 type OtherDescribe = 'ConsumerGroupDescribe' | 'ShareGroupDescribe';
 type OtherHeartbeat = 'ConsumerGroupHeartbeat' | 'ShareGroupHeartbeat';
 
-const TURNED_AWAY = 'A member of another group type was turned away: such groups need --upstream';
+const UNSUPPORTED_GROUP_MESSAGE =
+  'A member of another group type was turned away: such groups need --upstream';
 /** From here on a leave names several members, each with an error of its own. */
-const SEVERAL_LEAVE_SINCE = 3;
+const FIRST_WITH_BATCH_LEAVE = 3;
 /** From here on a join that is refused names no protocol, where it named an empty one. */
-const NO_PROTOCOL_SINCE = 7;
+const FIRST_WITH_NULL_PROTOCOL = 7;
 /** From here on a sync must name the protocol it is about. */
-const PROTOCOL_NAMED_SINCE = 5;
+const FIRST_WITH_SYNC_PROTOCOL = 5;
 
 /**
  * Answers JoinGroup of the classic protocol, whose groups are not coordinated here: a streams group with members turns
@@ -25,18 +26,18 @@ const PROTOCOL_NAMED_SINCE = 5;
  *
  * Source: topology-and-admin 13, O-3; coordination MEM-2.
  */
-export function handleJoinGroup(parts: Parts): Answering<'JoinGroup'> {
-  const tell = toldOnce(parts.log, TURNED_AWAY);
+export function handleJoinGroup(dependencies: Dependencies): ApiHandler<'JoinGroup'> {
+  const logOnce = logOncePerClient(dependencies.log, UNSUPPORTED_GROUP_MESSAGE);
   return async ({ groupId, memberId }, { apiVersion, clientId, connection: { principal } }) => {
-    const { error, state } = await lookUpClassic(parts, principal, groupId);
-    const isLive = state !== undefined && state !== 'Empty';
-    const ofNobody = memberId === '' ? 'UNSUPPORTED_VERSION' : 'UNKNOWN_MEMBER_ID';
-    const verdict = isLive ? 'INCONSISTENT_GROUP_PROTOCOL' : ofNobody;
-    if (error === 'NONE' && verdict === 'UNSUPPORTED_VERSION') tell(clientId, groupId);
+    const { error, state } = await lookUpClassic(dependencies, principal, groupId);
+    const hasMembers = state !== undefined && state !== 'Empty';
+    const errorIfEmpty = memberId === '' ? 'UNSUPPORTED_VERSION' : 'UNKNOWN_MEMBER_ID';
+    const joinError = hasMembers ? 'INCONSISTENT_GROUP_PROTOCOL' : errorIfEmpty;
+    if (error === 'NONE' && joinError === 'UNSUPPORTED_VERSION') logOnce(clientId, groupId);
     return {
-      errorCode: errorCode(error === 'NONE' ? verdict : error),
-      ...(apiVersion >= NO_PROTOCOL_SINCE ? { protocolName: null } : {}),
-      memberId: isLive ? '' : memberId,
+      errorCode: errorCode(error === 'NONE' ? joinError : error),
+      ...(apiVersion >= FIRST_WITH_NULL_PROTOCOL ? { protocolName: null } : {}),
+      memberId: hasMembers ? '' : memberId,
     };
   };
 }
@@ -47,21 +48,21 @@ export function handleJoinGroup(parts: Parts): Answering<'JoinGroup'> {
  *
  * Source: topology-and-admin 13.
  */
-export function handleSyncGroup(parts: Parts): Answering<'SyncGroup'> {
+export function handleSyncGroup(dependencies: Dependencies): ApiHandler<'SyncGroup'> {
   return async (request, { apiVersion, connection: { principal } }) => {
     const { groupId, protocolType, protocolName } = request;
-    const namesNone = protocolType === null || protocolName === null;
-    if (namesNone && apiVersion >= PROTOCOL_NAMED_SINCE) {
+    const lacksProtocol = protocolType === null || protocolName === null;
+    if (lacksProtocol && apiVersion >= FIRST_WITH_SYNC_PROTOCOL) {
       return { errorCode: errorCode('INCONSISTENT_GROUP_PROTOCOL') };
     }
-    return { errorCode: errorCode(await judgeMember(parts, principal, groupId)) };
+    return { errorCode: errorCode(await classicMemberError(dependencies, principal, groupId)) };
   };
 }
 
 /** Answers Heartbeat of the classic protocol, as {@link handleSyncGroup}. Source: topology-and-admin 13. */
-export function handleClassicHeartbeat(parts: Parts): Answering<'Heartbeat'> {
+export function handleClassicHeartbeat(dependencies: Dependencies): ApiHandler<'Heartbeat'> {
   return async ({ groupId }, { connection: { principal } }) => ({
-    errorCode: errorCode(await judgeMember(parts, principal, groupId)),
+    errorCode: errorCode(await classicMemberError(dependencies, principal, groupId)),
   });
 }
 
@@ -70,11 +71,12 @@ export function handleClassicHeartbeat(parts: Parts): Answering<'Heartbeat'> {
  *
  * Source: topology-and-admin 13.
  */
-export function handleLeaveGroup(parts: Parts): Answering<'LeaveGroup'> {
+export function handleLeaveGroup(dependencies: Dependencies): ApiHandler<'LeaveGroup'> {
   return async ({ groupId, members }, { apiVersion, connection: { principal } }) => {
-    const error = await judgeMember(parts, principal, groupId);
-    const isEach = apiVersion >= SEVERAL_LEAVE_SINCE && error === 'UNKNOWN_MEMBER_ID';
-    if (!isEach) return { errorCode: errorCode(error) };
+    const error = await classicMemberError(dependencies, principal, groupId);
+    const hasPerMemberErrors =
+      apiVersion >= FIRST_WITH_BATCH_LEAVE && error === 'UNKNOWN_MEMBER_ID';
+    if (!hasPerMemberErrors) return { errorCode: errorCode(error) };
     return {
       members: members.map(({ memberId, groupInstanceId }) => ({
         memberId,
@@ -91,13 +93,13 @@ export function handleLeaveGroup(parts: Parts): Answering<'LeaveGroup'> {
  *
  * Source: topology-and-admin 13; coordination MEM-2.
  */
-export function handleOtherHeartbeat(parts: Parts): Answering<OtherHeartbeat> {
-  const tell = toldOnce(parts.log, TURNED_AWAY);
+export function handleOtherHeartbeat(dependencies: Dependencies): ApiHandler<OtherHeartbeat> {
+  const logOnce = logOncePerClient(dependencies.log, UNSUPPORTED_GROUP_MESSAGE);
   return async ({ groupId }, { clientId, connection: { principal } }) => {
-    const { error, state } = await lookUp(parts, principal, groupId);
+    const { error, state } = await lookUp(dependencies, principal, groupId);
     if (error !== 'NONE') return { errorCode: errorCode(error) };
     if (state === undefined) {
-      tell(clientId, groupId);
+      logOnce(clientId, groupId);
       return { errorCode: errorCode('UNSUPPORTED_VERSION') };
     }
     return {
@@ -109,9 +111,9 @@ export function handleOtherHeartbeat(parts: Parts): Answering<OtherHeartbeat> {
 
 /** Answers the description of consumer or share groups: there are none. Source: topology-and-admin 13. */
 export function handleOtherDescribe(
-  { authorizer }: Pick<Parts, 'authorizer'>,
+  { authorizer }: Pick<Dependencies, 'authorizer'>,
   kind: 'consumer' | 'share',
-): Answering<OtherDescribe> {
+): ApiHandler<OtherDescribe> {
   return ({ groupIds }, { connection: { principal } }): ResponseInput<OtherDescribe> => ({
     groups: groupIds.map((groupId) => {
       if (!authorizer.allows(principal, 'DESCRIBE', 'GROUP', groupId)) {
@@ -128,7 +130,11 @@ export function handleOtherDescribe(
 }
 
 /** The error that comes before the group's type counts, if any, and the state of the streams group that has the id. */
-async function lookUp({ coordinator, authorizer }: Parts, principal: string, groupId: string) {
+async function lookUp(
+  { coordinator, authorizer }: Dependencies,
+  principal: string,
+  groupId: string,
+) {
   if (authorizer.allows(principal, 'READ', 'GROUP', groupId)) {
     return coordinator.streamsGroup(groupId);
   }
@@ -136,18 +142,18 @@ async function lookUp({ coordinator, authorizer }: Parts, principal: string, gro
 }
 
 /** As {@link lookUp}, for the classic protocol, which refuses an empty id. */
-async function lookUpClassic(parts: Parts, principal: string, groupId: string) {
-  const found = await lookUp(parts, principal, groupId);
-  const isBlank = groupId === '' && found.error === 'NONE';
-  return isBlank ? ({ error: 'INVALID_GROUP_ID', state: undefined } as const) : found;
+async function lookUpClassic(dependencies: Dependencies, principal: string, groupId: string) {
+  const result = await lookUp(dependencies, principal, groupId);
+  const isEmptyId = groupId === '' && result.error === 'NONE';
+  return isEmptyId ? ({ error: 'INVALID_GROUP_ID', state: undefined } as const) : result;
 }
 
 /** The error for whoever claims to be a classic member of the group. */
-async function judgeMember(
-  parts: Parts,
+async function classicMemberError(
+  dependencies: Dependencies,
   principal: string,
   groupId: string,
 ): Promise<WireErrorName> {
-  const { error } = await lookUpClassic(parts, principal, groupId);
+  const { error } = await lookUpClassic(dependencies, principal, groupId);
   return error === 'NONE' ? 'UNKNOWN_MEMBER_ID' : error;
 }

@@ -4,12 +4,12 @@ import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
-import type { Answering } from '../answering.ts';
+import type { ApiHandler } from '../answering.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { CatalogueTopic, NewTopic, Outcome, TopicOutcome } from '../ports.ts';
 import { configSourceCode } from './describe-configs.ts';
 
-type Parts = Pick<
+type Dependencies = Pick<
   HandlerDependencies,
   'catalogue' | 'configs' | 'coordinator' | 'identity' | 'authorizer'
 >;
@@ -22,45 +22,53 @@ type DeletedTopic = NonNullable<ResponseInput<'DeleteTopics'>['responses']>[numb
 const DEFAULT = -1;
 /** Every partition has one replica: there is one node. */
 const REPLICAS = 1;
-const FIRST_WITH_STATES = 6;
+const FIRST_WITH_TOPIC_IDS = 6;
 
 /** Answers CreateTopics. Source: wire.md key 19. */
 export function handleCreateTopics(
-  parts: Pick<Parts, 'catalogue' | 'configs' | 'identity' | 'authorizer'>,
-): Answering<'CreateTopics'> {
-  const { catalogue, configs, identity, authorizer } = parts;
+  dependencies: Pick<Dependencies, 'catalogue' | 'configs' | 'identity' | 'authorizer'>,
+): ApiHandler<'CreateTopics'> {
+  const { catalogue, configs, identity, authorizer } = dependencies;
 
   return async ({ topics, validateOnly }, { connection: { principal } }) => {
-    const repeated = namedTwice(topics);
-    const judged = topics.map((topic) => judge(topic));
-    const wanted = judged.filter((each): each is NewTopic => !isRefused(each));
+    const duplicates = findDuplicateNames(topics);
+    const validated = topics.map((topic) => validate(topic));
+    const accepted = validated.filter((entry): entry is NewTopic => !isRejected(entry));
     // All in one step: whoever watches the topics sees one change, and the disk one write.
     const outcomes = validateOnly
-      ? await Promise.all(wanted.map((each) => catalogue.create(each, { validateOnly })))
-      : await catalogue.createTogether(wanted);
-    const left = [...outcomes];
+      ? await Promise.all(accepted.map((entry) => catalogue.create(entry, { validateOnly })))
+      : await catalogue.createTogether(accepted);
+    const remaining = [...outcomes];
     return {
-      topics: judged.map((each, at) => {
-        const name = topics[at]?.name ?? '';
-        const outcome = isRefused(each) ? { ...each, topic: undefined } : left.shift();
-        return shown(name, outcome ?? { ...NOT_TRIED, topic: undefined }, validateOnly);
+      topics: validated.map((entry, position) => {
+        const name = topics[position]?.name ?? '';
+        const outcome = isRejected(entry) ? { ...entry, topic: undefined } : remaining.shift();
+        return toCreatedTopic(
+          name,
+          outcome ?? { ...MISSING_OUTCOME, topic: undefined },
+          validateOnly,
+        );
       }),
     };
 
-    function judge(asked: TopicToCreate): NewTopic | Outcome {
-      const { name } = asked;
-      if (repeated.has(name)) return twice(name);
+    function validate(requested: TopicToCreate): NewTopic | Outcome {
+      const { name } = requested;
+      if (duplicates.has(name)) return duplicateTopic(name);
       const isAllowed =
         authorizer.allows(principal, 'CREATE', 'CLUSTER', CLUSTER_RESOURCE) ||
         authorizer.allows(principal, 'CREATE', 'TOPIC', name);
       if (!isAllowed) return { error: 'TOPIC_AUTHORIZATION_FAILED', message: null };
-      return newTopic(asked, identity.nodeId);
+      return toNewTopic(requested, identity.nodeId);
     }
   };
 
-  function shown(name: string, outcome: TopicOutcome, validateOnly: boolean): CreatedTopic {
+  function toCreatedTopic(
+    name: string,
+    outcome: TopicOutcome,
+    validateOnly: boolean,
+  ): CreatedTopic {
     const { topic } = outcome;
-    if (topic === undefined) return refuse(name, outcome);
+    if (topic === undefined) return errorEntry(name, outcome);
     return {
       name,
       topicId: validateOnly ? ZERO_UUID : topic.topicId,
@@ -79,20 +87,20 @@ export function handleCreateTopics(
 }
 
 /** One outcome for each topic is what a catalogue promises. */
-const NOT_TRIED: Outcome = { error: 'UNKNOWN_SERVER_ERROR', message: null };
+const MISSING_OUTCOME: Outcome = { error: 'UNKNOWN_SERVER_ERROR', message: null };
 
-function isRefused(judged: NewTopic | Outcome): judged is Outcome {
-  return 'error' in judged;
+function isRejected(validated: NewTopic | Outcome): validated is Outcome {
+  return 'error' in validated;
 }
 
-function refuse(name: string, { error, message }: Outcome): CreatedTopic {
+function errorEntry(name: string, { error, message }: Outcome): CreatedTopic {
   return { name, errorCode: errorCode(error), errorMessage: message };
 }
 
 /** A list of replicas per partition stands for both numbers, and can name this node alone. */
-function newTopic(asked: TopicToCreate, nodeId: number): NewTopic | Outcome {
-  const { name, numPartitions, replicationFactor, assignments } = asked;
-  const configs = new Map(asked.configs.map((config) => [config.name, config.value]));
+function toNewTopic(requested: TopicToCreate, nodeId: number): NewTopic | Outcome {
+  const { name, numPartitions, replicationFactor, assignments } = requested;
+  const configs = new Map(requested.configs.map((config) => [config.name, config.value]));
   if (assignments.length === 0) {
     return { name, partitionCount: numPartitions, replicationFactor, configs };
   }
@@ -101,9 +109,9 @@ function newTopic(asked: TopicToCreate, nodeId: number): NewTopic | Outcome {
     return { error: 'INVALID_REQUEST', message };
   }
   const indexes = assignments.map(({ partitionIndex }) => partitionIndex).sort((a, b) => a - b);
-  const isWhole = indexes.every((index, at) => index === at);
-  const isHere = assignments.every(({ brokerIds }) => isThisNode(brokerIds, nodeId));
-  if (!isWhole || !isHere) return wrongReplicas(name, nodeId);
+  const isContiguous = indexes.every((index, position) => index === position);
+  const isOnThisNode = assignments.every(({ brokerIds }) => isThisNode(brokerIds, nodeId));
+  if (!isContiguous || !isOnThisNode) return invalidReplicaAssignment(name, nodeId);
   return { name, partitionCount: assignments.length, replicationFactor: REPLICAS, configs };
 }
 
@@ -111,33 +119,33 @@ function isThisNode(brokerIds: readonly number[], nodeId: number): boolean {
   return brokerIds.length === REPLICAS && brokerIds[0] === nodeId;
 }
 
-function wrongReplicas(name: string, nodeId: number): Outcome {
+function invalidReplicaAssignment(name: string, nodeId: number): Outcome {
   const message = `Cannot place topic ${name}: every partition must be listed, with node ${nodeId} alone`;
   return { error: 'INVALID_REQUEST', message };
 }
 
-function namedTwice(topics: readonly { readonly name: string }[]): ReadonlySet<string> {
+function findDuplicateNames(topics: readonly { readonly name: string }[]): ReadonlySet<string> {
   const seen = new Set<string>();
-  const repeated = new Set<string>();
+  const duplicates = new Set<string>();
   for (const { name } of topics) {
-    if (seen.has(name)) repeated.add(name);
+    if (seen.has(name)) duplicates.add(name);
     seen.add(name);
   }
-  return repeated;
+  return duplicates;
 }
 
-function twice(name: string): Outcome {
+function duplicateTopic(name: string): Outcome {
   return { error: 'INVALID_REQUEST', message: `Topic ${name} is named twice in one request` };
 }
 
 /** Answers CreatePartitions. Source: wire.md key 37. */
 export function handleCreatePartitions(
-  parts: Pick<Parts, 'catalogue' | 'identity' | 'authorizer'>,
-): Answering<'CreatePartitions'> {
-  const { catalogue, identity, authorizer } = parts;
+  dependencies: Pick<Dependencies, 'catalogue' | 'identity' | 'authorizer'>,
+): ApiHandler<'CreatePartitions'> {
+  const { catalogue, identity, authorizer } = dependencies;
 
   return async ({ topics, validateOnly }, { connection: { principal } }) => {
-    const repeated = namedTwice(topics);
+    const duplicates = findDuplicateNames(topics);
     const results: (Outcome & { readonly name: string })[] = [];
     for (const topic of topics) results.push({ name: topic.name, ...(await grow(topic)) });
     return {
@@ -149,15 +157,18 @@ export function handleCreatePartitions(
     };
 
     async function grow({ name, count, assignments }: TopicToGrow): Promise<Outcome> {
-      if (repeated.has(name)) return twice(name);
+      if (duplicates.has(name)) return duplicateTopic(name);
       if (!authorizer.allows(principal, 'ALTER', 'TOPIC', name)) {
         return { error: 'TOPIC_AUTHORIZATION_FAILED', message: null };
       }
-      const grown = assignments?.length ?? 0;
-      if (assignments !== null && grown > 0) {
+      const assignmentCount = assignments?.length ?? 0;
+      if (assignments !== null && assignmentCount > 0) {
         const added = count - (catalogue.byName(name)?.partitionCount ?? 0);
-        const isHere = assignments.every(({ brokerIds }) => isThisNode(brokerIds, identity.nodeId));
-        if (grown !== added || !isHere) return wrongReplicas(name, identity.nodeId);
+        const isOnThisNode = assignments.every(({ brokerIds }) =>
+          isThisNode(brokerIds, identity.nodeId),
+        );
+        if (assignmentCount !== added || !isOnThisNode)
+          return invalidReplicaAssignment(name, identity.nodeId);
       }
       return catalogue.grow(name, count, { validateOnly });
     }
@@ -166,51 +177,51 @@ export function handleCreatePartitions(
 
 /** Answers DeleteTopics, and has every group forget what it committed there (EX-7). Source: wire.md key 20. */
 export function handleDeleteTopics(
-  parts: Pick<Parts, 'catalogue' | 'coordinator' | 'authorizer'>,
-): Answering<'DeleteTopics'> {
-  const { catalogue, coordinator, authorizer } = parts;
+  dependencies: Pick<Dependencies, 'catalogue' | 'coordinator' | 'authorizer'>,
+): ApiHandler<'DeleteTopics'> {
+  const { catalogue, coordinator, authorizer } = dependencies;
 
   return async (request, { apiVersion, connection: { principal } }) => {
-    const asked: readonly TopicToDelete[] =
-      apiVersion >= FIRST_WITH_STATES
+    const requested: readonly TopicToDelete[] =
+      apiVersion >= FIRST_WITH_TOPIC_IDS
         ? request.topics
         : request.topicNames.map((name) => ({ name, topicId: ZERO_UUID }));
-    const gone: CatalogueTopic[] = [];
+    const deleted: CatalogueTopic[] = [];
     const responses: DeletedTopic[] = [];
-    for (const one of asked) responses.push(await remove(one));
-    if (gone.length > 0) coordinator.topicsDeleted(gone);
+    for (const topic of requested) responses.push(await remove(topic));
+    if (deleted.length > 0) coordinator.topicsDeleted(deleted);
     return { responses };
 
     async function remove({ name, topicId }: TopicToDelete): Promise<DeletedTopic> {
       const isById = topicId !== ZERO_UUID;
       if ((name !== null) === isById) {
         const message = 'Cannot delete topic: wanted either its name or its id';
-        return answer('INVALID_REQUEST', message);
+        return deletionError('INVALID_REQUEST', message);
       }
-      const known = isById ? catalogue.byId(topicId) : undefined;
-      if (isById && known === undefined) return answer('UNKNOWN_TOPIC_ID', null);
-      const wanted = known?.name ?? name ?? '';
-      if (!may('DELETE', wanted)) {
+      const existing = isById ? catalogue.byId(topicId) : undefined;
+      if (isById && existing === undefined) return deletionError('UNKNOWN_TOPIC_ID', null);
+      const topicName = existing?.name ?? name ?? '';
+      if (!isAuthorized('DELETE', topicName)) {
         // Whoever may not see the topic does not learn the name behind the id.
-        return answer(isById ? 'UNKNOWN_TOPIC_ID' : 'TOPIC_AUTHORIZATION_FAILED', null);
+        return deletionError(isById ? 'UNKNOWN_TOPIC_ID' : 'TOPIC_AUTHORIZATION_FAILED', null);
       }
-      const { error, message, topic } = await catalogue.delete(wanted);
-      if (topic === undefined) return answer(error, message);
-      gone.push(topic);
+      const { error, message, topic } = await catalogue.delete(topicName);
+      if (topic === undefined) return deletionError(error, message);
+      deleted.push(topic);
       return { name: topic.name, topicId: topic.topicId, errorCode: errorCode(error) };
 
-      function answer(refused: WireErrorName, text: string | null): DeletedTopic {
-        return { name, topicId, errorCode: errorCode(refused), errorMessage: text };
+      function deletionError(failure: WireErrorName, text: string | null): DeletedTopic {
+        return { name, topicId, errorCode: errorCode(failure), errorMessage: text };
       }
     }
 
-    function may(operation: Operation, topic: string): boolean {
+    function isAuthorized(operation: Operation, topic: string): boolean {
       return authorizer.allows(principal, operation, 'TOPIC', topic);
     }
   };
 }
 
 /** Answers ListPartitionReassignments: with one node there are none. Source: wire.md key 46. */
-export function handleListPartitionReassignments(): Answering<'ListPartitionReassignments'> {
+export function handleListPartitionReassignments(): ApiHandler<'ListPartitionReassignments'> {
   return () => ({ errorMessage: null });
 }

@@ -248,8 +248,8 @@ function decodeOffset(bytes: Buffer): OffsetCommitRecord['value'] {
     offset: value.offset,
     leaderEpoch: value.leaderEpoch,
     metadata: value.metadata,
-    commitTimestampMs: wholeMs(value.commitTimestamp, 'commitTimestamp'),
-    expireTimestampMs: wholeMs(value.expireTimestamp, 'expireTimestamp'),
+    commitTimestampMs: toTimestampMs(value.commitTimestamp, 'commitTimestamp'),
+    expireTimestampMs: toTimestampMs(value.expireTimestamp, 'expireTimestamp'),
     topicId: value.topicId,
   };
 }
@@ -259,29 +259,29 @@ function decodeGroupMetadata(bytes: Buffer): GroupMetadataRecord['value'] {
   return {
     groupEpoch: epoch,
     ...rest,
-    lastAssignmentConfigs: byKey(rest.lastAssignmentConfigs ?? []),
+    lastAssignmentConfigs: sortByKey(rest.lastAssignmentConfigs ?? []),
   };
 }
 
 function decodeMember(bytes: Buffer) {
   const { value } = decodeRecordValue('StreamsGroupMemberMetadata', new Reader(bytes));
-  return { ...value, clientTags: byKey(value.clientTags) };
+  return { ...value, clientTags: sortByKey(value.clientTags) };
 }
 
 function decodeTargetMetadata(bytes: Buffer) {
   const { value } = decodeRecordValue('StreamsGroupTargetAssignmentMetadata', new Reader(bytes));
   return {
     assignmentEpoch: value.assignmentEpoch,
-    assignmentTimestampMs: wholeMs(value.assignmentTimestamp, 'assignmentTimestamp'),
+    assignmentTimestampMs: toTimestampMs(value.assignmentTimestamp, 'assignmentTimestamp'),
   };
 }
 
 function decodeTargetMember(bytes: Buffer) {
   const { value } = decodeRecordValue('StreamsGroupTargetAssignmentMember', new Reader(bytes));
   return {
-    active: inOrder(value.activeTasks.map(plainTasks)),
-    standby: inOrder(value.standbyTasks.map(plainTasks)),
-    warmup: inOrder(value.warmupTasks.map(plainTasks)),
+    active: normalizeTasks(value.activeTasks.map(toTaskIds)),
+    standby: normalizeTasks(value.standbyTasks.map(toTaskIds)),
+    warmup: normalizeTasks(value.warmupTasks.map(toTaskIds)),
   };
 }
 
@@ -291,8 +291,8 @@ type StoredTasks = CurrentValue['activeTasks'][number];
 function decodeCurrent(bytes: Buffer): CurrentAssignmentRecord['value'] {
   const { value } = decodeRecordValue('StreamsGroupCurrentMemberAssignment', new Reader(bytes));
   const active = (tasks: readonly StoredTasks[]) =>
-    inOrder(tasks.map((item) => activeTasks(item, value.memberEpoch)));
-  const plain = (tasks: readonly StoredTasks[]) => inOrder(tasks.map(plainTasks));
+    normalizeTasks(tasks.map((item) => toActiveTaskIds(item, value.memberEpoch)));
+  const plain = (tasks: readonly StoredTasks[]) => normalizeTasks(tasks.map(toTaskIds));
   return {
     memberEpoch: value.memberEpoch,
     previousMemberEpoch: value.previousMemberEpoch,
@@ -310,19 +310,19 @@ function decodeCurrent(bytes: Buffer): CurrentAssignmentRecord['value'] {
   };
 }
 
-function plainTasks({ subtopologyId, partitions }: TaskIds): TaskIds {
-  return { subtopologyId, partitions: [...partitions].sort((one, other) => one - other) };
+function toTaskIds({ subtopologyId, partitions }: TaskIds): TaskIds {
+  return { subtopologyId, partitions: [...partitions].sort((a, b) => a - b) };
 }
 
 /** Without a list of epochs that fits, the member owns every task since its own epoch (SC-11). */
-function activeTasks(stored: StoredTasks, memberEpoch: number): ActiveTaskIds {
+function toActiveTaskIds(stored: StoredTasks, memberEpoch: number): ActiveTaskIds {
   const { subtopologyId, partitions, assignmentEpochs } = stored;
   const epochs = assignmentEpochs?.length === partitions.length ? assignmentEpochs : undefined;
   const tasks = partitions.map((partition, index) => ({
     partition,
     epoch: epochs?.[index] ?? memberEpoch,
   }));
-  tasks.sort((one, other) => one.partition - other.partition);
+  tasks.sort((a, b) => a.partition - b.partition);
   return {
     subtopologyId,
     partitions: tasks.map(({ partition }) => partition),
@@ -331,14 +331,14 @@ function activeTasks(stored: StoredTasks, memberEpoch: number): ActiveTaskIds {
 }
 
 /** As a task list has to be: subtopologies ascending, none without a task (SC-9). */
-function inOrder<T extends TaskIds>(tasks: readonly T[]): readonly T[] {
+function normalizeTasks<T extends TaskIds>(tasks: readonly T[]): readonly T[] {
   return tasks
     .filter(({ partitions }) => partitions.length > 0)
-    .sort((one, other) => byCodeUnits(one.subtopologyId, other.subtopologyId));
+    .sort((a, b) => byCodeUnits(a.subtopologyId, b.subtopologyId));
 }
 
-function byKey(pairs: readonly KeyValue[]): readonly KeyValue[] {
-  return [...pairs].sort((one, other) => byCodeUnits(one.key, other.key));
+function sortByKey(pairs: readonly KeyValue[]): readonly KeyValue[] {
+  return [...pairs].sort((a, b) => byCodeUnits(a.key, b.key));
 }
 
 const STATE_BYTES = { stable: 1, unrevokedTasks: 2, unreleasedTasks: 3 } as const;
@@ -355,7 +355,7 @@ function stateOf(byte: number): MemberState {
 }
 
 /** Milliseconds as a number; a time that a number cannot hold exactly is no time anybody meant. */
-function wholeMs(value: bigint, field: string): number {
+function toTimestampMs(value: bigint, field: string): number {
   const ms = Number(value);
   if (!Number.isSafeInteger(ms)) {
     throw new WireError(`A time of ${value} ms is out of range`, 0).inside(field);

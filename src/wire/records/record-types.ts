@@ -40,7 +40,7 @@ import {
   streamsGroupTopologyValue,
 } from './streams-values.ts';
 
-const tables = {
+const schemas = {
   LegacyOffsetCommit: { type: 0, key: offsetKey, value: legacyOffsetCommitValue },
   OffsetCommit: { type: 1, key: offsetKey, value: offsetCommitValue },
   GroupMetadata: { type: 2, key: classicGroupKey, value: groupMetadataValue },
@@ -113,12 +113,12 @@ const tables = {
   StreamsGroupTopology: { type: 23, key: groupKey, value: streamsGroupTopologyValue },
 } as const;
 
-type Tables = typeof tables;
+type Schemas = typeof schemas;
 /** A kind of record in `__consumer_offsets`, by Kafka's name for it. */
-export type RecordName = keyof Tables;
+export type RecordName = keyof Schemas;
 type Decoded<M> = M extends Message<infer T> ? T : never;
-export type KeyOf<N extends RecordName> = Decoded<Tables[N]['key']>;
-export type ValueOfRecord<N extends RecordName> = Decoded<Tables[N]['value']>;
+export type KeyOf<N extends RecordName> = Decoded<Schemas[N]['key']>;
+export type ValueOfRecord<N extends RecordName> = Decoded<Schemas[N]['value']>;
 
 export type RecordType = {
   readonly name: RecordName;
@@ -134,7 +134,7 @@ export type RecordType = {
  * Source: records-and-configs 1.1.
  */
 export const recordTypes = Object.fromEntries(
-  Object.entries(tables).map(([name, table]) => [name, { name, ...table }]),
+  Object.entries(schemas).map(([name, table]) => [name, { name, ...table }]),
 ) as { readonly [N in RecordName]: RecordType };
 
 const byType = new Map<number, RecordType>(

@@ -69,7 +69,7 @@ export const streamsGroupTargetAssignmentMemberValue = message(
 );
 
 /** `assignmentEpochs` is nullable and empty by default, whatever its schema text seems to say (LG-8). */
-const heldTaskIds = struct({
+const ownedTaskIds = struct({
   subtopologyId: str,
   partitions: array(i32),
   assignmentEpochs: array(i32).orNull().tagged(0),
@@ -82,12 +82,12 @@ export const streamsGroupCurrentMemberAssignmentValue = message(
     memberEpoch: i32,
     previousMemberEpoch: i32,
     state: i8,
-    activeTasks: array(heldTaskIds),
-    standbyTasks: array(heldTaskIds),
-    warmupTasks: array(heldTaskIds),
-    activeTasksPendingRevocation: array(heldTaskIds),
-    standbyTasksPendingRevocation: array(heldTaskIds),
-    warmupTasksPendingRevocation: array(heldTaskIds),
+    activeTasks: array(ownedTaskIds),
+    standbyTasks: array(ownedTaskIds),
+    warmupTasks: array(ownedTaskIds),
+    activeTasksPendingRevocation: array(ownedTaskIds),
+    standbyTasksPendingRevocation: array(ownedTaskIds),
+    warmupTasksPendingRevocation: array(ownedTaskIds),
   },
 );
 

@@ -23,37 +23,37 @@ const WARMUPS = 'streams.num.warmup.replicas';
 const TAGS = 'streams.rack.aware.assignment.tags';
 const INTERVAL = 'group.streams.assignment.interval.ms';
 
-const without = (...denied: readonly string[]): Authorizer => ({
+const denying = (...denied: readonly string[]): Authorizer => ({
   allows: (_, operation, type, name) => !denied.includes(`${operation} ${type} ${name}`),
 });
 
-type Step = readonly [name: string, operation: number, value: string | null];
-type Resource = readonly [type: number, name: string, steps: readonly Step[]];
+type ConfigChange = readonly [name: string, operation: number, value: string | null];
+type Resource = readonly [type: number, name: string, steps: readonly ConfigChange[]];
 
 async function alter(
-  parts: TestDependencies,
+  dependencies: TestDependencies,
   resources: readonly Resource[],
   options: { readonly validateOnly?: boolean; readonly authorizer?: Authorizer } = {},
 ) {
-  const { validateOnly = false, authorizer = parts.authorizer } = options;
+  const { validateOnly = false, authorizer = dependencies.authorizer } = options;
   const request = {
     validateOnly,
-    resources: resources.map(([resourceType, resourceName, steps]) => ({
+    resources: resources.map(([resourceType, resourceName, changes]) => ({
       resourceType,
       resourceName,
-      configs: steps.map(([name, configOperation, value]) => ({ name, configOperation, value })),
+      configs: changes.map(([name, configOperation, value]) => ({ name, configOperation, value })),
     })),
   };
-  const answer = handleIncrementalAlterConfigs({ ...parts, authorizer });
-  const { responses = [] } = await answer(request, incoming(1));
+  const handler = handleIncrementalAlterConfigs({ ...dependencies, authorizer });
+  const { responses = [] } = await handler(request, incoming(1));
   return responses.map(({ errorCode }) => errorCode);
 }
 
 /** Of one resource: the error, or per setting its value and source. */
 async function describeOne(
-  parts: TestDependencies,
+  dependencies: TestDependencies,
   resource: readonly [type: number, name: string, keys: readonly string[] | null],
-  authorizer: Authorizer = parts.authorizer,
+  authorizer: Authorizer = dependencies.authorizer,
 ) {
   const [resourceType, resourceName, configurationKeys] = resource;
   const request = {
@@ -61,8 +61,8 @@ async function describeOne(
     includeSynonyms: false,
     includeDocumentation: false,
   };
-  const answer = handleDescribeConfigs({ ...parts, authorizer });
-  const { results = [] } = await answer(request, incoming(4));
+  const handler = handleDescribeConfigs({ ...dependencies, authorizer });
+  const { results = [] } = await handler(request, incoming(4));
   const { errorCode = 0, configs = [] } = results[0] ?? {};
   if (errorCode !== 0) return errorCode;
   return Object.fromEntries(
@@ -72,20 +72,22 @@ async function describeOne(
 
 describe('handleDescribeConfigs()', () => {
   it("shows a group that nobody has configured with the broker's values (GC-7, 13.5)", async () => {
-    const parts = await standaloneDependencies({}, { settings: { [INTERVAL]: '0' } });
+    const dependencies = await standaloneDependencies({}, { settings: { [INTERVAL]: '0' } });
     const interval = 'streams.assignment.interval.ms';
-    expect(await describeOne(parts, [GROUP, 'g', [STANDBYS, interval, 'unknown']])).to.deep.equal({
+    expect(
+      await describeOne(dependencies, [GROUP, 'g', [STANDBYS, interval, 'unknown']]),
+    ).to.deep.equal({
       [STANDBYS]: ['0', 5],
       [interval]: ['0', 4],
     });
   });
 
   it('shows one row in full, with synonyms and documentation when asked', async () => {
-    const parts = await standaloneDependencies();
-    await alter(parts, [[GROUP, 'g', [[STANDBYS, SET, '1']]]]);
+    const dependencies = await standaloneDependencies();
+    await alter(dependencies, [[GROUP, 'g', [[STANDBYS, SET, '1']]]]);
     const resources = [{ resourceType: GROUP, resourceName: 'g', configurationKeys: [STANDBYS] }];
-    const ask = (all: boolean) =>
-      handleDescribeConfigs(parts)(
+    const describeConfig = (all: boolean) =>
+      handleDescribeConfigs(dependencies)(
         { resources, includeSynonyms: all, includeDocumentation: all },
         incoming(4),
       );
@@ -100,29 +102,31 @@ describe('handleDescribeConfigs()', () => {
       documentation: null,
     };
     const result = { errorMessage: '', resourceType: GROUP, resourceName: 'g' };
-    expect(await ask(false)).to.deep.equal({ results: [{ ...result, configs: [row] }] });
+    expect(await describeConfig(false)).to.deep.equal({ results: [{ ...result, configs: [row] }] });
     const synonyms = [
       { name: STANDBYS, value: '1', source: 8 },
       { name: 'group.streams.num.standby.replicas', value: '0', source: 5 },
     ];
-    expect(await ask(true)).to.deep.equal({
+    expect(await describeConfig(true)).to.deep.equal({
       results: [{ ...result, configs: [{ ...row, synonyms }] }],
     });
   });
 
   it('shows every setting for null and for an empty list of names', async () => {
-    const parts = await standaloneDependencies();
-    const all = await describeOne(parts, [GROUP, 'g', null]);
+    const dependencies = await standaloneDependencies();
+    const all = await describeOne(dependencies, [GROUP, 'g', null]);
     expect(Object.keys(all)).to.include.members([STANDBYS, WARMUPS, TAGS]);
-    expect(await describeOne(parts, [GROUP, 'g', []])).to.deep.equal(all);
+    expect(await describeOne(dependencies, [GROUP, 'g', []])).to.deep.equal(all);
   });
 
   it('lists some settings only where a group overrides them in profile kafka (FINDINGS A4)', async () => {
-    const parts = await standaloneDependencies({}, { profile: 'kafka' });
+    const dependencies = await standaloneDependencies({}, { profile: 'kafka' });
     const keys = [STANDBYS, WARMUPS];
-    expect(await describeOne(parts, [GROUP, 'g', keys])).to.deep.equal({ [STANDBYS]: ['0', 5] });
-    await alter(parts, [[GROUP, 'g', [[WARMUPS, SET, '3']]]]);
-    expect(await describeOne(parts, [GROUP, 'g', keys])).to.deep.equal({
+    expect(await describeOne(dependencies, [GROUP, 'g', keys])).to.deep.equal({
+      [STANDBYS]: ['0', 5],
+    });
+    await alter(dependencies, [[GROUP, 'g', [[WARMUPS, SET, '3']]]]);
+    expect(await describeOne(dependencies, [GROUP, 'g', keys])).to.deep.equal({
       [STANDBYS]: ['0', 5],
       [WARMUPS]: ['3', 8],
     });
@@ -141,10 +145,10 @@ describe('handleDescribeConfigs()', () => {
         },
       },
     );
-    const moody: Step = ['streams.assignor.name', SET, 'moody'];
+    const customAssignor: ConfigChange = ['streams.assignor.name', SET, 'moody'];
     expect(
       await alter(before, [
-        [GROUP, 'orders', [moody, [STANDBYS, SET, '5']]],
+        [GROUP, 'orders', [customAssignor, [STANDBYS, SET, '5']]],
         [BROKER, '1', [[INTERVAL, SET, '20000']]],
       ]),
     ).to.deep.equal([0, 0]);
@@ -158,7 +162,7 @@ describe('handleDescribeConfigs()', () => {
     ).to.deep.equal([0, 0]);
     expect(
       await alter(after, [
-        [GROUP, 'orders', [moody]],
+        [GROUP, 'orders', [customAssignor]],
         [BROKER, '1', [[INTERVAL, SET, '20000']]],
       ]),
     ).to.deep.equal([40, 42]);
@@ -179,9 +183,11 @@ describe('handleDescribeConfigs()', () => {
       'group.streams.task.offset.interval.ms',
     ];
     const listed = async (profile: Profile, settings: Readonly<Record<string, string>>) => {
-      const parts = await standaloneDependencies({}, { profile, settings });
-      await alter(parts, [[BROKER, '1', [['group.streams.assignor.offload.enable', SET, 'true']]]]);
-      return Object.keys(await describeOne(parts, [BROKER, '1', rare])).sort();
+      const dependencies = await standaloneDependencies({}, { profile, settings });
+      await alter(dependencies, [
+        [BROKER, '1', [['group.streams.assignor.offload.enable', SET, 'true']]],
+      ]);
+      return Object.keys(await describeOne(dependencies, [BROKER, '1', rare])).sort();
     };
     expect(await listed('kip', {})).to.deep.equal(rare);
     expect(await listed('kafka', {})).to.deep.equal(['group.streams.assignor.offload.enable']);
@@ -193,35 +199,35 @@ describe('handleDescribeConfigs()', () => {
   });
 
   it('judges a dynamic setting with what is set on all nodes, and names what is wanted (BC-1)', async () => {
-    const parts = await standaloneDependencies(
+    const dependencies = await standaloneDependencies(
       {},
       { settings: { 'group.streams.max.assignment.interval.ms': '5000' } },
     );
-    const one = async (
+    const alterOne = async (
       node: string,
       value: string,
       { name = INTERVAL, validateOnly = false } = {},
     ) => {
-      const answer = handleIncrementalAlterConfigs(parts);
+      const handler = handleIncrementalAlterConfigs(dependencies);
       const configs = [{ name, configOperation: SET, value }];
       const resources = [{ resourceType: BROKER, resourceName: node, configs }];
-      const { responses } = await answer({ resources, validateOnly }, incoming(1));
+      const { responses } = await handler({ resources, validateOnly }, incoming(1));
       return [responses?.[0]?.errorCode, responses?.[0]?.errorMessage];
     };
     const tooLong = [
       42,
       `Cannot alter configs: ${INTERVAL} is "5001", wanted no more than group.streams.max.assignment.interval.ms (5000)`,
     ];
-    expect(await one('1', '5001')).to.deep.equal(tooLong);
-    expect(await one('', '5001')).to.deep.equal(tooLong);
-    expect(await one('', '5001', { validateOnly: true })).to.deep.equal(tooLong);
+    expect(await alterOne('1', '5001')).to.deep.equal(tooLong);
+    expect(await alterOne('', '5001')).to.deep.equal(tooLong);
+    expect(await alterOne('', '5001', { validateOnly: true })).to.deep.equal(tooLong);
     const misspelt = 'group.streams.asignment.interval.ms';
-    expect(await one('1', '1', { name: misspelt })).to.deep.equal([
+    expect(await alterOne('1', '1', { name: misspelt })).to.deep.equal([
       40,
       `Cannot alter configs: there is no setting "${misspelt}"; the nearest is ${INTERVAL}`,
     ]);
-    expect(await one('', '5000')).to.deep.equal([0, null]);
-    expect(await one('1', '4000')).to.deep.equal([0, null]);
+    expect(await alterOne('', '5000')).to.deep.equal([0, null]);
+    expect(await alterOne('1', '4000')).to.deep.equal([0, null]);
   });
 
   it('refuses a group without an id (42)', async () => {
@@ -229,154 +235,165 @@ describe('handleDescribeConfigs()', () => {
   });
 
   it('shows a topic, and 3 for one that is not there', async () => {
-    const parts = await standaloneDependencies({}, { topics: { in: 1 } });
-    await alter(parts, [[TOPIC, 'in', [['cleanup.policy', SET, 'compact']]]]);
+    const dependencies = await standaloneDependencies({}, { topics: { in: 1 } });
+    await alter(dependencies, [[TOPIC, 'in', [['cleanup.policy', SET, 'compact']]]]);
     expect(
-      await describeOne(parts, [TOPIC, 'in', ['cleanup.policy', 'retention.ms']]),
+      await describeOne(dependencies, [TOPIC, 'in', ['cleanup.policy', 'retention.ms']]),
     ).to.deep.equal({
       'cleanup.policy': ['compact', 1],
       'retention.ms': ['604800000', 5],
     });
-    expect(await describeOne(parts, [TOPIC, 'none', null])).to.equal(3);
+    expect(await describeOne(dependencies, [TOPIC, 'none', null])).to.equal(3);
   });
 
   it('shows this node, what is set on all nodes, and 42 for another node or kind', async () => {
-    const parts = await standaloneDependencies({}, { settings: { 'group.streams.max.size': '7' } });
+    const dependencies = await standaloneDependencies(
+      {},
+      { settings: { 'group.streams.max.size': '7' } },
+    );
     const keys = [INTERVAL, 'group.streams.max.size', 'group.streams.num.standby.replicas'];
-    expect(await describeOne(parts, [BROKER, '1', keys])).to.deep.equal({
+    expect(await describeOne(dependencies, [BROKER, '1', keys])).to.deep.equal({
       [INTERVAL]: ['1000', 5],
       'group.streams.max.size': ['7', 4],
       'group.streams.num.standby.replicas': ['0', 5],
     });
-    expect(await describeOne(parts, [BROKER, '', null])).to.deep.equal({});
-    await alter(parts, [[BROKER, '', [[INTERVAL, SET, '20']]]]);
-    expect(await describeOne(parts, [BROKER, '', null])).to.deep.equal({ [INTERVAL]: ['20', 3] });
-    expect(await describeOne(parts, [BROKER, '1', [INTERVAL]])).to.deep.equal({
+    expect(await describeOne(dependencies, [BROKER, '', null])).to.deep.equal({});
+    await alter(dependencies, [[BROKER, '', [[INTERVAL, SET, '20']]]]);
+    expect(await describeOne(dependencies, [BROKER, '', null])).to.deep.equal({
       [INTERVAL]: ['20', 3],
     });
-    await alter(parts, [[BROKER, '1', [[INTERVAL, SET, '30']]]]);
-    expect(await describeOne(parts, [BROKER, '1', [INTERVAL]])).to.deep.equal({
+    expect(await describeOne(dependencies, [BROKER, '1', [INTERVAL]])).to.deep.equal({
+      [INTERVAL]: ['20', 3],
+    });
+    await alter(dependencies, [[BROKER, '1', [[INTERVAL, SET, '30']]]]);
+    expect(await describeOne(dependencies, [BROKER, '1', [INTERVAL]])).to.deep.equal({
       [INTERVAL]: ['30', 2],
     });
-    expect(await describeOne(parts, [BROKER, '2', null])).to.equal(42);
-    expect(await describeOne(parts, [16, 'x', null])).to.equal(42);
+    expect(await describeOne(dependencies, [BROKER, '2', null])).to.equal(42);
+    expect(await describeOne(dependencies, [16, 'x', null])).to.equal(42);
   });
 
   it('refuses who may not look, each resource by its kind (GC-8)', async () => {
-    const parts = await standaloneDependencies({}, { topics: { in: 1 } });
-    const denied = without(
+    const dependencies = await standaloneDependencies({}, { topics: { in: 1 } });
+    const denied = denying(
       'DESCRIBE_CONFIGS GROUP g',
       'DESCRIBE_CONFIGS TOPIC in',
       'DESCRIBE_CONFIGS CLUSTER kafka-cluster',
     );
-    expect(await describeOne(parts, [GROUP, 'g', null], denied)).to.equal(30);
-    expect(await describeOne(parts, [TOPIC, 'in', null], denied)).to.equal(29);
-    expect(await describeOne(parts, [BROKER, '1', null], denied)).to.equal(31);
+    expect(await describeOne(dependencies, [GROUP, 'g', null], denied)).to.equal(30);
+    expect(await describeOne(dependencies, [TOPIC, 'in', null], denied)).to.equal(29);
+    expect(await describeOne(dependencies, [BROKER, '1', null], denied)).to.equal(31);
   });
 });
 
 describe('handleIncrementalAlterConfigs()', () => {
   it('answers as the recorded trace of operations (GC-2, GC-3)', async () => {
-    const parts = await standaloneDependencies();
-    const one = async (...steps: Step[]) => (await alter(parts, [[GROUP, 'g', steps]]))[0];
-    expect(await one([STANDBYS, DELETE, null])).to.equal(0);
-    expect(await one([TAGS, APPEND, 'zone'])).to.equal(40);
-    expect(await one([TAGS, SUBTRACT, 'zone'])).to.equal(40);
-    expect(await one([STANDBYS, APPEND, '1'])).to.equal(40);
-    expect(await one([STANDBYS, SET, null])).to.equal(42);
-    expect(await one([STANDBYS, SET, '1'], [STANDBYS, SET, '2'])).to.equal(42);
-    expect(await one([STANDBYS, 7, '1'])).to.equal(-1);
-    expect(await one()).to.equal(0);
-    expect(await one(['unknown', SET, '1'])).to.equal(40);
-    expect(await alter(parts, [[GROUP, '', [[STANDBYS, SET, '1']]]])).to.deep.equal([42]);
-    expect(parts.configs.group.overridden()).to.deep.equal([]);
+    const dependencies = await standaloneDependencies();
+    const alterOne = async (...changes: ConfigChange[]) =>
+      (await alter(dependencies, [[GROUP, 'g', changes]]))[0];
+    expect(await alterOne([STANDBYS, DELETE, null])).to.equal(0);
+    expect(await alterOne([TAGS, APPEND, 'zone'])).to.equal(40);
+    expect(await alterOne([TAGS, SUBTRACT, 'zone'])).to.equal(40);
+    expect(await alterOne([STANDBYS, APPEND, '1'])).to.equal(40);
+    expect(await alterOne([STANDBYS, SET, null])).to.equal(42);
+    expect(await alterOne([STANDBYS, SET, '1'], [STANDBYS, SET, '2'])).to.equal(42);
+    expect(await alterOne([STANDBYS, 7, '1'])).to.equal(-1);
+    expect(await alterOne()).to.equal(0);
+    expect(await alterOne(['unknown', SET, '1'])).to.equal(40);
+    expect(await alter(dependencies, [[GROUP, '', [[STANDBYS, SET, '1']]]])).to.deep.equal([42]);
+    expect(dependencies.configs.group.overridden()).to.deep.equal([]);
   });
 
   it('refuses one resource that is named twice, both times, and does the others (GC-2)', async () => {
-    const parts = await standaloneDependencies();
+    const dependencies = await standaloneDependencies();
     const twice: Resource = [GROUP, 'g', [[STANDBYS, SET, '1']]];
     const other: Resource = [GROUP, 'h', [[STANDBYS, SET, '1']]];
-    expect(await alter(parts, [twice, other, twice])).to.deep.equal([42, 0, 42]);
-    expect(parts.configs.group.overridden()).to.deep.equal(['h']);
+    expect(await alter(dependencies, [twice, other, twice])).to.deep.equal([42, 0, 42]);
+    expect(dependencies.configs.group.overridden()).to.deep.equal(['h']);
   });
 
   it('sets all of a resource or nothing', async () => {
-    const parts = await standaloneDependencies();
-    const steps: Step[] = [
+    const dependencies = await standaloneDependencies();
+    const changes: ConfigChange[] = [
       [STANDBYS, SET, '1'],
       [WARMUPS, SET, '99'],
     ];
-    expect(await alter(parts, [[GROUP, 'g', steps]])).to.deep.equal([40]);
-    expect(await describeOne(parts, [GROUP, 'g', [STANDBYS]])).to.deep.equal({
+    expect(await alter(dependencies, [[GROUP, 'g', changes]])).to.deep.equal([40]);
+    expect(await describeOne(dependencies, [GROUP, 'g', [STANDBYS]])).to.deep.equal({
       [STANDBYS]: ['0', 5],
     });
   });
 
   it('only judges with validateOnly (GC-4)', async () => {
-    const parts = await standaloneDependencies();
-    const judge = (value: string) =>
-      alter(parts, [[GROUP, 'g', [[STANDBYS, SET, value]]]], { validateOnly: true });
-    expect(await judge('1')).to.deep.equal([0]);
-    expect(await judge('9')).to.deep.equal([40]);
-    expect(parts.configs.group.overridden()).to.deep.equal([]);
+    const dependencies = await standaloneDependencies();
+    const validate = (value: string) =>
+      alter(dependencies, [[GROUP, 'g', [[STANDBYS, SET, value]]]], { validateOnly: true });
+    expect(await validate('1')).to.deep.equal([0]);
+    expect(await validate('9')).to.deep.equal([40]);
+    expect(dependencies.configs.group.overridden()).to.deep.equal([]);
   });
 
   it('changes the dynamic settings of a node alone (records-and-configs 7)', async () => {
-    const parts = await standaloneDependencies();
-    const one = async (name: string, value: string, node = '1') =>
-      (await alter(parts, [[BROKER, node, [[name, SET, value]]]]))[0];
-    expect(await one(INTERVAL, '20')).to.equal(0);
-    expect(await one(INTERVAL, 'soon')).to.equal(42);
-    expect(await one(INTERVAL, '-1')).to.equal(42);
-    expect(await one(INTERVAL, '15001')).to.equal(42);
-    expect(await one(INTERVAL, ' 7 ')).to.equal(0);
-    expect(await describeOne(parts, [BROKER, '1', [INTERVAL]])).to.deep.equal({
+    const dependencies = await standaloneDependencies();
+    const alterOne = async (name: string, value: string, node = '1') =>
+      (await alter(dependencies, [[BROKER, node, [[name, SET, value]]]]))[0];
+    expect(await alterOne(INTERVAL, '20')).to.equal(0);
+    expect(await alterOne(INTERVAL, 'soon')).to.equal(42);
+    expect(await alterOne(INTERVAL, '-1')).to.equal(42);
+    expect(await alterOne(INTERVAL, '15001')).to.equal(42);
+    expect(await alterOne(INTERVAL, ' 7 ')).to.equal(0);
+    expect(await describeOne(dependencies, [BROKER, '1', [INTERVAL]])).to.deep.equal({
       [INTERVAL]: ['7', 2],
     });
-    expect(await alter(parts, [[BROKER, '1', [[INTERVAL, 9, '7']]]])).to.deep.equal([42]);
-    expect(await one('group.streams.num.standby.replicas', '1')).to.equal(42);
-    expect(await one('unknown', '1')).to.equal(40);
-    expect(await one(INTERVAL, '20', '2')).to.equal(42);
-    expect(await alter(parts, [[8, '1', []]])).to.deep.equal([42]);
+    expect(await alter(dependencies, [[BROKER, '1', [[INTERVAL, 9, '7']]]])).to.deep.equal([42]);
+    expect(await alterOne('group.streams.num.standby.replicas', '1')).to.equal(42);
+    expect(await alterOne('unknown', '1')).to.equal(40);
+    expect(await alterOne(INTERVAL, '20', '2')).to.equal(42);
+    expect(await alter(dependencies, [[8, '1', []]])).to.deep.equal([42]);
   });
 
   it('appends to and subtracts from a list of a topic', async () => {
-    const parts = await standaloneDependencies({}, { topics: { in: 1 } });
+    const dependencies = await standaloneDependencies({}, { topics: { in: 1 } });
     const policy = async (operation: number, value: string) => {
-      const codes = await alter(parts, [[TOPIC, 'in', [['cleanup.policy', operation, value]]]]);
-      const shown = await describeOne(parts, [TOPIC, 'in', ['cleanup.policy']]);
-      return [codes[0], typeof shown === 'number' ? shown : shown['cleanup.policy']?.[0]];
+      const codes = await alter(dependencies, [
+        [TOPIC, 'in', [['cleanup.policy', operation, value]]],
+      ]);
+      const described = await describeOne(dependencies, [TOPIC, 'in', ['cleanup.policy']]);
+      return [
+        codes[0],
+        typeof described === 'number' ? described : described['cleanup.policy']?.[0],
+      ];
     };
     expect(await policy(APPEND, 'compact')).to.deep.equal([0, 'delete,compact']);
     expect(await policy(APPEND, 'compact')).to.deep.equal([0, 'delete,compact']);
     expect(await policy(SUBTRACT, 'delete')).to.deep.equal([0, 'compact']);
     expect(await policy(SET, 'nonsense')).to.deep.equal([40, 'compact']);
-    const notAList: Step = ['retention.ms', APPEND, '1'];
-    expect(await alter(parts, [[TOPIC, 'in', [notAList]]])).to.deep.equal([40]);
-    expect(await alter(parts, [[TOPIC, 'none', []]])).to.deep.equal([3]);
+    const notAList: ConfigChange = ['retention.ms', APPEND, '1'];
+    expect(await alter(dependencies, [[TOPIC, 'in', [notAList]]])).to.deep.equal([40]);
+    expect(await alter(dependencies, [[TOPIC, 'none', []]])).to.deep.equal([3]);
   });
 
   it('refuses who may not change, and changes nothing (GC-8)', async () => {
-    const parts = await standaloneDependencies();
-    const authorizer = without('ALTER_CONFIGS GROUP g');
+    const dependencies = await standaloneDependencies();
+    const authorizer = denying('ALTER_CONFIGS GROUP g');
     const resources: Resource[] = [[GROUP, 'g', [[STANDBYS, SET, '1']]]];
-    expect(await alter(parts, resources, { authorizer })).to.deep.equal([30]);
-    expect(parts.configs.group.overridden()).to.deep.equal([]);
+    expect(await alter(dependencies, resources, { authorizer })).to.deep.equal([30]);
+    expect(dependencies.configs.group.overridden()).to.deep.equal([]);
   });
 });
 
 describe('handleAlterConfigs()', () => {
   it('makes the values given all the values that are set (wire key 33)', async () => {
-    const parts = await standaloneDependencies();
-    await alter(parts, [[GROUP, 'g', [[STANDBYS, SET, '1']]]]);
+    const dependencies = await standaloneDependencies();
+    await alter(dependencies, [[GROUP, 'g', [[STANDBYS, SET, '1']]]]);
     const replace = async (configs: readonly { name: string; value: string | null }[]) => {
       const resources = [{ resourceType: GROUP, resourceName: 'g', configs }];
-      const answer = handleAlterConfigs(parts);
-      const { responses } = await answer({ resources, validateOnly: false }, incoming(2));
+      const handler = handleAlterConfigs(dependencies);
+      const { responses } = await handler({ resources, validateOnly: false }, incoming(2));
       return responses?.[0]?.errorCode;
     };
     expect(await replace([{ name: WARMUPS, value: '3' }])).to.equal(0);
-    expect([...parts.configs.group.overrides('g')]).to.deep.equal([[WARMUPS, '3']]);
+    expect([...dependencies.configs.group.overrides('g')]).to.deep.equal([[WARMUPS, '3']]);
     expect(await replace([{ name: WARMUPS, value: null }])).to.equal(42);
     expect(
       await replace([
@@ -385,6 +402,6 @@ describe('handleAlterConfigs()', () => {
       ]),
     ).to.equal(42);
     expect(await replace([])).to.equal(0);
-    expect(parts.configs.group.overridden()).to.deep.equal([]);
+    expect(dependencies.configs.group.overridden()).to.deep.equal([]);
   });
 });

@@ -18,20 +18,20 @@ const LONG_MAX = '9223372036854775807';
 
 type Row = {
   readonly type: keyof typeof TYPES;
-  readonly fallback: string;
+  readonly defaultValue: string;
   readonly good: readonly string[];
   readonly bad: readonly string[];
   /** What a refusal says is allowed. */
   readonly allowed: string;
   /** The broker's setting of which it is an override; its own name where there is none. */
-  readonly overrides: string;
+  readonly brokerConfig: string;
   /** That one's default, where it is not the fallback. */
-  readonly overridden?: string;
+  readonly brokerDefault?: string;
 };
 
-function number(
+function numericConfig(
   name: string,
-  fallback: number,
+  defaultValue: number,
   [min, max]: readonly [string, string],
   type: 'int' | 'long' = 'int',
 ): [string, Row] {
@@ -41,17 +41,17 @@ function number(
     name,
     {
       type,
-      fallback: String(fallback),
+      defaultValue: String(defaultValue),
       good: [min, max, ` ${max} `],
       bad: [below, above, 'many', '1.5', ''],
       allowed: `a whole number from ${min} to ${max}`,
-      overrides: `group.${name}`,
+      brokerConfig: `group.${name}`,
     },
   ];
 }
 
 /** Shown as they were written, by Kafka too. */
-const asWritten: readonly string[] = [
+const unnormalized: readonly string[] = [
   'streams.acceptable.recovery.lag',
   'streams.assignor.offload.enable',
   'streams.num.warmup.replicas',
@@ -61,66 +61,66 @@ const asWritten: readonly string[] = [
 const distinct = 'names, none of them empty and none twice, separated by commas';
 
 /** Every setting of a group, at a broker with the defaults (records-and-configs 8), written down a second time. */
-const wanted: ReadonlyMap<string, Row> = new Map([
-  number('streams.session.timeout.ms', 45_000, ['45000', '60000']),
-  number('streams.heartbeat.interval.ms', 5_000, ['5000', '15000']),
-  number('streams.num.standby.replicas', 0, ['0', '2']),
-  number('streams.initial.rebalance.delay.ms', 3_000, ['0', INT_MAX]),
-  number('streams.assignment.interval.ms', 1_000, ['0', '15000']),
-  number('streams.task.offset.interval.ms', 60_000, ['15000', INT_MAX]),
-  number('streams.num.warmup.replicas', 2, ['0', '20']),
-  number('streams.acceptable.recovery.lag', 10_000, ['0', LONG_MAX], 'long'),
+const EXPECTED_CONFIGS: ReadonlyMap<string, Row> = new Map([
+  numericConfig('streams.session.timeout.ms', 45_000, ['45000', '60000']),
+  numericConfig('streams.heartbeat.interval.ms', 5_000, ['5000', '15000']),
+  numericConfig('streams.num.standby.replicas', 0, ['0', '2']),
+  numericConfig('streams.initial.rebalance.delay.ms', 3_000, ['0', INT_MAX]),
+  numericConfig('streams.assignment.interval.ms', 1_000, ['0', '15000']),
+  numericConfig('streams.task.offset.interval.ms', 60_000, ['15000', INT_MAX]),
+  numericConfig('streams.num.warmup.replicas', 2, ['0', '20']),
+  numericConfig('streams.acceptable.recovery.lag', 10_000, ['0', LONG_MAX], 'long'),
   [
     'streams.assignor.offload.enable',
     {
       type: 'boolean',
-      fallback: 'true',
+      defaultValue: 'true',
       good: ['true', 'FALSE'],
       bad: ['yes', ''],
       allowed: 'true or false',
-      overrides: 'group.streams.assignor.offload.enable',
+      brokerConfig: 'group.streams.assignor.offload.enable',
     },
   ],
   [
     'streams.rack.aware.assignment.tags',
     {
       type: 'list',
-      fallback: '',
+      defaultValue: '',
       good: ['zone', 'zone, cluster', ' ', ''],
       bad: ['zone,zone', 'zone,,cluster'],
       allowed: distinct,
-      overrides: 'group.streams.rack.aware.assignment.tags',
+      brokerConfig: 'group.streams.rack.aware.assignment.tags',
     },
   ],
   [
     'streams.assignor.name',
     {
       type: 'string',
-      fallback: 'sticky',
+      defaultValue: 'sticky',
       good: ['sticky', ' sticky ', 'balanced', 'highly_available'],
       bad: ['unheard-of', 'STICKY', ''],
       allowed: 'one of sticky, balanced, highly_available',
-      overrides: 'group.streams.assignors',
-      overridden: 'sticky,balanced,highly_available',
+      brokerConfig: 'group.streams.assignors',
+      brokerDefault: 'sticky,balanced,highly_available',
     },
   ],
 ]);
 
-async function alter(parts: TestDependencies, name: string, value: string | null) {
+async function alter(dependencies: TestDependencies, name: string, value: string | null) {
   const configs = [{ name, configOperation: value === null ? DELETE : SET, value }];
   const resources = [{ resourceType: GROUP, resourceName: 'g', configs }];
-  const answer = handleIncrementalAlterConfigs(parts);
-  const { responses = [] } = await answer({ resources, validateOnly: false }, incoming(1));
+  const handler = handleIncrementalAlterConfigs(dependencies);
+  const { responses = [] } = await handler({ resources, validateOnly: false }, incoming(1));
   return responses.map(({ errorCode, errorMessage }) => [errorCode, errorMessage]);
 }
 
-async function describeOne(parts: TestDependencies, name: string) {
+async function describeOne(dependencies: TestDependencies, name: string) {
   const request = {
     resources: [{ resourceType: GROUP, resourceName: 'g', configurationKeys: [name] }],
     includeSynonyms: true,
     includeDocumentation: false,
   };
-  const { results = [] } = await handleDescribeConfigs(parts)(request, incoming(4));
+  const { results = [] } = await handleDescribeConfigs(dependencies)(request, incoming(4));
   return results.flatMap(({ configs = [] }) => configs);
 }
 
@@ -136,18 +136,18 @@ describe('settings of a group', () => {
     );
     const names = (results[0]?.configs ?? []).map(({ name = '' }) => name);
     const streams = names.filter((name) => name.startsWith('streams.'));
-    expect(streams).to.deep.equal([...wanted.keys()].sort());
+    expect(streams).to.deep.equal([...EXPECTED_CONFIGS.keys()].sort());
   });
 
-  for (const [name, row] of wanted) {
+  for (const [name, row] of EXPECTED_CONFIGS) {
     const byDefault = {
-      name: row.overrides,
-      value: row.overridden ?? row.fallback,
+      name: row.brokerConfig,
+      value: row.brokerDefault ?? row.defaultValue,
       source: SOURCES.byDefault,
     };
-    const shown = (value: string | undefined) => ({
+    const expectedEntry = (value: string | undefined) => ({
       name,
-      value: value ?? row.fallback,
+      value: value ?? row.defaultValue,
       readOnly: false,
       configSource: value === undefined ? SOURCES.byDefault : SOURCES.group,
       isSensitive: false,
@@ -158,31 +158,33 @@ describe('settings of a group', () => {
     });
 
     it(`${name}: is taken at its bounds, shown, and the broker's again when taken away (GC-1, GC-2, GC-7, GC-9)`, async () => {
-      const parts = await standaloneDependencies();
-      expect(await describeOne(parts, name)).to.deep.equal([shown(undefined)]);
+      const dependencies = await standaloneDependencies();
+      expect(await describeOne(dependencies, name)).to.deep.equal([expectedEntry(undefined)]);
       for (const value of row.good) {
-        expect(await alter(parts, name, value), value).to.deep.equal([[0, null]]);
-        const [seen] = await describeOne(parts, name);
-        const plain = asWritten.includes(name) ? value : value.replaceAll(' ', '');
-        expect(seen, value).to.deep.equal(shown(plain));
+        expect(await alter(dependencies, name, value), value).to.deep.equal([[0, null]]);
+        const [actual] = await describeOne(dependencies, name);
+        const normalized = unnormalized.includes(name) ? value : value.replaceAll(' ', '');
+        expect(actual, value).to.deep.equal(expectedEntry(normalized));
       }
-      expect(await alter(parts, name, null)).to.deep.equal([[0, null]]);
-      expect(await describeOne(parts, name)).to.deep.equal([shown(undefined)]);
-      expect(parts.configs.group.overridden()).to.deep.equal([]);
+      expect(await alter(dependencies, name, null)).to.deep.equal([[0, null]]);
+      expect(await describeOne(dependencies, name)).to.deep.equal([expectedEntry(undefined)]);
+      expect(dependencies.configs.group.overridden()).to.deep.equal([]);
     });
 
     it(`${name}: is refused beyond them with what is allowed, and nothing is kept (GC-2)`, async () => {
-      const parts = await standaloneDependencies();
+      const dependencies = await standaloneDependencies();
       for (const value of row.bad) {
         const text = `Cannot alter configs: ${name} is "${value}", wanted ${row.allowed}`;
-        expect(await alter(parts, name, value), value).to.deep.equal([[INVALID_CONFIG, text]]);
+        expect(await alter(dependencies, name, value), value).to.deep.equal([
+          [INVALID_CONFIG, text],
+        ]);
       }
-      expect(parts.configs.group.overridden()).to.deep.equal([]);
+      expect(dependencies.configs.group.overridden()).to.deep.equal([]);
     });
   }
 
   it('are refused under a name that no group has: the name is wrong, and not the value', async () => {
-    const parts = await standaloneDependencies();
+    const dependencies = await standaloneDependencies();
     const wrong: readonly (readonly [name: string, hint: string])[] = [
       ['streams.sesion.timeout.ms', ' (the nearest is streams.session.timeout.ms)'],
       ['STREAMS.ASSIGNOR.NAME', ' (the nearest is streams.assignor.name)'],
@@ -194,7 +196,7 @@ describe('settings of a group', () => {
       ['colour', ''],
     ];
     for (const [name, hint] of wrong) {
-      expect(await alter(parts, name, '50000')).to.deep.equal([
+      expect(await alter(dependencies, name, '50000')).to.deep.equal([
         [INVALID_CONFIG, `Cannot alter configs: groups have no config "${name}"${hint}`],
       ]);
     }

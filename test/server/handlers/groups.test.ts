@@ -16,7 +16,7 @@ import { incoming } from '../../support/server/incoming.ts';
 import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
 import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
-const without = (...denied: readonly string[]): Authorizer => ({
+const denying = (...denied: readonly string[]): Authorizer => ({
   allows: (_, operation, type, name) => !denied.includes(`${operation} ${type} ${name}`),
 });
 
@@ -37,23 +37,23 @@ describe('handleListGroups()', () => {
   const request = { statesFilter: ['Stable'], typesFilter: ['Streams'] };
 
   it('hands both filters over and shows what comes', async () => {
-    const parts = await standaloneDependencies({
+    const dependencies = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [STREAMS] }),
     });
-    const response = await handleListGroups(parts)(request, incoming(5));
+    const response = await handleListGroups(dependencies)(request, incoming(5));
     expect(response).to.deep.equal({ errorCode: 0, groups: [STREAMS] });
-    expect(parts.calls).to.deep.equal([
+    expect(dependencies.calls).to.deep.equal([
       { method: 'list', args: [{ states: ['Stable'], types: ['Streams'] }] },
     ]);
   });
 
   it('has state and type only in the versions that can carry them', async () => {
-    const parts = await standaloneDependencies({
+    const dependencies = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [STREAMS] }),
     });
     const seen = [];
     for (const version of [0, 3, 4, 5]) {
-      const body = await handleListGroups(parts)(request, incoming(version));
+      const body = await handleListGroups(dependencies)(request, incoming(version));
       const frame = encodeResponseFrame('ListGroups', version, 1, body).subarray(4);
       const [group] = decodeResponseFrame('ListGroups', version, frame).groups;
       seen.push([group?.groupId, group?.protocolType, group?.groupState, group?.groupType]);
@@ -67,12 +67,12 @@ describe('handleListGroups()', () => {
   });
 
   it('shows those one may describe, without an error, unless one may describe the cluster (13.1)', async () => {
-    const parts = await standaloneDependencies({
+    const dependencies = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [STREAMS, SIMPLE] }),
     });
     const list = async (...denied: readonly string[]) => {
-      const answer = handleListGroups({ ...parts, authorizer: without(...denied) });
-      const { errorCode, groups } = await answer(request, incoming(5));
+      const handler = handleListGroups({ ...dependencies, authorizer: denying(...denied) });
+      const { errorCode, groups } = await handler(request, incoming(5));
       return [errorCode, groups?.map(({ groupId }) => groupId)];
     };
     expect(await list('DESCRIBE GROUP g')).to.deep.equal([0, ['g', 's']]);
@@ -83,10 +83,10 @@ describe('handleListGroups()', () => {
   });
 
   it('answers with the error of a shard that cannot tell', async () => {
-    const parts = await standaloneDependencies({
+    const dependencies = await standaloneDependencies({
       list: async () => ({ error: 'COORDINATOR_LOAD_IN_PROGRESS', groups: [] }),
     });
-    expect(await handleListGroups(parts)(request, incoming(5))).to.deep.equal({
+    expect(await handleListGroups(dependencies)(request, incoming(5))).to.deep.equal({
       errorCode: 14,
       groups: [],
     });
@@ -95,11 +95,11 @@ describe('handleListGroups()', () => {
 
 describe('handleDescribeGroups()', () => {
   async function describeGroups(version: number, error: ErrorName = 'NONE') {
-    const parts = await standaloneDependencies({
+    const dependencies = await standaloneDependencies({
       list: async ({ types }) => ({ error, groups: types[0] === 'classic' ? [SIMPLE] : [] }),
     });
     const request = { groups: ['g', 's'], includeAuthorizedOperations: false };
-    const { groups = [] } = await handleDescribeGroups(parts)(request, incoming(version));
+    const { groups = [] } = await handleDescribeGroups(dependencies)(request, incoming(version));
     return groups.map(({ groupId, errorCode = 0, groupState, protocolType, errorMessage }) => ({
       groupId,
       errorCode,
@@ -134,26 +134,29 @@ describe('handleDescribeGroups()', () => {
   });
 
   it('tells the operations that are allowed when asked', async () => {
-    const parts = await standaloneDependencies({
+    const dependencies = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [SIMPLE] }),
     });
-    const answer = handleDescribeGroups({ ...parts, authorizer: without('DELETE GROUP s') });
+    const handler = handleDescribeGroups({
+      ...dependencies,
+      authorizer: denying('DELETE GROUP s'),
+    });
     const request = { groups: ['s'], includeAuthorizedOperations: true };
-    const { groups } = await answer(request, incoming(5));
+    const { groups } = await handler(request, incoming(5));
     // Read 3, describe 8, describe configs 10, alter configs 11.
     expect(groups?.[0]?.authorizedOperations).to.equal(8 + 256 + 1024 + 2048);
   });
 
   it('tells no operations of a group that is not there, in the version that says so (FINDINGS)', async () => {
-    const parts = await standaloneDependencies({
+    const dependencies = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [] }),
     });
     const request = { groups: ['none'], includeAuthorizedOperations: true };
-    const shown = async (version: number) => {
-      const { groups } = await handleDescribeGroups(parts)(request, incoming(version));
+    const described = async (version: number) => {
+      const { groups } = await handleDescribeGroups(dependencies)(request, incoming(version));
       return [groups?.[0]?.errorCode ?? 0, groups?.[0]?.authorizedOperations];
     };
-    expect([await shown(5), await shown(6)]).to.deep.equal([
+    expect([await described(5), await described(6)]).to.deep.equal([
       [0, 8 + 64 + 256 + 1024 + 2048],
       [69, -(2 ** 31)],
     ]);
@@ -162,11 +165,11 @@ describe('handleDescribeGroups()', () => {
 
 describe('handleDeleteGroups()', () => {
   async function deleteGroups(version: number, error: ErrorName, ids: readonly string[] = ['g']) {
-    const parts = await standaloneDependencies({
+    const dependencies = await standaloneDependencies({
       delete: async (groupIds) => groupIds.map((groupId) => ({ groupId, error, message: 'text' })),
     });
-    const answer = handleDeleteGroups({ ...parts, authorizer: without('DELETE GROUP no') });
-    const { results } = await answer({ groupsNames: ids }, incoming(version));
+    const handler = handleDeleteGroups({ ...dependencies, authorizer: denying('DELETE GROUP no') });
+    const { results } = await handler({ groupsNames: ids }, incoming(version));
     return results?.map(({ groupId, errorCode }) => [groupId, errorCode]);
   }
 
@@ -259,20 +262,20 @@ describe('handleDescribe()', () => {
     request = all,
   ) {
     const { group = GROUP, ...rest } = change;
-    const parts = await standaloneDependencies({
+    const dependencies = await standaloneDependencies({
       describe: async (ids) => ids.map((groupId) => ({ ...group, groupId })),
     });
-    const body = await handleDescribe({ ...parts, ...rest })(request, incoming(version));
+    const body = await handleDescribe({ ...dependencies, ...rest })(request, incoming(version));
     const frame = encodeResponseFrame('StreamsGroupDescribe', version, 1, body).subarray(4);
     return decodeResponseFrame('StreamsGroupDescribe', version, frame).groups;
   }
 
-  const { error: _error, ...shown } = GROUP;
+  const { error: _error, ...described } = GROUP;
 
   it('shows every field of the group in version 1; no plugin has a description (12.1, 16.8)', async () => {
     expect(await describeOn(1)).to.deep.equal([
       {
-        ...shown,
+        ...described,
         errorCode: 0,
         authorizedOperations: -2_147_483_648,
         topologyDescription: null,
@@ -284,7 +287,7 @@ describe('handleDescribe()', () => {
   it('leaves assignor and description out of version 0', async () => {
     expect(await describeOn(0)).to.deep.equal([
       {
-        ...shown,
+        ...described,
         errorCode: 0,
         assignorName: null,
         authorizedOperations: -2_147_483_648,
@@ -325,7 +328,7 @@ describe('handleDescribe()', () => {
   });
 
   it('answers 30 without the right to describe the group (12.2.2)', async () => {
-    const authorizer = without('DESCRIBE GROUP g');
+    const authorizer = denying('DESCRIBE GROUP g');
     const groups = await describeOn(1, { authorizer }, { ...all, groupIds: ['g', 'h'] });
     expect(groups.map(({ groupId, errorCode }) => [groupId, errorCode])).to.deep.equal([
       ['g', 30],
@@ -335,7 +338,7 @@ describe('handleDescribe()', () => {
 
   for (const topic of ['in', 'out-r', 'c', 'r']) {
     it(`answers 29, and nothing of the group, without the right to describe ${topic} (12.2.7)`, async () => {
-      const [group] = await describeOn(1, { authorizer: without(`DESCRIBE TOPIC ${topic}`) });
+      const [group] = await describeOn(1, { authorizer: denying(`DESCRIBE TOPIC ${topic}`) });
       expect(group).to.deep.include({ groupId: 'g', errorCode: 29, members: [], topology: null });
       expect(group?.errorMessage).to.be.a('string');
     });
@@ -360,7 +363,12 @@ describe('handleTopologyDescription()', () => {
   });
 
   it('answers 30 first to who may not read the group', async () => {
-    const parts = { ...(await standaloneDependencies()), authorizer: without('READ GROUP ') };
-    expect((await handleTopologyDescription(parts)(request, incoming(0))).errorCode).to.equal(30);
+    const dependencies = {
+      ...(await standaloneDependencies()),
+      authorizer: denying('READ GROUP '),
+    };
+    expect(
+      (await handleTopologyDescription(dependencies)(request, incoming(0))).errorCode,
+    ).to.equal(30);
   });
 });

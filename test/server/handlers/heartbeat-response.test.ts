@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
-import { heartbeatResponse } from '../../../src/server/handlers/heartbeat.ts';
+import { toWireResponse } from '../../../src/server/handlers/heartbeat.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { IDLE_RESPONSE } from '../../support/server/fake-group-coordinator.ts';
 import { decodeResponseFrame } from '../../support/server/wire-client.ts';
@@ -31,13 +31,13 @@ const FULL: HeartbeatResponse = {
   topologyDescriptionRequired: true,
 };
 
-function onTheWire(answer: HeartbeatResponse, version: number, profile: 'kip' | 'kafka' = 'kip') {
-  const body = heartbeatResponse(answer, version, resolveBehaviour(profile));
+function encode(response: HeartbeatResponse, version: number, profile: 'kip' | 'kafka' = 'kip') {
+  const body = toWireResponse(response, version, resolveBehaviour(profile));
   return encodeResponseFrame('StreamsGroupHeartbeat', version, 1, body);
 }
 
-function roundTrip(answer: HeartbeatResponse, version: number, profile: 'kip' | 'kafka' = 'kip') {
-  const frame = onTheWire(answer, version, profile).subarray(4);
+function roundTrip(response: HeartbeatResponse, version: number, profile: 'kip' | 'kafka' = 'kip') {
+  const frame = encode(response, version, profile).subarray(4);
   return decodeResponseFrame('StreamsGroupHeartbeat', version, frame);
 }
 
@@ -91,12 +91,12 @@ describe('heartbeatResponse()', () => {
   };
 
   it('gives the golden bytes of both layouts (wire 1.8)', () => {
-    expect(onTheWire(assigned, 0).toString('hex')).to.equal(
+    expect(encode(assigned, 0).toString('hex')).to.equal(
       '00000034000000010000000000000000026d0000000200001388000027100000ea6001' +
         '0202300300000000000000010001010000000000' +
         '00',
     );
-    expect(onTheWire(assigned, 1).toString('hex')).to.equal(
+    expect(encode(assigned, 1).toString('hex')).to.equal(
       '00000039000000010000000000000000026d00000002000013880000ea60000000000000271001' +
         '020230030000000000000001000101000000000000' +
         '00',

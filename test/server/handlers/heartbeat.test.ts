@@ -3,7 +3,7 @@ import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { type Authorizer, allowAll } from '../../../src/security/authorize.ts';
 import type { HeartbeatDependencies } from '../../../src/server/handlers/heartbeat.ts';
-import { handleHeartbeat, warnOfNoData } from '../../../src/server/handlers/heartbeat.ts';
+import { handleHeartbeat, withNoDataNotice } from '../../../src/server/handlers/heartbeat.ts';
 import type { RequestOf } from '../../../src/wire/apis.ts';
 import { decodeRequest } from '../../../src/wire/apis.ts';
 import { decodeRequestHeader, encodeRequestFrame } from '../../../src/wire/headers.ts';
@@ -51,13 +51,13 @@ function topology(names: {
   };
 }
 
-function parts(
+function setUp(
   change: Partial<HeartbeatDependencies> = {},
-  answer: () => Promise<HeartbeatResponse> = () => Promise.resolve(IDLE_RESPONSE),
+  stub: () => Promise<HeartbeatResponse> = () => Promise.resolve(IDLE_RESPONSE),
 ) {
-  const { coordinator, calls } = fakeGroupCoordinator({ heartbeat: answer });
+  const { coordinator, calls } = fakeGroupCoordinator({ heartbeat: stub });
   const log = new RecordingLogger();
-  const made: HeartbeatDependencies = {
+  const dependencies: HeartbeatDependencies = {
     coordinator,
     topics: { ensureKnown: () => Promise.resolve(true) },
     patterns: { search: () => Promise.reject(new Error('Nothing is searched for')) },
@@ -67,25 +67,25 @@ function parts(
     log,
     ...change,
   };
-  return { answer: handleHeartbeat(made), calls, log };
+  return { handler: handleHeartbeat(dependencies), calls, log };
 }
 
 /** Allows all but these. */
-const without = (...denied: readonly string[]): Authorizer => ({
+const denying = (...denied: readonly string[]): Authorizer => ({
   allows: (_, operation, type, name) => !denied.includes(`${operation} ${type} ${name}`),
 });
 
 describe('handleHeartbeat()', () => {
   it('sends an empty status list rather than null when there is nothing to say (X12, 9.1)', async () => {
-    const { answer } = parts();
-    const response = await answer(heartbeat({ memberEpoch: 2 }), incoming(1));
+    const { handler } = setUp();
+    const response = await handler(heartbeat({ memberEpoch: 2 }), incoming(1));
     expect([IDLE_RESPONSE.statuses, response.status]).to.deep.equal([[], []]);
   });
 
   it('hands the decoded request over as it is, with who asks', async () => {
-    const { answer, calls } = parts();
+    const { handler, calls } = setUp();
     const request = heartbeat({ memberEpoch: 2 });
-    await answer(request, incoming(1));
+    await handler(request, incoming(1));
     expect(calls).to.deep.equal([
       {
         method: 'heartbeat',
@@ -104,8 +104,8 @@ describe('handleHeartbeat()', () => {
   });
 
   it('answers 35 when the protocol is off (REQ-1, A-1)', async () => {
-    const { answer, calls } = parts({ streamsEnabled: false });
-    expect(await answer(heartbeat({}), incoming(1))).to.deep.equal({
+    const { handler, calls } = setUp({ streamsEnabled: false });
+    expect(await handler(heartbeat({}), incoming(1))).to.deep.equal({
       errorCode: 35,
       errorMessage: null,
     });
@@ -113,28 +113,28 @@ describe('handleHeartbeat()', () => {
   });
 
   it('answers 30 without READ on the group (REQ-2, A-2)', async () => {
-    const { answer, calls } = parts({ authorizer: without('READ GROUP g') });
-    expect(await answer(heartbeat({}), incoming(1))).to.deep.include({ errorCode: 30 });
+    const { handler, calls } = setUp({ authorizer: denying('READ GROUP g') });
+    expect(await handler(heartbeat({}), incoming(1))).to.deep.include({ errorCode: 30 });
     expect(calls).to.deep.equal([]);
   });
 
   it('S66 A topic named twice is one topic', async () => {
-    const asked: string[] = [];
+    const requested: string[] = [];
     const authorizer: Authorizer = {
       allows: (_, operation, type, name) => {
-        if (type === 'TOPIC') asked.push(`${operation} ${name}`);
+        if (type === 'TOPIC') requested.push(`${operation} ${name}`);
         return true;
       },
     };
-    const { answer } = parts({ authorizer });
+    const { handler } = setUp({ authorizer });
     const repartition = 'app-r-repartition';
     const sent = topology({
       sinks: [repartition],
       repartitions: [repartition],
       changelogs: ['app-agg-changelog'],
     });
-    expect(await answer(heartbeat({ topology: sent }), incoming(1))).to.include({ errorCode: 0 });
-    expect(asked).to.deep.equal([
+    expect(await handler(heartbeat({ topology: sent }), incoming(1))).to.include({ errorCode: 0 });
+    expect(requested).to.deep.equal([
       'DESCRIBE app-agg-changelog',
       'DESCRIBE app-r-repartition',
       'DESCRIBE in',
@@ -143,9 +143,9 @@ describe('handleHeartbeat()', () => {
 
   for (const role of ['sources', 'sinks', 'changelogs', 'repartitions'] as const) {
     it(`S68 Every field that names a topic is checked: ${role} (REQ-4, A-5)`, async () => {
-      const { answer, calls } = parts({ authorizer: without('DESCRIBE TOPIC secret') });
+      const { handler, calls } = setUp({ authorizer: denying('DESCRIBE TOPIC secret') });
       const request = heartbeat({ topology: topology({ [role]: ['secret'] }) });
-      expect(await answer(request, incoming(1))).to.deep.equal({
+      expect(await handler(request, incoming(1))).to.deep.equal({
         errorCode: 29,
         errorMessage: null,
       });
@@ -161,14 +161,14 @@ describe('handleHeartbeat()', () => {
           return true;
         },
       };
-      const { answer, calls } = parts({ authorizer });
+      const { handler, calls } = setUp({ authorizer });
       const request = heartbeat({ topology: topology({ changelogs: [name] }) });
-      expect(await answer(request, incoming(1))).to.include({ errorCode: 130 });
+      expect(await handler(request, incoming(1))).to.include({ errorCode: 130 });
       expect(calls).to.deep.equal([]);
     });
   }
 
-  const MAP = [
+  const ENDPOINTS = [
     {
       userEndpoint: { host: 'h', port: 1 },
       activePartitions: [
@@ -180,10 +180,10 @@ describe('handleHeartbeat()', () => {
   ];
 
   it('S68 leaves topics one may not see out of the endpoint map, the entry stays (I-12, IQ-4)', async () => {
-    const { answer } = parts({ authorizer: without('DESCRIBE TOPIC secret') }, () =>
-      Promise.resolve({ ...IDLE_RESPONSE, partitionsByUserEndpoint: MAP }),
+    const { handler } = setUp({ authorizer: denying('DESCRIBE TOPIC secret') }, () =>
+      Promise.resolve({ ...IDLE_RESPONSE, partitionsByUserEndpoint: ENDPOINTS }),
     );
-    const response = await answer(heartbeat({ memberEpoch: 2 }), incoming(1));
+    const response = await handler(heartbeat({ memberEpoch: 2 }), incoming(1));
     expect(response.partitionsByUserEndpoint).to.deep.equal([
       {
         userEndpoint: { host: 'h', port: 1 },
@@ -194,26 +194,26 @@ describe('handleHeartbeat()', () => {
   });
 
   it('S68 sends the endpoint map unfiltered in profile kafka (I-12)', async () => {
-    const { answer } = parts(
+    const { handler } = setUp(
       {
-        authorizer: without('DESCRIBE TOPIC secret'),
+        authorizer: denying('DESCRIBE TOPIC secret'),
         behaviour: resolveBehaviour('kafka'),
       },
-      () => Promise.resolve({ ...IDLE_RESPONSE, partitionsByUserEndpoint: MAP }),
+      () => Promise.resolve({ ...IDLE_RESPONSE, partitionsByUserEndpoint: ENDPOINTS }),
     );
-    const response = await answer(heartbeat({ memberEpoch: 2 }), incoming(1));
-    expect(response.partitionsByUserEndpoint).to.deep.equal(MAP);
+    const response = await handler(heartbeat({ memberEpoch: 2 }), incoming(1));
+    expect(response.partitionsByUserEndpoint).to.deep.equal(ENDPOINTS);
   });
 
   it('asks about the topics of a topology first, and has later requests wait for that', async () => {
-    const asked: (readonly string[])[] = [];
-    let known = () => {};
-    const { answer, calls } = parts({
+    const requested: (readonly string[])[] = [];
+    let finishLookup = () => {};
+    const { handler, calls } = setUp({
       topics: {
         ensureKnown: (names) => {
-          asked.push(names);
+          requested.push(names);
           return new Promise((resolve) => {
-            known = () => resolve(true);
+            finishLookup = () => resolve(true);
           });
         },
       },
@@ -222,44 +222,47 @@ describe('handleHeartbeat()', () => {
     const request = heartbeat({
       topology: topology({ sinks: ['only-written'], changelogs: ['c'] }),
     });
-    const answered = answer(request, incoming(1, connection));
-    expect(asked).to.deep.equal([['c', 'in']]);
+    const response = handler(request, incoming(1, connection));
+    expect(requested).to.deep.equal([['c', 'in']]);
     expect(connection.holds).to.have.length(1);
     expect(calls).to.deep.equal([]);
-    known();
+    finishLookup();
     await connection.holds[0];
     expect(calls.map(({ method }) => method)).to.deep.equal(['heartbeat']);
-    expect(await answered).to.include({ errorCode: 0, memberEpoch: 2 });
+    expect(await response).to.include({ errorCode: 0, memberEpoch: 2 });
   });
 
   it('has patterns searched for, and hands over what they stand for (R-1, R-9)', async () => {
     const search = { kind: 'failed', reason: 'away' } as const;
     const searched: (readonly string[])[] = [];
     const patterns = {
-      search: async (wanted: readonly string[]) => {
-        searched.push(wanted);
+      search: async (expressions: readonly string[]) => {
+        searched.push(expressions);
         return search;
       },
     };
     const { subtopologies, epoch } = topology({});
-    const [one] = subtopologies;
-    if (one === undefined) throw new Error('The topology has no subtopology');
-    const regexes = { epoch, subtopologies: [{ ...one, sourceTopicRegex: ['a', 'b', 'a'] }] };
+    const [subtopology] = subtopologies;
+    if (subtopology === undefined) throw new Error('The topology has no subtopology');
+    const regexes = {
+      epoch,
+      subtopologies: [{ ...subtopology, sourceTopicRegex: ['a', 'b', 'a'] }],
+    };
     const request = heartbeat({ topology: regexes });
-    const kip = parts({ patterns });
-    await kip.answer(request, incoming(1));
+    const kip = setUp({ patterns });
+    await kip.handler(request, incoming(1));
     expect(searched).to.deep.equal([['a', 'b']]);
-    expect(kip.calls.map(({ args: [handed] }) => handed)).to.deep.equal([
+    expect(kip.calls.map(({ args: [received] }) => received)).to.deep.equal([
       { ...request, patternSearch: search },
     ]);
-    const kafka = parts({ patterns, behaviour: resolveBehaviour('kafka') });
-    await kafka.answer(request, incoming(1));
+    const kafka = setUp({ patterns, behaviour: resolveBehaviour('kafka') });
+    await kafka.handler(request, incoming(1));
     expect(searched).to.have.length(1);
-    expect(kafka.calls.map(({ args: [handed] }) => handed)).to.deep.equal([request]);
+    expect(kafka.calls.map(({ args: [received] }) => received)).to.deep.equal([request]);
   });
 
   it('asks about no topics and holds nothing up when no topology is sent', async () => {
-    const { answer } = parts({
+    const { handler } = setUp({
       topics: {
         ensureKnown: () => {
           throw new Error('asked');
@@ -267,7 +270,7 @@ describe('handleHeartbeat()', () => {
       },
     });
     const connection = new FakeConnection();
-    await answer(heartbeat({ memberEpoch: 2 }), incoming(1, connection));
+    await handler(heartbeat({ memberEpoch: 2 }), incoming(1, connection));
     expect(connection.holds).to.deep.equal([]);
   });
 
@@ -278,9 +281,9 @@ describe('handleHeartbeat()', () => {
         throw new Error('broken');
       },
     ]) {
-      const { answer, log } = parts({}, fail);
+      const { handler, log } = setUp({}, fail);
       for (const sent of [{ memberEpoch: 2 }, { topology: topology({}) }]) {
-        expect(await answer(heartbeat(sent), incoming(1))).to.deep.equal({
+        expect(await handler(heartbeat(sent), incoming(1))).to.deep.equal({
           errorCode: 15,
           errorMessage: null,
         });
@@ -296,12 +299,12 @@ describe('handleHeartbeat()', () => {
 describe('warnOfNoData()', () => {
   it('tells once per client that joins, and never for other heartbeats', async () => {
     const log = new RecordingLogger();
-    const answer = warnOfNoData(log, () => ({}));
+    const handler = withNoDataNotice(log, () => ({}));
     const from = (clientId: string) => ({ ...incoming(1), clientId });
-    await answer(heartbeat({ memberEpoch: 3 }), from('a'));
-    await answer(heartbeat({ memberEpoch: 0 }), from('a'));
-    await answer(heartbeat({ memberEpoch: 0 }), from('a'));
-    await answer(heartbeat({ memberEpoch: 0 }), from('b'));
+    await handler(heartbeat({ memberEpoch: 3 }), from('a'));
+    await handler(heartbeat({ memberEpoch: 0 }), from('a'));
+    await handler(heartbeat({ memberEpoch: 0 }), from('a'));
+    await handler(heartbeat({ memberEpoch: 0 }), from('b'));
     expect(log.lines.map(({ fields }) => fields)).to.deep.equal([
       { clientId: 'a', groupId: 'g' },
       { clientId: 'b', groupId: 'g' },
@@ -310,9 +313,9 @@ describe('warnOfNoData()', () => {
 
   it('remembers a bounded number of clients', async () => {
     const log = new RecordingLogger();
-    const answer = warnOfNoData(log, () => ({}));
+    const handler = withNoDataNotice(log, () => ({}));
     for (let id = 0; id < 2_000; id++) {
-      await answer(heartbeat({ memberEpoch: 0 }), { ...incoming(1), clientId: String(id) });
+      await handler(heartbeat({ memberEpoch: 0 }), { ...incoming(1), clientId: String(id) });
     }
     expect(log.lines).to.have.length(1_000);
   });

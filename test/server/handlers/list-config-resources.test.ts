@@ -11,11 +11,17 @@ const SET = 0;
 
 describe('handleListConfigResources()', () => {
   async function list(resourceTypes: readonly number[], version = 1) {
-    const parts = await standaloneDependencies({}, { topics: { in: 1 } });
+    const dependencies = await standaloneDependencies({}, { topics: { in: 1 } });
     const standbys = { name: 'streams.num.standby.replicas', configOperation: SET, value: '1' };
     const resources = [{ resourceType: GROUP, resourceName: 'g', configs: [standbys] }];
-    await handleIncrementalAlterConfigs(parts)({ validateOnly: false, resources }, incoming(1));
-    const response = await handleListConfigResources(parts)({ resourceTypes }, incoming(version));
+    await handleIncrementalAlterConfigs(dependencies)(
+      { validateOnly: false, resources },
+      incoming(1),
+    );
+    const response = await handleListConfigResources(dependencies)(
+      { resourceTypes },
+      incoming(version),
+    );
     return [
       response.errorCode ?? 0,
       (response.configResources ?? []).map(({ resourceType, resourceName }) => [

@@ -11,9 +11,9 @@ const TOPICS = { topics: { in: 3, out: 1 } };
 describe('handleListOffsets()', () => {
   const LATEST = -1n;
   const EARLIEST = -2n;
-  const answers: Partial<GroupCoordinator> = {
-    maxOffsets: async (asked) =>
-      asked.map(({ partitions }) =>
+  const stubs: Partial<GroupCoordinator> = {
+    maxOffsets: async (requested) =>
+      requested.map(({ partitions }) =>
         partitions.map((partition) => (partition === 0 ? 2n ** 60n : -1n)),
       ),
   };
@@ -23,7 +23,7 @@ describe('handleListOffsets()', () => {
     version = 11,
     name = 'in',
   ) {
-    const parts = await standaloneDependencies(answers, TOPICS);
+    const dependencies = await standaloneDependencies(stubs, TOPICS);
     const request = {
       replicaId: -1,
       isolationLevel: 0,
@@ -39,7 +39,7 @@ describe('handleListOffsets()', () => {
         },
       ],
     };
-    const body = await handleListOffsets(parts)(request, incoming(version));
+    const body = await handleListOffsets(dependencies)(request, incoming(version));
     const frame = encodeResponseFrame('ListOffsets', version, 1, body).subarray(4);
     return decodeResponseFrame('ListOffsets', version, frame).topics[0]?.partitions.map(
       ({ errorCode, offset, timestamp, leaderEpoch }) => [

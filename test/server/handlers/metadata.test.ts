@@ -21,27 +21,30 @@ const PLAIN = {
 };
 
 describe('handleMetadata()', () => {
-  async function ask(
+  async function fetchMetadata(
     topics: readonly { readonly name: string | null; readonly topicId?: string }[] | null,
     version = 13,
     change: { readonly authorizer?: Authorizer; readonly operations?: boolean } = {},
   ) {
-    const parts = await standaloneDependencies({}, { topics: { b: 2, a: 1 } });
-    const answer = handleMetadata({ ...parts, authorizer: change.authorizer ?? parts.authorizer });
-    const asked = topics?.map(({ name, topicId = ZERO_UUID }) => ({ name, topicId })) ?? null;
+    const dependencies = await standaloneDependencies({}, { topics: { b: 2, a: 1 } });
+    const handler = handleMetadata({
+      ...dependencies,
+      authorizer: change.authorizer ?? dependencies.authorizer,
+    });
+    const requested = topics?.map(({ name, topicId = ZERO_UUID }) => ({ name, topicId })) ?? null;
     const request = {
       ...PLAIN,
-      topics: asked,
+      topics: requested,
       includeTopicAuthorizedOperations: change.operations === true,
       includeClusterAuthorizedOperations: change.operations === true,
     };
-    return { parts, response: await answer(request, incoming(version)) };
+    return { parts: dependencies, response: await handler(request, incoming(version)) };
   }
-  const errors = (response: Awaited<ReturnType<typeof ask>>['response']) =>
+  const errors = (response: Awaited<ReturnType<typeof fetchMetadata>>['response']) =>
     response.topics?.map(({ name, errorCode = 0 }) => [name, errorCode]);
 
   it('shows this node alone, controller and leader of everything, at the address of the listener', async () => {
-    const { response, parts } = await ask([{ name: 'b' }]);
+    const { response, parts: dependencies } = await fetchMetadata([{ name: 'b' }]);
     const replicas = { leaderId: 1, leaderEpoch: 0, replicaNodes: [1], isrNodes: [1] };
     expect(response).to.deep.equal({
       brokers: [{ nodeId: 1, host: 'localhost', port: 9092 }],
@@ -50,7 +53,7 @@ describe('handleMetadata()', () => {
       topics: [
         {
           name: 'b',
-          topicId: parts.catalogue.byName('b')?.topicId,
+          topicId: dependencies.catalogue.byName('b')?.topicId,
           isInternal: false,
           partitions: [
             { partitionIndex: 0, ...replicas },
@@ -65,41 +68,43 @@ describe('handleMetadata()', () => {
 
   it('shows all topics for null, and in version 0 for an empty list; else an empty list asks for none', async () => {
     const names = async (topics: [] | null, version: number) =>
-      errors((await ask(topics, version)).response)?.map(([name]) => name);
+      errors((await fetchMetadata(topics, version)).response)?.map(([name]) => name);
     expect(await names(null, 13)).to.deep.equal(['a', 'b']);
     expect(await names([], 0)).to.deep.equal(['a', 'b']);
     expect(await names([], 1)).to.deep.equal([]);
   });
 
   it('answers 3 for a topic that is not there, 17 for a name no topic can have, and creates nothing', async () => {
-    const { response, parts } = await ask(
+    const { response, parts: dependencies } = await fetchMetadata(
       ['none', 'a/b', '', '..', 'x'.repeat(250)].map((name) => ({ name })),
     );
     expect(errors(response)?.map(([, error]) => error)).to.deep.equal([3, 17, 17, 17, 17]);
-    expect(parts.catalogue.list()).to.have.length(2);
+    expect(dependencies.catalogue.list()).to.have.length(2);
   });
 
   it('finds topics by id, and answers 100 without a name for one that is not there', async () => {
-    const parts = await standaloneDependencies({}, { topics: { a: 1 } });
-    const topicId = parts.catalogue.byName('a')?.topicId ?? '';
+    const dependencies = await standaloneDependencies({}, { topics: { a: 1 } });
+    const topicId = dependencies.catalogue.byName('a')?.topicId ?? '';
     const topics = [
       { name: null, topicId },
       { name: null, topicId: UNKNOWN_ID },
     ];
-    const response = await handleMetadata(parts)({ ...PLAIN, topics }, incoming(12));
+    const response = await handleMetadata(dependencies)({ ...PLAIN, topics }, incoming(12));
     expect(response.topics?.map(({ name, errorCode }) => [name, errorCode])).to.deep.equal([
       ['a', undefined],
       [null, 100],
     ]);
     expect(response.topics?.[1]?.topicId).to.equal(UNKNOWN_ID);
-    const old = await handleMetadata(parts)({ ...PLAIN, topics }, incoming(11));
+    const old = await handleMetadata(dependencies)({ ...PLAIN, topics }, incoming(11));
     expect(old.topics?.[1]?.name).to.equal('');
   });
 
   it('hides topics one may not describe: left out of all, 29 by name (topology-and-admin 18)', async () => {
     const authorizer = hiding('a');
-    expect(errors((await ask(null, 13, { authorizer })).response)).to.deep.equal([['b', 0]]);
-    const named = await ask([{ name: 'a' }, { name: 'b' }], 13, { authorizer });
+    expect(errors((await fetchMetadata(null, 13, { authorizer })).response)).to.deep.equal([
+      ['b', 0],
+    ]);
+    const named = await fetchMetadata([{ name: 'a' }, { name: 'b' }], 13, { authorizer });
     expect(errors(named.response)).to.deep.equal([
       ['a', 29],
       ['b', 0],
@@ -107,17 +112,17 @@ describe('handleMetadata()', () => {
   });
 
   it('tells operations only in the versions that can', async () => {
-    const told = async (version: number) => {
-      const { response } = await ask([{ name: 'a' }], version, { operations: true });
+    const operationsIn = async (version: number) => {
+      const { response } = await fetchMetadata([{ name: 'a' }], version, { operations: true });
       return [
         response.clusterAuthorizedOperations,
         response.topics?.[0]?.topicAuthorizedOperations,
       ];
     };
     const none = -2_147_483_648;
-    expect(await told(7)).to.deep.equal([none, none]);
-    expect(await told(10)).to.deep.equal([3_488, 3_576]);
-    expect(await told(11)).to.deep.equal([none, 3_576]);
+    expect(await operationsIn(7)).to.deep.equal([none, none]);
+    expect(await operationsIn(10)).to.deep.equal([3_488, 3_576]);
+    expect(await operationsIn(11)).to.deep.equal([none, 3_576]);
   });
 });
 
@@ -125,15 +130,18 @@ describe('handleDescribeTopicPartitions()', () => {
   type Cursor = { readonly topicName: string; readonly partitionIndex: number };
 
   /** Asks until nothing is left, as the admin client does; gives what each answer held. */
-  async function askAll(names: readonly string[], limit: number): Promise<unknown[][]> {
-    const parts = await standaloneDependencies({}, { topics: { a: 3, b: 1, c: 2 } });
-    const answer = handleDescribeTopicPartitions(parts);
-    const rounds: unknown[][] = [];
+  async function fetchAllPages(names: readonly string[], limit: number): Promise<unknown[][]> {
+    const dependencies = await standaloneDependencies({}, { topics: { a: 3, b: 1, c: 2 } });
+    const handler = handleDescribeTopicPartitions(dependencies);
+    const pages: unknown[][] = [];
     let cursor: Cursor | null = null;
     do {
       const topics = names.map((name) => ({ name }));
-      const response = await answer({ topics, responsePartitionLimit: limit, cursor }, incoming(0));
-      rounds.push(
+      const response = await handler(
+        { topics, responsePartitionLimit: limit, cursor },
+        incoming(0),
+      );
+      pages.push(
         (response.topics ?? []).map(({ name, errorCode = 0, partitions = [] }) => [
           name,
           errorCode,
@@ -141,12 +149,12 @@ describe('handleDescribeTopicPartitions()', () => {
         ]),
       );
       cursor = (response.nextCursor ?? null) as Cursor | null;
-    } while (cursor !== null && rounds.length < 20);
-    return rounds;
+    } while (cursor !== null && pages.length < 20);
+    return pages;
   }
 
   it('answers every topic asked for, also one that is not there (wire 6.5)', async () => {
-    expect(await askAll(['c', 'none', 'a'], 2_000)).to.deep.equal([
+    expect(await fetchAllPages(['c', 'none', 'a'], 2_000)).to.deep.equal([
       [
         ['a', 0, [0, 1, 2]],
         ['c', 0, [0, 1]],
@@ -156,11 +164,11 @@ describe('handleDescribeTopicPartitions()', () => {
   });
 
   it('sends lists of eligible leaders, not null: the Java admin client fails on that', async () => {
-    const answer = handleDescribeTopicPartitions(
+    const handler = handleDescribeTopicPartitions(
       await standaloneDependencies({}, { topics: { a: 1 } }),
     );
     const request = { topics: [{ name: 'a' }], responsePartitionLimit: 10, cursor: null };
-    const { topics = [] } = await answer(request, incoming(0));
+    const { topics = [] } = await handler(request, incoming(0));
     expect(topics[0]?.partitions).to.deep.equal([
       {
         partitionIndex: 0,
@@ -175,15 +183,13 @@ describe('handleDescribeTopicPartitions()', () => {
   });
 
   it('answers all topics for an empty list', async () => {
-    expect((await askAll([], 2_000)).flat().map((one) => (one as [string])[0])).to.deep.equal([
-      'a',
-      'b',
-      'c',
-    ]);
+    expect(
+      (await fetchAllPages([], 2_000)).flat().map((topic) => (topic as [string])[0]),
+    ).to.deep.equal(['a', 'b', 'c']);
   });
 
   it('goes on where it stopped until nothing is left', async () => {
-    expect(await askAll([], 2)).to.deep.equal([
+    expect(await fetchAllPages([], 2)).to.deep.equal([
       [['a', 0, [0, 1]]],
       [
         ['a', 0, [2]],
@@ -194,7 +200,7 @@ describe('handleDescribeTopicPartitions()', () => {
   });
 
   it('takes a limit that is no limit for 1', async () => {
-    expect(await askAll(['a'], 0)).to.deep.equal([
+    expect(await fetchAllPages(['a'], 0)).to.deep.equal([
       [['a', 0, [0]]],
       [['a', 0, [1]]],
       [['a', 0, [2]]],
@@ -206,8 +212,8 @@ describe('handleDescribeCluster()', () => {
   const request = { includeClusterAuthorizedOperations: false, includeFencedBrokers: false };
 
   it('shows this node, its own controller', async () => {
-    const answer = handleDescribeCluster(await standaloneDependencies());
-    expect(await answer({ ...request, endpointType: 1 }, incoming(2))).to.deep.equal({
+    const handler = handleDescribeCluster(await standaloneDependencies());
+    expect(await handler({ ...request, endpointType: 1 }, incoming(2))).to.deep.equal({
       clusterId: 'cluster-1',
       controllerId: 1,
       brokers: [{ brokerId: 1, host: 'localhost', port: 9092 }],
@@ -216,30 +222,30 @@ describe('handleDescribeCluster()', () => {
   });
 
   it('refuses to describe controllers (114) and what is unknown (115)', async () => {
-    const answer = handleDescribeCluster(await standaloneDependencies());
+    const handler = handleDescribeCluster(await standaloneDependencies());
     const code = async (endpointType: number) =>
-      (await answer({ ...request, endpointType }, incoming(2))).errorCode;
+      (await handler({ ...request, endpointType }, incoming(2))).errorCode;
     expect([await code(2), await code(3)]).to.deep.equal([114, 115]);
   });
 });
 
 describe('handleFindCoordinator()', () => {
-  const nowhere = { nodeId: -1, host: '', port: -1 };
+  const noNode = { nodeId: -1, host: '', port: -1 };
 
   async function find(keyType: number, keys: readonly string[], version = 6) {
-    const answer = handleFindCoordinator(await standaloneDependencies());
-    return answer({ key: keys[0] ?? '', keyType, coordinatorKeys: keys }, incoming(version));
+    const handler = handleFindCoordinator(await standaloneDependencies());
+    return handler({ key: keys[0] ?? '', keyType, coordinatorKeys: keys }, incoming(version));
   }
 
   it('finds every group here', async () => {
-    const here = { nodeId: 1, host: 'localhost', port: 9092, errorCode: 0, errorMessage: '' };
+    const thisNode = { nodeId: 1, host: 'localhost', port: 9092, errorCode: 0, errorMessage: '' };
     expect(await find(0, ['g', 'h'])).to.deep.equal({
       coordinators: [
-        { key: 'g', ...here },
-        { key: 'h', ...here },
+        { key: 'g', ...thisNode },
+        { key: 'h', ...thisNode },
       ],
     });
-    expect(await find(0, ['g'], 3)).to.deep.equal(here);
+    expect(await find(0, ['g'], 3)).to.deep.equal(thisNode);
     expect(await find(0, [])).to.deep.equal({ coordinators: [] });
   });
 
@@ -255,13 +261,13 @@ describe('handleFindCoordinator()', () => {
     expect(coordinators).to.deep.equal([
       {
         key: 'x',
-        ...nowhere,
+        ...noNode,
         errorCode: 42,
         errorMessage: 'Cannot find coordinator: key type 9, wanted 0, 1 or 2',
       },
     ]);
-    const refused = { key: 'x', ...nowhere, errorCode: 42, errorMessage: '' };
-    expect(await find(2, ['x'], 5)).to.deep.equal({ coordinators: [refused] });
-    expect(await find(2, ['x'], 6)).to.deep.equal({ coordinators: [refused] });
+    const rejected = { key: 'x', ...noNode, errorCode: 42, errorMessage: '' };
+    expect(await find(2, ['x'], 5)).to.deep.equal({ coordinators: [rejected] });
+    expect(await find(2, ['x'], 6)).to.deep.equal({ coordinators: [rejected] });
   });
 });

@@ -10,7 +10,7 @@ import { incoming } from '../../support/server/incoming.ts';
 import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
 import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
-const without = (...denied: readonly string[]): Authorizer => ({
+const denying = (...denied: readonly string[]): Authorizer => ({
   allows: (_, operation, type, name) => !denied.includes(`${operation} ${type} ${name}`),
 });
 const UNKNOWN_ID = 'BBBBBBBBBBBBBBBBBBBBBA';
@@ -47,32 +47,32 @@ describe('handleOffsetCommit()', () => {
   ) => topics.map(({ partitions = [] }) => partitions.map(({ errorCode }) => errorCode));
 
   it('leaves a topic out of which no partition is asked about, if it exists', async () => {
-    const parts = await standaloneDependencies({ commit }, TOPICS);
+    const dependencies = await standaloneDependencies({ commit }, TOPICS);
     const topics = ['in', 'none', 'out'].map((name) => ({
       name,
       topicId: ZERO_UUID,
       partitions: name === 'out' ? [partition(0)] : [],
     }));
-    const response = await handleOffsetCommit(parts)({ ...request, topics }, incoming(9));
+    const response = await handleOffsetCommit(dependencies)({ ...request, topics }, incoming(9));
     expect(response.topics?.map(({ name }) => name)).to.deep.equal(['none', 'out']);
     expect(errors(response.topics)).to.deep.equal([[], [0]]);
   });
 
   it('hands names, ids and numbers over exactly, and answers at each partition', async () => {
-    const parts = await standaloneDependencies({ commit }, TOPICS);
+    const dependencies = await standaloneDependencies({ commit }, TOPICS);
     const topics = [
       { name: 'in', topicId: ZERO_UUID, partitions: [partition(0), partition(1, null)] },
       { name: 'none', topicId: ZERO_UUID, partitions: [partition(0)] },
     ];
-    const response = await handleOffsetCommit(parts)({ ...request, topics }, incoming(9));
+    const response = await handleOffsetCommit(dependencies)({ ...request, topics }, incoming(9));
     expect(errors(response.topics)).to.deep.equal([[0, 12], [0]]);
-    const handed = (index: number, metadata: string) => ({
+    const committed = (index: number, metadata: string) => ({
       partition: index,
       offset: 2n ** 60n,
       leaderEpoch: 4,
       metadata,
     });
-    expect(parts.calls[0]?.args).to.deep.equal([
+    expect(dependencies.calls[0]?.args).to.deep.equal([
       {
         groupId: 'g',
         memberId: 'm',
@@ -84,33 +84,33 @@ describe('handleOffsetCommit()', () => {
         topics: [
           {
             name: 'in',
-            topicId: parts.catalogue.byName('in')?.topicId,
-            partitions: [handed(0, 'm'), handed(1, '')],
+            topicId: dependencies.catalogue.byName('in')?.topicId,
+            partitions: [committed(0, 'm'), committed(1, '')],
           },
-          { name: 'none', topicId: ZERO_UUID, partitions: [handed(0, 'm')] },
+          { name: 'none', topicId: ZERO_UUID, partitions: [committed(0, 'm')] },
         ],
       },
     ]);
   });
 
   it('hands over how long old clients want their offsets kept', async () => {
-    const parts = await standaloneDependencies({ commit }, TOPICS);
+    const dependencies = await standaloneDependencies({ commit }, TOPICS);
     const topics = [{ name: 'in', topicId: ZERO_UUID, partitions: [partition(0)] }];
     for (const retentionTimeMs of [0n, 5_000n, -7n, 2n ** 63n - 1n])
-      await handleOffsetCommit(parts)({ ...request, retentionTimeMs, topics }, incoming(4));
+      await handleOffsetCommit(dependencies)({ ...request, retentionTimeMs, topics }, incoming(4));
     expect(
-      parts.calls.map(({ args }) => (args[0] as { retentionMs?: number }).retentionMs),
+      dependencies.calls.map(({ args }) => (args[0] as { retentionMs?: number }).retentionMs),
     ).to.deep.equal([0, 5_000, 0, Number.MAX_SAFE_INTEGER]);
   });
 
   it('finds topics by id from version 10 on, answers by id, and 100 for one that is not there', async () => {
-    const parts = await standaloneDependencies({ commit }, TOPICS);
-    const id = parts.catalogue.byName('in')?.topicId ?? '';
+    const dependencies = await standaloneDependencies({ commit }, TOPICS);
+    const id = dependencies.catalogue.byName('in')?.topicId ?? '';
     const topics = [
       { name: '', topicId: UNKNOWN_ID, partitions: [partition(0), partition(2)] },
       { name: '', topicId: id, partitions: [partition(2)] },
     ];
-    const body = await handleOffsetCommit(parts)({ ...request, topics }, incoming(10));
+    const body = await handleOffsetCommit(dependencies)({ ...request, topics }, incoming(10));
     const frame = encodeResponseFrame('OffsetCommit', 10, 1, body).subarray(4);
     expect(decodeResponseFrame('OffsetCommit', 10, frame).topics).to.deep.equal([
       {
@@ -126,19 +126,19 @@ describe('handleOffsetCommit()', () => {
   });
 
   it('answers 30 everywhere without READ on the group, 29 for topics one may not read', async () => {
-    const parts = await standaloneDependencies({ commit }, TOPICS);
+    const dependencies = await standaloneDependencies({ commit }, TOPICS);
     const topics = ['in', 'out'].map((name) => ({
       name,
       topicId: ZERO_UUID,
       partitions: [partition(0)],
     }));
     const codes = async (...denied: readonly string[]) => {
-      const answer = handleOffsetCommit({ ...parts, authorizer: without(...denied) });
-      return errors((await answer({ ...request, topics }, incoming(9))).topics);
+      const handler = handleOffsetCommit({ ...dependencies, authorizer: denying(...denied) });
+      return errors((await handler({ ...request, topics }, incoming(9))).topics);
     };
     expect(await codes('READ GROUP g')).to.deep.equal([[30], [30]]);
     expect(await codes('READ TOPIC in', 'READ TOPIC out')).to.deep.equal([[29], [29]]);
-    expect(parts.calls).to.deep.equal([]);
+    expect(dependencies.calls).to.deep.equal([]);
     expect(await codes('READ TOPIC in')).to.deep.equal([[29], [0]]);
   });
 });
@@ -155,27 +155,27 @@ describe('handleOffsetFetch()', () => {
         ? [fetched('in', 0, 5n), fetched('gone', 0, 6n)]
         : topics.map(({ name }) => fetched(name, 0, 5n)),
   });
-  const found = {
+  const withOffset = {
     partitionIndex: 0,
     committedOffset: 5n,
     committedLeaderEpoch: 7,
     metadata: 'm',
     errorCode: 0,
   };
-  const nothing = {
+  const withoutOffset = {
     partitionIndex: 1,
     committedOffset: -1n,
     committedLeaderEpoch: -1,
     metadata: '',
     errorCode: 0,
   };
-  const flat = {
+  const singleGroupRequest = {
     groupId: 'g',
     topics: [{ name: 'in', partitionIndexes: [0, 1] }],
     groups: [],
     requireStable: false,
   };
-  const grouped = (
+  const multiGroupRequest = (
     topics: readonly { name?: string; topicId?: string; partitionIndexes: number[] }[] | null,
     requireStable = false,
   ) => ({
@@ -187,35 +187,38 @@ describe('handleOffsetFetch()', () => {
         groupId: 'g',
         memberId: 'm',
         memberEpoch: 3,
-        topics: topics?.map((one) => ({ name: '', topicId: ZERO_UUID, ...one })) ?? null,
+        topics: topics?.map((entry) => ({ name: '', topicId: ZERO_UUID, ...entry })) ?? null,
       },
     ],
   });
 
-  async function answered(
+  async function sendFetch(
     request: Parameters<ReturnType<typeof handleOffsetFetch>>[0],
     version: number,
-    change: { answers?: Partial<GroupCoordinator>; authorizer?: Authorizer } = {},
+    change: { stubs?: Partial<GroupCoordinator>; authorizer?: Authorizer } = {},
   ) {
-    const parts = await standaloneDependencies(change.answers ?? { fetchOffsets }, TOPICS);
-    const { authorizer = parts.authorizer } = change;
-    const body = await handleOffsetFetch({ ...parts, authorizer })(request, incoming(version));
+    const dependencies = await standaloneDependencies(change.stubs ?? { fetchOffsets }, TOPICS);
+    const { authorizer = dependencies.authorizer } = change;
+    const body = await handleOffsetFetch({ ...dependencies, authorizer })(
+      request,
+      incoming(version),
+    );
     const frame = encodeResponseFrame('OffsetFetch', version, 1, body).subarray(4);
-    const idOf = (name: string) => parts.catalogue.byName(name)?.topicId ?? '';
+    const idOf = (name: string) => dependencies.catalogue.byName(name)?.topicId ?? '';
     return {
       response: decodeResponseFrame('OffsetFetch', version, frame),
-      calls: parts.calls,
+      calls: dependencies.calls,
       idOf,
     };
   }
 
   it('answers one group without member below version 8', async () => {
     for (const version of [1, 4, 5, 7]) {
-      const { response, calls } = await answered(flat, version);
+      const { response, calls } = await sendFetch(singleGroupRequest, version);
       const [first, second] = response.topics[0]?.partitions ?? [];
       const leaderEpoch = version < 5 ? -1 : 7;
-      expect(first).to.deep.equal({ ...found, committedLeaderEpoch: leaderEpoch });
-      expect(second).to.deep.equal(nothing);
+      expect(first).to.deep.equal({ ...withOffset, committedLeaderEpoch: leaderEpoch });
+      expect(second).to.deep.equal(withoutOffset);
       expect(calls[0]?.args).to.deep.equal([
         {
           groupId: 'g',
@@ -229,25 +232,25 @@ describe('handleOffsetFetch()', () => {
   });
 
   it('has the error of the group at the top from version 2 on, at each partition in version 1', async () => {
-    const answers: Partial<GroupCoordinator> = {
+    const stubs: Partial<GroupCoordinator> = {
       fetchOffsets: async () => ({ error: 'NOT_COORDINATOR', topics: [] }),
     };
-    const { response: first } = await answered(flat, 1, { answers });
+    const { response: first } = await sendFetch(singleGroupRequest, 1, { stubs });
     expect(first.topics[0]?.partitions.map(({ errorCode }) => errorCode)).to.deep.equal([16, 16]);
-    const { response: second } = await answered(flat, 2, { answers });
+    const { response: second } = await sendFetch(singleGroupRequest, 2, { stubs });
     expect([second.errorCode, second.topics]).to.deep.equal([16, []]);
   });
 
   it('hands member, epoch and stability over from version 9 on', async () => {
-    const { response, calls } = await answered(
-      grouped([{ name: 'in', partitionIndexes: [0, 1] }], true),
+    const { response, calls } = await sendFetch(
+      multiGroupRequest([{ name: 'in', partitionIndexes: [0, 1] }], true),
       9,
     );
     expect(response.groups).to.deep.equal([
       {
         groupId: 'g',
         errorCode: 0,
-        topics: [{ name: 'in', topicId: ZERO_UUID, partitions: [found, nothing] }],
+        topics: [{ name: 'in', topicId: ZERO_UUID, partitions: [withOffset, withoutOffset] }],
       },
     ]);
     expect(calls[0]?.args).to.deep.equal([
@@ -262,46 +265,48 @@ describe('handleOffsetFetch()', () => {
   });
 
   it('answers by id in version 10, with 100 for one that is not there', async () => {
-    const { idOf } = await answered(grouped([]), 10);
+    const { idOf } = await sendFetch(multiGroupRequest([]), 10);
     const topics = [
       { topicId: UNKNOWN_ID, partitionIndexes: [1] },
       { topicId: idOf('in'), partitionIndexes: [0] },
     ];
-    const { response } = await answered(grouped(topics), 10);
+    const { response } = await sendFetch(multiGroupRequest(topics), 10);
     expect(response.groups[0]?.topics).to.deep.equal([
-      { name: '', topicId: UNKNOWN_ID, partitions: [{ ...nothing, errorCode: 100 }] },
-      { name: '', topicId: idOf('in'), partitions: [found] },
+      { name: '', topicId: UNKNOWN_ID, partitions: [{ ...withoutOffset, errorCode: 100 }] },
+      { name: '', topicId: idOf('in'), partitions: [withOffset] },
     ]);
   });
 
   it('gives everything for null, by id what has one', async () => {
-    const names = (await answered(grouped(null), 9)).response.groups[0]?.topics;
+    const names = (await sendFetch(multiGroupRequest(null), 9)).response.groups[0]?.topics;
     expect(names?.map(({ name }) => name)).to.deep.equal(['in', 'gone']);
-    const { response, idOf } = await answered(grouped(null), 10);
+    const { response, idOf } = await sendFetch(multiGroupRequest(null), 10);
     expect(response.groups[0]?.topics.map(({ topicId }) => topicId)).to.deep.equal([idOf('in')]);
   });
 
   it('hides the group without DESCRIBE on it (30), and topics one may not describe', async () => {
-    const group = await answered(grouped(null), 9, { authorizer: without('DESCRIBE GROUP g') });
+    const group = await sendFetch(multiGroupRequest(null), 9, {
+      authorizer: denying('DESCRIBE GROUP g'),
+    });
     expect(group.response.groups).to.deep.equal([{ groupId: 'g', topics: [], errorCode: 30 }]);
-    const authorizer = without('DESCRIBE TOPIC in');
-    const all = await answered(grouped(null), 9, { authorizer });
+    const authorizer = denying('DESCRIBE TOPIC in');
+    const all = await sendFetch(multiGroupRequest(null), 9, { authorizer });
     expect(all.response.groups[0]?.topics.map(({ name }) => name)).to.deep.equal(['gone']);
-    const named = await answered(grouped([{ name: 'in', partitionIndexes: [1] }]), 9, {
+    const named = await sendFetch(multiGroupRequest([{ name: 'in', partitionIndexes: [1] }]), 9, {
       authorizer,
     });
     expect(named.response.groups[0]?.topics[0]?.partitions).to.deep.equal([
-      { ...nothing, errorCode: 29 },
+      { ...withoutOffset, errorCode: 29 },
     ]);
   });
 
   it('answers several groups at once', async () => {
-    const { groups } = grouped([]);
+    const { groups } = multiGroupRequest([]);
     const request = {
-      ...grouped([]),
-      groups: [...groups, ...groups.map((one) => ({ ...one, groupId: 'h' }))],
+      ...multiGroupRequest([]),
+      groups: [...groups, ...groups.map((entry) => ({ ...entry, groupId: 'h' }))],
     };
-    const { response } = await answered(request, 9);
+    const { response } = await sendFetch(request, 9);
     expect(response.groups.map(({ groupId }) => groupId)).to.deep.equal(['g', 'h']);
   });
 });
@@ -324,20 +329,20 @@ describe('handleOffsetDelete()', () => {
   async function remove(
     topics: Readonly<Record<string, readonly number[]>>,
     groupId = 'g',
-    authorizer: Authorizer = without(),
+    authorizer: Authorizer = denying(),
   ) {
-    const parts = await standaloneDependencies({ deleteOffsets }, TOPICS);
-    const asked = Object.entries(topics).map(([name, partitions]) => ({
+    const dependencies = await standaloneDependencies({ deleteOffsets }, TOPICS);
+    const requested = Object.entries(topics).map(([name, partitions]) => ({
       name,
       partitions: partitions.map((partitionIndex) => ({ partitionIndex })),
     }));
-    const answer = handleOffsetDelete({ ...parts, authorizer });
-    const response = await answer({ groupId, topics: asked }, incoming(0));
+    const handler = handleOffsetDelete({ ...dependencies, authorizer });
+    const response = await handler({ groupId, topics: requested }, incoming(0));
     const codes = response.topics?.map(({ name, partitions = [] }) => [
       name,
       partitions.map(({ partitionIndex, errorCode }) => [partitionIndex, errorCode]),
     ]);
-    return { error: response.errorCode ?? 0, codes, calls: parts.calls };
+    return { error: response.errorCode ?? 0, codes, calls: dependencies.calls };
   }
 
   it('answers 3 for what does not exist and hands the rest over', async () => {
@@ -375,8 +380,8 @@ describe('handleOffsetDelete()', () => {
 
   it('refuses an empty id (24) and who may not delete (30) or read the topic (29)', async () => {
     expect((await remove({ in: [0] }, '')).error).to.equal(24);
-    expect((await remove({ in: [0] }, 'g', without('DELETE GROUP g'))).error).to.equal(30);
-    const { codes } = await remove({ in: [0] }, 'g', without('READ TOPIC in'));
+    expect((await remove({ in: [0] }, 'g', denying('DELETE GROUP g'))).error).to.equal(30);
+    const { codes } = await remove({ in: [0] }, 'g', denying('READ TOPIC in'));
     expect(codes).to.deep.equal([['in', [[0, 29]]]]);
   });
 });

@@ -16,37 +16,37 @@ import { standaloneDependencies } from '../../support/server/standalone-dependen
 import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
 /** What has the id `g`; `simple` holds offsets alone and is no streams group. */
-type Holder = Extract<GroupState, 'Stable' | 'Empty'> | 'nothing';
+type ExistingGroup = Extract<GroupState, 'Stable' | 'Empty'> | 'nothing';
 
 const LENGTH_BYTES = 4;
 const DENY_GROUPS: Authorizer = { allows: (_, _operation, type) => type !== 'GROUP' };
 
 /** Asks a standalone coordinator in which the id is held so. */
-async function ask<N extends ApiName>(
-  holder: Holder | ErrorName,
+async function send<N extends ApiName>(
+  existing: ExistingGroup | ErrorName,
   name: N,
   version: number,
   body: RequestInput<N>,
   change: { readonly authorizer?: Authorizer } = {},
 ): Promise<ResponseOf<N>> {
-  const isState = holder === 'Stable' || holder === 'Empty';
-  const parts = await standaloneDependencies({
+  const isState = existing === 'Stable' || existing === 'Empty';
+  const dependencies = await standaloneDependencies({
     streamsGroup: async () => ({
-      error: isState || holder === 'nothing' ? 'NONE' : holder,
-      state: isState ? holder : undefined,
+      error: isState || existing === 'nothing' ? 'NONE' : existing,
+      state: isState ? existing : undefined,
     }),
   });
-  const { handlers } = createStandalone({ ...parts, ...change });
+  const { handlers } = createStandalone({ ...dependencies, ...change });
   const handler = handlers.get(apis[name].key) as Handler;
   const header = { correlationId: 0, clientId: 'c' };
   const frame = encodeRequestFrame(name, version, header, body).subarray(LENGTH_BYTES);
   const { bodyOffset } = decodeRequestHeader(frame);
-  const answer = await handler({ ...incoming(version), frame, bodyOffset });
-  return decodeResponseFrame(name, version, (answer as Buffer).subarray(LENGTH_BYTES));
+  const response = await handler({ ...incoming(version), frame, bodyOffset });
+  return decodeResponseFrame(name, version, (response as Buffer).subarray(LENGTH_BYTES));
 }
 
 const consumers = { protocolType: 'consumer', protocolName: 'range' };
-const consumerBeat = {
+const consumerHeartbeat = {
   groupId: 'g',
   memberId: 'c',
   memberEpoch: 0,
@@ -61,7 +61,7 @@ const consumerBeat = {
 const classicJoin = { groupId: 'g', memberId: '', protocolType: 'consumer' };
 
 describe('groups of other types at a standalone coordinator (topology-and-admin 13, S42)', () => {
-  for (const [holder, memberId, errorCode, told] of [
+  for (const [existing, memberId, errorCode, expectedMemberId] of [
     ['Stable', '', 23, ''],
     ['Stable', 'a', 23, ''],
     ['Empty', '', 35, ''],
@@ -70,10 +70,10 @@ describe('groups of other types at a standalone coordinator (topology-and-admin 
     ['nothing', 'ghost', 25, 'ghost'],
     ['COORDINATOR_LOAD_IN_PROGRESS', '', 14, ''],
   ] as const) {
-    it(`JoinGroup as "${memberId}" to ${holder}: ${errorCode} (MEM-2, O-3)`, async () => {
+    it(`JoinGroup as "${memberId}" to ${existing}: ${errorCode} (MEM-2, O-3)`, async () => {
       for (const version of [0, 6, 7, 9]) {
-        const answer = await ask(holder, 'JoinGroup', version, { ...classicJoin, memberId });
-        expect(answer).to.deep.equal({
+        const response = await send(existing, 'JoinGroup', version, { ...classicJoin, memberId });
+        expect(response).to.deep.equal({
           throttleTimeMs: 0,
           errorCode,
           generationId: -1,
@@ -81,29 +81,29 @@ describe('groups of other types at a standalone coordinator (topology-and-admin 
           protocolName: version >= 7 ? null : '',
           leader: '',
           skipAssignment: false,
-          memberId: told,
+          memberId: expectedMemberId,
           members: [],
         });
       }
     });
   }
 
-  for (const holder of ['Stable', 'Empty', 'nothing'] as const) {
-    it(`SyncGroup, Heartbeat and LeaveGroup to ${holder}: 25`, async () => {
+  for (const existing of ['Stable', 'Empty', 'nothing'] as const) {
+    it(`SyncGroup, Heartbeat and LeaveGroup to ${existing}: 25`, async () => {
       const member = { groupId: 'g', memberId: 'a' };
       const sync = { ...member, generationId: 2, protocolType: 'consumer', protocolName: 'range' };
-      expect((await ask(holder, 'SyncGroup', 5, sync)).errorCode).to.equal(25);
+      expect((await send(existing, 'SyncGroup', 5, sync)).errorCode).to.equal(25);
       const unnamed = { ...sync, protocolName: null };
-      expect((await ask(holder, 'SyncGroup', 4, unnamed)).errorCode).to.equal(25);
-      expect((await ask(holder, 'SyncGroup', 5, unnamed)).errorCode).to.equal(23);
-      const beat = await ask(holder, 'Heartbeat', 4, { ...member, generationId: 2 });
-      expect(beat.errorCode).to.equal(25);
-      expect((await ask(holder, 'LeaveGroup', 2, member)).errorCode).to.equal(25);
+      expect((await send(existing, 'SyncGroup', 4, unnamed)).errorCode).to.equal(25);
+      expect((await send(existing, 'SyncGroup', 5, unnamed)).errorCode).to.equal(23);
+      const heartbeat = await send(existing, 'Heartbeat', 4, { ...member, generationId: 2 });
+      expect(heartbeat.errorCode).to.equal(25);
+      expect((await send(existing, 'LeaveGroup', 2, member)).errorCode).to.equal(25);
     });
 
-    it(`LeaveGroup of several members to ${holder}: 25 for each`, async () => {
+    it(`LeaveGroup of several members to ${existing}: 25 for each`, async () => {
       const members = [{ memberId: 'a' }, { memberId: '', groupInstanceId: 'i' }];
-      expect(await ask(holder, 'LeaveGroup', 5, { groupId: 'g', members })).to.deep.equal({
+      expect(await send(existing, 'LeaveGroup', 5, { groupId: 'g', members })).to.deep.equal({
         throttleTimeMs: 0,
         errorCode: 0,
         members: [
@@ -115,15 +115,19 @@ describe('groups of other types at a standalone coordinator (topology-and-admin 
   }
 
   for (const name of ['ConsumerGroupHeartbeat', 'ShareGroupHeartbeat'] as const) {
-    for (const [holder, errorCode] of [
+    for (const [existing, errorCode] of [
       ['Stable', 69],
       ['Empty', 69],
       ['nothing', 35],
       ['NOT_COORDINATOR', 16],
     ] as const) {
-      it(`${name} to ${holder}: ${errorCode} (MEM-2)`, async () => {
-        const answer = await ask(holder, name, 1, { groupId: 'g', memberId: 'c', memberEpoch: 0 });
-        expect({ ...answer, errorMessage: answer.errorMessage !== null }).to.deep.equal({
+      it(`${name} to ${existing}: ${errorCode} (MEM-2)`, async () => {
+        const response = await send(existing, name, 1, {
+          groupId: 'g',
+          memberId: 'c',
+          memberEpoch: 0,
+        });
+        expect({ ...response, errorMessage: response.errorMessage !== null }).to.deep.equal({
           throttleTimeMs: 0,
           errorCode,
           errorMessage: errorCode === 69,
@@ -138,7 +142,7 @@ describe('groups of other types at a standalone coordinator (topology-and-admin 
 
   for (const name of ['ConsumerGroupDescribe', 'ShareGroupDescribe'] as const) {
     it(`${name}: 69 for every id, 24 for none`, async () => {
-      const { groups } = await ask('Stable', name, 1, { groupIds: ['g', 'h', ''] });
+      const { groups } = await send('Stable', name, 1, { groupIds: ['g', 'h', ''] });
       expect(groups.map(({ groupId, errorCode }) => [groupId, errorCode])).to.deep.equal([
         ['g', 69],
         ['h', 69],
@@ -149,16 +153,16 @@ describe('groups of other types at a standalone coordinator (topology-and-admin 
 
   it('an empty group id: 24 in the classic protocol, 35 where the protocol is off; no right to read the group: 30', async () => {
     const codes = async (
-      holder: Holder,
+      existing: ExistingGroup,
       groupId: string,
       change: { readonly authorizer?: Authorizer } = {},
     ) => [
-      (await ask(holder, 'JoinGroup', 9, { ...classicJoin, groupId }, change)).errorCode,
-      (await ask(holder, 'SyncGroup', 5, { ...consumers, groupId }, change)).errorCode,
-      (await ask(holder, 'Heartbeat', 4, { groupId }, change)).errorCode,
-      (await ask(holder, 'LeaveGroup', 5, { groupId }, change)).errorCode,
-      (await ask(holder, 'ConsumerGroupHeartbeat', 1, { groupId }, change)).errorCode,
-      (await ask(holder, 'ShareGroupHeartbeat', 1, { groupId }, change)).errorCode,
+      (await send(existing, 'JoinGroup', 9, { ...classicJoin, groupId }, change)).errorCode,
+      (await send(existing, 'SyncGroup', 5, { ...consumers, groupId }, change)).errorCode,
+      (await send(existing, 'Heartbeat', 4, { groupId }, change)).errorCode,
+      (await send(existing, 'LeaveGroup', 5, { groupId }, change)).errorCode,
+      (await send(existing, 'ConsumerGroupHeartbeat', 1, { groupId }, change)).errorCode,
+      (await send(existing, 'ShareGroupHeartbeat', 1, { groupId }, change)).errorCode,
     ];
     expect(await codes('nothing', '')).to.deep.equal([24, 24, 24, 24, 35, 35]);
     const authorizer = DENY_GROUPS;
@@ -167,26 +171,26 @@ describe('groups of other types at a standalone coordinator (topology-and-admin 
 
   it('says so in the log once per client, and not of a streams group that refuses', async () => {
     let state: GroupState | undefined;
-    const parts = await standaloneDependencies({
+    const dependencies = await standaloneDependencies({
       streamsGroup: async () => ({ error: 'NONE', state }),
     });
-    const join = handleJoinGroup(parts);
-    const beat = handleOtherHeartbeat(parts);
+    const join = handleJoinGroup(dependencies);
+    const heartbeat = handleOtherHeartbeat(dependencies);
     const request = { ...classicJoin, sessionTimeoutMs: 1, rebalanceTimeoutMs: 1 };
-    const ask = async () => {
+    const send = async () => {
       const more = { groupInstanceId: null, protocols: [], reason: null };
       await join({ ...request, ...more }, incoming(9));
-      await beat({ ...consumerBeat }, incoming(1));
+      await heartbeat({ ...consumerHeartbeat }, incoming(1));
     };
     state = 'Stable';
-    await ask();
-    expect(parts.log.told).to.deep.equal([]);
+    await send();
+    expect(dependencies.log.told).to.deep.equal([]);
     state = undefined;
-    await ask();
-    await ask();
+    await send();
+    await send();
     const fields = { clientId: 'client-A', groupId: 'g' };
     const text = 'A member of another group type was turned away: such groups need --upstream';
     const line = { level: 'info', fields, text };
-    expect(parts.log.told).to.deep.equal([line, line]);
+    expect(dependencies.log.told).to.deep.equal([line, line]);
   });
 });

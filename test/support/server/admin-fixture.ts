@@ -126,11 +126,11 @@ export function entry(changes: Partial<JournalEntry>): JournalEntry {
   };
 }
 
-type Answer = { readonly status: number; readonly type: string; readonly body: string };
+type RawResponse = { readonly status: number; readonly type: string; readonly body: string };
 
 /** An admin server over what its fields say at the time of a request, and a client of it. */
 export class AdminFixture {
-  shards: readonly ShardStatus[] = Array.from({ length: SHARDS }, (_, at) => shardStatus(at));
+  shards: readonly ShardStatus[] = Array.from({ length: SHARDS }, (_, index) => shardStatus(index));
   upstreamReached = true;
   addresses = [{ host: '127.0.0.1', port: 9_092 }];
   groups: ReadonlyMap<string, GroupView> = new Map([
@@ -154,7 +154,7 @@ export class AdminFixture {
     journal: {
       read: async (groupId, { limit }) => {
         if (this.failure !== undefined) throw this.failure;
-        return this.journal.filter((one) => one.groupId === groupId).slice(-limit);
+        return this.journal.filter((item) => item.groupId === groupId).slice(-limit);
       },
     },
     metrics: { contentType: 'text/plain', text: async () => 'a 1\n' },
@@ -186,13 +186,13 @@ export class AdminFixture {
     return this.server.close();
   }
 
-  ask(path: string, options: { method?: string; body?: string } = {}): Promise<Answer> {
+  ask(path: string, options: { method?: string; body?: string } = {}): Promise<RawResponse> {
     return new Promise((resolve, reject) => {
       const { body, method = 'GET' } = options;
       const headers = body === undefined ? {} : { 'content-length': String(body.length) };
-      const asked = httpRequest({ ...this.server.address, path, method, headers, agent: false });
-      asked.on('error', reject);
-      asked.on('response', (response) => {
+      const request = httpRequest({ ...this.server.address, path, method, headers, agent: false });
+      request.on('error', reject);
+      request.on('response', (response) => {
         let text = '';
         response.setEncoding('utf8');
         response.on('data', (chunk: string) => {
@@ -203,7 +203,7 @@ export class AdminFixture {
           resolve({ status: response.statusCode ?? 0, type, body: text });
         });
       });
-      asked.end(body);
+      request.end(body);
     });
   }
 
@@ -215,7 +215,7 @@ export class AdminFixture {
 }
 
 function problemOfOrders(): GroupProblem {
-  const asked = assignmentProblem({
+  const request = assignmentProblem({
     groupId: 'orders',
     topologyEpoch: 0,
     subtopologies: [{ subtopologyId: '0', taskCount: 3, stateful: true }],
@@ -225,5 +225,5 @@ function problemOfOrders(): GroupProblem {
     ],
   });
   const { group } = orders();
-  return { ...gatherProblem(asked), targets: group.targets, group };
+  return { ...gatherProblem(request), targets: group.targets, group };
 }

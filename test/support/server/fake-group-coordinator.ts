@@ -22,19 +22,19 @@ export const IDLE_RESPONSE: HeartbeatResponse = {
 };
 
 /** A coordinator that answers what it is told to, and keeps what it was asked. What is not told fails. */
-export function fakeGroupCoordinator(answers: Partial<GroupCoordinator>): {
+export function fakeGroupCoordinator(stubs: Partial<GroupCoordinator>): {
   readonly coordinator: GroupCoordinator;
   readonly calls: readonly Call[];
 } {
   const calls: Call[] = [];
-  const coordinator = new Proxy(answers, {
+  const coordinator = new Proxy(stubs, {
     get: (target, method) => {
-      const answer: unknown = Reflect.get(target, method);
+      const stub: unknown = Reflect.get(target, method);
       return (...args: readonly unknown[]) => {
         calls.push({ method: String(method), args });
-        if (typeof answer !== 'function')
+        if (typeof stub !== 'function')
           throw new Error(`Nobody said what ${String(method)} answers`);
-        return answer(...args);
+        return stub(...args);
       };
     },
   });

@@ -18,14 +18,14 @@ const open = new Set<OpenCoordinator>();
 
 /** Closes what a failed test left open. */
 export async function closeCoordinators(): Promise<void> {
-  for (const each of open) await each.close();
+  for (const coordinator of open) await coordinator.close();
 }
 
 /** Opens a coordinator with its store in `folder`, on free ports and quick to hand out tasks; `settings` win over these. */
 export async function openCoordinator(
   folder: string,
   settings: Readonly<Record<string, string>> = {},
-  parts: Omit<Parameters<typeof startCoordinator>[1], 'log'> = {},
+  dependencies: Omit<Parameters<typeof startCoordinator>[1], 'log'> = {},
 ): Promise<OpenCoordinator> {
   const { config } = resolveConfig({
     flags: {
@@ -40,7 +40,7 @@ export async function openCoordinator(
     },
   });
   const log = new RecordingLogger();
-  const running = await startCoordinator(config, { log, ...parts });
+  const running = await startCoordinator(config, { log, ...dependencies });
   const connection = await ClientConnection.open(running.address, { clientId: 'scripted' });
   const { host, port } = running.adminAddress ?? { host: '', port: 0 };
   const opened: OpenCoordinator = {
@@ -71,6 +71,6 @@ export async function createTopics(
     })),
     timeoutMs: 5_000,
   });
-  const refused = topics.filter(({ errorCode }) => errorCode !== 0);
-  if (refused.length > 0) throw new Error(`Cannot create topics: ${JSON.stringify(refused)}`);
+  const failed = topics.filter(({ errorCode }) => errorCode !== 0);
+  if (failed.length > 0) throw new Error(`Cannot create topics: ${JSON.stringify(failed)}`);
 }

@@ -26,7 +26,7 @@ export type TestDependencies = HandlerDependencies & {
  * @param topics partition counts by name.
  */
 export async function standaloneDependencies(
-  answers: Partial<GroupCoordinator> = {},
+  stubs: Partial<GroupCoordinator> = {},
   options: {
     readonly topics?: Readonly<Record<string, number>>;
     readonly settings?: Readonly<Record<string, string>>;
@@ -37,7 +37,12 @@ export async function standaloneDependencies(
     readonly keyValues?: MemoryKeyValues;
   } = {},
 ): Promise<TestDependencies> {
-  const { topics = {}, settings = {}, profile = 'kip', standsForAll = false } = options;
+  const {
+    topics = {},
+    settings = {},
+    profile = 'kip',
+    standsForAll: representsAllBrokers = false,
+  } = options;
   const { keyValues = new MemoryKeyValues() } = options;
   let ids = 0;
   const random = (count: number) => {
@@ -46,8 +51,8 @@ export async function standaloneDependencies(
   };
   const catalogue = await Catalogue.open({ keyValues, random, defaultPartitionCount: 3 });
   for (const [name, partitionCount] of Object.entries(topics)) {
-    const wanted = { name, partitionCount, replicationFactor: 1, configs: new Map() };
-    await catalogue.create(wanted, { validateOnly: false });
+    const topic = { name, partitionCount, replicationFactor: 1, configs: new Map() };
+    await catalogue.create(topic, { validateOnly: false });
   }
   const overrides = await ConfigOverrides.open(keyValues);
   const { config } = resolveConfig({ flags: { 'protocol.profile': profile, ...settings } });
@@ -55,12 +60,12 @@ export async function standaloneDependencies(
     overrides,
     config,
     nodeId: 1,
-    standsForAll,
+    standsForAll: representsAllBrokers,
   });
   const behaviour = resolveBehaviour(profile);
   const log = new RecordingLogger();
-  const inForce = new GroupSettingsInForce({ config, overrides, nodeId: 1, log });
-  const { coordinator, calls } = fakeGroupCoordinator(answers);
+  const groupSettings = new GroupSettingsInForce({ config, overrides, nodeId: 1, log });
+  const { coordinator, calls } = fakeGroupCoordinator(stubs);
   return {
     coordinator,
     calls,
@@ -73,7 +78,7 @@ export async function standaloneDependencies(
       broker,
       group: groupConfigResources({
         overrides,
-        broker: () => inForce.broker(),
+        broker: () => groupSettings.broker(),
         brokerChain: broker.chain,
         behaviour,
       }),

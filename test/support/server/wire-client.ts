@@ -14,21 +14,21 @@ export class WireClient {
   readonly closed: Promise<void>;
   isClosed = false;
   private readonly splitter = new FrameSplitter(2 ** 31 - 1);
-  private wake: (() => void)[] = [];
+  private waiters: (() => void)[] = [];
   private correlationId = 0;
 
   private constructor(socket: Socket) {
     this.socket = socket;
     socket.on('data', (chunk: Buffer) => {
       this.frames.push(...this.splitter.push(chunk));
-      this.tell();
+      this.notify();
     });
     // A reset is what some tests are about.
     socket.on('error', () => {});
     this.closed = new Promise((resolve) => {
       const done = () => {
         this.isClosed = true;
-        this.tell();
+        this.notify();
         resolve();
       };
       socket.once('end', done);
@@ -59,7 +59,7 @@ export class WireClient {
   /** Waits for `count` more frames, or fewer if the connection ends. */
   async take(count: number): Promise<Buffer[]> {
     while (this.frames.length < count && !this.isClosed) {
-      await new Promise<void>((resolve) => this.wake.push(resolve));
+      await new Promise<void>((resolve) => this.waiters.push(resolve));
     }
     return this.frames.splice(0, count);
   }
@@ -84,9 +84,9 @@ export class WireClient {
     this.socket.destroy();
   }
 
-  private tell(): void {
-    const waiting = this.wake;
-    this.wake = [];
+  private notify(): void {
+    const waiting = this.waiters;
+    this.waiters = [];
     for (const resolve of waiting) resolve();
   }
 }
