@@ -18,8 +18,6 @@ export type Run = {
   readonly statefulQuota: Quota;
   readonly activeQuota: Quota;
   readonly totalQuota: Quota;
-  /** How many tasks are in `dense.loose`; Infinity: it does not tell. */
-  loose: number;
   /** How many standbys are not placed yet; counted from where they begin to be. */
   lacking: number;
   /** Whether a process has come back with state on its disk. */
@@ -73,7 +71,6 @@ export function startRun(dense: Dense, { whereHeld = false } = {}): Run {
     statefulQuota: new Quota(statefulCount - keptStateful, freshCount),
     activeQuota: new Quota(toShare, freshCount),
     totalQuota: new Quota(toShare + size.replicas * statefulCount, freshCount),
-    loose: isSomethingHeld ? 0 : Infinity,
     lacking: statefulCount * size.slots,
     returned: { any: false },
   };
@@ -94,11 +91,6 @@ export function placeActive(run: Run, task: number, member: number, kind: TaskKi
   procCount[process] = at(procCount, process) + 1;
   if (kind === 'stateless') procStateless[process] = at(procStateless, process) + 1;
   noteCount(run, has, kind);
-}
-
-/** Notes in `dense.loose` that a task may not be where it was. */
-export function noteLoose(run: Run, task: number): void {
-  run.dense.loose[run.loose++] = task;
 }
 
 /** While counts stay below this, {@link noteCount} has nothing to do for actives of the kind. */

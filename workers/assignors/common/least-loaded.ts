@@ -39,8 +39,6 @@ export class LeastLoaded {
   readonly round: Int32Array;
   roundFrom = 0;
   roundTo = 0;
-  /** So many rounds, this one included, have the same items in the same order as long as nobody is dropped. */
-  rounds = 0;
 
   constructor(items: LeastLoadedItems, scratch: LeastLoadedScratch) {
     const { count, group, groupCount, capacity, tie, order } = items;
@@ -102,7 +100,6 @@ export class LeastLoaded {
     if (best === undefined || !best.nextRound()) return false;
     this.roundFrom = best.head;
     this.roundTo = best.end;
-    this.rounds = bins.length === 1 ? best.rounds : 1;
     const last = at(this.round, this.roundTo - 1);
     for (let i = 0; i < bins.length && bins.length > 1; i++) {
       const other = bins[i] as Bin;
@@ -129,11 +126,6 @@ export class LeastLoaded {
       }
     }
     return best;
-  }
-
-  /** Each item of this round has risen by so many, at most by {@link rounds}, instead of by one. */
-  tookRounds(group: number, taken: number): void {
-    if (taken > 1) this.#binsOf[group]?.[0]?.tookRounds(taken);
   }
 
   /** The least loaded item of the group that does not have the mark, or -1. Marks are set in the scratch. */

@@ -43,7 +43,7 @@ export class Bin {
   readonly #marks: Int32Array;
   readonly #low: Int32Array;
   /** Where the bin begins in the arrays. */
-  readonly from: number;
+  readonly #from: number;
   readonly #to: number;
   /** The low window; before its head everybody has risen. */
   head: number;
@@ -64,7 +64,7 @@ export class Bin {
     this.#dropped = scratch.dropped;
     this.#marks = scratch.marks;
     this.#low = scratch.low;
-    this.from = from;
+    this.#from = from;
     this.#to = to;
     this.head = from;
     this.end = from;
@@ -81,42 +81,6 @@ export class Bin {
     return this.#firstLow(NEVER_A_MARK) !== -1 || this.#rise();
   }
 
-  /**
-   * As {@link nextRound}, for who also asks with marks: a round from its beginning, of which nobody has risen yet and for
-   * which nobody left behind may be wanted instead.
-   *
-   * @returns false when there is none at present.
-   */
-  nextWholeRound(): boolean {
-    if (this.#behindEnd > this.from || !this.nextRound() || this.head > this.from) return false;
-    const low = this.#low;
-    const count = this.#count;
-    const end = this.end;
-    const level = this.#level;
-    for (let i = this.from; i < end; i++) {
-      const item = low[i] as number;
-      if (count[item] !== level || this.#dropped[item] === 1) return false;
-    }
-    return true;
-  }
-
-  /** After rounds that were not told of: nobody in them is below this count any more. */
-  goOn(level: number): void {
-    // Those outside are looked for when it rises.
-    this.#level = Math.min(level, this.#outside - 1);
-    this.head = this.from;
-  }
-
-  /** How many rounds, the last one asked for included, have the same items in the same order if none is dropped. */
-  get rounds(): number {
-    return this.head === this.from ? this.#outside - this.#level : 1;
-  }
-
-  /** Everybody of the round has risen by so many, at most by {@link rounds}. */
-  tookRounds(taken: number): void {
-    this.#level += taken - 1;
-  }
-
   /** The first of the lowest, or -1 when all are dropped. */
   first(): number {
     return this.firstUnmarked(NEVER_A_MARK);
@@ -124,7 +88,7 @@ export class Bin {
 
   /** The first of the lowest that do not have the mark, or -1. */
   firstUnmarked(mark: number): number {
-    if (this.#behindEnd === this.from) {
+    if (this.#behindEnd === this.#from) {
       const found = this.#firstLow(mark);
       if (found !== -1) return found;
     }
@@ -168,7 +132,7 @@ export class Bin {
   #firstBehind(mark: number): number {
     const { behind } = this.#scratch;
     let best = -1;
-    for (let i = this.from; i < this.#behindEnd; i++) {
+    for (let i = this.#from; i < this.#behindEnd; i++) {
       const item = at(behind, i);
       if (at(this.#marks, item) === mark || isSet(this.#dropped, item)) continue;
       if (best === -1 || isBefore(this.#items, item, best)) best = item;
@@ -194,17 +158,17 @@ export class Bin {
 
   /** All in the low window are above the level: goes on to the next one; false if nobody is left but those behind. */
   #rise(): boolean {
-    this.head = this.from;
+    this.head = this.#from;
     this.#level++;
     if (this.#level >= this.#outside) return this.#lookOver();
     if (this.#dropsSeen !== this.#items.drops.count) this.#forgetDropped();
-    if (this.#behindEnd > this.from) this.#joinAgain();
-    return this.end > this.from || this.#lookOver();
+    if (this.#behindEnd > this.#from) this.#joinAgain();
+    return this.end > this.#from || this.#lookOver();
   }
 
   #forgetDropped(): void {
-    let end = this.from;
-    for (let i = this.from; i < this.end; i++) {
+    let end = this.#from;
+    for (let i = this.#from; i < this.end; i++) {
       const item = at(this.#low, i);
       if (!isSet(this.#dropped, item)) this.#low[end++] = item;
     }
@@ -215,8 +179,8 @@ export class Bin {
   /** Those behind who are at the level now get their places in the low window. */
   #joinAgain(): void {
     const { behind, isBehind } = this.#scratch;
-    let staying = this.from;
-    for (let i = this.from; i < this.#behindEnd; i++) {
+    let staying = this.#from;
+    for (let i = this.#from; i < this.#behindEnd; i++) {
       const item = at(behind, i);
       if (at(this.#count, item) !== this.#level) {
         behind[staying++] = item;
@@ -226,7 +190,7 @@ export class Bin {
       // Nobody would ever take it out of the window again.
       if (isSet(this.#dropped, item)) continue;
       let place = this.end++;
-      for (; place > this.from; place--) {
+      for (; place > this.#from; place--) {
         const other = at(this.#low, place - 1);
         if (comesBefore(this.#items, other, item)) break;
         this.#low[place] = other;
@@ -244,8 +208,8 @@ export class Bin {
     const dropped = this.#dropped;
     let level = NOBODY;
     let above = NOBODY;
-    let end = this.from;
-    for (let i = this.from; i < this.#to; i++) {
+    let end = this.#from;
+    for (let i = this.#from; i < this.#to; i++) {
       const item = items[i] as number;
       const its = count[item] as number;
       if (its >= above || dropped[item] === 1 || isBehind[item] === 1) continue;
@@ -256,18 +220,18 @@ export class Bin {
       if (its < level) {
         above = level;
         level = its;
-        end = this.from;
+        end = this.#from;
       }
       low[end++] = item;
     }
-    sortByKey(low, this.from, end, this.#items.order, this.#scratch);
+    sortByKey(low, this.#from, end, this.#items.order, this.#scratch);
     this.#dropsSeen = this.#items.drops.count;
-    this.head = this.from;
+    this.head = this.#from;
     this.end = end;
     this.#outside = above;
-    if (end === this.from) return false;
+    if (end === this.#from) return false;
     this.#level = level;
-    if (this.#behindEnd > this.from) this.#joinAgain();
+    if (this.#behindEnd > this.#from) this.#joinAgain();
     return true;
   }
 }

@@ -1,5 +1,4 @@
 import { at, type Dense, isSet } from '../../buffer/layout.ts';
-import type { Run } from './context.ts';
 
 /**
  * Turns members by task into ascending lists of tasks by member: `activeTask` from `active`. Counting sort.
@@ -75,74 +74,6 @@ function countInto(count: Int32Array, memberOf: Int32Array): void {
     if (member !== -1) count[member] = (count[member] as number) + 1;
   }
 }
-
-/**
- * As {@link listActives}, made of the lists of what was held: who neither lost nor got a task is copied with its neighbours.
- * For a run that tells what may have moved, and where that is little; sorts `loose`.
- */
-export function listMovedActives(run: Run): void {
-  const { dense } = run;
-  const { size, heldStart, heldTask, activeStart, activeTask, loose, planned: first } = dense;
-  first.fill(UNTOUCHED);
-  loose.subarray(0, run.loose).sort();
-  // Backwards, so that what a member got is linked ascending.
-  for (let i = run.loose - 1; i >= 0; i--) linkMoved(dense, loose[i] as number);
-  let end = 0;
-  for (let m = 0; m < size.members; m++) {
-    activeStart[m] = end;
-    const from = heldStart[m] as number;
-    if (first[m] !== UNTOUCHED) {
-      end = mergeActives(dense, m, end);
-      continue;
-    }
-    const moved = end - from;
-    while (m + 1 < size.members && first[m + 1] === UNTOUCHED) {
-      m++;
-      activeStart[m] = (heldStart[m] as number) + moved;
-    }
-    const to = heldStart[m + 1] as number;
-    // A loop: as long as not both ends are at whole words, `set` copies shared memory byte by byte.
-    for (let i = from; i < to; i++) activeTask[end++] = heldTask[i] as number;
-  }
-  activeStart[size.members] = end;
-}
-
-/** Puts a task in front of those that its owner got, if it has moved. */
-function linkMoved({ active, prevActive, planned: first, order: next }: Dense, task: number): void {
-  const owner = active[task] as number;
-  const holder = prevActive[task] as number;
-  if (owner === holder) return;
-  if (holder !== -1 && first[holder] === UNTOUCHED) first[holder] = LOST;
-  if (owner === -1) return;
-  next[task] = first[owner] as number;
-  first[owner] = task;
-}
-
-/** Writes what a member kept and what it got, ascending, from a place on; returns where it ends. */
-function mergeActives(
-  { active, heldStart, heldTask, activeTask, planned: first, order: next }: Dense,
-  member: number,
-  from: number,
-): number {
-  const heldEnd = heldStart[member + 1] as number;
-  let end = from;
-  let got = first[member] as number;
-  for (let i = heldStart[member] as number; i < heldEnd; i++) {
-    const task = heldTask[i] as number;
-    if (active[task] !== member) continue;
-    while (got >= 0 && got < task) {
-      activeTask[end++] = got;
-      got = next[got] as number;
-    }
-    activeTask[end++] = task;
-  }
-  for (; got >= 0; got = next[got] as number) activeTask[end++] = got;
-  return end;
-}
-
-/** In place of the first task that a member got: it has what it had; it has lost some, and got none. */
-const UNTOUCHED = -1;
-const LOST = -2;
 
 function shiftStarts(start: Int32Array): void {
   for (let m = start.length - 1; m > 0; m--) start[m] = start[m - 1] as number;

@@ -2,6 +2,7 @@ import { at, type Dense, isSet } from '../../buffer/layout.ts';
 import { includes } from '../common/includes.ts';
 import { listAll } from '../common/member-lists.ts';
 import { Quota } from '../common/quota.ts';
+import { listHolders } from '../common/replicas.ts';
 import { PriorityHeap } from './java-collections.ts';
 
 /** What the passes of one run share. */
@@ -82,7 +83,7 @@ function placeStandbys(run: KafkaRun, tasks: readonly number[]): void {
   const left: { readonly task: number; readonly replicas: number }[] = [];
   for (const task of tasks) {
     for (let placed = 0; placed < size.replicas; placed++) {
-      const held = holdersOf(dense, task);
+      const held = listHolders(dense, task);
       let member = at(prevActive, task);
       const hasRoom = () => member !== -1 && at(count, member) < totalQuota.limit;
       if (!hasRoom() || includes(holders, held, at(procOf, member))) {
@@ -106,7 +107,7 @@ function placeStandbys(run: KafkaRun, tasks: readonly number[]): void {
 /** On the least loaded process that does not hold the task. Those passed over go back after it, the last one first. */
 function placeOnLeastLoaded(run: KafkaRun, processes: PriorityHeap, task: number): boolean {
   const { dense } = run;
-  const held = holdersOf(dense, task);
+  const held = listHolders(dense, task);
   const passed: number[] = [];
   let process = processes.poll();
   while (process !== undefined && includes(dense.holders, held, process)) {
@@ -130,17 +131,6 @@ function placeStandby({ dense, totalQuota }: KafkaRun, task: number, member: num
   standby[task * size.slots + placed] = member;
   standbyCount[task] = placed + 1;
   totalQuota.reached(countTask(dense, member));
-}
-
-/** Writes the processes that hold a task to `dense.holders`. @returns how many. */
-function holdersOf({ active, standby, standbyCount, procOf, holders, size }: Dense, task: number) {
-  let held = 0;
-  const owner = at(active, task);
-  if (owner !== -1) holders[held++] = at(procOf, owner);
-  for (let i = 0; i < at(standbyCount, task); i++) {
-    holders[held++] = at(procOf, at(standby, task * size.slots + i));
-  }
-  return held;
 }
 
 /**

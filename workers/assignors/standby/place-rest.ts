@@ -1,6 +1,5 @@
 import { at, type Dense, isSet } from '../../buffer/layout.ts';
 import { leastLoadedProcesses, type Run } from '../common/context.ts';
-import { Rounds } from '../common/rounds.ts';
 
 /**
  * Gives tasks the standbys that are missing yet, in descending (subtopology, partition) order, each to the least loaded process
@@ -14,10 +13,7 @@ export function placeRest(run: Run): void {
   const { size, base, active, procOf, standby, standbyCount, marks, count, procCount } = dense;
   const { slots } = size;
   const leastLoaded = leastLoadedProcesses(run, 'stateful');
-  const bin = leastLoaded.onlyBin;
-  const processes = bin ?? leastLoaded;
-  let rounds =
-    slots === 1 && bin !== undefined ? new Rounds(bin, leastLoaded.round, procCount) : undefined;
+  const processes = leastLoaded.onlyBin ?? leastLoaded;
   for (let s = size.subtopologies - 1; s >= 0; s--) {
     if (!isSet(dense.stateful, s)) continue;
     const from = at(base, s);
@@ -26,23 +22,7 @@ export function placeRest(run: Run): void {
       if (placed === slots) continue;
       const first = task * slots;
       const owner = active[task] as number;
-      const ownerProcess = owner === -1 ? -1 : (procOf[owner] as number);
-      if (rounds !== undefined) {
-        const process = rounds.nextBut(ownerProcess);
-        if (process !== -1) {
-          const member = members.least(process);
-          if ((count[member] as number) < run.totalQuota.limit) {
-            standby[first] = member;
-            count[member] = (count[member] as number) + 1;
-            procCount[process] = (procCount[process] as number) + 1;
-            continue;
-          }
-          // From here on it is where copies are that counts.
-          rounds.breakOff();
-          rounds = undefined;
-        }
-      }
-      if (owner !== -1) marks[ownerProcess] = task;
+      if (owner !== -1) marks[procOf[owner] as number] = task;
       for (let i = 0; i < placed; i++) marks[procOf[standby[first + i] as number] as number] = task;
       for (let i = placed; i < slots; i++) {
         const least = processes.firstUnmarked(task);

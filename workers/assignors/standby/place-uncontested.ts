@@ -1,5 +1,4 @@
 import { at, type Dense, isSet } from '../../buffer/layout.ts';
-import { areFewListed } from '../../buffer/task-order.ts';
 import { type CandidateKind, candidateBounds } from '../common/candidates.ts';
 import type { Run } from '../common/context.ts';
 import { sureShare } from '../sticky/keep-actives.ts';
@@ -140,32 +139,12 @@ function markAboveShare({ count, planned }: Dense, sure: number): boolean {
 function takeBackContested(dense: Dense, kind: CandidateKind, length: number): number {
   const { planned, candTask, order } = dense;
   const start = kind === 'copies' ? dense.copyStart : dense.diskStart;
-  let entries = 0;
-  for (let m = 0; m < planned.length; m++) {
-    if ((planned[m] as number) < 0) entries += at(start, m + 1) - at(start, m);
-  }
-  if (!areFewListed(dense, entries)) return takeBackOfMany(dense, length);
   let contested = length;
   for (let m = 0; m < planned.length; m++) {
     if ((planned[m] as number) >= 0) continue;
     const end = start[m + 1] as number;
     for (let i = start[m] as number; i < end; i++) {
       const task = candTask[i] as number;
-      if (!isContested(dense, task)) continue;
-      takeBack(dense, task);
-      order[contested++] = task;
-    }
-  }
-  return contested;
-}
-
-function takeBackOfMany(dense: Dense, length: number): number {
-  const { size, base, stateful, order } = dense;
-  let contested = length;
-  for (let s = 0; s < size.subtopologies; s++) {
-    if (!isSet(stateful, s)) continue;
-    const to = at(base, s + 1);
-    for (let task = at(base, s); task < to; task++) {
       if (!isContested(dense, task)) continue;
       takeBack(dense, task);
       order[contested++] = task;

@@ -1,15 +1,13 @@
-import { at, isSet } from '../../buffer/layout.ts';
-import { hasMoved, isFew, isTaskOfKind, orderTasks, sortFew } from '../../buffer/task-order.ts';
+import { at, type Dense, isSet } from '../../buffer/layout.ts';
+import { hasMoved, orderTasks, sortFew } from '../../buffer/task-order.ts';
 import {
   bestCandidate,
   CANDIDATE_KINDS,
   type CandidateKind,
-  candidateBounds,
   hasCandidates,
-  isLessLoaded,
 } from '../common/candidates.ts';
 import { leastLoadedProcesses, type Run } from '../common/context.ts';
-import { keepStaleStandbys, listHolders, placeStandby } from '../common/replicas.ts';
+import { keepStaleStandbys, listHolders, markHolders, placeStandby } from '../common/replicas.ts';
 import { placeRest } from './place-rest.ts';
 import { planUncontested, settlePlanned, takeBack } from './place-uncontested.ts';
 import { findRackRoom } from './rack-capacity.ts';
@@ -37,7 +35,7 @@ export function placeStandbys(run: Run): void {
     if (kind === 'copies' && (isAny || facts.held > 0)) run.lacking -= placeOfMoved(run);
     if (!isAny) continue;
     open = settlePlanned(run, kind, open);
-    run.lacking -= placeWithState(run, kind, open);
+    run.lacking -= placeContested(run, kind, open);
     if (run.lacking > 0 && kind === 'copies') dense.fixed.set(standbyCount);
   }
   if (run.lacking > 0) placeRest(run);
@@ -61,7 +59,7 @@ function placeForRacks(run: Run): number {
     if (holders === 'only' && dense.facts.held + size.candidates === 0) continue;
     for (let i = run.statefulCount - 1; i >= 0; i--) {
       const task = at(order, i);
-      startTask(run, task);
+      markHolders(dense, task);
       const before = at(standbyCount, task);
       for (let key = 0; key < size.tagKeys; ) {
         if (at(standbyCount, task) === size.slots) break;
@@ -89,7 +87,7 @@ function placeForRacks(run: Run): number {
 function placeOfMoved(run: Run): number {
   const { dense, totalQuota } = run;
   const { size, few, standbyCount, prevActive, count, procOf, marks } = dense;
-  const movedCount = gatherMoved(run);
+  const movedCount = gatherMoved(dense);
   for (let i = 0; i < movedCount; i++) takeBack(dense, at(few, i));
   const helpsReturned = dense.facts.copies > 0 && run.returned.any;
   let placed = helpsReturned ? handOverCopies(run, movedCount) : 0;
@@ -102,7 +100,7 @@ function placeOfMoved(run: Run): number {
   for (let i = taskCount - 1; i >= 0; i--) {
     const task = at(tasks, i);
     const before = at(standbyCount, task);
-    startTask(run, task);
+    markHolders(dense, task);
     const previous = at(prevActive, task);
     if (at(count, previous) < totalQuota.limit && at(marks, at(procOf, previous)) !== task) {
       placeStandby(run, task, previous);
@@ -114,17 +112,10 @@ function placeOfMoved(run: Run): number {
 }
 
 /** Gathers in `few`, ascending, the tasks whose active has moved and that may yet get standbys; returns how many. */
-function gatherMoved({ dense, loose: looseCount }: Run): number {
-  const { size, base, stateful, fixed, loose, few } = dense;
+function gatherMoved(dense: Dense): number {
+  const { size, base, stateful, fixed, few } = dense;
   const { slots } = size;
   let filled = 0;
-  // They are ascending since actives were listed.
-  for (let i = 0; isFew(dense, looseCount) && i < looseCount; i++) {
-    const task = loose[i] as number;
-    if (!hasMoved(dense, task) || !isTaskOfKind(dense, task, 'stateful')) continue;
-    if ((fixed[task] as number) < slots) few[filled++] = task;
-  }
-  if (isFew(dense, looseCount)) return filled;
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isSet(stateful, s)) continue;
     const to = at(base, s + 1);
@@ -150,69 +141,18 @@ function placeOnCandidates(run: Run, task: number, kind: CandidateKind): void {
  * @param taskCount how many tasks of `order` are meant.
  * @returns how many standbys were placed.
  */
-function placeWithState(run: Run, kind: CandidateKind, taskCount: number): number {
-  const { dense, members, totalQuota } = run;
-  const { size, active, procOf, procCount, count, marks, standby, standbyCount } = dense;
-  const { candMember, candCaughtUp } = dense;
-  const { start, stop } = candidateBounds(dense, kind);
-  const { slots } = size;
-  dense.few.set(dense.order.subarray(0, taskCount));
+function placeContested(run: Run, kind: CandidateKind, taskCount: number): number {
+  const { dense } = run;
+  const { few, order, standbyCount } = dense;
+  few.set(order.subarray(0, taskCount));
   const tasks = sortFew(dense, taskCount, 'stateful');
   let placed = 0;
   for (let i = taskCount - 1; i >= 0; i--) {
-    const task = tasks[i] as number;
-    const first = task * slots;
-    const from = start[task] as number;
-    const end = stop[task] as number;
-    let copies = standbyCount[task] as number;
-    const owner = active[task] as number;
-    if (owner !== -1) marks[procOf[owner] as number] = task;
-    for (let j = 0; j < copies; j++) marks[procOf[standby[first + j] as number] as number] = task;
-    while (copies < slots) {
-      const limit = totalQuota.limit;
-      let best = -1;
-      let bestMember = -1;
-      let bestHas = 0;
-      for (let c = from; c < end; c++) {
-        let member = candMember[c] as number;
-        const process = procOf[member] as number;
-        if (marks[process] === task) continue;
-        let has = count[member] as number;
-        if (has >= limit) {
-          member = members.least(process);
-          has = count[member] as number;
-          if (has >= limit) continue;
-        }
-        if (best !== -1) {
-          if (has >= bestHas) continue;
-          if ((candCaughtUp[c] as number) < (candCaughtUp[best] as number)) continue;
-          if (!isLessLoaded(dense, process, procOf[bestMember] as number)) continue;
-        }
-        best = c;
-        bestMember = member;
-        bestHas = has;
-      }
-      if (best === -1) break;
-      const process = procOf[bestMember] as number;
-      standby[first + copies++] = bestMember;
-      marks[process] = task;
-      procCount[process] = (procCount[process] as number) + 1;
-      bestHas += 1;
-      count[bestMember] = bestHas;
-      if (bestHas === limit) totalQuota.reached(bestHas);
-      placed++;
-    }
-    standbyCount[task] = copies;
+    const task = at(tasks, i);
+    const before = at(standbyCount, task);
+    markHolders(dense, task);
+    placeOnCandidates(run, task, kind);
+    placed += at(standbyCount, task) - before;
   }
   return placed;
-}
-
-/** Marks the processes that hold the task so far. */
-function startTask({ dense }: Run, task: number): void {
-  const { active, procOf, marks, standby, standbyCount, size } = dense;
-  const owner = at(active, task);
-  if (owner !== -1) marks[at(procOf, owner)] = task;
-  const from = task * size.slots;
-  const to = from + at(standbyCount, task);
-  for (let i = from; i < to; i++) marks[at(procOf, at(standby, i))] = task;
 }

@@ -1,13 +1,5 @@
 import { type Dense, isSet } from '../../buffer/layout.ts';
-import {
-  areFewListed,
-  isFew,
-  isTaskOfKind,
-  listUnplaced,
-  orderTasks,
-  sortFew,
-  type TaskKind,
-} from '../../buffer/task-order.ts';
+import { isTaskOfKind, listUnplaced, sortFew, type TaskKind } from '../../buffer/task-order.ts';
 import { noteCount, quotaFor, type Run, watchedCount } from '../common/context.ts';
 import type { Quota } from '../common/quota.ts';
 import { handOver } from './shed-actives.ts';
@@ -23,19 +15,12 @@ import { handOver } from './shed-actives.ts';
  */
 export function keepActives(run: Run, kind: TaskKind): number {
   const { dense } = run;
-  const { size, facts, rest, loose } = dense;
+  const { facts } = dense;
   planHeld(dense, kind);
   let isAnyAbove = facts.held > 0 && keepSure(run, kind);
   if (kind === 'stateful' && handOver(run)) isAnyAbove = keepSure(run, kind);
-  let restLength = isAnyAbove ? keepWithinQuota(run, kind) : 0;
-  const wereAllHeld = facts.held === size.tasks && facts.stale === 0;
-  if (wereAllHeld && isFew(dense, restLength)) rest.subarray(0, restLength).sort();
-  else restLength = listUnplaced(dense, kind);
-  if (facts.held > 0) {
-    loose.set(rest.subarray(0, restLength), run.loose);
-    run.loose += restLength;
-  }
-  return restLength;
+  if (isAnyAbove) keepWithinQuota(run, kind);
+  return listUnplaced(dense, kind);
 }
 
 /** Plans that members keep what they have; stale ones have kept what they may. */
@@ -101,21 +86,19 @@ export function sureShare({ count, planned }: Dense, { floor, overFloor }: Quota
  *
  * @returns how many tasks that is; `rest` lists them, in no order.
  */
-function keepWithinQuota(run: Run, kind: TaskKind): number {
+function keepWithinQuota(run: Run, kind: TaskKind): void {
   const { dense } = run;
-  const { planned, prevActive, active, count, procOf, procCount, procStateless, rest } = dense;
+  const { prevActive, active, count, procOf, procCount, procStateless } = dense;
   const { tasks, taskCount } = orderHeldAbove(dense, kind);
   const quota = quotaFor(run, kind);
   let watched = watchedCount(run, kind);
-  let length = 0;
   for (let i = 0; i < taskCount; i++) {
     const task = tasks[i] as number;
     const member = prevActive[task] as number;
-    if (member === -1 || (planned[member] as number) >= 0 || active[task] !== member) continue;
+    if (active[task] !== member) continue;
     const has = (count[member] as number) + 1;
     if (has > quota.limit) {
       active[task] = -1;
-      rest[length++] = task;
       continue;
     }
     count[member] = has;
@@ -126,7 +109,6 @@ function keepWithinQuota(run: Run, kind: TaskKind): number {
     noteCount(run, has, kind);
     watched = watchedCount(run, kind);
   }
-  return length;
 }
 
 /** The tasks that members with too many hold, in (partition, subtopology) order, and with them others where they are many. */
@@ -134,12 +116,7 @@ function orderHeldAbove(
   dense: Dense,
   kind: TaskKind,
 ): { readonly tasks: Int32Array; readonly taskCount: number } {
-  const { planned, heldStart, heldTask, few, fewSorted } = dense;
-  let entries = 0;
-  for (let m = 0; m < planned.length; m++) entries -= Math.min(0, planned[m] as number);
-  if (!areFewListed(dense, entries)) {
-    return { tasks: fewSorted, taskCount: orderTasks(dense, kind, fewSorted) };
-  }
+  const { planned, heldStart, heldTask, few } = dense;
   let length = 0;
   for (let m = 0; m < planned.length; m++) {
     if ((planned[m] as number) >= 0) continue;

@@ -1,5 +1,5 @@
 import { at, type Dense, isSet } from '../../buffer/layout.ts';
-import { addToFew, areFewListed, isTaskOfKind, sortFew } from '../../buffer/task-order.ts';
+import { addToFew, isTaskOfKind, sortFew } from '../../buffer/task-order.ts';
 import {
   CANDIDATE_KINDS,
   type CandidateKind,
@@ -7,7 +7,7 @@ import {
   candidatesTo,
   hasCandidates,
 } from '../common/candidates.ts';
-import { noteLoose, placeActive, type Run, STALE } from '../common/context.ts';
+import { placeActive, type Run, STALE } from '../common/context.ts';
 import { listByProcess } from '../common/fan-out.ts';
 import { findReturnedProcesses, gatherOnDiskOfReturned } from '../common/restarted-processes.ts';
 
@@ -102,7 +102,6 @@ function giveAway(giving: Giving, kind: CandidateKind): void {
     if (receiver === -1) continue;
     hasGiven(giving, holder);
     placeActive(run, task, receiver, 'stateful');
-    noteLoose(run, task);
   }
 }
 
@@ -143,8 +142,6 @@ function giveAwayOfSiblings(giving: Giving): void {
     }
     hasGiven(giving, holder);
     placeActive(run, given, receiver, 'stateful');
-    noteLoose(run, task);
-    noteLoose(run, given);
   }
 }
 
@@ -209,12 +206,6 @@ function gatherOfGivers(dense: Dense, floor: number): number {
 function gatherOfLacking(dense: Dense, floor: number, kind: CandidateKind): number {
   const { procOf, procLacks, candTask } = dense;
   const start = kind === 'copies' ? dense.copyStart : dense.diskStart;
-  let entries = 0;
-  for (let m = 0; m < procOf.length; m++) {
-    if (procLacks[procOf[m] as number] === 1) entries += at(start, m + 1) - at(start, m);
-  }
-  if (entries === 0) return 0;
-  if (!areFewListed(dense, entries)) return gatherOfMany(dense, floor, kind);
   let length = 0;
   for (let m = 0; m < procOf.length; m++) {
     if (procLacks[procOf[m] as number] === 0) continue;
@@ -228,33 +219,11 @@ function gatherOfLacking(dense: Dense, floor: number, kind: CandidateKind): numb
   return length;
 }
 
-function gatherOfMany(dense: Dense, floor: number, kind: CandidateKind): number {
-  const { size, base, stateful, few } = dense;
-  let length = 0;
-  for (let s = 0; s < size.subtopologies; s++) {
-    if (!isSet(stateful, s)) continue;
-    const to = at(base, s + 1);
-    for (let task = at(base, s); task < to; task++) {
-      if (isOfGiver(dense, task, floor) && isWithLacking(dense, task, kind)) few[length++] = task;
-    }
-  }
-  return length;
-}
-
 /** Whether a task is still with somebody who has more than the floor. */
 function isOfGiver(dense: Dense, task: number, floor: number): boolean {
   const holder = dense.prevActive[task] as number;
   if (holder === -1 || dense.active[task] !== holder) return false;
   return (dense.planned[holder] as number) < 0 && hasNow(dense, holder) > floor;
-}
-
-function isWithLacking(dense: Dense, task: number, kind: CandidateKind): boolean {
-  const { candMember, procOf, procLacks } = dense;
-  const end = candidatesTo(dense, task, kind);
-  for (let c = candidatesFrom(dense, task, kind); c < end; c++) {
-    if (procLacks[procOf[candMember[c] as number] as number] === 1) return true;
-  }
-  return false;
 }
 
 /** The first candidate that is below the floor, or whose process has a member that is. */

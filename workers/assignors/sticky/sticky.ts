@@ -1,5 +1,5 @@
-import { at, type Dense } from '../../buffer/layout.ts';
-import { dropPlaced, isFew, type TaskKind } from '../../buffer/task-order.ts';
+import type { Dense } from '../../buffer/layout.ts';
+import { dropPlaced, type TaskKind } from '../../buffer/task-order.ts';
 import { CANDIDATE_KINDS, hasCandidates, placeActivesOnCandidates } from '../common/candidates.ts';
 import {
   COUNT_MASK,
@@ -11,7 +11,7 @@ import {
   watchedCount,
 } from '../common/context.ts';
 import type { LeastLoaded } from '../common/least-loaded.ts';
-import { listActives, listMovedActives, listStandbys } from '../common/member-lists.ts';
+import { listActives, listStandbys } from '../common/member-lists.ts';
 import { placeStandbys } from '../standby/standbys.ts';
 import { keepActives } from './keep-actives.ts';
 
@@ -32,8 +32,7 @@ export function assignSticky(dense: Dense): void {
     restLength = placeWhereStateIs(run, kind, restLength);
     dealActives(run, kind, restLength);
   }
-  if (isFew(dense, run.loose)) listMovedActives(run);
-  else listActives(dense, dense.count, COUNT_MASK);
+  listActives(dense, dense.count, COUNT_MASK);
   if (dense.size.slots > 0) placeStandbys(run);
   listStandbys(dense, dense.count, COUNT_MASK);
 }
@@ -58,54 +57,8 @@ function dealActives(run: Run, kind: TaskKind, restLength: number): void {
   const processes = leastLoadedProcesses(run, kind);
   // Without a round nobody is fresh.
   for (let next = 0; next < restLength && processes.nextRound(0); ) {
-    const rounds = countFreeRounds(run, kind, processes, restLength - next);
-    next =
-      rounds > 1
-        ? dealRounds(run, kind, processes, { next, rounds })
-        : dealRound(run, kind, processes, { next, restLength });
+    next = dealRound(run, kind, processes, { next, restLength });
   }
-}
-
-/** How many rounds can be dealt before a member comes to a limit, or the tasks end. */
-function countFreeRounds(
-  run: Run,
-  kind: TaskKind,
-  { round, roundFrom, roundTo, rounds }: LeastLoaded,
-  taskCount: number,
-): number {
-  const watched = watchedCount(run, kind);
-  let free = Math.min(rounds, Math.floor(taskCount / (roundTo - roundFrom)));
-  for (let i = roundFrom; i < roundTo && free > 1; i++) {
-    free = Math.min(free, run.members.roomBelow(at(round, i), watched));
-  }
-  return free;
-}
-
-/** Deals whole rounds, to one process after the other. Returns which task of `rest` is next. */
-function dealRounds(
-  { dense, members }: Run,
-  kind: TaskKind,
-  processes: LeastLoaded,
-  { next, rounds }: { readonly next: number; readonly rounds: number },
-): number {
-  const { rest, active, count, procCount, procStateless } = dense;
-  const { round, roundFrom, roundTo } = processes;
-  const width = roundTo - roundFrom;
-  const end = next + rounds * width;
-  for (let i = 0; i < width; i++) {
-    const process = at(round, roundFrom + i);
-    if (members.areLone) {
-      const member = members.least(process);
-      for (let r = next + i; r < end; r += width) active[rest[r] as number] = member;
-      count[member] = at(count, member) + rounds;
-    } else {
-      members.deal(process, { list: rest, from: next + i, step: width, to: end }, active);
-    }
-    procCount[process] = at(procCount, process) + rounds;
-    if (kind === 'stateless') procStateless[process] = at(procStateless, process) + rounds;
-  }
-  processes.tookRounds(0, rounds);
-  return end;
 }
 
 /** Deals one round, with an eye on the quotas. Returns which task of `rest` is next. */
