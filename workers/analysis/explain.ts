@@ -1,4 +1,10 @@
-import { at, CANDIDATE, type Dense, isSet } from '../buffer/layout.ts';
+import {
+  at,
+  CANDIDATE,
+  type InputAndResult,
+  isSet,
+  type WorkspaceInput,
+} from '../buffer/layout.ts';
 import { LAND, LEAVE } from './reason-codes.ts';
 import { CopyTags } from './replica-tags.ts';
 import { isAbove, type Standing, standingOf } from './standing.ts';
@@ -11,13 +17,13 @@ import type { Tally } from './tally.ts';
  *
  * See `DEPARTURE_REASONS` and `PLACEMENT_REASONS` for what each reason promises.
  */
-export function explainMoves(dense: Dense, tally: Tally): void {
+export function explainMoves(dense: InputAndResult, tally: Tally): void {
   const standing = standingOf(dense, tally);
   explainActives(dense, tally, standing);
   explainStandbys(dense, standing);
 }
 
-function explainActives(dense: Dense, tally: Tally, standing: Standing): void {
+function explainActives(dense: InputAndResult, tally: Tally, standing: Standing): void {
   const { size, base, active, prevActive, candStart, activeReason } = dense;
   activeReason.fill(0);
   const held = new HeldOfSubtopology(dense, tally);
@@ -44,7 +50,7 @@ function explainActives(dense: Dense, tally: Tally, standing: Standing): void {
   }
 }
 
-function explainStandbys(dense: Dense, standing: Standing): void {
+function explainStandbys(dense: InputAndResult, standing: Standing): void {
   const { size, standbyStart, standbyTask, standbyReason } = dense;
   const { candStart, candDisk, candMember, candRole } = dense;
   standbyReason.fill(0);
@@ -69,7 +75,7 @@ function explainStandbys(dense: Dense, standing: Standing): void {
 }
 
 /** What the member or its process had of the task, as half of a code; 0: nothing. */
-function stateAt(dense: Dense, task: number, member: number, isStateful: boolean): number {
+function stateAt(dense: WorkspaceInput, task: number, member: number, isStateful: boolean): number {
   const { prevActive, procOf, candStart, candDisk, candMember, candRole } = dense;
   const holder = at(prevActive, task);
   if (holder === member) return LAND.wasActive;
@@ -97,7 +103,7 @@ const COPY: Readonly<Record<number, number>> = {
 
 /** Why the task has a standby that it had not. */
 function whyNeeded(
-  dense: Dense,
+  dense: InputAndResult,
   task: number,
   member: number,
   { standing, tags }: { readonly standing: Standing; readonly tags: CopyTags },
@@ -120,14 +126,14 @@ function whyNeeded(
   return before < countStandbys(dense, task) ? LEAVE.tooFewCopies : why;
 }
 
-function isStandby({ size, standby }: Dense, task: number, member: number): boolean {
+function isStandby({ size, standby }: InputAndResult, task: number, member: number): boolean {
   for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
     if (at(standby, slot) === member) return true;
   }
   return false;
 }
 
-function countStandbys({ size, standby }: Dense, task: number): number {
+function countStandbys({ size, standby }: InputAndResult, task: number): number {
   let count = 0;
   for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
     if (at(standby, slot) !== -1) count++;
@@ -137,13 +143,13 @@ function countStandbys({ size, standby }: Dense, task: number): number {
 
 /** How many actives of a subtopology members and processes had; counted when it is asked for. */
 class HeldOfSubtopology {
-  readonly #dense: Dense;
+  readonly #dense: InputAndResult;
   readonly #tally: Tally;
   readonly #byMember: Int32Array;
   readonly #byProcess: Int32Array;
   #counted = -1;
 
-  constructor(dense: Dense, tally: Tally) {
+  constructor(dense: InputAndResult, tally: Tally) {
     this.#dense = dense;
     this.#tally = tally;
     this.#byMember = new Int32Array(dense.size.members);
@@ -180,11 +186,11 @@ class HeldOfSubtopology {
 
 /** Says whether every process with a fresh member has a copy of a task. */
 class Everywhere {
-  readonly #dense: Dense;
+  readonly #dense: InputAndResult;
   readonly #isFresh: Uint8Array;
   readonly #freshCount: number;
 
-  constructor(dense: Dense) {
+  constructor(dense: InputAndResult) {
     const { size, frozen, procOf } = dense;
     this.#dense = dense;
     this.#isFresh = new Uint8Array(size.processes);

@@ -1,5 +1,5 @@
 import { QUALITY_METRICS, type QualityMetrics } from '../../machines/model/assignment-analysis.ts';
-import { at, type Dense, isSet } from '../buffer/layout.ts';
+import { at, type InputAndResult, isSet, type WorkspaceInput } from '../buffer/layout.ts';
 import type { Tally } from './tally.ts';
 
 type FigureName = (typeof QUALITY_METRICS)[number];
@@ -14,7 +14,7 @@ const PLACE = Object.fromEntries(QUALITY_METRICS.map((name, place) => [name, pla
  *
  * Source: assignors 3.
  */
-export function takeFigures(dense: Dense, tally: Tally): void {
+export function takeFigures(dense: InputAndResult, tally: Tally): void {
   const { figures, size, activeStart } = dense;
   figures.fill(0);
   figures[PLACE.tasks] = size.tasks;
@@ -35,7 +35,10 @@ export function takeFigures(dense: Dense, tally: Tally): void {
 }
 
 /** @param tags the names of the problem's tag keys, in their order. */
-export function readQualityMetrics({ figures }: Dense, tags: readonly string[]): QualityMetrics {
+export function readQualityMetrics(
+  { figures }: InputAndResult,
+  tags: readonly string[],
+): QualityMetrics {
   const numbers = QUALITY_METRICS.map((name, place) => [name, figures[place]] as const);
   return {
     ...(Object.fromEntries(numbers) as Record<FigureName, number>),
@@ -57,7 +60,13 @@ function spreadOf(counts: ArrayLike<number>): number {
   return counts.length === 0 ? 0 : most - least;
 }
 
-function loadSpread({ size, procStart, procMember, activeStart, standbyStart }: Dense): number {
+function loadSpread({
+  size,
+  procStart,
+  procMember,
+  activeStart,
+  standbyStart,
+}: InputAndResult): number {
   const loads = new Float64Array(size.processes);
   for (let p = 0; p < size.processes; p++) {
     let tasks = 0;
@@ -87,7 +96,7 @@ function leastMoves(held: Int32Array, taskCount: number): number {
 }
 
 /** Copies built, held and kept, and states found on disk. Processes are marked with the task at hand. */
-function countCopies(dense: Dense): void {
+function countCopies(dense: InputAndResult): void {
   const { figures, size, base, stateful, active, standby, procOf, prevActive } = dense;
   const { candStart, candDisk, candMember } = dense;
   const held = new Int32Array(size.processes).fill(-1);
@@ -154,7 +163,7 @@ function countCopies(dense: Dense): void {
 }
 
 /** Q10 of every tag; NaN where it has no meaning. */
-function takeDiversity(dense: Dense, statefulTasks: number): void {
+function takeDiversity(dense: InputAndResult, statefulTasks: number): void {
   const { figures, size, base, stateful } = dense;
   for (let k = 0; k < size.tagKeys; k++) {
     const valueCount = countValues(dense, k);
@@ -178,7 +187,7 @@ function takeDiversity(dense: Dense, statefulTasks: number): void {
   }
 }
 
-function countValues({ size, tagValue }: Dense, k: number): number {
+function countValues({ size, tagValue }: WorkspaceInput, k: number): number {
   let highest = -1;
   for (let p = 0; p < size.processes; p++) {
     highest = Math.max(highest, at(tagValue, p * size.tagKeys + k));
@@ -188,7 +197,7 @@ function countValues({ size, tagValue }: Dense, k: number): number {
 
 /** Returns 1 when the member's process brings a value that the task had not yet, else 0. */
 function noteValue(
-  { size, procOf, tagValue }: Dense,
+  { size, procOf, tagValue }: WorkspaceInput,
   k: number,
   member: number,
   task: number,

@@ -1,10 +1,10 @@
-import { at, type Dense } from '../buffer/layout.ts';
+import { at, type InputAndResult } from '../buffer/layout.ts';
 
 /** Answers how different the tags of a task's copies are. */
 export class CopyTags {
-  readonly #dense: Dense;
+  readonly #dense: InputAndResult;
 
-  constructor(dense: Dense) {
+  constructor(dense: InputAndResult) {
     this.#dense = dense;
   }
 

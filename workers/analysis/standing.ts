@@ -1,4 +1,4 @@
-import { at, type Dense, isSet } from '../buffer/layout.ts';
+import { at, type InputAndResult, isSet } from '../buffer/layout.ts';
 import { LAND, LEAVE } from './reason-codes.ts';
 import type { Tally } from './tally.ts';
 
@@ -17,7 +17,7 @@ export type Standing = {
   readonly hasRoomForStandby: Uint8Array;
 };
 
-export function standingOf(dense: Dense, tally: Tally): Standing {
+export function standingOf(dense: InputAndResult, tally: Tally): Standing {
   const { size, frozen, procOf, activeStart, standbyStart } = dense;
   const { heldActive, heldStateful, hasActive, hasStateful, statefulTasks, procSharers } = tally;
   const flags = (): Uint8Array => new Uint8Array(size.members);

@@ -1,4 +1,4 @@
-import { at, type Dense, isSet } from '../buffer/layout.ts';
+import { at, type InputAndResult, isSet } from '../buffer/layout.ts';
 
 /** Who had how much before a run, and who has how much after it. */
 export type Tally = {
@@ -21,7 +21,7 @@ export type Tally = {
 };
 
 /** Counts what the passes that look back on a run compare. */
-export function tallyRun(dense: Dense): Tally {
+export function tallyRun(dense: InputAndResult): Tally {
   const { size, base, active, prevActive, frozen, procOf } = dense;
   const heldActive = new Int32Array(size.members);
   const heldStateful = new Int32Array(size.members);

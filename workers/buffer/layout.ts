@@ -35,24 +35,182 @@ export type DenseFacts = {
 /** Why a member is a candidate for a task. */
 export const CANDIDATE = { standby: 0, warmup: 1, disk: 2, secondActive: 3 } as const;
 
+/** The encoded assignment problem. Only the encoder writes to it. */
+export type WorkspaceInput = {
+  readonly size: DenseSizes;
+  readonly facts: DenseFacts;
+
+  /** The first task of each subtopology, followed by the number of tasks. */
+  readonly base: Int32Array;
+  /** Per subtopology: 1 if it has a changelog topic. */
+  readonly stateful: Uint8Array;
+  /** Per task: its subtopology. */
+  readonly subtopologyOf: Int32Array;
+
+  /** Per member: 1 if its topology is stale, so that it may keep tasks but receives no new ones. */
+  readonly frozen: Uint8Array;
+  /** Per member: its process. */
+  readonly procOf: Int32Array;
+  /** Per member: its index among the members of its process. */
+  readonly placeInProcess: Int32Array;
+  /** The members of each process (CSR with `procMember`). */
+  readonly procStart: Int32Array;
+  readonly procMember: Int32Array;
+  /** Per process: its number of members. The load of a process is tasks divided by capacity. */
+  readonly procCapacity: Int32Array;
+  /** At `process * tagKeys + key`: the index of the tag value, or -1 if the tag is missing. */
+  readonly tagValue: Int32Array;
+  /** Per process: its tag group. Processes with identical tags form one group. */
+  readonly tagGroup: Int32Array;
+
+  /** Per task: the member that currently runs it, or -1. */
+  readonly prevActive: Int32Array;
+  /** The current active tasks of each member, ascending (CSR with `heldTask`). */
+  readonly heldStart: Int32Array;
+  readonly heldTask: Int32Array;
+  /** Per member: how many of its current active tasks are stateful. */
+  readonly heldStateful: Int32Array;
+
+  /** The candidates of each task, best first (CSR with `candMember`). */
+  readonly candStart: Int32Array;
+  readonly candMember: Int32Array;
+  /** Per task: the index in `candMember` where replica candidates end and disk candidates begin. */
+  readonly candDisk: Int32Array;
+  /** Per candidate: a {@link CANDIDATE} value. */
+  readonly candRole: Uint8Array;
+  /** Per candidate: 1 if its lag is within `acceptable.recovery.lag`. */
+  readonly candCaughtUp: Uint8Array;
+  /** The tasks of which each member holds a replica, ascending (CSR with `candTask`). */
+  readonly copyStart: Int32Array;
+  /** The tasks that each member has only on disk, ascending (CSR with the rest of `candTask`). */
+  readonly diskStart: Int32Array;
+  readonly candTask: Int32Array;
+};
+
+/** The assignment, and the reasons and quality metrics that the analysis adds afterwards. */
+export type WorkspaceResult = {
+  /** Per task: the member that is assigned the active task, or -1. */
+  readonly active: Int32Array;
+  /** Per task: `standbysPerTask` consecutive slots, each holding a member or -1. */
+  readonly standby: Int32Array;
+  /** The active tasks of each member, ascending (CSR with `activeTask`). */
+  readonly activeStart: Int32Array;
+  readonly activeTask: Int32Array;
+  /** The standby tasks of each member, ascending (CSR with `standbyTask`). */
+  readonly standbyStart: Int32Array;
+  readonly standbyTask: Int32Array;
+  /** Per task: the reason code for the move of its active task, or 0 if it did not move. */
+  readonly activeReason: Uint8Array;
+  /** The reason code for each entry of `standbyTask`. */
+  readonly standbyReason: Uint8Array;
+  /** The values of `QUALITY_METRICS`, followed by the diversity of each tag key. */
+  readonly figures: Float64Array;
+};
+
+/** Working memory. It is not cleared between runs, so a pass must initialize what it reads. */
+export type WorkspaceScratch = {
+  /** Per member: its tasks in both roles, excluding tentative ones. See also `STALE_OFFSET`. */
+  readonly count: Int32Array;
+  /** Per process: its tasks in both roles, excluding tentative ones. */
+  readonly procCount: Int32Array;
+  /** Per process: its active tasks. */
+  readonly procActive: Int32Array;
+  /** Per process: its stateless tasks. */
+  readonly procStateless: Int32Array;
+  /** Per member: current active tasks that it keeps only if the quota allows. */
+  readonly tentativeActives: Int32Array;
+  /** Per member: slots of `standby` that it keeps only if the quota allows. */
+  readonly tentativeStandbys: Int32Array;
+  /** Per member: 1 if its tentative standbys may not all fit the quota. */
+  readonly isOverQuota: Uint8Array;
+  /** Per task: the number of filled slots in `standby`. */
+  readonly standbyCount: Int32Array;
+  /** Per task: how many of the filled slots are final. The tentative slots follow them. */
+  readonly fixed: Int32Array;
+  /** Per task: the process chosen to run it, before a member is chosen; otherwise -1. */
+  readonly taskProc: Int32Array;
+
+  /** The tasks that a pass has yet to visit. */
+  readonly order: Int32Array;
+  /** The tasks without an owner, ascending. `selectTask` reuses the array as its sparse index. */
+  readonly rest: Int32Array;
+  /** A subset of the tasks: the input of `sortSelected`. */
+  readonly few: Int32Array;
+  /** The output of `sortSelected`. */
+  readonly fewSorted: Int32Array;
+  /** Tasks or standby slots, grouped by process (CSR with `entry`). */
+  readonly entryStart: Int32Array;
+  readonly entry: Int32Array;
+  /** The processes that are already assigned the task being placed. */
+  readonly holders: Int32Array;
+  /** Per process: a search for a task skips the processes marked with that task's number. */
+  readonly marks: Int32Array;
+  /** The buckets of a counting sort. */
+  readonly buckets: Int32Array;
+
+  /** Per process: the stateful active tasks that it currently runs. */
+  readonly procHeld: Int32Array;
+  /** Per process: 1 if it is treated as restarted. See `findRestartedProcesses`. */
+  readonly procReturned: Uint8Array;
+  /** Per process: 1 if one of its members is below the quota floor. */
+  readonly procLacks: Uint8Array;
+  /** Per process: its tasks minus its share. A negative value is a deficit. */
+  readonly procOver: Int32Array;
+  /** Per process: how many moved tasks it could keep as standbys. */
+  readonly procPull: Int32Array;
+  /** Per process: where in `procMember` the search for a member below the floor resumes. */
+  readonly procFirst: Int32Array;
+  /** Per process: the next index to read in `entry`. */
+  readonly procCursor: Int32Array;
+  /** Per tag group: its least loaded process, or -1 if the group has been ruled out. */
+  readonly groupBest: Int32Array;
+  /** Per tag group: the task limit per member that rack awareness requires. */
+  readonly groupRoom: Int32Array;
+
+  // Storage for `ProcessMembers`.
+  readonly procWindow: Int32Array;
+  readonly procNext: Int32Array;
+  readonly procEnd: Int32Array;
+  readonly procLevel: Int32Array;
+  readonly procOutside: Int32Array;
+
+  // Storage for `LeastLoaded` and its queues.
+  readonly procGroup: Int32Array;
+  readonly procOrder: Int32Array;
+  readonly binItem: Int32Array;
+  readonly binLow: Int32Array;
+  readonly binBehind: Int32Array;
+  readonly binSpare: Int32Array;
+  readonly binDropped: Uint8Array;
+  readonly binIsBehind: Uint8Array;
+
+  // Per-member storage for the validator.
+  readonly statefulActiveCount: Int32Array;
+  readonly standbyCursor: Int32Array;
+};
+
+/** The view for code that inspects an assignment and needs no working memory. */
+export type InputAndResult = WorkspaceInput & WorkspaceResult;
+
+/** All arrays of one assignor run, as views into one shared buffer. */
+export type Dense = InputAndResult & WorkspaceScratch & { readonly buffer: SharedArrayBuffer };
+
 const MAGIC = 0x48474131;
-const SIZES = [
-  'subtopologies',
-  'tasks',
-  'members',
-  'processes',
-  'replicas',
-  'slots',
-  'tagKeys',
-  'tagGroups',
-  'candidates',
-] as const satisfies readonly (keyof DenseSizes)[];
-const FACTS = [
-  'algorithm',
-  'held',
-  'copies',
-  'stale',
-] as const satisfies readonly (keyof DenseFacts)[];
+// The header holds MAGIC, then the fields of these two objects in declaration order.
+const EMPTY_SIZES: DenseSizes = {
+  subtopologies: 0,
+  tasks: 0,
+  members: 0,
+  processes: 0,
+  replicas: 0,
+  slots: 0,
+  tagKeys: 0,
+  tagGroups: 0,
+  candidates: 0,
+};
+const EMPTY_STATS: DenseFacts = { algorithm: 0, held: 0, copies: 0, stale: 0 };
+const SIZES = Object.keys(EMPTY_SIZES) as (keyof DenseSizes)[];
+const FACTS = Object.keys(EMPTY_STATS) as (keyof DenseFacts)[];
 /** Int32 words; an even number, so that what lies behind it is aligned. */
 const HEADER_WORDS = 16;
 
@@ -100,7 +258,7 @@ const NO_BYTES = new Uint8Array(0);
  * Tasks are numbered by (subtopology id, partition), members and processes by id, all in code-unit order.
  * `xStart` and `x` together are lists by row: row i is `x[xStart[i]]` up to `x[xStart[i + 1]]`.
  */
-function layOut(size: DenseSizes, facts: DenseFacts, arena: Arena) {
+function layOut(size: DenseSizes, facts: DenseFacts, arena: Arena): Dense {
   const {
     subtopologies: S,
     tasks: T,
@@ -115,134 +273,97 @@ function layOut(size: DenseSizes, facts: DenseFacts, arena: Arena) {
   return {
     size,
     facts,
-    /** A result: the measures of the run, and one per tag key. See figures.ts. */
-    figures: arena.f64(QUALITY_METRICS.length + K),
-    // The problem, by task. These lie where they lay as long as the topology and the number of standbys are the same.
-    /** First task of each subtopology. */
+    buffer: arena.buffer,
+
+    // Input
     base: arena.i32(S + 1),
+    stateful: arena.u8(S),
     subtopologyOf: arena.i32(T),
-    /** The member that holds the task as active, or -1. */
-    prevActive: arena.i32(T),
-    /** The same by member, each list ascending; see `heldStart`. */
-    heldTask: arena.i32(T),
-    candStart: arena.i32(T + 1),
-    /** Where in its list the candidates begin that only have the task on disk; before them are those that hold a copy. */
-    candDisk: arena.i32(T),
-
-    // Results, by task.
-    /** Member or -1. */
-    active: arena.i32(T),
-    /** `slots` members per task, the rest -1. */
-    standby: arena.i32(T * R),
-    activeTask: arena.i32(T),
-    standbyTask: arena.i32(T * R),
-
-    // Scratch of a run, by task; dirty at its start.
-    standbyCount: arena.i32(T),
-    /** Of those, the ones that are on an account. */
-    fixed: arena.i32(T),
-    order: arena.i32(T),
-    /** Tasks that have no owner yet, ascending. */
-    rest: arena.i32(T),
-    few: arena.i32(T),
-    /** The process that is to run the task, before one of its members is chosen. */
-    taskProc: arena.i32(T),
-    /** Tasks, or places of standbys, by process. */
-    entry: arena.i32(T * Math.max(1, R)),
-    fewSorted: arena.i32(T),
-
-    // The problem, by member, process and candidate.
+    frozen: arena.u8(M),
     procOf: arena.i32(M),
+    placeInProcess: arena.i32(M),
     procStart: arena.i32(P + 1),
     procMember: arena.i32(M),
-    /** Where a member is among those of its process. */
-    placeInProcess: arena.i32(M),
-    /** How many members a process has. */
     procCapacity: arena.i32(P),
-    /** Index of the process's value of the key among the values of that key; -1 missing. Row = process. */
     tagValue: arena.i32(P * K),
-    /** Group of the processes with the same tags. */
     tagGroup: arena.i32(P),
-    /** By rank, best first (section 4). */
-    candMember: arena.i32(C),
+    prevActive: arena.i32(T),
     heldStart: arena.i32(M + 1),
-    /** How many of a member's actives are stateful. */
+    heldTask: arena.i32(T),
     heldStateful: arena.i32(M),
-    /** Candidates by member, each list ascending: in `candTask` first all tasks that members hold copies of... */
+    candStart: arena.i32(T + 1),
+    candMember: arena.i32(C),
+    candDisk: arena.i32(T),
+    candRole: arena.u8(C),
+    candCaughtUp: arena.u8(C),
     copyStart: arena.i32(M + 1),
-    /** ...then all that they only have on disk. */
     diskStart: arena.i32(M + 1),
     candTask: arena.i32(C),
 
-    // Results, by member.
+    // Result
+    active: arena.i32(T),
+    standby: arena.i32(T * R),
     activeStart: arena.i32(M + 1),
+    activeTask: arena.i32(T),
     standbyStart: arena.i32(M + 1),
+    standbyTask: arena.i32(T * R),
+    activeReason: arena.u8(T),
+    standbyReason: arena.u8(T * R),
+    figures: arena.f64(QUALITY_METRICS.length + K),
 
-    // Scratch.
-    entryStart: arena.i32(P + 1),
+    // Scratch
     count: arena.i32(M),
-    planned: arena.i32(M),
-    procNext: arena.i32(P),
-    procLevel: arena.i32(P),
-    procEnd: arena.i32(P),
-    procOutside: arena.i32(P),
-    procWindow: arena.i32(M),
     procCount: arena.i32(P),
     procActive: arena.i32(P),
-    procFirst: arena.i32(P),
-    procCursor: arena.i32(P),
+    procStateless: arena.i32(P),
+    tentativeActives: arena.i32(M),
+    tentativeStandbys: arena.i32(M),
+    isOverQuota: arena.u8(M),
+    standbyCount: arena.i32(T),
+    fixed: arena.i32(T),
+    taskProc: arena.i32(T),
+    order: arena.i32(T),
+    rest: arena.i32(T),
+    few: arena.i32(T),
+    fewSorted: arena.i32(T),
+    entryStart: arena.i32(P + 1),
+    entry: arena.i32(T * Math.max(1, R)),
+    holders: arena.i32(R + 1),
+    marks: arena.i32(P),
+    buckets: arena.i32(T + M + P + 2),
     procHeld: arena.i32(P),
+    procReturned: arena.u8(P),
+    procLacks: arena.u8(P),
     procOver: arena.i32(P),
     procPull: arena.i32(P),
-    procStateless: arena.i32(P),
+    procFirst: arena.i32(P),
+    procCursor: arena.i32(P),
+    groupBest: arena.i32(P),
+    groupRoom: arena.i32(P),
+    procWindow: arena.i32(M),
+    procNext: arena.i32(P),
+    procEnd: arena.i32(P),
+    procLevel: arena.i32(P),
+    procOutside: arena.i32(P),
     procGroup: arena.i32(P),
     procOrder: arena.i32(P),
     binItem: arena.i32(P),
     binLow: arena.i32(P),
     binBehind: arena.i32(P),
     binSpare: arena.i32(P),
-    /** Processes that a pass wants to pass over, each marked with what it is passed over for. */
-    marks: arena.i32(P),
-    /** For counting sorts of processes by anything that is counted. */
-    buckets: arena.i32(T + M + P + 2),
-    groupBest: arena.i32(P),
-    groupRoom: arena.i32(P),
-    /** Processes that hold the task at hand. */
-    holders: arena.i32(R + 1),
-
     binDropped: arena.u8(P),
     binIsBehind: arena.u8(P),
-    /** 1 = has a member that lacks tasks. */
-    procLacks: arena.u8(P),
-    /** 1 = holds no stateful active; see `findReturnedProcesses`. */
-    procReturned: arena.u8(P),
-
-    /** Results: why a task, by its number and beside `standbyTask`, is new where it is; 0 = it is not. See explain.ts. */
-    activeReason: arena.u8(T),
-    standbyReason: arena.u8(T * R),
-
-    /** 1 = has a changelog. */
-    stateful: arena.u8(S),
-    /** 1 = stale topology epoch: keeps, but gets nothing new (2.1). */
-    frozen: arena.u8(M),
-    /** Lag within the bound, judged by the exact sums. */
-    candCaughtUp: arena.u8(C),
-    candRole: arena.u8(C),
-    buffer: arena.buffer,
+    statefulActiveCount: arena.i32(M),
+    standbyCursor: arena.i32(M),
   };
 }
-
-/** A problem, its result and the scratch of its run, as views into one shared buffer (section 9.2). */
-export type Dense = ReturnType<typeof layOut>;
 
 /** Bytes a problem of this size needs. */
 export function denseBytes(size: DenseSizes): number {
   const arena = new Arena();
-  layOut(size, NO_FACTS, arena);
+  layOut(size, EMPTY_STATS, arena);
   return arena.bytes;
 }
-
-const NO_FACTS: DenseFacts = { algorithm: 0, held: 0, copies: 0, stale: 0 };
 
 /** Makes a buffer hold a problem of this size; the arrays still contain whatever was there. */
 export function createDense(buffer: SharedArrayBuffer, size: DenseSizes, facts: DenseFacts): Dense {

@@ -1,14 +1,18 @@
-import { at, type Dense, isSet } from './layout.ts';
+import { at, type Dense, type InputAndResult, isSet, type WorkspaceInput } from './layout.ts';
 
 /** Which tasks a pass is about. */
 export type TaskKind = 'stateful' | 'stateless';
 
-export function isOfKind({ stateful }: Dense, subtopology: number, kind: TaskKind): boolean {
+export function isOfKind(
+  { stateful }: WorkspaceInput,
+  subtopology: number,
+  kind: TaskKind,
+): boolean {
   return isSet(stateful, subtopology) === (kind === 'stateful');
 }
 
 export function isTaskOfKind(
-  { stateful, subtopologyOf }: Dense,
+  { stateful, subtopologyOf }: WorkspaceInput,
   task: number,
   kind: TaskKind,
 ): boolean {
@@ -16,11 +20,11 @@ export function isTaskOfKind(
 }
 
 /** Whether a task that somebody had as active is somebody else's now, or nobody's. */
-export function hasMoved({ active, prevActive }: Dense, task: number): boolean {
+export function hasMoved({ active, prevActive }: InputAndResult, task: number): boolean {
   return prevActive[task] !== -1 && prevActive[task] !== active[task];
 }
 
-export function countTasks(dense: Dense, kind: TaskKind): number {
+export function countTasks(dense: WorkspaceInput, kind: TaskKind): number {
   const { size, base } = dense;
   let tasks = 0;
   for (let s = 0; s < size.subtopologies; s++) {
@@ -30,7 +34,11 @@ export function countTasks(dense: Dense, kind: TaskKind): number {
 }
 
 /** Visits the tasks of a kind by (subtopology, partition); for passes that no time depends on. */
-export function forEachTask(dense: Dense, kind: TaskKind, visit: (task: number) => void): void {
+export function forEachTask(
+  dense: WorkspaceInput,
+  kind: TaskKind,
+  visit: (task: number) => void,
+): void {
   const { size, base } = dense;
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isOfKind(dense, s, kind)) continue;
@@ -70,7 +78,7 @@ export function dropPlaced({ rest, active }: Dense, restLength: number): number 
  *
  * Source: assignors 9.1.
  */
-export function orderTasks(dense: Dense, kind: TaskKind, into: Int32Array): number {
+export function orderTasks(dense: WorkspaceInput, kind: TaskKind, into: Int32Array): number {
   const { size, base } = dense;
   // The first tasks of the subtopologies that have the partition, and how many tasks those have.
   const first = new Int32Array(size.subtopologies);
@@ -187,7 +195,7 @@ function bringTogether(
 }
 
 /** How many tasks the largest subtopology of a kind has. */
-function mostTasks(dense: Dense, kind: TaskKind): number {
+function mostTasks(dense: WorkspaceInput, kind: TaskKind): number {
   const { size, base } = dense;
   let most = 0;
   for (let s = 0; s < size.subtopologies; s++) {

@@ -1,4 +1,10 @@
-import { at, CANDIDATE, type Dense, isSet } from '../buffer/layout.ts';
+import {
+  at,
+  CANDIDATE,
+  type InputAndResult,
+  isSet,
+  type WorkspaceInput,
+} from '../buffer/layout.ts';
 
 /**
  * Finds the first breach of the hard invariants in a result, from the lists that will be handed out, and says it in words.
@@ -9,7 +15,7 @@ import { at, CANDIDATE, type Dense, isSet } from '../buffer/layout.ts';
  *
  * Source: assignors 2 (H1 to H7), 2.1; coordination ASG-11.
  */
-export function nameBreach(dense: Dense, promisesQuotas: boolean): string | undefined {
+export function nameBreach(dense: InputAndResult, promisesQuotas: boolean): string | undefined {
   const { size } = dense;
   const owner = new Int32Array(size.tasks).fill(-1);
   const copies = new Int32Array(size.tasks * size.slots).fill(-1);
@@ -23,7 +29,7 @@ export function nameBreach(dense: Dense, promisesQuotas: boolean): string | unde
 }
 
 /** H1: no task twice; H2; stale members keep only. */
-function readActives(dense: Dense, owner: Int32Array): string | undefined {
+function readActives(dense: InputAndResult, owner: Int32Array): string | undefined {
   const { size, activeStart, activeTask, prevActive, frozen } = dense;
   if (at(activeStart, 0) !== 0) return 'H2: list of actives does not begin at 0';
   for (let m = 0; m < size.members; m++) {
@@ -43,7 +49,11 @@ function readActives(dense: Dense, owner: Int32Array): string | undefined {
 }
 
 /** H2 to H4. */
-function readStandbys(dense: Dense, owner: Int32Array, copies: Int32Array): string | undefined {
+function readStandbys(
+  dense: InputAndResult,
+  owner: Int32Array,
+  copies: Int32Array,
+): string | undefined {
   const { size, standbyStart, standbyTask, procOf, stateful, subtopologyOf, frozen } = dense;
   if (at(standbyStart, 0) !== 0) return 'H2: list of standbys does not begin at 0';
   for (let m = 0; m < size.members; m++) {
@@ -77,7 +87,7 @@ function readStandbys(dense: Dense, owner: Int32Array, copies: Int32Array): stri
 }
 
 /** H1: every task has an owner as long as someone may take new tasks; and the two forms of the result agree. */
-function checkOwners(dense: Dense, owner: Int32Array): string | undefined {
+function checkOwners(dense: InputAndResult, owner: Int32Array): string | undefined {
   const anyFresh = dense.frozen.includes(0);
   for (let t = 0; t < dense.size.tasks; t++) {
     if (at(owner, t) !== at(dense.active, t)) return `H1: task ${t} has two different owners`;
@@ -88,7 +98,7 @@ function checkOwners(dense: Dense, owner: Int32Array): string | undefined {
 
 /** H5: the standbys asked for, or as many as there are processes that may hold one. */
 function checkStandbyCounts(
-  dense: Dense,
+  dense: WorkspaceInput,
   owner: Int32Array,
   copies: Int32Array,
 ): string | undefined {
@@ -114,7 +124,7 @@ function checkStandbyCounts(
 
 /** Processes without a fresh member that hold the task as standby, and so may keep it. */
 function staleKeepers(
-  dense: Dense,
+  dense: WorkspaceInput,
   t: number,
   activeProcess: number,
   procFresh: Uint8Array,
@@ -136,7 +146,7 @@ function staleKeepers(
 }
 
 /** H7, which sticky promises; stale members make it impossible. */
-function checkQuotas(dense: Dense): string | undefined {
+function checkQuotas(dense: InputAndResult): string | undefined {
   const { size, activeStart, activeTask, subtopologyOf, stateful, base } = dense;
   if (dense.facts.stale > 0) return undefined;
   let statefulTasks = 0;
@@ -157,7 +167,11 @@ function checkQuotas(dense: Dense): string | undefined {
   return undefined;
 }
 
-function heldAsStandby({ candStart, candMember, candRole }: Dense, t: number, m: number): boolean {
+function heldAsStandby(
+  { candStart, candMember, candRole }: WorkspaceInput,
+  t: number,
+  m: number,
+): boolean {
   for (let c = at(candStart, t); c < at(candStart, t + 1); c++) {
     if (at(candMember, c) === m) return candRole[c] === CANDIDATE.standby;
   }

@@ -1,5 +1,5 @@
 import { listAll } from '../assignors/common/member-lists.ts';
-import { at, type Dense, isSet } from '../buffer/layout.ts';
+import { at, type InputAndResult, isSet, type WorkspaceInput } from '../buffer/layout.ts';
 
 /** Where every task is to be, in dense numbers: what comes of an assignor that is not one of ours. */
 export type Placement = {
@@ -17,7 +17,10 @@ export type Placement = {
  *
  * Source: assignors 2 (H2, H4).
  */
-export function takePlacement(dense: Dense, { active, standby }: Placement): string | undefined {
+export function takePlacement(
+  dense: InputAndResult,
+  { active, standby }: Placement,
+): string | undefined {
   const { size, subtopologyOf, stateful } = dense;
   if (active.length !== size.tasks || standby.length !== size.tasks * size.slots) {
     return `H2: placement of ${active.length} tasks and ${standby.length} standbys, wanted ${size.tasks} and ${size.tasks * size.slots}`;
@@ -40,6 +43,6 @@ export function takePlacement(dense: Dense, { active, standby }: Placement): str
   return undefined;
 }
 
-function isMember({ size }: Dense, member: number): boolean {
+function isMember({ size }: WorkspaceInput, member: number): boolean {
   return member >= -1 && member < size.members;
 }

@@ -1,4 +1,4 @@
-import { ALGORITHMS, at, type Dense, isSet } from '../buffer/layout.ts';
+import { ALGORITHMS, at, type Dense, type InputAndResult, isSet } from '../buffer/layout.ts';
 import { countTasks } from '../buffer/task-order.ts';
 import { nameBreach } from './describe-violation.ts';
 
@@ -22,17 +22,17 @@ export function findViolation(
 
 /** H1 to H5. */
 function isSound(dense: Dense): boolean {
-  const { size, base, stateful, standbyStart, procWindow } = dense;
+  const { size, base, stateful, standbyStart, standbyCursor } = dense;
   const standbys = countTasks(dense, 'stateful') * size.slots;
   if (!areStarts(dense.activeStart, size.tasks) || !areStarts(standbyStart, standbys)) return false;
   if (!areActivesSound(dense)) return false;
   if (standbys === 0) return true;
-  procWindow.set(standbyStart.subarray(0, size.members));
+  standbyCursor.set(standbyStart.subarray(0, size.members));
   for (let s = 0; s < size.subtopologies; s++) {
     if (isSet(stateful, s) && !areCopiesSound(dense, at(base, s), at(base, s + 1))) return false;
   }
   // Each list ends where the next one begins.
-  for (let m = 0; m < size.members; m++) if (procWindow[m] !== standbyStart[m + 1]) return false;
+  for (let m = 0; m < size.members; m++) if (standbyCursor[m] !== standbyStart[m + 1]) return false;
   return true;
 }
 
@@ -48,7 +48,7 @@ function areStarts(start: Int32Array, total: number): boolean {
  * H1, H2. Lists have room for all tasks and no more. Each is ascending, so no task is twice in one; and each of its tasks
  * names its member as owner, so none is in two.
  */
-function areActivesSound({ size, active, activeStart, activeTask }: Dense): boolean {
+function areActivesSound({ size, active, activeStart, activeTask }: InputAndResult): boolean {
   let from = 0;
   for (let m = 0; m < size.members; m++) {
     const to = activeStart[m + 1] as number;
@@ -64,11 +64,11 @@ function areActivesSound({ size, active, activeStart, activeTask }: Dense): bool
 }
 
 /**
- * H2 to H5. Task by task everyone who has a standby finds it next in its list, which `procWindow` says: so every place is a
+ * H2 to H5. Task by task everyone who has a standby finds it next in its list, which `standbyCursor` says: so every place is a
  * member, and no list has anything else. And the processes of a task are different.
  */
 function areCopiesSound(
-  { size, active, standby, standbyTask, procOf, procWindow: next }: Dense,
+  { size, active, standby, standbyTask, procOf, standbyCursor }: Dense,
   from: number,
   to: number,
 ): boolean {
@@ -78,9 +78,9 @@ function areCopiesSound(
     const first = task * slots;
     for (let copy = first; copy < first + slots; copy++) {
       const member = standby[copy] as number;
-      const place = next[member] as number;
+      const place = standbyCursor[member] as number;
       if (standbyTask[place] !== task) return false;
-      next[member] = place + 1;
+      standbyCursor[member] = place + 1;
       const process = procOf[member] as number;
       if (process === owner) return false;
       for (let other = first; other < copy; other++) {
@@ -93,22 +93,22 @@ function areCopiesSound(
 
 /** H7. */
 function areQuotasKept(dense: Dense): boolean {
-  const { size, base, stateful, active, activeStart, planned } = dense;
+  const { size, base, stateful, active, activeStart, statefulActiveCount } = dense;
   const { members } = size;
   const most = Math.ceil(size.tasks / members);
   const mostStateful = Math.ceil(countTasks(dense, 'stateful') / members);
-  planned.fill(0);
+  statefulActiveCount.fill(0);
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isSet(stateful, s)) continue;
     const to = at(base, s + 1);
     for (let task = at(base, s); task < to; task++) {
       const owner = active[task] as number;
-      planned[owner] = (planned[owner] as number) + 1;
+      statefulActiveCount[owner] = (statefulActiveCount[owner] as number) + 1;
     }
   }
   for (let m = 0; m < members; m++) {
     if (at(activeStart, m + 1) - at(activeStart, m) > most) return false;
-    if (at(planned, m) > mostStateful) return false;
+    if (at(statefulActiveCount, m) > mostStateful) return false;
   }
   return true;
 }

@@ -1,4 +1,4 @@
-import { at, type Dense } from '../../buffer/layout.ts';
+import { at, type Dense, type InputAndResult, type WorkspaceInput } from '../../buffer/layout.ts';
 import { type Run, STALE } from '../common/context.ts';
 import { listStandbysByProcess } from '../common/fan-out.ts';
 import { onProcess, processOfPlace } from '../common/replicas.ts';
@@ -50,7 +50,10 @@ function lightestTaker(run: Run): number {
   return lightest;
 }
 
-function processesThat({ size }: Dense, is: (process: number) => boolean): readonly number[] {
+function processesThat(
+  { size }: WorkspaceInput,
+  is: (process: number) => boolean,
+): readonly number[] {
   const found: number[] = [];
   for (let p = 0; p < size.processes; p++) if (is(p)) found.push(p);
   return found;
@@ -81,7 +84,7 @@ function hasToGive({ procCount, procCapacity }: Dense, giver: number, taker: num
   return without >= (at(procCount, taker) + 1) * at(procCapacity, giver);
 }
 
-function isOn(dense: Dense, task: number, process: number): boolean {
+function isOn(dense: InputAndResult, task: number, process: number): boolean {
   const { size, active, procOf, standby } = dense;
   const owner = at(active, task);
   if (owner !== -1 && at(procOf, owner) === process) return true;

@@ -1,4 +1,4 @@
-import { at, type Dense } from '../../buffer/layout.ts';
+import { at, type Dense, type WorkspaceInput } from '../../buffer/layout.ts';
 import { countTasks, orderTasks, sortFew, type TaskKind } from '../../buffer/task-order.ts';
 import { noteCount, placeActive, quotaFor, type Run, watchedCount } from './context.ts';
 import type { Quota } from './quota.ts';
@@ -10,22 +10,22 @@ export type CandidateKind = 'copies' | 'disk';
 export const CANDIDATE_KINDS: readonly CandidateKind[] = ['copies', 'disk'];
 
 /** Whether a problem has candidates of a kind at all. */
-export function hasCandidates({ size, facts }: Dense, kind: CandidateKind): boolean {
+export function hasCandidates({ size, facts }: WorkspaceInput, kind: CandidateKind): boolean {
   return kind === 'copies' ? facts.copies > 0 : size.candidates > facts.copies;
 }
 
 /** Where the candidates of a kind begin in a task's list, and where they end. */
-export function candidatesFrom(dense: Dense, task: number, kind: CandidateKind): number {
+export function candidatesFrom(dense: WorkspaceInput, task: number, kind: CandidateKind): number {
   return (kind === 'copies' ? dense.candStart[task] : dense.candDisk[task]) as number;
 }
 
-export function candidatesTo(dense: Dense, task: number, kind: CandidateKind): number {
+export function candidatesTo(dense: WorkspaceInput, task: number, kind: CandidateKind): number {
   return (kind === 'copies' ? dense.candDisk[task] : dense.candStart[task + 1]) as number;
 }
 
 /** As {@link candidatesFrom} and {@link candidatesTo} for many tasks: by task. */
 export function candidateBounds(
-  { facts, candStart, candDisk }: Dense,
+  { facts, candStart, candDisk }: WorkspaceInput,
   kind: CandidateKind,
 ): { readonly start: Int32Array; readonly stop: Int32Array } {
   if (kind === 'copies') return { start: candStart, stop: candDisk };

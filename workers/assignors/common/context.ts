@@ -1,4 +1,4 @@
-import { at, type Dense, isSet } from '../../buffer/layout.ts';
+import { at, type Dense, type InputAndResult, isSet } from '../../buffer/layout.ts';
 import { countTasks, orderTasks, type TaskKind } from '../../buffer/task-order.ts';
 import { LeastLoaded, type LeastLoadedItems, type LeastLoadedScratch } from './least-loaded.ts';
 import { UNMARKED } from './load-queue.ts';
@@ -21,7 +21,7 @@ export type Run = {
   /** How many standbys are not placed yet; counted from where they begin to be. */
   lacking: number;
   /** Whether a process has come back with state on its disk. */
-  readonly returned: { any: boolean };
+  hasRestartedProcess: boolean;
 };
 
 /** Where the count of a stale member begins; above the number of tasks there can be. */
@@ -72,7 +72,7 @@ export function startRun(dense: Dense, { whereHeld = false } = {}): Run {
     activeQuota: new Quota(toShare, freshCount),
     totalQuota: new Quota(toShare + size.replicas * statefulCount, freshCount),
     lacking: statefulCount * size.slots,
-    returned: { any: false },
+    hasRestartedProcess: false,
   };
 }
 
@@ -183,7 +183,7 @@ function processesByLoad(
   };
 }
 
-function placeWhereFreshHold({ active, prevActive, frozen }: Dense): void {
+function placeWhereFreshHold({ active, prevActive, frozen }: InputAndResult): void {
   for (let task = 0; task < active.length; task++) {
     const holder = at(prevActive, task);
     if (holder !== -1 && !isSet(frozen, holder)) active[task] = holder;

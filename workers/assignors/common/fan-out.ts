@@ -1,4 +1,4 @@
-import { at, type Dense } from '../../buffer/layout.ts';
+import { at, type Dense, type InputAndResult } from '../../buffer/layout.ts';
 import { forEachTask, type TaskKind } from '../../buffer/task-order.ts';
 import { type Run, STALE } from './context.ts';
 import { processOfPlace } from './replicas.ts';
@@ -241,7 +241,7 @@ class FanOut {
 }
 
 /** By subtopology: the even share of a fresh member, rounded up, of the tasks that stale members do not keep. */
-function largestShares(dense: Dense, kind: TaskKind): Int32Array {
+function largestShares(dense: InputAndResult, kind: TaskKind): Int32Array {
   const { size, facts, active, subtopologyOf } = dense;
   const shares = new Int32Array(size.subtopologies);
   forEachTask(dense, kind, (task) => {

@@ -1,11 +1,11 @@
-import { at, type Dense, isSet } from '../../buffer/layout.ts';
+import { at, type InputAndResult, isSet } from '../../buffer/layout.ts';
 
 /**
  * Turns members by task into ascending lists of tasks by member: `activeTask` from `active`. Counting sort.
  *
  * @param count how many actives each member has; only the bits of `mask` count.
  */
-export function listActives(dense: Dense, count: Int32Array, mask: number): void {
+export function listActives(dense: InputAndResult, count: Int32Array, mask: number): void {
   const { size, active, activeStart, activeTask } = dense;
   const { members, tasks } = size;
   let end = 0;
@@ -29,7 +29,7 @@ export function listActives(dense: Dense, count: Int32Array, mask: number): void
  *
  * @param count how many tasks each member has in both roles; only the bits of `mask` count.
  */
-export function listStandbys(dense: Dense, count: Int32Array, mask: number): void {
+export function listStandbys(dense: InputAndResult, count: Int32Array, mask: number): void {
   const { size, base, stateful, standby, activeStart, standbyStart, standbyTask } = dense;
   const { members, slots } = size;
   let end = 0;
@@ -58,7 +58,7 @@ export function listStandbys(dense: Dense, count: Int32Array, mask: number): voi
 }
 
 /** {@link listActives} and {@link listStandbys} where nobody has counted. */
-export function listAll(dense: Dense): void {
+export function listAll(dense: InputAndResult): void {
   const count = new Int32Array(dense.size.members);
   countInto(count, dense.active);
   listActives(dense, count, ALL_BITS);

@@ -48,3 +48,27 @@ export class Quota {
     this.limit = this.overFloor > 0 ? this.floor + 1 : this.floor;
   }
 }
+
+/**
+ * Returns the task count that every member can reach, whichever member is served first. This is
+ * the ceiling if all tentative tasks fit the quota together, and otherwise the floor.
+ *
+ * @param counted The tasks already counted for each member.
+ * @param tentative The additional tasks that each member would receive.
+ */
+export function sureShare(
+  { floor, overFloor }: Quota,
+  counted: Int32Array,
+  tentative: Int32Array,
+): number {
+  let membersAboveFloor = 0;
+  let maxTotal = 0;
+  for (let m = 0; m < tentative.length; m++) {
+    const additional = tentative[m] as number;
+    const total = (counted[m] as number) + additional;
+    if (total <= floor || additional === 0) continue;
+    membersAboveFloor++;
+    if (total > maxTotal) maxTotal = total;
+  }
+  return membersAboveFloor <= overFloor && maxTotal <= floor + 1 ? floor + 1 : floor;
+}

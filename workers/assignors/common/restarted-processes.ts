@@ -14,7 +14,7 @@ import type { Run } from './context.ts';
 export function findReturnedProcesses(run: Run, held: Int32Array): void {
   const { dense } = run;
   const { size, facts, procOf, procReturned, frozen } = dense;
-  run.returned.any = false;
+  run.hasRestartedProcess = false;
   if (!hasCandidates(dense, 'disk')) return;
   let found = 0;
   for (let p = 0; p < size.processes; p++) {
@@ -25,7 +25,7 @@ export function findReturnedProcesses(run: Run, held: Int32Array): void {
   for (let m = 0; facts.stale > 0 && m < size.members; m++) {
     if (isSet(frozen, m)) procReturned[at(procOf, m)] = 0;
   }
-  run.returned.any = isAnyOnDisk(dense);
+  run.hasRestartedProcess = isAnyOnDisk(dense);
 }
 
 /** Whether a marked process has anything on disk. */

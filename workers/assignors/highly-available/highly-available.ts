@@ -1,4 +1,4 @@
-import { at, type Dense } from '../../buffer/layout.ts';
+import { at, type Dense, type WorkspaceInput } from '../../buffer/layout.ts';
 import { forEachTask, isOfKind, sortFew, type TaskKind } from '../../buffer/task-order.ts';
 import {
   CANDIDATE_KINDS,
@@ -116,7 +116,7 @@ function keepOnHolders(
 }
 
 /** Whether the state of a task lies with a process that will get tasks, as a copy or on disk. */
-function hasStateWith(dense: Dense, task: number, lacks: Int32Array): boolean {
+function hasStateWith(dense: WorkspaceInput, task: number, lacks: Int32Array): boolean {
   const { candStart, candMember, procOf } = dense;
   for (let c = at(candStart, task); c < at(candStart, task + 1); c++) {
     if (at(lacks, at(procOf, at(candMember, c))) > 0) return true;

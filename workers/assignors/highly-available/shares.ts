@@ -1,4 +1,4 @@
-import { at, type Dense, isSet } from '../../buffer/layout.ts';
+import { at, isSet, type WorkspaceInput } from '../../buffer/layout.ts';
 
 /** Even shares of something among processes, by how many fresh members they have. */
 export type Shares = {
@@ -7,7 +7,7 @@ export type Shares = {
   readonly memberCount: number;
 };
 
-export function freshShares({ size, procOf, frozen, facts }: Dense): Shares {
+export function freshShares({ size, procOf, frozen, facts }: WorkspaceInput): Shares {
   const members = new Int32Array(size.processes);
   for (let m = 0; m < size.members; m++) {
     const process = at(procOf, m);

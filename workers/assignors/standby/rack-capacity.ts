@@ -1,4 +1,10 @@
-import { at, type Dense, isSet } from '../../buffer/layout.ts';
+import {
+  at,
+  type Dense,
+  type InputAndResult,
+  isSet,
+  type WorkspaceInput,
+} from '../../buffer/layout.ts';
 import { isOfKind } from '../../buffer/task-order.ts';
 
 /**
@@ -39,7 +45,7 @@ export function findRackRoom(dense: Dense): void {
   }
 }
 
-function statefulActives(dense: Dense): Int32Array {
+function statefulActives(dense: InputAndResult): Int32Array {
   const { size, base, active, procOf } = dense;
   const counts = new Int32Array(size.processes);
   for (let s = 0; s < size.subtopologies; s++) {
@@ -54,7 +60,7 @@ function statefulActives(dense: Dense): Int32Array {
   return counts;
 }
 
-function freshMembers({ size, procOf, frozen }: Dense): Int32Array {
+function freshMembers({ size, procOf, frozen }: WorkspaceInput): Int32Array {
   const counts = new Int32Array(size.processes);
   for (let m = 0; m < size.members; m++) {
     const process = at(procOf, m);

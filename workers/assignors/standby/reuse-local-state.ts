@@ -25,13 +25,13 @@ export function handOverCopies(run: Run, movedCount: number): number {
   return fillReturned(run) + shareOutMoved(run, movedCount);
 }
 
-/** How many tasks each process has above its share, with the copies that are planned to stay; below zero it lacks some. */
-function countOver({ count, planned, procOf, procOver }: Dense, floor: number): void {
+/** How many tasks each process has above its share, with the copies that are tentativeStandbys to stay; below zero it lacks some. */
+function countOver({ count, tentativeStandbys, procOf, procOver }: Dense, floor: number): void {
   procOver.fill(0);
   for (let m = 0; m < count.length; m++) {
     if (at(count, m) >= STALE) continue;
     const process = at(procOf, m);
-    procOver[process] = at(procOver, process) + at(count, m) + at(planned, m) - floor;
+    procOver[process] = at(procOver, process) + at(count, m) + at(tentativeStandbys, m) - floor;
   }
 }
 
@@ -97,7 +97,7 @@ function makeRoom(dense: Dense, task: number, process: number): boolean {
   return true;
 }
 
-/** A member has lost a planned copy; its process may land a task on it again. What a stale one has is nobody's account. */
+/** A member has lost a tentativeStandbys copy; its process may land a task on it again. What a stale one has is nobody's account. */
 function noteLoss(
   { count, procOf, procOver, procFirst, procStart, placeInProcess }: Dense,
   member: number,
@@ -166,6 +166,6 @@ function landingOn(dense: Dense, member: number, floor: number): number {
   return at(procMember, i);
 }
 
-function isBelow({ count, planned }: Dense, member: number, floor: number): boolean {
-  return at(count, member) + at(planned, member) < floor;
+function isBelow({ count, tentativeStandbys }: Dense, member: number, floor: number): boolean {
+  return at(count, member) + at(tentativeStandbys, member) < floor;
 }

@@ -89,7 +89,7 @@ function placeOfMoved(run: Run): number {
   const { size, few, standbyCount, prevActive, count, procOf, marks } = dense;
   const movedCount = gatherMoved(dense);
   for (let i = 0; i < movedCount; i++) takeBack(dense, at(few, i));
-  const helpsReturned = dense.facts.copies > 0 && run.returned.any;
+  const helpsReturned = dense.facts.copies > 0 && run.hasRestartedProcess;
   let placed = helpsReturned ? handOverCopies(run, movedCount) : 0;
   let taskCount = 0;
   for (let i = 0; i < movedCount; i++) {

@@ -1,7 +1,7 @@
 import { type Dense, isSet } from '../../buffer/layout.ts';
 import { isTaskOfKind, listUnplaced, sortFew, type TaskKind } from '../../buffer/task-order.ts';
 import { noteCount, quotaFor, type Run, watchedCount } from '../common/context.ts';
-import type { Quota } from '../common/quota.ts';
+import { sureShare } from '../common/quota.ts';
 import { handOver } from './shed-actives.ts';
 
 /**
@@ -25,37 +25,37 @@ export function keepActives(run: Run, kind: TaskKind): number {
 
 /** Plans that members keep what they have; stale ones have kept what they may. */
 function planHeld(
-  { planned, frozen, facts, heldStart, heldStateful }: Dense,
+  { tentativeActives, frozen, facts, heldStart, heldStateful }: Dense,
   kind: TaskKind,
 ): void {
-  if (kind === 'stateful') planned.set(heldStateful);
-  for (let m = 0; kind === 'stateless' && m < planned.length; m++) {
+  if (kind === 'stateful') tentativeActives.set(heldStateful);
+  for (let m = 0; kind === 'stateless' && m < tentativeActives.length; m++) {
     const held = (heldStart[m + 1] as number) - (heldStart[m] as number);
-    planned[m] = held - (heldStateful[m] as number);
+    tentativeActives[m] = held - (heldStateful[m] as number);
   }
-  for (let m = 0; facts.stale > 0 && m < planned.length; m++) if (isSet(frozen, m)) planned[m] = 0;
+  for (let m = 0; facts.stale > 0 && m < tentativeActives.length; m++)
+    if (isSet(frozen, m)) tentativeActives[m] = 0;
 }
 
 /**
- * Puts what is planned for a member on its account if it is sure to keep all of it, and plans no more for it.
+ * Puts what is tentativeActives for a member on its account if it is sure to keep all of it, and plans no more for it.
  *
- * @returns whether there are others; what they have is negative in `planned`.
+ * @returns whether there are others; what they have is negative in `tentativeActives`.
  */
 function keepSure(run: Run, kind: TaskKind): boolean {
-  const { planned, count, procOf, procCount, procStateless } = run.dense;
-  const sure = sureShare(run.dense, quotaFor(run, kind));
+  const { tentativeActives, count, procOf, procCount, procStateless } = run.dense;
+  const sure = sureShare(quotaFor(run, kind), count, tentativeActives);
   let watched = watchedCount(run, kind);
   let isAnyAbove = false;
-  for (let m = 0; m < planned.length; m++) {
-    const plan = Math.abs(planned[m] as number);
+  for (let m = 0; m < tentativeActives.length; m++) {
+    const plan = tentativeActives[m] as number;
     if (plan === 0) continue;
     const has = (count[m] as number) + plan;
     if (has > sure) {
-      planned[m] = -plan;
       isAnyAbove = true;
       continue;
     }
-    planned[m] = 0;
+    tentativeActives[m] = 0;
     count[m] = has;
     const process = procOf[m] as number;
     procCount[process] = (procCount[process] as number) + plan;
@@ -65,20 +65,6 @@ function keepSure(run: Run, kind: TaskKind): boolean {
     watched = watchedCount(run, kind);
   }
   return isAnyAbove;
-}
-
-/** Up to how many tasks members are sure to get whatever is planned for them, negated or not. */
-export function sureShare({ count, planned }: Dense, { floor, overFloor }: Quota): number {
-  let above = 0;
-  let most = 0;
-  for (let m = 0; m < planned.length; m++) {
-    const plan = Math.abs(planned[m] as number);
-    const wants = (count[m] as number) + plan;
-    if (wants <= floor || plan === 0) continue;
-    above++;
-    if (wants > most) most = wants;
-  }
-  return above <= overFloor && most <= floor + 1 ? floor + 1 : floor;
 }
 
 /**
@@ -116,10 +102,10 @@ function orderHeldAbove(
   dense: Dense,
   kind: TaskKind,
 ): { readonly tasks: Int32Array; readonly taskCount: number } {
-  const { planned, heldStart, heldTask, few } = dense;
+  const { tentativeActives, heldStart, heldTask, few } = dense;
   let length = 0;
-  for (let m = 0; m < planned.length; m++) {
-    if ((planned[m] as number) >= 0) continue;
+  for (let m = 0; m < tentativeActives.length; m++) {
+    if (tentativeActives[m] === 0) continue;
     const end = heldStart[m + 1] as number;
     for (let i = heldStart[m] as number; i < end; i++) {
       const task = heldTask[i] as number;

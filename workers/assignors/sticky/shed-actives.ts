@@ -17,10 +17,10 @@ import { findReturnedProcesses, gatherOnDiskOfReturned } from '../common/restart
  * evenness lets stay, so a member at or below its share keeps all it has; and who comes back after a restart gets tasks
  * whose state it still has.
  *
- * Members above the share are those for whom a negative number is planned; it says how many stateful actives they have, all
+ * Members above the share are those for whom a negative number is tentativeActives; it says how many stateful actives they have, all
  * of them still placed with them and on no account.
  *
- * @returns whether anything was handed over; `planned` takes it into account.
+ * @returns whether anything was handed over; `tentativeActives` takes it into account.
  *
  * Source: assignors 3 (lower bound of moves, Q9), 6.1.
  */
@@ -44,15 +44,16 @@ export function handOver(run: Run): boolean {
   for (const kind of CANDIDATE_KINDS) {
     if (hasCandidates(dense, kind)) giveAway(giving, kind);
   }
-  if (size.members > size.processes && run.returned.any && canGiveMore(giving)) {
+  if (size.members > size.processes && run.hasRestartedProcess && canGiveMore(giving)) {
     giveAwayOfSiblings(giving);
   }
   return giving.isAnyGiven;
 }
 
-function countAbove({ planned }: Dense, floor: number): number {
+function countAbove({ tentativeActives }: Dense, floor: number): number {
   let above = 0;
-  for (let m = 0; m < planned.length; m++) if ((planned[m] as number) < -floor) above++;
+  for (let m = 0; m < tentativeActives.length; m++)
+    if ((tentativeActives[m] as number) > floor) above++;
   return above;
 }
 
@@ -112,7 +113,7 @@ function giveAway(giving: Giving, kind: CandidateKind): void {
 function giveAwayOfSiblings(giving: Giving): void {
   const { run, floor } = giving;
   const { dense } = run;
-  const { prevActive, active, procOf, planned, entry, entryStart, procCursor } = dense;
+  const { prevActive, active, procOf, tentativeActives, entry, entryStart, procCursor } = dense;
   listOfReturned(dense);
   procCursor.set(entryStart.subarray(0, procCursor.length));
   const taskCount = gatherOfGivers(dense, floor);
@@ -135,10 +136,10 @@ function giveAwayOfSiblings(giving: Giving): void {
     const given = at(entry, next - 1);
     const sibling = at(prevActive, given);
     // One that is on its sibling's account already makes room for the other.
-    if (at(planned, sibling) >= 0) active[task] = sibling;
+    if (at(tentativeActives, sibling) === 0) active[task] = sibling;
     else {
       placeActive(run, task, sibling, 'stateful');
-      planned[sibling] = at(planned, sibling) + 1;
+      tentativeActives[sibling] = at(tentativeActives, sibling) - 1;
     }
     hasGiven(giving, holder);
     placeActive(run, given, receiver, 'stateful');
@@ -166,13 +167,13 @@ function mustGive({ run, floor, toFloor }: Giving, member: number): boolean {
 function hasGiven(giving: Giving, member: number): void {
   const { dense } = giving.run;
   if (hasNow(dense, member) === giving.floor + 1) giving.toFloor--;
-  dense.planned[member] = at(dense.planned, member) + 1;
+  dense.tentativeActives[member] = at(dense.tentativeActives, member) - 1;
   giving.isAnyGiven = true;
 }
 
 /** How many stateful actives a member has, on its account and not; {@link STALE} and above if it is stale. */
-function hasNow({ planned, count }: Dense, member: number): number {
-  return at(count, member) - Math.min(0, at(planned, member));
+function hasNow({ tentativeActives, count }: Dense, member: number): number {
+  return at(count, member) + at(tentativeActives, member);
 }
 
 /** Lists by process, in `entry`, the tasks that its members have now and that lie on the disk of one that has come back. */
@@ -190,10 +191,10 @@ function listOfReturned(dense: Dense): void {
 
 /** Gathers in `few` the tasks of members above the floor; returns how many. */
 function gatherOfGivers(dense: Dense, floor: number): number {
-  const { planned, heldStart, heldTask, active, few } = dense;
+  const { tentativeActives, heldStart, heldTask, active, few } = dense;
   let length = 0;
-  for (let m = 0; m < planned.length; m++) {
-    if (at(planned, m) >= 0 || hasNow(dense, m) <= floor) continue;
+  for (let m = 0; m < tentativeActives.length; m++) {
+    if (at(tentativeActives, m) === 0 || hasNow(dense, m) <= floor) continue;
     for (let i = at(heldStart, m); i < at(heldStart, m + 1); i++) {
       const task = at(heldTask, i);
       if (at(active, task) === m && isTaskOfKind(dense, task, 'stateful')) few[length++] = task;
@@ -223,7 +224,7 @@ function gatherOfLacking(dense: Dense, floor: number, kind: CandidateKind): numb
 function isOfGiver(dense: Dense, task: number, floor: number): boolean {
   const holder = dense.prevActive[task] as number;
   if (holder === -1 || dense.active[task] !== holder) return false;
-  return (dense.planned[holder] as number) < 0 && hasNow(dense, holder) > floor;
+  return (dense.tentativeActives[holder] as number) > 0 && hasNow(dense, holder) > floor;
 }
 
 /** The first candidate that is below the floor, or whose process has a member that is. */
@@ -263,6 +264,6 @@ function findReturned(dense: Dense, task: number, floor: number): number {
 }
 
 /** Who is above the share has none of its tasks on its account yet, but will not get below the floor. */
-function isBelow({ planned, count }: Dense, member: number, floor: number): boolean {
-  return (planned[member] as number) >= 0 && (count[member] as number) < floor;
+function isBelow({ tentativeActives, count }: Dense, member: number, floor: number): boolean {
+  return tentativeActives[member] === 0 && (count[member] as number) < floor;
 }
