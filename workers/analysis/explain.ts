@@ -5,9 +5,9 @@ import {
   isSet,
   type WorkspaceInput,
 } from '../buffer/layout.ts';
-import { LAND, LEAVE } from './reason-codes.ts';
-import { CopyTags } from './replica-tags.ts';
-import { isAbove, type Standing, standingOf } from './standing.ts';
+import { DEPARTURE, PLACEMENT } from './reason-codes.ts';
+import { ReplicaTags } from './replica-tags.ts';
+import { computeShareReasons, exceedsShare, type ShareReasons } from './share-reasons.ts';
 import type { Tally } from './tally.ts';
 
 /**
@@ -17,46 +17,53 @@ import type { Tally } from './tally.ts';
  *
  * See `DEPARTURE_REASONS` and `PLACEMENT_REASONS` for what each reason promises.
  */
-export function explainMoves(dense: InputAndResult, tally: Tally): void {
-  const standing = standingOf(dense, tally);
-  explainActives(dense, tally, standing);
-  explainStandbys(dense, standing);
+export function explainMoves(workspace: InputAndResult, tally: Tally): void {
+  const shareReasons = computeShareReasons(workspace, tally);
+  explainActives(workspace, tally, shareReasons);
+  explainStandbys(workspace, shareReasons);
 }
 
-function explainActives(dense: InputAndResult, tally: Tally, standing: Standing): void {
-  const { size, base, active, prevActive, candStart, activeReason } = dense;
+function explainActives(workspace: InputAndResult, tally: Tally, shareReasons: ShareReasons): void {
+  const { size, base: subtopologyStart, active, prevActive, candStart, activeReason } = workspace;
   activeReason.fill(0);
-  const held = new HeldOfSubtopology(dense, tally);
+  const counts = new SubtopologyCounts(workspace, tally);
   for (let s = 0; s < size.subtopologies; s++) {
-    const isStateful = isSet(dense.stateful, s);
-    const leaves = isStateful ? standing.statefulLeaves : standing.statelessLeaves;
-    const hasRoom = isStateful ? standing.hasRoomForStateful : standing.hasRoomForActive;
-    for (let task = at(base, s); task < at(base, s + 1); task++) {
+    const isStateful = isSet(workspace.stateful, s);
+    const departures = isStateful
+      ? shareReasons.statefulDeparture
+      : shareReasons.statelessDeparture;
+    const placements = isStateful
+      ? shareReasons.statefulPlacement
+      : shareReasons.statelessPlacement;
+    for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
       const owner = at(active, task);
       const holder = at(prevActive, task);
       if (owner === holder || owner === -1) continue;
-      let left: number;
+      let departure: number;
       if (holder === -1) {
-        const isUnheard = isStateful && at(candStart, task) === at(candStart, task + 1);
-        left = isUnheard ? LEAVE.unheard : LEAVE.unowned;
+        const hasNoKnownState = isStateful && at(candStart, task) === at(candStart, task + 1);
+        departure = hasNoKnownState ? DEPARTURE.unheard : DEPARTURE.unowned;
       } else {
-        left = leaves[holder] as number;
-        if (left === 0 && held.isAboveShare(s, holder)) left = LEAVE.aboveSubtopologyShare;
-        if (left === 0) left = (standing.fullOfActives[holder] as number) || LEAVE.assignor;
+        departure = departures[holder] as number;
+        if (departure === 0 && counts.isAboveShare(s, holder))
+          departure = DEPARTURE.aboveSubtopologyShare;
+        if (departure === 0)
+          departure = (shareReasons.ownerFull[holder] as number) || DEPARTURE.assignor;
       }
-      const state = stateAt(dense, task, owner, isStateful);
-      activeReason[task] = left + (state || (hasRoom[owner] as number) || LAND.assignor);
+      const state = localStateReason(workspace, task, owner, isStateful);
+      activeReason[task] =
+        departure + (state || (placements[owner] as number) || PLACEMENT.assignor);
     }
   }
 }
 
-function explainStandbys(dense: InputAndResult, standing: Standing): void {
-  const { size, standbyStart, standbyTask, standbyReason } = dense;
-  const { candStart, candDisk, candMember, candRole } = dense;
+function explainStandbys(workspace: InputAndResult, shareReasons: ShareReasons): void {
+  const { size, standbyStart, standbyTask, standbyReason } = workspace;
+  const { candStart, candDisk, candMember, candRole } = workspace;
   standbyReason.fill(0);
   if (size.slots === 0) return;
-  const tags = new CopyTags(dense);
-  const everywhere = new Everywhere(dense);
+  const tags = new ReplicaTags(workspace);
+  const coverage = new ProcessCoverage(workspace);
   for (let m = 0; m < size.members; m++) {
     for (let i = at(standbyStart, m); i < at(standbyStart, m + 1); i++) {
       const task = at(standbyTask, i);
@@ -64,66 +71,73 @@ function explainStandbys(dense: InputAndResult, standing: Standing): void {
       let c = at(candStart, task);
       while (c < disk && at(candMember, c) !== m) c++;
       if (c < disk && candRole[c] === CANDIDATE.standby) continue;
-      const landed =
-        stateAt(dense, task, m, true) ||
-        (size.tagKeys > 0 && tags.bringsValue(task, m) ? LAND.newTags : 0) ||
-        (standing.hasRoomForStandby[m] as number) ||
-        (everywhere.has(task) ? LAND.noOtherProcess : LAND.assignor);
-      standbyReason[i] = whyNeeded(dense, task, m, { standing, tags }) + landed;
+      const placement =
+        localStateReason(workspace, task, m, true) ||
+        (size.tagKeys > 0 && tags.addsTagValue(task, m) ? PLACEMENT.newTags : 0) ||
+        (shareReasons.standbyPlacement[m] as number) ||
+        (coverage.isComplete(task) ? PLACEMENT.noOtherProcess : PLACEMENT.assignor);
+      standbyReason[i] =
+        standbyDepartureReason(workspace, task, m, { standing: shareReasons, tags }) + placement;
     }
   }
 }
 
 /** What the member or its process had of the task, as half of a code; 0: nothing. */
-function stateAt(dense: WorkspaceInput, task: number, member: number, isStateful: boolean): number {
-  const { prevActive, procOf, candStart, candDisk, candMember, candRole } = dense;
+function localStateReason(
+  workspace: WorkspaceInput,
+  task: number,
+  member: number,
+  isStateful: boolean,
+): number {
+  const { prevActive, procOf, candStart, candDisk, candMember, candRole } = workspace;
   const holder = at(prevActive, task);
-  if (holder === member) return LAND.wasActive;
+  if (holder === member) return PLACEMENT.wasActive;
   const process = at(procOf, member);
-  let found = holder !== -1 && at(procOf, holder) === process ? LAND.processHad : 0;
+  let reason = holder !== -1 && at(procOf, holder) === process ? PLACEMENT.processHad : 0;
   const disk = at(candDisk, task);
   for (let c = at(candStart, task); c < disk; c++) {
     const candidate = at(candMember, c);
-    if (candidate === member) return COPY[candRole[c] as number] as number;
-    if (at(procOf, candidate) === process) found = LAND.processHad;
+    if (candidate === member) return REASON_BY_ROLE[candRole[c] as number] as number;
+    if (at(procOf, candidate) === process) reason = PLACEMENT.processHad;
   }
-  if (found !== 0 || !isStateful) return found;
+  if (reason !== 0 || !isStateful) return reason;
   for (let c = disk; c < at(candStart, task + 1); c++) {
-    if (at(procOf, at(candMember, c)) === process) return LAND.onDisk;
+    if (at(procOf, at(candMember, c)) === process) return PLACEMENT.onDisk;
   }
   return 0;
 }
 
 /** What it is called when the member itself had a copy, by the role of the candidate. */
-const COPY: Readonly<Record<number, number>> = {
-  [CANDIDATE.standby]: LAND.hadStandby,
-  [CANDIDATE.warmup]: LAND.hadWarmup,
-  [CANDIDATE.secondActive]: LAND.claimed,
+const REASON_BY_ROLE: Readonly<Record<number, number>> = {
+  [CANDIDATE.standby]: PLACEMENT.hadStandby,
+  [CANDIDATE.warmup]: PLACEMENT.hadWarmup,
+  [CANDIDATE.secondActive]: PLACEMENT.claimed,
 };
 
 /** Why the task has a standby that it had not. */
-function whyNeeded(
-  dense: InputAndResult,
+function standbyDepartureReason(
+  workspace: InputAndResult,
   task: number,
   member: number,
-  { standing, tags }: { readonly standing: Standing; readonly tags: CopyTags },
+  { standing: shareReasons, tags }: { readonly standing: ShareReasons; readonly tags: ReplicaTags },
 ): number {
-  const { active, procOf, candStart, candDisk, candMember, candRole } = dense;
+  const { active, procOf, candStart, candDisk, candMember, candRole } = workspace;
   const owner = at(active, task);
-  let before = 0;
-  let why: number = LEAVE.assignor;
+  let previousStandbys = 0;
+  let reason: number = DEPARTURE.assignor;
   for (let c = at(candStart, task); c < at(candDisk, task); c++) {
     if (candRole[c] !== CANDIDATE.standby) continue;
-    before++;
+    previousStandbys++;
     const holder = at(candMember, c);
-    if (isStandby(dense, task, holder)) continue;
-    let own: number = LEAVE.assignor;
-    if (owner !== -1 && at(procOf, owner) === at(procOf, holder)) own = LEAVE.copyPromoted;
-    else if (tags.replacesLike(task, member, holder)) own = LEAVE.sameTags;
-    else own = (standing.fullOfTasks[holder] as number) || LEAVE.assignor;
-    why = Math.min(why, own);
+    if (isStandby(workspace, task, holder)) continue;
+    let holderReason: number = DEPARTURE.assignor;
+    if (owner !== -1 && at(procOf, owner) === at(procOf, holder))
+      holderReason = DEPARTURE.copyPromoted;
+    else if (tags.improvesDiversity(task, member, holder)) holderReason = DEPARTURE.sameTags;
+    else holderReason = (shareReasons.holderFull[holder] as number) || DEPARTURE.assignor;
+    reason = Math.min(reason, holderReason);
   }
-  return before < countStandbys(dense, task) ? LEAVE.tooFewCopies : why;
+  return previousStandbys < countStandbys(workspace, task) ? DEPARTURE.tooFewCopies : reason;
 }
 
 function isStandby({ size, standby }: InputAndResult, task: number, member: number): boolean {
@@ -142,74 +156,77 @@ function countStandbys({ size, standby }: InputAndResult, task: number): number 
 }
 
 /** How many actives of a subtopology members and processes had; counted when it is asked for. */
-class HeldOfSubtopology {
+class SubtopologyCounts {
   readonly #dense: InputAndResult;
   readonly #tally: Tally;
   readonly #byMember: Int32Array;
   readonly #byProcess: Int32Array;
-  #counted = -1;
+  #cachedSubtopology = -1;
 
-  constructor(dense: InputAndResult, tally: Tally) {
-    this.#dense = dense;
+  constructor(workspace: InputAndResult, tally: Tally) {
+    this.#dense = workspace;
     this.#tally = tally;
-    this.#byMember = new Int32Array(dense.size.members);
-    this.#byProcess = new Int32Array(dense.size.processes);
+    this.#byMember = new Int32Array(workspace.size.members);
+    this.#byProcess = new Int32Array(workspace.size.processes);
   }
 
   /** Whether the member, or its process, had more than its share of the subtopology. */
   isAboveShare(s: number, member: number): boolean {
-    if (this.#counted !== s) this.#count(s);
-    const { base, procOf } = this.#dense;
-    const { sharers, procSharers } = this.#tally;
+    if (this.#cachedSubtopology !== s) this.#count(s);
+    const { base: subtopologyStart, procOf } = this.#dense;
+    const { participants, procParticipants } = this.#tally;
     const process = at(procOf, member);
-    const taskCount = at(base, s + 1) - at(base, s);
+    const taskCount = at(subtopologyStart, s + 1) - at(subtopologyStart, s);
     return (
-      isAbove(at(this.#byMember, member), taskCount / sharers) ||
-      isAbove(at(this.#byProcess, process), (taskCount * at(procSharers, process)) / sharers)
+      exceedsShare(at(this.#byMember, member), taskCount / participants) ||
+      exceedsShare(
+        at(this.#byProcess, process),
+        (taskCount * at(procParticipants, process)) / participants,
+      )
     );
   }
 
   #count(s: number): void {
-    const { base, prevActive, procOf } = this.#dense;
+    const { base: subtopologyStart, prevActive, procOf } = this.#dense;
     this.#byMember.fill(0);
     this.#byProcess.fill(0);
-    for (let task = at(base, s); task < at(base, s + 1); task++) {
+    for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
       const member = at(prevActive, task);
       if (member === -1) continue;
       const process = at(procOf, member);
       this.#byMember[member] = at(this.#byMember, member) + 1;
       this.#byProcess[process] = at(this.#byProcess, process) + 1;
     }
-    this.#counted = s;
+    this.#cachedSubtopology = s;
   }
 }
 
 /** Says whether every process with a fresh member has a copy of a task. */
-class Everywhere {
+class ProcessCoverage {
   readonly #dense: InputAndResult;
-  readonly #isFresh: Uint8Array;
-  readonly #freshCount: number;
+  readonly #isEligible: Uint8Array;
+  readonly #eligibleCount: number;
 
-  constructor(dense: InputAndResult) {
-    const { size, frozen, procOf } = dense;
-    this.#dense = dense;
-    this.#isFresh = new Uint8Array(size.processes);
+  constructor(workspace: InputAndResult) {
+    const { size, frozen: isStale, procOf } = workspace;
+    this.#dense = workspace;
+    this.#isEligible = new Uint8Array(size.processes);
     for (let m = 0; m < size.members; m++) {
-      if (!isSet(frozen, m)) this.#isFresh[at(procOf, m)] = 1;
+      if (!isSet(isStale, m)) this.#isEligible[at(procOf, m)] = 1;
     }
-    this.#freshCount = this.#isFresh.reduce((count, each) => count + each, 0);
+    this.#eligibleCount = this.#isEligible.reduce((count, flag) => count + flag, 0);
   }
 
-  has(task: number): boolean {
+  isComplete(task: number): boolean {
     const { size, active, standby } = this.#dense;
-    let copies = this.#copyOn(at(active, task));
+    let replicas = this.#countIfEligible(at(active, task));
     for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
-      copies += this.#copyOn(at(standby, slot));
+      replicas += this.#countIfEligible(at(standby, slot));
     }
-    return copies === this.#freshCount;
+    return replicas === this.#eligibleCount;
   }
 
-  #copyOn(member: number): number {
-    return member === -1 ? 0 : (this.#isFresh[at(this.#dense.procOf, member)] as number);
+  #countIfEligible(member: number): number {
+    return member === -1 ? 0 : (this.#isEligible[at(this.#dense.procOf, member)] as number);
   }
 }

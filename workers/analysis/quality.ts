@@ -2,11 +2,11 @@ import { QUALITY_METRICS, type QualityMetrics } from '../../machines/model/assig
 import { at, type InputAndResult, isSet, type WorkspaceInput } from '../buffer/layout.ts';
 import type { Tally } from './tally.ts';
 
-type FigureName = (typeof QUALITY_METRICS)[number];
+type MetricName = (typeof QUALITY_METRICS)[number];
 
 /** The places of the figures in `dense.figures`; behind them there is one per tag. */
-const PLACE = Object.fromEntries(QUALITY_METRICS.map((name, place) => [name, place])) as Readonly<
-  Record<FigureName, number>
+const INDEX = Object.fromEntries(QUALITY_METRICS.map((name, index) => [name, index])) as Readonly<
+  Record<MetricName, number>
 >;
 
 /**
@@ -14,50 +14,50 @@ const PLACE = Object.fromEntries(QUALITY_METRICS.map((name, place) => [name, pla
  *
  * Source: assignors 3.
  */
-export function takeFigures(dense: InputAndResult, tally: Tally): void {
-  const { figures, size, activeStart } = dense;
-  figures.fill(0);
-  figures[PLACE.tasks] = size.tasks;
-  figures[PLACE.statefulTasks] = tally.statefulTasks;
-  figures[PLACE.sharers] = tally.sharers;
-  figures[PLACE.unassigned] = size.tasks - at(activeStart, size.members);
-  figures[PLACE.statefulSpread] = spreadOf(tally.hasStateful);
-  figures[PLACE.activeSpread] = spreadOf(tally.hasActive);
-  figures[PLACE.loadSpread] = loadSpread(dense);
-  figures[PLACE.held] = tally.held;
-  figures[PLACE.moved] = tally.moved;
-  figures[PLACE.statefulHeld] = tally.statefulHeld;
-  figures[PLACE.statefulMoved] = tally.statefulMoved;
-  figures[PLACE.leastMoved] = leastMoves(tally.heldActive, size.tasks);
-  figures[PLACE.leastStatefulMoved] = leastMoves(tally.heldStateful, tally.statefulTasks);
-  countCopies(dense);
-  takeDiversity(dense, tally.statefulTasks);
+export function computeQualityMetrics(workspace: InputAndResult, tally: Tally): void {
+  const { quality, size, activeStart } = workspace;
+  quality.fill(0);
+  quality[INDEX.tasks] = size.tasks;
+  quality[INDEX.statefulTasks] = tally.statefulTasks;
+  quality[INDEX.sharers] = tally.participants;
+  quality[INDEX.unassigned] = size.tasks - at(activeStart, size.members);
+  quality[INDEX.statefulSpread] = spreadOf(tally.assignedStateful);
+  quality[INDEX.activeSpread] = spreadOf(tally.assignedActive);
+  quality[INDEX.loadSpread] = loadSpread(workspace);
+  quality[INDEX.held] = tally.held;
+  quality[INDEX.moved] = tally.moved;
+  quality[INDEX.statefulHeld] = tally.statefulHeld;
+  quality[INDEX.statefulMoved] = tally.statefulMoved;
+  quality[INDEX.leastMoved] = minimumMoves(tally.heldActive, size.tasks);
+  quality[INDEX.leastStatefulMoved] = minimumMoves(tally.heldStateful, tally.statefulTasks);
+  countReplicas(workspace);
+  computeTagDiversity(workspace, tally.statefulTasks);
 }
 
 /** @param tags the names of the problem's tag keys, in their order. */
 export function readQualityMetrics(
-  { figures }: InputAndResult,
+  { quality }: InputAndResult,
   tags: readonly string[],
 ): QualityMetrics {
-  const numbers = QUALITY_METRICS.map((name, place) => [name, figures[place]] as const);
+  const numbers = QUALITY_METRICS.map((name, index) => [name, quality[index]] as const);
   return {
-    ...(Object.fromEntries(numbers) as Record<FigureName, number>),
+    ...(Object.fromEntries(numbers) as Record<MetricName, number>),
     tagDiversity: tags.map((tag, k) => {
-      const diversity = figures[QUALITY_METRICS.length + k] as number;
+      const diversity = quality[QUALITY_METRICS.length + k] as number;
       return { tag, diversity: Number.isNaN(diversity) ? null : diversity };
     }),
   };
 }
 
 function spreadOf(counts: ArrayLike<number>): number {
-  let least = Infinity;
-  let most = -Infinity;
+  let min = Infinity;
+  let max = -Infinity;
   for (let i = 0; i < counts.length; i++) {
     const count = counts[i] as number;
-    if (count < least) least = count;
-    if (count > most) most = count;
+    if (count < min) min = count;
+    if (count > max) max = count;
   }
-  return counts.length === 0 ? 0 : most - least;
+  return counts.length === 0 ? 0 : max - min;
 }
 
 function loadSpread({
@@ -81,28 +81,37 @@ function loadSpread({
 }
 
 /** How many tasks have to leave their members, when all are to hold the whole part of an even share or one more. */
-function leastMoves(held: Int32Array, taskCount: number): number {
+function minimumMoves(held: Int32Array, taskCount: number): number {
   if (held.length === 0) return 0;
   const floor = Math.floor(taskCount / held.length);
   let above = 0;
-  let leaving = 0;
+  let surplus = 0;
   for (let m = 0; m < held.length; m++) {
     const extra = at(held, m) - floor;
     if (extra <= 0) continue;
     above++;
-    leaving += extra;
+    surplus += extra;
   }
-  return leaving - Math.min(above, taskCount - floor * held.length);
+  return surplus - Math.min(above, taskCount - floor * held.length);
 }
 
 /** Copies built, held and kept, and states found on disk. Processes are marked with the task at hand. */
-function countCopies(dense: InputAndResult): void {
-  const { figures, size, base, stateful, active, standby, procOf, prevActive } = dense;
-  const { candStart, candDisk, candMember } = dense;
+function countReplicas(workspace: InputAndResult): void {
+  const {
+    quality,
+    size,
+    base: subtopologyStart,
+    stateful,
+    active,
+    standby,
+    procOf,
+    prevActive,
+  } = workspace;
+  const { candStart, candDisk, candMember } = workspace;
   const held = new Int32Array(size.processes).fill(-1);
-  const copied = new Int32Array(size.processes).fill(-1);
+  const seenReplica = new Int32Array(size.processes).fill(-1);
   const onDisk = new Int32Array(size.processes).fill(-1);
-  const has = new Int32Array(size.processes).fill(-1);
+  const assigned = new Int32Array(size.processes).fill(-1);
   let copiesBuilt = 0;
   let copiesHeld = 0;
   let copiesKept = 0;
@@ -110,7 +119,7 @@ function countCopies(dense: InputAndResult): void {
   let statesReused = 0;
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isSet(stateful, s)) continue;
-    for (let task = at(base, s); task < at(base, s + 1); task++) {
+    for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
       const holder = at(prevActive, task);
       const holderProcess = holder === -1 ? -1 : at(procOf, holder);
       if (holderProcess !== -1) held[holderProcess] = task;
@@ -120,70 +129,70 @@ function countCopies(dense: InputAndResult): void {
       const owner = at(active, task);
       if (owner !== -1) {
         const process = at(procOf, owner);
-        has[process] = task;
+        assigned[process] = task;
         if (at(held, process) !== task) copiesBuilt++;
       }
       for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
         const member = at(standby, slot);
         if (member === -1) continue;
         const process = at(procOf, member);
-        has[process] = task;
+        assigned[process] = task;
         if (at(held, process) !== task) copiesBuilt++;
       }
 
-      let copies = 0;
-      let kept = 0;
+      let replicas = 0;
+      let retained = 0;
       for (let c = at(candStart, task); c < disk; c++) {
         const process = at(procOf, at(candMember, c));
-        if (at(copied, process) === task) continue;
-        copied[process] = task;
-        copies++;
-        if (at(has, process) === task) kept++;
+        if (at(seenReplica, process) === task) continue;
+        seenReplica[process] = task;
+        replicas++;
+        if (at(assigned, process) === task) retained++;
       }
-      if (copies > 0) {
-        const holderStays = holderProcess !== -1 && at(has, holderProcess) === task;
-        const keepable = Math.min(copies, size.slots + (holderStays ? 0 : 1));
-        copiesHeld += keepable;
-        copiesKept += Math.min(keepable, kept);
+      if (replicas > 0) {
+        const holderStays = holderProcess !== -1 && at(assigned, holderProcess) === task;
+        const retainable = Math.min(replicas, size.slots + (holderStays ? 0 : 1));
+        copiesHeld += retainable;
+        copiesKept += Math.min(retainable, retained);
       }
       for (let c = disk; c < at(candStart, task + 1); c++) {
         const process = at(procOf, at(candMember, c));
         if (at(held, process) === task || at(onDisk, process) === task) continue;
         onDisk[process] = task;
         statesOnDisk++;
-        if (at(has, process) === task) statesReused++;
+        if (at(assigned, process) === task) statesReused++;
       }
     }
   }
-  figures[PLACE.copiesBuilt] = copiesBuilt;
-  figures[PLACE.copiesHeld] = copiesHeld;
-  figures[PLACE.copiesKept] = copiesKept;
-  figures[PLACE.statesOnDisk] = statesOnDisk;
-  figures[PLACE.statesReused] = statesReused;
+  quality[INDEX.copiesBuilt] = copiesBuilt;
+  quality[INDEX.copiesHeld] = copiesHeld;
+  quality[INDEX.copiesKept] = copiesKept;
+  quality[INDEX.statesOnDisk] = statesOnDisk;
+  quality[INDEX.statesReused] = statesReused;
 }
 
 /** Q10 of every tag; NaN where it has no meaning. */
-function takeDiversity(dense: InputAndResult, statefulTasks: number): void {
-  const { figures, size, base, stateful } = dense;
+function computeTagDiversity(workspace: InputAndResult, statefulTasks: number): void {
+  const { quality, size, base: subtopologyStart, stateful } = workspace;
   for (let k = 0; k < size.tagKeys; k++) {
-    const valueCount = countValues(dense, k);
+    const valueCount = countValues(workspace, k);
     if (valueCount < 2 || statefulTasks === 0) {
-      figures[QUALITY_METRICS.length + k] = Number.NaN;
+      quality[QUALITY_METRICS.length + k] = Number.NaN;
       continue;
     }
     const seenFor = new Int32Array(valueCount).fill(-1);
     let distinct = 0;
     for (let s = 0; s < size.subtopologies; s++) {
       if (!isSet(stateful, s)) continue;
-      for (let task = at(base, s); task < at(base, s + 1); task++) {
-        distinct += noteValue(dense, k, at(dense.active, task), task, seenFor);
+      for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
+        distinct += countIfNewValue(workspace, k, at(workspace.active, task), task, seenFor);
         for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
-          distinct += noteValue(dense, k, at(dense.standby, slot), task, seenFor);
+          distinct += countIfNewValue(workspace, k, at(workspace.standby, slot), task, seenFor);
         }
       }
     }
     const best = Math.min(1 + size.replicas, valueCount);
-    figures[QUALITY_METRICS.length + k] = distinct / best / statefulTasks;
+    quality[QUALITY_METRICS.length + k] = distinct / best / statefulTasks;
   }
 }
 
@@ -196,7 +205,7 @@ function countValues({ size, tagValue }: WorkspaceInput, k: number): number {
 }
 
 /** Returns 1 when the member's process brings a value that the task had not yet, else 0. */
-function noteValue(
+function countIfNewValue(
   { size, procOf, tagValue }: WorkspaceInput,
   k: number,
   member: number,

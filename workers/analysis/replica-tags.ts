@@ -1,22 +1,22 @@
 import { at, type InputAndResult } from '../buffer/layout.ts';
 
 /** Answers how different the tags of a task's copies are. */
-export class CopyTags {
+export class ReplicaTags {
   readonly #dense: InputAndResult;
 
-  constructor(dense: InputAndResult) {
-    this.#dense = dense;
+  constructor(workspace: InputAndResult) {
+    this.#dense = workspace;
   }
 
   /** Whether the process of one of the task's standbys has a tag value that no other copy has. */
-  bringsValue(task: number, member: number): boolean {
+  addsTagValue(task: number, member: number): boolean {
     const { tagKeys } = this.#dense.size;
     for (let k = 0; k < tagKeys; k++) if (this.#isNew(task, member, k, member)) return true;
     return false;
   }
 
   /** Whether a standby's process has a tag value that no other copy has, where that of a former standby had none. */
-  replacesLike(task: number, member: number, former: number): boolean {
+  improvesDiversity(task: number, member: number, former: number): boolean {
     const { tagKeys } = this.#dense.size;
     for (let k = 0; k < tagKeys; k++) {
       if (this.#isNew(task, member, k, member) && !this.#isNew(task, former, k, member)) {
@@ -27,7 +27,7 @@ export class CopyTags {
   }
 
   /** Whether the member has a value of the tag that the task's copies have not, but for one of them. */
-  #isNew(task: number, member: number, k: number, but: number): boolean {
+  #isNew(task: number, member: number, k: number, excluded: number): boolean {
     const { size, active, standby } = this.#dense;
     const value = this.#valueOf(member, k);
     if (value === -1) return false;
@@ -35,7 +35,7 @@ export class CopyTags {
     if (owner !== -1 && this.#valueOf(owner, k) === value) return false;
     for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
       const other = at(standby, slot);
-      if (other !== -1 && other !== but && this.#valueOf(other, k) === value) return false;
+      if (other !== -1 && other !== excluded && this.#valueOf(other, k) === value) return false;
     }
     return true;
   }

@@ -9,40 +9,40 @@ export type Tally = {
   readonly statefulHeld: number;
   readonly statefulMoved: number;
   /** Members that take part: fresh ones, and stale ones that have an active task. */
-  readonly sharers: number;
+  readonly participants: number;
   /** By member: actives before. */
   readonly heldActive: Int32Array;
   readonly heldStateful: Int32Array;
   /** By member: actives after. */
-  readonly hasActive: Int32Array;
-  readonly hasStateful: Int32Array;
+  readonly assignedActive: Int32Array;
+  readonly assignedStateful: Int32Array;
   /** By process: members that take part. */
-  readonly procSharers: Int32Array;
+  readonly procParticipants: Int32Array;
 };
 
 /** Counts what the passes that look back on a run compare. */
-export function tallyRun(dense: InputAndResult): Tally {
-  const { size, base, active, prevActive, frozen, procOf } = dense;
+export function tallyRun(workspace: InputAndResult): Tally {
+  const { size, base: subtopologyStart, active, prevActive, frozen: isStale, procOf } = workspace;
   const heldActive = new Int32Array(size.members);
   const heldStateful = new Int32Array(size.members);
-  const hasActive = new Int32Array(size.members);
-  const hasStateful = new Int32Array(size.members);
+  const assignedActive = new Int32Array(size.members);
+  const assignedStateful = new Int32Array(size.members);
   let statefulTasks = 0;
   let held = 0;
   let moved = 0;
   let statefulHeld = 0;
   let statefulMoved = 0;
   for (let s = 0; s < size.subtopologies; s++) {
-    const to = at(base, s + 1);
-    const isStateful = isSet(dense.stateful, s);
+    const to = at(subtopologyStart, s + 1);
+    const isStateful = isSet(workspace.stateful, s);
     const heldBy = isStateful ? heldStateful : heldActive;
-    const hasNow = isStateful ? hasStateful : hasActive;
+    const assignedTo = isStateful ? assignedStateful : assignedActive;
     let heldHere = 0;
     let movedHere = 0;
-    for (let task = at(base, s); task < to; task++) {
+    for (let task = at(subtopologyStart, s); task < to; task++) {
       const holder = at(prevActive, task);
       const owner = at(active, task);
-      if (owner !== -1) hasNow[owner] = at(hasNow, owner) + 1;
+      if (owner !== -1) assignedTo[owner] = at(assignedTo, owner) + 1;
       if (holder === -1) continue;
       heldBy[holder] = at(heldBy, holder) + 1;
       heldHere++;
@@ -51,19 +51,19 @@ export function tallyRun(dense: InputAndResult): Tally {
     held += heldHere;
     moved += movedHere;
     if (!isStateful) continue;
-    statefulTasks += to - at(base, s);
+    statefulTasks += to - at(subtopologyStart, s);
     statefulHeld += heldHere;
     statefulMoved += movedHere;
   }
-  const procSharers = new Int32Array(size.processes);
-  let sharers = 0;
+  const procParticipants = new Int32Array(size.processes);
+  let participants = 0;
   for (let m = 0; m < size.members; m++) {
     heldActive[m] = at(heldActive, m) + at(heldStateful, m);
-    hasActive[m] = at(hasActive, m) + at(hasStateful, m);
-    if (isSet(frozen, m) && at(hasActive, m) === 0) continue;
-    sharers++;
+    assignedActive[m] = at(assignedActive, m) + at(assignedStateful, m);
+    if (isSet(isStale, m) && at(assignedActive, m) === 0) continue;
+    participants++;
     const process = at(procOf, m);
-    procSharers[process] = at(procSharers, process) + 1;
+    procParticipants[process] = at(procParticipants, process) + 1;
   }
   return {
     statefulTasks,
@@ -71,11 +71,11 @@ export function tallyRun(dense: InputAndResult): Tally {
     moved,
     statefulHeld,
     statefulMoved,
-    sharers,
+    participants,
     heldActive,
     heldStateful,
-    hasActive,
-    hasStateful,
-    procSharers,
+    assignedActive,
+    assignedStateful,
+    procParticipants,
   };
 }

@@ -4,7 +4,7 @@ import { assignHighlyAvailable } from './highly-available/highly-available.ts';
 import { assignAsKafka } from './kafka-sticky/kafka-sticky.ts';
 import { assignSticky } from './sticky/sticky.ts';
 
-const RUN: Readonly<Record<(typeof ALGORITHMS)[number], (dense: Dense) => void>> = {
+const IMPLEMENTATIONS: Readonly<Record<(typeof ALGORITHMS)[number], (workspace: Dense) => void>> = {
   sticky: assignSticky,
   balanced: assignBalanced,
   highly_available: assignHighlyAvailable,
@@ -12,8 +12,9 @@ const RUN: Readonly<Record<(typeof ALGORITHMS)[number], (dense: Dense) => void>>
 };
 
 /** Runs the algorithm that the problem names; fills the result arrays, whatever stood in them and in the scratch. */
-export function assignDense(dense: Dense): void {
-  const name = ALGORITHMS[dense.facts.algorithm];
-  if (name === undefined) throw new Error(`Cannot assign: no algorithm ${dense.facts.algorithm}`);
-  RUN[name](dense);
+export function assignDense(workspace: Dense): void {
+  const name = ALGORITHMS[workspace.facts.algorithm];
+  if (name === undefined)
+    throw new Error(`Cannot assign: no algorithm ${workspace.facts.algorithm}`);
+  IMPLEMENTATIONS[name](workspace);
 }

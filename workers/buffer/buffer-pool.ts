@@ -1,9 +1,9 @@
 /** The smallest buffer handed out, bytes. */
-const SMALLEST_BYTES = 1 << 14;
+const MIN_BUFFER_BYTES = 1 << 14;
 
 /**
- * Shared buffers by size class (powers of two), so that steady runs allocate nothing. Keeps at most `keepMax`
- * buffers per class and `bytesMax` bytes in all; what is given back beyond that is left to the collector.
+ * Shared buffers by size class (powers of two), so that steady runs allocate nothing. Keeps at most `maxPerClass`
+ * buffers per class and `maxBytes` bytes in all; what is given back beyond that is left to the collector.
  *
  * A buffer belongs to whoever took it until it is given back. One that a lost thread may still write to is simply
  * not given back: it goes when the thread is gone.
@@ -12,34 +12,35 @@ const SMALLEST_BYTES = 1 << 14;
  */
 export class BufferPool {
   readonly #free = new Map<number, SharedArrayBuffer[]>();
-  readonly #keepMax: number;
-  readonly #bytesMax: number;
+  readonly #maxPerClass: number;
+  readonly #maxBytes: number;
   #bytes = 0;
 
-  constructor({ keepMax = 4, bytesMax = 64 << 20 } = {}) {
-    this.#keepMax = keepMax;
-    this.#bytesMax = bytesMax;
+  constructor({ maxPerClass = 4, maxBytes = 64 << 20 } = {}) {
+    this.#maxPerClass = maxPerClass;
+    this.#maxBytes = maxBytes;
   }
 
   /** A buffer of at least this many bytes, with anything in it. */
   take(bytes: number): SharedArrayBuffer {
     const classBytes = this.classOf(bytes);
-    const kept = this.#free.get(classBytes)?.pop();
-    if (kept === undefined) return new SharedArrayBuffer(classBytes);
+    const pooled = this.#free.get(classBytes)?.pop();
+    if (pooled === undefined) return new SharedArrayBuffer(classBytes);
     this.#bytes -= classBytes;
-    return kept;
+    return pooled;
   }
 
   /** The size of the buffers that are handed out for so many bytes. */
   classOf(bytes: number): number {
-    return Math.max(SMALLEST_BYTES, 2 ** Math.ceil(Math.log2(bytes)));
+    return Math.max(MIN_BUFFER_BYTES, 2 ** Math.ceil(Math.log2(bytes)));
   }
 
   give(buffer: SharedArrayBuffer): void {
-    const kept = this.#free.get(buffer.byteLength) ?? [];
-    if (kept.length >= this.#keepMax || this.#bytes + buffer.byteLength > this.#bytesMax) return;
-    kept.push(buffer);
+    const freeList = this.#free.get(buffer.byteLength) ?? [];
+    if (freeList.length >= this.#maxPerClass || this.#bytes + buffer.byteLength > this.#maxBytes)
+      return;
+    freeList.push(buffer);
     this.#bytes += buffer.byteLength;
-    this.#free.set(buffer.byteLength, kept);
+    this.#free.set(buffer.byteLength, freeList);
   }
 }

@@ -104,7 +104,7 @@ export type WorkspaceResult = {
   /** The reason code for each entry of `standbyTask`. */
   readonly standbyReason: Uint8Array;
   /** The values of `QUALITY_METRICS`, followed by the diversity of each tag key. */
-  readonly figures: Float64Array;
+  readonly quality: Float64Array;
 };
 
 /** Working memory. It is not cleared between runs, so a pass must initialize what it reads. */
@@ -126,18 +126,18 @@ export type WorkspaceScratch = {
   /** Per task: the number of filled slots in `standby`. */
   readonly standbyCount: Int32Array;
   /** Per task: how many of the filled slots are final. The tentative slots follow them. */
-  readonly fixed: Int32Array;
+  readonly finalStandbyCount: Int32Array;
   /** Per task: the process chosen to run it, before a member is chosen; otherwise -1. */
   readonly taskProc: Int32Array;
 
   /** The tasks that a pass has yet to visit. */
-  readonly order: Int32Array;
+  readonly worklist: Int32Array;
   /** The tasks without an owner, ascending. `selectTask` reuses the array as its sparse index. */
-  readonly rest: Int32Array;
+  readonly unplaced: Int32Array;
   /** A subset of the tasks: the input of `sortSelected`. */
-  readonly few: Int32Array;
+  readonly selected: Int32Array;
   /** The output of `sortSelected`. */
-  readonly fewSorted: Int32Array;
+  readonly sorted: Int32Array;
   /** Tasks or standby slots, grouped by process (CSR with `entry`). */
   readonly entryStart: Int32Array;
   readonly entry: Int32Array;
@@ -151,38 +151,38 @@ export type WorkspaceScratch = {
   /** Per process: the stateful active tasks that it currently runs. */
   readonly procHeld: Int32Array;
   /** Per process: 1 if it is treated as restarted. See `findRestartedProcesses`. */
-  readonly procReturned: Uint8Array;
+  readonly procRestarted: Uint8Array;
   /** Per process: 1 if one of its members is below the quota floor. */
-  readonly procLacks: Uint8Array;
+  readonly procBelowFloor: Uint8Array;
   /** Per process: its tasks minus its share. A negative value is a deficit. */
-  readonly procOver: Int32Array;
+  readonly procSurplus: Int32Array;
   /** Per process: how many moved tasks it could keep as standbys. */
-  readonly procPull: Int32Array;
+  readonly procMovedTasks: Int32Array;
   /** Per process: where in `procMember` the search for a member below the floor resumes. */
-  readonly procFirst: Int32Array;
+  readonly procMemberCursor: Int32Array;
   /** Per process: the next index to read in `entry`. */
   readonly procCursor: Int32Array;
   /** Per tag group: its least loaded process, or -1 if the group has been ruled out. */
   readonly groupBest: Int32Array;
   /** Per tag group: the task limit per member that rack awareness requires. */
-  readonly groupRoom: Int32Array;
+  readonly groupLimit: Int32Array;
 
   // Storage for `ProcessMembers`.
   readonly procWindow: Int32Array;
-  readonly procNext: Int32Array;
-  readonly procEnd: Int32Array;
+  readonly procWindowHead: Int32Array;
+  readonly procWindowEnd: Int32Array;
   readonly procLevel: Int32Array;
-  readonly procOutside: Int32Array;
+  readonly procOutsideMin: Int32Array;
 
   // Storage for `LeastLoaded` and its queues.
   readonly procGroup: Int32Array;
   readonly procOrder: Int32Array;
-  readonly binItem: Int32Array;
-  readonly binLow: Int32Array;
-  readonly binBehind: Int32Array;
-  readonly binSpare: Int32Array;
-  readonly binDropped: Uint8Array;
-  readonly binIsBehind: Uint8Array;
+  readonly queueItem: Int32Array;
+  readonly queueWindow: Int32Array;
+  readonly queueSkipped: Int32Array;
+  readonly queueSpare: Int32Array;
+  readonly queueDropped: Uint8Array;
+  readonly queueIsSkipped: Uint8Array;
 
   // Per-member storage for the validator.
   readonly statefulActiveCount: Int32Array;
@@ -209,8 +209,8 @@ const EMPTY_SIZES: DenseSizes = {
   candidates: 0,
 };
 const EMPTY_STATS: DenseFacts = { algorithm: 0, held: 0, copies: 0, stale: 0 };
-const SIZES = Object.keys(EMPTY_SIZES) as (keyof DenseSizes)[];
-const FACTS = Object.keys(EMPTY_STATS) as (keyof DenseFacts)[];
+const SIZE_FIELDS = Object.keys(EMPTY_SIZES) as (keyof DenseSizes)[];
+const STAT_FIELDS = Object.keys(EMPTY_STATS) as (keyof DenseFacts)[];
 /** Int32 words; an even number, so that what lies behind it is aligned. */
 const HEADER_WORDS = 16;
 
@@ -218,33 +218,33 @@ const HEADER_WORDS = 16;
 class Arena {
   bytes = HEADER_WORDS * 4;
   readonly buffer: SharedArrayBuffer;
-  readonly #counts: boolean;
+  readonly #measureOnly: boolean;
 
   constructor(buffer?: SharedArrayBuffer) {
     this.buffer = buffer ?? NO_BUFFER;
-    this.#counts = buffer === undefined;
+    this.#measureOnly = buffer === undefined;
   }
 
   f64(length: number): Float64Array {
-    const from = this.#take(length * 8);
-    return this.#counts ? NO_DOUBLES : new Float64Array(this.buffer, from, length);
+    const offset = this.#allocate(length * 8);
+    return this.#measureOnly ? NO_DOUBLES : new Float64Array(this.buffer, offset, length);
   }
 
   i32(length: number): Int32Array {
-    const from = this.#take(length * 4);
-    return this.#counts ? NO_INTS : new Int32Array(this.buffer, from, length);
+    const offset = this.#allocate(length * 4);
+    return this.#measureOnly ? NO_INTS : new Int32Array(this.buffer, offset, length);
   }
 
   u8(length: number): Uint8Array {
-    const from = this.#take(length);
-    return this.#counts ? NO_BYTES : new Uint8Array(this.buffer, from, length);
+    const offset = this.#allocate(length);
+    return this.#measureOnly ? NO_BYTES : new Uint8Array(this.buffer, offset, length);
   }
 
   /** Parts begin at whole words of eight bytes: shared memory is copied word by word where both ends do, else byte by byte. */
-  #take(bytes: number): number {
-    const from = this.bytes;
+  #allocate(bytes: number): number {
+    const offset = this.bytes;
     this.bytes += Math.ceil(bytes / 8) * 8;
-    return from;
+    return offset;
   }
 }
 
@@ -258,7 +258,7 @@ const NO_BYTES = new Uint8Array(0);
  * Tasks are numbered by (subtopology id, partition), members and processes by id, all in code-unit order.
  * `xStart` and `x` together are lists by row: row i is `x[xStart[i]]` up to `x[xStart[i + 1]]`.
  */
-function layOut(size: DenseSizes, facts: DenseFacts, arena: Arena): Dense {
+function layOut(size: DenseSizes, stats: DenseFacts, arena: Arena): Dense {
   const {
     subtopologies: S,
     tasks: T,
@@ -272,7 +272,7 @@ function layOut(size: DenseSizes, facts: DenseFacts, arena: Arena): Dense {
   // each time, and no code could be compiled for it.
   return {
     size,
-    facts,
+    facts: stats,
     buffer: arena.buffer,
 
     // Input
@@ -309,7 +309,7 @@ function layOut(size: DenseSizes, facts: DenseFacts, arena: Arena): Dense {
     standbyTask: arena.i32(T * R),
     activeReason: arena.u8(T),
     standbyReason: arena.u8(T * R),
-    figures: arena.f64(QUALITY_METRICS.length + K),
+    quality: arena.f64(QUALITY_METRICS.length + K),
 
     // Scratch
     count: arena.i32(M),
@@ -320,39 +320,39 @@ function layOut(size: DenseSizes, facts: DenseFacts, arena: Arena): Dense {
     tentativeStandbys: arena.i32(M),
     isOverQuota: arena.u8(M),
     standbyCount: arena.i32(T),
-    fixed: arena.i32(T),
+    finalStandbyCount: arena.i32(T),
     taskProc: arena.i32(T),
-    order: arena.i32(T),
-    rest: arena.i32(T),
-    few: arena.i32(T),
-    fewSorted: arena.i32(T),
+    worklist: arena.i32(T),
+    unplaced: arena.i32(T),
+    selected: arena.i32(T),
+    sorted: arena.i32(T),
     entryStart: arena.i32(P + 1),
     entry: arena.i32(T * Math.max(1, R)),
     holders: arena.i32(R + 1),
     marks: arena.i32(P),
     buckets: arena.i32(T + M + P + 2),
     procHeld: arena.i32(P),
-    procReturned: arena.u8(P),
-    procLacks: arena.u8(P),
-    procOver: arena.i32(P),
-    procPull: arena.i32(P),
-    procFirst: arena.i32(P),
+    procRestarted: arena.u8(P),
+    procBelowFloor: arena.u8(P),
+    procSurplus: arena.i32(P),
+    procMovedTasks: arena.i32(P),
+    procMemberCursor: arena.i32(P),
     procCursor: arena.i32(P),
     groupBest: arena.i32(P),
-    groupRoom: arena.i32(P),
+    groupLimit: arena.i32(P),
     procWindow: arena.i32(M),
-    procNext: arena.i32(P),
-    procEnd: arena.i32(P),
+    procWindowHead: arena.i32(P),
+    procWindowEnd: arena.i32(P),
     procLevel: arena.i32(P),
-    procOutside: arena.i32(P),
+    procOutsideMin: arena.i32(P),
     procGroup: arena.i32(P),
     procOrder: arena.i32(P),
-    binItem: arena.i32(P),
-    binLow: arena.i32(P),
-    binBehind: arena.i32(P),
-    binSpare: arena.i32(P),
-    binDropped: arena.u8(P),
-    binIsBehind: arena.u8(P),
+    queueItem: arena.i32(P),
+    queueWindow: arena.i32(P),
+    queueSkipped: arena.i32(P),
+    queueSpare: arena.i32(P),
+    queueDropped: arena.u8(P),
+    queueIsSkipped: arena.u8(P),
     statefulActiveCount: arena.i32(M),
     standbyCursor: arena.i32(M),
   };
@@ -366,9 +366,13 @@ export function denseBytes(size: DenseSizes): number {
 }
 
 /** Makes a buffer hold a problem of this size; the arrays still contain whatever was there. */
-export function createDense(buffer: SharedArrayBuffer, size: DenseSizes, facts: DenseFacts): Dense {
+export function createDense(buffer: SharedArrayBuffer, size: DenseSizes, stats: DenseFacts): Dense {
   const header = new Int32Array(buffer, 0, HEADER_WORDS);
-  header.set([MAGIC, ...SIZES.map((name) => size[name]), ...FACTS.map((name) => facts[name])]);
+  header.set([
+    MAGIC,
+    ...SIZE_FIELDS.map((name) => size[name]),
+    ...STAT_FIELDS.map((name) => stats[name]),
+  ]);
   return openDense(buffer);
 }
 
@@ -377,12 +381,15 @@ export function openDense(buffer: SharedArrayBuffer): Dense {
   const [magic, ...words] = new Int32Array(buffer, 0, HEADER_WORDS);
   if (magic !== MAGIC)
     throw new Error(`Cannot open assignment buffer: magic ${magic}, wanted ${MAGIC}`);
-  const size = named(SIZES, words);
-  const facts = named(FACTS, words.slice(SIZES.length));
-  return layOut(size, facts, new Arena(buffer));
+  const size = toRecord(SIZE_FIELDS, words);
+  const stats = toRecord(STAT_FIELDS, words.slice(SIZE_FIELDS.length));
+  return layOut(size, stats, new Arena(buffer));
 }
 
-function named<K extends string>(names: readonly K[], words: readonly number[]): Record<K, number> {
+function toRecord<K extends string>(
+  names: readonly K[],
+  words: readonly number[],
+): Record<K, number> {
   return Object.fromEntries(names.map((name, i) => [name, words[i]])) as Record<K, number>;
 }
 

@@ -24,48 +24,50 @@ export function hasMoved({ active, prevActive }: InputAndResult, task: number): 
   return prevActive[task] !== -1 && prevActive[task] !== active[task];
 }
 
-export function countTasks(dense: WorkspaceInput, kind: TaskKind): number {
-  const { size, base } = dense;
+export function countTasks(workspace: WorkspaceInput, kind: TaskKind): number {
+  const { size, base: subtopologyStart } = workspace;
   let tasks = 0;
   for (let s = 0; s < size.subtopologies; s++) {
-    if (isOfKind(dense, s, kind)) tasks += at(base, s + 1) - at(base, s);
+    if (isOfKind(workspace, s, kind))
+      tasks += at(subtopologyStart, s + 1) - at(subtopologyStart, s);
   }
   return tasks;
 }
 
 /** Visits the tasks of a kind by (subtopology, partition); for passes that no time depends on. */
 export function forEachTask(
-  dense: WorkspaceInput,
+  workspace: WorkspaceInput,
   kind: TaskKind,
   visit: (task: number) => void,
 ): void {
-  const { size, base } = dense;
+  const { size, base: subtopologyStart } = workspace;
   for (let s = 0; s < size.subtopologies; s++) {
-    if (!isOfKind(dense, s, kind)) continue;
-    for (let task = at(base, s); task < at(base, s + 1); task++) visit(task);
+    if (!isOfKind(workspace, s, kind)) continue;
+    for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++)
+      visit(task);
   }
 }
 
 /** Lists in `rest` the tasks of a kind that have no owner yet, ascending; returns how many there are. */
-export function listUnplaced(dense: Dense, kind: TaskKind): number {
-  const { size, base, active, rest } = dense;
+export function listUnplaced(workspace: Dense, kind: TaskKind): number {
+  const { size, base: subtopologyStart, active, unplaced } = workspace;
   let length = 0;
   for (let s = 0; s < size.subtopologies; s++) {
-    if (!isOfKind(dense, s, kind)) continue;
-    const to = at(base, s + 1);
-    for (let task = at(base, s); task < to; task++) {
-      if (active[task] === -1) rest[length++] = task;
+    if (!isOfKind(workspace, s, kind)) continue;
+    const to = at(subtopologyStart, s + 1);
+    for (let task = at(subtopologyStart, s); task < to; task++) {
+      if (active[task] === -1) unplaced[length++] = task;
     }
   }
   return length;
 }
 
 /** Takes those out of `rest` that have an owner by now; returns how many are left. */
-export function dropPlaced({ rest, active }: Dense, restLength: number): number {
+export function dropPlaced({ unplaced, active }: Dense, unplacedCount: number): number {
   let length = 0;
-  for (let i = 0; i < restLength; i++) {
-    const task = rest[i] as number;
-    if (active[task] === -1) rest[length++] = task;
+  for (let i = 0; i < unplacedCount; i++) {
+    const task = unplaced[i] as number;
+    if (active[task] === -1) unplaced[length++] = task;
   }
   return length;
 }
@@ -78,39 +80,39 @@ export function dropPlaced({ rest, active }: Dense, restLength: number): number 
  *
  * Source: assignors 9.1.
  */
-export function orderTasks(dense: WorkspaceInput, kind: TaskKind, into: Int32Array): number {
-  const { size, base } = dense;
+export function orderTasks(workspace: WorkspaceInput, kind: TaskKind, into: Int32Array): number {
+  const { size, base: subtopologyStart } = workspace;
   // The first tasks of the subtopologies that have the partition, and how many tasks those have.
   const first = new Int32Array(size.subtopologies);
   const length = new Int32Array(size.subtopologies);
-  let leftCount = 0;
-  let fewest = ENDLESS;
+  let remaining = 0;
+  let minLength = INT32_MAX;
   for (let s = 0; s < size.subtopologies; s++) {
-    if (!isOfKind(dense, s, kind)) continue;
-    first[leftCount] = at(base, s);
-    length[leftCount] = at(base, s + 1) - at(base, s);
-    fewest = Math.min(fewest, at(length, leftCount++));
+    if (!isOfKind(workspace, s, kind)) continue;
+    first[remaining] = at(subtopologyStart, s);
+    length[remaining] = at(subtopologyStart, s + 1) - at(subtopologyStart, s);
+    minLength = Math.min(minLength, at(length, remaining++));
   }
   let filled = 0;
-  for (let partition = 0; leftCount > 0; partition++) {
-    if (partition === fewest) {
+  for (let partition = 0; remaining > 0; partition++) {
+    if (partition === minLength) {
       // Some end here; they are looked for only then.
-      let staying = 0;
-      fewest = ENDLESS;
-      for (let i = 0; i < leftCount; i++) {
+      let nextRemaining = 0;
+      minLength = INT32_MAX;
+      for (let i = 0; i < remaining; i++) {
         if (at(length, i) <= partition) continue;
-        first[staying] = at(first, i);
-        length[staying] = at(length, i);
-        fewest = Math.min(fewest, at(length, staying++));
+        first[nextRemaining] = at(first, i);
+        length[nextRemaining] = at(length, i);
+        minLength = Math.min(minLength, at(length, nextRemaining++));
       }
-      leftCount = staying;
+      remaining = nextRemaining;
     }
-    for (let i = 0; i < leftCount; i++) into[filled++] = (first[i] as number) + partition;
+    for (let i = 0; i < remaining; i++) into[filled++] = (first[i] as number) + partition;
   }
   return filled;
 }
 
-const ENDLESS = 2 ** 31 - 1;
+const INT32_MAX = 2 ** 31 - 1;
 
 /**
  * Puts a task behind the first `length` entries of `few`, if it is not among them. Uses `rest`, in which each task that was
@@ -118,11 +120,11 @@ const ENDLESS = 2 ** 31 - 1;
  *
  * @returns how many there are then.
  */
-export function addToFew({ few, rest }: Dense, task: number, length: number): number {
-  const place = rest[task] as number;
-  if (place >= 0 && place < length && few[place] === task) return length;
-  rest[task] = length;
-  few[length] = task;
+export function selectTask({ selected, unplaced }: Dense, task: number, length: number): number {
+  const index = unplaced[task] as number;
+  if (index >= 0 && index < length && selected[index] === task) return length;
+  unplaced[task] = length;
+  selected[length] = task;
   return length + 1;
 }
 
@@ -131,41 +133,41 @@ export function addToFew({ few, rest }: Dense, task: number, length: number): nu
  *
  * @returns the list, in scratch that the next call uses.
  */
-export function sortFew(dense: Dense, length: number, kind: TaskKind): Int32Array {
-  const { base, few, fewSorted, buckets } = dense;
-  if (length < 2) return few;
-  if (length === countTasks(dense, kind)) {
-    orderTasks(dense, kind, fewSorted);
-    return fewSorted;
+export function sortSelected(workspace: Dense, length: number, kind: TaskKind): Int32Array {
+  const { base: subtopologyStart, selected, sorted, buckets } = workspace;
+  if (length < 2) return selected;
+  if (length === countTasks(workspace, kind)) {
+    orderTasks(workspace, kind, sorted);
+    return sorted;
   }
-  if (!isAscending(few, length)) bringTogether(dense, length);
-  const most = mostTasks(dense, kind);
-  buckets.fill(0, 0, most);
+  if (!isAscending(selected, length)) groupBySubtopology(workspace, length);
+  const partitionCount = maxPartitionCount(workspace, kind);
+  buckets.fill(0, 0, partitionCount);
   for (let i = 0, s = 0, from = 0, end = 0; i < length; i++) {
-    const task = few[i] as number;
+    const task = selected[i] as number;
     for (; task >= end; s++) {
-      from = at(base, s);
-      end = at(base, s + 1);
+      from = at(subtopologyStart, s);
+      end = at(subtopologyStart, s + 1);
     }
     buckets[task - from] = (buckets[task - from] as number) + 1;
   }
   let start = 0;
-  for (let partition = 0; partition < most; partition++) {
+  for (let partition = 0; partition < partitionCount; partition++) {
     const tasks = buckets[partition] as number;
     buckets[partition] = start;
     start += tasks;
   }
   for (let i = 0, s = 0, from = 0, end = 0; i < length; i++) {
-    const task = few[i] as number;
+    const task = selected[i] as number;
     for (; task >= end; s++) {
-      from = at(base, s);
-      end = at(base, s + 1);
+      from = at(subtopologyStart, s);
+      end = at(subtopologyStart, s + 1);
     }
     const to = buckets[task - from] as number;
-    fewSorted[to] = task;
+    sorted[to] = task;
     buckets[task - from] = to + 1;
   }
-  return fewSorted;
+  return sorted;
 }
 
 function isAscending(list: Int32Array, length: number): boolean {
@@ -174,32 +176,36 @@ function isAscending(list: Int32Array, length: number): boolean {
 }
 
 /** Brings the tasks of each subtopology in `few` together, subtopologies ascending. */
-function bringTogether(
-  { size, subtopologyOf, few, fewSorted, buckets }: Dense,
+function groupBySubtopology(
+  { size, subtopologyOf, selected, sorted, buckets }: Dense,
   length: number,
 ): void {
   buckets.fill(0, 0, size.subtopologies + 1);
   for (let i = 0; i < length; i++) {
-    const next = (subtopologyOf[few[i] as number] as number) + 1;
+    const next = (subtopologyOf[selected[i] as number] as number) + 1;
     buckets[next] = (buckets[next] as number) + 1;
   }
   for (let s = 1; s < size.subtopologies; s++) buckets[s] = at(buckets, s) + at(buckets, s - 1);
   for (let i = 0; i < length; i++) {
-    const task = few[i] as number;
+    const task = selected[i] as number;
     const s = subtopologyOf[task] as number;
     const to = buckets[s] as number;
-    fewSorted[to] = task;
+    sorted[to] = task;
     buckets[s] = to + 1;
   }
-  for (let i = 0; i < length; i++) few[i] = fewSorted[i] as number;
+  for (let i = 0; i < length; i++) selected[i] = sorted[i] as number;
 }
 
 /** How many tasks the largest subtopology of a kind has. */
-function mostTasks(dense: WorkspaceInput, kind: TaskKind): number {
-  const { size, base } = dense;
-  let most = 0;
+function maxPartitionCount(workspace: WorkspaceInput, kind: TaskKind): number {
+  const { size, base: subtopologyStart } = workspace;
+  let partitionCount = 0;
   for (let s = 0; s < size.subtopologies; s++) {
-    if (isOfKind(dense, s, kind)) most = Math.max(most, at(base, s + 1) - at(base, s));
+    if (isOfKind(workspace, s, kind))
+      partitionCount = Math.max(
+        partitionCount,
+        at(subtopologyStart, s + 1) - at(subtopologyStart, s),
+      );
   }
-  return most;
+  return partitionCount;
 }

@@ -15,22 +15,25 @@ import {
  *
  * Source: assignors 2 (H1 to H7), 2.1; coordination ASG-11.
  */
-export function nameBreach(dense: InputAndResult, promisesQuotas: boolean): string | undefined {
-  const { size } = dense;
+export function describeViolation(
+  workspace: InputAndResult,
+  promisesQuotas: boolean,
+): string | undefined {
+  const { size } = workspace;
   const owner = new Int32Array(size.tasks).fill(-1);
-  const copies = new Int32Array(size.tasks * size.slots).fill(-1);
+  const standbyProcesses = new Int32Array(size.tasks * size.slots).fill(-1);
   return (
-    readActives(dense, owner) ??
-    readStandbys(dense, owner, copies) ??
-    checkOwners(dense, owner) ??
-    checkStandbyCounts(dense, owner, copies) ??
-    (promisesQuotas ? checkQuotas(dense) : undefined)
+    readActives(workspace, owner) ??
+    readStandbys(workspace, owner, standbyProcesses) ??
+    checkOwners(workspace, owner) ??
+    checkStandbyCounts(workspace, owner, standbyProcesses) ??
+    (promisesQuotas ? checkQuotas(workspace) : undefined)
   );
 }
 
 /** H1: no task twice; H2; stale members keep only. */
-function readActives(dense: InputAndResult, owner: Int32Array): string | undefined {
-  const { size, activeStart, activeTask, prevActive, frozen } = dense;
+function readActives(workspace: InputAndResult, owner: Int32Array): string | undefined {
+  const { size, activeStart, activeTask, prevActive, frozen: isStale } = workspace;
   if (at(activeStart, 0) !== 0) return 'H2: list of actives does not begin at 0';
   for (let m = 0; m < size.members; m++) {
     const to = at(activeStart, m + 1);
@@ -42,7 +45,7 @@ function readActives(dense: InputAndResult, owner: Int32Array): string | undefin
       last = t;
       if (at(owner, t) !== -1) return `H1: task ${t} is active on ${at(owner, t)} and ${m}`;
       owner[t] = m;
-      if (isSet(frozen, m) && at(prevActive, t) !== m) return `ASG-11: active ${t} is new on ${m}`;
+      if (isSet(isStale, m) && at(prevActive, t) !== m) return `ASG-11: active ${t} is new on ${m}`;
     }
   }
   return undefined;
@@ -50,15 +53,23 @@ function readActives(dense: InputAndResult, owner: Int32Array): string | undefin
 
 /** H2 to H4. */
 function readStandbys(
-  dense: InputAndResult,
+  workspace: InputAndResult,
   owner: Int32Array,
-  copies: Int32Array,
+  standbyProcesses: Int32Array,
 ): string | undefined {
-  const { size, standbyStart, standbyTask, procOf, stateful, subtopologyOf, frozen } = dense;
+  const {
+    size,
+    standbyStart,
+    standbyTask,
+    procOf,
+    stateful,
+    subtopologyOf,
+    frozen: isStale,
+  } = workspace;
   if (at(standbyStart, 0) !== 0) return 'H2: list of standbys does not begin at 0';
   for (let m = 0; m < size.members; m++) {
     const to = at(standbyStart, m + 1);
-    if (to < at(standbyStart, m) || to > copies.length)
+    if (to < at(standbyStart, m) || to > standbyProcesses.length)
       return `H2: standby list of ${m} ends at ${to}`;
     let last = -1;
     for (let i = at(standbyStart, m); i < to; i++) {
@@ -67,7 +78,7 @@ function readStandbys(
         return `H2: standby ${t} of ${m} is unknown or out of order`;
       last = t;
       if (!isSet(stateful, at(subtopologyOf, t))) return `H4: stateless task ${t} has a standby`;
-      if (isSet(frozen, m) && !heldAsStandby(dense, t, m))
+      if (isSet(isStale, m) && !heldAsStandby(workspace, t, m))
         return `ASG-11: standby ${t} is new on ${m}`;
       const process = at(procOf, m);
       const active = at(owner, t);
@@ -75,94 +86,103 @@ function readStandbys(
         return `H3: task ${t} twice on ${process}`;
       let slot = t * size.slots;
       const end = slot + size.slots;
-      while (slot < end && at(copies, slot) !== -1) {
-        if (at(copies, slot) === process) return `H3: task ${t} twice on ${process}`;
+      while (slot < end && at(standbyProcesses, slot) !== -1) {
+        if (at(standbyProcesses, slot) === process) return `H3: task ${t} twice on ${process}`;
         slot++;
       }
       if (slot === end) return `H5: task ${t} has more than ${size.slots} standbys`;
-      copies[slot] = process;
+      standbyProcesses[slot] = process;
     }
   }
   return undefined;
 }
 
 /** H1: every task has an owner as long as someone may take new tasks; and the two forms of the result agree. */
-function checkOwners(dense: InputAndResult, owner: Int32Array): string | undefined {
-  const anyFresh = dense.frozen.includes(0);
-  for (let t = 0; t < dense.size.tasks; t++) {
-    if (at(owner, t) !== at(dense.active, t)) return `H1: task ${t} has two different owners`;
-    if (at(owner, t) === -1 && anyFresh) return `H1: task ${t} is active nowhere`;
+function checkOwners(workspace: InputAndResult, owner: Int32Array): string | undefined {
+  const anyEligible = workspace.frozen.includes(0);
+  for (let t = 0; t < workspace.size.tasks; t++) {
+    if (at(owner, t) !== at(workspace.active, t)) return `H1: task ${t} has two different owners`;
+    if (at(owner, t) === -1 && anyEligible) return `H1: task ${t} is active nowhere`;
   }
   return undefined;
 }
 
 /** H5: the standbys asked for, or as many as there are processes that may hold one. */
 function checkStandbyCounts(
-  dense: WorkspaceInput,
+  workspace: WorkspaceInput,
   owner: Int32Array,
-  copies: Int32Array,
+  standbyProcesses: Int32Array,
 ): string | undefined {
-  const { size, procOf, frozen, stateful, subtopologyOf } = dense;
+  const { size, procOf, frozen: isStale, stateful, subtopologyOf } = workspace;
   if (size.slots === 0) return undefined;
-  const procFresh = new Uint8Array(size.processes);
-  for (let m = 0; m < size.members; m++) if (!isSet(frozen, m)) procFresh[at(procOf, m)] = 1;
-  let freshCount = 0;
-  for (let p = 0; p < size.processes; p++) if (isSet(procFresh, p)) freshCount++;
+  const procEligible = new Uint8Array(size.processes);
+  for (let m = 0; m < size.members; m++) if (!isSet(isStale, m)) procEligible[at(procOf, m)] = 1;
+  let eligibleCount = 0;
+  for (let p = 0; p < size.processes; p++) if (isSet(procEligible, p)) eligibleCount++;
   for (let t = 0; t < size.tasks; t++) {
     if (!isSet(stateful, at(subtopologyOf, t))) continue;
     const active = at(owner, t);
     const activeProcess = active === -1 ? -1 : at(procOf, active);
-    let able = freshCount - (active !== -1 && isSet(procFresh, activeProcess) ? 1 : 0);
-    if (freshCount < size.processes) able += staleKeepers(dense, t, activeProcess, procFresh);
-    const wanted = Math.min(size.slots, able);
-    let found = 0;
-    while (found < size.slots && at(copies, t * size.slots + found) !== -1) found++;
-    if (found !== wanted) return `H5: task ${t} has ${found} standbys, wanted ${wanted}`;
+    let available = eligibleCount - (active !== -1 && isSet(procEligible, activeProcess) ? 1 : 0);
+    if (eligibleCount < size.processes)
+      available += countStaleHolders(workspace, t, activeProcess, procEligible);
+    const expected = Math.min(size.slots, available);
+    let actual = 0;
+    while (actual < size.slots && at(standbyProcesses, t * size.slots + actual) !== -1) actual++;
+    if (actual !== expected) return `H5: task ${t} has ${actual} standbys, wanted ${expected}`;
   }
   return undefined;
 }
 
 /** Processes without a fresh member that hold the task as standby, and so may keep it. */
-function staleKeepers(
-  dense: WorkspaceInput,
+function countStaleHolders(
+  workspace: WorkspaceInput,
   t: number,
   activeProcess: number,
-  procFresh: Uint8Array,
+  procEligible: Uint8Array,
 ): number {
-  const { candStart, candMember, candRole, procOf } = dense;
+  const { candStart, candMember, candRole, procOf } = workspace;
   const from = at(candStart, t);
-  let keepers = 0;
+  let holders = 0;
   candidates: for (let c = from; c < at(candStart, t + 1); c++) {
     const process = at(procOf, at(candMember, c));
     if (candRole[c] !== CANDIDATE.standby || process === activeProcess) continue;
-    if (isSet(procFresh, process)) continue;
+    if (isSet(procEligible, process)) continue;
     for (let earlier = from; earlier < c; earlier++) {
       const same = at(procOf, at(candMember, earlier)) === process;
       if (same && candRole[earlier] === CANDIDATE.standby) continue candidates;
     }
-    keepers++;
+    holders++;
   }
-  return keepers;
+  return holders;
 }
 
 /** H7, which sticky promises; stale members make it impossible. */
-function checkQuotas(dense: InputAndResult): string | undefined {
-  const { size, activeStart, activeTask, subtopologyOf, stateful, base } = dense;
-  if (dense.facts.stale > 0) return undefined;
+function checkQuotas(workspace: InputAndResult): string | undefined {
+  const {
+    size,
+    activeStart,
+    activeTask,
+    subtopologyOf,
+    stateful,
+    base: subtopologyStart,
+  } = workspace;
+  if (workspace.facts.stale > 0) return undefined;
   let statefulTasks = 0;
   for (let s = 0; s < size.subtopologies; s++) {
-    if (isSet(stateful, s)) statefulTasks += at(base, s + 1) - at(base, s);
+    if (isSet(stateful, s)) statefulTasks += at(subtopologyStart, s + 1) - at(subtopologyStart, s);
   }
-  const most = Math.ceil(size.tasks / size.members);
-  const mostStateful = Math.ceil(statefulTasks / size.members);
+  const maxActives = Math.ceil(size.tasks / size.members);
+  const maxStateful = Math.ceil(statefulTasks / size.members);
   for (let m = 0; m < size.members; m++) {
     const count = at(activeStart, m + 1) - at(activeStart, m);
-    if (count > most) return `H7: ${m} has ${count} actives, at most ${most}`;
-    let own = 0;
+    if (count > maxActives) return `H7: ${m} has ${count} actives, at most ${maxActives}`;
+    let statefulCount = 0;
     for (let i = at(activeStart, m); i < at(activeStart, m + 1); i++) {
-      if (isSet(stateful, at(subtopologyOf, at(activeTask, i)))) own++;
+      if (isSet(stateful, at(subtopologyOf, at(activeTask, i)))) statefulCount++;
     }
-    if (own > mostStateful) return `H7: ${m} has ${own} stateful actives, at most ${mostStateful}`;
+    if (statefulCount > maxStateful)
+      return `H7: ${m} has ${statefulCount} stateful actives, at most ${maxStateful}`;
   }
   return undefined;
 }

@@ -18,28 +18,28 @@ export type Placement = {
  * Source: assignors 2 (H2, H4).
  */
 export function takePlacement(
-  dense: InputAndResult,
+  workspace: InputAndResult,
   { active, standby }: Placement,
 ): string | undefined {
-  const { size, subtopologyOf, stateful } = dense;
+  const { size, subtopologyOf, stateful } = workspace;
   if (active.length !== size.tasks || standby.length !== size.tasks * size.slots) {
     return `H2: placement of ${active.length} tasks and ${standby.length} standbys, wanted ${size.tasks} and ${size.tasks * size.slots}`;
   }
   for (let t = 0; t < size.tasks; t++) {
     const owner = at(active, t);
-    if (!isMember(dense, owner)) return `H2: active task ${t} is on unknown member ${owner}`;
+    if (!isMember(workspace, owner)) return `H2: active task ${t} is on unknown member ${owner}`;
   }
-  for (let place = 0; place < standby.length; place++) {
-    const member = at(standby, place);
+  for (let index = 0; index < standby.length; index++) {
+    const member = at(standby, index);
     if (member === -1) continue;
-    const task = Math.floor(place / size.slots);
-    if (!isMember(dense, member)) return `H2: standby ${task} is on unknown member ${member}`;
+    const task = Math.floor(index / size.slots);
+    if (!isMember(workspace, member)) return `H2: standby ${task} is on unknown member ${member}`;
     if (!isSet(stateful, at(subtopologyOf, task)))
       return `H4: stateless task ${task} has a standby`;
   }
-  dense.active.set(active);
-  dense.standby.set(standby);
-  listAll(dense);
+  workspace.active.set(active);
+  workspace.standby.set(standby);
+  listAll(workspace);
   return undefined;
 }
 

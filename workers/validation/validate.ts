@@ -1,6 +1,6 @@
 import { ALGORITHMS, at, type Dense, type InputAndResult, isSet } from '../buffer/layout.ts';
 import { countTasks } from '../buffer/task-order.ts';
-import { nameBreach } from './describe-violation.ts';
+import { describeViolation } from './describe-violation.ts';
 
 /**
  * Checks a result against the hard invariants, from the lists that will be handed out, before anyone uses it. Trusts
@@ -12,31 +12,41 @@ import { nameBreach } from './describe-violation.ts';
  * Source: assignors 2 (H1 to H7), 2.1; coordination ASG-11. H8 is a matter of two runs.
  */
 export function findViolation(
-  dense: Dense,
-  { promisesQuotas = ALGORITHMS[dense.facts.algorithm] === 'sticky' } = {},
+  workspace: Dense,
+  { promisesQuotas = ALGORITHMS[workspace.facts.algorithm] === 'sticky' } = {},
 ): string | undefined {
-  if (dense.facts.stale > 0) return nameBreach(dense, promisesQuotas);
-  if (isSound(dense) && (!promisesQuotas || areQuotasKept(dense))) return undefined;
-  return nameBreach(dense, promisesQuotas) ?? 'H2: lists of the result differ from its places';
+  if (workspace.facts.stale > 0) return describeViolation(workspace, promisesQuotas);
+  if (isValid(workspace) && (!promisesQuotas || isWithinQuotas(workspace))) return undefined;
+  return (
+    describeViolation(workspace, promisesQuotas) ?? 'H2: lists of the result differ from its places'
+  );
 }
 
 /** H1 to H5. */
-function isSound(dense: Dense): boolean {
-  const { size, base, stateful, standbyStart, standbyCursor } = dense;
-  const standbys = countTasks(dense, 'stateful') * size.slots;
-  if (!areStarts(dense.activeStart, size.tasks) || !areStarts(standbyStart, standbys)) return false;
-  if (!areActivesSound(dense)) return false;
+function isValid(workspace: Dense): boolean {
+  const { size, base: subtopologyStart, stateful, standbyStart, standbyCursor } = workspace;
+  const standbys = countTasks(workspace, 'stateful') * size.slots;
+  if (
+    !areOffsetsValid(workspace.activeStart, size.tasks) ||
+    !areOffsetsValid(standbyStart, standbys)
+  )
+    return false;
+  if (!areActivesValid(workspace)) return false;
   if (standbys === 0) return true;
   standbyCursor.set(standbyStart.subarray(0, size.members));
   for (let s = 0; s < size.subtopologies; s++) {
-    if (isSet(stateful, s) && !areCopiesSound(dense, at(base, s), at(base, s + 1))) return false;
+    if (
+      isSet(stateful, s) &&
+      !areStandbysValid(workspace, at(subtopologyStart, s), at(subtopologyStart, s + 1))
+    )
+      return false;
   }
   // Each list ends where the next one begins.
   for (let m = 0; m < size.members; m++) if (standbyCursor[m] !== standbyStart[m + 1]) return false;
   return true;
 }
 
-function areStarts(start: Int32Array, total: number): boolean {
+function areOffsetsValid(start: Int32Array, total: number): boolean {
   if (start[0] !== 0 || start[start.length - 1] !== total) return false;
   for (let m = 1; m < start.length; m++) {
     if ((start[m] as number) < (start[m - 1] as number)) return false;
@@ -48,7 +58,7 @@ function areStarts(start: Int32Array, total: number): boolean {
  * H1, H2. Lists have room for all tasks and no more. Each is ascending, so no task is twice in one; and each of its tasks
  * names its member as owner, so none is in two.
  */
-function areActivesSound({ size, active, activeStart, activeTask }: InputAndResult): boolean {
+function areActivesValid({ size, active, activeStart, activeTask }: InputAndResult): boolean {
   let from = 0;
   for (let m = 0; m < size.members; m++) {
     const to = activeStart[m + 1] as number;
@@ -67,23 +77,23 @@ function areActivesSound({ size, active, activeStart, activeTask }: InputAndResu
  * H2 to H5. Task by task everyone who has a standby finds it next in its list, which `standbyCursor` says: so every place is a
  * member, and no list has anything else. And the processes of a task are different.
  */
-function areCopiesSound(
+function areStandbysValid(
   { size, active, standby, standbyTask, procOf, standbyCursor }: Dense,
   from: number,
   to: number,
 ): boolean {
-  const { slots } = size;
+  const { slots: standbysPerTask } = size;
   for (let task = from; task < to; task++) {
     const owner = procOf[active[task] as number] as number;
-    const first = task * slots;
-    for (let copy = first; copy < first + slots; copy++) {
-      const member = standby[copy] as number;
-      const place = standbyCursor[member] as number;
-      if (standbyTask[place] !== task) return false;
-      standbyCursor[member] = place + 1;
+    const first = task * standbysPerTask;
+    for (let slot = first; slot < first + standbysPerTask; slot++) {
+      const member = standby[slot] as number;
+      const index = standbyCursor[member] as number;
+      if (standbyTask[index] !== task) return false;
+      standbyCursor[member] = index + 1;
       const process = procOf[member] as number;
       if (process === owner) return false;
-      for (let other = first; other < copy; other++) {
+      for (let other = first; other < slot; other++) {
         if (procOf[standby[other] as number] === process) return false;
       }
     }
@@ -92,23 +102,30 @@ function areCopiesSound(
 }
 
 /** H7. */
-function areQuotasKept(dense: Dense): boolean {
-  const { size, base, stateful, active, activeStart, statefulActiveCount } = dense;
+function isWithinQuotas(workspace: Dense): boolean {
+  const {
+    size,
+    base: subtopologyStart,
+    stateful,
+    active,
+    activeStart,
+    statefulActiveCount,
+  } = workspace;
   const { members } = size;
-  const most = Math.ceil(size.tasks / members);
-  const mostStateful = Math.ceil(countTasks(dense, 'stateful') / members);
+  const maxActives = Math.ceil(size.tasks / members);
+  const maxStateful = Math.ceil(countTasks(workspace, 'stateful') / members);
   statefulActiveCount.fill(0);
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isSet(stateful, s)) continue;
-    const to = at(base, s + 1);
-    for (let task = at(base, s); task < to; task++) {
+    const to = at(subtopologyStart, s + 1);
+    for (let task = at(subtopologyStart, s); task < to; task++) {
       const owner = active[task] as number;
       statefulActiveCount[owner] = (statefulActiveCount[owner] as number) + 1;
     }
   }
   for (let m = 0; m < members; m++) {
-    if (at(activeStart, m + 1) - at(activeStart, m) > most) return false;
-    if (at(statefulActiveCount, m) > mostStateful) return false;
+    if (at(activeStart, m + 1) - at(activeStart, m) > maxActives) return false;
+    if (at(statefulActiveCount, m) > maxStateful) return false;
   }
   return true;
 }

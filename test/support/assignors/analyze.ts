@@ -12,7 +12,7 @@ import {
 import runAssignment from '../../../workers/thread.ts';
 
 /** A task that is new to a member. */
-export type ToldMove = {
+export type ExplainedMove = {
   readonly task: string;
   readonly role: 'active' | 'standby';
   readonly to: string;
@@ -20,16 +20,16 @@ export type ToldMove = {
 };
 
 /** What a run made, what it says of it, and how it is measured. */
-export type QualityUpdate = {
+export type AnalyzedAssignment = {
   readonly result: AssignmentResult;
   readonly figures: QualityMetrics;
-  readonly moves: readonly ToldMove[];
+  readonly moves: readonly ExplainedMove[];
 };
 
 const buffers = new BufferPool();
 
 /** Assigns on this thread and reads all that the run says of itself. Throws what is not an assignment. */
-export function assignAndAnalyze(problem: AssignmentProblem): QualityUpdate {
+export function assignAndAnalyze(problem: AssignmentProblem): AnalyzedAssignment {
   const encoded = encodeProblem(problem, buffers);
   const outcome = runAssignment({ buffer: encoded.dense.buffer });
   if (outcome.status !== 'assigned') throw new Error(JSON.stringify(outcome));
@@ -38,16 +38,16 @@ export function assignAndAnalyze(problem: AssignmentProblem): QualityUpdate {
   const analysis = readAnalysis(encoded, false);
   buffers.give(encoded.dense.buffer);
   const { memberIds, targets } = read;
-  const moves = memberIds.flatMap((to, at) => {
-    const { active = [], standby = [] } = targets.at(at) ?? {};
-    const told = (
-      role: ToldMove['role'],
+  const moves = memberIds.flatMap((to, index) => {
+    const { active = [], standby = [] } = targets.at(index) ?? {};
+    const explain = (
+      role: ExplainedMove['role'],
       list: TaskList,
       reasonsIn: (subtopologyId: string) => (partition: number) => MoveReason | undefined,
     ) =>
       list.flatMap(({ subtopologyId, partitions }) => {
         const reasonOf = reasonsIn(subtopologyId);
-        return partitions.flatMap((partition): ToldMove[] => {
+        return partitions.flatMap((partition): ExplainedMove[] => {
           const why = reasonOf(partition);
           return why === undefined
             ? []
@@ -56,11 +56,11 @@ export function assignAndAnalyze(problem: AssignmentProblem): QualityUpdate {
       });
     const { reasons } = analysis;
     return [
-      ...told('active', active, (subtopologyId) => reasons.ofActives(subtopologyId)),
-      ...told('standby', standby, (subtopologyId) => reasons.ofStandbys(to, subtopologyId)),
+      ...explain('active', active, (subtopologyId) => reasons.ofActives(subtopologyId)),
+      ...explain('standby', standby, (subtopologyId) => reasons.ofStandbys(to, subtopologyId)),
     ];
   });
-  const key = ({ task, role, to }: ToldMove): string => `${task} ${role} ${to}`;
+  const key = ({ task, role, to }: ExplainedMove): string => `${task} ${role} ${to}`;
   return {
     result: listResult(problem, read),
     figures: analysis.figures,

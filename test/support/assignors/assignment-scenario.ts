@@ -5,7 +5,7 @@ import type {
 } from '../../../machines/model/assignment.ts';
 import type { TaskOffset } from '../../../machines/model/tasks.ts';
 import type { KeyValue } from '../../../machines/model/topology.ts';
-import { assignmentMember, assignmentProblem, holdResult, tasks } from './assignment.ts';
+import { applyResult, assignmentMember, assignmentProblem, tasks } from './assignment.ts';
 
 /** Numbers from a seed, the same each time. */
 export class Chance {
@@ -56,37 +56,37 @@ const NOT_STARTED = 2n ** 63n - 1n;
  * `settle` takes its answer as what members hold; `change` lets something happen and says what.
  */
 export class AssignmentScenario {
-  readonly chance: Chance;
+  readonly random: Chance;
   readonly history: string[] = [];
   problem: AssignmentProblem;
-  #born = 0;
+  #nextId = 0;
   readonly #tagKeys: readonly string[];
   readonly #valuesPerTag: number;
   readonly #shape: ScenarioShape;
 
   constructor(seed: number, shape: ScenarioShape) {
-    const chance = new Chance(seed);
-    this.chance = chance;
+    const random = new Chance(seed);
+    this.random = random;
     this.#shape = shape;
     const isSmall = shape === 'small';
     this.#tagKeys = isSmall
-      ? ['region', 'zone', 'rack'].slice(0, chance.between(0, 3))
+      ? ['region', 'zone', 'rack'].slice(0, random.between(0, 3))
       : ['region', 'zone']
-          .slice(0, chance.between(1, 2))
-          .concat(chance.isTrue(0.2) ? ['host'] : []);
-    this.#valuesPerTag = isSmall ? chance.between(2, 4) : chance.pick([3, 3, 3, 2, 4]);
+          .slice(0, random.between(1, 2))
+          .concat(random.isTrue(0.2) ? ['host'] : []);
+    this.#valuesPerTag = isSmall ? random.between(2, 4) : random.pick([3, 3, 3, 2, 4]);
     const subtopologies = Array.from(
-      { length: isSmall ? chance.between(1, 6) : chance.between(4, 20) },
+      { length: isSmall ? random.between(1, 6) : random.between(4, 20) },
       (_, s) => this.#newSubtopology(s),
     );
     const taskCount = subtopologies.reduce((sum, each) => sum + each.taskCount, 0);
-    const perMember = chance.pick([2, 2, 3, 3, 3, 4, 4, 4, 6, 8]);
+    const perMember = random.pick([2, 2, 3, 3, 3, 4, 4, 4, 6, 8]);
     const processCount = isSmall
-      ? chance.between(1, 8)
+      ? random.between(1, 8)
       : Math.max(2, Math.floor(taskCount / perMember / 9));
     this.problem = assignmentProblem({
       subtopologies,
-      numStandbyReplicas: isSmall ? chance.between(0, 2) : chance.pick([0, 1, 1, 1, 2]),
+      numStandbyReplicas: isSmall ? random.between(0, 2) : random.pick([0, 1, 1, 1, 2]),
       rackAwareAssignmentTags: this.#tagKeys,
     });
     for (let p = 0; p < processCount; p++) this.#addProcess();
@@ -94,12 +94,12 @@ export class AssignmentScenario {
   }
 
   settle(result: AssignmentResult): void {
-    this.problem = holdResult(this.problem, result);
+    this.problem = applyResult(this.problem, result);
   }
 
   change(): void {
-    const chance = this.chance;
-    const kind = chance.pick([
+    const random = this.random;
+    const kind = random.pick([
       'join',
       'leave',
       'restart',
@@ -119,12 +119,12 @@ export class AssignmentScenario {
     const processIds = [...new Set(members.map((m) => m.processId))];
     if (kind === 'join') this.#addProcess();
     if (kind === 'leave' && processIds.length > 1) {
-      const leaver = chance.pick(processIds);
+      const leaver = random.pick(processIds);
       this.#setMembers(members.filter((m) => m.processId !== leaver));
     }
-    if (kind === 'restart') this.#restart(chance.pick(processIds));
+    if (kind === 'restart') this.#restart(random.pick(processIds));
     if (kind === 'memberLeaves' && members.length > 1) {
-      const leaver = chance.pick(members);
+      const leaver = random.pick(members);
       this.#setMembers(members.filter((m) => m !== leaver));
     }
     if (kind === 'addSubtopology') {
@@ -137,48 +137,48 @@ export class AssignmentScenario {
       };
     }
     if (kind === 'retag') {
-      const processId = chance.pick(processIds);
+      const processId = random.pick(processIds);
       const clientTags = this.#tags(processId);
       this.#edit((m) => (m.processId === processId ? { ...m, clientTags } : m));
     }
     if (kind === 'replicas') {
-      this.problem = { ...this.problem, numStandbyReplicas: chance.between(0, 3) };
+      this.problem = { ...this.problem, numStandbyReplicas: random.between(0, 3) };
     }
     if (kind === 'grow') {
-      const grown = chance.pick(subtopologies);
+      const grown = random.pick(subtopologies);
       this.problem = {
         ...this.problem,
         subtopologies: subtopologies.map((each) =>
-          each === grown ? { ...each, taskCount: each.taskCount + chance.between(1, 4) } : each,
+          each === grown ? { ...each, taskCount: each.taskCount + random.between(1, 4) } : each,
         ),
       };
     }
-    if (kind === 'stale') this.#edit((m) => (chance.isTrue(0.3) ? { ...m, topologyEpoch: 0 } : m));
+    if (kind === 'stale') this.#edit((m) => (random.isTrue(0.3) ? { ...m, topologyEpoch: 0 } : m));
     if (kind === 'fresh') this.#edit((m) => ({ ...m, topologyEpoch: 1 }));
     if (kind === 'offsets') this.#edit((m) => ({ ...m, ...this.#reports() }));
     if (kind === 'warmups') {
-      this.#edit((m) => (chance.isTrue(0.3) ? { ...m, warmup: this.#someTasks(2) } : m));
+      this.#edit((m) => (random.isTrue(0.3) ? { ...m, warmup: this.#someTasks(2) } : m));
     }
     if (kind === 'zombie') {
-      const lucky = chance.pick(members);
-      this.#edit((m) => (m === lucky ? { ...m, active: this.#someTasks(3) } : m));
+      const zombie = random.pick(members);
+      this.#edit((m) => (m === zombie ? { ...m, active: this.#someTasks(3) } : m));
     }
   }
 
   /** The same problem with every list in another order. */
   shuffled(): AssignmentProblem {
-    const { chance, problem } = this;
+    const { random, problem } = this;
     return {
       ...problem,
-      subtopologies: chance.shuffled(problem.subtopologies),
-      members: chance.shuffled(problem.members).map((m) => ({
+      subtopologies: random.shuffled(problem.subtopologies),
+      members: random.shuffled(problem.members).map((m) => ({
         ...m,
-        active: chance.shuffled(m.active),
-        standby: chance.shuffled(m.standby),
-        warmup: chance.shuffled(m.warmup),
-        taskOffsets: chance.shuffled(m.taskOffsets),
-        taskEndOffsets: chance.shuffled(m.taskEndOffsets),
-        clientTags: chance.shuffled(m.clientTags),
+        active: random.shuffled(m.active),
+        standby: random.shuffled(m.standby),
+        warmup: random.shuffled(m.warmup),
+        taskOffsets: random.shuffled(m.taskOffsets),
+        taskEndOffsets: random.shuffled(m.taskEndOffsets),
+        clientTags: random.shuffled(m.clientTags),
       })),
     };
   }
@@ -187,72 +187,72 @@ export class AssignmentScenario {
     const isSmall = this.#shape === 'small';
     return {
       subtopologyId: `${s}`,
-      taskCount: isSmall ? this.chance.between(1, 8) : this.chance.between(16, 128),
-      stateful: this.chance.isTrue(isSmall ? 0.5 : 0.6),
+      taskCount: isSmall ? this.random.between(1, 8) : this.random.between(16, 128),
+      stateful: this.random.isTrue(isSmall ? 0.5 : 0.6),
     };
   }
 
   #addProcess(): void {
-    const { chance } = this;
+    const { random } = this;
     // Ids are born in no order, so that a newcomer may come before the old.
-    const processId = `p${chance.between(0, 999)}-${this.#born++}`;
+    const processId = `p${random.between(0, 999)}-${this.#nextId++}`;
     const isLarge = this.#shape === 'large';
     const size = isLarge
-      ? chance.isTrue(0.1)
-        ? chance.between(32, 64)
-        : chance.between(1, 8)
-      : chance.between(1, 4);
+      ? random.isTrue(0.1)
+        ? random.between(32, 64)
+        : random.between(1, 8)
+      : random.between(1, 4);
     const clientTags = this.#tags(processId);
     const added = Array.from({ length: size }, () => this.#newMember(processId, clientTags));
     this.#setMembers([...this.problem.members, ...added]);
   }
 
   #newMember(processId: string, clientTags: readonly KeyValue[]): AssignmentMember {
-    const memberId = `m${this.chance.between(0, 999)}-${this.#born++}`;
+    const memberId = `m${this.random.between(0, 999)}-${this.#nextId++}`;
     return assignmentMember(memberId, { processId, clientTags });
   }
 
   /** New member ids; the state of its stateful tasks is still on disk, reported by any of them. */
   #restart(processId: string): void {
-    const { chance, problem } = this;
-    const gone = problem.members.filter((m) => m.processId === processId);
-    const clientTags = gone[0]?.clientTags ?? [];
-    const reports: TaskOffset[][] = gone.map(() => []);
-    for (const { active, standby } of gone) {
+    const { random, problem } = this;
+    const previousMembers = problem.members.filter((m) => m.processId === processId);
+    const clientTags = previousMembers[0]?.clientTags ?? [];
+    const reports: TaskOffset[][] = previousMembers.map(() => []);
+    for (const { active, standby } of previousMembers) {
       for (const { subtopologyId, partitions } of [...active, ...standby]) {
         for (const partition of partitions) {
-          const offset = BigInt(chance.between(0, 5000));
-          chance.pick(reports).push({ subtopologyId, partition, offset });
+          const offset = BigInt(random.between(0, 5000));
+          random.pick(reports).push({ subtopologyId, partition, offset });
         }
       }
     }
-    const back = reports.map((taskOffsets) => ({
+    const restarted = reports.map((taskOffsets) => ({
       ...this.#newMember(processId, clientTags),
       taskOffsets,
     }));
-    this.#setMembers([...problem.members.filter((m) => m.processId !== processId), ...back]);
+    this.#setMembers([...problem.members.filter((m) => m.processId !== processId), ...restarted]);
   }
 
   #tags(processId: string): KeyValue[] {
     return this.#tagKeys
-      .filter(() => !this.chance.isTrue(0.1))
+      .filter(() => !this.random.isTrue(0.1))
       .map((key) => ({
         key,
-        value: key === 'host' ? processId : `v${this.chance.between(1, this.#valuesPerTag)}`,
+        value: key === 'host' ? processId : `v${this.random.between(1, this.#valuesPerTag)}`,
       }));
   }
 
   #reports(): Pick<AssignmentMember, 'taskOffsets' | 'taskEndOffsets'> {
-    const { chance } = this;
+    const { random } = this;
     const taskOffsets: TaskOffset[] = [];
     const taskEndOffsets: TaskOffset[] = [];
     for (const { subtopologyId, partitions } of this.#someTasks(4)) {
       for (const partition of partitions) {
-        const big = 2n ** 53n + BigInt(chance.between(0, 3));
-        const offset = chance.pick([0n, 10n, BigInt(chance.between(0, 20_000)), big, NOT_STARTED]);
+        const big = 2n ** 53n + BigInt(random.between(0, 3));
+        const offset = random.pick([0n, 10n, BigInt(random.between(0, 20_000)), big, NOT_STARTED]);
         taskOffsets.push({ subtopologyId, partition, offset });
-        if (chance.isTrue(0.5)) {
-          const end = chance.pick([offset, offset - 1n, NOT_STARTED, 30_000n]);
+        if (random.isTrue(0.5)) {
+          const end = random.pick([offset, offset - 1n, NOT_STARTED, 30_000n]);
           taskEndOffsets.push({ subtopologyId, partition, offset: end });
         }
       }
@@ -264,8 +264,8 @@ export class AssignmentScenario {
   #someTasks(count: number) {
     const bySubtopology: Record<string, number[]> = {};
     for (let i = 0; i < count; i++) {
-      const { subtopologyId, taskCount } = this.chance.pick(this.problem.subtopologies);
-      const partition = this.chance.between(0, taskCount);
+      const { subtopologyId, taskCount } = this.random.pick(this.problem.subtopologies);
+      const partition = this.random.between(0, taskCount);
       const partitions = bySubtopology[subtopologyId] ?? [];
       if (!partitions.includes(partition)) partitions.push(partition);
       bySubtopology[subtopologyId] = partitions.sort((a, b) => a - b);
@@ -294,7 +294,7 @@ export function forEachState(
   const scenario = new AssignmentScenario(seed, shape);
   try {
     scenario.settle(visit(scenario));
-    for (let left = scenario.chance.between(1, 8); left > 0; left--) {
+    for (let left = scenario.random.between(1, 8); left > 0; left--) {
       scenario.change();
       scenario.settle(visit(scenario));
     }

@@ -80,7 +80,7 @@ export async function assign(
 }
 
 /** The problem after its result took effect: what was assigned is what is held. */
-export function holdResult(
+export function applyResult(
   problem: AssignmentProblem,
   result: AssignmentResult,
 ): AssignmentProblem {
@@ -96,7 +96,7 @@ export function holdResult(
 }
 
 /** The problem without what makes no sense: nobody claims an active of another member, nor a copy of its own active. */
-export function eachTaskOnce(problem: AssignmentProblem): AssignmentProblem {
+export function withoutDuplicateClaims(problem: AssignmentProblem): AssignmentProblem {
   return {
     ...problem,
     members: problem.members.map((member, i) => ({

@@ -11,13 +11,13 @@ import { AssignorPool } from '../../../workers/pool.ts';
 import { assignmentMember, assignmentProblem } from './assignment.ts';
 
 /** Long enough for any machine, short enough to fail a test. */
-const PATIENCE = { deadlineMs: 15_000 };
+const ASSIGN_OPTIONS = { deadlineMs: 15_000 };
 const MEGABYTE = 1_024 * 1_024;
 /** Twice what a process takes that has done nothing yet. */
 const MEMORY_MAX_BYTES = 128 * MEGABYTE;
 
 /** Of a pool and its module. */
-type Bounds = Pick<AssignorModulesOptions, 'timeoutMs' | 'turnMs' | 'waitingMax' | 'signal'> & {
+type Limits = Pick<AssignorModulesOptions, 'timeoutMs' | 'turnMs' | 'waitingMax' | 'signal'> & {
   readonly queueMax?: number;
 };
 
@@ -49,11 +49,11 @@ export class CustomAssignorFixture {
   /** Opens modules; one that cannot be used makes it fail. */
   async open(
     files: Readonly<Record<string, string>>,
-    bounds: Omit<Bounds, 'queueMax'>,
+    limits: Omit<Limits, 'queueMax'>,
   ): Promise<AssignorModules> {
     const modules = await AssignorModules.open({
       modules: Object.entries(files).map(([name, file]) => ({ name, file })),
-      ...bounds,
+      ...limits,
       memoryMaxBytes: MEMORY_MAX_BYTES,
       log: this.#log,
       onIdleEnd: (assignor, fault) => void this.idleEnds.push([assignor, fault]),
@@ -68,15 +68,15 @@ export class CustomAssignorFixture {
   async start(
     folder: string,
     text: string,
-    { queueMax = 100, ...bounds }: Bounds = { timeoutMs: 10_000 },
+    { queueMax = 100, ...limits }: Limits = { timeoutMs: 10_000 },
   ): Promise<(groupId: string, overrides?: Partial<AssignmentProblem>) => Promise<AssignedRun>> {
     const file = join(folder, 'mine.mjs');
     await writeFile(file, text);
-    const modules = await this.open({ mine: file }, bounds);
+    const modules = await this.open({ mine: file }, limits);
     const pool = new AssignorPool({ threads: 1, queueMax, log: this.#log, modules });
     this.#closers.push(() => pool.close());
     return (groupId, overrides) =>
-      pool.assign(gatherProblem({ ...ownProblem(groupId), ...overrides }), PATIENCE);
+      pool.assign(gatherProblem({ ...ownProblem(groupId), ...overrides }), ASSIGN_OPTIONS);
   }
 
   async close(): Promise<void> {

@@ -5,12 +5,12 @@ export function dirtyScratch(length: number): LeastLoadedScratch {
   const dirty = () => new Int32Array(length).fill(1);
   return {
     item: dirty(),
-    low: dirty(),
-    behind: dirty(),
+    window: dirty(),
+    skipped: dirty(),
     marks: dirty(),
     spare: dirty(),
     dropped: new Uint8Array(length).fill(1),
-    isBehind: new Uint8Array(length).fill(1),
+    isSkipped: new Uint8Array(length).fill(1),
     buckets: new Int32Array(64).fill(1),
   };
 }

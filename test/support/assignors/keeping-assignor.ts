@@ -17,39 +17,39 @@ export function keepingAssignor(problem: AssignmentProblem): AssignmentResult {
   const share = Math.ceil(tasks.length / Math.max(1, members.length));
   const active: Task[][] = members.map(() => []);
   const standby: Task[][] = members.map(() => []);
-  const homeless: Task[] = [];
-  const isFresh = members.map((member) => member.topologyEpoch === problem.topologyEpoch);
+  const unplaced: Task[] = [];
+  const isEligible = members.map((member) => member.topologyEpoch === problem.topologyEpoch);
   for (const task of tasks) {
-    const at = members.findIndex((member) =>
+    const index = members.findIndex((member) =>
       hasTask(member.active, task.subtopologyId, task.partition),
     );
-    const mine = active[at];
-    if (mine !== undefined && mine.length < share) mine.push(task);
-    else homeless.push(task);
+    const owned = active[index];
+    if (owned !== undefined && owned.length < share) owned.push(task);
+    else unplaced.push(task);
   }
-  for (const task of homeless) {
-    const takers = active.filter((_, at) => isFresh[at]);
-    const least = Math.min(...takers.map((mine) => mine.length));
-    takers.find((mine) => mine.length === least)?.push(task);
+  for (const task of unplaced) {
+    const receivers = active.filter((_, index) => isEligible[index]);
+    const least = Math.min(...receivers.map((owned) => owned.length));
+    receivers.find((owned) => owned.length === least)?.push(task);
   }
   for (const task of tasks.filter(({ stateful }) => stateful)) {
-    const owner = active.findIndex((mine) => mine.some((each) => sameTask(each, task)));
+    const owner = active.findIndex((owned) => owned.some((each) => sameTask(each, task)));
     const taken = new Set([members[owner]?.processId]);
-    for (let copy = 0; copy < problem.numStandbyReplicas; copy++) {
+    for (let replica = 0; replica < problem.numStandbyReplicas; replica++) {
       for (let step = 1; step < members.length; step++) {
-        const at = (owner + step) % members.length;
-        const processId = members[at]?.processId;
-        if (taken.has(processId) || !isFresh[at]) continue;
+        const index = (owner + step) % members.length;
+        const processId = members[index]?.processId;
+        if (taken.has(processId) || !isEligible[index]) continue;
         taken.add(processId);
-        standby[at]?.push(task);
+        standby[index]?.push(task);
         break;
       }
     }
   }
   return {
-    members: members.map((_, at) => ({
-      active: listOf(active[at] ?? []),
-      standby: listOf(standby[at] ?? []),
+    members: members.map((_, index) => ({
+      active: listOf(active[index] ?? []),
+      standby: listOf(standby[index] ?? []),
     })),
     unassigned: [],
   };

@@ -10,14 +10,14 @@ import {
 } from '../../../machines/model/assignment-analysis.ts';
 import { taskKey } from '../../../machines/model/task-list.ts';
 import type { TaskList, TaskOffset } from '../../../machines/model/tasks.ts';
-import type { ToldMove } from './analyze.ts';
+import type { ExplainedMove } from './analyze.ts';
 
-type Leaving = (typeof DEPARTURE_REASONS)[number];
-type Landing = (typeof PLACEMENT_REASONS)[number];
+type DepartureReason = (typeof DEPARTURE_REASONS)[number];
+type PlacementReason = (typeof PLACEMENT_REASONS)[number];
 
-type After = {
+type MemberOutcome = {
   readonly member: AssignmentMember;
-  readonly has: AssignmentResult['members'][number];
+  readonly assigned: AssignmentResult['members'][number];
 };
 
 /**
@@ -26,19 +26,19 @@ type After = {
  */
 export class MovePredicates {
   readonly #problem: AssignmentProblem;
-  readonly #after: readonly After[];
+  readonly #outcomes: readonly MemberOutcome[];
   readonly #kinds = new Map<
     string,
     { readonly subtopologyId: string; readonly stateful: boolean }
   >();
   /** The tasks that lists name, by the list: each is asked for again and again. */
-  readonly #named = new WeakMap<TaskList, readonly string[]>();
+  readonly #keyCache = new WeakMap<TaskList, readonly string[]>();
 
   constructor(problem: AssignmentProblem, result: AssignmentResult) {
     this.#problem = problem;
-    this.#after = problem.members.map((member, i) => ({
+    this.#outcomes = problem.members.map((member, i) => ({
       member,
-      has: result.members[i] ?? { active: [], standby: [] },
+      assigned: result.members[i] ?? { active: [], standby: [] },
     }));
     for (const { subtopologyId, taskCount, stateful } of problem.subtopologies) {
       for (let partition = 0; partition < taskCount; partition++) {
@@ -49,55 +49,58 @@ export class MovePredicates {
 
   /** Every task that is new where it is, as `active 0_1 A`. */
   expectedMoves(): string[] {
-    const moves = this.#after.flatMap(({ member, has }) => [
-      ...this.#known(has.active)
-        .filter((task) => !this.#known(member.active).includes(task))
+    const moves = this.#outcomes.flatMap(({ member, assigned }) => [
+      ...this.#taskKeys(assigned.active)
+        .filter((task) => !this.#taskKeys(member.active).includes(task))
         .map((task) => `active ${task} ${member.memberId}`),
-      ...this.#known(has.standby)
-        .filter((task) => !this.#known(member.standby).includes(task))
+      ...this.#taskKeys(assigned.standby)
+        .filter((task) => !this.#taskKeys(member.standby).includes(task))
         .map((task) => `standby ${task} ${member.memberId}`),
     ]);
     return moves.sort();
   }
 
   /** The first reason that is true of the move, each half in the order of its list. */
-  reasonFor({ task, role, to }: Omit<ToldMove, 'why'>): Partial<MoveReason> {
-    const newcomer = this.#after.find(({ member }) => member.memberId === to);
+  reasonFor({ task, role, to }: Omit<ExplainedMove, 'why'>): Partial<MoveReason> {
+    const receiver = this.#outcomes.find(({ member }) => member.memberId === to);
     const leaving = DEPARTURE_REASONS.find((each) =>
       role === 'active'
-        ? this.#activeLeaves(task, each)
-        : newcomer !== undefined && this.#standbyIsNeeded(task, newcomer, each),
+        ? this.#isActiveDeparture(task, each)
+        : receiver !== undefined && this.#isStandbyDeparture(task, receiver, each),
     );
-    const landing = PLACEMENT_REASONS.find((each) => this.#lands(task, role, newcomer, each));
+    const landing = PLACEMENT_REASONS.find((each) => this.#isPlacement(task, role, receiver, each));
     return { ...(leaving && { leaving }), ...(landing && { landing }) };
   }
 
-  #activeLeaves(task: string, leaving: Leaving): boolean {
-    const holder = this.#problem.members.find(({ active }) => this.#known(active).includes(task));
+  #isActiveDeparture(task: string, leaving: DepartureReason): boolean {
+    const holder = this.#problem.members.find(({ active }) =>
+      this.#taskKeys(active).includes(task),
+    );
     const { subtopologyId, stateful } = this.#kind(task);
     if (holder === undefined) {
-      const isHeardOf = this.#problem.members.some((member) => this.#hasState(member, task));
-      return leaving === (stateful && !isHeardOf ? 'unheard' : 'unowned');
+      const hasKnownState = this.#problem.members.some((member) => this.#hasState(member, task));
+      return leaving === (stateful && !hasKnownState ? 'unheard' : 'unowned');
     }
     const process = this.#problem.members.filter((each) => each.processId === holder.processId);
-    const part = process.filter((each) => this.#takesPart(each)).length;
+    const participants = process.filter((each) => this.#participates(each)).length;
     const held = (
       members: readonly AssignmentMember[],
-      counts: (task: string) => boolean,
-    ): number => members.flatMap(({ active }) => this.#known(active).filter(counts)).length;
-    const all = (counts: (task: string) => boolean): number =>
-      [...this.#kinds.keys()].filter(counts).length;
+      predicate: (task: string) => boolean,
+    ): number => members.flatMap(({ active }) => this.#taskKeys(active).filter(predicate)).length;
+    const all = (predicate: (task: string) => boolean): number =>
+      [...this.#kinds.keys()].filter(predicate).length;
     const isAbove = (
       members: readonly AssignmentMember[],
       shares: number,
-      counts: (task: string) => boolean,
+      predicate: (task: string) => boolean,
     ): boolean => {
-      const has = held(members, counts);
-      return has > 1 && has * this.#sharers() > all(counts) * shares;
+      const count = held(members, predicate);
+      return count > 1 && count * this.#participantCount() > all(predicate) * shares;
     };
     const any = (): boolean => true;
     const isStateful = (each: string): boolean => this.#kind(each).stateful;
-    const isOfIt = (each: string): boolean => this.#kind(each).subtopologyId === subtopologyId;
+    const inSubtopology = (each: string): boolean =>
+      this.#kind(each).subtopologyId === subtopologyId;
     switch (leaving) {
       case 'staleOwner':
         return this.#isStale(holder);
@@ -106,21 +109,31 @@ export class MovePredicates {
       case 'aboveShare':
         return isAbove([holder], 1, any);
       case 'processAboveShare':
-        return isAbove(process, part, any) || (stateful && isAbove(process, part, isStateful));
+        return (
+          isAbove(process, participants, any) ||
+          (stateful && isAbove(process, participants, isStateful))
+        );
       case 'aboveSubtopologyShare':
-        return isAbove([holder], 1, isOfIt) || isAbove(process, part, isOfIt);
+        return isAbove([holder], 1, inSubtopology) || isAbove(process, participants, inSubtopology);
       case 'ownerFull': {
-        const has = this.#after.find(({ member }) => member === holder)?.has;
-        return (this.#known(has?.active ?? []).length + 1) * this.#sharers() > this.#kinds.size;
+        const assigned = this.#outcomes.find(({ member }) => member === holder)?.assigned;
+        return (
+          (this.#taskKeys(assigned?.active ?? []).length + 1) * this.#participantCount() >
+          this.#kinds.size
+        );
       }
       default:
         return leaving === 'assignor';
     }
   }
 
-  #standbyIsNeeded(task: string, newcomer: After, leaving: Leaving): boolean {
-    const holders = this.#after.filter(({ member }) => this.#known(member.standby).includes(task));
-    const now = this.#after.filter(({ has }) => this.#known(has.standby).includes(task));
+  #isStandbyDeparture(task: string, receiver: MemberOutcome, leaving: DepartureReason): boolean {
+    const holders = this.#outcomes.filter(({ member }) =>
+      this.#taskKeys(member.standby).includes(task),
+    );
+    const now = this.#outcomes.filter(({ assigned }) =>
+      this.#taskKeys(assigned.standby).includes(task),
+    );
     const former = holders.filter((each) => !now.includes(each));
     const owner = this.#ownerOf(task);
     switch (leaving) {
@@ -130,12 +143,12 @@ export class MovePredicates {
         return former.some(({ member }) => member.processId === owner?.member.processId);
       case 'sameTags':
         return former.some(({ member }) => {
-          const others = [owner, ...now].filter((each) => each !== undefined && each !== newcomer);
+          const others = [owner, ...now].filter((each) => each !== undefined && each !== receiver);
           return this.#problem.rackAwareAssignmentTags.some((tag) => {
             const isNew = (each: AssignmentMember): boolean =>
               this.#tag(each, tag) !== undefined &&
               others.every((other) => this.#tag(other?.member, tag) !== this.#tag(each, tag));
-            return isNew(newcomer.member) && !isNew(member);
+            return isNew(receiver.member) && !isNew(member);
           });
         });
       case 'holderFull':
@@ -145,27 +158,27 @@ export class MovePredicates {
     }
   }
 
-  #lands(
+  #isPlacement(
     task: string,
-    role: ToldMove['role'],
-    newcomer: After | undefined,
-    landing: Landing,
+    role: ExplainedMove['role'],
+    receiver: MemberOutcome | undefined,
+    landing: PlacementReason,
   ): boolean {
-    if (newcomer === undefined) return false;
-    const { member, has } = newcomer;
+    if (receiver === undefined) return false;
+    const { member, assigned } = receiver;
     const siblings = this.#problem.members.filter(
       (each) => each.processId === member.processId && each !== member,
     );
     const holds = (each: AssignmentMember): boolean =>
-      [each.active, each.standby, each.warmup].some((list) => this.#known(list).includes(task));
+      [each.active, each.standby, each.warmup].some((list) => this.#taskKeys(list).includes(task));
     const { stateful } = this.#kind(task);
     switch (landing) {
       case 'wasActive':
-        return role === 'standby' && this.#known(member.active).includes(task);
+        return role === 'standby' && this.#taskKeys(member.active).includes(task);
       case 'hadStandby':
-        return role === 'active' && this.#known(member.standby).includes(task);
+        return role === 'active' && this.#taskKeys(member.standby).includes(task);
       case 'hadWarmup':
-        return this.#known(member.warmup).includes(task);
+        return this.#taskKeys(member.warmup).includes(task);
       case 'processHad':
         return siblings.some(holds);
       case 'onDisk':
@@ -173,11 +186,11 @@ export class MovePredicates {
           stateful && !holds(member) && [member, ...siblings].some((each) => reports(each, task))
         );
       case 'newTags': {
-        const others = [this.#ownerOf(task), ...this.#after].filter(
+        const others = [this.#ownerOf(task), ...this.#outcomes].filter(
           (each) =>
             each !== undefined &&
-            each !== newcomer &&
-            (each === this.#ownerOf(task) || this.#known(each.has.standby).includes(task)),
+            each !== receiver &&
+            (each === this.#ownerOf(task) || this.#taskKeys(each.assigned.standby).includes(task)),
         );
         return (
           role === 'standby' &&
@@ -189,22 +202,24 @@ export class MovePredicates {
         );
       }
       case 'belowShare': {
-        if (role === 'standby') return this.#countTasks(newcomer) - 1 < this.#taskShare();
-        const counted = this.#known(has.active).filter(
+        if (role === 'standby') return this.#countTasks(receiver) - 1 < this.#taskShare();
+        const counted = this.#taskKeys(assigned.active).filter(
           (each) => !stateful || this.#kind(each).stateful,
         );
         const all = [...this.#kinds.values()].filter((each) => !stateful || each.stateful);
-        return (counted.length - 1) * this.#sharers() < all.length;
+        return (counted.length - 1) * this.#participantCount() < all.length;
       }
       case 'noOtherProcess': {
-        const fresh = this.#problem.members.filter((each) => !this.#isStale(each));
+        const eligible = this.#problem.members.filter((each) => !this.#isStale(each));
         return (
           role === 'standby' &&
-          fresh.every((each) =>
-            this.#after.some(
+          eligible.every((each) =>
+            this.#outcomes.some(
               (other) =>
                 other.member.processId === each.processId &&
-                this.#known([...other.has.active, ...other.has.standby]).includes(task),
+                this.#taskKeys([...other.assigned.active, ...other.assigned.standby]).includes(
+                  task,
+                ),
             ),
           )
         );
@@ -214,13 +229,13 @@ export class MovePredicates {
     }
   }
 
-  #known(list: TaskList): readonly string[] {
-    const named = this.#named.get(list) ?? this.#name(list);
-    this.#named.set(list, named);
-    return named;
+  #taskKeys(list: TaskList): readonly string[] {
+    const keys = this.#keyCache.get(list) ?? this.#computeTaskKeys(list);
+    this.#keyCache.set(list, keys);
+    return keys;
   }
 
-  #name(list: TaskList): readonly string[] {
+  #computeTaskKeys(list: TaskList): readonly string[] {
     return list
       .flatMap(({ subtopologyId, partitions }) =>
         partitions.map((partition) => taskKey(subtopologyId, partition)),
@@ -232,13 +247,13 @@ export class MovePredicates {
     return this.#kinds.get(task) ?? { subtopologyId: '', stateful: false };
   }
 
-  #ownerOf(task: string): After | undefined {
-    return this.#after.find(({ has }) => this.#known(has.active).includes(task));
+  #ownerOf(task: string): MemberOutcome | undefined {
+    return this.#outcomes.find(({ assigned }) => this.#taskKeys(assigned.active).includes(task));
   }
 
   #hasState(member: AssignmentMember, task: string): boolean {
     return (
-      this.#known([...member.standby, ...member.warmup]).includes(task) || reports(member, task)
+      this.#taskKeys([...member.standby, ...member.warmup]).includes(task) || reports(member, task)
     );
   }
 
@@ -246,21 +261,24 @@ export class MovePredicates {
     return member.topologyEpoch !== this.#problem.topologyEpoch;
   }
 
-  #takesPart(member: AssignmentMember): boolean {
-    const after = this.#after.find((each) => each.member === member);
-    return !this.#isStale(member) || this.#known(after?.has.active ?? []).length > 0;
+  #participates(member: AssignmentMember): boolean {
+    const after = this.#outcomes.find((each) => each.member === member);
+    return !this.#isStale(member) || this.#taskKeys(after?.assigned.active ?? []).length > 0;
   }
 
-  #sharers(): number {
-    return this.#problem.members.filter((member) => this.#takesPart(member)).length;
+  #participantCount(): number {
+    return this.#problem.members.filter((member) => this.#participates(member)).length;
   }
 
-  #countTasks({ has }: After): number {
-    return this.#known([...has.active, ...has.standby]).length;
+  #countTasks({ assigned }: MemberOutcome): number {
+    return this.#taskKeys([...assigned.active, ...assigned.standby]).length;
   }
 
   #taskShare(): number {
-    return this.#after.reduce((sum, each) => sum + this.#countTasks(each), 0) / this.#sharers();
+    return (
+      this.#outcomes.reduce((sum, each) => sum + this.#countTasks(each), 0) /
+      this.#participantCount()
+    );
   }
 
   /** All members of a process have the tags of the one with the smallest id. */

@@ -11,7 +11,7 @@ export type Grade = {
   readonly diversity: Readonly<Record<string, number | null>>;
 };
 
-type Grader = { grade(cell: ProblemFile, answer: object): Grade };
+type Grader = { grade(problemFile: ProblemFile, result: object): Grade };
 
 /** Has the grader of the assignment cells judge a result. */
 export async function openGrader(): Promise<

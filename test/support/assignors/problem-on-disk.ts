@@ -36,8 +36,8 @@ export class ProblemOnDisk {
   }
 
   /** Puts another problem in the place of the one that is there. */
-  keep(cell: unknown): void {
-    writeFileSync(this.file, JSON.stringify(cell));
+  keep(problemFile: unknown): void {
+    writeFileSync(this.file, JSON.stringify(problemFile));
   }
 
   close(): Promise<void> {

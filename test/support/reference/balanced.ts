@@ -17,62 +17,62 @@ export function referenceBalanced(problem: AssignmentProblem): AssignmentResult 
 class ReferenceBalanced extends ReferenceGroup {
   /** What lies on processes, by role; it goes to members by and by. */
   readonly actives: Placement[] = [];
-  readonly copiesOf = new Map<Task, string[]>();
+  readonly standbyProcesses = new Map<Task, string[]>();
 
   assign(): AssignmentResult {
     const stateful = this.tasks.filter((task) => task.stateful);
     const stateless = this.tasks.filter((task) => !task.stateful);
     this.keepStaleActives(inPartitionOrder(stateful), inPartitionOrder(stateless));
-    this.dealActives(stateful);
+    this.distributeActives(stateful);
     this.fanOutActives(stateful, true);
     this.placeStandbys(stateful);
     this.levelStandbys(stateful);
     this.fanOutStandbys();
-    this.dealActives(stateless);
+    this.distributeActives(stateless);
     this.fanOutActives(stateless, false);
     return this.result();
   }
 
   /** Steps 1 and 3. */
-  dealActives(part: readonly Task[]): void {
-    for (const task of part.filter((each) => !this.active.has(each))) {
-      const processId = this.least(this.able(), (p) => this.activesOn(p));
+  distributeActives(subset: readonly Task[]): void {
+    for (const task of subset.filter((each) => !this.active.has(each))) {
+      const processId = this.least(this.eligibleProcesses(), (p) => this.activesOn(p));
       if (processId !== undefined) this.actives.push({ task, processId });
     }
   }
 
   /** Step 2; the rack rule without a limit of room, and without regard to who held the task. */
   placeStandbys(stateful: readonly Task[]): void {
-    const wanted = Math.min(this.problem.numStandbyReplicas, this.processIds.length - 1);
+    const standbysPerTask = Math.min(this.problem.numStandbyReplicas, this.processIds.length - 1);
     const holders = (task: Task): string[] => [
       ...this.processIds.filter((p) => this.holds(p, task)),
-      ...(this.copiesOf.get(task) ?? []),
+      ...(this.standbyProcesses.get(task) ?? []),
     ];
     const placed = (task: Task): number =>
-      this.copies(task).length + (this.copiesOf.get(task)?.length ?? 0);
+      this.standbysOf(task).length + (this.standbyProcesses.get(task)?.length ?? 0);
     const place = (task: Task, processId: string): void => {
-      this.copiesOf.set(task, [...(this.copiesOf.get(task) ?? []), processId]);
+      this.standbyProcesses.set(task, [...(this.standbyProcesses.get(task) ?? []), processId]);
     };
     for (const task of stateful) {
       for (const member of this.candidatesOf(task, true)) {
-        const keeps = !this.isFresh(member) && has(member.standby, task);
-        if (keeps && placed(task) < wanted && !this.holds(member.processId, task)) {
-          this.copies(task).push(member);
+        const keeps = !this.isEligible(member) && has(member.standby, task);
+        if (keeps && placed(task) < standbysPerTask && !this.holds(member.processId, task)) {
+          this.standbysOf(task).push(member);
         }
       }
     }
     for (const task of stateful) {
       const tags = [...this.problem.rackAwareAssignmentTags];
-      while (tags.length > 0 && placed(task) < wanted) {
+      while (tags.length > 0 && placed(task) < standbysPerTask) {
         const processId = this.mostDiverse(holders(task), tags);
         if (processId === undefined) tags.shift();
         else place(task, processId);
       }
     }
     for (const task of stateful) {
-      while (placed(task) < wanted) {
-        const open = this.able().filter((p) => !holders(task).includes(p));
-        const processId = this.least(open, (p) => this.tasksOn(p));
+      while (placed(task) < standbysPerTask) {
+        const available = this.eligibleProcesses().filter((p) => !holders(task).includes(p));
+        const processId = this.least(available, (p) => this.tasksOn(p));
         if (processId === undefined) break;
         place(task, processId);
       }
@@ -81,20 +81,20 @@ class ReferenceBalanced extends ReferenceGroup {
 
   /** Step 2, level: over all ordered pairs, until nothing moves; with tags only between processes with the same ones. */
   levelStandbys(stateful: readonly Task[]): void {
-    const isAlike = (p: string, q: string): boolean =>
+    const hasSameTags = (p: string, q: string): boolean =>
       this.problem.rackAwareAssignmentTags.every(
         (key) => this.tagOf(p, key) === this.tagOf(q, key),
       );
     for (let isMoving = true; isMoving; ) {
       isMoving = false;
       for (const from of this.processIds) {
-        for (const to of this.able().filter((each) => isAlike(from, each))) {
+        for (const to of this.eligibleProcesses().filter((each) => hasSameTags(from, each))) {
           for (const task of stateful) {
-            const copies = this.copiesOf.get(task) ?? [];
-            if (!copies.includes(from) || copies.includes(to) || this.holds(to, task)) continue;
+            const replicas = this.standbyProcesses.get(task) ?? [];
+            if (!replicas.includes(from) || replicas.includes(to) || this.holds(to, task)) continue;
             const without = (this.tasksOn(from) - 1) * this.capacity(to);
             if (without < (this.tasksOn(to) + 1) * this.capacity(from)) continue;
-            copies[copies.indexOf(from)] = to;
+            replicas[replicas.indexOf(from)] = to;
             isMoving = true;
           }
         }
@@ -109,44 +109,50 @@ class ReferenceBalanced extends ReferenceGroup {
     };
     const vector = (process: string): string =>
       tags.map((key) => (isNew(process, key) ? '1' : '0')).join('');
-    const open = this.able().filter((p) => !holders.includes(p) && vector(p).startsWith('1'));
-    const best = open.map(vector).sort(byCodeUnits).at(-1);
+    const available = this.eligibleProcesses().filter(
+      (p) => !holders.includes(p) && vector(p).startsWith('1'),
+    );
+    const best = available.map(vector).sort(byCodeUnits).at(-1);
     return this.least(
-      open.filter((p) => vector(p) === best),
+      available.filter((p) => vector(p) === best),
       (p) => this.tasksOn(p),
     );
   }
 
-  fanOutActives(part: readonly Task[], stays: boolean): void {
+  fanOutActives(subset: readonly Task[], sticky: boolean): void {
     for (const processId of this.processIds) {
-      const mine = this.actives.filter((each) => each.processId === processId);
-      const tasks = mine.map(({ task }) => task).filter((task) => part.includes(task));
-      this.fanOut(processId, tasks, { stays }, (task, member) => this.active.set(task, member));
+      const own = this.actives.filter((each) => each.processId === processId);
+      const tasks = own.map(({ task }) => task).filter((task) => subset.includes(task));
+      this.fanOut(processId, tasks, { sticky }, (task, member) => this.active.set(task, member));
     }
-    const left = this.actives.filter(({ task }) => !part.includes(task));
+    const left = this.actives.filter(({ task }) => !subset.includes(task));
     this.actives.splice(0, this.actives.length, ...left);
   }
 
   fanOutStandbys(): void {
     for (const processId of this.processIds) {
-      const tasks = this.tasks.filter((task) => this.copiesOf.get(task)?.includes(processId));
-      this.fanOut(processId, tasks, { stays: true }, (task, member) =>
-        this.copies(task).push(member),
+      const tasks = this.tasks.filter((task) =>
+        this.standbyProcesses.get(task)?.includes(processId),
+      );
+      this.fanOut(processId, tasks, { sticky: true }, (task, member) =>
+        this.standbysOf(task).push(member),
       );
     }
-    this.copiesOf.clear();
+    this.standbyProcesses.clear();
   }
 
   activesOn(processId: string): number {
-    const given = [...this.active.values()].filter((m) => m.processId === processId).length;
-    return given + this.actives.filter((each) => each.processId === processId).length;
+    const assigned = [...this.active.values()].filter((m) => m.processId === processId).length;
+    return assigned + this.actives.filter((each) => each.processId === processId).length;
   }
 
   tasksOn(processId: string): number {
-    const copies = [...this.copiesOf.values()].filter((list) => list.includes(processId)).length;
-    const given = this.membersOf(processId).reduce((sum, m) => sum + this.count(m), 0);
+    const replicas = [...this.standbyProcesses.values()].filter((list) =>
+      list.includes(processId),
+    ).length;
+    const assigned = this.membersOf(processId).reduce((sum, m) => sum + this.count(m), 0);
     // Actives that are not with a member yet: none while standbys are placed.
-    return given + copies;
+    return assigned + replicas;
   }
 
   least(processIds: readonly string[], load: (processId: string) => number): string | undefined {

@@ -17,7 +17,7 @@ export function quotaOf(tasks: number, members: number): Quota {
   return { tasks, members, limit: members === 0 ? 0 : Math.ceil(tasks / members) };
 }
 
-export function reached(quota: Quota, count: number): void {
+export function recordCount(quota: Quota, count: number): void {
   if (count !== quota.limit) return;
   Object.assign(quota, quotaOf(quota.tasks - count, quota.members - 1));
 }

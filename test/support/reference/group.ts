@@ -60,19 +60,19 @@ export class ReferenceGroup {
 
   /** 2.1: stale members keep first, up to an even share; parts in (partition, subtopology) order. */
   keepStaleActives(stateful: readonly Task[], stateless: readonly Task[]): void {
-    const fresh = this.members.filter((m) => this.isFresh(m));
+    const eligible = this.members.filter((m) => this.isEligible(m));
     const holders = this.members.filter(
-      (m) => !this.isFresh(m) && [...this.previousActive.values()].includes(m),
+      (m) => !this.isEligible(m) && [...this.previousActive.values()].includes(m),
     );
-    for (const [part, all] of [
+    for (const [subset, all] of [
       [stateful, stateful.length],
       [stateless, this.tasks.length],
     ] as const) {
-      const share = Math.ceil(all / (fresh.length + holders.length));
-      for (const task of part) {
+      const share = Math.ceil(all / (eligible.length + holders.length));
+      for (const task of subset) {
         const holder = this.previousActive.get(task);
-        if (holder === undefined || this.isFresh(holder)) continue;
-        if (fresh.length === 0 || this.count(holder) < share) this.active.set(task, holder);
+        if (holder === undefined || this.isEligible(holder)) continue;
+        if (eligible.length === 0 || this.count(holder) < share) this.active.set(task, holder);
       }
     }
   }
@@ -91,13 +91,13 @@ export class ReferenceGroup {
   holderOf(task: Task): AssignmentMember | undefined {
     const holder = this.previousActive.get(task);
     if (this.active.has(task) || holder === undefined) return undefined;
-    return this.isFresh(holder) ? holder : undefined;
+    return this.isEligible(holder) ? holder : undefined;
   }
 
   /** Those that hold a copy, or those that only have the task on disk. */
-  candidatesOf(task: Task, copies: boolean): AssignmentMember[] {
+  candidatesOf(task: Task, replicas: boolean): AssignmentMember[] {
     return (this.candidates.get(task) ?? []).filter(
-      (m) => (has(m.active, task) || has(m.standby, task) || has(m.warmup, task)) === copies,
+      (m) => (has(m.active, task) || has(m.standby, task) || has(m.warmup, task)) === replicas,
     );
   }
 
@@ -120,56 +120,62 @@ export class ReferenceGroup {
   fanOut(
     processId: string,
     tasks: readonly Task[],
-    how: { readonly stays: boolean; readonly even?: boolean },
-    give: (task: Task, member: AssignmentMember) => void,
+    options: { readonly sticky: boolean; readonly balanceSubtopologies?: boolean },
+    assign: (task: Task, member: AssignmentMember) => void,
   ): void {
-    const members = this.freshOf(processId);
+    const members = this.eligibleMembersOf(processId);
     const before = members.reduce((sum, m) => sum + this.count(m), 0);
     const level = Math.floor((before + tasks.length) / members.length);
     const isBelow = (m: AssignmentMember): boolean => this.count(m) < level;
     const isAtLevel = (m: AssignmentMember): boolean => this.count(m) === level;
-    const given = new Map<Task, AssignmentMember>();
+    const assigned = new Map<Task, AssignmentMember>();
     const take = (task: Task, member: AssignmentMember): void => {
-      given.set(task, member);
-      give(task, member);
+      assigned.set(task, member);
+      assign(task, member);
     };
     const staysEven = (task: Task, member: AssignmentMember): boolean => {
-      const isOfIt = (other: Task): boolean => other.subtopologyId === task.subtopologyId;
-      const shared = this.tasks.filter((other) => isOfIt(other) && !this.isKeptByStale(other));
-      const share = Math.ceil(shared.length / this.members.filter((m) => this.isFresh(m)).length);
-      const has = [...given].filter(([other, owner]) => owner === member && isOfIt(other)).length;
-      return how.even !== true || has < share;
+      const inSubtopology = (other: Task): boolean => other.subtopologyId === task.subtopologyId;
+      const shared = this.tasks.filter(
+        (other) => inSubtopology(other) && !this.isKeptByStale(other),
+      );
+      const share = Math.ceil(
+        shared.length / this.members.filter((m) => this.isEligible(m)).length,
+      );
+      const count = [...assigned].filter(
+        ([other, owner]) => owner === member && inSubtopology(other),
+      ).length;
+      return options.balanceSubtopologies !== true || count < share;
     };
-    const leave = (
+    const keepOnHolders = (
       list: readonly Task[],
       mayKeep: (member: AssignmentMember) => boolean,
     ): readonly Task[] =>
       list.filter((task) => {
-        const holder = how.stays ? this.holderIn(processId, task) : undefined;
+        const holder = options.sticky ? this.holderIn(processId, task) : undefined;
         if (holder === undefined || !mayKeep(holder) || !staysEven(task, holder)) return true;
         take(task, holder);
         return false;
       });
     const pick = (
       task: Task,
-      turns: readonly AssignmentMember[],
-      may: (member: AssignmentMember) => boolean,
+      rotation: readonly AssignmentMember[],
+      accepts: (member: AssignmentMember) => boolean,
     ): AssignmentMember | undefined => {
-      const able = turns.filter(may);
-      return able.find((m) => staysEven(task, m)) ?? able[0];
+      const eligible = rotation.filter(accepts);
+      return eligible.find((m) => staysEven(task, m)) ?? eligible[0];
     };
-    let rest = leave(tasks, isBelow);
-    let turns = members;
+    let rest = keepOnHolders(tasks, isBelow);
+    let rotation = members;
     while (members.some(isBelow)) {
       const [task, ...others] = rest;
-      const member = task && pick(task, turns, isBelow);
+      const member = task && pick(task, rotation, isBelow);
       if (task === undefined || member === undefined) break;
       take(task, member);
       rest = others;
       const next = members.indexOf(member) + 1;
-      turns = [...members.slice(next), ...members.slice(0, next)];
+      rotation = [...members.slice(next), ...members.slice(0, next)];
     }
-    for (const task of leave(rest, isAtLevel)) {
+    for (const task of keepOnHolders(rest, isAtLevel)) {
       const member = pick(task, members, isAtLevel);
       if (member !== undefined) take(task, member);
     }
@@ -177,7 +183,7 @@ export class ReferenceGroup {
 
   isKeptByStale(task: Task): boolean {
     const owner = this.active.get(task);
-    return owner !== undefined && !this.isFresh(owner);
+    return owner !== undefined && !this.isEligible(owner);
   }
 
   /** The member of the process that holds the task now, in any role: as active before as a copy; if it is fresh. */
@@ -185,16 +191,18 @@ export class ReferenceGroup {
     const previous = this.previousActive.get(task);
     const holders = [...(previous ? [previous] : []), ...this.candidatesOf(task, true)];
     const holder = holders.find((m) => m.processId === processId);
-    return holder !== undefined && this.isFresh(holder) ? holder : undefined;
+    return holder !== undefined && this.isEligible(holder) ? holder : undefined;
   }
 
   /** The processes that may get tasks. */
-  able(): string[] {
-    return this.processIds.filter((p) => this.freshOf(p).length > 0);
+  eligibleProcesses(): string[] {
+    return this.processIds.filter((p) => this.eligibleMembersOf(p).length > 0);
   }
 
-  leastMember(processId: string): AssignmentMember {
-    const [least] = this.freshOf(processId).toSorted((a, b) => this.count(a) - this.count(b));
+  leastLoadedMember(processId: string): AssignmentMember {
+    const [least] = this.eligibleMembersOf(processId).toSorted(
+      (a, b) => this.count(a) - this.count(b),
+    );
     if (least === undefined) throw new Error(`Process "${processId}" has no fresh member`);
     return least;
   }
@@ -208,18 +216,18 @@ export class ReferenceGroup {
   count(member: AssignmentMember): number {
     let count = 0;
     for (const owner of this.active.values()) if (owner === member) count++;
-    for (const copies of this.standbys.values()) if (copies.includes(member)) count++;
+    for (const replicas of this.standbys.values()) if (replicas.includes(member)) count++;
     return count;
   }
 
   holds(processId: string, task: Task): boolean {
     return (
       this.active.get(task)?.processId === processId ||
-      this.copies(task).some((m) => m.processId === processId)
+      this.standbysOf(task).some((m) => m.processId === processId)
     );
   }
 
-  copies(task: Task): AssignmentMember[] {
+  standbysOf(task: Task): AssignmentMember[] {
     return this.standbys.get(task) ?? [];
   }
 
@@ -227,7 +235,7 @@ export class ReferenceGroup {
     return this.membersOf(processId)[0]?.clientTags.find((tag) => tag.key === key)?.value;
   }
 
-  isFresh(member: AssignmentMember): boolean {
+  isEligible(member: AssignmentMember): boolean {
     return member.topologyEpoch === this.problem.topologyEpoch;
   }
 
@@ -235,8 +243,8 @@ export class ReferenceGroup {
     return this.members.filter((m) => m.processId === processId);
   }
 
-  freshOf(processId: string): AssignmentMember[] {
-    return this.membersOf(processId).filter((m) => this.isFresh(m));
+  eligibleMembersOf(processId: string): AssignmentMember[] {
+    return this.membersOf(processId).filter((m) => this.isEligible(m));
   }
 
   capacity(processId: string): number {

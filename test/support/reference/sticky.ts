@@ -3,7 +3,7 @@ import type {
   AssignmentProblem,
   AssignmentResult,
 } from '../../../machines/model/assignment.ts';
-import { inPartitionOrder, type Quota, quotaOf, reached, type Task } from './common.ts';
+import { inPartitionOrder, type Quota, quotaOf, recordCount, type Task } from './common.ts';
 import { ReferenceStandbys } from './standbys.ts';
 
 /**
@@ -19,19 +19,19 @@ class ReferenceSticky extends ReferenceStandbys {
     const { tasks, members, problem } = this;
     const stateful = inPartitionOrder(tasks.filter((task) => task.stateful));
     const stateless = inPartitionOrder(tasks.filter((task) => !task.stateful));
-    const fresh = members.filter((m) => this.isFresh(m));
+    const eligible = members.filter((m) => this.isEligible(m));
 
     this.keepStaleActives(stateful, stateless);
-    const kept = this.active.size;
-    const keptStateful = stateful.filter((task) => this.active.has(task)).length;
-    const statefulQuota = quotaOf(stateful.length - keptStateful, fresh.length);
-    const activeQuota = quotaOf(tasks.length - kept, fresh.length);
+    const staleActives = this.active.size;
+    const staleStateful = stateful.filter((task) => this.active.has(task)).length;
+    const statefulQuota = quotaOf(stateful.length - staleStateful, eligible.length);
+    const activeQuota = quotaOf(tasks.length - staleActives, eligible.length);
     const totalQuota = quotaOf(
-      tasks.length - kept + problem.numStandbyReplicas * stateful.length,
-      fresh.length,
+      tasks.length - staleActives + problem.numStandbyReplicas * stateful.length,
+      eligible.length,
     );
 
-    this.handOver(stateful, statefulQuota, [statefulQuota, activeQuota, totalQuota]);
+    this.shedActives(stateful, statefulQuota, [statefulQuota, activeQuota, totalQuota]);
     this.placeActives(stateful, statefulQuota, [statefulQuota, activeQuota, totalQuota]);
     this.placeActives(stateless, activeQuota, [activeQuota, totalQuota]);
     this.placeStandbys(stateful, totalQuota);
@@ -42,35 +42,35 @@ class ReferenceSticky extends ReferenceStandbys {
    * Chooses who leaves the members above their share: first tasks whose copy lies with a process where somebody is below the
    * floor, then those whose state is on disk there.
    */
-  handOver(stateful: readonly Task[], quota: Quota, updated: readonly Quota[]): void {
-    const fresh = this.members.filter((m) => this.isFresh(m));
-    if (fresh.length === 0) return;
+  shedActives(stateful: readonly Task[], quota: Quota, updated: readonly Quota[]): void {
+    const eligible = this.members.filter((m) => this.isEligible(m));
+    if (eligible.length === 0) return;
     const floor = Math.floor(quota.tasks / quota.members);
     const planned = new Map(
-      fresh.map((m) => [m, stateful.filter((task) => this.holderOf(task) === m).length]),
+      eligible.map((m) => [m, stateful.filter((task) => this.holderOf(task) === m).length]),
     );
     const plan = (m: AssignmentMember): number => planned.get(m) ?? 0;
     const mayStayAbove = quota.tasks - floor * quota.members;
-    let toFloor = fresh.filter((m) => plan(m) > floor).length - mayStayAbove;
+    let excessAtCeiling = eligible.filter((m) => plan(m) > floor).length - mayStayAbove;
     const receiverOf = (candidates: AssignmentMember[]): AssignmentMember | undefined =>
       candidates
         .flatMap((m) => [m, ...this.membersOf(m.processId)])
-        .find((m) => this.isFresh(m) && plan(m) < floor);
-    const give = (task: Task, member: AssignmentMember): void => {
+        .find((m) => this.isEligible(m) && plan(m) < floor);
+    const assign = (task: Task, member: AssignmentMember): void => {
       this.active.set(task, member);
-      for (const each of updated) reached(each, this.count(member));
+      for (const each of updated) recordCount(each, this.count(member));
     };
-    for (const copies of [true, false]) {
+    for (const replicas of [true, false]) {
       for (const task of stateful) {
         const holder = this.holderOf(task);
         if (holder === undefined || plan(holder) <= floor) continue;
-        if (plan(holder) === floor + 1 && toFloor <= 0) continue;
-        const receiver = receiverOf(this.candidatesOf(task, copies));
+        if (plan(holder) === floor + 1 && excessAtCeiling <= 0) continue;
+        const receiver = receiverOf(this.candidatesOf(task, replicas));
         if (receiver === undefined) continue;
-        if (plan(holder) === floor + 1) toFloor--;
+        if (plan(holder) === floor + 1) excessAtCeiling--;
         planned.set(holder, plan(holder) - 1);
         planned.set(receiver, plan(receiver) + 1);
-        give(task, receiver);
+        assign(task, receiver);
       }
     }
     // Who is still above has nothing to give that lies with somebody below. For a process that has come back a sibling gives
@@ -78,47 +78,51 @@ class ReferenceSticky extends ReferenceStandbys {
     for (const task of stateful) {
       const holder = this.holderOf(task);
       if (holder === undefined || plan(holder) <= floor) continue;
-      if (plan(holder) === floor + 1 && toFloor <= 0) continue;
+      if (plan(holder) === floor + 1 && excessAtCeiling <= 0) continue;
       for (const other of this.tasks.filter((each) => each.stateful)) {
         const sibling = this.holderOf(other);
         if (sibling === holder || sibling?.processId !== holder.processId) continue;
-        const receiver = receiverOf(this.candidatesOnDiskOfReturned(other));
+        const receiver = receiverOf(this.restartedCandidates(other));
         if (receiver === undefined) continue;
-        if (plan(holder) === floor + 1) toFloor--;
+        if (plan(holder) === floor + 1) excessAtCeiling--;
         planned.set(holder, plan(holder) - 1);
         planned.set(receiver, plan(receiver) + 1);
-        give(task, sibling);
-        give(other, receiver);
+        assign(task, sibling);
+        assign(other, receiver);
         break;
       }
     }
   }
 
-  placeActives(part: readonly Task[], quota: Quota, updated: readonly Quota[]): void {
+  placeActives(subset: readonly Task[], quota: Quota, updated: readonly Quota[]): void {
     const place = (task: Task, member: AssignmentMember): void => {
       this.active.set(task, member);
-      for (const each of updated) reached(each, this.count(member));
+      for (const each of updated) recordCount(each, this.count(member));
     };
-    for (const task of part) {
+    for (const task of subset) {
       const holder = this.holderOf(task);
       if (holder !== undefined && this.count(holder) < quota.limit) place(task, holder);
     }
-    for (const copies of [true, false]) {
+    for (const replicas of [true, false]) {
       for (const siblings of [false, true]) {
-        for (const task of part) {
+        for (const task of subset) {
           if (this.active.has(task)) continue;
           const options = { siblings, limit: quota.limit };
-          const best = this.bestCandidate(task, this.candidatesOf(task, copies), options);
+          const best = this.bestCandidate(task, this.candidatesOf(task, replicas), options);
           if (best !== undefined) place(task, best);
         }
       }
     }
-    for (const task of this.tasks.filter((each) => part.includes(each) && !this.active.has(each))) {
+    for (const task of this.tasks.filter(
+      (each) => subset.includes(each) && !this.active.has(each),
+    )) {
       // Section 3, second weakness: only processes with a member below the quota are asked.
       const process = this.leastLoaded(
-        this.processIds.filter((p) => this.freshOf(p).some((m) => this.count(m) < quota.limit)),
+        this.processIds.filter((p) =>
+          this.eligibleMembersOf(p).some((m) => this.count(m) < quota.limit),
+        ),
       );
-      if (process !== undefined) place(task, this.leastMember(process));
+      if (process !== undefined) place(task, this.leastLoadedMember(process));
     }
   }
 }

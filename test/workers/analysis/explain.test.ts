@@ -4,8 +4,8 @@ import { assignAndAnalyze } from '../../support/assignors/analyze.ts';
 import {
   assignmentMember,
   assignmentProblem,
-  eachTaskOnce,
   tasks,
+  withoutDuplicateClaims,
 } from '../../support/assignors/assignment.ts';
 import { forEachState } from '../../support/assignors/assignment-scenario.ts';
 import { MovePredicates } from '../../support/assignors/move-predicates.ts';
@@ -16,26 +16,27 @@ const SEEDS = seeds(40);
 describe('explainMoves()', () => {
   for (const assignor of ['sticky', 'balanced', 'highly_available', "Kafka's sticky"] as const) {
     it(`says the first true reason for every move of ${assignor}, and of nothing else, over random groups`, () => {
-      const said = { all: 0, assignor: 0 };
+      const reported = { all: 0, assignor: 0 };
       for (const seed of SEEDS) {
         forEachState(seed, 'small', (scenario) => {
           const isKafka = assignor === "Kafka's sticky";
-          const sound = eachTaskOnce(scenario.problem);
-          const problem = isKafka ? asKafkaHasIt(sound) : { ...sound, assignor };
+          const deduplicated = withoutDuplicateClaims(scenario.problem);
+          const problem = isKafka ? toKafkaProblem(deduplicated) : { ...deduplicated, assignor };
           const { result, moves } = assignAndAnalyze(problem);
-          const truth = new MovePredicates(problem, result);
-          const told = moves.map(({ role, task, to }) => `${role} ${task} ${to}`).sort();
-          expect(told).to.deep.equal(truth.expectedMoves());
+          const oracle = new MovePredicates(problem, result);
+          const explained = moves.map(({ role, task, to }) => `${role} ${task} ${to}`).sort();
+          expect(explained).to.deep.equal(oracle.expectedMoves());
           for (const move of moves) {
-            expect(move.why, JSON.stringify(move)).to.deep.equal(truth.reasonFor(move));
-            said.all += 2;
-            for (const half of Object.values(move.why)) if (half === 'assignor') said.assignor++;
+            expect(move.why, JSON.stringify(move)).to.deep.equal(oracle.reasonFor(move));
+            reported.all += 2;
+            for (const reason of Object.values(move.why))
+              if (reason === 'assignor') reported.assignor++;
           }
           return result;
         });
       }
       // Where nothing can be said, the assignor is named: rarely, or the reasons miss what it does.
-      if (!isReplay) expect(said.assignor / said.all).to.be.below(0.03);
+      if (!isReplay) expect(reported.assignor / reported.all).to.be.below(0.03);
     });
   }
 });
@@ -44,9 +45,9 @@ describe('analysis()', () => {
   it('says the same whatever the order of lists (P2)', () => {
     for (const seed of SEEDS) {
       forEachState(seed, 'small', (scenario) => {
-        const { result, ...said } = assignAndAnalyze(scenario.problem);
+        const { result, ...reported } = assignAndAnalyze(scenario.problem);
         const { result: _, ...again } = assignAndAnalyze(scenario.shuffled());
-        expect(again).to.deep.equal(said);
+        expect(again).to.deep.equal(reported);
         return result;
       });
     }
@@ -54,7 +55,7 @@ describe('analysis()', () => {
 });
 
 /** Where all members get new tasks, and nobody has a warm-up. */
-function asKafkaHasIt(problem: AssignmentProblem): AssignmentProblem {
+function toKafkaProblem(problem: AssignmentProblem): AssignmentProblem {
   const members = problem.members.map((each) => ({ ...each, topologyEpoch: 1, warmup: [] }));
   return { ...problem, members, placeAsKafka: true };
 }
@@ -184,8 +185,8 @@ describe('reasons of moves', () => {
     const members = ['A', 'B', 'C', 'D'].map((memberId) =>
       assignmentMember(memberId, { processId: memberId === 'D' ? 'small' : 'big' }),
     );
-    const said = reasons(members, { subtopologies: [stateful(4)], numStandbyReplicas: 1 });
-    expect(said).to.deep.equal([
+    const reported = reasons(members, { subtopologies: [stateful(4)], numStandbyReplicas: 1 });
+    expect(reported).to.deep.equal([
       'active 0_0 to A: unheard, belowShare',
       'standby 0_0 to D: tooFewCopies, noOtherProcess',
       'active 0_1 to D: unheard, belowShare',

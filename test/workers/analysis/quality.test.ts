@@ -4,8 +4,8 @@ import { assignAndAnalyze } from '../../support/assignors/analyze.ts';
 import {
   assignmentMember,
   assignmentProblem,
-  eachTaskOnce,
   tasks,
+  withoutDuplicateClaims,
 } from '../../support/assignors/assignment.ts';
 import { forEachState } from '../../support/assignors/assignment-scenario.ts';
 import { type Grade, openGrader } from '../../support/assignors/open-grader.ts';
@@ -69,9 +69,9 @@ describe('takeFigures()', () => {
       for (const seed of SEEDS) {
         forEachState(seed, 'small', (scenario) => {
           // A task that two members claim, or one in two roles, the grader counts in its own way.
-          const problem = eachTaskOnce({ ...scenario.problem, assignor });
+          const problem = withoutDuplicateClaims({ ...scenario.problem, assignor });
           const { result, figures } = assignAndAnalyze(problem);
-          expect(inGradersWords(figures)).to.deep.equal(measured(grade(problem, result)));
+          expect(toGraderMetrics(figures)).to.deep.equal(measured(grade(problem, result)));
           expect(figures.unassigned).to.equal(
             result.unassigned.reduce((count, { partitions }) => count + partitions.length, 0),
           );
@@ -82,22 +82,22 @@ describe('takeFigures()', () => {
   }
 });
 
-function inGradersWords(figures: QualityMetrics): Record<string, unknown> {
+function toGraderMetrics(metrics: QualityMetrics): Record<string, unknown> {
   const share = (part: number, whole: number) => (whole > 0 ? rounded(part / whole) : null);
   return {
-    Q1: figures.statefulSpread,
-    Q2: figures.activeSpread,
-    Q4b: rounded(figures.loadSpread),
-    moved: figures.moved,
-    movedx: figures.moved - figures.leastMoved,
-    Q7x: figures.statefulMoved - figures.leastStatefulMoved,
-    Q5: share(figures.held - figures.moved, figures.held),
-    Q8sm: share(figures.statefulHeld - figures.statefulMoved, figures.statefulHeld),
-    Q8bp: share(figures.copiesKept, figures.copiesHeld),
-    built: figures.copiesBuilt,
-    Q9: share(figures.statesReused, figures.statesOnDisk),
+    Q1: metrics.statefulSpread,
+    Q2: metrics.activeSpread,
+    Q4b: rounded(metrics.loadSpread),
+    moved: metrics.moved,
+    movedx: metrics.moved - metrics.leastMoved,
+    Q7x: metrics.statefulMoved - metrics.leastStatefulMoved,
+    Q5: share(metrics.held - metrics.moved, metrics.held),
+    Q8sm: share(metrics.statefulHeld - metrics.statefulMoved, metrics.statefulHeld),
+    Q8bp: share(metrics.copiesKept, metrics.copiesHeld),
+    built: metrics.copiesBuilt,
+    Q9: share(metrics.statesReused, metrics.statesOnDisk),
     diversity: Object.fromEntries(
-      figures.tagDiversity
+      metrics.tagDiversity
         .filter(({ diversity }) => diversity !== null)
         .map(({ tag, diversity }) => [tag, rounded(diversity)]),
     ),

@@ -12,7 +12,7 @@ import {
 import { spread } from '../../support/assignors/assignment-measures.ts';
 
 /** What counts of an assignment, in assignors 3: the less the better. */
-type Measures = {
+type Metrics = {
   /** Spread of stateful actives over members. */
   readonly Q1: number;
   /** Spread of all actives. */
@@ -57,7 +57,7 @@ const ORDERS = {
   evenness: ['Q1', 'Q2'],
   'evenness, then state that stays': ['Q1', 'Q2', 'moves'],
   'evenness of each subtopology, then state that stays': ['Q1', 'Q2', 'Q3', 'moves'],
-} as const satisfies Readonly<Record<string, readonly (keyof Measures)[]>>;
+} as const satisfies Readonly<Record<string, readonly (keyof Metrics)[]>>;
 /** How many of the problems of one seed an assignor solves as well as can be, by what counts. */
 const BEST: Readonly<Record<string, readonly number[]>> = {
   sticky: [RUNS, 981, 969],
@@ -67,22 +67,22 @@ const BEST: Readonly<Record<string, readonly number[]>> = {
 
 describe('assignors among all assignments there are (P10)', () => {
   it('reach the best there is as often as they did', () => {
-    const found = new Map<string, number[]>(ASSIGNORS.map((assignor) => [assignor, [0, 0, 0]]));
+    const actual = new Map<string, number[]>(ASSIGNORS.map((assignor) => [assignor, [0, 0, 0]]));
     for (const problem of fc.sample(tiny, { seed: 7, numRuns: RUNS })) {
       const all = everyAssignment(problem).map((owners) => measure(problem, owners));
       const best = Object.values(ORDERS).map((order) => all.reduce((a, b) => better(order, a, b)));
-      for (const [assignor, counts] of found) {
+      for (const [assignor, counts] of actual) {
         const result = assignDirectly({ ...problem, assignor });
-        const measures = measure(problem, ownersIn(problem, result));
-        Object.values(ORDERS).forEach((order, at) => {
-          const wanted = best[at];
-          if (order.every((name) => measures[name] === wanted?.[name])) {
-            counts[at] = (counts[at] ?? 0) + 1;
+        const metrics = measure(problem, ownersIn(problem, result));
+        Object.values(ORDERS).forEach((order, index) => {
+          const wanted = best[index];
+          if (order.every((name) => metrics[name] === wanted?.[name])) {
+            counts[index] = (counts[index] ?? 0) + 1;
           }
         });
       }
     }
-    expect(Object.fromEntries(found)).to.deep.equal(BEST);
+    expect(Object.fromEntries(actual)).to.deep.equal(BEST);
   });
 });
 
@@ -113,13 +113,13 @@ function ownersIn(problem: AssignmentProblem, { members }: AssignmentResult): Ow
   );
 }
 
-function measure(problem: AssignmentProblem, owners: Owners): Measures {
+function measure(problem: AssignmentProblem, owners: Owners): Metrics {
   const { members, subtopologies } = problem;
   const all = tasksOf(problem);
   const spreadOf = (counts: (task: (typeof all)[number]) => boolean): number => {
     const has = members.map(() => 0);
-    owners.forEach((owner, at) => {
-      const task = all[at];
+    owners.forEach((owner, index) => {
+      const task = all[index];
       if (task !== undefined && counts(task)) has[owner] = (has[owner] ?? 0) + 1;
     });
     return spread(has);
@@ -135,16 +135,16 @@ function measure(problem: AssignmentProblem, owners: Owners): Measures {
           (taskCount % members.length === 0 ? 0 : 1),
       ),
     ),
-    moves: all.filter(({ subtopologyId, partition, stateful }, at) => {
+    moves: all.filter(({ subtopologyId, partition, stateful }, index) => {
       const before = members.find(({ active }) => hasTask(active, subtopologyId, partition));
-      const now = members[owners[at] ?? 0];
+      const now = members[owners[index] ?? 0];
       return stateful && before !== undefined && before.processId !== now?.processId;
     }).length,
   };
 }
 
 /** The better of two by the first measure that tells them apart. */
-function better(order: readonly (keyof Measures)[], a: Measures, b: Measures): Measures {
-  const telling = order.find((name) => a[name] !== b[name]);
-  return telling === undefined || a[telling] < b[telling] ? a : b;
+function better(order: readonly (keyof Metrics)[], a: Metrics, b: Metrics): Metrics {
+  const deciding = order.find((name) => a[name] !== b[name]);
+  return deciding === undefined || a[deciding] < b[deciding] ? a : b;
 }

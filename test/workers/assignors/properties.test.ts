@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
 import {
+  applyResult,
   assignDirectly,
   assignmentMember,
   assignmentProblem,
-  holdResult,
   tasks,
 } from '../../support/assignors/assignment.ts';
 import {
@@ -25,15 +25,20 @@ const LARGE = seeds(2);
 
 for (const assignor of ['balanced', 'highly_available'] as const) {
   describe(`${assignor} over random groups that change`, () => {
-    const by = (problem: AssignmentProblem): AssignmentProblem => ({ ...problem, assignor });
+    const withAssignor = (problem: AssignmentProblem): AssignmentProblem => ({
+      ...problem,
+      assignor,
+    });
 
     it('keeps H1 to H6, settles, whatever the order of lists (P1, P2, P4)', () => {
       for (const seed of SMALL) {
         forEachState(seed, 'small', (scenario) => {
-          const problem = by(scenario.problem);
+          const problem = withAssignor(scenario.problem);
           const result = assignDirectly(problem);
-          expect(byMember(by(scenario.shuffled())), 'P2').to.deep.equal(byMember(problem));
-          const rounds = roundsToSettle(problem, result);
+          expect(byMember(withAssignor(scenario.shuffled())), 'P2').to.deep.equal(
+            byMember(problem),
+          );
+          const rounds = roundsToConverge(problem, result);
           expect(rounds, 'P4: rounds to a fixed point').to.be.at.most(ROUNDS_MAX);
           return result;
         });
@@ -43,7 +48,7 @@ for (const assignor of ['balanced', 'highly_available'] as const) {
     it('depends on the order of ids alone, and not on tags that nobody has (P3, P6)', () => {
       for (const seed of SMALL) {
         forEachState(seed, 'small', (scenario) => {
-          const problem = by(scenario.problem);
+          const problem = withAssignor(scenario.problem);
           const members = problem.members.map((m) => ({
             ...m,
             memberId: `é${m.memberId}`,
@@ -51,9 +56,9 @@ for (const assignor of ['balanced', 'highly_available'] as const) {
           }));
           const result = assignDirectly(problem);
           expect(assignDirectly({ ...problem, members }), 'P3').to.deep.equal(result);
-          const blind = assignDirectly({ ...problem, rackAwareAssignmentTags: [] });
-          const unheard = { ...problem, rackAwareAssignmentTags: ['nobody', 'has'] };
-          expect(assignDirectly(unheard), 'P6').to.deep.equal(blind);
+          const withoutTags = assignDirectly({ ...problem, rackAwareAssignmentTags: [] });
+          const unknownTags = { ...problem, rackAwareAssignmentTags: ['nobody', 'has'] };
+          expect(assignDirectly(unknownTags), 'P6').to.deep.equal(withoutTags);
           return result;
         });
       }
@@ -62,7 +67,7 @@ for (const assignor of ['balanced', 'highly_available'] as const) {
     it('spreads stateful and all actives as evenly as can be over fresh members (Q1, Q2)', () => {
       for (const seed of SMALL) {
         forEachState(seed, 'small', (scenario) => {
-          const owned = withActivesOnly(by(scenario.problem));
+          const owned = withActivesOnly(withAssignor(scenario.problem));
           const result = assignDirectly(owned);
           const memberCount = owned.members.length;
           const stateful = countActives(owned, result, true);
@@ -77,7 +82,7 @@ for (const assignor of ['balanced', 'highly_available'] as const) {
             false,
           );
           expect(spread(all), 'Q2').to.equal(best(all));
-          return assignDirectly(by(scenario.problem));
+          return assignDirectly(withAssignor(scenario.problem));
         });
       }
     });
@@ -85,9 +90,9 @@ for (const assignor of ['balanced', 'highly_available'] as const) {
     it('keeps H1 to H6 in large groups, and settles (P1, P4)', () => {
       for (const seed of LARGE) {
         forEachState(seed, 'large', (scenario) => {
-          const problem = by(scenario.problem);
+          const problem = withAssignor(scenario.problem);
           const result = assignDirectly(problem);
-          expect(roundsToSettle(problem, result)).to.be.below(10);
+          expect(roundsToConverge(problem, result)).to.be.below(10);
           return result;
         });
       }
@@ -161,7 +166,7 @@ describe('highly_available beside a stale member that holds nothing (assignors 2
       ],
       unassigned: [],
     });
-    expect(assignDirectly(holdResult(problem, first))).to.deep.equal(first);
+    expect(assignDirectly(applyResult(problem, first))).to.deep.equal(first);
     expect(first).to.deep.equal(referenceHighlyAvailable(problem));
   });
 });
@@ -170,13 +175,13 @@ const NONE = { Q1: 0, Q2: 0 };
 const ROUNDS_MAX = 4;
 
 /** Runs the assignor on what it gave until nothing changes. */
-function roundsToSettle(problem: AssignmentProblem, first: AssignmentResult): number {
-  let held = problem;
-  let answer = first;
+function roundsToConverge(problem: AssignmentProblem, first: AssignmentResult): number {
+  let current = problem;
+  let latest = first;
   for (let round = 1; ; round++) {
-    held = holdResult(held, answer);
-    const next = assignDirectly(held);
-    if (round === 10 || JSON.stringify(next) === JSON.stringify(answer)) return round;
-    answer = next;
+    current = applyResult(current, latest);
+    const next = assignDirectly(current);
+    if (round === 10 || JSON.stringify(next) === JSON.stringify(latest)) return round;
+    latest = next;
   }
 }

@@ -2,12 +2,12 @@ import { expect } from 'chai';
 import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
 import type { TaskList, TaskOffset } from '../../../machines/model/tasks.ts';
 import {
+  applyResult,
   assignDirectly,
-  eachTaskOnce,
-  holdResult,
   assignmentMember as member,
   assignmentProblem as problem,
   tasks,
+  withoutDuplicateClaims,
 } from '../../support/assignors/assignment.ts';
 import { Chance } from '../../support/assignors/assignment-scenario.ts';
 import { referenceHighlyAvailable } from '../../support/reference/highly-available.ts';
@@ -19,9 +19,9 @@ const PER_PROCESS = 4;
 const TASKS = 160;
 
 /** The members of a process in one of its lives: other ids, the same disk, of which the first tells. */
-function processOf(number: number, life: number, disk: readonly TaskOffset[] = []) {
+function processOf(number: number, generation: number, disk: readonly TaskOffset[] = []) {
   return Array.from({ length: PER_PROCESS }, (_, i) =>
-    member(`p${number}-${i}-life-${life}`, {
+    member(`p${number}-${i}-life-${generation}`, {
       processId: `p${number}`,
       taskOffsets: i === 0 ? disk : [],
     }),
@@ -45,35 +45,35 @@ function offsets(byName: Readonly<Record<string, bigint>>): TaskOffset[] {
 
 /** A small group with much on disk, of which some members may be stale. */
 function diskScenario(seed: number): AssignmentProblem {
-  const chance = new Chance(seed);
-  const partitions = Array.from({ length: chance.between(2, 9) }, (_, p) => p);
-  const some = (share: number): number[] => partitions.filter(() => chance.isTrue(share));
-  const [held, stale] = [chance.pick([0.1, 0.3]), chance.pick([0, 0.2])];
-  const members = Array.from({ length: chance.between(2, 5) }, (_, process) =>
-    Array.from({ length: chance.between(1, 3) }, (_, i) =>
+  const random = new Chance(seed);
+  const partitions = Array.from({ length: random.between(2, 9) }, (_, p) => p);
+  const some = (share: number): number[] => partitions.filter(() => random.isTrue(share));
+  const [current, stale] = [random.pick([0.1, 0.3]), random.pick([0, 0.2])];
+  const members = Array.from({ length: random.between(2, 5) }, (_, process) =>
+    Array.from({ length: random.between(1, 3) }, (_, i) =>
       member(`m${process}-${i}`, {
         processId: `p${process}`,
-        topologyEpoch: chance.isTrue(stale) ? 0 : 1,
-        active: tasks({ 0: some(held) }),
-        standby: tasks({ 0: some(held) }),
+        topologyEpoch: random.isTrue(stale) ? 0 : 1,
+        active: tasks({ 0: some(current) }),
+        standby: tasks({ 0: some(current) }),
         warmup: tasks({ 0: some(stale) }),
         taskOffsets: offsets(
-          Object.fromEntries(some(0.3).map((p) => [`0_${p}`, BigInt(chance.between(1, 9))])),
+          Object.fromEntries(some(0.3).map((p) => [`0_${p}`, BigInt(random.between(1, 9))])),
         ),
       }),
     ),
   ).flat();
-  return eachTaskOnce(
+  return withoutDuplicateClaims(
     problem({
       subtopologies: [{ subtopologyId: '0', taskCount: partitions.length, stateful: true }],
-      numStandbyReplicas: chance.pick([1, 1, 2]),
+      numStandbyReplicas: random.pick([1, 1, 2]),
       members,
     }),
   );
 }
 
 /** Which process has each task in a role. */
-function placesOf(
+function processByTask(
   { members }: AssignmentProblem,
   rolesOf: (index: number) => TaskList,
 ): Map<string, string> {
@@ -85,8 +85,11 @@ function placesOf(
 }
 
 /** A group whose process 0 left, whose tasks the others took, and that has come back with its disk. */
-function comeBack(): { readonly before: AssignmentProblem; readonly disk: ReadonlySet<string> } {
-  let held = problem({
+function restartScenario(): {
+  readonly before: AssignmentProblem;
+  readonly disk: ReadonlySet<string>;
+} {
+  let current = problem({
     subtopologies: ['0', '1'].map((subtopologyId) => ({
       subtopologyId,
       taskCount: TASKS / 2,
@@ -95,14 +98,14 @@ function comeBack(): { readonly before: AssignmentProblem; readonly disk: Readon
     members: Array.from({ length: PROCESSES }, (_, p) => processOf(p, 0)).flat(),
     numStandbyReplicas: 1,
   });
-  held = holdResult(held, assignDirectly(held));
-  const leaving = held.members.filter((m) => m.processId === 'p0');
+  current = applyResult(current, assignDirectly(current));
+  const leaving = current.members.filter((m) => m.processId === 'p0');
   const disk = leaving.flatMap((m) => [...namesOf(m.active), ...namesOf(m.standby)]);
-  held = { ...held, members: held.members.filter((m) => m.processId !== 'p0') };
-  held = holdResult(held, assignDirectly(held));
+  current = { ...current, members: current.members.filter((m) => m.processId !== 'p0') };
+  current = applyResult(current, assignDirectly(current));
   const onDisk = offsets(Object.fromEntries(disk.map((name) => [name, 1_000n])));
-  const members = [...held.members, ...processOf(0, 1, onDisk)];
-  return { before: { ...held, members }, disk: new Set(disk) };
+  const members = [...current.members, ...processOf(0, 1, onDisk)];
+  return { before: { ...current, members }, disk: new Set(disk) };
 }
 
 describe('a process that comes back with its disk (assignors Q9)', () => {
@@ -193,12 +196,12 @@ describe('a process that comes back with its disk (assignors Q9)', () => {
   }).timeout(20_000);
 
   it('finds the state of every active that it gets, and of as many standbys as can be', () => {
-    const { before, disk } = comeBack();
+    const { before, disk } = restartScenario();
     const result: AssignmentResult = assignDirectly(before);
-    const active = placesOf(before, (i) => result.members[i]?.active ?? []);
-    const standby = placesOf(before, (i) => result.members[i]?.standby ?? []);
-    const activeBefore = placesOf(before, (i) => before.members[i]?.active ?? []);
-    const standbyBefore = placesOf(before, (i) => before.members[i]?.standby ?? []);
+    const active = processByTask(before, (i) => result.members[i]?.active ?? []);
+    const standby = processByTask(before, (i) => result.members[i]?.standby ?? []);
+    const activeBefore = processByTask(before, (i) => before.members[i]?.active ?? []);
+    const standbyBefore = processByTask(before, (i) => before.members[i]?.standby ?? []);
 
     const actives = [...active].filter(([, processId]) => processId === 'p0');
     expect(actives.length).to.equal(TASKS / PROCESSES);
@@ -207,15 +210,15 @@ describe('a process that comes back with its disk (assignors Q9)', () => {
     // Standbys of tasks that have moved stay with who ran them. Of the others a process gives away what it has above its
     // share; it could give more only if it gave away a copy that nobody had, while it keeps one that lies on the disk.
     const settled = [...standby].filter(([name]) => active.get(name) === activeBefore.get(name));
-    const givenForNothing = settled.filter(
+    const movedWithoutState = settled.filter(
       ([name, processId]) =>
         processId !== standbyBefore.get(name) && !(processId === 'p0' && disk.has(name)),
     );
-    const keptThoughOnDisk = settled.filter(
+    const retainedDespiteDisk = settled.filter(
       ([name, processId]) => processId === standbyBefore.get(name) && disk.has(name),
     );
-    const givers = new Set(givenForNothing.map(([name]) => standbyBefore.get(name)));
-    expect(keptThoughOnDisk.filter(([, processId]) => givers.has(processId))).to.deep.equal([]);
+    const donors = new Set(movedWithoutState.map(([name]) => standbyBefore.get(name)));
+    expect(retainedDespiteDisk.filter(([, processId]) => donors.has(processId))).to.deep.equal([]);
     const warm = [...standby].filter(([name, processId]) => processId === 'p0' && disk.has(name));
     expect(warm.length).to.equal(TASKS / PROCESSES);
     expect(result).to.deep.equal(referenceSticky(before));

@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import type { AssignmentMember, AssignmentProblem } from '../../../machines/model/assignment.ts';
 import type { TaskList, TaskOffset } from '../../../machines/model/tasks.ts';
 import {
+  applyResult,
   assignDirectly,
-  holdResult,
   assignmentMember as member,
   assignmentProblem as problem,
 } from '../../support/assignors/assignment.ts';
@@ -23,14 +23,18 @@ const SUBTOPOLOGIES = ['0', '1', '2', '3'].map((subtopologyId, s) => ({
 }));
 
 /** A process of a zone in one of its lives: other member ids, the same disk. */
-function processOf(zone: string, life: number, disk: readonly TaskOffset[]): AssignmentMember[] {
+function processOf(
+  zone: string,
+  generation: number,
+  disk: readonly TaskOffset[],
+): AssignmentMember[] {
   return ['1', '2'].flatMap((number) =>
     Array.from({ length: PER_PROCESS }, (_, i) =>
-      member(`${zone}${number}-${i}-life-${life}`, {
+      member(`${zone}${number}-${i}-life-${generation}`, {
         processId: `${zone}${number}`,
         clientTags: [{ key: 'zone', value: zone }],
         // One of them tells of all that lies on the disk.
-        taskOffsets: i === 0 ? disk.filter((_, at) => at % 2 === Number(number) - 1) : [],
+        taskOffsets: i === 0 ? disk.filter((_, index) => index % 2 === Number(number) - 1) : [],
       }),
     ),
   );
@@ -44,42 +48,42 @@ const statefulTasks = (list: TaskList): string[] =>
 for (const assignor of ['sticky', 'highly_available'] as const) {
   describe(`a rolling bounce under ${assignor} (assignors Q1, Q9, Q11)`, () => {
     it('loses no last copy with tags set, stays even, and who comes back finds its state', () => {
-      let held = problem({
+      let current = problem({
         assignor,
         subtopologies: SUBTOPOLOGIES,
         members: ZONES.flatMap((zone) => processOf(zone, 0, [])),
         numStandbyReplicas: 1,
         rackAwareAssignmentTags: ['zone'],
       });
-      held = holdResult(held, assignDirectly(held));
+      current = applyResult(current, assignDirectly(current));
       for (let wave = 1; wave <= 10; wave++) {
         const zone = ZONES[wave % ZONES.length] as string;
         const isLeaving = (m: AssignmentMember) => m.processId.startsWith(zone);
-        const copies = held.members
+        const replicas = current.members
           .filter((m) => !isLeaving(m))
           .flatMap(({ active, standby }) => statefulTasks([...active, ...standby]));
-        expect(new Set(copies).size, `wave ${wave}: tasks with a copy left`).to.equal(60);
-        const disk = held.members
+        expect(new Set(replicas).size, `wave ${wave}: tasks with a copy left`).to.equal(60);
+        const disk = current.members
           .filter(isLeaving)
           .flatMap(({ active, standby }) => statefulTasks([...active, ...standby]))
           .map((task): TaskOffset => {
             const [subtopologyId = '', partition] = task.split('_');
             return { subtopologyId, partition: Number(partition), offset: 1_000n };
           });
-        held = { ...held, members: held.members.filter((m) => !isLeaving(m)) };
-        held = holdResult(held, assignDirectly(held));
+        current = { ...current, members: current.members.filter((m) => !isLeaving(m)) };
+        current = applyResult(current, assignDirectly(current));
 
-        const back = processOf(zone, wave, disk);
-        held = { ...held, members: [...held.members, ...back] };
-        const result = assignDirectly(held);
-        expect(spread(countActives(held, result, true)), 'Q1').to.be.at.most(1);
+        const restarted = processOf(zone, wave, disk);
+        current = { ...current, members: [...current.members, ...restarted] };
+        const result = assignDirectly(current);
+        expect(spread(countActives(current, result, true)), 'Q1').to.be.at.most(1);
         const known = new Set(disk.map((each) => `${each.subtopologyId}_${each.partition}`));
-        const returned = held.members.flatMap((m, i) =>
+        const returned = current.members.flatMap((m, i) =>
           isLeaving(m) ? statefulTasks(result.members[i]?.active ?? []) : [],
         );
         const cold = returned.filter((task) => !known.has(task));
         expect(cold, `wave ${wave}: tasks that came back without their state`).to.deep.equal([]);
-        held = holdResult(held, result);
+        current = applyResult(current, result);
       }
     });
   });
@@ -92,56 +96,56 @@ describe('a rolling bounce without tags (assignors Q1, Q2, Q4a, Q7x, Q9)', () =>
       taskCount: 40,
       stateful: s % 2 === 0,
     }));
-    const membersOf = (process: number, life: number, disk: readonly string[] = []) =>
+    const membersOf = (process: number, generation: number, disk: readonly string[] = []) =>
       range(0, 3).map((i) =>
-        member(`p${process}-${i}-life-${life}`, {
+        member(`p${process}-${i}-life-${generation}`, {
           processId: `p${process}`,
           taskOffsets: disk
-            .filter((_, at) => at % 4 === i)
+            .filter((_, index) => index % 4 === i)
             .map((task) => {
               const [subtopologyId = '', partition] = task.split('_');
               return { subtopologyId, partition: Number(partition), offset: 1_000n };
             }),
         }),
       );
-    let held = problem({
+    let current = problem({
       subtopologies,
       members: range(0, 9).flatMap((process) => membersOf(process, 0)),
       numStandbyReplicas: 1,
     });
-    held = holdResult(held, assignDirectly(held));
+    current = applyResult(current, assignDirectly(current));
     for (let wave = 1; wave <= 5; wave++) {
       const leaving = [2 * wave - 2, 2 * wave - 1];
       const isLeaving = (m: AssignmentMember) => leaving.some((p) => m.processId === `p${p}`);
-      const copiesOf = (m: AssignmentMember) => statefulTasks([...m.active, ...m.standby]);
+      const replicasOf = (m: AssignmentMember) => statefulTasks([...m.active, ...m.standby]);
       const disks = leaving.map((p) =>
-        held.members.filter((m) => m.processId === `p${p}`).flatMap(copiesOf),
+        current.members.filter((m) => m.processId === `p${p}`).flatMap(replicasOf),
       );
-      held = { ...held, members: held.members.filter((m) => !isLeaving(m)) };
-      held = holdResult(held, assignDirectly(held));
-      const back = leaving.flatMap((p, i) => membersOf(p, wave, disks[i]));
-      held = { ...held, members: [...held.members, ...back] };
-      const result = assignDirectly(held);
-      const settled = holdResult(held, result);
+      current = { ...current, members: current.members.filter((m) => !isLeaving(m)) };
+      current = applyResult(current, assignDirectly(current));
+      const restarted = leaving.flatMap((p, i) => membersOf(p, wave, disks[i]));
+      current = { ...current, members: [...current.members, ...restarted] };
+      const result = assignDirectly(current);
+      const settled = applyResult(current, result);
 
-      expect(spread(countActives(held, result, true)), 'Q1').to.equal(0);
-      expect(spread(countActives(held, result, false)), 'Q2').to.equal(0);
-      expect(excessStatefulMoves(held, result), 'Q7x').to.equal(0);
+      expect(spread(countActives(current, result, true)), 'Q1').to.equal(0);
+      expect(spread(countActives(current, result, false)), 'Q2').to.equal(0);
+      expect(excessStatefulMoves(current, result), 'Q7x').to.equal(0);
       const tasksOf = (each: AssignmentProblem, processId: string) =>
-        new Set(each.members.filter((m) => m.processId === processId).flatMap(copiesOf));
-      const found = leaving.map((p, i) => {
+        new Set(each.members.filter((m) => m.processId === processId).flatMap(replicasOf));
+      const actual = leaving.map((p, i) => {
         const tasks = tasksOf(settled, `p${p}`);
         return (disks[i] ?? []).filter((task) => tasks.has(task)).length;
       });
-      expect(found, `wave ${wave}: found of ${SHARE} each`).to.deep.equal([SHARE, SHARE]);
+      expect(actual, `wave ${wave}: found of ${SHARE} each`).to.deep.equal([SHARE, SHARE]);
       const built = range(0, 9)
         .filter((p) => !leaving.includes(p))
         .flatMap((p) => {
-          const before = tasksOf(held, `p${p}`);
+          const before = tasksOf(current, `p${p}`);
           return [...tasksOf(settled, `p${p}`)].filter((task) => !before.has(task));
         });
       expect(built, `wave ${wave}: built elsewhere`).to.deep.equal([]);
-      held = settled;
+      current = settled;
     }
   });
 });

@@ -3,8 +3,8 @@ import type { AssignmentProblem, AssignmentResult } from '../../../machines/mode
 import { ASSIGNORS } from '../../../machines/model/assignors.ts';
 import type { TaskList, TaskOffset } from '../../../machines/model/tasks.ts';
 import {
+  applyResult,
   assignDirectly,
-  holdResult,
   assignmentMember as member,
   assignmentProblem as problem,
   tasks,
@@ -23,7 +23,7 @@ function settled(
   from: AssignmentProblem,
   change: Partial<AssignmentProblem> = {},
 ): AssignmentProblem {
-  return { ...holdResult(from, assignDirectly(from)), ...change };
+  return { ...applyResult(from, assignDirectly(from)), ...change };
 }
 
 function activesPer(of: 'member' | 'process', from: AssignmentProblem, result: AssignmentResult) {
@@ -66,24 +66,24 @@ for (const assignor of ASSIGNORS) {
       for (const each of perProcess) expect(each).to.be.within(220, 230);
       if (assignor !== 'sticky') expect(perProcess).to.deep.equal([225, 225]);
       else expect(activesMoved(grown, result)).to.equal(220);
-      let after = holdResult(grown, result);
+      let after = applyResult(grown, result);
       for (const numStandbyReplicas of [1, 0, 0]) {
         after = { ...after, numStandbyReplicas };
         const again = assignDirectly(after);
         expect(again.members.map(({ active }) => active)).to.deep.equal(
           result.members.map(({ active }) => active),
         );
-        after = holdResult(after, again);
+        after = applyResult(after, again);
       }
     });
 
     it('S11 A scale-out converges in one computation and stays: 9 tasks, two processes', () => {
       const members = [...processOf('P1', 2), ...processOf('P2', 2)];
-      const asked = problem({ assignor, subtopologies: stateful(9), members });
-      const result = assignDirectly(asked);
-      expect(activesPer('process', asked, result).sort()).to.deep.equal([4, 5]);
-      expect(activesPer('member', asked, result).sort()).to.deep.equal([2, 2, 2, 3]);
-      expect(assignDirectly(holdResult(asked, result))).to.deep.equal(result);
+      const input = problem({ assignor, subtopologies: stateful(9), members });
+      const result = assignDirectly(input);
+      expect(activesPer('process', input, result).sort()).to.deep.equal([4, 5]);
+      expect(activesPer('member', input, result).sort()).to.deep.equal([2, 2, 2, 3]);
+      expect(assignDirectly(applyResult(input, result))).to.deep.equal(result);
     });
 
     it('S13 Stateful work is spread, not only the number of tasks', () => {
@@ -114,12 +114,12 @@ for (const assignor of ASSIGNORS) {
         member('x', { processId: 'P2', taskOffsets: reports(2, 3) }),
         member('y', { processId: 'P1', taskOffsets: reports(0, 1) }),
       ];
-      const asked = problem({ assignor, subtopologies: stateful(4), members });
-      expect(assignDirectly(asked).members.map(({ active }) => active)).to.deep.equal([
+      const input = problem({ assignor, subtopologies: stateful(4), members });
+      expect(assignDirectly(input).members.map(({ active }) => active)).to.deep.equal([
         tasks({ '0': [2, 3] }),
         tasks({ '0': [0, 1] }),
       ]);
-      const third = { ...asked, members: [...members, member('z', { processId: 'P3' })] };
+      const third = { ...input, members: [...members, member('z', { processId: 'P3' })] };
       const taken = assignDirectly(third).members.map(({ active }) => names(active));
       for (const [holder, partitions] of [
         [0, ['0_2', '0_3']],
@@ -131,41 +131,41 @@ for (const assignor of ASSIGNORS) {
     });
 
     it('S14 Scaling makes no copies that nobody asked for and moves no more than balance needs', () => {
-      let held = problem({ assignor, subtopologies: stateful(6), members: processOf('A', 1) });
+      let current = problem({ assignor, subtopologies: stateful(6), members: processOf('A', 1) });
       const moves: number[] = [];
       for (const processes of [['A'], ['A', 'B'], ['A', 'B', 'C'], ['A', 'B'], ['A']]) {
         const members = processes.map(
           (processId) =>
-            held.members.find((each) => each.processId === processId) ??
+            current.members.find((each) => each.processId === processId) ??
             member(`${processId}-0`, { processId }),
         );
-        held = { ...held, members };
-        const result = assignDirectly(held);
-        moves.push(activesMoved(held, result));
+        current = { ...current, members };
+        const result = assignDirectly(current);
+        moves.push(activesMoved(current, result));
         for (const { standby } of result.members) expect(standby).to.deep.equal([]);
-        held = holdResult(held, result);
+        current = applyResult(current, result);
       }
       expect(moves).to.deep.equal([0, 3, 2, 0, 0]);
     });
 
     it('S14 Scaling makes no copies that nobody asked for: a quick restart gets its standbys back', () => {
       const members = ['A', 'B', 'C'].flatMap((processId) => processOf(processId, 1));
-      const asked = problem({
+      const input = problem({
         assignor,
         subtopologies: stateful(6),
         members,
         numStandbyReplicas: 1,
       });
-      const before = settled(asked);
+      const before = settled(input);
       const [gone, ...staying] = before.members;
-      const held = [...(gone?.active ?? []), ...(gone?.standby ?? [])];
-      const back = member('A-again', {
+      const current = [...(gone?.active ?? []), ...(gone?.standby ?? [])];
+      const restarted = member('A-again', {
         processId: 'A',
-        taskOffsets: held.flatMap(({ partitions }) => reports(...partitions)),
+        taskOffsets: current.flatMap(({ partitions }) => reports(...partitions)),
       });
-      const result = assignDirectly({ ...before, members: [back, ...staying] });
+      const result = assignDirectly({ ...before, members: [restarted, ...staying] });
       const after = [...(result.members[0]?.active ?? []), ...(result.members[0]?.standby ?? [])];
-      expect(names(after).sort()).to.deep.equal(names(held).sort());
+      expect(names(after).sort()).to.deep.equal(names(current).sort());
     });
   });
 }

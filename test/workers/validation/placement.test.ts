@@ -29,11 +29,11 @@ const TASKS = 3;
 
 describe('takePlacement()', () => {
   it('with the checker behind it takes what is sound, and nothing else (H1 to H5)', () => {
-    const { dense } = encodeProblem(PROBLEM, buffers);
+    const { dense: workspace } = encodeProblem(PROBLEM, buffers);
     const process = (member: number | undefined) => (member === 2 ? 1 : 0);
     const isMember = (member: number | undefined) => member === 0 || member === 1 || member === 2;
     // The obvious way: everybody is somebody, no process has a task twice, and what has no state has no copy.
-    const isSound = (active: readonly number[], standby: readonly number[]) =>
+    const isValid = (active: readonly number[], standby: readonly number[]) =>
       active.every(isMember) &&
       [0, 1].every((t) => isMember(standby[t]) && process(active[t]) !== process(standby[t])) &&
       standby[2] === -1;
@@ -42,28 +42,29 @@ describe('takePlacement()', () => {
     const wild = three(fc.constantFrom(-1, 0, 1, 2, 3, -2, 2 ** 31 - 1));
     const members = fc.constantFrom(0, 1, 2);
     const likely = fc.tuple(members, members, fc.constant(-1));
-    let sound = 0;
+    let validCount = 0;
     fc.assert(
       fc.property(
         fc.oneof(fc.tuple(wild, wild), fc.tuple(three(members), likely)),
         ([active, standby]) => {
           const placement = { active: Int32Array.from(active), standby: Int32Array.from(standby) };
-          const breach =
-            takePlacement(dense, placement) ?? findViolation(dense, { promisesQuotas: false });
-          expect(breach === undefined, breach).to.equal(isSound(active, standby));
-          if (breach === undefined) sound++;
+          const violation =
+            takePlacement(workspace, placement) ??
+            findViolation(workspace, { promisesQuotas: false });
+          expect(violation === undefined, violation).to.equal(isValid(active, standby));
+          if (violation === undefined) validCount++;
         },
       ),
       { numRuns: 500 },
     );
-    expect(sound).to.be.greaterThan(0);
+    expect(validCount).to.be.greaterThan(0);
   });
 });
 
 describe('readAnswer()', () => {
   it('reads what was written', () => {
     const ints = fc.int32Array({ minLength: TASKS, maxLength: TASKS });
-    const answers: fc.Arbitrary<ModuleAnswer> = fc.oneof(
+    const responses: fc.Arbitrary<ModuleAnswer> = fc.oneof(
       fc.constant({ kind: 'ready' as const }),
       fc.record({
         kind: fc.constant('placed' as const),
@@ -76,8 +77,8 @@ describe('readAnswer()', () => {
       }),
     );
     fc.assert(
-      fc.property(answers, (answer) => {
-        expect(readAnswer(Buffer.concat(writeAnswer(answer)), TASKS)).to.deep.equal(answer);
+      fc.property(responses, (response) => {
+        expect(readAnswer(Buffer.concat(writeAnswer(response)), TASKS)).to.deep.equal(response);
       }),
     );
   });
@@ -86,10 +87,10 @@ describe('readAnswer()', () => {
     const frames = fc.tuple(fc.nat({ max: 3 }), fc.uint8Array({ maxLength: 40 }));
     fc.assert(
       fc.property(frames, fc.nat({ max: 9 }), ([kind, bytes], tasks) => {
-        const answer = readAnswer(Buffer.from([kind, ...bytes]), tasks);
+        const response = readAnswer(Buffer.from([kind, ...bytes]), tasks);
         const kinds = [undefined, 'ready', 'placed', 'fault'];
-        expect(kinds).to.include(answer?.kind);
-        if (answer?.kind === 'placed') expect(answer.placement.active).to.have.length(tasks);
+        expect(kinds).to.include(response?.kind);
+        if (response?.kind === 'placed') expect(response.placement.active).to.have.length(tasks);
       }),
       { numRuns: 1_000 },
     );

@@ -1,9 +1,9 @@
 import { at, type Dense } from '../../buffer/layout.ts';
 import { forEachTask, type TaskKind } from '../../buffer/task-order.ts';
-import { leastLoadedBy, type Run, startRun } from '../common/context.ts';
+import { leastLoadedBy, type RunContext, startRun } from '../common/context.ts';
 import { fanOutActives, fanOutStandbys } from '../common/fan-out.ts';
 import { listAll } from '../common/member-lists.ts';
-import { keepStaleStandbys, listHolders, markHolders, onProcess } from '../common/replicas.ts';
+import { encodeProcess, keepStaleStandbys, listHolders, markHolders } from '../common/replicas.ts';
 import { NO_NEW_VALUE, pickForDiversity } from '../standby/racks.ts';
 import { TagIndex } from '../standby/tag-index.ts';
 import { levelStandbys } from './level-standbys.ts';
@@ -18,28 +18,28 @@ import { levelStandbys } from './level-standbys.ts';
  *
  * Source: assignors 6.2, 2.1.
  */
-export function assignBalanced(dense: Dense): void {
-  const run = startRun(dense);
-  dense.taskProc.fill(-1);
-  dense.procActive.set(dense.procCount);
-  dealActives(run, 'stateful');
-  fanOutActives(run, 'stateful', { stays: true, even: false });
-  if (dense.size.slots > 0) {
+export function assignBalanced(workspace: Dense): void {
+  const run = startRun(workspace);
+  workspace.taskProc.fill(-1);
+  workspace.procActive.set(workspace.procCount);
+  distributeActives(run, 'stateful');
+  fanOutActives(run, 'stateful', { sticky: true, balanceSubtopologies: false });
+  if (workspace.size.slots > 0) {
     placeStandbys(run);
     levelStandbys(run);
     fanOutStandbys(run);
   }
-  dealActives(run, 'stateless');
-  fanOutActives(run, 'stateless', { stays: false, even: false });
-  listAll(dense);
+  distributeActives(run, 'stateless');
+  fanOutActives(run, 'stateless', { sticky: false, balanceSubtopologies: false });
+  listAll(workspace);
 }
 
 /** By the least load of actives. */
-function dealActives(run: Run, kind: TaskKind): void {
-  const { dense } = run;
-  const { active, taskProc, procActive, procCount } = dense;
+function distributeActives(run: RunContext, kind: TaskKind): void {
+  const { workspace } = run;
+  const { active, taskProc, procActive, procCount } = workspace;
   const processes = leastLoadedBy(run, procActive);
-  forEachTask(dense, kind, (task) => {
+  forEachTask(workspace, kind, (task) => {
     const process = at(active, task) === -1 ? processes.first() : -1;
     // -1 where nobody is fresh.
     if (process === -1) return;
@@ -50,34 +50,42 @@ function dealActives(run: Run, kind: TaskKind): void {
 }
 
 /** What stale members keep, then what racks ask for, then the least load of all tasks. */
-function placeStandbys(run: Run): void {
-  const { dense, members } = run;
-  const { size, facts, procCount, groupRoom, standbyCount } = dense;
-  if (facts.stale > 0) keepStaleStandbys(run);
+function placeStandbys(run: RunContext): void {
+  const { workspace, members } = run;
+  const { size, facts: stats, procCount, groupLimit, standbyCount } = workspace;
+  if (stats.stale > 0) keepStaleStandbys(run);
   if (size.tagKeys > 0) {
-    groupRoom.fill(NO_LIMIT);
-    const processes = leastLoadedBy(run, procCount, dense.tagGroup);
-    const many = TagIndex.where(run, (group, scratch) =>
+    groupLimit.fill(NO_LIMIT);
+    const processes = leastLoadedBy(run, procCount, workspace.tagGroup);
+    const tagIndex = TagIndex.createIfNeeded(run, (group, scratch) =>
       leastLoadedBy(run, procCount, group, scratch),
     );
-    forEachTask(dense, 'stateful', (task) => {
-      markHolders(dense, task);
+    forEachTask(workspace, 'stateful', (task) => {
+      markHolders(workspace, task);
       for (let key = 0; key < size.tagKeys && at(standbyCount, task) < size.slots; ) {
-        const held = listHolders(dense, task);
-        const pass = { dense, task, held, limit: NO_LIMIT, members, processes, many };
+        const holderCount = listHolders(workspace, task);
+        const pass = {
+          workspace,
+          task,
+          holderCount,
+          limit: NO_LIMIT,
+          members,
+          processes,
+          tagIndex,
+        };
         const member = pickForDiversity(pass, key, 'ignored');
         if (member === NO_NEW_VALUE) key++;
-        else placeCopy(dense, task, at(dense.procOf, member));
+        else placeStandbyOnProcess(workspace, task, at(workspace.procOf, member));
       }
     });
   }
   const processes = leastLoadedBy(run, procCount);
-  forEachTask(dense, 'stateful', (task) => {
-    markHolders(dense, task);
+  forEachTask(workspace, 'stateful', (task) => {
+    markHolders(workspace, task);
     while (at(standbyCount, task) < size.slots) {
       const process = processes.firstUnmarked(task);
       if (process === -1) return;
-      placeCopy(dense, task, process);
+      placeStandbyOnProcess(workspace, task, process);
     }
   });
 }
@@ -85,10 +93,10 @@ function placeStandbys(run: Run): void {
 /** Above every count, also that of a stale member. */
 const NO_LIMIT = 2 ** 30;
 
-function placeCopy(dense: Dense, task: number, process: number): void {
-  const { size, standby, standbyCount, marks, procCount } = dense;
+function placeStandbyOnProcess(workspace: Dense, task: number, process: number): void {
+  const { size, standby, standbyCount, marks, procCount } = workspace;
   const placed = at(standbyCount, task);
-  standby[task * size.slots + placed] = onProcess(process);
+  standby[task * size.slots + placed] = encodeProcess(process);
   standbyCount[task] = placed + 1;
   marks[process] = task;
   procCount[process] = at(procCount, process) + 1;

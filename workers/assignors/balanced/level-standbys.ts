@@ -1,7 +1,7 @@
 import { at, type Dense, type InputAndResult, type WorkspaceInput } from '../../buffer/layout.ts';
-import { type Run, STALE } from '../common/context.ts';
+import { type RunContext, STALE_OFFSET } from '../common/context.ts';
 import { listStandbysByProcess } from '../common/fan-out.ts';
-import { onProcess, processOfPlace } from '../common/replicas.ts';
+import { decodeProcess, encodeProcess } from '../common/replicas.ts';
 
 /**
  * Moves standbys for which only the process is chosen to processes with less to do, as long as the one that gives has as much
@@ -12,86 +12,91 @@ import { onProcess, processOfPlace } from '../common/replicas.ts';
  *
  * Source: assignors 6.2, step 2 (level).
  */
-export function levelStandbys(run: Run): void {
-  const { dense } = run;
+export function levelStandbys(run: RunContext): void {
+  const { workspace } = run;
   // The least load never falls: whoever cannot give to it cannot give to anybody later.
-  const lightest = lightestTaker(run);
+  const lightest = findLightestReceiver(run);
   if (lightest === -1) return;
-  for (let isMoving = true; isMoving; ) {
-    const givers = processesThat(dense, (p) => hasToGive(dense, p, lightest));
-    if (givers.length === 0) return;
-    listStandbysByProcess(dense);
-    const takers = processesThat(dense, (p) => isTaker(run, p));
-    isMoving = false;
-    for (const giver of givers) {
-      for (const taker of takers) {
-        if (give(dense, giver, taker)) isMoving = true;
+  for (let changed = true; changed; ) {
+    const donors = filterProcesses(workspace, (p) => improvesBalance(workspace, p, lightest));
+    if (donors.length === 0) return;
+    listStandbysByProcess(workspace);
+    const receivers = filterProcesses(workspace, (p) => isEligible(run, p));
+    changed = false;
+    for (const donor of donors) {
+      for (const receiver of receivers) {
+        if (moveStandbys(workspace, donor, receiver)) changed = true;
       }
     }
   }
 }
 
 /** Whether a process has a fresh member. */
-function isTaker({ dense, members }: Run, process: number): boolean {
-  return at(dense.count, members.least(process)) < STALE;
+function isEligible({ workspace, members }: RunContext, process: number): boolean {
+  return at(workspace.count, members.leastLoaded(process)) < STALE_OFFSET;
 }
 
 /** The taker that has the least to do with one task more; -1: there is none. */
-function lightestTaker(run: Run): number {
-  const { size, procCount, procCapacity } = run.dense;
+function findLightestReceiver(run: RunContext): number {
+  const { size, procCount, procCapacity } = run.workspace;
   let lightest = -1;
   for (let p = 0; p < size.processes; p++) {
     const isLighter =
       lightest === -1 ||
       (at(procCount, p) + 1) * at(procCapacity, lightest) <
         (at(procCount, lightest) + 1) * at(procCapacity, p);
-    if (isLighter && isTaker(run, p)) lightest = p;
+    if (isLighter && isEligible(run, p)) lightest = p;
   }
   return lightest;
 }
 
-function processesThat(
+function filterProcesses(
   { size }: WorkspaceInput,
-  is: (process: number) => boolean,
+  predicate: (process: number) => boolean,
 ): readonly number[] {
-  const found: number[] = [];
-  for (let p = 0; p < size.processes; p++) if (is(p)) found.push(p);
-  return found;
+  const matches: number[] = [];
+  for (let p = 0; p < size.processes; p++) if (predicate(p)) matches.push(p);
+  return matches;
 }
 
 /** Gives what one process may give to another one; returns whether that is anything. */
-function give(dense: Dense, giver: number, taker: number): boolean {
-  const { size, standby, entry, entryStart, procCount, tagGroup } = dense;
-  if (at(tagGroup, giver) !== at(tagGroup, taker)) return false;
-  let hasGiven = false;
-  for (let i = at(entryStart, giver); i < at(entryStart, giver + 1); i++) {
-    if (!hasToGive(dense, giver, taker)) break;
+function moveStandbys(workspace: Dense, donor: number, receiver: number): boolean {
+  const { size, standby, entry, entryStart, procCount, tagGroup } = workspace;
+  if (at(tagGroup, donor) !== at(tagGroup, receiver)) return false;
+  let moved = false;
+  for (let i = at(entryStart, donor); i < at(entryStart, donor + 1); i++) {
+    if (!improvesBalance(workspace, donor, receiver)) break;
     const slot = at(entry, i);
     // It may be given away already.
-    if (processOfPlace(at(standby, slot)) !== giver) continue;
-    if (isOn(dense, Math.floor(slot / size.slots), taker)) continue;
-    standby[slot] = onProcess(taker);
-    procCount[giver] = at(procCount, giver) - 1;
-    procCount[taker] = at(procCount, taker) + 1;
-    hasGiven = true;
+    if (decodeProcess(at(standby, slot)) !== donor) continue;
+    if (hasReplicaOn(workspace, Math.floor(slot / size.slots), receiver)) continue;
+    standby[slot] = encodeProcess(receiver);
+    procCount[donor] = at(procCount, donor) - 1;
+    procCount[receiver] = at(procCount, receiver) + 1;
+    moved = true;
   }
-  return hasGiven;
+  return moved;
 }
 
 /** Whether a process has as much to do without one task as another with one more. */
-function hasToGive({ procCount, procCapacity }: Dense, giver: number, taker: number): boolean {
-  const without = (at(procCount, giver) - 1) * at(procCapacity, taker);
-  return without >= (at(procCount, taker) + 1) * at(procCapacity, giver);
+function improvesBalance(
+  { procCount, procCapacity }: Dense,
+  donor: number,
+  receiver: number,
+): boolean {
+  const donorLoadAfter = (at(procCount, donor) - 1) * at(procCapacity, receiver);
+  return donorLoadAfter >= (at(procCount, receiver) + 1) * at(procCapacity, donor);
 }
 
-function isOn(dense: InputAndResult, task: number, process: number): boolean {
-  const { size, active, procOf, standby } = dense;
+function hasReplicaOn(workspace: InputAndResult, task: number, process: number): boolean {
+  const { size, active, procOf, standby } = workspace;
   const owner = at(active, task);
   if (owner !== -1 && at(procOf, owner) === process) return true;
   for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
-    const place = at(standby, slot);
-    if (place === -1) continue;
-    if ((place < -1 ? processOfPlace(place) : at(procOf, place)) === process) return true;
+    const slotValue = at(standby, slot);
+    if (slotValue === -1) continue;
+    if ((slotValue < -1 ? decodeProcess(slotValue) : at(procOf, slotValue)) === process)
+      return true;
   }
   return false;
 }

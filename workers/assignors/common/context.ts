@@ -8,120 +8,122 @@ import { Quota } from './quota.ts';
 /**
  * What the passes of one run share: the counters in the scratch of the problem, and the quotas.
  *
- * `dense.count` says how many tasks a member has so far. That of a stale member begins at {@link STALE}, above every
+ * `dense.count` says how many tasks a member has so far. That of a stale member begins at {@link STALE_OFFSET}, above every
  * limit, so that nobody has to ask whether a member may take a task besides whether it has room.
  */
-export type Run = {
-  readonly dense: Dense;
+export type RunContext = {
+  readonly workspace: Dense;
   readonly members: ProcessMembers;
   readonly statefulCount: number;
   readonly statefulQuota: Quota;
   readonly activeQuota: Quota;
   readonly totalQuota: Quota;
   /** How many standbys are not placed yet; counted from where they begin to be. */
-  lacking: number;
+  missingStandbys: number;
   /** Whether a process has come back with state on its disk. */
   hasRestartedProcess: boolean;
 };
 
 /** Where the count of a stale member begins; above the number of tasks there can be. */
-export const STALE = 2 ** 29;
+export const STALE_OFFSET = 2 ** 29;
 
 /** The bits of `dense.count` that say how many tasks a member has, stale or not. */
-export const COUNT_MASK = STALE - 1;
+export const COUNT_MASK = STALE_OFFSET - 1;
 
 /**
  * Clears result and scratch, and lets stale members keep their actives before anything else: up to an even share, the
  * others then share the rest. Where nobody is fresh they keep all they have.
  *
- * @param options.whereHeld puts all other tasks where they are held, on no account: what has to leave is little, as a rule.
+ * @param options.keepCurrent puts all other tasks where they are held, on no account: what has to leave is little, as a rule.
  *   Else they have no owner.
  *
  * Source: assignors 2.1, 6.1.
  */
-export function startRun(dense: Dense, { whereHeld = false } = {}): Run {
-  const { size, facts } = dense;
-  const isSomethingHeld = whereHeld && facts.held > 0;
-  if (isSomethingHeld && facts.stale === 0) dense.active.set(dense.prevActive);
-  else dense.active.fill(-1);
-  dense.standby.fill(-1);
-  dense.marks.fill(UNMARKED);
-  for (const counter of [dense.count, dense.procCount, dense.procStateless]) counter.fill(0);
-  for (const counter of size.slots > 0 ? [dense.standbyCount, dense.fixed] : []) counter.fill(0);
-  const statefulCount = countTasks(dense, 'stateful');
-  const freshCount = size.members - facts.stale;
-  let keptStateful = 0;
-  let keptStateless = 0;
-  if (facts.stale > 0) {
-    const sharers = freshCount + countStaleHolders(dense);
+export function startRun(workspace: Dense, { keepCurrent = false } = {}): RunContext {
+  const { size, facts: stats } = workspace;
+  const copyCurrent = keepCurrent && stats.held > 0;
+  if (copyCurrent && stats.stale === 0) workspace.active.set(workspace.prevActive);
+  else workspace.active.fill(-1);
+  workspace.standby.fill(-1);
+  workspace.marks.fill(UNMARKED);
+  for (const counter of [workspace.count, workspace.procCount, workspace.procStateless])
+    counter.fill(0);
+  for (const counter of size.slots > 0 ? [workspace.standbyCount, workspace.finalStandbyCount] : [])
+    counter.fill(0);
+  const statefulCount = countTasks(workspace, 'stateful');
+  const eligibleCount = size.members - stats.stale;
+  let staleStateful = 0;
+  let staleStateless = 0;
+  if (stats.stale > 0) {
+    const participants = eligibleCount + countStaleHolders(workspace);
     const share = (tasks: number): number =>
-      freshCount === 0 ? tasks : Math.ceil(tasks / sharers);
-    keptStateful = keepStaleActives(dense, 'stateful', share(statefulCount));
-    keptStateless = keepStaleActives(dense, 'stateless', share(size.tasks));
+      eligibleCount === 0 ? tasks : Math.ceil(tasks / participants);
+    staleStateful = keepStaleActives(workspace, 'stateful', share(statefulCount));
+    staleStateless = keepStaleActives(workspace, 'stateless', share(size.tasks));
     for (let m = 0; m < size.members; m++) {
-      if (isSet(dense.frozen, m)) dense.count[m] = STALE + at(dense.count, m);
+      if (isSet(workspace.frozen, m)) workspace.count[m] = STALE_OFFSET + at(workspace.count, m);
     }
-    if (isSomethingHeld) placeWhereFreshHold(dense);
+    if (copyCurrent) keepEligibleActives(workspace);
   }
-  const toShare = size.tasks - keptStateful - keptStateless;
+  const remainingTasks = size.tasks - staleStateful - staleStateless;
   return {
-    dense,
-    members: new ProcessMembers(dense),
+    workspace,
+    members: new ProcessMembers(workspace),
     statefulCount,
-    statefulQuota: new Quota(statefulCount - keptStateful, freshCount),
-    activeQuota: new Quota(toShare, freshCount),
-    totalQuota: new Quota(toShare + size.replicas * statefulCount, freshCount),
-    lacking: statefulCount * size.slots,
+    statefulQuota: new Quota(statefulCount - staleStateful, eligibleCount),
+    activeQuota: new Quota(remainingTasks, eligibleCount),
+    totalQuota: new Quota(remainingTasks + size.replicas * statefulCount, eligibleCount),
+    missingStandbys: statefulCount * size.slots,
     hasRestartedProcess: false,
   };
 }
 
 /** The quota that bounds actives while tasks of a kind are placed. */
-export function quotaFor(run: Run, kind: TaskKind): Quota {
+export function quotaFor(run: RunContext, kind: TaskKind): Quota {
   return kind === 'stateful' ? run.statefulQuota : run.activeQuota;
 }
 
 /** Puts an active on a member, on its account, that of its process and those of the quotas. */
-export function placeActive(run: Run, task: number, member: number, kind: TaskKind): void {
-  const { active, count, procOf, procCount, procStateless } = run.dense;
+export function placeActive(run: RunContext, task: number, member: number, kind: TaskKind): void {
+  const { active, count, procOf, procCount, procStateless } = run.workspace;
   active[task] = member;
-  const has = at(count, member) + 1;
-  count[member] = has;
+  const load = at(count, member) + 1;
+  count[member] = load;
   const process = at(procOf, member);
   procCount[process] = at(procCount, process) + 1;
   if (kind === 'stateless') procStateless[process] = at(procStateless, process) + 1;
-  noteCount(run, has, kind);
+  updateQuotas(run, load, kind);
 }
 
-/** While counts stay below this, {@link noteCount} has nothing to do for actives of the kind. */
-export function watchedCount(run: Run, kind: TaskKind): number {
-  const least = Math.min(run.activeQuota.limit, run.totalQuota.limit);
-  return kind === 'stateful' ? Math.min(run.statefulQuota.limit, least) : least;
+/** While counts stay below this, {@link updateQuotas} has nothing to do for actives of the kind. */
+export function lowestLimit(run: RunContext, kind: TaskKind): number {
+  const limit = Math.min(run.activeQuota.limit, run.totalQuota.limit);
+  return kind === 'stateful' ? Math.min(run.statefulQuota.limit, limit) : limit;
 }
 
 /** Tells the quotas that a member has come to so many tasks, the last of them actives of the kind. */
-export function noteCount(run: Run, count: number, kind: TaskKind): void {
-  if (kind === 'stateful') run.statefulQuota.reached(count);
-  run.activeQuota.reached(count);
-  run.totalQuota.reached(count);
+export function updateQuotas(run: RunContext, count: number, kind: TaskKind): void {
+  if (kind === 'stateful') run.statefulQuota.recordCount(count);
+  run.activeQuota.recordCount(count);
+  run.totalQuota.recordCount(count);
 }
 
 /**
  * The processes that have a fresh member, to be used until the next ones are asked for; of equally loaded ones those with
  * fewer stateless tasks per member first.
  *
- * @param dealt what is placed as long as this is used: a stateless task changes the order of processes, all others
+ * @param kind what is placed as long as this is used: a stateless task changes the order of processes, all others
  *   leave it alone.
  * @param group of each process; all are in one when it is left out.
  * @param scratch other than that of the problem, where it is to be used beside another.
  */
 export function leastLoadedProcesses(
-  { dense, members }: Pick<Run, 'dense' | 'members'>,
-  dealt: TaskKind,
+  { workspace, members }: Pick<RunContext, 'workspace' | 'members'>,
+  kind: TaskKind,
   group?: Int32Array,
-  scratch: LeastLoadedScratch = scratchOf(dense),
+  scratch: LeastLoadedScratch = queueScratch(workspace),
 ): LeastLoaded {
-  return new LeastLoaded(processesByLoad({ dense, members }, dealt, group), scratch);
+  return new LeastLoaded(processesByLoad({ workspace, members }, kind, group), scratch);
 }
 
 /**
@@ -132,69 +134,77 @@ export function leastLoadedProcesses(
  * @param scratch other than that of the problem, where it is to be used beside another.
  */
 export function leastLoadedBy(
-  run: Run,
+  run: RunContext,
   load: Int32Array,
   group?: Int32Array,
-  scratch: LeastLoadedScratch = scratchOf(run.dense),
+  scratch: LeastLoadedScratch = queueScratch(run.workspace),
 ): LeastLoaded {
-  const none = new Int32Array(run.dense.size.processes);
+  const zeros = new Int32Array(run.workspace.size.processes);
   const items = processesByLoad(run, 'stateful', group);
-  return new LeastLoaded({ ...items, count: load, tie: none, order: none }, scratch);
+  return new LeastLoaded({ ...items, count: load, tie: zeros, order: zeros }, scratch);
 }
 
-function scratchOf(dense: Dense): LeastLoadedScratch {
+function queueScratch(workspace: Dense): LeastLoadedScratch {
   return {
-    item: dense.binItem,
-    low: dense.binLow,
-    behind: dense.binBehind,
-    isBehind: dense.binIsBehind,
-    spare: dense.binSpare,
-    marks: dense.marks,
-    dropped: dense.binDropped,
-    buckets: dense.buckets,
+    item: workspace.queueItem,
+    window: workspace.queueWindow,
+    skipped: workspace.queueSkipped,
+    isSkipped: workspace.queueIsSkipped,
+    spare: workspace.queueSpare,
+    marks: workspace.marks,
+    dropped: workspace.queueDropped,
+    buckets: workspace.buckets,
   };
 }
 
 function processesByLoad(
-  { dense, members }: Pick<Run, 'dense' | 'members'>,
-  dealt: TaskKind,
+  { workspace, members }: Pick<RunContext, 'workspace' | 'members'>,
+  kind: TaskKind,
   group?: Int32Array,
 ): LeastLoadedItems {
-  const { size, facts, count, procCount, procStateless, procCapacity, procGroup, procOrder } =
-    dense;
-  if (facts.stale > 0) {
+  const {
+    size,
+    facts: stats,
+    count,
+    procCount,
+    procStateless,
+    procCapacity,
+    procGroup,
+    procOrder,
+  } = workspace;
+  if (stats.stale > 0) {
     for (let p = 0; p < size.processes; p++) {
-      const isAble = at(count, members.least(p)) < STALE;
-      procGroup[p] = !isAble ? -1 : group === undefined ? 0 : at(group, p);
+      const isEligible = at(count, members.leastLoaded(p)) < STALE_OFFSET;
+      procGroup[p] = !isEligible ? -1 : group === undefined ? 0 : at(group, p);
     }
   }
   // Of equal counts the one with fewer stateless tasks has more stateful ones, and keeps them.
-  for (let p = 0; dealt === 'stateless' && p < size.processes; p++) {
+  for (let p = 0; kind === 'stateless' && p < size.processes; p++) {
     procOrder[p] = size.tasks - (at(procCount, p) - at(procStateless, p));
   }
   return {
     count: procCount,
-    group: facts.stale > 0 ? procGroup : group,
+    group: stats.stale > 0 ? procGroup : group,
     groupCount: group === undefined ? 1 : size.tagGroups,
     // Processes of one member each are alike.
     capacity: size.members === size.processes ? undefined : procCapacity,
     tie: procStateless,
-    order: dealt === 'stateless' ? procOrder : procStateless,
+    order: kind === 'stateless' ? procOrder : procStateless,
   };
 }
 
-function placeWhereFreshHold({ active, prevActive, frozen }: InputAndResult): void {
+function keepEligibleActives({ active, prevActive, frozen: isStale }: InputAndResult): void {
   for (let task = 0; task < active.length; task++) {
     const holder = at(prevActive, task);
-    if (holder !== -1 && !isSet(frozen, holder)) active[task] = holder;
+    if (holder !== -1 && !isSet(isStale, holder)) active[task] = holder;
   }
 }
 
-function countStaleHolders({ prevActive, frozen, count, size }: Dense): number {
+function countStaleHolders({ prevActive, frozen: isStale, count, size }: Dense): number {
   let holders = 0;
   for (let task = 0; task < size.tasks; task++) {
     const member = at(prevActive, task);
-    if (member === -1 || !isSet(frozen, member) || at(count, member) !== 0) continue;
+    if (member === -1 || !isSet(isStale, member) || at(count, member) !== 0) continue;
     count[member] = 1;
     holders++;
   }
@@ -202,20 +212,29 @@ function countStaleHolders({ prevActive, frozen, count, size }: Dense): number {
   return holders;
 }
 
-function keepStaleActives(dense: Dense, kind: TaskKind, limit: number): number {
-  const { order, prevActive, frozen, active, count, procOf, procCount, procStateless } = dense;
-  const taskCount = orderTasks(dense, kind, order);
-  let kept = 0;
+function keepStaleActives(workspace: Dense, kind: TaskKind, limit: number): number {
+  const {
+    worklist,
+    prevActive,
+    frozen: isStale,
+    active,
+    count,
+    procOf,
+    procCount,
+    procStateless,
+  } = workspace;
+  const taskCount = orderTasks(workspace, kind, worklist);
+  let retained = 0;
   for (let i = 0; i < taskCount; i++) {
-    const task = at(order, i);
+    const task = at(worklist, i);
     const member = at(prevActive, task);
-    if (member === -1 || !isSet(frozen, member) || at(count, member) >= limit) continue;
+    if (member === -1 || !isSet(isStale, member) || at(count, member) >= limit) continue;
     active[task] = member;
     count[member] = at(count, member) + 1;
     const process = at(procOf, member);
     procCount[process] = at(procCount, process) + 1;
     if (kind === 'stateless') procStateless[process] = at(procStateless, process) + 1;
-    kept++;
+    retained++;
   }
-  return kept;
+  return retained;
 }

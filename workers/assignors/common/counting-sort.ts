@@ -16,30 +16,30 @@ export function sortByKey(
   key: Int32Array,
   { spare, buckets }: SortScratch,
 ): boolean {
-  let least = NO_KEY;
-  let most = 0;
+  let minKey = INT32_MAX;
+  let maxKey = 0;
   for (let i = from; i < to; i++) {
-    const each = at(key, at(list, i));
-    if (each > most) most = each;
-    if (each < least) least = each;
+    const item = at(key, at(list, i));
+    if (item > maxKey) maxKey = item;
+    if (item < minKey) minKey = item;
   }
-  if (most <= least) return false;
-  const range = most - least + 1;
+  if (maxKey <= minKey) return false;
+  const range = maxKey - minKey + 1;
   buckets.fill(0, 0, range + 1);
   for (let i = from; i < to; i++) {
-    const above = at(key, at(list, i)) - least + 1;
-    buckets[above] = at(buckets, above) + 1;
+    const nextBucket = at(key, at(list, i)) - minKey + 1;
+    buckets[nextBucket] = at(buckets, nextBucket) + 1;
   }
   for (let k = 1; k < range; k++) buckets[k] = at(buckets, k) + at(buckets, k - 1);
   for (let i = from; i < to; i++) {
-    const each = at(list, i);
-    const bucket = at(key, each) - least;
-    const place = at(buckets, bucket);
-    spare[place] = each;
-    buckets[bucket] = place + 1;
+    const item = at(list, i);
+    const bucket = at(key, item) - minKey;
+    const position = at(buckets, bucket);
+    spare[position] = item;
+    buckets[bucket] = position + 1;
   }
   for (let i = from; i < to; i++) list[i] = at(spare, i - from);
   return true;
 }
 
-const NO_KEY = 2 ** 31 - 1;
+const INT32_MAX = 2 ** 31 - 1;

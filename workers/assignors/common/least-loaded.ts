@@ -1,6 +1,6 @@
 import { at } from '../../buffer/layout.ts';
 import { sortByKey } from './counting-sort.ts';
-import { Bin, type BinScratch } from './load-queue.ts';
+import { LoadQueue, type LoadQueueScratch } from './load-queue.ts';
 
 /** What is known of the items a {@link LeastLoaded} looks at; numbers of items are indexes into all of these. */
 export type LeastLoadedItems = {
@@ -20,11 +20,11 @@ export type LeastLoadedItems = {
 };
 
 /** Room to work in, dirty; whoever shares it with another {@link LeastLoaded} ends that one's use. */
-export type LeastLoadedScratch = BinScratch;
+export type LeastLoadedScratch = LoadQueueScratch;
 
 /**
  * Finds the least loaded item of a group: by load, then tie, then number. The items of a group with one capacity make a
- * {@link Bin}; bins are few, and their first items are compared.
+ * {@link LoadQueue}; bins are few, and their first items are compared.
  *
  * Source: assignors 8, 9.4.
  */
@@ -34,7 +34,7 @@ export class LeastLoaded {
   readonly #tie: Int32Array;
   readonly #dropped: Uint8Array;
   readonly #drops = { count: 0 };
-  readonly #binsOf: readonly Bin[][];
+  readonly #queuesByGroup: readonly LoadQueue[][];
   /** See {@link nextRound}. */
   readonly round: Int32Array;
   roundFrom = 0;
@@ -46,45 +46,46 @@ export class LeastLoaded {
     this.#capacity = capacity;
     this.#tie = tie;
     this.#dropped = scratch.dropped;
-    this.round = scratch.low;
+    this.round = scratch.window;
     scratch.dropped.fill(0);
-    scratch.isBehind.fill(0);
+    scratch.isSkipped.fill(0);
     const { item } = scratch;
     const itemCount = count.length;
     let length = 0;
     for (let i = 0; i < itemCount; i++) {
       if (group === undefined || group[i] !== -1) item[length++] = i;
     }
-    const isUneven = capacity !== undefined && sortByKey(item, 0, length, capacity, scratch);
+    const hasMixedCapacities =
+      capacity !== undefined && sortByKey(item, 0, length, capacity, scratch);
     const isGrouped = group !== undefined && sortByKey(item, 0, length, group, scratch);
-    const binItems = { count, order, drops: this.#drops };
-    if (!isUneven && !isGrouped && groupCount === 1) {
-      this.#binsOf = [length === 0 ? [] : [new Bin(binItems, scratch, 0, length)]];
+    const queueItems = { count, order, drops: this.#drops };
+    if (!hasMixedCapacities && !isGrouped && groupCount === 1) {
+      this.#queuesByGroup = [length === 0 ? [] : [new LoadQueue(queueItems, scratch, 0, length)]];
       return;
     }
     const groupOf = (i: number): number => (group === undefined ? 0 : at(group, at(item, i)));
     const capacityOf = (i: number): number =>
       capacity === undefined ? 1 : at(capacity, at(item, i));
-    const binsOf: Bin[][] = Array.from({ length: groupCount }, () => []);
+    const queuesByGroup: LoadQueue[][] = Array.from({ length: groupCount }, () => []);
     for (let from = 0, to = 0; from < length; from = to) {
       to = from + 1;
       while (to < length && groupOf(to) === groupOf(from) && capacityOf(to) === capacityOf(from)) {
         to++;
       }
-      binsOf[groupOf(from)]?.push(new Bin(binItems, scratch, from, to));
+      queuesByGroup[groupOf(from)]?.push(new LoadQueue(queueItems, scratch, from, to));
     }
-    this.#binsOf = binsOf;
+    this.#queuesByGroup = queuesByGroup;
   }
 
   /** The bin of all items, where there is but one: it finds the same, sooner. */
-  get onlyBin(): Bin | undefined {
-    const [bins] = this.#binsOf;
-    return this.#binsOf.length === 1 && bins?.length === 1 ? bins[0] : undefined;
+  get singleQueue(): LoadQueue | undefined {
+    const [queues] = this.#queuesByGroup;
+    return this.#queuesByGroup.length === 1 && queues?.length === 1 ? queues[0] : undefined;
   }
 
   /** The least loaded item of the group, or -1. */
   first(group = 0): number {
-    return this.#firstBin(this.#binsOf[group] as Bin[])?.first() ?? -1;
+    return this.#firstQueue(this.#queuesByGroup[group] as LoadQueue[])?.first() ?? -1;
   }
 
   /**
@@ -95,34 +96,34 @@ export class LeastLoaded {
    * @returns false when nobody is left.
    */
   nextRound(group: number): boolean {
-    const bins = this.#binsOf[group] as Bin[];
-    const best = this.#firstBin(bins);
+    const queues = this.#queuesByGroup[group] as LoadQueue[];
+    const best = this.#firstQueue(queues);
     if (best === undefined || !best.nextRound()) return false;
     this.roundFrom = best.head;
     this.roundTo = best.end;
     const last = at(this.round, this.roundTo - 1);
-    for (let i = 0; i < bins.length && bins.length > 1; i++) {
-      const other = bins[i] as Bin;
+    for (let i = 0; i < queues.length && queues.length > 1; i++) {
+      const other = queues[i] as LoadQueue;
       // Somebody of another bin may come in between.
-      if (other !== best && !this.before(last, other.first())) this.roundTo = this.roundFrom + 1;
+      if (other !== best && !this.precedes(last, other.first())) this.roundTo = this.roundFrom + 1;
     }
     return true;
   }
 
   /** The bin with the least loaded item; undefined when nobody is left. */
-  #firstBin(bins: Bin[]): Bin | undefined {
-    if (bins.length < 2) return bins[0];
-    let best: Bin | undefined;
+  #firstQueue(queues: LoadQueue[]): LoadQueue | undefined {
+    if (queues.length < 2) return queues[0];
+    let best: LoadQueue | undefined;
     let least = -1;
-    for (let i = bins.length - 1; i >= 0; i--) {
-      const bin = bins[i] as Bin;
-      const item = bin.first();
+    for (let i = queues.length - 1; i >= 0; i--) {
+      const queue = queues[i] as LoadQueue;
+      const item = queue.first();
       if (item === -1) {
         // Nobody comes back, so who has nobody left is asked no more.
-        bins.splice(i, 1);
-      } else if (least === -1 || this.before(item, least)) {
+        queues.splice(i, 1);
+      } else if (least === -1 || this.precedes(item, least)) {
         least = item;
-        best = bin;
+        best = queue;
       }
     }
     return best;
@@ -130,11 +131,11 @@ export class LeastLoaded {
 
   /** The least loaded item of the group that does not have the mark, or -1. Marks are set in the scratch. */
   firstUnmarked(mark: number, group = 0): number {
-    const bins = this.#binsOf[group] as readonly Bin[];
+    const queues = this.#queuesByGroup[group] as readonly LoadQueue[];
     let best = -1;
-    for (let i = 0; i < bins.length; i++) {
-      const item = (bins[i] as Bin).firstUnmarked(mark);
-      if (best === -1 || (item !== -1 && this.before(item, best))) best = item;
+    for (let i = 0; i < queues.length; i++) {
+      const item = (queues[i] as LoadQueue).firstUnmarked(mark);
+      if (best === -1 || (item !== -1 && this.precedes(item, best))) best = item;
     }
     return best;
   }
@@ -146,7 +147,7 @@ export class LeastLoaded {
   }
 
   /** Whether `a` is to be taken before `b`. */
-  before(a: number, b: number): boolean {
+  precedes(a: number, b: number): boolean {
     const capacityA = this.#capacity === undefined ? 1 : at(this.#capacity, a);
     const capacityB = this.#capacity === undefined ? 1 : at(this.#capacity, b);
     const load = at(this.#count, a) * capacityB - at(this.#count, b) * capacityA;

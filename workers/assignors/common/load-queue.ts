@@ -2,21 +2,21 @@ import { at, isSet } from '../../buffer/layout.ts';
 import { type SortScratch, sortByKey } from './counting-sort.ts';
 
 /** Room to work in, dirty. Bins of one user share it: each lies in the same part of `item`, `low` and `behind`. */
-export type BinScratch = SortScratch & {
+export type LoadQueueScratch = SortScratch & {
   /** Items by bin, each bin by number. */
   readonly item: Int32Array;
-  readonly low: Int32Array;
-  readonly behind: Int32Array;
+  readonly window: Int32Array;
+  readonly skipped: Int32Array;
   /** By item: who is marked with the mark asked for is passed over. */
   readonly marks: Int32Array;
   /** By item: 1 = was left behind. */
-  readonly isBehind: Uint8Array;
+  readonly isSkipped: Uint8Array;
   /** By item: 1 = dropped, and stays so. */
   readonly dropped: Uint8Array;
 };
 
 /** What the bins of one user know of their items. */
-export type BinItems = {
+export type LoadQueueItems = {
   /** By item. May rise at any time, and never falls. */
   readonly count: Int32Array;
   /** By item: which goes first of equal counts; equal ones go by number. */
@@ -35,13 +35,13 @@ export type BinItems = {
  *
  * Source: assignors 9.4.
  */
-export class Bin {
-  readonly #items: BinItems;
-  readonly #scratch: BinScratch;
+export class LoadQueue {
+  readonly #items: LoadQueueItems;
+  readonly #scratch: LoadQueueScratch;
   readonly #count: Int32Array;
   readonly #dropped: Uint8Array;
   readonly #marks: Int32Array;
-  readonly #low: Int32Array;
+  readonly #window: Int32Array;
   /** Where the bin begins in the arrays. */
   readonly #from: number;
   readonly #to: number;
@@ -51,59 +51,59 @@ export class Bin {
   /** Nobody is below it but those left behind. */
   #level = -1;
   /** Nobody is below it but those in the low window and those left behind. */
-  #outside = 0;
-  #behindEnd: number;
+  #outsideMin = 0;
+  #skippedEnd: number;
   /** How many drops the low window has been told of. */
   #dropsSeen = 0;
 
   /** The bin that lies from `from` to `to` in the arrays. */
-  constructor(items: BinItems, scratch: BinScratch, from: number, to: number) {
+  constructor(items: LoadQueueItems, scratch: LoadQueueScratch, from: number, to: number) {
     this.#items = items;
     this.#scratch = scratch;
     this.#count = items.count;
     this.#dropped = scratch.dropped;
     this.#marks = scratch.marks;
-    this.#low = scratch.low;
+    this.#window = scratch.window;
     this.#from = from;
     this.#to = to;
     this.head = from;
     this.end = from;
-    this.#behindEnd = from;
+    this.#skippedEnd = from;
   }
 
   /**
-   * Everybody at the lowest level, in {@link BinScratch.low} from {@link head} up to {@link end}. Each of them has to rise by
+   * Everybody at the lowest level, in {@link LoadQueueScratch.window} from {@link head} up to {@link end}. Each of them has to rise by
    * one, or to be dropped, before the next round is asked for. Who asks for rounds asks for nothing with a mark.
    *
    * @returns false when nobody is left.
    */
   nextRound(): boolean {
-    return this.#firstLow(NEVER_A_MARK) !== -1 || this.#rise();
+    return this.#firstInWindow(UNUSED_MARK) !== -1 || this.#advanceLevel();
   }
 
   /** The first of the lowest, or -1 when all are dropped. */
   first(): number {
-    return this.firstUnmarked(NEVER_A_MARK);
+    return this.firstUnmarked(UNUSED_MARK);
   }
 
   /** The first of the lowest that do not have the mark, or -1. */
   firstUnmarked(mark: number): number {
-    if (this.#behindEnd === this.#from) {
-      const found = this.#firstLow(mark);
-      if (found !== -1) return found;
+    if (this.#skippedEnd === this.#from) {
+      const item = this.#firstInWindow(mark);
+      if (item !== -1) return item;
     }
     return this.#searchUnmarked(mark);
   }
 
-  #firstLow(mark: number): number {
-    const low = this.#low;
+  #firstInWindow(mark: number): number {
+    const window = this.#window;
     const count = this.#count;
     const marks = this.#marks;
     const dropped = this.#dropped;
     const end = this.end;
     const level = this.#level;
     for (let i = this.head; i < end; i++) {
-      const item = low[i] as number;
+      const item = window[i] as number;
       if (count[item] !== level || dropped[item] === 1) {
         if (i === this.head) this.head++;
       } else if (marks[item] !== mark) {
@@ -115,142 +115,142 @@ export class Bin {
 
   #searchUnmarked(mark: number): number {
     const count = this.#count;
-    const behind = this.#firstBehind(mark);
-    if (behind !== -1 && at(count, behind) < this.#level) return behind;
+    const skipped = this.#firstSkipped(mark);
+    if (skipped !== -1 && at(count, skipped) < this.#level) return skipped;
     for (;;) {
-      const found = this.#firstLow(mark);
-      if (found !== -1) {
-        return behind === -1 || isBefore(this.#items, found, behind) ? found : behind;
+      const item = this.#firstInWindow(mark);
+      if (item !== -1) {
+        return skipped === -1 || precedes(this.#items, item, skipped) ? item : skipped;
       }
-      if (behind !== -1 && at(count, behind) === this.#level) return behind;
+      if (skipped !== -1 && at(count, skipped) === this.#level) return skipped;
       // Those who are still at the level have the mark.
-      if (this.head < this.end) this.#leaveBehind();
-      if (!this.#rise()) return behind;
+      if (this.head < this.end) this.#moveToSkipped();
+      if (!this.#advanceLevel()) return skipped;
     }
   }
 
-  #firstBehind(mark: number): number {
-    const { behind } = this.#scratch;
+  #firstSkipped(mark: number): number {
+    const { skipped } = this.#scratch;
     let best = -1;
-    for (let i = this.#from; i < this.#behindEnd; i++) {
-      const item = at(behind, i);
+    for (let i = this.#from; i < this.#skippedEnd; i++) {
+      const item = at(skipped, i);
       if (at(this.#marks, item) === mark || isSet(this.#dropped, item)) continue;
-      if (best === -1 || isBefore(this.#items, item, best)) best = item;
+      if (best === -1 || precedes(this.#items, item, best)) best = item;
     }
     return best;
   }
 
   /** Takes those out of the low window that are still at the level. */
-  #leaveBehind(): void {
-    const { behind, isBehind } = this.#scratch;
+  #moveToSkipped(): void {
+    const { skipped, isSkipped } = this.#scratch;
     let end = this.head;
     for (let i = this.head; i < this.end; i++) {
-      const item = at(this.#low, i);
+      const item = at(this.#window, i);
       if (at(this.#count, item) !== this.#level || isSet(this.#dropped, item)) {
-        this.#low[end++] = item;
+        this.#window[end++] = item;
       } else {
-        behind[this.#behindEnd++] = item;
-        isBehind[item] = 1;
+        skipped[this.#skippedEnd++] = item;
+        isSkipped[item] = 1;
       }
     }
     this.end = end;
   }
 
   /** All in the low window are above the level: goes on to the next one; false if nobody is left but those behind. */
-  #rise(): boolean {
+  #advanceLevel(): boolean {
     this.head = this.#from;
     this.#level++;
-    if (this.#level >= this.#outside) return this.#lookOver();
-    if (this.#dropsSeen !== this.#items.drops.count) this.#forgetDropped();
-    if (this.#behindEnd > this.#from) this.#joinAgain();
-    return this.end > this.#from || this.#lookOver();
+    if (this.#level >= this.#outsideMin) return this.#rebuildWindow();
+    if (this.#dropsSeen !== this.#items.drops.count) this.#removeDropped();
+    if (this.#skippedEnd > this.#from) this.#reinsertSkipped();
+    return this.end > this.#from || this.#rebuildWindow();
   }
 
-  #forgetDropped(): void {
+  #removeDropped(): void {
     let end = this.#from;
     for (let i = this.#from; i < this.end; i++) {
-      const item = at(this.#low, i);
-      if (!isSet(this.#dropped, item)) this.#low[end++] = item;
+      const item = at(this.#window, i);
+      if (!isSet(this.#dropped, item)) this.#window[end++] = item;
     }
     this.end = end;
     this.#dropsSeen = this.#items.drops.count;
   }
 
   /** Those behind who are at the level now get their places in the low window. */
-  #joinAgain(): void {
-    const { behind, isBehind } = this.#scratch;
-    let staying = this.#from;
-    for (let i = this.#from; i < this.#behindEnd; i++) {
-      const item = at(behind, i);
+  #reinsertSkipped(): void {
+    const { skipped, isSkipped } = this.#scratch;
+    let skippedEnd = this.#from;
+    for (let i = this.#from; i < this.#skippedEnd; i++) {
+      const item = at(skipped, i);
       if (at(this.#count, item) !== this.#level) {
-        behind[staying++] = item;
+        skipped[skippedEnd++] = item;
         continue;
       }
-      isBehind[item] = 0;
+      isSkipped[item] = 0;
       // Nobody would ever take it out of the window again.
       if (isSet(this.#dropped, item)) continue;
-      let place = this.end++;
-      for (; place > this.#from; place--) {
-        const other = at(this.#low, place - 1);
-        if (comesBefore(this.#items, other, item)) break;
-        this.#low[place] = other;
+      let index = this.end++;
+      for (; index > this.#from; index--) {
+        const other = at(this.#window, index - 1);
+        if (winsTie(this.#items, other, item)) break;
+        this.#window[index] = other;
       }
-      this.#low[place] = item;
+      this.#window[index] = item;
     }
-    this.#behindEnd = staying;
+    this.#skippedEnd = skippedEnd;
   }
 
   /** Makes the low window of everybody who is not behind; false if nobody is left. */
-  #lookOver(): boolean {
-    const { item: items, isBehind } = this.#scratch;
-    const low = this.#low;
+  #rebuildWindow(): boolean {
+    const { item: items, isSkipped } = this.#scratch;
+    const window = this.#window;
     const count = this.#count;
     const dropped = this.#dropped;
-    let level = NOBODY;
-    let above = NOBODY;
+    let level = INT32_MAX;
+    let outsideMin = INT32_MAX;
     let end = this.#from;
     for (let i = this.#from; i < this.#to; i++) {
       const item = items[i] as number;
-      const its = count[item] as number;
-      if (its >= above || dropped[item] === 1 || isBehind[item] === 1) continue;
-      if (its > level) {
-        above = its;
+      const itemCount = count[item] as number;
+      if (itemCount >= outsideMin || dropped[item] === 1 || isSkipped[item] === 1) continue;
+      if (itemCount > level) {
+        outsideMin = itemCount;
         continue;
       }
-      if (its < level) {
-        above = level;
-        level = its;
+      if (itemCount < level) {
+        outsideMin = level;
+        level = itemCount;
         end = this.#from;
       }
-      low[end++] = item;
+      window[end++] = item;
     }
-    sortByKey(low, this.#from, end, this.#items.order, this.#scratch);
+    sortByKey(window, this.#from, end, this.#items.order, this.#scratch);
     this.#dropsSeen = this.#items.drops.count;
     this.head = this.#from;
     this.end = end;
-    this.#outside = above;
+    this.#outsideMin = outsideMin;
     if (end === this.#from) return false;
     this.#level = level;
-    if (this.#behindEnd > this.#from) this.#joinAgain();
+    if (this.#skippedEnd > this.#from) this.#reinsertSkipped();
     return true;
   }
 }
 
-/** By count, then by {@link comesBefore}. */
-function isBefore(items: BinItems, a: number, b: number): boolean {
-  const lead = at(items.count, a) - at(items.count, b);
-  return lead === 0 ? comesBefore(items, a, b) : lead < 0;
+/** By count, then by {@link winsTie}. */
+function precedes(items: LoadQueueItems, a: number, b: number): boolean {
+  const difference = at(items.count, a) - at(items.count, b);
+  return difference === 0 ? winsTie(items, a, b) : difference < 0;
 }
 
 /** The order of items of one count. */
-function comesBefore({ order }: BinItems, a: number, b: number): boolean {
-  const lead = at(order, a) - at(order, b);
-  return lead === 0 ? a < b : lead < 0;
+function winsTie({ order }: LoadQueueItems, a: number, b: number): boolean {
+  const difference = at(order, a) - at(order, b);
+  return difference === 0 ? a < b : difference < 0;
 }
 
 /** What nobody is marked with, and the mark of whoever has none. */
-const NEVER_A_MARK = -2;
+const UNUSED_MARK = -2;
 export const UNMARKED = -1;
 
 /** Above every count. */
-const NOBODY = 2 ** 31 - 1;
+const INT32_MAX = 2 ** 31 - 1;

@@ -5,8 +5,8 @@ import { at, type InputAndResult, isSet } from '../../buffer/layout.ts';
  *
  * @param count how many actives each member has; only the bits of `mask` count.
  */
-export function listActives(dense: InputAndResult, count: Int32Array, mask: number): void {
-  const { size, active, activeStart, activeTask } = dense;
+export function listActives(workspace: InputAndResult, count: Int32Array, mask: number): void {
+  const { size, active, activeStart, activeTask } = workspace;
   const { members, tasks } = size;
   let end = 0;
   for (let m = 0; m < members; m++) {
@@ -29,9 +29,17 @@ export function listActives(dense: InputAndResult, count: Int32Array, mask: numb
  *
  * @param count how many tasks each member has in both roles; only the bits of `mask` count.
  */
-export function listStandbys(dense: InputAndResult, count: Int32Array, mask: number): void {
-  const { size, base, stateful, standby, activeStart, standbyStart, standbyTask } = dense;
-  const { members, slots } = size;
+export function listStandbys(workspace: InputAndResult, count: Int32Array, mask: number): void {
+  const {
+    size,
+    base: subtopologyStart,
+    stateful,
+    standby,
+    activeStart,
+    standbyStart,
+    standbyTask,
+  } = workspace;
+  const { members, slots: standbysPerTask } = size;
   let end = 0;
   for (let m = 0; m < members; m++) {
     standbyStart[m] = end;
@@ -39,18 +47,18 @@ export function listStandbys(dense: InputAndResult, count: Int32Array, mask: num
     end += ((count[m] as number) & mask) - actives;
   }
   standbyStart[members] = end;
-  if (slots === 0) return;
+  if (standbysPerTask === 0) return;
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isSet(stateful, s)) continue;
-    const to = at(base, s + 1) * slots;
-    let slot = at(base, s) * slots;
-    for (let task = at(base, s); slot < to; task++) {
-      for (const next = slot + slots; slot < next; slot++) {
+    const to = at(subtopologyStart, s + 1) * standbysPerTask;
+    let slot = at(subtopologyStart, s) * standbysPerTask;
+    for (let task = at(subtopologyStart, s); slot < to; task++) {
+      for (const next = slot + standbysPerTask; slot < next; slot++) {
         const member = standby[slot] as number;
         if (member === -1) continue;
-        const place = standbyStart[member] as number;
-        standbyTask[place] = task;
-        standbyStart[member] = place + 1;
+        const index = standbyStart[member] as number;
+        standbyTask[index] = task;
+        standbyStart[member] = index + 1;
       }
     }
   }
@@ -58,12 +66,12 @@ export function listStandbys(dense: InputAndResult, count: Int32Array, mask: num
 }
 
 /** {@link listActives} and {@link listStandbys} where nobody has counted. */
-export function listAll(dense: InputAndResult): void {
-  const count = new Int32Array(dense.size.members);
-  countInto(count, dense.active);
-  listActives(dense, count, ALL_BITS);
-  countInto(count, dense.standby);
-  listStandbys(dense, count, ALL_BITS);
+export function listAll(workspace: InputAndResult): void {
+  const count = new Int32Array(workspace.size.members);
+  countInto(count, workspace.active);
+  listActives(workspace, count, ALL_BITS);
+  countInto(count, workspace.standby);
+  listStandbys(workspace, count, ALL_BITS);
 }
 
 const ALL_BITS = -1;

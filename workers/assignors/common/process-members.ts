@@ -9,7 +9,7 @@ import { at, type Dense } from '../../buffer/layout.ts';
  */
 export class ProcessMembers {
   /** Whether each process has but one member. */
-  readonly #areLone: boolean;
+  readonly #oneMemberPerProcess: boolean;
   readonly #count: Int32Array;
   readonly #member: Int32Array;
   readonly #start: Int32Array;
@@ -19,29 +19,29 @@ export class ProcessMembers {
   readonly #end: Int32Array;
   readonly #level: Int32Array;
   /** Nobody outside the window is below it. */
-  readonly #outside: Int32Array;
+  readonly #outsideMin: Int32Array;
 
   /** Counts of `dense` may rise at any time, and never fall while this is used. */
-  constructor(dense: Dense) {
-    this.#count = dense.count;
-    this.#member = dense.procMember;
-    this.#start = dense.procStart;
-    this.#window = dense.procWindow;
-    this.#head = dense.procNext;
-    this.#end = dense.procEnd;
-    this.#level = dense.procLevel;
-    this.#outside = dense.procOutside;
-    this.#areLone = dense.size.members === dense.size.processes;
-    if (this.#areLone) return;
-    this.#head.set(this.#start.subarray(0, dense.size.processes));
+  constructor(workspace: Dense) {
+    this.#count = workspace.count;
+    this.#member = workspace.procMember;
+    this.#start = workspace.procStart;
+    this.#window = workspace.procWindow;
+    this.#head = workspace.procWindowHead;
+    this.#end = workspace.procWindowEnd;
+    this.#level = workspace.procLevel;
+    this.#outsideMin = workspace.procOutsideMin;
+    this.#oneMemberPerProcess = workspace.size.members === workspace.size.processes;
+    if (this.#oneMemberPerProcess) return;
+    this.#head.set(this.#start.subarray(0, workspace.size.processes));
     this.#end.set(this.#head);
     this.#level.fill(0);
-    this.#outside.fill(0);
+    this.#outsideMin.fill(0);
   }
 
   /** The member of the process with the fewest tasks; a stale one only where no member is fresh. */
-  least(process: number): number {
-    if (this.#areLone) return this.#member[process] as number;
+  leastLoaded(process: number): number {
+    if (this.#oneMemberPerProcess) return this.#member[process] as number;
     const head = this.#head;
     const window = this.#window;
     const count = this.#count;
@@ -53,30 +53,30 @@ export class ProcessMembers {
       head[process] = i;
       return member;
     }
-    return this.#rise(process, at(this.#start, process));
+    return this.#advanceLevel(process, at(this.#start, process));
   }
 
-  #rise(process: number, start: number): number {
+  #advanceLevel(process: number, start: number): number {
     const next = at(this.#level, process) + 1;
-    if (next >= at(this.#outside, process)) return this.#lookOver(process, start);
+    if (next >= at(this.#outsideMin, process)) return this.#rebuildWindow(process, start);
     this.#level[process] = next;
     this.#head[process] = start;
-    return this.least(process);
+    return this.leastLoaded(process);
   }
 
-  #lookOver(process: number, start: number): number {
-    let level = NOBODY;
-    let outside = NOBODY;
+  #rebuildWindow(process: number, start: number): number {
+    let level = INT32_MAX;
+    let outsideMin = INT32_MAX;
     let end = start;
     for (let i = start; i < at(this.#start, process + 1); i++) {
       const member = at(this.#member, i);
       const count = at(this.#count, member);
       if (count < level) {
-        outside = level;
+        outsideMin = level;
         level = count;
         end = start;
       } else if (count > level) {
-        if (count < outside) outside = count;
+        if (count < outsideMin) outsideMin = count;
         continue;
       }
       this.#window[end++] = member;
@@ -84,10 +84,10 @@ export class ProcessMembers {
     this.#head[process] = start;
     this.#end[process] = end;
     this.#level[process] = level;
-    this.#outside[process] = outside;
+    this.#outsideMin[process] = outsideMin;
     return at(this.#window, start);
   }
 }
 
 /** Above every count. */
-const NOBODY = 2 ** 31 - 1;
+const INT32_MAX = 2 ** 31 - 1;

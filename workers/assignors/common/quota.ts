@@ -9,43 +9,43 @@ export class Quota {
   limit = 0;
   /** What every member left gets, and how many of them get one more. */
   floor: number;
-  overFloor: number;
+  remainder: number;
   #members: number;
 
   constructor(tasks: number, members: number) {
     this.#members = members;
     this.floor = members > 0 ? Math.floor(tasks / members) : 0;
-    this.overFloor = members > 0 ? tasks % members : 0;
-    this.#share();
+    this.remainder = members > 0 ? tasks % members : 0;
+    this.#updateLimit();
   }
 
   /** Takes note that a member has just come to this many tasks. */
-  reached(count: number): void {
+  recordCount(count: number): void {
     if (count !== this.limit) return;
     this.#members -= 1;
     // Who leaves with the ceiling takes one of what is over; who leaves with the floor leaves the others theirs.
-    if (this.overFloor > 0) this.overFloor -= 1;
-    this.#share();
+    if (this.remainder > 0) this.remainder -= 1;
+    this.#updateLimit();
   }
 
   /** Takes note that one of the tasks went to somebody outside the quota. */
-  taskGone(): void {
+  removeTask(): void {
     if (this.#members === 0) return;
-    if (this.overFloor > 0) {
-      this.overFloor -= 1;
+    if (this.remainder > 0) {
+      this.remainder -= 1;
     } else {
       this.floor -= 1;
-      this.overFloor = this.#members - 1;
+      this.remainder = this.#members - 1;
     }
-    this.#share();
+    this.#updateLimit();
   }
 
-  #share(): void {
+  #updateLimit(): void {
     if (this.#members <= 0) {
       this.floor = 0;
-      this.overFloor = 0;
+      this.remainder = 0;
     }
-    this.limit = this.overFloor > 0 ? this.floor + 1 : this.floor;
+    this.limit = this.remainder > 0 ? this.floor + 1 : this.floor;
   }
 }
 
@@ -56,8 +56,8 @@ export class Quota {
  * @param counted The tasks already counted for each member.
  * @param tentative The additional tasks that each member would receive.
  */
-export function sureShare(
-  { floor, overFloor }: Quota,
+export function guaranteedShare(
+  { floor, remainder }: Quota,
   counted: Int32Array,
   tentative: Int32Array,
 ): number {
@@ -70,5 +70,5 @@ export function sureShare(
     membersAboveFloor++;
     if (total > maxTotal) maxTotal = total;
   }
-  return membersAboveFloor <= overFloor && maxTotal <= floor + 1 ? floor + 1 : floor;
+  return membersAboveFloor <= remainder && maxTotal <= floor + 1 ? floor + 1 : floor;
 }

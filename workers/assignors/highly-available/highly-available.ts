@@ -1,17 +1,17 @@
 import { at, type Dense, type WorkspaceInput } from '../../buffer/layout.ts';
-import { forEachTask, isOfKind, sortFew, type TaskKind } from '../../buffer/task-order.ts';
+import { forEachTask, isOfKind, sortSelected, type TaskKind } from '../../buffer/task-order.ts';
 import {
   CANDIDATE_KINDS,
-  candidatesFrom,
-  candidatesTo,
+  candidatesEnd,
+  candidatesStart,
   hasCandidates,
 } from '../common/candidates.ts';
-import { COUNT_MASK, leastLoadedBy, type Run, startRun } from '../common/context.ts';
+import { COUNT_MASK, leastLoadedBy, type RunContext, startRun } from '../common/context.ts';
 import { fanOutActives } from '../common/fan-out.ts';
 import { listActives, listStandbys } from '../common/member-lists.ts';
-import { findReturnedProcesses } from '../common/restarted-processes.ts';
+import { findRestartedProcesses } from '../common/restarted-processes.ts';
 import { placeStandbys } from '../standby/standbys.ts';
-import { dealShares, freshShares, type Shares } from './shares.ts';
+import { apportionTasks, computeShares, type Shares } from './shares.ts';
 import { Spread } from './spread.ts';
 
 /**
@@ -24,61 +24,62 @@ import { Spread } from './spread.ts';
  *
  * Source: assignors 6.3, 2.1.
  */
-export function assignHighlyAvailable(dense: Dense): void {
-  const run = startRun(dense);
-  const shares = freshShares(dense);
-  dense.taskProc.fill(-1);
-  const placed = new Int32Array(dense.size.processes);
+export function assignHighlyAvailable(workspace: Dense): void {
+  const run = startRun(workspace);
+  const shares = computeShares(workspace);
+  workspace.taskProc.fill(-1);
+  const placed = new Int32Array(workspace.size.processes);
   for (const kind of ['stateful', 'stateless'] as const) {
-    placeOnProcesses({ run, kind, shares, spread: new Spread(dense, shares) }, placed);
-    fanOutActives(run, kind, { stays: true, even: true });
+    placeOnProcesses({ run, kind, shares, spread: new Spread(workspace, shares) }, placed);
+    fanOutActives(run, kind, { sticky: true, balanceSubtopologies: true });
   }
-  for (let m = 0; m < dense.size.members; m++) run.totalQuota.reached(at(dense.count, m));
-  listActives(dense, dense.count, COUNT_MASK);
-  if (dense.size.slots > 0) placeStandbys(run);
-  listStandbys(dense, dense.count, COUNT_MASK);
+  for (let m = 0; m < workspace.size.members; m++)
+    run.totalQuota.recordCount(at(workspace.count, m));
+  listActives(workspace, workspace.count, COUNT_MASK);
+  if (workspace.size.slots > 0) placeStandbys(run);
+  listStandbys(workspace, workspace.count, COUNT_MASK);
 }
 
-type Placing = {
-  readonly run: Run;
+type PlacementPass = {
+  readonly run: RunContext;
   readonly kind: TaskKind;
   readonly shares: Shares;
   readonly spread: Spread;
 };
 
 /** How many tasks a process may yet take; below zero it has to give some up. */
-type Room = Int32Array;
+type SpareCapacity = Int32Array;
 
 /** @param placed the actives of each process so far, without those that stale members keep; goes on. */
-function placeOnProcesses(placing: Placing, placed: Int32Array): void {
-  const { run, kind, shares } = placing;
-  const { dense } = run;
+function placeOnProcesses(pass: PlacementPass, placed: Int32Array): void {
+  const { run, kind, shares } = pass;
+  const { workspace } = run;
   if (shares.memberCount === 0) return;
-  let taskCount = placed.reduce((sum, each) => sum + each, 0);
+  let taskCount = placed.reduce((sum, count) => sum + count, 0);
   const held = placed.slice();
-  forEachTask(dense, kind, (task) => {
-    if (at(dense.active, task) !== -1) return;
+  forEachTask(workspace, kind, (task) => {
+    if (at(workspace.active, task) !== -1) return;
     taskCount++;
-    const holder = at(dense.prevActive, task);
+    const holder = at(workspace.prevActive, task);
     if (holder === -1) return;
-    const process = at(dense.procOf, holder);
+    const process = at(workspace.procOf, holder);
     held[process] = at(held, process) + 1;
   });
-  if (kind === 'stateful') findReturnedProcesses(run, held);
-  const target = dealShares(shares, taskCount, { least: placed, held });
-  const room: Room = target.map((each, p) => each - at(placed, p));
-  const lacks = target.map((each, p) => Math.max(0, each - at(held, p)));
-  keepOnHolders(placing, room, lacks);
-  moveToState(placing, room);
-  giveUp(placing, room);
-  deal(placing, target, room);
-  forEachTask(dense, kind, (task) => {
-    const process = at(dense.taskProc, task);
+  if (kind === 'stateful') findRestartedProcesses(run, held);
+  const target = apportionTasks(shares, taskCount, { minimum: placed, held });
+  const spare: SpareCapacity = target.map((count, p) => count - at(placed, p));
+  const deficit = target.map((count, p) => Math.max(0, count - at(held, p)));
+  keepOnHolders(pass, spare, deficit);
+  moveToLocalState(pass, spare);
+  releaseSurplus(pass, spare);
+  placeRemaining(pass, target, spare);
+  forEachTask(workspace, kind, (task) => {
+    const process = at(workspace.taskProc, task);
     if (process === -1) return;
     placed[process] = at(placed, process) + 1;
-    dense.procCount[process] = at(dense.procCount, process) + 1;
+    workspace.procCount[process] = at(workspace.procCount, process) + 1;
     if (kind === 'stateless') {
-      dense.procStateless[process] = at(dense.procStateless, process) + 1;
+      workspace.procStateless[process] = at(workspace.procStateless, process) + 1;
     }
   });
 }
@@ -87,66 +88,74 @@ function placeOnProcesses(placing: Placing, placed: Int32Array): void {
  * Tasks stay where they are, as far as their subtopology stays even; a process may end with more than its share. Those
  * come last whose state lies also with a process that will get tasks: of what has to leave, they are the best to go.
  *
- * @param lacks how many tasks a process will get from others.
+ * @param deficit how many tasks a process will get from others.
  */
 function keepOnHolders(
-  { run, kind, shares, spread }: Placing,
-  room: Room,
-  lacks: Int32Array,
+  { run, kind, shares, spread }: PlacementPass,
+  spare: SpareCapacity,
+  deficit: Int32Array,
 ): void {
-  const { dense } = run;
-  const { size, facts, base, active, prevActive, procOf, taskProc } = dense;
-  if (facts.held === 0) return;
+  const { workspace } = run;
+  const {
+    size,
+    facts: stats,
+    base: subtopologyStart,
+    active,
+    prevActive,
+    procOf,
+    taskProc,
+  } = workspace;
+  if (stats.held === 0) return;
   for (let s = 0; s < size.subtopologies; s++) {
-    if (!isOfKind(dense, s, kind)) continue;
+    if (!isOfKind(workspace, s, kind)) continue;
     spread.start(s);
-    for (const isWanted of size.candidates > 0 ? [false, true] : [false]) {
-      for (let task = at(base, s); task < at(base, s + 1); task++) {
+    for (const isMovable of size.candidates > 0 ? [false, true] : [false]) {
+      for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
         const holder = at(prevActive, task);
         if (holder === -1 || at(active, task) !== -1) continue;
         const process = at(procOf, holder);
-        if (at(shares.members, process) === 0 || !spread.hasRoom(process)) continue;
-        if (hasStateWith(dense, task, lacks) !== isWanted) continue;
+        if (at(shares.members, process) === 0 || !spread.hasCapacity(process)) continue;
+        if (hasStateOnReceiver(workspace, task, deficit) !== isMovable) continue;
         spread.add(process);
         taskProc[task] = process;
-        room[process] = at(room, process) - 1;
+        spare[process] = at(spare, process) - 1;
       }
     }
   }
 }
 
 /** Whether the state of a task lies with a process that will get tasks, as a copy or on disk. */
-function hasStateWith(dense: WorkspaceInput, task: number, lacks: Int32Array): boolean {
-  const { candStart, candMember, procOf } = dense;
+function hasStateOnReceiver(workspace: WorkspaceInput, task: number, deficit: Int32Array): boolean {
+  const { candStart, candMember, procOf } = workspace;
   for (let c = at(candStart, task); c < at(candStart, task + 1); c++) {
-    if (at(lacks, at(procOf, at(candMember, c))) > 0) return true;
+    if (at(deficit, at(procOf, at(candMember, c))) > 0) return true;
   }
   return false;
 }
 
 /** Tasks that are nowhere, or on a process above its share, go to processes below it that have their state. */
-function moveToState({ run, kind, spread }: Placing, room: Room): void {
-  const { dense } = run;
-  const { size, base, active, candMember, procOf, taskProc } = dense;
-  for (const candidates of CANDIDATE_KINDS) {
-    if (!hasCandidates(dense, candidates)) continue;
+function moveToLocalState({ run, kind, spread }: PlacementPass, spare: SpareCapacity): void {
+  const { workspace } = run;
+  const { size, base: subtopologyStart, active, candMember, procOf, taskProc } = workspace;
+  for (const candidateKind of CANDIDATE_KINDS) {
+    if (!hasCandidates(workspace, candidateKind)) continue;
     for (let s = 0; s < size.subtopologies; s++) {
-      if (!isOfKind(dense, s, kind)) continue;
+      if (!isOfKind(workspace, s, kind)) continue;
       spread.start(s);
-      for (let task = at(base, s); task < at(base, s + 1); task++) {
+      for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
         const from = at(taskProc, task);
-        if (at(active, task) !== -1 || (from !== -1 && at(room, from) >= 0)) continue;
-        const end = candidatesTo(dense, task, candidates);
-        for (let c = candidatesFrom(dense, task, candidates); c < end; c++) {
+        if (at(active, task) !== -1 || (from !== -1 && at(spare, from) >= 0)) continue;
+        const end = candidatesEnd(workspace, task, candidateKind);
+        for (let c = candidatesStart(workspace, task, candidateKind); c < end; c++) {
           const to = at(procOf, at(candMember, c));
-          if (at(room, to) <= 0 || !spread.hasRoom(to)) continue;
+          if (at(spare, to) <= 0 || !spread.hasCapacity(to)) continue;
           if (from !== -1) {
             spread.remove(from);
-            room[from] = at(room, from) + 1;
+            spare[from] = at(spare, from) + 1;
           }
           spread.add(to);
           taskProc[task] = to;
-          room[to] = at(room, to) - 1;
+          spare[to] = at(spare, to) - 1;
           break;
         }
       }
@@ -155,21 +164,21 @@ function moveToState({ run, kind, spread }: Placing, room: Room): void {
 }
 
 /** Processes above their share give up the last of their tasks, in (partition, subtopology) order. */
-function giveUp({ run, kind }: Placing, room: Room): void {
-  const { dense } = run;
-  const { few, taskProc } = dense;
+function releaseSurplus({ run, kind }: PlacementPass, spare: SpareCapacity): void {
+  const { workspace } = run;
+  const { selected, taskProc } = workspace;
   let length = 0;
-  forEachTask(dense, kind, (task) => {
+  forEachTask(workspace, kind, (task) => {
     const process = at(taskProc, task);
-    if (process !== -1 && at(room, process) < 0) few[length++] = task;
+    if (process !== -1 && at(spare, process) < 0) selected[length++] = task;
   });
-  const tasks = sortFew(dense, length, kind);
+  const tasks = sortSelected(workspace, length, kind);
   for (let i = length - 1; i >= 0; i--) {
     const task = at(tasks, i);
     const process = at(taskProc, task);
-    if (at(room, process) >= 0) continue;
+    if (at(spare, process) >= 0) continue;
     taskProc[task] = -1;
-    room[process] = at(room, process) + 1;
+    spare[process] = at(spare, process) + 1;
   }
 }
 
@@ -177,36 +186,44 @@ function giveUp({ run, kind }: Placing, room: Room): void {
  * What is left of a subtopology goes to processes that have room: first to those with less than their whole share of it,
  * then to the least loaded that keeps it even, else to whoever makes it the least uneven.
  */
-function deal({ run, kind, spread }: Placing, target: Int32Array, room: Room): void {
-  const { dense } = run;
-  const { size, base, active, taskProc, marks, procActive } = dense;
-  for (let p = 0; p < size.processes; p++) procActive[p] = at(target, p) - at(room, p);
+function placeRemaining(
+  { run, kind, spread }: PlacementPass,
+  target: Int32Array,
+  spare: SpareCapacity,
+): void {
+  const { workspace } = run;
+  const { size, base: subtopologyStart, active, taskProc, marks, procActive } = workspace;
+  for (let p = 0; p < size.processes; p++) procActive[p] = at(target, p) - at(spare, p);
   const processes = leastLoadedBy(run, procActive);
-  for (let p = 0; p < size.processes; p++) if (at(room, p) <= 0) processes.drop(p);
+  for (let p = 0; p < size.processes; p++) if (at(spare, p) <= 0) processes.drop(p);
   for (let s = 0; s < size.subtopologies; s++) {
-    if (!isOfKind(dense, s, kind)) continue;
+    if (!isOfKind(workspace, s, kind)) continue;
     // A mark of its own, which no task has.
-    const uneven = size.tasks + s;
+    const fullMark = size.tasks + s;
     let isStarted = false;
-    let lacking = 0;
-    for (let task = at(base, s); task < at(base, s + 1); task++) {
+    let nextBelowFloor = 0;
+    for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
       if (at(active, task) !== -1 || at(taskProc, task) !== -1) continue;
       if (!isStarted) spread.start(s);
       isStarted = true;
-      while (lacking < size.processes && !(at(room, lacking) > 0 && spread.isBelow(lacking))) {
-        lacking++;
+      while (
+        nextBelowFloor < size.processes &&
+        !(at(spare, nextBelowFloor) > 0 && spread.isBelowFloor(nextBelowFloor))
+      ) {
+        nextBelowFloor++;
       }
-      let process = lacking < size.processes ? lacking : processes.firstUnmarked(uneven);
-      while (process !== -1 && !spread.hasRoom(process)) {
-        marks[process] = uneven;
-        process = processes.firstUnmarked(uneven);
+      let process =
+        nextBelowFloor < size.processes ? nextBelowFloor : processes.firstUnmarked(fullMark);
+      while (process !== -1 && !spread.hasCapacity(process)) {
+        marks[process] = fullMark;
+        process = processes.firstUnmarked(fullMark);
       }
-      if (process === -1) process = spread.leastUneven(room);
+      if (process === -1) process = spread.findLeastExcess(spare);
       taskProc[task] = process;
       spread.add(process);
-      room[process] = at(room, process) - 1;
+      spare[process] = at(spare, process) - 1;
       procActive[process] = at(procActive, process) + 1;
-      if (at(room, process) === 0) processes.drop(process);
+      if (at(spare, process) === 0) processes.drop(process);
     }
   }
 }

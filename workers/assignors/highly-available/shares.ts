@@ -7,13 +7,18 @@ export type Shares = {
   readonly memberCount: number;
 };
 
-export function freshShares({ size, procOf, frozen, facts }: WorkspaceInput): Shares {
+export function computeShares({
+  size,
+  procOf,
+  frozen: isStale,
+  facts: stats,
+}: WorkspaceInput): Shares {
   const members = new Int32Array(size.processes);
   for (let m = 0; m < size.members; m++) {
     const process = at(procOf, m);
-    if (!isSet(frozen, m)) members[process] = at(members, process) + 1;
+    if (!isSet(isStale, m)) members[process] = at(members, process) + 1;
   }
-  return { members, memberCount: size.members - facts.stale };
+  return { members, memberCount: size.members - stats.stale };
 }
 
 /**
@@ -24,31 +29,31 @@ export function freshShares({ size, procOf, frozen, facts }: WorkspaceInput): Sh
  * @param least what each process has for certain.
  * @param held what each process holds now.
  */
-export function dealShares(
+export function apportionTasks(
   { members, memberCount }: Shares,
   taskCount: number,
-  { least, held }: { readonly least: Int32Array; readonly held: Int32Array },
+  { minimum, held }: { readonly minimum: Int32Array; readonly held: Int32Array },
 ): Int32Array {
   const target = new Int32Array(members.length);
   if (memberCount === 0) return target;
-  let left = taskCount;
+  let leftover = taskCount;
   for (let p = 0; p < members.length; p++) {
     target[p] = Math.floor((taskCount * at(members, p)) / memberCount);
-    left -= at(target, p);
+    leftover -= at(target, p);
   }
-  if (left === 0) return target;
+  if (leftover === 0) return target;
   const remainder = (p: number): number => (taskCount * at(members, p)) % memberCount;
-  const isBound = (p: number): number => (at(least, p) > at(target, p) ? 1 : 0);
-  const keepsOne = (p: number): number => (at(held, p) > at(target, p) ? 1 : 0);
-  const able = Array.from(members.keys()).filter((p) => remainder(p) > 0);
-  able.sort(
+  const needsExtra = (p: number): number => (at(minimum, p) > at(target, p) ? 1 : 0);
+  const holdsExtra = (p: number): number => (at(held, p) > at(target, p) ? 1 : 0);
+  const ranked = Array.from(members.keys()).filter((p) => remainder(p) > 0);
+  ranked.sort(
     (a, b) =>
-      isBound(b) - isBound(a) ||
-      keepsOne(b) - keepsOne(a) ||
+      needsExtra(b) - needsExtra(a) ||
+      holdsExtra(b) - holdsExtra(a) ||
       remainder(b) - remainder(a) ||
       at(held, b) - at(held, a) ||
       a - b,
   );
-  for (const p of able.slice(0, left)) target[p] = at(target, p) + 1;
+  for (const p of ranked.slice(0, leftover)) target[p] = at(target, p) + 1;
   return target;
 }

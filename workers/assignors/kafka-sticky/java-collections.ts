@@ -28,7 +28,7 @@ export function hashMapOrder(keys: readonly string[]): string[] {
  * whether to grow before it adds, and adds at the head of a bin.
  */
 export function computeIfAbsentOrder(keys: readonly string[]): string[] {
-  const table = new HashTable(powerOfTwoFrom(keys.length));
+  const table = new HashTable(nextPowerOfTwo(keys.length));
   for (const key of keys) {
     if (table.isOverfull()) table.double();
     if (!table.has(key)) table.prepend(key);
@@ -84,15 +84,15 @@ function emptyBins(count: number): string[][] {
   return Array.from({ length: count }, () => []);
 }
 
-function powerOfTwoFrom(least: number): number {
+function nextPowerOfTwo(min: number): number {
   let capacity = 1;
-  while (capacity < least) capacity *= 2;
+  while (capacity < min) capacity *= 2;
   return capacity;
 }
 
 function stringHash(text: string): number {
   let hash = 0;
-  for (let at = 0; at < text.length; at++) hash = (Math.imul(31, hash) + text.charCodeAt(at)) | 0;
+  for (let i = 0; i < text.length; i++) hash = (Math.imul(31, hash) + text.charCodeAt(i)) | 0;
   return hash;
 }
 
@@ -115,9 +115,9 @@ export class PriorityHeap {
     let hole = items.length;
     while (hole > 0) {
       const parent = (hole - 1) >>> 1;
-      const above = items[parent] as number;
-      if (this.#weight(item) >= this.#weight(above)) break;
-      items[hole] = above;
+      const parentItem = items[parent] as number;
+      if (this.#weight(item) >= this.#weight(parentItem)) break;
+      items[hole] = parentItem;
       hole = parent;
     }
     items[hole] = item;
@@ -126,9 +126,9 @@ export class PriorityHeap {
   /** Takes the least item out; undefined when there is none. */
   poll(): number | undefined {
     const items = this.#items;
-    const least = items[0];
+    const min = items[0];
     const moved = items.pop();
-    if (moved === undefined || items.length === 0) return least;
+    if (moved === undefined || items.length === 0) return min;
     let hole = 0;
     for (let child = 1; child < items.length; child = 2 * hole + 1) {
       const right = child + 1;
@@ -141,6 +141,6 @@ export class PriorityHeap {
       hole = lesser;
     }
     items[hole] = moved;
-    return least;
+    return min;
   }
 }

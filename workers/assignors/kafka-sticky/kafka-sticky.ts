@@ -7,7 +7,7 @@ import { PriorityHeap } from './java-collections.ts';
 
 /** What the passes of one run share. */
 type KafkaRun = {
-  readonly dense: Dense;
+  readonly workspace: Dense;
   /** All tasks by (partition, subtopology). */
   readonly order: readonly number[];
   readonly activeQuota: Quota;
@@ -24,16 +24,20 @@ type KafkaRun = {
  *
  * Source: assignors 6.1; recorded and differential histories.
  */
-export function assignAsKafka(dense: Dense): void {
-  const { size } = dense;
-  for (const result of [dense.active, dense.standby]) result.fill(-1);
-  for (const counter of [dense.standbyCount, dense.count, dense.procCount]) counter.fill(0);
-  const partitionOf = (task: number) => task - at(dense.base, at(dense.subtopologyOf, task));
+export function assignAsKafka(workspace: Dense): void {
+  const { size } = workspace;
+  for (const result of [workspace.active, workspace.standby]) result.fill(-1);
+  for (const counter of [workspace.standbyCount, workspace.count, workspace.procCount])
+    counter.fill(0);
+  const partitionOf = (task: number) =>
+    task - at(workspace.base, at(workspace.subtopologyOf, task));
   const order = Array.from({ length: size.tasks }, (_, task) => task);
   order.sort((a, b) => partitionOf(a) - partitionOf(b) || a - b);
-  const stateful = order.filter((task) => isSet(dense.stateful, at(dense.subtopologyOf, task)));
+  const stateful = order.filter((task) =>
+    isSet(workspace.stateful, at(workspace.subtopologyOf, task)),
+  );
   const run: KafkaRun = {
-    dense,
+    workspace,
     order,
     activeQuota: new Quota(size.tasks, size.members),
     totalQuota: new Quota(size.tasks + size.replicas * stateful.length, size.members),
@@ -41,23 +45,23 @@ export function assignAsKafka(dense: Dense): void {
   };
   placeActives(run);
   if (size.replicas > 0) placeStandbys(run, stateful.reverse());
-  listAll(dense);
+  listAll(workspace);
 }
 
 function placeActives(run: KafkaRun): void {
-  const { dense, order, activeQuota } = run;
-  const { active, prevActive, count } = dense;
-  const placeIfRoom = (task: number, member: number): void => {
+  const { workspace, order, activeQuota } = run;
+  const { active, prevActive, count } = workspace;
+  const placeIfBelowQuota = (task: number, member: number): void => {
     if (member === -1 || at(count, member) >= activeQuota.limit) return;
     placeActive(run, task, member);
-    run.members[at(dense.procOf, member)] = undefined;
+    run.members[at(workspace.procOf, member)] = undefined;
   };
-  for (const task of order) placeIfRoom(task, at(prevActive, task));
+  for (const task of order) placeIfBelowQuota(task, at(prevActive, task));
   for (const task of order) {
-    if (at(active, task) === -1) placeIfRoom(task, bestCandidate(dense, task, 0));
+    if (at(active, task) === -1) placeIfBelowQuota(task, findBestCandidate(workspace, task, 0));
   }
-  const processes = processesByLoad(dense);
-  for (let task = 0; task < dense.size.tasks; task++) {
+  const processes = processesByLoad(workspace);
+  for (let task = 0; task < workspace.size.tasks; task++) {
     if (at(active, task) !== -1) continue;
     const process = processes.poll();
     if (process === undefined) return;
@@ -70,48 +74,48 @@ function placeActives(run: KafkaRun): void {
 }
 
 function placeActive(run: KafkaRun, task: number, member: number): void {
-  run.dense.active[task] = member;
-  const count = countTask(run.dense, member);
-  run.activeQuota.reached(count);
-  run.totalQuota.reached(count);
+  run.workspace.active[task] = member;
+  const count = countTask(run.workspace, member);
+  run.activeQuota.recordCount(count);
+  run.totalQuota.recordCount(count);
 }
 
 /** @param tasks the stateful ones, by (partition, subtopology) from the last to the first. */
 function placeStandbys(run: KafkaRun, tasks: readonly number[]): void {
-  const { dense, totalQuota } = run;
-  const { prevActive, procOf, count, holders, size } = dense;
-  const left: { readonly task: number; readonly replicas: number }[] = [];
+  const { workspace, totalQuota } = run;
+  const { prevActive, procOf, count, holders, size } = workspace;
+  const remaining: { readonly task: number; readonly replicas: number }[] = [];
   for (const task of tasks) {
     for (let placed = 0; placed < size.replicas; placed++) {
-      const held = listHolders(dense, task);
+      const holderCount = listHolders(workspace, task);
       let member = at(prevActive, task);
-      const hasRoom = () => member !== -1 && at(count, member) < totalQuota.limit;
-      if (!hasRoom() || includes(holders, held, at(procOf, member))) {
-        member = bestCandidate(dense, task, held);
+      const isBelowQuota = () => member !== -1 && at(count, member) < totalQuota.limit;
+      if (!isBelowQuota() || includes(holders, holderCount, at(procOf, member))) {
+        member = findBestCandidate(workspace, task, holderCount);
       }
-      if (!hasRoom()) {
-        left.push({ task, replicas: size.replicas - placed });
+      if (!isBelowQuota()) {
+        remaining.push({ task, replicas: size.replicas - placed });
         break;
       }
       placeStandby(run, task, member);
       run.members[at(procOf, member)] = undefined;
     }
   }
-  const processes = processesByLoad(dense);
-  left.sort((a, b) => b.task - a.task);
-  for (const { task, replicas } of left) {
+  const processes = processesByLoad(workspace);
+  remaining.sort((a, b) => b.task - a.task);
+  for (const { task, replicas } of remaining) {
     for (let i = 0; i < replicas; i++) if (!placeOnLeastLoaded(run, processes, task)) break;
   }
 }
 
 /** On the least loaded process that does not hold the task. Those passed over go back after it, the last one first. */
 function placeOnLeastLoaded(run: KafkaRun, processes: PriorityHeap, task: number): boolean {
-  const { dense } = run;
-  const held = listHolders(dense, task);
-  const passed: number[] = [];
+  const { workspace } = run;
+  const holderCount = listHolders(workspace, task);
+  const skipped: number[] = [];
   let process = processes.poll();
-  while (process !== undefined && includes(dense.holders, held, process)) {
-    passed.push(process);
+  while (process !== undefined && includes(workspace.holders, holderCount, process)) {
+    skipped.push(process);
     process = processes.poll();
   }
   if (process !== undefined) {
@@ -121,31 +125,31 @@ function placeOnLeastLoaded(run: KafkaRun, processes: PriorityHeap, task: number
     members.add(member);
     processes.add(process);
   }
-  for (const back of passed.reverse()) processes.add(back);
+  for (const skippedProcess of skipped.reverse()) processes.add(skippedProcess);
   return process !== undefined;
 }
 
-function placeStandby({ dense, totalQuota }: KafkaRun, task: number, member: number): void {
-  const { size, standby, standbyCount } = dense;
+function placeStandby({ workspace, totalQuota }: KafkaRun, task: number, member: number): void {
+  const { size, standby, standbyCount } = workspace;
   const placed = at(standbyCount, task);
   standby[task * size.slots + placed] = member;
   standbyCount[task] = placed + 1;
-  totalQuota.reached(countTask(dense, member));
+  totalQuota.recordCount(countTask(workspace, member));
 }
 
 /**
  * Walks a task's candidates: the first one, replaced by a later one only if that one's process load and member count are
  * both smaller. Whether it has room is the caller's to ask.
  *
- * @param held the first so many of `holders` are processes that hold the task already; their members do not count.
+ * @param holderCount the first so many of `holders` are processes that hold the task already; their members do not count.
  */
-function bestCandidate(dense: Dense, task: number, held: number): number {
-  const { candStart, candMember, holders, procOf, procCount, procCapacity, count } = dense;
+function findBestCandidate(workspace: Dense, task: number, holderCount: number): number {
+  const { candStart, candMember, holders, procOf, procCount, procCapacity, count } = workspace;
   let best = -1;
   for (let c = at(candStart, task); c < at(candStart, task + 1); c++) {
     const member = at(candMember, c);
     const process = at(procOf, member);
-    if (includes(holders, held, process)) continue;
+    if (includes(holders, holderCount, process)) continue;
     const bestProcess = best === -1 ? process : at(procOf, best);
     if (
       best === -1 ||
@@ -162,10 +166,10 @@ function bestCandidate(dense: Dense, task: number, held: number): number {
 /** Puts one more task on a member's account, whatever the role; returns how many it has. */
 function countTask({ procOf, count, procCount }: Dense, member: number): number {
   const process = at(procOf, member);
-  const has = at(count, member) + 1;
-  count[member] = has;
+  const load = at(count, member) + 1;
+  count[member] = load;
   procCount[process] = at(procCount, process) + 1;
-  return has;
+  return load;
 }
 
 function processesByLoad({ size, procCount, procCapacity }: Dense): PriorityHeap {
@@ -174,12 +178,12 @@ function processesByLoad({ size, procCount, procCapacity }: Dense): PriorityHeap
   return heap;
 }
 
-function membersByCount({ dense, members }: KafkaRun, process: number): PriorityHeap {
-  const known = members[process];
-  if (known !== undefined) return known;
-  const heap = new PriorityHeap((member) => at(dense.count, member));
-  for (let i = at(dense.procStart, process); i < at(dense.procStart, process + 1); i++) {
-    heap.add(at(dense.procMember, i));
+function membersByCount({ workspace, members }: KafkaRun, process: number): PriorityHeap {
+  const cached = members[process];
+  if (cached !== undefined) return cached;
+  const heap = new PriorityHeap((member) => at(workspace.count, member));
+  for (let i = at(workspace.procStart, process); i < at(workspace.procStart, process + 1); i++) {
+    heap.add(at(workspace.procMember, i));
   }
   members[process] = heap;
   return heap;

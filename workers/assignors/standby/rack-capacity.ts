@@ -16,41 +16,41 @@ import { isOfKind } from '../../buffer/task-order.ts';
  *
  * Source: assignors 5, section 3 (Q10 goes before evenness).
  */
-export function findRackRoom(dense: Dense): void {
-  const { size, tagGroup, tagValue, groupRoom, procCount } = dense;
-  groupRoom.fill(0);
-  const actives = statefulActives(dense);
-  const fresh = freshMembers(dense);
-  const statefulCount = actives.reduce((sum, each) => sum + each, 0);
+export function computeRackLimits(workspace: Dense): void {
+  const { size, tagGroup, tagValue, groupLimit, procCount } = workspace;
+  groupLimit.fill(0);
+  const actives = countStatefulActives(workspace);
+  const eligible = countEligibleMembers(workspace);
+  const statefulCount = actives.reduce((sum, count) => sum + count, 0);
   for (let key = 0; key < size.tagKeys; key++) {
-    const values = new Map<number, { tasks: number; actives: number; members: number }>();
+    const racks = new Map<number, { tasks: number; actives: number; members: number }>();
     for (let p = 0; p < size.processes; p++) {
       const value = at(tagValue, p * size.tagKeys + key);
       if (value === -1) continue;
-      const sum = values.get(value) ?? { tasks: 0, actives: 0, members: 0 };
+      const sum = racks.get(value) ?? { tasks: 0, actives: 0, members: 0 };
       sum.tasks += at(procCount, p);
       sum.actives += at(actives, p);
-      sum.members += at(fresh, p);
-      values.set(value, sum);
+      sum.members += at(eligible, p);
+      racks.set(value, sum);
     }
-    const inAllRacks = size.slots >= values.size - 1;
+    const inAllRacks = size.slots >= racks.size - 1;
     for (let p = 0; p < size.processes; p++) {
-      const sum = values.get(at(tagValue, p * size.tagKeys + key));
+      const sum = racks.get(at(tagValue, p * size.tagKeys + key));
       if (sum === undefined || sum.members === 0) continue;
       const missing = inAllRacks ? statefulCount - sum.actives : 0;
-      const room = Math.ceil((sum.tasks + missing) / sum.members);
+      const limit = Math.ceil((sum.tasks + missing) / sum.members);
       const group = at(tagGroup, p);
-      groupRoom[group] = Math.max(at(groupRoom, group), room);
+      groupLimit[group] = Math.max(at(groupLimit, group), limit);
     }
   }
 }
 
-function statefulActives(dense: InputAndResult): Int32Array {
-  const { size, base, active, procOf } = dense;
+function countStatefulActives(workspace: InputAndResult): Int32Array {
+  const { size, base: subtopologyStart, active, procOf } = workspace;
   const counts = new Int32Array(size.processes);
   for (let s = 0; s < size.subtopologies; s++) {
-    if (!isOfKind(dense, s, 'stateful')) continue;
-    for (let task = at(base, s); task < at(base, s + 1); task++) {
+    if (!isOfKind(workspace, s, 'stateful')) continue;
+    for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
       const owner = at(active, task);
       if (owner === -1) continue;
       const process = at(procOf, owner);
@@ -60,11 +60,11 @@ function statefulActives(dense: InputAndResult): Int32Array {
   return counts;
 }
 
-function freshMembers({ size, procOf, frozen }: WorkspaceInput): Int32Array {
+function countEligibleMembers({ size, procOf, frozen: isStale }: WorkspaceInput): Int32Array {
   const counts = new Int32Array(size.processes);
   for (let m = 0; m < size.members; m++) {
     const process = at(procOf, m);
-    if (!isSet(frozen, m)) counts[process] = at(counts, process) + 1;
+    if (!isSet(isStale, m)) counts[process] = at(counts, process) + 1;
   }
   return counts;
 }

@@ -1,18 +1,18 @@
 import { at, type Dense, isSet } from '../../buffer/layout.ts';
-import { hasMoved, orderTasks, sortFew } from '../../buffer/task-order.ts';
+import { hasMoved, orderTasks, sortSelected } from '../../buffer/task-order.ts';
 import {
-  bestCandidate,
   CANDIDATE_KINDS,
   type CandidateKind,
+  findBestCandidate,
   hasCandidates,
 } from '../common/candidates.ts';
-import { leastLoadedProcesses, type Run } from '../common/context.ts';
+import { leastLoadedProcesses, type RunContext } from '../common/context.ts';
 import { keepStaleStandbys, listHolders, markHolders, placeStandby } from '../common/replicas.ts';
-import { placeRest } from './place-rest.ts';
-import { planUncontested, settlePlanned, takeBack } from './place-uncontested.ts';
-import { findRackRoom } from './rack-capacity.ts';
+import { placeRemaining } from './place-remaining.ts';
+import { confirmTentative, planUncontested, revertTentative } from './place-uncontested.ts';
+import { computeRackLimits } from './rack-capacity.ts';
 import { NO_HOLDER, NO_NEW_VALUE, pickForDiversity } from './racks.ts';
-import { handOverCopies } from './reuse-local-state.ts';
+import { reuseLocalState } from './reuse-local-state.ts';
 import { TagIndex } from './tag-index.ts';
 
 /**
@@ -23,50 +23,52 @@ import { TagIndex } from './tag-index.ts';
  *
  * Source: assignors 2.1, 5, 6.1 (standby pass); H3, H5.
  */
-export function placeStandbys(run: Run): void {
-  const { dense } = run;
-  const { size, facts, standbyCount } = dense;
-  if (facts.stale > 0) run.lacking -= keepStaleStandbys(run);
-  if (size.tagKeys > 0) run.lacking -= placeForRacks(run);
+export function placeStandbys(run: RunContext): void {
+  const { workspace } = run;
+  const { size, facts: stats, standbyCount } = workspace;
+  if (stats.stale > 0) run.missingStandbys -= keepStaleStandbys(run);
+  if (size.tagKeys > 0) run.missingStandbys -= placeForRacks(run);
   for (const kind of CANDIDATE_KINDS) {
-    if (run.lacking === 0) return;
-    const isAny = hasCandidates(dense, kind);
-    let open = isAny ? planUncontested(dense, kind) : 0;
-    if (kind === 'copies' && (isAny || facts.held > 0)) run.lacking -= placeOfMoved(run);
-    if (!isAny) continue;
-    open = settlePlanned(run, kind, open);
-    run.lacking -= placeContested(run, kind, open);
-    if (run.lacking > 0 && kind === 'copies') dense.fixed.set(standbyCount);
+    if (run.missingStandbys === 0) return;
+    const anyCandidates = hasCandidates(workspace, kind);
+    let contestedCount = anyCandidates ? planUncontested(workspace, kind) : 0;
+    if (kind === 'replica' && (anyCandidates || stats.held > 0))
+      run.missingStandbys -= placeForMovedActives(run);
+    if (!anyCandidates) continue;
+    contestedCount = confirmTentative(run, kind, contestedCount);
+    run.missingStandbys -= placeContested(run, kind, contestedCount);
+    if (run.missingStandbys > 0 && kind === 'replica')
+      workspace.finalStandbyCount.set(standbyCount);
   }
-  if (run.lacking > 0) placeRest(run);
+  if (run.missingStandbys > 0) placeRemaining(run);
 }
 
 /**
  * What racks ask for. Whoever held a task before has the first say in all tasks, so that a standby which is well placed
  * does not lose its room to one that comes anew.
  */
-function placeForRacks(run: Run): number {
-  const { dense, members, totalQuota } = run;
-  const { order, size, standbyCount } = dense;
-  findRackRoom(dense);
-  orderTasks(dense, 'stateful', order);
-  const processes = leastLoadedProcesses(run, 'stateful', dense.tagGroup);
-  const many = TagIndex.where(run, (group, scratch) =>
+function placeForRacks(run: RunContext): number {
+  const { workspace, members, totalQuota } = run;
+  const { worklist, size, standbyCount } = workspace;
+  computeRackLimits(workspace);
+  orderTasks(workspace, 'stateful', worklist);
+  const processes = leastLoadedProcesses(run, 'stateful', workspace.tagGroup);
+  const tagIndex = TagIndex.createIfNeeded(run, (group, scratch) =>
     leastLoadedProcesses(run, 'stateful', group, scratch),
   );
   let placed = 0;
-  for (const holders of ['only', 'first'] as const) {
-    if (holders === 'only' && dense.facts.held + size.candidates === 0) continue;
+  for (const holderPolicy of ['only', 'first'] as const) {
+    if (holderPolicy === 'only' && workspace.facts.held + size.candidates === 0) continue;
     for (let i = run.statefulCount - 1; i >= 0; i--) {
-      const task = at(order, i);
-      markHolders(dense, task);
+      const task = at(worklist, i);
+      markHolders(workspace, task);
       const before = at(standbyCount, task);
       for (let key = 0; key < size.tagKeys; ) {
         if (at(standbyCount, task) === size.slots) break;
-        const held = listHolders(dense, task);
+        const holderCount = listHolders(workspace, task);
         const { limit } = totalQuota;
-        const rackPass = { dense, task, held, limit, members, processes, many };
-        const member = pickForDiversity(rackPass, key, holders);
+        const rackPass = { workspace, task, holderCount, limit, members, processes, tagIndex };
+        const member = pickForDiversity(rackPass, key, holderPolicy);
         if (member === NO_HOLDER) break;
         if (member === NO_NEW_VALUE) key++;
         else placeStandby(run, task, member);
@@ -84,52 +86,53 @@ function placeForRacks(run: Run): number {
  *
  * @returns how many standbys were placed.
  */
-function placeOfMoved(run: Run): number {
-  const { dense, totalQuota } = run;
-  const { size, few, standbyCount, prevActive, count, procOf, marks } = dense;
-  const movedCount = gatherMoved(dense);
-  for (let i = 0; i < movedCount; i++) takeBack(dense, at(few, i));
-  const helpsReturned = dense.facts.copies > 0 && run.hasRestartedProcess;
-  let placed = helpsReturned ? handOverCopies(run, movedCount) : 0;
+function placeForMovedActives(run: RunContext): number {
+  const { workspace, totalQuota } = run;
+  const { size, selected, standbyCount, prevActive, count, procOf, marks } = workspace;
+  const movedCount = selectMovedTasks(workspace);
+  for (let i = 0; i < movedCount; i++) revertTentative(workspace, at(selected, i));
+  const canReuseState = workspace.facts.copies > 0 && run.hasRestartedProcess;
+  let placed = canReuseState ? reuseLocalState(run, movedCount) : 0;
   let taskCount = 0;
   for (let i = 0; i < movedCount; i++) {
-    const task = at(few, i);
-    if (at(standbyCount, task) < size.slots) few[taskCount++] = task;
+    const task = at(selected, i);
+    if (at(standbyCount, task) < size.slots) selected[taskCount++] = task;
   }
-  const tasks = sortFew(dense, taskCount, 'stateful');
+  const tasks = sortSelected(workspace, taskCount, 'stateful');
   for (let i = taskCount - 1; i >= 0; i--) {
     const task = at(tasks, i);
     const before = at(standbyCount, task);
-    markHolders(dense, task);
+    markHolders(workspace, task);
     const previous = at(prevActive, task);
     if (at(count, previous) < totalQuota.limit && at(marks, at(procOf, previous)) !== task) {
       placeStandby(run, task, previous);
     }
-    placeOnCandidates(run, task, 'copies');
+    placeOnCandidates(run, task, 'replica');
     placed += at(standbyCount, task) - before;
   }
   return placed;
 }
 
 /** Gathers in `few`, ascending, the tasks whose active has moved and that may yet get standbys; returns how many. */
-function gatherMoved(dense: Dense): number {
-  const { size, base, stateful, fixed, few } = dense;
-  const { slots } = size;
-  let filled = 0;
+function selectMovedTasks(workspace: Dense): number {
+  const { size, base: subtopologyStart, stateful, finalStandbyCount, selected } = workspace;
+  const { slots: standbysPerTask } = size;
+  let length = 0;
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isSet(stateful, s)) continue;
-    const to = at(base, s + 1);
-    for (let task = at(base, s); task < to; task++) {
-      if (hasMoved(dense, task) && (fixed[task] as number) < slots) few[filled++] = task;
+    const to = at(subtopologyStart, s + 1);
+    for (let task = at(subtopologyStart, s); task < to; task++) {
+      if (hasMoved(workspace, task) && (finalStandbyCount[task] as number) < standbysPerTask)
+        selected[length++] = task;
     }
   }
-  return filled;
+  return length;
 }
 
-function placeOnCandidates(run: Run, task: number, kind: CandidateKind): void {
-  const { standbyCount, size } = run.dense;
+function placeOnCandidates(run: RunContext, task: number, kind: CandidateKind): void {
+  const { standbyCount, size } = run.workspace;
   while (at(standbyCount, task) < size.slots) {
-    const member = bestCandidate(run, task, kind, run.totalQuota);
+    const member = findBestCandidate(run, task, kind, run.totalQuota);
     if (member === -1) return;
     placeStandby(run, task, member);
   }
@@ -141,16 +144,16 @@ function placeOnCandidates(run: Run, task: number, kind: CandidateKind): void {
  * @param taskCount how many tasks of `order` are meant.
  * @returns how many standbys were placed.
  */
-function placeContested(run: Run, kind: CandidateKind, taskCount: number): number {
-  const { dense } = run;
-  const { few, order, standbyCount } = dense;
-  few.set(order.subarray(0, taskCount));
-  const tasks = sortFew(dense, taskCount, 'stateful');
+function placeContested(run: RunContext, kind: CandidateKind, taskCount: number): number {
+  const { workspace } = run;
+  const { selected, worklist, standbyCount } = workspace;
+  selected.set(worklist.subarray(0, taskCount));
+  const tasks = sortSelected(workspace, taskCount, 'stateful');
   let placed = 0;
   for (let i = taskCount - 1; i >= 0; i--) {
     const task = at(tasks, i);
     const before = at(standbyCount, task);
-    markHolders(dense, task);
+    markHolders(workspace, task);
     placeOnCandidates(run, task, kind);
     placed += at(standbyCount, task) - before;
   }

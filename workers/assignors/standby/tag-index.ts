@@ -1,14 +1,14 @@
 import { at, type Dense } from '../../buffer/layout.ts';
-import { type Run, STALE } from '../common/context.ts';
+import { type RunContext, STALE_OFFSET } from '../common/context.ts';
 import type { LeastLoaded, LeastLoadedScratch } from '../common/least-loaded.ts';
-import { hasRoom, isNewValue, type RackPass } from './rack-pass.ts';
+import { hasCapacity, isNewValue, type RackPass } from './rack-pass.ts';
 
 /**
  * From how many groups of equal tags on it is tried to do without a look at all of them, how many processes are looked at for
  * that, and into how many parts they are told apart at most. They decide which of two ways to the same result is taken;
  * tests change them, to go both.
  */
-export const LOOKS = { groups: 128, processes: 16, parts: 64 };
+export const TAG_INDEX_LIMITS = { groupThreshold: 128, maxProbes: 16, maxBuckets: 64 };
 
 /**
  * Finds the process for a standby where there are many groups of equal tags, as with a key that tells hosts apart: nearly
@@ -22,57 +22,59 @@ export const LOOKS = { groups: 128, processes: 16, parts: 64 };
  */
 export class TagIndex {
   readonly #processes: LeastLoaded;
-  readonly #partCount: number;
+  readonly #bucketCount: number;
   /** By key: 1 = processes of one part have one value of it. */
-  readonly #isOfPart: Uint8Array;
+  readonly #isBucketKey: Uint8Array;
   /** By key: the values of processes that have a fresh member. */
   readonly #values: readonly ReadonlySet<number>[];
   /** By key: 1 = some process may bring a new value of it. */
-  readonly #isOpen: Uint8Array;
+  readonly #isRequired: Uint8Array;
   /** Processes passed over in a look, and their marks. */
-  readonly #passed: Int32Array;
-  readonly #marks: Int32Array;
+  readonly #skipped: Int32Array;
+  readonly #savedMarks: Int32Array;
 
   /**
-   * @param processesBy makes what finds the least loaded processes of other groups than those of equal tags, by the same order.
+   * @param createQueues makes what finds the least loaded processes of other groups than those of equal tags, by the same order.
    * @returns undefined where groups of equal tags are few.
    */
-  static where(
-    run: Pick<Run, 'dense' | 'members'>,
-    processesBy: (group: Int32Array, scratch: LeastLoadedScratch) => LeastLoaded,
+  static createIfNeeded(
+    run: Pick<RunContext, 'workspace' | 'members'>,
+    createQueues: (group: Int32Array, scratch: LeastLoadedScratch) => LeastLoaded,
   ): TagIndex | undefined {
-    return run.dense.size.tagGroups > LOOKS.groups ? new TagIndex(run, processesBy) : undefined;
+    return run.workspace.size.tagGroups > TAG_INDEX_LIMITS.groupThreshold
+      ? new TagIndex(run, createQueues)
+      : undefined;
   }
 
   private constructor(
-    { dense, members }: Pick<Run, 'dense' | 'members'>,
-    processesBy: (group: Int32Array, scratch: LeastLoadedScratch) => LeastLoaded,
+    { workspace, members }: Pick<RunContext, 'workspace' | 'members'>,
+    createQueues: (group: Int32Array, scratch: LeastLoadedScratch) => LeastLoaded,
   ) {
-    const { size, tagValue, count } = dense;
+    const { size, tagValue, count } = workspace;
     const values = Array.from({ length: size.tagKeys }, () => new Set<number>());
     for (let p = 0; p < size.processes; p++) {
-      if (at(count, members.least(p)) >= STALE) continue;
+      if (at(count, members.leastLoaded(p)) >= STALE_OFFSET) continue;
       for (const [key, set] of values.entries()) {
         const value = at(tagValue, p * size.tagKeys + key);
         if (value !== -1) set.add(value);
       }
     }
     this.#values = values;
-    this.#isOfPart = new Uint8Array(size.tagKeys);
-    const part = new Int32Array(size.processes);
-    this.#partCount = this.#tellApart(dense, part);
-    this.#processes = processesBy(part, ownScratch(dense));
-    this.#isOpen = new Uint8Array(size.tagKeys);
-    this.#passed = new Int32Array(LOOKS.processes);
-    this.#marks = new Int32Array(LOOKS.processes);
+    this.#isBucketKey = new Uint8Array(size.tagKeys);
+    const bucket = new Int32Array(size.processes);
+    this.#bucketCount = this.#assignBuckets(workspace, bucket);
+    this.#processes = createQueues(bucket, allocateScratch(workspace));
+    this.#isRequired = new Uint8Array(size.tagKeys);
+    this.#skipped = new Int32Array(TAG_INDEX_LIMITS.maxProbes);
+    this.#savedMarks = new Int32Array(TAG_INDEX_LIMITS.maxProbes);
   }
 
   /** Whether some process that does not hold the task has a new value of the key. */
-  hasNewValue({ dense, held }: RackPass, key: number): boolean {
-    const { tagValue, holders, size } = dense;
+  hasNewValue({ workspace, holderCount }: RackPass, key: number): boolean {
+    const { tagValue, holders, size } = workspace;
     const values = this.#values[key] as ReadonlySet<number>;
     let used = 0;
-    for (let i = 0; i < held; i++) {
+    for (let i = 0; i < holderCount; i++) {
       const value = at(tagValue, at(holders, i) * size.tagKeys + key);
       let isCounted = !values.has(value);
       for (let j = 0; j < i && !isCounted; j++) {
@@ -88,109 +90,109 @@ export class TagIndex {
    * earlier the key the more it counts. -1: nobody knows.
    */
   find(pass: RackPass, key: number): number {
-    const { tagKeys } = pass.dense.size;
-    for (let k = key; k < tagKeys; k++) this.#isOpen[k] = this.hasNewValue(pass, k) ? 1 : 0;
-    let best = this.#findAsNew(pass, key);
-    if (best !== NOBODY) return best;
+    const { tagKeys } = pass.workspace.size;
+    for (let k = key; k < tagKeys; k++) this.#isRequired[k] = this.hasNewValue(pass, k) ? 1 : 0;
+    let best = this.#findMatch(pass, key);
+    if (best !== NO_MATCH) return best;
     // Not all at once.
-    const open = this.#isOpen.slice();
-    this.#isOpen.fill(0, key + 1);
+    const available = this.#isRequired.slice();
+    this.#isRequired.fill(0, key + 1);
     for (let k = key; k < tagKeys; k++) {
-      if (open[k] === 0) continue;
-      this.#isOpen[k] = 1;
-      const found = this.#findAsNew(pass, key);
-      if (found === -1) return -1;
-      if (found === NOBODY) this.#isOpen[k] = 0;
-      else best = found;
+      if (available[k] === 0) continue;
+      this.#isRequired[k] = 1;
+      const match = this.#findMatch(pass, key);
+      if (match === -1) return -1;
+      if (match === NO_MATCH) this.#isRequired[k] = 0;
+      else best = match;
     }
-    return best === NOBODY ? -1 : best;
+    return best === NO_MATCH ? -1 : best;
   }
 
   /** Whether a process brings what one that was found by {@link find} just now does. */
-  isAsNew(pass: RackPass, key: number, process: number): boolean {
-    for (let k = key; k < this.#isOpen.length; k++) {
-      if (this.#isOpen[k] === 1 && !isNewValue(pass, process, k)) return false;
+  matches(pass: RackPass, key: number, process: number): boolean {
+    for (let k = key; k < this.#isRequired.length; k++) {
+      if (this.#isRequired[k] === 1 && !isNewValue(pass, process, k)) return false;
     }
     return true;
   }
 
-  /** The least loaded process that is as new; {@link NOBODY} is, or -1: nobody knows. */
-  #findAsNew(pass: RackPass, key: number): number {
-    let best = NOBODY;
-    for (let part = 0; part < this.#partCount; part++) {
-      const process = this.#findIn(pass, key, part);
+  /** The least loaded process that is as new; {@link NO_MATCH} is, or -1: nobody knows. */
+  #findMatch(pass: RackPass, key: number): number {
+    let best = NO_MATCH;
+    for (let bucket = 0; bucket < this.#bucketCount; bucket++) {
+      const process = this.#findInBucket(pass, key, bucket);
       if (process === -1) return -1;
-      if (process === NOBODY) continue;
-      if (best === NOBODY || this.#processes.before(process, best)) best = process;
+      if (process === NO_MATCH) continue;
+      if (best === NO_MATCH || this.#processes.precedes(process, best)) best = process;
     }
     return best;
   }
 
-  #findIn(pass: RackPass, key: number, part: number): number {
-    const { task, dense } = pass;
-    const { marks } = dense;
-    let found = -1;
-    let passed = 0;
-    while (passed < this.#passed.length) {
-      const process = this.#processes.firstUnmarked(task, part);
-      if (process === -1 || this.#isPartOut(pass, key, process)) {
-        found = NOBODY;
+  #findInBucket(pass: RackPass, key: number, bucket: number): number {
+    const { task, workspace } = pass;
+    const { marks } = workspace;
+    let match = -1;
+    let skippedCount = 0;
+    while (skippedCount < this.#skipped.length) {
+      const process = this.#processes.firstUnmarked(task, bucket);
+      if (process === -1 || this.#isBucketExcluded(pass, key, process)) {
+        match = NO_MATCH;
         break;
       }
-      if (this.isAsNew(pass, key, process)) {
+      if (this.matches(pass, key, process)) {
         // Others of its group are no more asked then; where it has no room there is none, as a rule.
-        if (hasRoom(pass, process)) found = process;
+        if (hasCapacity(pass, process)) match = process;
         break;
       }
-      this.#passed[passed] = process;
-      this.#marks[passed++] = at(marks, process);
+      this.#skipped[skippedCount] = process;
+      this.#savedMarks[skippedCount++] = at(marks, process);
       marks[process] = task;
     }
-    for (let i = 0; i < passed; i++) marks[at(this.#passed, i)] = at(this.#marks, i);
-    return found;
+    for (let i = 0; i < skippedCount; i++) marks[at(this.#skipped, i)] = at(this.#savedMarks, i);
+    return match;
   }
 
   /** Whether nobody of a process's part is as new. */
-  #isPartOut(pass: RackPass, key: number, process: number): boolean {
-    for (let k = key; k < this.#isOpen.length; k++) {
-      if (this.#isOpen[k] === 0 || this.#isOfPart[k] === 0) continue;
+  #isBucketExcluded(pass: RackPass, key: number, process: number): boolean {
+    for (let k = key; k < this.#isRequired.length; k++) {
+      if (this.#isRequired[k] === 0 || this.#isBucketKey[k] === 0) continue;
       if (!isNewValue(pass, process, k)) return true;
     }
     return false;
   }
 
-  /** Fills in the part of each process: by all keys that make no more than {@link LOOKS} allows. Returns how many there are. */
-  #tellApart({ size, tagValue }: Dense, part: Int32Array): number {
-    let partCount = 1;
+  /** Fills in the part of each process: by all keys that make no more than {@link TAG_INDEX_LIMITS} allows. Returns how many there are. */
+  #assignBuckets({ size, tagValue }: Dense, bucket: Int32Array): number {
+    let bucketCount = 1;
     for (let key = 0; key < size.tagKeys; key++) {
-      const numbers = new Map<string, number>();
-      const finer = part.map((each, p) => {
-        const name = `${each} ${at(tagValue, p * size.tagKeys + key)}`;
-        const number = numbers.get(name) ?? numbers.size;
-        numbers.set(name, number);
-        return number;
+      const ids = new Map<string, number>();
+      const refined = bucket.map((current, p) => {
+        const name = `${current} ${at(tagValue, p * size.tagKeys + key)}`;
+        const id = ids.get(name) ?? ids.size;
+        ids.set(name, id);
+        return id;
       });
-      if (numbers.size > LOOKS.parts) continue;
-      part.set(finer);
-      partCount = numbers.size;
-      this.#isOfPart[key] = 1;
+      if (ids.size > TAG_INDEX_LIMITS.maxBuckets) continue;
+      bucket.set(refined);
+      bucketCount = ids.size;
+      this.#isBucketKey[key] = 1;
     }
-    return partCount;
+    return bucketCount;
   }
 }
 
 /** No process is as new as is asked for. */
-const NOBODY = -2;
+const NO_MATCH = -2;
 
 /** Bins of groups lie in that of the problem at the same time. */
-function ownScratch({ size, marks, buckets }: Dense): LeastLoadedScratch {
-  const ofProcesses = (): Int32Array => new Int32Array(size.processes);
+function allocateScratch({ size, marks, buckets }: Dense): LeastLoadedScratch {
+  const perProcess = (): Int32Array => new Int32Array(size.processes);
   return {
-    item: ofProcesses(),
-    low: ofProcesses(),
-    behind: ofProcesses(),
-    isBehind: new Uint8Array(size.processes),
-    spare: ofProcesses(),
+    item: perProcess(),
+    window: perProcess(),
+    skipped: perProcess(),
+    isSkipped: new Uint8Array(size.processes),
+    spare: perProcess(),
     marks,
     dropped: new Uint8Array(size.processes),
     buckets,

@@ -1,8 +1,13 @@
 import { type Dense, isSet } from '../../buffer/layout.ts';
-import { isTaskOfKind, listUnplaced, sortFew, type TaskKind } from '../../buffer/task-order.ts';
-import { noteCount, quotaFor, type Run, watchedCount } from '../common/context.ts';
-import { sureShare } from '../common/quota.ts';
-import { handOver } from './shed-actives.ts';
+import {
+  isTaskOfKind,
+  listUnplaced,
+  sortSelected,
+  type TaskKind,
+} from '../../buffer/task-order.ts';
+import { lowestLimit, quotaFor, type RunContext, updateQuotas } from '../common/context.ts';
+import { guaranteedShare } from '../common/quota.ts';
+import { shedActives } from './shed-actives.ts';
 
 /**
  * Step 1 of `sticky`, for tasks that are placed where they are held: whoever has no more than everybody is sure of keeps all
@@ -13,19 +18,19 @@ import { handOver } from './shed-actives.ts';
  *
  * Source: assignors 6.1.
  */
-export function keepActives(run: Run, kind: TaskKind): number {
-  const { dense } = run;
-  const { facts } = dense;
-  planHeld(dense, kind);
-  let isAnyAbove = facts.held > 0 && keepSure(run, kind);
-  if (kind === 'stateful' && handOver(run)) isAnyAbove = keepSure(run, kind);
-  if (isAnyAbove) keepWithinQuota(run, kind);
-  return listUnplaced(dense, kind);
+export function keepActives(run: RunContext, kind: TaskKind): number {
+  const { workspace } = run;
+  const { facts: stats } = workspace;
+  countTentativeActives(workspace, kind);
+  let hasTentative = stats.held > 0 && confirmGuaranteed(run, kind);
+  if (kind === 'stateful' && shedActives(run)) hasTentative = confirmGuaranteed(run, kind);
+  if (hasTentative) keepWithinQuota(run, kind);
+  return listUnplaced(workspace, kind);
 }
 
 /** Plans that members keep what they have; stale ones have kept what they may. */
-function planHeld(
-  { tentativeActives, frozen, facts, heldStart, heldStateful }: Dense,
+function countTentativeActives(
+  { tentativeActives, frozen: isStale, facts: stats, heldStart, heldStateful }: Dense,
   kind: TaskKind,
 ): void {
   if (kind === 'stateful') tentativeActives.set(heldStateful);
@@ -33,8 +38,8 @@ function planHeld(
     const held = (heldStart[m + 1] as number) - (heldStart[m] as number);
     tentativeActives[m] = held - (heldStateful[m] as number);
   }
-  for (let m = 0; facts.stale > 0 && m < tentativeActives.length; m++)
-    if (isSet(frozen, m)) tentativeActives[m] = 0;
+  for (let m = 0; stats.stale > 0 && m < tentativeActives.length; m++)
+    if (isSet(isStale, m)) tentativeActives[m] = 0;
 }
 
 /**
@@ -42,29 +47,30 @@ function planHeld(
  *
  * @returns whether there are others; what they have is negative in `tentativeActives`.
  */
-function keepSure(run: Run, kind: TaskKind): boolean {
-  const { tentativeActives, count, procOf, procCount, procStateless } = run.dense;
-  const sure = sureShare(quotaFor(run, kind), count, tentativeActives);
-  let watched = watchedCount(run, kind);
-  let isAnyAbove = false;
+function confirmGuaranteed(run: RunContext, kind: TaskKind): boolean {
+  const { tentativeActives, count, procOf, procCount, procStateless } = run.workspace;
+  const guaranteed = guaranteedShare(quotaFor(run, kind), count, tentativeActives);
+  let threshold = lowestLimit(run, kind);
+  let hasTentative = false;
   for (let m = 0; m < tentativeActives.length; m++) {
-    const plan = tentativeActives[m] as number;
-    if (plan === 0) continue;
-    const has = (count[m] as number) + plan;
-    if (has > sure) {
-      isAnyAbove = true;
+    const tentative = tentativeActives[m] as number;
+    if (tentative === 0) continue;
+    const load = (count[m] as number) + tentative;
+    if (load > guaranteed) {
+      hasTentative = true;
       continue;
     }
     tentativeActives[m] = 0;
-    count[m] = has;
+    count[m] = load;
     const process = procOf[m] as number;
-    procCount[process] = (procCount[process] as number) + plan;
-    if (kind === 'stateless') procStateless[process] = (procStateless[process] as number) + plan;
-    if (has < watched) continue;
-    noteCount(run, has, kind);
-    watched = watchedCount(run, kind);
+    procCount[process] = (procCount[process] as number) + tentative;
+    if (kind === 'stateless')
+      procStateless[process] = (procStateless[process] as number) + tentative;
+    if (load < threshold) continue;
+    updateQuotas(run, load, kind);
+    threshold = lowestLimit(run, kind);
   }
-  return isAnyAbove;
+  return hasTentative;
 }
 
 /**
@@ -72,45 +78,45 @@ function keepSure(run: Run, kind: TaskKind): boolean {
  *
  * @returns how many tasks that is; `rest` lists them, in no order.
  */
-function keepWithinQuota(run: Run, kind: TaskKind): void {
-  const { dense } = run;
-  const { prevActive, active, count, procOf, procCount, procStateless } = dense;
-  const { tasks, taskCount } = orderHeldAbove(dense, kind);
+function keepWithinQuota(run: RunContext, kind: TaskKind): void {
+  const { workspace } = run;
+  const { prevActive, active, count, procOf, procCount, procStateless } = workspace;
+  const { tasks, taskCount } = sortTentativeActives(workspace, kind);
   const quota = quotaFor(run, kind);
-  let watched = watchedCount(run, kind);
+  let threshold = lowestLimit(run, kind);
   for (let i = 0; i < taskCount; i++) {
     const task = tasks[i] as number;
     const member = prevActive[task] as number;
     if (active[task] !== member) continue;
-    const has = (count[member] as number) + 1;
-    if (has > quota.limit) {
+    const load = (count[member] as number) + 1;
+    if (load > quota.limit) {
       active[task] = -1;
       continue;
     }
-    count[member] = has;
+    count[member] = load;
     const process = procOf[member] as number;
     procCount[process] = (procCount[process] as number) + 1;
     if (kind === 'stateless') procStateless[process] = (procStateless[process] as number) + 1;
-    if (has < watched) continue;
-    noteCount(run, has, kind);
-    watched = watchedCount(run, kind);
+    if (load < threshold) continue;
+    updateQuotas(run, load, kind);
+    threshold = lowestLimit(run, kind);
   }
 }
 
 /** The tasks that members with too many hold, in (partition, subtopology) order, and with them others where they are many. */
-function orderHeldAbove(
-  dense: Dense,
+function sortTentativeActives(
+  workspace: Dense,
   kind: TaskKind,
 ): { readonly tasks: Int32Array; readonly taskCount: number } {
-  const { tentativeActives, heldStart, heldTask, few } = dense;
+  const { tentativeActives, heldStart, heldTask, selected } = workspace;
   let length = 0;
   for (let m = 0; m < tentativeActives.length; m++) {
     if (tentativeActives[m] === 0) continue;
     const end = heldStart[m + 1] as number;
     for (let i = heldStart[m] as number; i < end; i++) {
       const task = heldTask[i] as number;
-      if (isTaskOfKind(dense, task, kind)) few[length++] = task;
+      if (isTaskOfKind(workspace, task, kind)) selected[length++] = task;
     }
   }
-  return { tasks: sortFew(dense, length, kind), taskCount: length };
+  return { tasks: sortSelected(workspace, length, kind), taskCount: length };
 }

@@ -1,15 +1,18 @@
 import { at, type Dense, isSet } from '../../buffer/layout.ts';
-import { addToFew, isTaskOfKind, sortFew } from '../../buffer/task-order.ts';
+import { isTaskOfKind, selectTask, sortSelected } from '../../buffer/task-order.ts';
 import {
   CANDIDATE_KINDS,
   type CandidateKind,
-  candidatesFrom,
-  candidatesTo,
+  candidatesEnd,
+  candidatesStart,
   hasCandidates,
 } from '../common/candidates.ts';
-import { placeActive, type Run, STALE } from '../common/context.ts';
+import { placeActive, type RunContext, STALE_OFFSET } from '../common/context.ts';
 import { listByProcess } from '../common/fan-out.ts';
-import { findReturnedProcesses, gatherOnDiskOfReturned } from '../common/restarted-processes.ts';
+import {
+  findRestartedProcesses,
+  selectTasksOnRestartedDisks,
+} from '../common/restarted-processes.ts';
 
 /**
  * In step 1 of `sticky`: chooses which stateful actives leave the members that have more than their share. As far as
@@ -24,84 +27,84 @@ import { findReturnedProcesses, gatherOnDiskOfReturned } from '../common/restart
  *
  * Source: assignors 3 (lower bound of moves, Q9), 6.1.
  */
-export function handOver(run: Run): boolean {
-  const { dense, statefulQuota } = run;
-  const { size, facts } = dense;
-  if (facts.held + facts.copies > 0) lookForReturned(run);
-  if (facts.held === 0 || size.candidates === 0 || facts.stale === size.members) return false;
+export function shedActives(run: RunContext): boolean {
+  const { workspace, statefulQuota } = run;
+  const { size, facts: stats } = workspace;
+  if (stats.held + stats.copies > 0) detectRestarts(run);
+  if (stats.held === 0 || size.candidates === 0 || stats.stale === size.members) return false;
   const { floor } = statefulQuota;
-  const above = countAbove(dense, floor);
-  if (above === 0 || !findLacking(dense, floor)) return false;
+  const donors = countDonors(workspace, floor);
+  if (donors === 0 || !markProcessesBelowFloor(workspace, floor)) return false;
   // Where to look for members of a process that are below the floor; they only become fewer.
-  dense.procFirst.set(dense.procStart.subarray(0, size.processes));
-  const giving: Giving = {
+  workspace.procMemberCursor.set(workspace.procStart.subarray(0, size.processes));
+  const state: ShedState = {
     run,
     floor,
     // So many may keep one more than the floor; who else is there goes down to it.
-    toFloor: Math.max(0, above - statefulQuota.overFloor),
-    isAnyGiven: false,
+    excessAtCeiling: Math.max(0, donors - statefulQuota.remainder),
+    hasShed: false,
   };
   for (const kind of CANDIDATE_KINDS) {
-    if (hasCandidates(dense, kind)) giveAway(giving, kind);
+    if (hasCandidates(workspace, kind)) shedToCandidates(state, kind);
   }
-  if (size.members > size.processes && run.hasRestartedProcess && canGiveMore(giving)) {
-    giveAwayOfSiblings(giving);
+  if (size.members > size.processes && run.hasRestartedProcess && canShedMore(state)) {
+    shedViaSiblings(state);
   }
-  return giving.isAnyGiven;
+  return state.hasShed;
 }
 
-function countAbove({ tentativeActives }: Dense, floor: number): number {
-  let above = 0;
+function countDonors({ tentativeActives }: Dense, floor: number): number {
+  let donors = 0;
   for (let m = 0; m < tentativeActives.length; m++)
-    if ((tentativeActives[m] as number) > floor) above++;
-  return above;
+    if ((tentativeActives[m] as number) > floor) donors++;
+  return donors;
 }
 
 /** Marks in `procLacks` the processes that have a member below the floor; says whether there are any. */
-function findLacking(dense: Dense, floor: number): boolean {
-  const { size, procOf, procLacks } = dense;
-  let isAny = false;
-  procLacks.fill(0);
+function markProcessesBelowFloor(workspace: Dense, floor: number): boolean {
+  const { size, procOf, procBelowFloor } = workspace;
+  let anyBelowFloor = false;
+  procBelowFloor.fill(0);
   for (let m = 0; m < size.members; m++) {
-    if (!isBelow(dense, m, floor)) continue;
-    procLacks[procOf[m] as number] = 1;
-    isAny = true;
+    if (!isBelowFloor(workspace, m, floor)) continue;
+    procBelowFloor[procOf[m] as number] = 1;
+    anyBelowFloor = true;
   }
-  return isAny;
+  return anyBelowFloor;
 }
 
 /** Sums up what the members of each process hold, to find those that have come back. */
-function lookForReturned(run: Run): void {
-  const { facts, procOf, heldStateful, procHeld } = run.dense;
+function detectRestarts(run: RunContext): void {
+  const { facts: stats, procOf, heldStateful, procHeld } = run.workspace;
   procHeld.fill(0);
-  for (let m = 0; facts.held > 0 && m < procOf.length; m++) {
+  for (let m = 0; stats.held > 0 && m < procOf.length; m++) {
     const process = procOf[m] as number;
     procHeld[process] = (procHeld[process] as number) + (heldStateful[m] as number);
   }
-  findReturnedProcesses(run, procHeld);
+  findRestartedProcesses(run, procHeld);
 }
 
-type Giving = {
-  readonly run: Run;
+type ShedState = {
+  readonly run: RunContext;
   readonly floor: number;
   /** How many of those who have one more than the floor have to give it away. */
-  toFloor: number;
-  isAnyGiven: boolean;
+  excessAtCeiling: number;
+  hasShed: boolean;
 };
 
 /** Members above their share give away tasks whose state lies with somebody below the floor. */
-function giveAway(giving: Giving, kind: CandidateKind): void {
-  const { run, floor } = giving;
-  const { dense } = run;
-  const taskCount = gatherOfLacking(dense, floor, kind);
-  const tasks = sortFew(dense, taskCount, 'stateful');
+function shedToCandidates(state: ShedState, kind: CandidateKind): void {
+  const { run, floor } = state;
+  const { workspace } = run;
+  const taskCount = selectSheddableTasks(workspace, floor, kind);
+  const tasks = sortSelected(workspace, taskCount, 'stateful');
   for (let i = 0; i < taskCount; i++) {
     const task = at(tasks, i);
-    const holder = at(dense.prevActive, task);
-    if (!mustGive(giving, holder)) continue;
-    const receiver = findReceiver(dense, task, kind, floor);
+    const holder = at(workspace.prevActive, task);
+    if (!mustShed(state, holder)) continue;
+    const receiver = findReceiver(workspace, task, kind, floor);
     if (receiver === -1) continue;
-    hasGiven(giving, holder);
+    recordShed(state, holder);
     placeActive(run, task, receiver, 'stateful');
   }
 }
@@ -110,18 +113,18 @@ function giveAway(giving: Giving, kind: CandidateKind): void {
  * Whoever is still above its share has nothing that anybody below has state of. For a process that has come back a sibling
  * gives away such a task in its place, and takes one of its own: state belongs to a process, so it is left where it is.
  */
-function giveAwayOfSiblings(giving: Giving): void {
-  const { run, floor } = giving;
-  const { dense } = run;
-  const { prevActive, active, procOf, tentativeActives, entry, entryStart, procCursor } = dense;
-  listOfReturned(dense);
+function shedViaSiblings(state: ShedState): void {
+  const { run, floor } = state;
+  const { workspace } = run;
+  const { prevActive, active, procOf, tentativeActives, entry, entryStart, procCursor } = workspace;
+  listRestartedTasksByOwner(workspace);
   procCursor.set(entryStart.subarray(0, procCursor.length));
-  const taskCount = gatherOfGivers(dense, floor);
-  const tasks = sortFew(dense, taskCount, 'stateful');
+  const taskCount = selectDonorTasks(workspace, floor);
+  const tasks = sortSelected(workspace, taskCount, 'stateful');
   for (let i = 0; i < taskCount; i++) {
     const task = at(tasks, i);
     const holder = at(prevActive, task);
-    if (at(active, task) !== holder || !mustGive(giving, holder)) continue;
+    if (at(active, task) !== holder || !mustShed(state, holder)) continue;
     const process = at(procOf, holder);
     const end = at(entryStart, process + 1);
     let receiver = -1;
@@ -129,141 +132,146 @@ function giveAwayOfSiblings(giving: Giving): void {
     // Who found no receiver finds none later: there are only fewer.
     for (; next < end && receiver === -1; next++) {
       if (at(active, at(entry, next)) !== at(prevActive, at(entry, next))) continue;
-      receiver = findReturned(dense, at(entry, next), floor);
+      receiver = findRestartedReceiver(workspace, at(entry, next), floor);
     }
     procCursor[process] = next;
     if (receiver === -1) continue;
-    const given = at(entry, next - 1);
-    const sibling = at(prevActive, given);
+    const siblingTask = at(entry, next - 1);
+    const sibling = at(prevActive, siblingTask);
     // One that is on its sibling's account already makes room for the other.
     if (at(tentativeActives, sibling) === 0) active[task] = sibling;
     else {
       placeActive(run, task, sibling, 'stateful');
       tentativeActives[sibling] = at(tentativeActives, sibling) - 1;
     }
-    hasGiven(giving, holder);
-    placeActive(run, given, receiver, 'stateful');
+    recordShed(state, holder);
+    placeActive(run, siblingTask, receiver, 'stateful');
   }
 }
 
 /** Whether somebody still has to give, and somebody is below the floor. */
-function canGiveMore(giving: Giving): boolean {
-  const { dense } = giving.run;
-  let isAbove = false;
-  let isAnyBelow = false;
-  for (let m = 0; m < dense.size.members; m++) {
-    if (mustGive(giving, m)) isAbove = true;
-    if (isBelow(dense, m, giving.floor)) isAnyBelow = true;
+function canShedMore(state: ShedState): boolean {
+  const { workspace } = state.run;
+  let hasDonor = false;
+  let hasReceiver = false;
+  for (let m = 0; m < workspace.size.members; m++) {
+    if (mustShed(state, m)) hasDonor = true;
+    if (isBelowFloor(workspace, m, state.floor)) hasReceiver = true;
   }
-  return isAbove && isAnyBelow;
+  return hasDonor && hasReceiver;
 }
 
-function mustGive({ run, floor, toFloor }: Giving, member: number): boolean {
-  const has = hasNow(run.dense, member);
-  return has < STALE && (has > floor + 1 || (has > floor && toFloor > 0));
+function mustShed({ run, floor, excessAtCeiling }: ShedState, member: number): boolean {
+  const load = currentLoad(run.workspace, member);
+  return load < STALE_OFFSET && (load > floor + 1 || (load > floor && excessAtCeiling > 0));
 }
 
 /** A member above the share has one task less. */
-function hasGiven(giving: Giving, member: number): void {
-  const { dense } = giving.run;
-  if (hasNow(dense, member) === giving.floor + 1) giving.toFloor--;
-  dense.tentativeActives[member] = at(dense.tentativeActives, member) - 1;
-  giving.isAnyGiven = true;
+function recordShed(state: ShedState, member: number): void {
+  const { workspace } = state.run;
+  if (currentLoad(workspace, member) === state.floor + 1) state.excessAtCeiling--;
+  workspace.tentativeActives[member] = at(workspace.tentativeActives, member) - 1;
+  state.hasShed = true;
 }
 
-/** How many stateful actives a member has, on its account and not; {@link STALE} and above if it is stale. */
-function hasNow({ tentativeActives, count }: Dense, member: number): number {
+/** How many stateful actives a member has, on its account and not; {@link STALE_OFFSET} and above if it is stale. */
+function currentLoad({ tentativeActives, count }: Dense, member: number): number {
   return at(count, member) + at(tentativeActives, member);
 }
 
 /** Lists by process, in `entry`, the tasks that its members have now and that lie on the disk of one that has come back. */
-function listOfReturned(dense: Dense): void {
-  const { prevActive, count, few, procOf } = dense;
-  const length = gatherOnDiskOfReturned(dense);
-  few.subarray(0, length).sort();
-  listByProcess(dense, (visit) => {
+function listRestartedTasksByOwner(workspace: Dense): void {
+  const { prevActive, count, selected, procOf } = workspace;
+  const length = selectTasksOnRestartedDisks(workspace);
+  selected.subarray(0, length).sort();
+  listByProcess(workspace, (visit) => {
     for (let i = 0; i < length; i++) {
-      const holder = at(prevActive, at(few, i));
-      if (holder !== -1 && at(count, holder) < STALE) visit(at(few, i), at(procOf, holder));
+      const holder = at(prevActive, at(selected, i));
+      if (holder !== -1 && at(count, holder) < STALE_OFFSET)
+        visit(at(selected, i), at(procOf, holder));
     }
   });
 }
 
 /** Gathers in `few` the tasks of members above the floor; returns how many. */
-function gatherOfGivers(dense: Dense, floor: number): number {
-  const { tentativeActives, heldStart, heldTask, active, few } = dense;
+function selectDonorTasks(workspace: Dense, floor: number): number {
+  const { tentativeActives, heldStart, heldTask, active, selected } = workspace;
   let length = 0;
   for (let m = 0; m < tentativeActives.length; m++) {
-    if (at(tentativeActives, m) === 0 || hasNow(dense, m) <= floor) continue;
+    if (at(tentativeActives, m) === 0 || currentLoad(workspace, m) <= floor) continue;
     for (let i = at(heldStart, m); i < at(heldStart, m + 1); i++) {
       const task = at(heldTask, i);
-      if (at(active, task) === m && isTaskOfKind(dense, task, 'stateful')) few[length++] = task;
+      if (at(active, task) === m && isTaskOfKind(workspace, task, 'stateful'))
+        selected[length++] = task;
     }
   }
   return length;
 }
 
 /** Gathers in `few` the tasks of givers that processes with a member below the floor are candidates of; returns how many. */
-function gatherOfLacking(dense: Dense, floor: number, kind: CandidateKind): number {
-  const { procOf, procLacks, candTask } = dense;
-  const start = kind === 'copies' ? dense.copyStart : dense.diskStart;
+function selectSheddableTasks(workspace: Dense, floor: number, kind: CandidateKind): number {
+  const { procOf, procBelowFloor, candTask } = workspace;
+  const start = kind === 'replica' ? workspace.copyStart : workspace.diskStart;
   let length = 0;
   for (let m = 0; m < procOf.length; m++) {
-    if (procLacks[procOf[m] as number] === 0) continue;
+    if (procBelowFloor[procOf[m] as number] === 0) continue;
     const end = start[m + 1] as number;
     for (let i = start[m] as number; i < end; i++) {
       const task = candTask[i] as number;
-      if (!isOfGiver(dense, task, floor) || !isTaskOfKind(dense, task, 'stateful')) continue;
-      length = addToFew(dense, task, length);
+      if (!isOnDonor(workspace, task, floor) || !isTaskOfKind(workspace, task, 'stateful'))
+        continue;
+      length = selectTask(workspace, task, length);
     }
   }
   return length;
 }
 
 /** Whether a task is still with somebody who has more than the floor. */
-function isOfGiver(dense: Dense, task: number, floor: number): boolean {
-  const holder = dense.prevActive[task] as number;
-  if (holder === -1 || dense.active[task] !== holder) return false;
-  return (dense.tentativeActives[holder] as number) > 0 && hasNow(dense, holder) > floor;
+function isOnDonor(workspace: Dense, task: number, floor: number): boolean {
+  const holder = workspace.prevActive[task] as number;
+  if (holder === -1 || workspace.active[task] !== holder) return false;
+  return (
+    (workspace.tentativeActives[holder] as number) > 0 && currentLoad(workspace, holder) > floor
+  );
 }
 
 /** The first candidate that is below the floor, or whose process has a member that is. */
-function findReceiver(dense: Dense, task: number, kind: CandidateKind, floor: number): number {
-  const { candMember } = dense;
-  const end = candidatesTo(dense, task, kind);
-  for (let c = candidatesFrom(dense, task, kind); c < end; c++) {
-    const receiver = receiverOn(dense, candMember[c] as number, floor);
+function findReceiver(workspace: Dense, task: number, kind: CandidateKind, floor: number): number {
+  const { candMember } = workspace;
+  const end = candidatesEnd(workspace, task, kind);
+  for (let c = candidatesStart(workspace, task, kind); c < end; c++) {
+    const receiver = findReceiverInProcess(workspace, candMember[c] as number, floor);
     if (receiver !== -1) return receiver;
   }
   return -1;
 }
 
 /** The member if it is below the floor, else the first of its process that is, or -1. */
-function receiverOn(dense: Dense, member: number, floor: number): number {
-  const { procOf, procStart, procMember, procFirst } = dense;
+function findReceiverInProcess(workspace: Dense, member: number, floor: number): number {
+  const { procOf, procStart, procMember, procMemberCursor } = workspace;
   const process = procOf[member] as number;
   const end = procStart[process + 1] as number;
-  let i = procFirst[process] as number;
-  while (i < end && !isBelow(dense, at(procMember, i), floor)) i++;
-  procFirst[process] = i;
+  let i = procMemberCursor[process] as number;
+  while (i < end && !isBelowFloor(workspace, at(procMember, i), floor)) i++;
+  procMemberCursor[process] = i;
   if (i === end) return -1;
-  return isBelow(dense, member, floor) ? member : at(procMember, i);
+  return isBelowFloor(workspace, member, floor) ? member : at(procMember, i);
 }
 
 /** As {@link findReceiver}, of processes that have come back and have the task on disk. */
-function findReturned(dense: Dense, task: number, floor: number): number {
-  const { candMember, procOf, procReturned } = dense;
-  const end = candidatesTo(dense, task, 'disk');
-  for (let c = candidatesFrom(dense, task, 'disk'); c < end; c++) {
+function findRestartedReceiver(workspace: Dense, task: number, floor: number): number {
+  const { candMember, procOf, procRestarted } = workspace;
+  const end = candidatesEnd(workspace, task, 'disk');
+  for (let c = candidatesStart(workspace, task, 'disk'); c < end; c++) {
     const member = at(candMember, c);
-    if (!isSet(procReturned, at(procOf, member))) continue;
-    const receiver = receiverOn(dense, member, floor);
+    if (!isSet(procRestarted, at(procOf, member))) continue;
+    const receiver = findReceiverInProcess(workspace, member, floor);
     if (receiver !== -1) return receiver;
   }
   return -1;
 }
 
 /** Who is above the share has none of its tasks on its account yet, but will not get below the floor. */
-function isBelow({ tentativeActives, count }: Dense, member: number, floor: number): boolean {
+function isBelowFloor({ tentativeActives, count }: Dense, member: number, floor: number): boolean {
   return tentativeActives[member] === 0 && (count[member] as number) < floor;
 }

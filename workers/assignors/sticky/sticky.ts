@@ -4,11 +4,11 @@ import { CANDIDATE_KINDS, hasCandidates, placeActivesOnCandidates } from '../com
 import {
   COUNT_MASK,
   leastLoadedProcesses,
-  noteCount,
+  lowestLimit,
   quotaFor,
-  type Run,
+  type RunContext,
   startRun,
-  watchedCount,
+  updateQuotas,
 } from '../common/context.ts';
 import type { LeastLoaded } from '../common/least-loaded.ts';
 import { listActives, listStandbys } from '../common/member-lists.ts';
@@ -25,71 +25,71 @@ import { keepActives } from './keep-actives.ts';
  *
  * Source: assignors 6.1, 2.1, section 3 (second weakness).
  */
-export function assignSticky(dense: Dense): void {
-  const run = startRun(dense, { whereHeld: true });
+export function assignSticky(workspace: Dense): void {
+  const run = startRun(workspace, { keepCurrent: true });
   for (const kind of ['stateful', 'stateless'] as const) {
-    let restLength = keepActives(run, kind);
-    restLength = placeWhereStateIs(run, kind, restLength);
-    dealActives(run, kind, restLength);
+    let unplacedCount = keepActives(run, kind);
+    unplacedCount = placeOnLocalState(run, kind, unplacedCount);
+    placeOnLeastLoaded(run, kind, unplacedCount);
   }
-  listActives(dense, dense.count, COUNT_MASK);
-  if (dense.size.slots > 0) placeStandbys(run);
-  listStandbys(dense, dense.count, COUNT_MASK);
+  listActives(workspace, workspace.count, COUNT_MASK);
+  if (workspace.size.slots > 0) placeStandbys(run);
+  listStandbys(workspace, workspace.count, COUNT_MASK);
 }
 
 /** 2. Where its state is, in (partition, subtopology) order. Returns how many tasks are left in `rest`. */
-function placeWhereStateIs(run: Run, kind: TaskKind, restLength: number): number {
-  const { dense } = run;
-  let length = restLength;
-  for (const candidates of CANDIDATE_KINDS) {
+function placeOnLocalState(run: RunContext, kind: TaskKind, unplacedCount: number): number {
+  const { workspace } = run;
+  let length = unplacedCount;
+  for (const candidateKind of CANDIDATE_KINDS) {
     // State on disk is that of stateful tasks.
-    if (length === 0 || (candidates === 'disk' && kind === 'stateless')) continue;
-    if (!hasCandidates(dense, candidates)) continue;
-    placeActivesOnCandidates(run, kind, candidates, length);
-    length = dropPlaced(dense, length);
+    if (length === 0 || (candidateKind === 'disk' && kind === 'stateless')) continue;
+    if (!hasCandidates(workspace, candidateKind)) continue;
+    placeActivesOnCandidates(run, kind, candidateKind, length);
+    length = dropPlaced(workspace, length);
   }
   return length;
 }
 
 /** 3. The rest, in (subtopology, partition) order, so that neighbours land on different processes. */
-function dealActives(run: Run, kind: TaskKind, restLength: number): void {
-  if (restLength === 0) return;
+function placeOnLeastLoaded(run: RunContext, kind: TaskKind, unplacedCount: number): void {
+  if (unplacedCount === 0) return;
   const processes = leastLoadedProcesses(run, kind);
   // Without a round nobody is fresh.
-  for (let next = 0; next < restLength && processes.nextRound(0); ) {
-    next = dealRound(run, kind, processes, { next, restLength });
+  for (let next = 0; next < unplacedCount && processes.nextRound(0); ) {
+    next = placeRound(run, kind, processes, { next, restLength: unplacedCount });
   }
 }
 
 /** Deals one round, with an eye on the quotas. Returns which task of `rest` is next. */
-function dealRound(
-  run: Run,
+function placeRound(
+  run: RunContext,
   kind: TaskKind,
   processes: LeastLoaded,
-  { next, restLength }: { readonly next: number; readonly restLength: number },
+  { next, restLength: unplacedCount }: { readonly next: number; readonly restLength: number },
 ): number {
-  const { dense, members } = run;
-  const { rest, active, count, procCount, procStateless } = dense;
+  const { workspace, members } = run;
+  const { unplaced, active, count, procCount, procStateless } = workspace;
   const { round, roundTo } = processes;
   const quota = quotaFor(run, kind);
-  let watched = watchedCount(run, kind);
-  let task = next;
-  for (let i = processes.roundFrom; i < roundTo && task < restLength; i++) {
+  let threshold = lowestLimit(run, kind);
+  let index = next;
+  for (let i = processes.roundFrom; i < roundTo && index < unplacedCount; i++) {
     const process = round[i] as number;
-    const member = members.least(process);
-    const has = (count[member] as number) + 1;
-    if (has > quota.limit) {
+    const member = members.leastLoaded(process);
+    const load = (count[member] as number) + 1;
+    if (load > quota.limit) {
       // Room never comes back: counts rise, limits fall.
       processes.drop(process);
       continue;
     }
-    active[rest[task++] as number] = member;
-    count[member] = has;
+    active[unplaced[index++] as number] = member;
+    count[member] = load;
     procCount[process] = (procCount[process] as number) + 1;
     if (kind === 'stateless') procStateless[process] = (procStateless[process] as number) + 1;
-    if (has < watched) continue;
-    noteCount(run, has, kind);
-    watched = watchedCount(run, kind);
+    if (load < threshold) continue;
+    updateQuotas(run, load, kind);
+    threshold = lowestLimit(run, kind);
   }
-  return task;
+  return index;
 }

@@ -27,7 +27,7 @@ describe('balanced, what is left to level (assignors 6.2)', () => {
   });
 
   it('finds nothing left to level, whatever the group', () => {
-    let levelled = 0;
+    let unevenPairs = 0;
     for (let seed = 0; seed < 120; seed++) {
       forEachState(seed, 'small', ({ problem: scenario }) => {
         const problem = { ...scenario, assignor: 'balanced', rackAwareAssignmentTags: [] };
@@ -39,17 +39,17 @@ describe('balanced, what is left to level (assignors 6.2)', () => {
         );
         const processes = new Map<
           string,
-          { members: number; all: Set<string>; copies: string[] }
+          { members: number; all: Set<string>; standbys: string[] }
         >();
         problem.members.forEach(({ processId }, m) => {
-          const process = processes.get(processId) ?? { members: 0, all: new Set(), copies: [] };
+          const process = processes.get(processId) ?? { members: 0, all: new Set(), standbys: [] };
           processes.set(processId, process);
           process.members++;
           for (const role of ['active', 'standby'] as const) {
             forEachTask(result.members[m]?.[role] ?? [], (subtopologyId, partition) => {
               if (!stateful.has(subtopologyId)) return;
               process.all.add(taskKey(subtopologyId, partition));
-              if (role === 'standby') process.copies.push(taskKey(subtopologyId, partition));
+              if (role === 'standby') process.standbys.push(taskKey(subtopologyId, partition));
             });
           }
         });
@@ -57,14 +57,14 @@ describe('balanced, what is left to level (assignors 6.2)', () => {
           for (const to of processes.values()) {
             const without = (from.all.size - 1) / from.members;
             if (from === to || without < (to.all.size + 1) / to.members) continue;
-            expect(from.copies.filter((task) => !to.all.has(task))).to.deep.equal([]);
-            levelled++;
+            expect(from.standbys.filter((task) => !to.all.has(task))).to.deep.equal([]);
+            unevenPairs++;
           }
         }
         return result;
       });
     }
     // Somewhere the one with more to do has nothing that the other one lacks.
-    expect(levelled).to.be.above(0);
+    expect(unevenPairs).to.be.above(0);
   });
 });

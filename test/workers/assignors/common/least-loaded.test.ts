@@ -42,7 +42,7 @@ describe('LeastLoaded', () => {
           const dropped = new Set<number>();
           const load = (i: number) => (count[i] ?? 0) / (capacity[i] ?? 1);
           const tieLoad = (i: number) => (tie[i] ?? 0) / (capacity[i] ?? 1);
-          const look = (wanted: number, except: readonly number[]): number =>
+          const linearScan = (wanted: number, except: readonly number[]): number =>
             [...items.keys()]
               .filter((i) => group[i] === wanted && !dropped.has(i) && !except.includes(i))
               .sort((a, b) => load(a) - load(b) || tieLoad(a) - tieLoad(b) || a - b)[0] ?? -1;
@@ -52,13 +52,13 @@ describe('LeastLoaded', () => {
             if (each.kind === 'drop') dropped.add(each.item);
             if (each.kind === 'drop') leastLoaded.drop(each.item);
             if (each.kind === 'first') {
-              expect(leastLoaded.first(each.group)).to.equal(look(each.group, []));
+              expect(leastLoaded.first(each.group)).to.equal(linearScan(each.group, []));
             }
             if (each.kind === 'except') {
               mark += 1;
               for (const i of except) scratch.marks[i] = mark;
-              const found = leastLoaded.firstUnmarked(mark, each.group);
-              expect(found).to.equal(look(each.group, except));
+              const actual = leastLoaded.firstUnmarked(mark, each.group);
+              expect(actual).to.equal(linearScan(each.group, except));
             }
           }
         },

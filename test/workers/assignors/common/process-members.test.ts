@@ -22,22 +22,22 @@ describe('ProcessMembers', () => {
               assignmentMember(`m${m}`, { processId: `p${process}` }),
             ),
           });
-          const { dense } = encodeProblem(problem, new BufferPool());
-          dense.count.set(members.map(({ count }) => count));
-          const processMembers = new ProcessMembers(dense);
+          const { dense: workspace } = encodeProblem(problem, new BufferPool());
+          workspace.count.set(members.map(({ count }) => count));
+          const processMembers = new ProcessMembers(workspace);
           for (const { process, other } of steps) {
-            const own = [...dense.procOf.keys()].filter(
-              (m) => dense.procOf[m] === process % dense.size.processes,
+            const own = [...workspace.procOf.keys()].filter(
+              (m) => workspace.procOf[m] === process % workspace.size.processes,
             );
             const [least = -1] = own.toSorted(
-              (a, b) => (dense.count[a] ?? 0) - (dense.count[b] ?? 0) || a - b,
+              (a, b) => (workspace.count[a] ?? 0) - (workspace.count[b] ?? 0) || a - b,
             );
-            const found = processMembers.least(process % dense.size.processes);
-            expect(found).to.equal(least);
-            dense.count[found] = (dense.count[found] ?? 0) + 1;
+            const actual = processMembers.leastLoaded(process % workspace.size.processes);
+            expect(actual).to.equal(least);
+            workspace.count[actual] = (workspace.count[actual] ?? 0) + 1;
             // Others get tasks as well, past this.
-            const lucky = other % members.length;
-            dense.count[lucky] = (dense.count[lucky] ?? 0) + 1;
+            const otherMember = other % members.length;
+            workspace.count[otherMember] = (workspace.count[otherMember] ?? 0) + 1;
           }
         },
       ),

@@ -17,7 +17,7 @@ describe('Quota', () => {
             const member = open[turns.next().value % open.length] as number;
             const count = (counts[member] ?? 0) + 1;
             counts[member] = count;
-            quota.reached(count);
+            quota.recordCount(count);
           }
           const ceilings = taskCount % memberCount;
           const floor = Math.floor(taskCount / memberCount);
@@ -31,7 +31,7 @@ describe('Quota', () => {
   it('is 0 when there is no member, and falls when a task goes elsewhere', () => {
     expect(new Quota(5, 0).limit).to.equal(0);
     const quota = new Quota(5, 2);
-    quota.taskGone();
+    quota.removeTask();
     expect(quota.limit).to.equal(2);
   });
 });

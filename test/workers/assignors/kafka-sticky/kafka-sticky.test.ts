@@ -17,7 +17,7 @@ import { projectRoot } from '../../../support/oracle.ts';
 
 type ById = Readonly<Record<string, readonly number[]>>;
 /** A group, and what the sticky assignor of Apache Kafka 4.4.0 gave it (`oracle.sh assign`; test/oracle/README-assign.md). */
-type Cell = {
+type RecordedCase = {
   readonly standbys: number;
   readonly topology: readonly { id: string; tasks: number; stateful: boolean }[];
   readonly members: readonly {
@@ -30,7 +30,7 @@ type Cell = {
   readonly assignment: Readonly<Record<string, { readonly active: ById; readonly standby: ById }>>;
 };
 
-const cells: readonly Cell[] = readFileSync(
+const cases: readonly RecordedCase[] = readFileSync(
   join(projectRoot, 'test/workers/assignors/kafka-sticky/kafka-sticky.jsonl'),
   'utf8',
 )
@@ -38,7 +38,7 @@ const cells: readonly Cell[] = readFileSync(
   .split('\n')
   .map((line) => JSON.parse(line));
 
-function offsetsOf(offsets: Cell['members'][number]['offsets']): TaskOffset[] {
+function offsetsOf(offsets: RecordedCase['members'][number]['offsets']): TaskOffset[] {
   return Object.entries(offsets).flatMap(([subtopologyId, sums]) =>
     Object.entries(sums).map(([partition, offset]) => ({
       subtopologyId,
@@ -48,7 +48,7 @@ function offsetsOf(offsets: Cell['members'][number]['offsets']): TaskOffset[] {
   );
 }
 
-function assign({ standbys, topology, members }: Cell) {
+function assign({ standbys, topology, members }: RecordedCase) {
   return assignDirectly(
     assignmentProblem({
       placeAsKafka: true,
@@ -71,16 +71,16 @@ function assign({ standbys, topology, members }: Cell) {
 }
 
 describe('assignAsKafka()', () => {
-  it('looks at many cells', () => expect(cells.length).to.equal(40));
+  it('looks at many cells', () => expect(cases.length).to.equal(40));
 
-  cells.forEach((cell, at) => {
-    const { members, topology, standbys } = cell;
+  cases.forEach((recorded, index) => {
+    const { members, topology, standbys } = recorded;
     const shape = `${members.length} members, ${topology.length} subtopologies, ${standbys} standbys`;
-    it(`places cell ${at} (${shape}) as Apache Kafka 4.4.0 does`, () => {
-      expect(assign(cell)).to.deep.equal({
+    it(`places cell ${index} (${shape}) as Apache Kafka 4.4.0 does`, () => {
+      expect(assign(recorded)).to.deep.equal({
         members: members.map(({ id }) => ({
-          active: tasks(cell.assignment[id]?.active ?? {}),
-          standby: tasks(cell.assignment[id]?.standby ?? {}),
+          active: tasks(recorded.assignment[id]?.active ?? {}),
+          standby: tasks(recorded.assignment[id]?.standby ?? {}),
         })),
         unassigned: [],
       });

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { AssignmentMember } from '../../../../machines/model/assignment.ts';
 import { LeastLoaded } from '../../../../workers/assignors/common/least-loaded.ts';
-import { LOOKS } from '../../../../workers/assignors/standby/tag-index.ts';
+import { TAG_INDEX_LIMITS } from '../../../../workers/assignors/standby/tag-index.ts';
 import {
   assignDirectly,
   assignmentMember,
@@ -12,7 +12,7 @@ import { forEachState } from '../../../support/assignors/assignment-scenario.ts'
 import { seeds } from '../../../support/seeds.ts';
 
 /** Members a, b, … each of a process of its own: A, B, …. */
-function alone(...overrides: readonly Partial<AssignmentMember>[]): AssignmentMember[] {
+function soloMembers(...overrides: readonly Partial<AssignmentMember>[]): AssignmentMember[] {
   return overrides.map((each, i) => {
     const memberId = String.fromCharCode(97 + i);
     return assignmentMember(memberId, { processId: memberId.toUpperCase(), ...each });
@@ -46,13 +46,13 @@ describe('pickForDiversity() (assignors 5)', () => {
   const active = { active: tasks({ '0': [0] }) };
 
   it('puts the standby on another value of the first key', () => {
-    const members = alone({ ...active, ...tags('z1') }, tags('z1'), tags('z2'));
+    const members = soloMembers({ ...active, ...tags('z1') }, tags('z1'), tags('z2'));
     expect(standbyOn(members, ['zone'])).to.deep.equal(['c']);
     expect(standbyOn(members, [])).to.deep.equal(['b']);
   });
 
   it('lets lower keys decide among equals, and never outweigh the first', () => {
-    const members = alone(
+    const members = soloMembers(
       { ...active, ...tags('z1', 'c1') },
       tags('z1', 'c2'),
       tags('z2', 'c1'),
@@ -63,18 +63,22 @@ describe('pickForDiversity() (assignors 5)', () => {
   });
 
   it('gives a key up when it has no new value left, and goes on with the next', () => {
-    const members = alone({ ...active, ...tags('z1', 'c1') }, tags('z1', 'c1'), tags('z1', 'c2'));
+    const members = soloMembers(
+      { ...active, ...tags('z1', 'c1') },
+      tags('z1', 'c1'),
+      tags('z1', 'c2'),
+    );
     expect(standbyOn(members, ['zone', 'cluster'])).to.deep.equal(['c']);
   });
 
   it('never counts a missing value as new, and still places all standbys (S16)', () => {
-    const members = alone({ ...active, ...tags('z1') }, {}, tags('z2'));
+    const members = soloMembers({ ...active, ...tags('z1') }, {}, tags('z2'));
     expect(standbyOn(members, ['zone'])).to.deep.equal(['c']);
     expect(standbyOn(members, ['zone'], 2)).to.deep.equal(['b', 'c']);
   });
 
   it('prefers the previous holder among processes that do equally well', () => {
-    const members = alone({ ...active, ...tags('z1') }, tags('z2'), {
+    const members = soloMembers({ ...active, ...tags('z1') }, tags('z2'), {
       ...tags('z2'),
       standby: tasks({ '0': [0] }),
     });
@@ -116,20 +120,20 @@ describe('pickForDiversity() (assignors 5)', () => {
   }
 
   it('gives the same whether few processes are looked at, or all groups of equal tags', () => {
-    const usual = { ...LOOKS };
-    const ways = [
-      { groups: Infinity, processes: 16, parts: 64 },
-      { groups: 0, processes: 16, parts: 64 },
-      { groups: 0, processes: 2, parts: 0 },
-      { groups: 0, processes: 1, parts: 64 },
-      { groups: 0, processes: 16, parts: 3 },
+    const defaults = { ...TAG_INDEX_LIMITS };
+    const variants = [
+      { groupThreshold: Infinity, maxProbes: 16, maxBuckets: 64 },
+      { groupThreshold: 0, maxProbes: 16, maxBuckets: 64 },
+      { groupThreshold: 0, maxProbes: 2, maxBuckets: 0 },
+      { groupThreshold: 0, maxProbes: 1, maxBuckets: 64 },
+      { groupThreshold: 0, maxProbes: 16, maxBuckets: 3 },
     ];
     try {
       for (const seed of seeds(60)) {
         forEachState(seed, 'small', ({ problem }) => {
           for (const assignor of ['sticky', 'balanced', 'highly_available']) {
-            const [result, ...others] = ways.map((way) => {
-              Object.assign(LOOKS, way);
+            const [result, ...others] = variants.map((limits) => {
+              Object.assign(TAG_INDEX_LIMITS, limits);
               return assignDirectly({ ...problem, assignor });
             });
             for (const other of others) expect(other, `${assignor} ${seed}`).to.deep.equal(result);
@@ -138,7 +142,7 @@ describe('pickForDiversity() (assignors 5)', () => {
         });
       }
     } finally {
-      Object.assign(LOOKS, usual);
+      Object.assign(TAG_INDEX_LIMITS, defaults);
     }
   }).timeout(60_000);
 
@@ -152,7 +156,7 @@ describe('pickForDiversity() (assignors 5)', () => {
         ];
         return assignmentMember(`m-${processId}`, { processId, clientTags });
       });
-      const asked = countCalls(LeastLoaded.prototype, 'firstUnmarked', () => {
+      const calls = countCalls(LeastLoaded.prototype, 'firstUnmarked', () => {
         assignDirectly(
           assignmentProblem({
             subtopologies: [{ subtopologyId: '0', taskCount: 900, stateful: true }],
@@ -162,7 +166,7 @@ describe('pickForDiversity() (assignors 5)', () => {
           }),
         );
       });
-      expect(asked / (900 * 2)).to.be.below(300 / 10);
+      expect(calls / (900 * 2)).to.be.below(300 / 10);
     });
   }
 });

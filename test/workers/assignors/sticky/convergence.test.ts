@@ -2,11 +2,11 @@ import { expect } from 'chai';
 import type { AssignmentProblem } from '../../../../machines/model/assignment.ts';
 import type { TaskList } from '../../../../machines/model/tasks.ts';
 import {
+  applyResult,
   assignDirectly,
   assignmentMember,
   assignmentProblem,
-  eachTaskOnce,
-  holdResult,
+  withoutDuplicateClaims,
 } from '../../../support/assignors/assignment.ts';
 import { range } from '../../../support/assignors/assignment-measures.ts';
 import { Chance } from '../../../support/assignors/assignment-scenario.ts';
@@ -19,7 +19,7 @@ const SEEDS = isReplay ? seeds(1) : [...seeds(600), 3627];
 describe('assignSticky() where half of the processes have rack tags and sizes are uneven', () => {
   it('comes to rest after at most 3 runs, and agrees with the reference (P4, P9)', () => {
     for (const seed of SEEDS) {
-      let problem = eachTaskOnce(halfTagged(new Chance(seed)));
+      let problem = withoutDuplicateClaims(halfTagged(new Chance(seed)));
       const seen: string[] = [];
       for (let run = 1; run <= 4; run++) {
         const result = assignDirectly(problem);
@@ -27,7 +27,7 @@ describe('assignSticky() where half of the processes have rack tags and sizes ar
           expect(result, `P9, seed ${seed}`).to.deep.equal(referenceSticky(problem));
         }
         seen.push(JSON.stringify(result.members));
-        problem = holdResult(problem, result);
+        problem = applyResult(problem, result);
       }
       expect(seen[3], `P4, seed ${seed}`).to.equal(seen[2]);
     }
@@ -35,50 +35,50 @@ describe('assignSticky() where half of the processes have rack tags and sizes ar
 });
 
 /** A group with what its members held before, in no order, and state on disk. */
-function halfTagged(chance: Chance): AssignmentProblem {
-  const subtopologies = range(0, chance.between(0, 3)).map((s) => ({
+function halfTagged(random: Chance): AssignmentProblem {
+  const subtopologies = range(0, random.between(0, 3)).map((s) => ({
     subtopologyId: String(s),
-    taskCount: chance.between(1, chance.isTrue(0.2) ? 40 : 9),
-    stateful: chance.isTrue(0.7),
+    taskCount: random.between(1, random.isTrue(0.2) ? 40 : 9),
+    stateful: random.isTrue(0.7),
   }));
   const some = (most: number): TaskList =>
     subtopologies.map(({ subtopologyId, taskCount }) => ({
       subtopologyId,
-      partitions: range(0, taskCount - 1).filter(() => chance.isTrue(most / 20)),
+      partitions: range(0, taskCount - 1).filter(() => random.isTrue(most / 20)),
     }));
-  const racks = chance.between(1, 4);
-  const hasHistory = chance.isTrue(0.6);
-  const members = range(1, chance.between(1, chance.isTrue(0.2) ? 20 : 8)).flatMap((p) => {
-    const clientTags = chance.isTrue(0.5)
+  const racks = random.between(1, 4);
+  const hasHistory = random.isTrue(0.6);
+  const members = range(1, random.between(1, random.isTrue(0.2) ? 20 : 8)).flatMap((p) => {
+    const clientTags = random.isTrue(0.5)
       ? [
-          { key: 'zone', value: String(chance.between(1, racks)) },
-          { key: 'rack', value: String(chance.between(1, 2)) },
-        ].slice(0, chance.between(1, 2))
+          { key: 'zone', value: String(random.between(1, racks)) },
+          { key: 'rack', value: String(random.between(1, 2)) },
+        ].slice(0, random.between(1, 2))
       : [];
-    const size = chance.isTrue(0.2) ? chance.between(1, 20) : chance.between(1, 4);
+    const size = random.isTrue(0.2) ? random.between(1, 20) : random.between(1, 4);
     return range(1, size).map((m) => {
-      const held = hasHistory && chance.isTrue(0.6);
+      const current = hasHistory && random.isTrue(0.6);
       return assignmentMember(`${String(p).padStart(2, '0')}-${String(m).padStart(2, '0')}`, {
         processId: `p${String(p).padStart(2, '0')}`,
         clientTags,
-        active: held ? some(3).filter(({ partitions }) => partitions.length > 0) : [],
-        standby: held ? some(2).filter(({ partitions }) => partitions.length > 0) : [],
-        taskOffsets: held ? some(3).flatMap((entry) => offsets(entry, chance)) : [],
+        active: current ? some(3).filter(({ partitions }) => partitions.length > 0) : [],
+        standby: current ? some(2).filter(({ partitions }) => partitions.length > 0) : [],
+        taskOffsets: current ? some(3).flatMap((entry) => offsets(entry, random)) : [],
       });
     });
   });
   return assignmentProblem({
     subtopologies,
     members,
-    numStandbyReplicas: chance.between(0, 3),
-    rackAwareAssignmentTags: ['zone', 'rack'].slice(0, chance.between(1, 2)),
+    numStandbyReplicas: random.between(0, 3),
+    rackAwareAssignmentTags: ['zone', 'rack'].slice(0, random.between(1, 2)),
   });
 }
 
-function offsets({ subtopologyId, partitions }: TaskList[number], chance: Chance) {
+function offsets({ subtopologyId, partitions }: TaskList[number], random: Chance) {
   return partitions.map((partition) => ({
     subtopologyId,
     partition,
-    offset: BigInt(chance.between(0, 10_000)),
+    offset: BigInt(random.between(0, 10_000)),
   }));
 }

@@ -76,8 +76,8 @@ describe('assignSticky() puts tasks where their state is (assignors 3, Q9)', () 
       member('b1', { processId: 'B' }),
       member('b2', { processId: 'B', taskOffsets: reports(4, 5, 6, 7) }),
     ];
-    const found = placements(members, 8);
-    expect(found).to.deep.equal(['a1: 0,1 | ', 'a2: 2,3 | ', 'b1: 6,7 | ', 'b2: 4,5 | ']);
+    const actual = placements(members, 8);
+    expect(actual).to.deep.equal(['a1: 0,1 | ', 'a2: 2,3 | ', 'b1: 6,7 | ', 'b2: 4,5 | ']);
   });
 
   it('does not prefer a less loaded copy to one that is caught up', () => {
@@ -102,19 +102,19 @@ describe('findRackRoom() (assignors 3, Q10 before evenness)', () => {
     const members = ['a', 'b', 'c', 'd'].map((id, i) =>
       member(id, { processId: id.toUpperCase(), ...zone(i < 3 ? 'left' : 'right') }),
     );
-    const asked = problem({
+    const input = problem({
       members,
       subtopologies: [stateful(12)],
       numStandbyReplicas: 1,
       rackAwareAssignmentTags: ['zone'],
     });
-    const copiesOf = (rightMembers: readonly AssignmentMember[]) =>
-      assignDirectly({ ...asked, members: rightMembers }).members.map(
+    const replicasOf = (rightMembers: readonly AssignmentMember[]) =>
+      assignDirectly({ ...input, members: rightMembers }).members.map(
         ({ active, standby }) =>
           (active[0]?.partitions.length ?? 0) + (standby[0]?.partitions.length ?? 0),
       );
-    expect(copiesOf(members)).to.deep.equal([4, 4, 4, 12]);
+    expect(replicasOf(members)).to.deep.equal([4, 4, 4, 12]);
     const own = members.map((each, i) => ({ ...each, ...zone(`${i}`) }));
-    expect(copiesOf(own)).to.deep.equal([6, 6, 6, 6]);
+    expect(replicasOf(own)).to.deep.equal([6, 6, 6, 6]);
   });
 });

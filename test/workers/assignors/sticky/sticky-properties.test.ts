@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { assignDirectly, holdResult } from '../../../support/assignors/assignment.ts';
+import { applyResult, assignDirectly } from '../../../support/assignors/assignment.ts';
 import {
   byMember,
   countActives,
@@ -29,21 +29,21 @@ describe('assignSticky() over random groups that change', () => {
         expect(result, 'P9').to.deep.equal(referenceSticky(problem));
         expect(byMember(scenario.shuffled()), 'P2').to.deep.equal(byMember(problem));
 
-        let held = problem;
-        let answer = result;
+        let current = problem;
+        let latest = result;
         let round = 1;
         for (; round < 10; round++) {
-          held = holdResult(held, answer);
-          const next = assignDirectly(held);
+          current = applyResult(current, latest);
+          const next = assignDirectly(current);
           if (round === 1) {
             rounds++;
-            if (statefulMoves(held, next) > 0) secondMoves++;
+            if (statefulMoves(current, next) > 0) secondMoves++;
           }
-          if (JSON.stringify(next) === JSON.stringify(answer)) break;
-          answer = next;
+          if (JSON.stringify(next) === JSON.stringify(latest)) break;
+          latest = next;
         }
         expect(round, 'P4: rounds to a fixed point').to.be.at.most(3);
-        return answer;
+        return latest;
       });
     }
     if (!isReplay) expect(secondMoves / rounds, 'P4').to.be.at.most(0.001);
@@ -56,9 +56,12 @@ describe('assignSticky() over random groups that change', () => {
           assignDirectly({ ...problem, numStandbyReplicas }).members.map(({ active }) => active),
         );
         for (const each of actives) expect(each, 'P5').to.deep.equal(actives[0]);
-        const blind = assignDirectly({ ...problem, rackAwareAssignmentTags: [] });
-        const unheard = assignDirectly({ ...problem, rackAwareAssignmentTags: ['nobody', 'has'] });
-        expect(unheard, 'P6').to.deep.equal(blind);
+        const withoutTags = assignDirectly({ ...problem, rackAwareAssignmentTags: [] });
+        const unknownTags = assignDirectly({
+          ...problem,
+          rackAwareAssignmentTags: ['nobody', 'has'],
+        });
+        expect(unknownTags, 'P6').to.deep.equal(withoutTags);
         return assignDirectly(problem);
       });
     }
@@ -99,19 +102,19 @@ describe('assignSticky() over random groups that change', () => {
   it('keeps H1 to H7 in large groups; actives settle at once, standbys in the end (P1, P4)', () => {
     for (const seed of LARGE) {
       forEachState(seed, 'large', ({ problem }) => {
-        let held = problem;
-        let answer = assignDirectly(problem);
+        let current = problem;
+        let latest = assignDirectly(problem);
         let round = 1;
         for (; round < 10; round++) {
-          held = holdResult(held, answer);
-          const next = assignDirectly(held);
-          expect(statefulMoves(held, next), 'P4: stateful actives moved').to.equal(0);
-          if (JSON.stringify(next) === JSON.stringify(answer)) break;
-          answer = next;
+          current = applyResult(current, latest);
+          const next = assignDirectly(current);
+          expect(statefulMoves(current, next), 'P4: stateful actives moved').to.equal(0);
+          if (JSON.stringify(next) === JSON.stringify(latest)) break;
+          latest = next;
         }
         // Where tags bind a standby to a rack without room, standbys may take more rounds than three.
         expect(round, 'P4: rounds to a fixed point').to.be.below(10);
-        return answer;
+        return latest;
       });
     }
   }).timeout(60_000);

@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import type { AssignmentMember } from '../../../../machines/model/assignment.ts';
 import type { TaskOffset } from '../../../../machines/model/tasks.ts';
 import {
+  applyResult,
   assignDirectly,
-  holdResult,
   assignmentMember as member,
   assignmentProblem as problem,
   tasks,
@@ -32,7 +32,7 @@ const NOTHING = { active: [], standby: [] };
 const NOT_STARTED = 2n ** 63n - 1n;
 
 /** Members a, b, … each of a process of its own: A, B, …. */
-function alone(...overrides: readonly Partial<AssignmentMember>[]): AssignmentMember[] {
+function soloMembers(...overrides: readonly Partial<AssignmentMember>[]): AssignmentMember[] {
   return overrides.map((each, i) => {
     const memberId = String.fromCharCode(97 + i);
     return member(memberId, { processId: memberId.toUpperCase(), ...each });
@@ -41,7 +41,7 @@ function alone(...overrides: readonly Partial<AssignmentMember>[]): AssignmentMe
 
 describe('assignSticky(), assignors section 7', () => {
   it('gives every member an empty list when there are no tasks', () => {
-    const members = alone({}, {});
+    const members = soloMembers({}, {});
     expect(assignDirectly(problem({ members }))).to.deep.equal({
       members: [NOTHING, NOTHING],
       unassigned: [],
@@ -59,7 +59,12 @@ describe('assignSticky(), assignors section 7', () => {
   });
 
   it('gives one task each when there are more members than tasks, and holders keep theirs', () => {
-    const members = alone({}, { active: tasks({ '0': [1] }) }, {}, { active: tasks({ '0': [0] }) });
+    const members = soloMembers(
+      {},
+      { active: tasks({ '0': [1] }) },
+      {},
+      { active: tasks({ '0': [0] }) },
+    );
     const result = assignDirectly(problem({ members, subtopologies: [stateful('0', 2)] }));
     expect(result.members).to.deep.equal([
       NOTHING,
@@ -70,10 +75,10 @@ describe('assignSticky(), assignors section 7', () => {
   });
 
   it('takes the first of equal processes (assignors 8)', () => {
-    const members = alone({ active: tasks({ '0': [1] }) }, {}, {});
-    const asked = problem({ subtopologies: [stateless('0', 2)], members });
-    const held = only({ '0': [1] });
-    expect(assignDirectly(asked).members).to.deep.equal([held, only({ '0': [0] }), NOTHING]);
+    const members = soloMembers({ active: tasks({ '0': [1] }) }, {}, {});
+    const input = problem({ subtopologies: [stateless('0', 2)], members });
+    const current = only({ '0': [1] });
+    expect(assignDirectly(input).members).to.deep.equal([current, only({ '0': [0] }), NOTHING]);
   });
 
   it('gives no standby in a group of one process (H5)', () => {
@@ -117,7 +122,7 @@ describe('assignSticky(), assignors section 7', () => {
     // 1_0 is above the share of a; b is a candidate for it, c has less to do.
     const result = assignDirectly(
       problem({
-        members: alone(both, { ...both, processId: 'Z' }, {}),
+        members: soloMembers(both, { ...both, processId: 'Z' }, {}),
         subtopologies: [stateful('0', 1), stateful('1', 1)],
       }),
     );
@@ -125,7 +130,7 @@ describe('assignSticky(), assignors section 7', () => {
   });
 
   it('ignores what is held of tasks that are gone', () => {
-    const members = alone({
+    const members = soloMembers({
       active: tasks({ '0': [0, 7], gone: [0] }),
       standby: tasks({ gone: [1] }),
       warmup: tasks({ '0': [9] }),
@@ -136,7 +141,7 @@ describe('assignSticky(), assignors section 7', () => {
   });
 
   it('places tasks of grown and of new subtopologies, and moves nothing for them', () => {
-    const members = alone({ active: tasks({ '0': [0] }) }, { active: tasks({ '0': [1] }) });
+    const members = soloMembers({ active: tasks({ '0': [0] }) }, { active: tasks({ '0': [1] }) });
     const result = assignDirectly(
       problem({ members, subtopologies: [stateful('0', 3), stateful('1', 1)] }),
     );
@@ -144,7 +149,7 @@ describe('assignSticky(), assignors section 7', () => {
   });
 
   it('forgets standbys and offsets of a subtopology that became stateless', () => {
-    const members = alone(
+    const members = soloMembers(
       { active: tasks({ '0': [0] }) },
       { standby: tasks({ '0': [0] }), taskOffsets: [offset('0', 1, 5n)] },
       { taskOffsets: [offset('0', 1, 9n)] },
@@ -156,23 +161,25 @@ describe('assignSticky(), assignors section 7', () => {
   });
 
   it('prefers who holds a copy now, then the larger sum, "not started" last, then the member id', () => {
-    const give = (...reports: readonly Partial<AssignmentMember>[]) => {
+    const chosenOwner = (...reports: readonly Partial<AssignmentMember>[]) => {
       const result = assignDirectly(
-        problem({ members: alone(...reports), subtopologies: [stateful('0', 1)] }),
+        problem({ members: soloMembers(...reports), subtopologies: [stateful('0', 1)] }),
       );
       return result.members.findIndex(({ active }) => active.length > 0);
     };
     const reports = (value: bigint) => ({ taskOffsets: [offset('0', 0, value)] });
-    expect(give({}, {}), 'nobody').to.equal(0);
-    expect(give({}, reports(5n)), 'who reports').to.equal(1);
-    expect(give(reports(5n), { standby: tasks({ '0': [0] }) }), 'who holds').to.equal(1);
-    expect(give(reports(5n), { warmup: tasks({ '0': [0] }) }), 'who warms up').to.equal(1);
-    expect(give(reports(5n), reports(6n)), 'larger sum').to.equal(1);
-    expect(give(reports(NOT_STARTED), reports(1n)), 'not started').to.equal(1);
-    expect(give(reports(2n ** 60n), reports(2n ** 60n + 1n)), 'exact above 2^53').to.equal(1);
-    expect(give({}, reports(0n), reports(NOT_STARTED)), 'equal').to.equal(1);
+    expect(chosenOwner({}, {}), 'nobody').to.equal(0);
+    expect(chosenOwner({}, reports(5n)), 'who reports').to.equal(1);
+    expect(chosenOwner(reports(5n), { standby: tasks({ '0': [0] }) }), 'who holds').to.equal(1);
+    expect(chosenOwner(reports(5n), { warmup: tasks({ '0': [0] }) }), 'who warms up').to.equal(1);
+    expect(chosenOwner(reports(5n), reports(6n)), 'larger sum').to.equal(1);
+    expect(chosenOwner(reports(NOT_STARTED), reports(1n)), 'not started').to.equal(1);
+    expect(chosenOwner(reports(2n ** 60n), reports(2n ** 60n + 1n)), 'exact above 2^53').to.equal(
+      1,
+    );
+    expect(chosenOwner({}, reports(0n), reports(NOT_STARTED)), 'equal').to.equal(1);
     expect(
-      give(
+      chosenOwner(
         { warmup: tasks({ '0': [0] }), ...reports(1000n) },
         { standby: tasks({ '0': [0] }), ...reports(9990n) },
       ),
@@ -193,7 +200,7 @@ describe('assignSticky(), assignors section 7', () => {
   });
 
   it('answers in the order of the problem, sorted or not', () => {
-    const [a, b] = alone({ active: tasks({ '0': [1] }) }, { active: tasks({ '0': [0] }) });
+    const [a, b] = soloMembers({ active: tasks({ '0': [1] }) }, { active: tasks({ '0': [0] }) });
     const subtopologies = [stateful('0', 2)];
     const result = assignDirectly(
       problem({ members: [b, a] as AssignmentMember[], subtopologies }),
@@ -215,7 +222,7 @@ describe('assignSticky(), scenarios', () => {
       subtopologies,
       members: Array.from({ length: 10 }, (_, i) => member(`a${i}`, { processId: 'A' })),
     });
-    const settled = holdResult(first, assignDirectly(first));
+    const settled = applyResult(first, assignDirectly(first));
     const grown = {
       ...settled,
       members: [
@@ -227,7 +234,7 @@ describe('assignSticky(), scenarios', () => {
     const counts = result.members.map(({ active }) => active[0]?.partitions.length ?? 0);
     expect([Math.min(...counts), Math.max(...counts)]).to.deep.equal([22, 23]);
     expect(counts.slice(10).reduce((a, b) => a + b)).to.equal(220);
-    expect(assignDirectly(holdResult(grown, result))).to.deep.equal(result);
+    expect(assignDirectly(applyResult(grown, result))).to.deep.equal(result);
   });
 
   it('returns tasks to the processes that have their state on disk (S12)', () => {
@@ -252,7 +259,7 @@ describe('assignSticky(), scenarios', () => {
 
   it('spreads stateful and stateless tasks alike (S13)', () => {
     const subtopologies = [stateless('0', 4), stateful('1', 4)];
-    const result = assignDirectly(problem({ subtopologies, members: alone({}, {}) }));
+    const result = assignDirectly(problem({ subtopologies, members: soloMembers({}, {}) }));
     expect(result.members).to.deep.equal([
       only({ '0': [0, 2], '1': [0, 2] }),
       only({ '0': [1, 3], '1': [1, 3] }),
@@ -263,7 +270,7 @@ describe('assignSticky(), scenarios', () => {
     const result = assignDirectly(
       problem({
         subtopologies: [stateful('0', 3)],
-        members: alone(
+        members: soloMembers(
           { active: tasks({ '0': [0] }) },
           { active: tasks({ '0': [1] }), standby: tasks({ '0': [2] }) },
         ),
@@ -276,15 +283,15 @@ describe('assignSticky(), scenarios', () => {
     const start = problem({
       subtopologies: [stateful('0', 6)],
       numStandbyReplicas: 1,
-      members: alone({}, {}, {}),
+      members: soloMembers({}, {}, {}),
     });
-    const settled = holdResult(start, assignDirectly(start));
+    const settled = applyResult(start, assignDirectly(start));
     const [a, b, c] = settled.members as [AssignmentMember, AssignmentMember, AssignmentMember];
     const reports = [...b.active, ...b.standby].flatMap(({ subtopologyId, partitions }) =>
       partitions.map((partition) => offset(subtopologyId, partition, 50n)),
     );
-    const back = member('b2', { processId: 'B', taskOffsets: reports });
-    const result = assignDirectly({ ...settled, members: [a, back, c] });
+    const restarted = member('b2', { processId: 'B', taskOffsets: reports });
+    const result = assignDirectly({ ...settled, members: [a, restarted, c] });
     expect(result.members[1]).to.deep.equal({ active: b.active, standby: b.standby });
   });
 });
@@ -296,7 +303,7 @@ describe('assignSticky(), stale members (assignors 2.1)', () => {
     const result = assignDirectly(
       problem({
         subtopologies: [stateful('0', 6)],
-        members: alone({ ...stale, active: tasks({ '0': [0, 1, 2, 3] }) }, stale, {}),
+        members: soloMembers({ ...stale, active: tasks({ '0': [0, 1, 2, 3] }) }, stale, {}),
       }),
     );
     expect(result).to.deep.equal({
@@ -310,7 +317,7 @@ describe('assignSticky(), stale members (assignors 2.1)', () => {
       problem({
         subtopologies: [stateful('0', 2)],
         numStandbyReplicas: 1,
-        members: alone(
+        members: soloMembers(
           { ...stale, standby: tasks({ '0': [0] }), warmup: tasks({ '0': [1] }) },
           {},
           {},
@@ -328,7 +335,7 @@ describe('assignSticky(), stale members (assignors 2.1)', () => {
     const result = assignDirectly(
       problem({
         subtopologies: [stateful('0', 3)],
-        members: alone({ ...stale, active: tasks({ '0': [0, 2] }) }, stale),
+        members: soloMembers({ ...stale, active: tasks({ '0': [0, 2] }) }, stale),
       }),
     );
     expect(result).to.deep.equal({

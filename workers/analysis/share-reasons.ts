@@ -1,0 +1,86 @@
+import { at, type InputAndResult, isSet } from '../buffer/layout.ts';
+import { DEPARTURE, PLACEMENT } from './reason-codes.ts';
+import type { Tally } from './tally.ts';
+
+/** How members stand to their even shares, as halves of reason codes; 0: their counts say nothing. By member. */
+export type ShareReasons = {
+  /** Why a task with state leaves. */
+  readonly statefulDeparture: Uint8Array;
+  /** Why a task without state leaves. */
+  readonly statelessDeparture: Uint8Array;
+  /** It has its share of actives without one more; of tasks in both roles. */
+  readonly ownerFull: Uint8Array;
+  readonly holderFull: Uint8Array;
+  /** It would have less than its share without one of them. */
+  readonly statefulPlacement: Uint8Array;
+  readonly statelessPlacement: Uint8Array;
+  readonly standbyPlacement: Uint8Array;
+};
+
+export function computeShareReasons(workspace: InputAndResult, tally: Tally): ShareReasons {
+  const { size, frozen: isStale, procOf, activeStart, standbyStart } = workspace;
+  const {
+    heldActive,
+    heldStateful,
+    assignedActive,
+    assignedStateful,
+    statefulTasks,
+    procParticipants,
+  } = tally;
+  const perMember = (): Uint8Array => new Uint8Array(size.members);
+  const reasons: ShareReasons = {
+    statefulDeparture: perMember(),
+    statelessDeparture: perMember(),
+    ownerFull: perMember(),
+    holderFull: perMember(),
+    statefulPlacement: perMember(),
+    statelessPlacement: perMember(),
+    standbyPlacement: perMember(),
+  };
+  const procActive = new Int32Array(size.processes);
+  const procStateful = new Int32Array(size.processes);
+  for (let m = 0; m < size.members; m++) {
+    const process = at(procOf, m);
+    procActive[process] = at(procActive, process) + at(heldActive, m);
+    procStateful[process] = at(procStateful, process) + at(heldStateful, m);
+  }
+  const share = (tasks: number, members: number): number => (tasks * members) / tally.participants;
+  const statefulShare = share(statefulTasks, 1);
+  const activeShare = share(size.tasks, 1);
+  const taskShare = share(at(activeStart, size.members) + at(standbyStart, size.members), 1);
+  for (let m = 0; m < size.members; m++) {
+    const process = at(procOf, m);
+    const members = at(procParticipants, process);
+    const stale = isSet(isStale, m);
+    const activeDeparture = stale
+      ? DEPARTURE.staleOwner
+      : exceedsShare(at(heldActive, m), activeShare)
+        ? DEPARTURE.aboveShare
+        : exceedsShare(at(procActive, process), share(size.tasks, members))
+          ? DEPARTURE.processAboveShare
+          : 0;
+    reasons.statelessDeparture[m] = activeDeparture;
+    reasons.statefulDeparture[m] = stale
+      ? DEPARTURE.staleOwner
+      : exceedsShare(at(heldStateful, m), statefulShare)
+        ? DEPARTURE.aboveStatefulShare
+        : activeDeparture === 0 &&
+            exceedsShare(at(procStateful, process), share(statefulTasks, members))
+          ? DEPARTURE.processAboveShare
+          : activeDeparture;
+    const actives = at(assignedActive, m);
+    const tasks = actives + at(standbyStart, m + 1) - at(standbyStart, m);
+    reasons.ownerFull[m] = actives + 1 > activeShare ? DEPARTURE.ownerFull : 0;
+    reasons.holderFull[m] = tasks + 1 > taskShare ? DEPARTURE.holderFull : 0;
+    reasons.statefulPlacement[m] =
+      at(assignedStateful, m) - 1 < statefulShare ? PLACEMENT.belowShare : 0;
+    reasons.statelessPlacement[m] = actives - 1 < activeShare ? PLACEMENT.belowShare : 0;
+    reasons.standbyPlacement[m] = tasks - 1 < taskShare ? PLACEMENT.belowShare : 0;
+  }
+  return reasons;
+}
+
+/** One task alone is above nobody's share. */
+export function exceedsShare(held: number, share: number): boolean {
+  return held > Math.max(1, share);
+}
