@@ -159,14 +159,14 @@ async function start(
     authorizer,
     behaviour: config.behaviour,
     streamsEnabled: config.streamsEnabled,
-    carriesData: config.upstream !== undefined,
+    hasUpstream: config.upstream !== undefined,
     log,
   });
   late.dispatch = createDispatch({
     handlers: front.handlers(standalone),
     versions: front.versions(standalone),
     log,
-    tally: metrics.server,
+    errorCounter: metrics.server,
   });
   const listener = await listeners.open(config.listen, front.nodeId);
   const parts = { router, storage, metrics, front, listeners, log };
@@ -278,12 +278,12 @@ function configResources(
     overrides,
     config,
     nodeId,
-    standsForAll: config.upstream !== undefined,
+    representsAllBrokers: config.upstream !== undefined,
   });
   const group = groupConfigResources({
     overrides,
     broker: () => settings.broker(),
-    brokerChain: (name) => broker.chain(name),
+    brokerSynonyms: (name) => broker.synonyms(name),
     behaviour: config.behaviour,
   });
   return { broker, group };

@@ -49,7 +49,7 @@ export function standaloneFront(parts: { catalogue: Catalogue; nodeId: number; l
     nodeId,
     handlers: ({ handlers }) => handlers,
     versions:
-      ({ abilities }) =>
+      ({ capabilities: abilities }) =>
       () =>
         abilities.versions,
     ready: () => Promise.resolve(),

@@ -347,18 +347,18 @@ function listOf(json: Json | undefined): readonly Json[] {
 
 function text(of: JsonObject, name: string): string {
   const value = of[name] ?? '';
-  if (typeof value !== 'string') throw new WireError('Not a string', 0).inside(name);
+  if (typeof value !== 'string') throw new WireError('Not a string', 0).prependPath(name);
   return value;
 }
 
 function whole(of: JsonObject, name: string, absent = 0): number {
   const value = of[name] ?? absent;
-  if (!Number.isSafeInteger(value)) throw new WireError('Not a whole number', 0).inside(name);
+  if (!Number.isSafeInteger(value)) throw new WireError('Not a whole number', 0).prependPath(name);
   return Number(value);
 }
 
 function bytes(of: JsonObject, name: string): Buffer {
   const hex = text(of, name);
-  if (!/^([0-9a-f]{2})*$/i.test(hex)) throw new WireError('Not hexadecimal', 0).inside(name);
+  if (!/^([0-9a-f]{2})*$/i.test(hex)) throw new WireError('Not hexadecimal', 0).prependPath(name);
   return Buffer.from(hex, 'hex');
 }

@@ -131,7 +131,7 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
    * Makes several topics in one step: whoever watches sees all of them at once, or none. Those that are refused, as
    * {@link create} would, are left out. Never rejects; one outcome each, in their order.
    */
-  async createTogether(wanted: readonly NewTopic[]): Promise<readonly CatalogueOutcome[]> {
+  async createAll(wanted: readonly NewTopic[]): Promise<readonly CatalogueOutcome[]> {
     try {
       return await this.#changes.run(async () => {
         const named = new Set<string>();

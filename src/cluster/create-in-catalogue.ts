@@ -7,7 +7,7 @@ import type { CreateTopics } from './topic-creator.ts';
  */
 export function createInCatalogue(catalogue: Catalogue): CreateTopics {
   return async (topics) => {
-    const outcomes = await catalogue.createTogether(
+    const outcomes = await catalogue.createAll(
       topics.map(({ name, partitions, replicationFactor, configs }) => ({
         name,
         partitionCount: partitions,

@@ -1,6 +1,6 @@
 import type { Clock } from '../../actors/ports.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
-import type { Abilities, Feature } from '../server/api-versions.ts';
+import type { Capabilities, Feature } from '../server/api-versions.ts';
 import { apiVersionsHandler } from '../server/api-versions.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import type { BrokerVersions, VersionRange } from '../upstream/broker-versions.ts';
@@ -42,7 +42,7 @@ const PATIENCE_MS = 2_000;
  */
 export class GatewayAbilities {
   private readonly parts: GatewayAbilitiesDependencies;
-  private readonly known = new Map<number | 'bootstrap', Abilities>();
+  private readonly known = new Map<number | 'bootstrap', Capabilities>();
   /** Of each live broker, as far as they are known. */
   private basedOn: readonly (BrokerVersions | undefined)[] = [];
   private clusterId: string | null = null;
@@ -52,7 +52,7 @@ export class GatewayAbilities {
   }
 
   /** Cheap: made anew only when a broker offers something else than before. */
-  of(listener: ListenerInfo): Abilities {
+  of(listener: ListenerInfo): Capabilities {
     this.forgetIfChanged();
     const { nodeId } = listener;
     const known = this.known.get(nodeId);
@@ -109,7 +109,7 @@ export class GatewayAbilities {
     return true;
   }
 
-  private make(nodeId: number | 'bootstrap'): Abilities {
+  private make(nodeId: number | 'bootstrap'): Capabilities {
     const heard = this.basedOn.filter((versions) => versions !== undefined);
     const common = heard.map((versions) => this.offered(versions));
     const own = nodeId === 'bootstrap' ? undefined : this.versionsOf(nodeId);

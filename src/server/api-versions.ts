@@ -1,8 +1,6 @@
-import type { ResponseInput } from '../wire/apis.ts';
-import { apis } from '../wire/apis.ts';
-import type { WireErrorName } from '../wire/errors.ts';
-import { errorCode } from '../wire/errors.ts';
-import { decodeBody, reply } from './answering.ts';
+import { type ResponseInput, apis } from '../wire/apis.ts';
+import { type WireErrorName, errorCode } from '../wire/errors.ts';
+import { decodeBody, reply } from './api-handler.ts';
 import type {
   Handler,
   HandlerResult,
@@ -21,7 +19,7 @@ export type Feature = {
 };
 
 /** What the clients of one listener are told of the cluster's abilities. */
-export type Abilities = {
+export type Capabilities = {
   readonly versions: VersionTable;
   readonly features: readonly Feature[];
   /** Clients keep the list with the highest; below 0 the levels count as unknown. */
@@ -45,7 +43,7 @@ const SOFTWARE_PATTERN = /^[A-Za-z0-9](?:[A-Za-z0-9.-]*[A-Za-z0-9])?$/;
  * Source: wire.md 1.6, 2.4; KIP-511, KIP-1242.
  */
 export function apiVersionsHandler(
-  getCapabilities: (listener: ListenerInfo) => Abilities,
+  getCapabilities: (listener: ListenerInfo) => Capabilities,
 ): Handler {
   return (request) => {
     const capabilities = getCapabilities(request.connection.listener);
@@ -84,7 +82,10 @@ function validateRequest(request: IncomingRequest, clusterId: string | undefined
   return isThisNode ? 'NONE' : 'REBOOTSTRAP_REQUIRED';
 }
 
-function buildResponse(capabilities: Abilities, apiVersion: number): ResponseInput<'ApiVersions'> {
+function buildResponse(
+  capabilities: Capabilities,
+  apiVersion: number,
+): ResponseInput<'ApiVersions'> {
   const apiKeys = [...capabilities.versions]
     .sort(([a], [b]) => a - b)
     .map(([apiKey, { min, max }]) => ({ apiKey, minVersion: min, maxVersion: max }));

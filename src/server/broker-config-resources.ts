@@ -1,6 +1,5 @@
 import type { Config, ResolvedSetting } from '../config/config.ts';
-import type { SettingName, SettingValues } from '../config/definitions.ts';
-import { isSettingName, rows, settingNames } from '../config/definitions.ts';
+import { type SettingName, type SettingValues, isSettingName, rows, settingNames } from '../config/definitions.ts';
 import { nearestName } from '../config/nearest-name.ts';
 import { contradictionsIn } from '../config/relations.ts';
 import { alterOverrides } from './alter-overrides.ts';
@@ -13,7 +12,7 @@ export type BrokerConfigDependencies = {
   readonly config: Pick<Config, 'settings' | 'values' | 'behaviour'>;
   readonly nodeId: number;
   /** A gateway stands for every broker of its cluster: what is set on one is set on all. */
-  readonly standsForAll: boolean;
+  readonly representsAllBrokers: boolean;
 };
 
 /** The name that stands for all brokers. */
@@ -21,7 +20,7 @@ const ALL_BROKERS = '';
 
 export type BrokerConfigResources = ConfigResources & {
   /** Where a setting of this broker has a value from, the one in force first; empty where nothing is set. */
-  chain(name: string): readonly BrokerSynonym[];
+  synonyms(name: string): readonly BrokerSynonym[];
 };
 
 /**
@@ -34,7 +33,7 @@ export type BrokerConfigResources = ConfigResources & {
 export function brokerConfigResources(
   dependencies: BrokerConfigDependencies,
 ): BrokerConfigResources {
-  const { overrides, standsForAll: representsAllBrokers } = dependencies;
+  const { overrides, representsAllBrokers: standsForAll: representsAllBrokers } = dependencies;
   const { settings, values, behaviour } = dependencies.config;
   const thisNode = String(dependencies.nodeId);
   const resolved = new Map<string, ResolvedSetting>(
@@ -93,7 +92,7 @@ export function brokerConfigResources(
   }
 
   return {
-    chain: synonymsOf,
+    synonyms: chain: synonymsOf,
     describe: (resource) => {
       const name = storageName(resource);
       if (name === ALL_BROKERS)

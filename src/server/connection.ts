@@ -134,7 +134,7 @@ export class Connection implements ClientConnection {
     return this.responses.size;
   }
 
-  whenTaking(callback: () => void): void {
+  whenWritable(callback: () => void): void {
     if (this.isClosed || !this.isCongested) callback();
     else this.writableListeners.push(callback);
   }

@@ -24,7 +24,7 @@ export interface ClientConnection {
   /** True while the client leaves more answers unread than the limit allows; no request is taken meanwhile. */
   readonly isCongested: boolean;
   /** Calls back once, when the client takes answers again or is gone; at once if it does now. */
-  whenTaking(callback: () => void): void;
+  whenWritable(callback: () => void): void;
   /** Calls back once, when the connection is gone; at once if it is. */
   onClose(callback: () => void): void;
   /**
@@ -48,7 +48,7 @@ export type IncomingRequest = {
   /** Where the body begins in the frame. */
   readonly bodyOffset: number;
   readonly connection: ClientConnection;
-  readonly tally: ErrorCounter;
+  readonly errorCounter: ErrorCounter;
 };
 
 /** Counts the errors of answers that are made here. */
@@ -83,7 +83,7 @@ export type DispatchDependencies = {
   readonly versions: (listener: ListenerInfo) => VersionTable;
   readonly log: Log;
   /** Left out: nobody counts. */
-  readonly tally?: ErrorCounter;
+  readonly errorCounter?: ErrorCounter;
 };
 
 /** The body of a request does not decode: the client's mistake, not ours. */
@@ -105,13 +105,7 @@ const KEY_AND_VERSION_BYTES = 4;
  * Source: wire.md 1.6.
  */
 export function createDispatch(dependencies: DispatchDependencies): Dispatch {
-  const {
-    handlers,
-    fallback,
-    versions,
-    log,
-    tally: errorCounter = NOOP_ERROR_COUNTER,
-  } = dependencies;
+  const { handlers, fallback, versions, log, errorCounter: tally: errorCounter = NOOP_ERROR_COUNTER } = dependencies;
 
   function close(connection: ClientConnection, reason: string): 'close' {
     const fields = { connection: connection.id, client: connection.clientHost, reason };
@@ -128,10 +122,7 @@ export function createDispatch(dependencies: DispatchDependencies): Dispatch {
     return 'close';
   }
 
-  function handle(
-    frame: Buffer,
-    connection: ClientConnection,
-  ): HandlerResult | Promise<HandlerResult> {
+  function handle(frame: Buffer, connection: ClientConnection): HandlerResult | Promise<HandlerResult> {
     if (frame.length < KEY_AND_VERSION_BYTES) {
       return close(connection, `A request of ${frame.length} bytes`);
     }
@@ -156,16 +147,14 @@ export function createDispatch(dependencies: DispatchDependencies): Dispatch {
         frame,
         bodyOffset,
         connection,
-        tally: errorCounter,
+        errorCounter: tally: errorCounter
       };
     } catch (error) {
       return close(connection, `Header: ${String(error)}`);
     }
     try {
       const result = handler(request);
-      return result instanceof Promise
-        ? result.catch((error) => closeOnError(request, error))
-        : result;
+      return result instanceof Promise ? result.catch((error) => closeOnError(request, error)) : result;
     } catch (error) {
       return closeOnError(request, error);
     }

@@ -1,9 +1,5 @@
 import type { BrokerGroupSettings } from '../../machines/config/group-config.ts';
-import {
-  describeGroupConfigs,
-  groupConfigs,
-  validateGroupConfigs,
-} from '../../machines/config/group-configs.ts';
+import { describeGroupConfigs, groupConfigs, validateGroupConfigs } from '../../machines/config/group-configs.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
 import { nearestName } from '../config/nearest-name.ts';
 import { alterOverrides } from './alter-overrides.ts';
@@ -14,7 +10,7 @@ export type GroupConfigDependencies = {
   /** The broker's values in force. */
   readonly broker: () => BrokerGroupSettings;
   /** Values of a broker's setting, the one in force first; its sources are never a topic's or a group's. */
-  readonly brokerChain: (name: string) => readonly BrokerSynonym[];
+  readonly brokerSynonyms: (name: string) => readonly BrokerSynonym[];
   readonly behaviour: Behaviour;
 };
 
@@ -34,7 +30,7 @@ export type BrokerSynonym = ConfigSynonym & {
  * Source: records-and-configs 8, GC-1 to GC-9.
  */
 export function groupConfigResources(dependencies: GroupConfigDependencies): ConfigResources {
-  const { overrides, broker, brokerChain: brokerSynonyms, behaviour } = dependencies;
+  const { overrides, broker, brokerSynonyms: brokerChain: brokerSynonyms, behaviour } = dependencies;
 
   function validate(
     proposed: ReadonlyMap<string, string>,

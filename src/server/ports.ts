@@ -40,7 +40,7 @@ export interface TopicCatalogue {
   /** Refuses with 17 (name), 36 (exists), 37 (count), 38 (replication other than 1 or -1), 40 (configs). */
   create(topic: NewTopic, options: ChangeOptions): Promise<TopicOutcome>;
   /** Makes several in one step, leaving out what is refused; one outcome each, in their order. */
-  createTogether(topics: readonly NewTopic[]): Promise<readonly TopicOutcome[]>;
+  createAll(topics: readonly NewTopic[]): Promise<readonly TopicOutcome[]>;
   /** Refuses with 3; otherwise the topic of the outcome is the one that is gone. */
   delete(name: string): Promise<TopicOutcome>;
   /** Raises the partition count to `partitionCount`. Refuses with 3, and with 37 a count that is not higher. */

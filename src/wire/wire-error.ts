@@ -19,7 +19,7 @@ export class WireError extends Error {
   }
 
   /** Says in which field or item the error happened; called from the inside out. */
-  inside(segment: string): this {
+  prependPath(segment: string): this {
     const separator = this.path === '' || this.path.startsWith('[') ? '' : '.';
     this.path = `${segment}${separator}${this.path}`;
     this.message = `${this.path}: ${this.detail} (byte ${this.offset})`;
@@ -29,5 +29,5 @@ export class WireError extends Error {
 
 /** Adds a path segment to a {@link WireError}; anything else passes unchanged. */
 export function withPathPrefix(error: unknown, segment: string): unknown {
-  return error instanceof WireError ? error.inside(segment) : error;
+  return error instanceof WireError ? error.prependPath(segment) : error;
 }

@@ -20,18 +20,18 @@ describe('groups on the admin server', () => {
       assignmentEpoch: 3,
       members: 2,
     };
-    expect((await stage.askJson('/groups?limit=1&after=a/b%3F')).body).to.deep.equal({
+    expect((await stage.requestJson('/groups?limit=1&after=a/b%3F')).body).to.deep.equal({
       total: 2,
       groups: [line],
     });
     for (const limit of ['0', '10001', 'x', '-1', '']) {
-      expect((await stage.ask(`/groups?limit=${limit}`)).status, limit).to.equal(400);
+      expect((await stage.request(`/groups?limit=${limit}`)).status, limit).to.equal(400);
     }
   });
 
   it('GET /groups matches a pattern', async function () {
     await needRe2(this);
-    const { body } = await stage.ask('/groups?match=^or');
+    const { body } = await stage.request('/groups?match=^or');
     const { total, groups } = JSON.parse(body);
     expect([total, groups.map((each: { groupId: string }) => each.groupId)]).to.deep.equal([
       1,
@@ -41,13 +41,15 @@ describe('groups on the admin server', () => {
 
   it('refuses a pattern that RE2 cannot run, and one that is too long', async function () {
     await needRe2(this);
-    expect((await stage.ask(`/groups?match=${encodeURIComponent('(a')}`)).status).to.equal(400);
-    expect((await stage.ask(`/groups?match=${encodeURIComponent('(?=a)')}`)).status).to.equal(400);
-    expect((await stage.ask(`/groups?match=${'a'.repeat(257)}`)).status).to.equal(400);
+    expect((await stage.request(`/groups?match=${encodeURIComponent('(a')}`)).status).to.equal(400);
+    expect((await stage.request(`/groups?match=${encodeURIComponent('(?=a)')}`)).status).to.equal(
+      400,
+    );
+    expect((await stage.request(`/groups?match=${'a'.repeat(257)}`)).status).to.equal(400);
   });
 
   it('GET /groups/{id}/state tells who has what and who waits for whom', async () => {
-    const { status, body } = await stage.askJson('/groups/orders/state');
+    const { status, body } = await stage.requestJson('/groups/orders/state');
     expect(status).to.equal(200);
     const none = { active: [], standby: [], warmup: [] };
     const unregistered = {
@@ -155,17 +157,17 @@ describe('groups on the admin server', () => {
   });
 
   it('takes any group id in the path, escaped', async () => {
-    const { body } = await stage.askJson(`/groups/${encodeURIComponent('a/b?')}/state`);
+    const { body } = await stage.requestJson(`/groups/${encodeURIComponent('a/b?')}/state`);
     expect(body).to.include({ groupId: 'a/b?', state: 'Empty' });
-    expect((await stage.ask('/groups/%ff/state')).status).to.equal(400);
-    expect(await stage.askJson('/groups/nobody/state')).to.deep.equal({
+    expect((await stage.request('/groups/%ff/state')).status).to.equal(400);
+    expect(await stage.requestJson('/groups/nobody/state')).to.deep.equal({
       status: 404,
       body: { error: 'Cannot find streams group "nobody"' },
     });
   });
 
   it('GET /groups/{id}/problem gives what an assignor would be asked, as a problem file', async () => {
-    const { status, body } = await stage.ask('/groups/orders/problem');
+    const { status, body } = await stage.request('/groups/orders/problem');
     expect(status).to.equal(200);
     const { dump, members, ...question } = parseProblemFile(body);
     expect(dump).to.include({ why: 'asked', by: `headgate ${VERSION}` });
@@ -187,11 +189,11 @@ describe('groups on the admin server', () => {
   });
 
   it('GET /groups/{id}/problem says when there is none', async () => {
-    expect(await stage.askJson('/groups/nobody/problem')).to.deep.equal({
+    expect(await stage.requestJson('/groups/nobody/problem')).to.deep.equal({
       status: 404,
       body: { error: 'Cannot find streams group "nobody"' },
     });
-    expect(await stage.askJson(`/groups/${encodeURIComponent('a/b?')}/problem`)).to.deep.equal({
+    expect(await stage.requestJson(`/groups/${encodeURIComponent('a/b?')}/problem`)).to.deep.equal({
       status: 409,
       body: { error: 'Cannot give the problem of group "a/b?": its topology is not ready' },
     });

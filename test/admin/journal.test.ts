@@ -13,7 +13,7 @@ describe('the journal on the admin server', () => {
   it('GET /groups/{id}/journal gives the newest, oldest first', async () => {
     stage.journal = [1, 2, 3].map((atMs) => entry({ atMs, because: [`Task 0_${atMs} moves`] }));
     const timesOf = async (query: string) => {
-      const { body } = await stage.ask(`/groups/orders/journal${query}`);
+      const { body } = await stage.request(`/groups/orders/journal${query}`);
       return JSON.parse(body).entries.map(({ atMs }: JournalEntry) => atMs);
     };
     expect(await timesOf('')).to.deep.equal([1, 2, 3]);
@@ -24,7 +24,7 @@ describe('the journal on the admin server', () => {
     stage.journal = ['0_1 moves', '10_1 moves', '0_1', '0_12', 'of 0_1, 0_2'].map((text, at) =>
       entry({ atMs: at, because: [text] }),
     );
-    const { body } = await stage.ask('/groups/orders/journal?word=0_1');
+    const { body } = await stage.request('/groups/orders/journal?word=0_1');
     const times = JSON.parse(body).entries.map(({ atMs }: JournalEntry) => atMs);
     expect(times).to.deep.equal([0, 2, 4]);
   });
@@ -33,7 +33,7 @@ describe('the journal on the admin server', () => {
     await needRe2(this);
     stage.journal = [1, 2, 3].map((atMs) => entry({ atMs, because: [`Task 0_${atMs} moves`] }));
     const timesOf = async (query: string) => {
-      const { body } = await stage.ask(`/groups/orders/journal${query}`);
+      const { body } = await stage.request(`/groups/orders/journal${query}`);
       return JSON.parse(body).entries.map(({ atMs }: JournalEntry) => atMs);
     };
     expect(await timesOf('?match=0_1')).to.deep.equal([1]);
@@ -43,8 +43,8 @@ describe('the journal on the admin server', () => {
 
   it('keeps the journal of a group that is gone, and knows none of one that never was', async () => {
     stage.journal = [entry({ groupId: 'gone' })];
-    expect((await stage.ask('/groups/gone/journal')).status).to.equal(200);
-    expect((await stage.ask('/groups/orders/journal')).status).to.equal(200);
-    expect((await stage.ask('/groups/never/journal')).status).to.equal(404);
+    expect((await stage.request('/groups/gone/journal')).status).to.equal(200);
+    expect((await stage.request('/groups/orders/journal')).status).to.equal(200);
+    expect((await stage.request('/groups/never/journal')).status).to.equal(404);
   });
 });

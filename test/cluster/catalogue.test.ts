@@ -39,7 +39,7 @@ describe('Catalogue', () => {
     const { catalogue } = await setUp();
     const seen: (readonly string[])[] = [];
     catalogue.onChange((names) => seen.push(names));
-    const outcomes = await catalogue.createTogether([
+    const outcomes = await catalogue.createAll([
       wanted('a'),
       wanted('b', { partitionCount: 0 }),
       wanted('c'),

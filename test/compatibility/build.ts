@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { WireClient } from '../support/wire-client.ts';
+import { WireClient } from '../support/server/wire-client.ts';
 
 const PROCESS_TIMEOUT_MS = 300_000;
 const WAIT_TIMEOUT_MS = 30_000;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import type { RequestInput } from '../../src/wire/apis.ts';
-import { FakeCluster } from '../support/fake-cluster.ts';
+import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { type Server, type Settings, waitFor } from './build.ts';
 

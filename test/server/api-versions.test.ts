@@ -1,13 +1,10 @@
 import { expect } from 'chai';
-import type { Abilities } from '../../src/server/api-versions.ts';
-import { apiVersionsHandler } from '../../src/server/api-versions.ts';
-import type { ListenerInfo } from '../../src/server/dispatch.ts';
-import { createDispatch } from '../../src/server/dispatch.ts';
-import type { OpenServer } from '../support/server/open-server.ts';
-import { openServer } from '../support/server/open-server.ts';
+import { apiVersionsHandler, type Capabilities } from '../../src/server/api-versions.ts';
+import { type ListenerInfo, createDispatch } from '../../src/server/dispatch.ts';
+import { type OpenServer, openServer } from '../support/server/open-server.ts';
 import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
 
-const CAPABILITIES: Abilities = {
+const CAPABILITIES: Capabilities = {
   versions: new Map([
     [88, { min: 0, max: 1 }],
     [18, { min: 0, max: 5 }],

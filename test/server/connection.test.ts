@@ -7,8 +7,7 @@ import type {
 } from '../../src/server/dispatch.ts';
 import { apis } from '../../src/wire/apis.ts';
 import { encodeResponseFrame } from '../../src/wire/headers.ts';
-import type { OpenServer } from '../support/server/open-server.ts';
-import { openServer, serving, until } from '../support/server/open-server.ts';
+import { type OpenServer, openServer, serving, until } from '../support/server/open-server.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 
 /** A handler whose answers come when told. */
@@ -431,11 +430,11 @@ describe('Connection', () => {
     client.write(client.request('Heartbeat', 4, HEARTBEAT));
     await until(() => connections[0]?.isCongested === true);
     const events: string[] = [];
-    connections[0]?.whenTaking(() => events.push('taking'));
+    connections[0]?.whenWritable(() => events.push('taking'));
     expect(events).to.deep.equal([]);
     client.socket.resume();
     await until(() => events.length === 1);
-    connections[0]?.whenTaking(() => events.push('at once'));
+    connections[0]?.whenWritable(() => events.push('at once'));
     expect(events).to.deep.equal(['taking', 'at once']);
   });
 });

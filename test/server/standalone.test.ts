@@ -3,11 +3,9 @@ import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { DescribedGroup } from '../../machines/state/commands.ts';
 import { createDispatch } from '../../src/server/dispatch.ts';
 import { createStandalone } from '../../src/server/standalone.ts';
-import type { ApiName } from '../../src/wire/apis.ts';
-import { apiByKey, apis } from '../../src/wire/apis.ts';
+import { type ApiName, apiByKey, apis } from '../../src/wire/apis.ts';
 import { IDLE_RESPONSE } from '../support/server/fake-group-coordinator.ts';
-import type { OpenServer } from '../support/server/open-server.ts';
-import { openServer } from '../support/server/open-server.ts';
+import { type OpenServer, openServer } from '../support/server/open-server.ts';
 import { standaloneDependencies } from '../support/server/standalone-dependencies.ts';
 import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
 
@@ -55,7 +53,7 @@ describe('createStandalone()', () => {
     server = await openServer((log) =>
       createDispatch({
         handlers: standalone.handlers,
-        versions: () => standalone.abilities.versions,
+        versions: () => standalone.capabilities.versions,
         log,
       }),
     );
@@ -182,7 +180,7 @@ describe('createStandalone()', () => {
     const secondServer = await openServer((log) =>
       createDispatch({
         handlers: standalone.handlers,
-        versions: () => standalone.abilities.versions,
+        versions: () => standalone.capabilities.versions,
         log,
       }),
     );
@@ -208,7 +206,7 @@ describe('createStandalone()', () => {
         return IDLE_RESPONSE;
       },
     });
-    const { handlers, abilities: capabilities } = createStandalone(dependencies);
+    const { handlers, capabilities: abilities: capabilities } = createStandalone(dependencies);
     const secondServer = await openServer((log) =>
       createDispatch({ handlers, versions: () => capabilities.versions, log }),
     );
@@ -230,7 +228,7 @@ describe('createStandalone()', () => {
 
   it('hands requests of all kinds to the coordinator in the order they came', async () => {
     const dependencies = await standaloneDependencies(STABLE_GROUP, { topics: { in: 1 } });
-    const { handlers, abilities: capabilities } = createStandalone(dependencies);
+    const { handlers, capabilities: abilities: capabilities } = createStandalone(dependencies);
     const secondServer = await openServer((log) =>
       createDispatch({ handlers, versions: () => capabilities.versions, log }),
     );

@@ -1,4 +1,4 @@
-import { decodeBody } from '../../server/answering.ts';
+import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import type {
   ApiName,

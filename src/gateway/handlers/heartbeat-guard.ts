@@ -4,7 +4,7 @@ import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
 import { requiredTopics } from '../../../machines/topology/topology.ts';
 import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
-import { decodeBody, reply } from '../../server/answering.ts';
+import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';

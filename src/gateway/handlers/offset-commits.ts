@@ -2,7 +2,7 @@ import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Log } from '../../../actors/ports.ts';
 import type { CommitRequest } from '../../../machines/state/commands.ts';
 import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
-import { decodeBody, reply } from '../../server/answering.ts';
+import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';

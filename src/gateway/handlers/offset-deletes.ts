@@ -1,7 +1,7 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { OffsetDeleteResponse } from '../../../machines/state/commands.ts';
 import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
-import { decodeBody, reply } from '../../server/answering.ts';
+import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
 import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';

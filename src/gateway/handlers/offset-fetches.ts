@@ -1,5 +1,5 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import { decodeBody, reply } from '../../server/answering.ts';
+import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
 import { undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';

@@ -1,5 +1,5 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import { decodeBody } from '../../server/answering.ts';
+import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import type { ClusterMap } from '../../upstream/cluster-map.ts';
 import type { UpstreamPool } from '../../upstream/pool.ts';

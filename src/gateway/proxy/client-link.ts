@@ -139,7 +139,7 @@ export class ClientLink {
     if (this.client.isCongested && !this.isWaiting) {
       this.isWaiting = true;
       upstream.pause();
-      this.client.whenTaking(() => {
+      this.client.whenWritable(() => {
         this.isWaiting = false;
         upstream.resume();
       });

@@ -1,5 +1,5 @@
 import { withTimeout } from '../../lib/with-timeout.ts';
-import { decodeBody, reply } from '../../server/answering.ts';
+import { decodeBody, reply } from '../../server/api-handler.ts';
 import type {
   ClientConnection,
   Handler,

@@ -1,10 +1,10 @@
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { ApiHandler } from '../answering.ts';
+import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { ConfigResources, Outcome } from '../ports.ts';
-import type { ConfigKind } from './config-resources.ts';
 import {
+  type ConfigKind,
   authorizeConfigAccess,
   configKind,
   emptyGroupId,

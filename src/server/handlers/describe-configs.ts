@@ -1,7 +1,7 @@
 import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { ApiHandler } from '../answering.ts';
+import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { ConfigEntry, ConfigSource, ConfigType, Outcome } from '../ports.ts';
 import {

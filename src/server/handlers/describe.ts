@@ -1,9 +1,8 @@
 import type { DescribedGroup, DescribedTopology } from '../../../machines/state/commands.ts';
 import { AUTHORIZED_OPERATIONS_OMITTED, authorizedOperations } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
-import type { WireErrorName } from '../../wire/errors.ts';
-import { errorCode } from '../../wire/errors.ts';
-import type { ApiHandler } from '../answering.ts';
+import { type WireErrorName, errorCode } from '../../wire/errors.ts';
+import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 
 type Entry = NonNullable<ResponseInput<'StreamsGroupDescribe'>['groups']>[number];

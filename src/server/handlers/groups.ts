@@ -7,7 +7,7 @@ import {
 } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { ApiHandler } from '../answering.ts';
+import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 
 type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer'>;

@@ -16,9 +16,8 @@ import {
 } from '../../../machines/topology/topology.ts';
 import { type Authorizer, allowAll, CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
-import type { WireErrorName } from '../../wire/errors.ts';
-import { errorCode } from '../../wire/errors.ts';
-import type { ApiHandler } from '../answering.ts';
+import { type WireErrorName, errorCode } from '../../wire/errors.ts';
+import type { ApiHandler } from '../api-handler.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { logOncePerClient } from '../told-once.ts';

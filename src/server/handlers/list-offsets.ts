@@ -2,7 +2,7 @@ import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { RequestedPartitions } from '../../../machines/state/commands.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { ApiHandler } from '../answering.ts';
+import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 
 type RequestTopic = RequestOf<'ListOffsets'>['topics'][number];

@@ -1,7 +1,6 @@
 import type { ResponseInput } from '../../wire/apis.ts';
-import type { WireErrorName } from '../../wire/errors.ts';
-import { errorCode } from '../../wire/errors.ts';
-import type { ApiHandler } from '../answering.ts';
+import { type WireErrorName, errorCode } from '../../wire/errors.ts';
+import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { logOncePerClient } from '../told-once.ts';
 

@@ -1,10 +1,8 @@
-import type { Operation } from '../../security/authorize.ts';
-import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
+import { type Operation, CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
-import type { WireErrorName } from '../../wire/errors.ts';
-import { errorCode } from '../../wire/errors.ts';
+import { type WireErrorName, errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
-import type { ApiHandler } from '../answering.ts';
+import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { CatalogueTopic, NewTopic, Outcome, TopicOutcome } from '../ports.ts';
 import { configSourceCode } from './describe-configs.ts';
@@ -37,7 +35,7 @@ export function handleCreateTopics(
     // All in one step: whoever watches the topics sees one change, and the disk one write.
     const outcomes = validateOnly
       ? await Promise.all(accepted.map((entry) => catalogue.create(entry, { validateOnly })))
-      : await catalogue.createTogether(accepted);
+      : await catalogue.createAll(accepted);
     const remaining = [...outcomes];
     return {
       topics: validated.map((entry, position) => {

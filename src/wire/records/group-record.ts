@@ -358,7 +358,7 @@ function stateOf(byte: number): MemberState {
 function toTimestampMs(value: bigint, field: string): number {
   const ms = Number(value);
   if (!Number.isSafeInteger(ms)) {
-    throw new WireError(`A time of ${value} ms is out of range`, 0).inside(field);
+    throw new WireError(`A time of ${value} ms is out of range`, 0).prependPath(field);
   }
   return ms;
 }

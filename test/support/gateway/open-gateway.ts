@@ -174,7 +174,7 @@ export async function openGateway(
   options: OpenGatewayOptions = {},
 ): Promise<OpenGateway> {
   const groups = options.groups ?? new ScriptedGroups();
-  const parts = await standaloneDependencies(groups.answers(), { standsForAll: true });
+  const parts = await standaloneDependencies(groups.answers(), { representsAllBrokers: true });
   const log = new RecordingLogger();
   const listen = async (nodeId: ListenerInfo['nodeId'], host: string, port: number) => {
     const listener = await openListener({

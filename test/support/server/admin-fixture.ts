@@ -186,7 +186,7 @@ export class AdminFixture {
     return this.server.close();
   }
 
-  ask(path: string, options: { method?: string; body?: string } = {}): Promise<RawResponse> {
+  request(path: string, options: { method?: string; body?: string } = {}): Promise<RawResponse> {
     return new Promise((resolve, reject) => {
       const { body, method = 'GET' } = options;
       const headers = body === undefined ? {} : { 'content-length': String(body.length) };
@@ -207,8 +207,8 @@ export class AdminFixture {
     });
   }
 
-  async askJson(path: string): Promise<{ status: number; body: unknown }> {
-    const { status, type, body } = await this.ask(path);
+  async requestJson(path: string): Promise<{ status: number; body: unknown }> {
+    const { status, type, body } = await this.request(path);
     expect(type).to.equal('application/json; charset=utf-8');
     return { status, body: JSON.parse(body) };
   }

@@ -12,7 +12,7 @@ export class FakeConnection implements ClientConnection {
   readonly holds: Promise<unknown>[] = [];
   readonly closeReasons: string[] = [];
 
-  whenTaking(callback: () => void): void {
+  whenWritable(callback: () => void): void {
     callback();
   }
 
@@ -40,6 +40,6 @@ export function incoming(
     frame: Buffer.alloc(0),
     bodyOffset: 0,
     connection,
-    tally: { errorAnswered: () => undefined },
+    errorCounter: { errorAnswered: () => undefined },
   };
 }

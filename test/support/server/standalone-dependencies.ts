@@ -1,6 +1,5 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
-import type { Profile } from '../../../machines/model/profile.ts';
-import { resolveBehaviour } from '../../../machines/model/profile.ts';
+import { type Profile, resolveBehaviour } from '../../../machines/model/profile.ts';
 import { GroupSettingsInForce } from '../../../src/app/group-settings.ts';
 import { Catalogue } from '../../../src/cluster/catalogue.ts';
 import { TopicConfigResources } from '../../../src/cluster/topic-config-resources.ts';
@@ -32,17 +31,12 @@ export async function standaloneDependencies(
     readonly settings?: Readonly<Record<string, string>>;
     readonly profile?: Profile;
     /** Settings of every broker are this node's, as in a gateway. */
-    readonly standsForAll?: boolean;
+    readonly representsAllBrokers?: boolean;
     /** Of an earlier call, for a start with what was kept then. */
     readonly keyValues?: MemoryKeyValues;
-  } = {},
+  } = {}
 ): Promise<TestDependencies> {
-  const {
-    topics = {},
-    settings = {},
-    profile = 'kip',
-    standsForAll: representsAllBrokers = false,
-  } = options;
+  const { topics = {}, settings = {}, profile = 'kip', representsAllBrokers: standsForAll: representsAllBrokers = false } = options;
   const { keyValues = new MemoryKeyValues() } = options;
   let ids = 0;
   const random = (count: number) => {
@@ -60,7 +54,7 @@ export async function standaloneDependencies(
     overrides,
     config,
     nodeId: 1,
-    standsForAll: representsAllBrokers,
+    representsAllBrokers: standsForAll: representsAllBrokers
   });
   const behaviour = resolveBehaviour(profile);
   const log = new RecordingLogger();
@@ -69,7 +63,7 @@ export async function standaloneDependencies(
   return {
     coordinator,
     calls,
-    carriesData: false,
+    hasUpstream: false,
     topics: catalogue,
     patterns: { search: async () => ({ kind: 'failed', reason: 'nobody searches here' }) },
     catalogue,
@@ -79,14 +73,14 @@ export async function standaloneDependencies(
       group: groupConfigResources({
         overrides,
         broker: () => groupSettings.broker(),
-        brokerChain: broker.chain,
-        behaviour,
-      }),
+        brokerSynonyms: broker.synonyms,
+        behaviour
+      })
     },
     identity: { clusterId: 'cluster-1', nodeId: 1 },
     authorizer: allowAll,
     behaviour,
     streamsEnabled: true,
-    log,
+    log
   };
 }

@@ -1,11 +1,9 @@
 import { errorMessage } from '../../machines/lib/error-message.ts';
-import type { ApiName, RequestOf, ResponseInput } from '../wire/apis.ts';
-import { apis, decodeRequest } from '../wire/apis.ts';
+import { type ApiName, type RequestOf, type ResponseInput, apis, decodeRequest } from '../wire/apis.ts';
 import { collectErrorCodes } from '../wire/errors-in.ts';
 import { encodeResponseFrame } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
-import type { Handler, IncomingRequest } from './dispatch.ts';
-import { MalformedRequest } from './dispatch.ts';
+import { type Handler, type IncomingRequest, MalformedRequest } from './dispatch.ts';
 
 /**
  * Answers one API in terms of its messages. The request is decoded; fields that its version lacks have their default.
@@ -32,7 +30,7 @@ export function decodeBody<N extends ApiName>(name: N, incoming: IncomingRequest
  */
 export function reply<N extends ApiName>(
   name: N,
-  { apiVersion, correlationId, tally: errorCounter }: IncomingRequest,
+  { apiVersion, correlationId, errorCounter: tally: errorCounter }: IncomingRequest,
   body: ResponseInput<N>,
 ): Buffer {
   for (const code of collectErrorCodes(name, body)) errorCounter.errorAnswered(name, code);
