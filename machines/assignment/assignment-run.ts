@@ -1,3 +1,5 @@
+/** Decides when the assignor may run and builds its input. */
+
 import type { RunProblem } from '../model/assignment.ts';
 import type { Group } from '../model/group.ts';
 import type { GroupSettings } from '../model/settings.ts';
@@ -7,12 +9,12 @@ import type { AssignmentRun, DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignorInUse } from './assignor-in-use.ts';
 
-/** Why a due target is not computed now; each one shows as status ASSIGNMENT_DELAYED (ASG-2). */
+/** Why a new target is not available yet. Clients see the ASSIGNMENT_DELAYED status. */
 export type Delay = 'initialDelay' | 'interval' | 'runInFlight' | 'runFailed';
 
 /**
- * What keeps a due target from being computed, the first in order (ASG-2). A wall clock that went back counts as
- * an interval that is over: nobody waits for ever.
+ * Returns the first reason why the assignor cannot run now. If the wall clock has moved backwards,
+ * the interval counts as elapsed, so that the wait stays bounded.
  */
 export function delayOf(
   group: Group,
@@ -32,10 +34,10 @@ export function delayOf(
 }
 
 /**
- * Starts a run of the assignor over the group as the draft has it (OFF-2).
+ * Starts an assignor run on the builder's current view of the group.
  *
- * @param waitingMemberId whose answer waits for it; undefined if nobody's does.
- * @returns the number of the run.
+ * @param waitingMemberId The member whose response is deferred until the run finishes, if any.
+ * @returns The run number.
  */
 export function startRun(
   builder: DecisionBuilder,
@@ -64,7 +66,7 @@ export function startRun(
   return run.run;
 }
 
-/** Lets the assignor get ready for a run that is due and has to wait. */
+/** Lets the assignor encode its input ahead of a delayed run. */
 export function prepareRun(builder: DecisionBuilder, configured: ConfiguredTopology): void {
   builder.addEffect({
     type: 'prepareRun',
@@ -80,7 +82,7 @@ function snapshot(
   return problemOf({ group, transient }, configured, { settings, behaviour: context.behaviour });
 }
 
-/** The assignor's input: what every member has now, not what it is to have (ASG-7). */
+/** Builds the assignor's input. Stickiness is based on current assignments, not on targets. */
 export function problemOf(
   { group, transient }: { readonly group: Group; readonly transient: GroupTransientState },
   configured: ConfiguredTopology,

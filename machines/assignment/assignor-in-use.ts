@@ -2,16 +2,13 @@ import { assignorByState } from '../model/assignors.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { GroupSettings } from '../model/settings.ts';
 
-/** What decides which assignor is used. */
 export type AssignorChoice = Pick<GroupSettings, 'assignorName' | 'assignorSelected'>;
 
 /**
- * The assignor that the next run of a group uses: the one selected for it, else the one that suits its topology, where the
- * profile chooses so.
+ * Returns the name of the assignor for the group's next run. An explicit selection wins. Otherwise,
+ * if the profile allows it, the choice depends on whether the topology is stateful.
  *
- * @param subtopologies of the group's topology; none where it has none yet.
- *
- * Source: KIP-1071, task assignors; assignors 0 (default choice), GE-7.
+ * @param subtopologies Empty if the group has no topology yet.
  */
 export function assignorInUse(
   { assignorName, assignorSelected }: AssignorChoice,

@@ -4,11 +4,11 @@ import { hasTask, taskKey } from '../model/task-list.ts';
 import type { Role } from '../model/tasks.ts';
 
 /**
- * Whether a task cannot be given to a member yet, in a role, because of who still holds it (BLK-A, BLK-S, BLK-W).
+ * Whether a member must wait for a task to be released before it can have it in the given role.
  *
- * A member's own *assigned* task of another role does not stand in its way, so that it can change the role in
- * place; what it is giving up does, until the record that drops it is applied (BLK-O). Other processes block the
- * active role only (BLK-N).
+ * A task has one active owner in the group and at most one replica per process. A member's own
+ * assigned replica does not block a role change, except from active to warm-up. A task that the
+ * member is revoking blocks until the record that drops it is applied.
  */
 export function isBlocked(
   holders: Holders,

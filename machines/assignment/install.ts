@@ -11,7 +11,7 @@ import type { NewTarget, PreparedTarget } from '../state/new-target.ts';
 import { type TargetsOfGroup, targetsChanged, tasksChanged } from '../state/off-target.ts';
 import { byMember, newTarget, noteChange, prepareTarget, recordsOf } from './prepare-target.ts';
 
-/** The empty target that a topology which is not ready gives everybody (ASG-9, TOP-13). */
+/** Gives every member an empty target. Used while the topology is not ready. */
 export function installEmptyTarget(builder: DecisionBuilder): void {
   const { group } = builder;
   const changes: TargetChange[] = [];
@@ -22,9 +22,11 @@ export function installEmptyTarget(builder: DecisionBuilder): void {
 }
 
 /**
- * Installs what a run found, as if every membership change since had come after it: members that left have no say, one
- * that came has an empty target, and a static member that was replaced hands its target on (ASG-8, OFF-3). If the target
- * was prepared, it costs what changed since; the records are made again where somebody came or went.
+ * Installs the result of an assignor run as the group's target assignment.
+ *
+ * Membership may have changed during the run. Members that left are skipped, new members get an
+ * empty target, and the replacement of a static member inherits its target. A prepared target is
+ * reused, and its records are rebuilt only if members or their targets have changed.
  */
 export function installResult(
   builder: DecisionBuilder,
@@ -38,14 +40,14 @@ export function installResult(
   install(builder, groupEpoch, target, hasPendingAnalysis === true ? assignor : undefined);
 }
 
-/** A prepared target for the group as it is now. */
+/** Adjusts a prepared target for the changes to the group since its run started. */
 function withWhatCameSince(
   { group: then, changes, records, made }: PreparedTarget,
   now: Group,
   { instanceIds }: RunInFlight,
 ): NewTarget {
   let sofar = made;
-  /** Members that are to have something else than was prepared, or had something else when it is installed. */
+  /** Members that joined, left or had their target changed during the run. */
   const others = new Set<string>();
   then.members.forEachChange(now.members, (memberId, before, after) => {
     if (before === undefined || after === undefined) others.add(memberId);
@@ -80,7 +82,7 @@ function withWhatCameSince(
   };
 }
 
-/** @param values null: the member is to have none. */
+/** Sets the targets of the given members. A null value deletes the target. */
 function withValues(
   made: TargetsOfGroup,
   { members }: Group,
@@ -94,9 +96,9 @@ function withValues(
 }
 
 /**
- * A record per member that had no target or another one, by id, then the epoch, always (ASG-10).
+ * Writes a record for each changed target, then the assignment epoch, even if no target changed.
  *
- * @param assignor whose run is being looked back on; undefined: nothing will be known of it.
+ * @param assignor The assignor's name if an analysis of its run will follow.
  */
 function install(
   builder: DecisionBuilder,

@@ -10,13 +10,11 @@ import type { NewTarget, PreparedTarget } from '../state/new-target.ts';
 import type { TargetsOfGroup } from '../state/off-target.ts';
 import type { MadeTarget } from '../state/records.ts';
 
-/** Members looked at in one go. */
 const MEMBERS_AT_ONCE = 200;
 
 /**
- * Prepares what a run found for its group: the decision to install it adds only what happened meanwhile.
- *
- * In a large group others would have to wait for this, so it stops after every so many members.
+ * Converts an assignor result into target records ahead of the decision that installs it. Yields
+ * periodically, so that a large group does not block the event loop.
  */
 export function* prepareTarget(
   group: Group,
@@ -44,13 +42,13 @@ export function* prepareTarget(
   return { group, changes, records, made };
 }
 
-/** The changes as a target of a group. */
+/** Builds the records and the resulting target state for a list of changes. */
 export function newTarget(group: Group, changes: readonly TargetChange[]): NewTarget {
   const records = recordsOf(group.groupId, changes);
   return { changes, records, made: foldTargets(group, records) };
 }
 
-/** Notes what a member gets, unless it has it. */
+/** Appends a change unless the member already has that target. */
 export function noteChange(
   changes: TargetChange[],
   memberId: string,
@@ -74,7 +72,10 @@ export function recordsOf(groupId: string, changes: readonly TargetChange[]): Ma
   }));
 }
 
-/** The lists of all members belong to targets that are all of one run; else each keeps its own. */
+/**
+ * Encoded targets share the arrays of their run. If only some of them are installed, each takes its
+ * own copy, so that it does not keep the whole result in memory.
+ */
 function letGo(changes: readonly TargetChange[], memberCount: number): void {
   if (changes.length >= memberCount) return;
   for (const { after } of changes) if (after instanceof EncodedTasks) after.letGo();

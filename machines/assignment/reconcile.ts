@@ -17,34 +17,32 @@ import type { HeldTasks, TaskList, TasksByRole } from '../model/tasks.ts';
 import { NO_HELD_TASKS, NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import { isBlocked } from './blocked.ts';
 
-/** What one member's reconciliation looks at. */
 export type Reconciliation = {
   readonly member: Member;
   /** The epoch of the installed target. */
   readonly assignmentEpoch: number;
-  /** The member's slice of the intermediate assignment. */
+  /** The member's tasks in the intermediate assignment. */
   readonly target: TasksByRole;
-  /** Undefined unless the heartbeat carried all three lists. */
+  /** The tasks that the member reports. Undefined unless the heartbeat carried all three lists. */
   readonly owned: TasksByRole | undefined;
-  /** Of all members, this one included, as of the last applied record. */
+  /** The task holders of the whole group, including this member. */
   readonly holders: Holders;
 };
 
-/** What became of it. `member` is the same object when nothing changed (REC-10). */
 export type Reconciled = {
   readonly member: Member;
-  /** Tasks of the target that somebody still holds, by role. */
+  /** Target tasks that have not been released yet. */
   readonly waitingFor: TasksByRole;
 };
 
-/** The member is through with the target of that epoch: nothing is left to reconcile (REC-1). */
+/** Whether the member has finished reconciling the target of the given epoch. */
 export function isReconciledTo(member: Member, assignmentEpoch: number): boolean {
   return member.state === 'stable' && member.memberEpoch === assignmentEpoch;
 }
 
 /**
- * Moves one member one step toward its target: what it must give up goes first, what is free is given, the rest
- * waits (coordination, section 7). The member's epoch becomes the target's only when it owes nothing.
+ * Moves a member one step toward its target (KIP-1071). Compares its tasks with the target, sends
+ * the findings to the member machine, and executes the actions that change its assignment.
  */
 export function reconcile(input: Reconciliation): Reconciled {
   const { member, assignmentEpoch, owned } = input;
@@ -66,7 +64,7 @@ function unchanged(member: Member): Reconciled {
   return { member, waitingFor: NO_TASKS_BY_ROLE };
 }
 
-/** The member reported what it owns, and none of `tasks` is among it in the same role (REC-2). */
+/** Whether the member has reported its tasks and owns none of `tasks` in the same role. */
 function isReleased(tasks: HeldTasks, owned: TasksByRole | undefined): boolean {
   return (
     owned !== undefined &&
@@ -103,11 +101,8 @@ function stepFrom(input: Reconciliation, epoch: number): Reconciled {
 }
 
 /**
- * The member's tasks held against its target.
- *
- * `untilRevoked` is what it may run while it still owes `revoke`: what it keeps, and changes of a copy's role
- * that take nothing from anybody (ROL-1, ROL-2). `whenRevoked` adds all that is free. A copy that is to become
- * active is never given up for it: it stays what it is until the active task can be had (ROL-3).
+ * Compares the member's assigned tasks with its target. A standby or warm-up task that is to become
+ * active is not revoked: it keeps running until it can be promoted.
  */
 function compare({ member, target, holders, assignmentEpoch }: Reconciliation): {
   readonly revoke: HeldTasks;
@@ -116,7 +111,7 @@ function compare({ member, target, holders, assignmentEpoch }: Reconciliation): 
   readonly whenRevoked: HeldTasks;
 } {
   const { active, standby, warmup } = member.assigned;
-  // Of a large group most members keep what they have, whoever joined or left.
+  // In a large group, a rebalance leaves most members unchanged.
   if (sameTasksByRole(target, member.assigned)) return nothingToDo(member.assigned);
   const copies = unionTasks(target.standby, target.warmup);
   const kept = unionTasks(target.active, copies);
@@ -129,7 +124,7 @@ function compare({ member, target, holders, assignmentEpoch }: Reconciliation): 
     standby: selectTasks(wantedStandby, (id, at) => !isBlocked(holders, member, 'standby', id, at)),
     warmup: selectTasks(wantedWarmup, (id, at) => !isBlocked(holders, member, 'warmup', id, at)),
   };
-  // Grants that only change the role of a task the member has itself.
+  // Role changes of the member's own tasks need not wait for its revocations.
   const ownCopies = unionTasks(standby, warmup);
   const inPlace = {
     standby: intersectTasks(free.standby, unionTasks(active, warmup)),

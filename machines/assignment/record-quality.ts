@@ -2,16 +2,16 @@ import type { PendingExplanation, QualityMetrics } from '../model/assignment-ana
 import type { GroupEntry } from '../model/group.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
 
-/** The figures of a target that was installed a moment ago. */
+/** The quality metrics of a target, which arrive shortly after it is installed. */
 export type QualityUpdate = Pick<PendingExplanation, 'incarnation' | 'group'> & {
   readonly figures: QualityMetrics;
 };
 
 /**
- * Keeps the figures of the target in force.
+ * Stores quality metrics in the transient state. The target is identified by its timestamp, because
+ * warm-up progress advances its epoch.
  *
- * @returns the transient state with them; undefined when the target is another one by now. The time of a target tells it from
- *   others: its epoch moves on with warm-ups.
+ * @returns Undefined if the target has been replaced in the meantime.
  */
 export function recordQuality(
   entry: GroupEntry | undefined,

@@ -19,17 +19,17 @@ import {
 import { endpointMap } from './endpoints.ts';
 import { deniedTopics, heartbeatAnswer, isInHandover, statusesOf, tellTasks } from './response.ts';
 
-/** What the last steps of a heartbeat need of it, at once or after a wait (OFF-8). */
+/** A heartbeat that has passed validation and has updated the group. */
 export type Beat = Omit<DeferredHeartbeat, 'run'> & {
-  /** Its member is back from a break, which no record says yet: it starts from epoch 0 (STAT-3). */
+  /** Whether a static member is rejoining while its stored epoch is still -2. */
   readonly returned: boolean;
 };
 
 /**
- * Steps 12 to 15 of a heartbeat: moves its member toward the installed target, keeps its timers, and says what
- * the answer says (coordination, section 2).
+ * Completes a heartbeat, immediately or after a deferral: reconciles the member, restarts its
+ * session timer and builds the response.
  *
- * @param delay why the target of the present group epoch is not there yet, if so.
+ * @param delay Why the target for the current group epoch is not available, if it is not.
  */
 export function concludeHeartbeat(
   builder: DecisionBuilder,
@@ -50,7 +50,8 @@ export function concludeHeartbeat(
   const isNews = tasksChanged && after.userEndpoint !== null && !beat.endpointEpochRaised;
   const endpointEpoch = transient.endpointEpoch + (isNews ? 1 : 0);
   const isCounted = !beat.created || context.behaviour.countEndpointsOfCreatingJoin;
-  // A raise that does not count still made the map news for the member that caused it (IQ-3).
+  // Kafka discards the bump made by the join that creates the group, but still uses it to decide
+  // whether that member is sent the endpoint map.
   const raisedEpoch = endpointEpoch + Number(!isCounted && beat.endpointEpochRaised);
 
   const statuses = statusesOf({
@@ -102,14 +103,14 @@ export function concludeHeartbeat(
   });
 }
 
-/** Step 13: the member's step, its record if it changed, and its rebalance timer (REC-10, REC-11). */
+/** Reconciles the member. If it changed, writes its record and updates its rebalance timer. */
 function reconcileMember(
   builder: DecisionBuilder,
   before: Member,
   said: TasksByRole | undefined,
 ): Member {
   const { group } = builder;
-  // The way of every idle heartbeat.
+  // Idle heartbeats return here.
   if (isReconciledTo(before, group.assignmentEpoch) && isIntermediateKnown(builder)) return before;
   const { member: after, waitingFor } = reconcile({
     member: before,
@@ -128,7 +129,7 @@ function reconcileMember(
     value: assignmentOf(after),
   });
   if (builder.group.state === 'Stable')
-    builder.explain(`All members are settled at epoch ${memberEpoch}`);
+    builder.explain(`All members are reconciled at epoch ${memberEpoch}`);
   if (after.state === 'unrevokedTasks') {
     const delayMs = Math.max(0, after.rebalanceTimeoutMs);
     builder.addEffect({ type: 'armRebalance', memberId, delayMs, memberEpoch });
@@ -138,7 +139,7 @@ function reconcileMember(
   return after;
 }
 
-/** Keeps what the answer told the member; nothing is touched when that is as before (RSP-6, RSP-8). */
+/** Remembers what the response tells the member. Allocates nothing if that is unchanged. */
 function noteAnswered(
   builder: DecisionBuilder,
   memberId: string,
@@ -157,7 +158,10 @@ function noteAnswered(
     });
 }
 
-/** Every answer asks anew, if its client may: what is in flight or failing is the creator's to know (TOP-14, C-1, C-3). */
+/**
+ * Requests the missing internal topics on every heartbeat of an authorized client. The topic
+ * creator skips those that are in flight or have failed recently.
+ */
 function askForTopics(builder: DecisionBuilder, client: Client): void {
   const topics = builder.transient.configured?.missingInternalTopics;
   if (topics === undefined || topics.length === 0) return;

@@ -10,19 +10,17 @@ import type { GroupTransientState } from '../model/transient-state.ts';
 import type { EndpointToPartitions, TopicPartitions } from '../state/commands.ts';
 
 /**
- * Where an application's instances answer interactive queries, and for which partitions: of every member with an
- * endpoint the partitions its assigned tasks read. Standby and warm-up tasks are both standby partitions; tasks
- * pending revocation are not listed (I-8). A topic the cluster does not know is skipped (I-11).
+ * Builds the interactive query map: for each endpoint, the partitions that its assigned tasks read.
+ * Warm-up tasks count as standbys. Tasks pending revocation and unknown topics are omitted. Entries
+ * are empty while source topics are missing or incorrectly partitioned.
  *
- * With `mergeEndpoints` there is one entry per endpoint, ascending by host and port, with each topic once; otherwise one
- * per member, ascending by member id, with a topic as often as subtopologies read it. While the topology has no
- * subtopologies to show (status 1 or 2), entries are empty (I-9).
+ * With `mergeEndpoints` there is one entry per endpoint, sorted by host and port, which lists each
+ * topic once. Otherwise there is one entry per member, sorted by member id, which lists a topic
+ * once for each subtopology that reads it.
  *
- * @param input.group the group after the heartbeat at hand, without a static member that is being replaced.
- * @returns the same array as long as members, topology and topics are the same: a group that asks all at once is
- *   served from one piece of work. What an entry lists stays the same value until one of its members changes.
- *
- * Source: topology-and-admin I-6 to I-11; IQ-2.
+ * @param input.group The group after the current heartbeat's changes.
+ * @returns The same array until the members, topology or topics change. An entry's partition lists
+ *   are also reused when only other members change.
  */
 export function endpointMap(input: {
   readonly group: Group;
@@ -48,7 +46,7 @@ export function endpointMap(input: {
 
 const NO_ENDPOINTS: readonly EndpointToPartitions[] = [];
 
-/** The map made last for a state of a group's members (I-10). Every key is a value that never changes. */
+/** The member map is immutable, so its identity is a valid cache key. */
 const lastMaps = new WeakMap<
   Group['members'],
   {
@@ -59,7 +57,7 @@ const lastMaps = new WeakMap<
   }
 >();
 
-/** Members that share an entry of the map; at least one. */
+/** An endpoint and the members, at least one, that share its entry in the map. */
 type Entry = { readonly userEndpoint: Endpoint; readonly members: Member[] };
 
 function computeMap(
@@ -77,12 +75,11 @@ function computeMap(
   }));
 }
 
-/** What an entry serves. */
 type Served = Pick<EndpointToPartitions, 'activePartitions' | 'standbyPartitions'>;
 
 /**
- * Under the first member of an entry: made anew when a member of the entry changes, so that a beat of a group that
- * rebalances costs no work for the tasks of all the others (I-10).
+ * Caches an entry's partitions under its first member, so that a heartbeat during a rebalance
+ * recomputes only the entries whose members changed.
  */
 const lastServed = new WeakMap<
   Member,
@@ -96,7 +93,7 @@ const lastServed = new WeakMap<
 
 function served(sharing: readonly Member[], inputs: Inputs, behaviour: Behaviour): Served {
   const [first] = sharing;
-  invariant(first !== undefined, 'I-6: an entry has a member');
+  invariant(first !== undefined, 'an endpoint entry must have a member');
   const known = lastServed.get(first);
   if (
     known !== undefined &&
@@ -149,10 +146,10 @@ function byEndpoint(members: readonly Member[]): readonly Entry[] {
   );
 }
 
-/** A topic that tasks read, and how many partitions it really has. */
+/** A source or repartition topic with its actual partition count. */
 type Input = { readonly topic: string; readonly partitionCount: number };
 
-/** By subtopology. */
+/** Keyed by subtopology id. */
 type Inputs = ReadonlyMap<string, readonly Input[]>;
 
 const NO_INPUTS: Inputs = new Map();
@@ -161,7 +158,7 @@ const lastInputs = new WeakMap<
   { readonly topics: TopicsView; readonly inputs: Inputs }
 >();
 
-/** The same value as before when other topics than the topology's have changed. */
+/** Returns the previous object if only unrelated topics changed, which keeps the caches valid. */
 function inputsOf(configured: ConfiguredTopology, topics: TopicsView): Inputs {
   const known = lastInputs.get(configured);
   if (known?.topics === topics) return known.inputs;
@@ -187,7 +184,7 @@ function findInputs(configured: ConfiguredTopology, topics: TopicsView): Inputs 
   );
 }
 
-/** Both of the same topology. */
+/** Both arguments must come from the same topology. */
 function sameInputs(some: Inputs, others: Inputs): boolean {
   return [...some].every(([subtopologyId, inputs]) => {
     const other = others.get(subtopologyId) ?? [];
@@ -201,7 +198,7 @@ function sameInputs(some: Inputs, others: Inputs): boolean {
   });
 }
 
-/** Of each subtopology's tasks the partitions of each topic that they read; a topic without partitions is left out (I-7). */
+/** Returns the partitions that the tasks read, omitting topics of which they read none. */
 function partitionsRead(tasks: TaskList, inputs: Inputs): readonly TopicPartitions[] {
   return tasks.flatMap(({ subtopologyId, partitions }) =>
     (inputs.get(subtopologyId) ?? []).flatMap(({ topic, partitionCount }): TopicPartitions[] => {
@@ -211,7 +208,7 @@ function partitionsRead(tasks: TaskList, inputs: Inputs): readonly TopicPartitio
   );
 }
 
-/** Topics in name order, each once; partitions ascending, each once. */
+/** Sorts topics and partitions and removes duplicates. */
 function mergeTopics(read: readonly TopicPartitions[]): readonly TopicPartitions[] {
   const found = new Map<string, Set<number>>();
   for (const { topic, partitions } of read) {

@@ -4,10 +4,10 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 
 /**
- * A member was heard of, and its heartbeat could not be judged: it is told to come again (14) and keeps its place until
- * then (TMR-1).
+ * Extends a member's session when its heartbeat gets COORDINATOR_LOAD_IN_PROGRESS, so that it does
+ * not expire while retrying.
  *
- * @returns undefined when there is no such member.
+ * @returns Undefined if the member is unknown or has temporarily left.
  */
 export function decideExtendSession(
   entry: GroupEntry | undefined,

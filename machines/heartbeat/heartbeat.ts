@@ -43,13 +43,11 @@ import { findTarget } from './target.ts';
 import { refuseBadFields, refuseBadOffsets, refuseUnknownTasks } from './validate.ts';
 
 /**
- * Decides a StreamsGroupHeartbeat: a join (epoch 0), a regular heartbeat, or a leave (-1).
+ * Decides a StreamsGroupHeartbeat: a join (epoch 0), a leave (-1 or -2) or a regular heartbeat.
  *
- * @param entry what is known under the group id; undefined = nothing.
- * @returns the answer, or that it waits for the run of the assignor that this heartbeat started (OFF-8).
- * @throws ApiError the request is answered with its error; nothing changes, no timer either (TMR-1).
- *
- * Source: coordination, section 2; the steps are numbered as there.
+ * @param entry Undefined if nothing is stored under the group id.
+ * @returns A decision that either responds or defers the response until an assignor run finishes.
+ * @throws ApiError if the request is rejected. No state or timer changes in that case.
  */
 export function decideHeartbeat(
   entry: GroupEntry | undefined,
@@ -61,7 +59,6 @@ export function decideHeartbeat(
   if (request.memberEpoch < JOIN_EPOCH) return decideLeave(entry, request, context);
   if (request.memberEpoch === JOIN_EPOCH) return decideJoin(entry, request, client, context);
 
-  // Steps 1 and 2 of a member that is in the group.
   const builder = new DecisionBuilder(requireGroup(entry, request.groupId), context);
   const member = requireMember(builder.group, request);
   const fenced = fence(builder, member, request);
@@ -72,7 +69,7 @@ export function decideHeartbeat(
   return proceed(builder, member, request, client, known);
 }
 
-/** Steps 1 and 2 of a join: the group and the place in it that the join takes (JOIN-1, SIZE-1, STAT-1 to STAT-3). */
+/** Creates the group if necessary, then adds, resumes or replaces a member. */
 function decideJoin(
   entry: GroupEntry | undefined,
   request: HeartbeatRequest,
@@ -113,7 +110,12 @@ function decideJoin(
   }
 }
 
-/** The epoch check (EPO-1 to EPO-6). @returns the decision that fences the member, if the profile removes it. */
+/**
+ * Validates the member epoch of a regular heartbeat.
+ *
+ * @returns The decision that removes a fenced member, or undefined if the epoch is accepted.
+ * @throws ApiError FENCED_MEMBER_EPOCH if the member is fenced but stays in the group.
+ */
 function fence(
   builder: DecisionBuilder,
   member: Member,
@@ -126,12 +128,13 @@ function fence(
     rejectUnknownState(member, owned);
     return undefined;
   }
-  const text = `Member "${memberId}" is at epoch ${member.memberEpoch}, not at ${memberEpoch}: it must join again`;
-  // A static member on a break keeps its place: the late heartbeat is of its former life (EPO-6).
+  const text = `Member "${memberId}" sent epoch ${memberEpoch}, expected ${member.memberEpoch}: it must rejoin`;
+  // Do not remove a static member that has temporarily left: this heartbeat was sent before it
+  // left.
   if (!builder.context.behaviour.fenceRemovesMember || hasTemporarilyLeft(member)) {
     throw new ApiError('FENCED_MEMBER_EPOCH', text);
   }
-  const reason = `${memberId} spoke with epoch ${memberEpoch} instead of ${member.memberEpoch} and is removed`;
+  const reason = `${memberId} was fenced and removed (it sent epoch ${memberEpoch}, expected ${member.memberEpoch})`;
   removeMember(builder, memberId, reason);
   return builder.build({
     kind: 'answer',
@@ -141,13 +144,13 @@ function fence(
 
 type HowItCame = {
   readonly isNew: boolean;
-  /** This heartbeat makes the group. */
+  /** Whether this heartbeat creates the group. */
   readonly created: boolean;
-  /** The member comes back from a break. */
+  /** Whether a static member is rejoining after a temporary leave. */
   readonly returned: boolean;
 };
 
-/** Steps 3 to 15, the same for joins and regular heartbeats. */
+/** The common path of joins and regular heartbeats, once the member is identified. */
 function proceed(
   builder: DecisionBuilder,
   stored: Member,
@@ -160,47 +163,45 @@ function proceed(
   const joined = request.memberEpoch === JOIN_EPOCH;
   const foundEmpty = builder.group.members.size === 0;
 
-  // Step 3.
   const member = updatedMember(stored, request, client);
   const reasons = registerMember(builder, stored, member, request, isNew);
   if (joined && !isNew && member.processId !== stored.processId) leaveCopies(builder, memberId);
-  // Steps 4 and 5.
   const adopted = adoptTopology(builder, request);
   if (adopted !== undefined) reasons.push(adopted);
   settlePatterns(builder, request);
   const { metadataHash, reason } = refreshTopology(builder);
   if (reason !== undefined) reasons.push(reason);
-  // Step 6.
   refuseBadOffsets(request);
   refuseUnknownTasks(request, member, builder.transient.configured, context.behaviour);
   recordTaskOffsets(builder, request, client);
-  // Steps 7 to 9: one epoch up, for whatever else asks for it, or for a refinement step.
+  // A heartbeat bumps the group epoch at most once.
   if (!bumpIfNeeded(builder, reasons, metadataHash)) maybeStepOn(builder, memberId);
-  // Step 10.
   const { initialRebalanceDelayMs } = context.settings;
   if (joined && foundEmpty && initialRebalanceDelayMs > 0 && !builder.transient.delaying) {
     builder.updateTransient({ delaying: true });
     builder.addEffect({ type: 'armInitialDelay', delayMs: initialRebalanceDelayMs });
-    builder.explain(`The first assignment waits ${initialRebalanceDelayMs} ms for more members`);
+    builder.explain(
+      `The first assignment is delayed by ${initialRebalanceDelayMs} ms to let more members join`,
+    );
   }
-  // What is transient belongs to the batch at hand, also when the answer waits (ORD-2).
+  // Update transient state now, even if the response is deferred, so that a failed write rolls it
+  // back too.
   noteShutdown(builder, request);
   const endpointEpochRaised = !sameEndpoint(stored.userEndpoint, member.userEndpoint);
   const isCounted = !created || context.behaviour.countEndpointsOfCreatingJoin;
   if (endpointEpochRaised && isCounted) {
     builder.updateTransient({ endpointEpoch: builder.transient.endpointEpoch + 1 });
   }
-  // Step 11.
   const target = findTarget(builder, memberId);
   if (target.kind === 'wait') {
-    // Whoever looks while the answer waits must see that it is back.
+    // Record the rejoin now, so that no other member takes the instance id during the deferral.
     if (returned) writeReturn(builder, memberId);
     builder.addEffect({ type: 'armSession', memberId, delayMs: context.settings.sessionTimeoutMs });
     const held = { run: target.run, request, client, joined, created, endpointEpochRaised };
     return builder.build({ kind: 'held', held });
   }
-  // Steps 12 to 15. Written out: V8 makes an object of a new shape for each spread with a field more, and no code that
-  // looks at one is ever compiled for good.
+  // The fields are listed because extending a spread gives each object a new shape in V8, which
+  // deoptimizes the code that reads it.
   const beat = { request, client, joined, created, endpointEpochRaised, returned };
   return builder.build({ kind: 'answer', value: concludeHeartbeat(builder, beat, target.delay) });
 }
@@ -211,7 +212,7 @@ function writeReturn(builder: DecisionBuilder, memberId: string): void {
   builder.write({ type: 'currentAssignment', groupId, memberId, value });
 }
 
-/** Writes the member's registration if it is new or changed. @returns the reasons to raise the group epoch (GE-1, GE-2). */
+/** Writes new or changed member metadata and returns the reasons to bump the group epoch. */
 function registerMember(
   builder: DecisionBuilder,
   stored: Member,
@@ -237,7 +238,7 @@ function registerMember(
   return counts.length === 0 ? [] : [`${memberId} changed its ${counts.join(', ')}${lacks}`];
 }
 
-/** Behind what a member did: the tags it lacks that the assignment is to go by; mostly nothing. */
+/** Returns a journal suffix that lists the member's missing rack-aware tags, or an empty string. */
 function sayLacks(member: Member, { rackAwareAssignmentTags }: GroupSettings): string {
   const tags = tagsMissingFrom(member, rackAwareAssignmentTags);
   return tags.length === 0
@@ -245,7 +246,7 @@ function sayLacks(member: Member, { rackAwareAssignmentTags }: GroupSettings): s
     : ` (it lacks the client ${tags.length === 1 ? 'tag' : 'tags'} ${tags.join(', ')})`;
 }
 
-/** Keeps what the heartbeat reports beside the log (OFS-1, OFS-4). */
+/** Stores the reported task offsets and the request version in the member's transient state. */
 function recordTaskOffsets(
   builder: DecisionBuilder,
   request: HeartbeatRequest,
@@ -263,7 +264,7 @@ function recordTaskOffsets(
   });
 }
 
-/** New tags may be misspelt, or not every member has them yet: clients hear of it (RSP-3), and so does who set them. */
+/** Tells the operator if newly configured tags are misspelled or not yet set on every member. */
 function sayLackedTags(builder: DecisionBuilder): void {
   const members = [...builder.group.members.values()];
   for (const lacked of findMissingTags(members, builder.context.settings.rackAwareAssignmentTags)) {
@@ -271,7 +272,10 @@ function sayLackedTags(builder: DecisionBuilder): void {
   }
 }
 
-/** Raises the group epoch once if anything asks for it: the reasons so far, readiness, configs (GE-5, GE-7). @returns whether it did. */
+/**
+ * Bumps the group epoch if `reasons` is not empty, or if the topology's readiness or the assignment
+ * configs have changed. Returns whether it did.
+ */
 function bumpIfNeeded(builder: DecisionBuilder, reasons: string[], metadataHash: bigint): boolean {
   const { group, transient, context } = builder;
   const validatedTopologyEpoch = validatedEpoch(transient.configured);
@@ -280,7 +284,7 @@ function bumpIfNeeded(builder: DecisionBuilder, reasons: string[], metadataHash:
   }
   const { settings, behaviour } = context;
   const configs = changedConfigs(group.lastAssignmentConfigs, settings, behaviour);
-  // A new group has no configs yet; that alone is no change anyone made.
+  // Mention configs only if there is no other reason, because they always differ in a new group.
   if (configs.length > 0 && reasons.length === 0) reasons.push(`${configs.join(', ')} changed`);
   if (reasons.length === 0) return false;
   bumpGroupEpoch(builder, reasons, {

@@ -13,11 +13,11 @@ import { DecisionBuilder } from '../state/decision-builder.ts';
 import { leaveAnswer } from './response.ts';
 
 /**
- * A member leaves, for good with epoch -1 (LEAVE-1, LEAVE-2) or, if it is static, for a while with -2 (LEAVE-3). Its
- * epoch is not looked at. A shutdown request counts if the leave is accepted; where the profile says so, also if it
- * is not (LEAVE-7).
+ * Decides a leave, which is permanent (epoch -1) or, for a static member, temporary (epoch -2).
+ * Unless `shutdownNeedsAcceptedLeave` is set, a shutdown request takes effect even if the leave is
+ * rejected, as in Apache Kafka.
  *
- * @throws ApiError GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
+ * @throws ApiError GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
  */
 export function decideLeave(
   entry: GroupEntry | undefined,
@@ -30,7 +30,7 @@ export function decideLeave(
   try {
     member = requireMember(builder.group, request);
   } catch (refusal) {
-    // The answer says no, and yet something was decided: an ordinary decision, without records.
+    // Throwing would discard a recorded shutdown request, so return the error in a decision.
     const marksGroup = builder.transient !== entry?.transient;
     if (!(refusal instanceof ApiError) || !marksGroup) throw refusal;
     return builder.build({
@@ -48,9 +48,9 @@ export function decideLeave(
   return builder.build({ kind: 'answer', value: leaveAnswer(request) });
 }
 
-/** Remembers who first asked the application to shut down, as long as the group has members (SHUT-1). */
+/** Remembers the first member to request an application shutdown, until the group is empty. */
 export function noteShutdown(builder: DecisionBuilder, request: HeartbeatRequest): void {
   if (!request.shutdownApplication || builder.transient.shutdownBy !== undefined) return;
   builder.updateTransient({ shutdownBy: request.memberId });
-  builder.explain(`${request.memberId} asks the application to shut down`);
+  builder.explain(`${request.memberId} requested an application shutdown`);
 }

@@ -2,8 +2,8 @@ import type { GroupEntry } from '../model/group.ts';
 import type { DecisionContext, Effect } from '../state/decision.ts';
 
 /**
- * The timers of a group that was just loaded: a full session for every member, a full rebalance timeout for
- * every member that owes tasks (LOAD-1, BA-13).
+ * Restarts a loaded group's timers with their full duration: a session timer for every member, and
+ * a rebalance timer for every member that is revoking tasks.
  */
 export function decideLoaded(entry: GroupEntry, context: DecisionContext): readonly Effect[] {
   const effects: Effect[] = [];

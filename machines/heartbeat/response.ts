@@ -1,3 +1,5 @@
+/** Builds the parts of a heartbeat response: task lists, statuses and the heartbeat interval. */
+
 import type { Delay } from '../assignment/assignment-run.ts';
 import { truncateList } from '../lib/truncate-list.ts';
 import type { Group } from '../model/group.ts';
@@ -18,7 +20,7 @@ import type { DecisionContext } from '../state/decision.ts';
 
 const NO_STATUSES: readonly Status[] = [];
 
-/** The answer to a leave: the epoch echoed, an empty status list, defaults (LEAVE-6). */
+/** The response to a leave echoes the member id and epoch. All other fields have their defaults. */
 export function leaveAnswer(request: HeartbeatRequest): HeartbeatResponse {
   return {
     ...heartbeatErrorResponse('NONE', null),
@@ -27,7 +29,7 @@ export function leaveAnswer(request: HeartbeatRequest): HeartbeatResponse {
   };
 }
 
-/** The task lists of an answer; all null or all set (RSP-4). */
+/** The task lists of a response, either all null or all set. */
 export type TaskLists = {
   readonly activeTasks: TaskList | null;
   readonly standbyTasks: TaskList | null;
@@ -37,10 +39,12 @@ export type TaskLists = {
 const NO_LISTS: TaskLists = { activeTasks: null, standbyTasks: null, warmupTasks: null };
 
 /**
- * Decides whether an answer carries the task lists, and whether the member knows its tasks after it (RSP-5, RSP-6).
+ * Decides whether the response carries task lists, and whether the member has acknowledged its
+ * assignment. Lists are sent on a join and after a change.
  *
- * @param said what the member reported in this heartbeat.
- * @param acknowledged whether it had reported the lists it was last sent.
+ * @param input.owned The tasks that the member reported in this heartbeat.
+ * @param input.acknowledged Whether the member had already reported the lists it was last sent.
+ * @param input.repeats Whether to resend the lists until the member reports them.
  */
 export function tellTasks(input: {
   readonly joined: boolean;
@@ -68,7 +72,6 @@ function listsOf(assigned: HeldTasks): TaskLists {
   };
 }
 
-/** What the statuses of an answer follow from. */
 export type StatusInput = {
   readonly group: Group;
   readonly member: Member;
@@ -79,7 +82,7 @@ export type StatusInput = {
   readonly context: DecisionContext;
 };
 
-/** The statuses of an answer, in the order of RSP-2; each is found anew for every answer. */
+/** Computes the statuses of a response, in a fixed order. */
 export function statusesOf(input: StatusInput): readonly Status[] {
   const { group, member, configured, delay, shutdownBy } = input;
   const statuses: Status[] = [];
@@ -110,10 +113,10 @@ export function statusesOf(input: StatusInput): readonly Status[] {
 }
 
 const DELAYS: Readonly<Record<Delay, string>> = {
-  initialDelay: 'The assignment waits for the initial rebalance delay',
-  interval: 'The assignment waits until the assignment interval is over',
+  initialDelay: 'The assignment is delayed until the initial rebalance delay expires',
+  interval: 'The assignment is delayed until the assignment interval has elapsed',
   runInFlight: 'The assignment is being computed',
-  runFailed: 'The last computation of the assignment failed: it will be tried again',
+  runFailed: 'The last assignment computation failed and will be retried',
 };
 
 function topologyStatus(configured: ConfiguredTopology, { client, context }: StatusInput): Status {
@@ -129,7 +132,7 @@ function topologyStatus(configured: ConfiguredTopology, { client, context }: Sta
   return { status, detail: why === undefined ? detail : `${detail}; ${why}` };
 }
 
-/** The topics among those to create that the client may not create: with one of them none is created (C-3). */
+/** Returns the topics that the client may not create. If there are any, no topic is created. */
 export function deniedTopics(client: Client, topics: readonly CreatableTopic[]): readonly string[] {
   return client.mayNotCreate?.(topics.map(({ name }) => name)) ?? NO_TOPICS;
 }
@@ -137,17 +140,17 @@ export function deniedTopics(client: Client, topics: readonly CreatableTopic[]):
 const NO_TOPICS: readonly string[] = [];
 const NO_TAGS: readonly string[] = [];
 
-/** Only clients of version 1 and above know the status (RSP-3). */
+/** MISSING_CLIENT_TAGS exists only in version 1 and later. */
 function missingTagsOf({ member, client, context }: StatusInput): readonly string[] {
   const { rackAwareAssignmentTags } = context.settings;
   return client.apiVersion < 1 ? NO_TAGS : tagsMissingFrom(member, rackAwareAssignmentTags);
 }
 
 /**
- * Whether a member is told the hand-over interval: others wait for it, or it waits for them, for a run or for its
- * promotion, and no status says that waiting is pointless (RSP-8).
+ * Whether a member qualifies for the short heartbeat interval. It must be revoking tasks or waiting
+ * for tasks, a promotion or an assignor run, and have no status that prevents progress.
  *
- * @param takesOver it has a caught-up copy of a task that is to be its own.
+ * @param takesOver Whether the member has a caught-up replica that is about to become active.
  */
 export function isInHandover(
   member: Member,
@@ -169,7 +172,7 @@ const HURRIED_STATUSES: ReadonlySet<Status['status']> = new Set([
   'MISSING_CLIENT_TAGS',
 ] as const);
 
-/** Everything an answer to a join or a regular heartbeat says. */
+/** Builds the successful response to a join or a regular heartbeat. */
 export function heartbeatAnswer(input: {
   readonly member: Member;
   readonly heartbeatIntervalMs: number;

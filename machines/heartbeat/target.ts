@@ -1,3 +1,5 @@
+/** Starts assignor runs, handles their outcomes and completes the heartbeats that wait for them. */
+
 import type { Delay } from '../assignment/assignment-run.ts';
 import { delayOf, prepareRun, startRun } from '../assignment/assignment-run.ts';
 import { installEmptyTarget, installResult } from '../assignment/install.ts';
@@ -18,16 +20,15 @@ import type {
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { concludeHeartbeat } from './conclude.ts';
 
-/** What a heartbeat found about the target. */
 export type TargetFound =
-  /** The answer can go; with the reason why the target is not there yet, if so. */
+  /** Respond now. `delay` is set if the new target is not available yet. */
   | { readonly kind: 'go'; readonly delay: Delay | undefined }
-  /** The answer waits for the run (OFF-8). */
+  /** Defer the response until the run finishes. */
   | { readonly kind: 'wait'; readonly run: number };
 
 /**
- * Step 11: sees to a due target. A topology that is not ready gives an empty one at once; else a run of the
- * assignor is started, unless something keeps it (ASG-1, ASG-2, ASG-9).
+ * Starts an assignor run if the target is behind the group epoch and no delay applies. If the
+ * topology is not ready, installs an empty target instead.
  */
 export function findTarget(builder: DecisionBuilder, memberId: string): TargetFound {
   const { group, transient, context } = builder;
@@ -38,7 +39,7 @@ export function findTarget(builder: DecisionBuilder, memberId: string): TargetFo
   const delay = delayOf(group, transient, context.settings, context.nowMs);
   const isReady = configured !== undefined && configured.problem === undefined;
   if (!isReady && (delay === undefined || delay === 'runInFlight' || delay === 'runFailed')) {
-    // Whatever a run still computes is for a topology that is gone (OFF-5).
+    // Abandon any run in flight, because its topology is no longer valid.
     builder.updateTransient({ run: undefined, runFailedAtMs: undefined, fallback: undefined });
     installEmptyTarget(builder);
     return { kind: 'go', delay: undefined };
@@ -57,11 +58,10 @@ export function findTarget(builder: DecisionBuilder, memberId: string): TargetFo
 }
 
 /**
- * A run of the assignor ended: its result is installed if it is still for the group as it is, else dropped; a
- * failed run changes nothing but the time of the next one (OFF-3 to OFF-6).
+ * Handles the end of an assignor run. The result is installed unless it is stale. A failure only
+ * delays the next run.
  *
- * @param held the heartbeat whose answer waits for this run; answered in the same batch (OFF-8).
- * @returns undefined answer if none was held.
+ * @param deferred The heartbeat that is waiting for this run, if any. The decision responds to it.
  */
 export function decideRunFinished(
   entry: GroupEntry | undefined,
@@ -81,8 +81,8 @@ export function decideRunFinished(
 }
 
 /**
- * The answer of a heartbeat waited long enough, or its member or group went away meanwhile: it is answered with
- * what is installed (OFF-8). Errors are in the answer; nothing is thrown.
+ * Completes a deferred heartbeat using the installed target, because the wait timed out or the
+ * member was removed. Protocol errors are returned in the response, not thrown.
  */
 export function decideDeferralExpired(
   entry: GroupEntry | undefined,
@@ -96,7 +96,7 @@ export function decideDeferralExpired(
   return builder.build({ kind: 'answer', value: answerHeld(builder, held, presentDelay(builder)) });
 }
 
-/** Takes the outcome of a run in. @returns why its target is not there, if it is not. */
+/** Applies a run's outcome. Returns the delay to report if no target was installed. */
 function endRun(builder: DecisionBuilder, outcome: RunOutcome): Delay | undefined {
   const { group, transient, context } = builder;
   const { run, configured } = transient;
@@ -115,7 +115,7 @@ function endRun(builder: DecisionBuilder, outcome: RunOutcome): Delay | undefine
     configured.problem !== undefined;
   if (isStale) {
     builder.explain(
-      `The target computed for epoch ${run.groupEpoch} is dropped: the group moved on`,
+      `Discarded the target computed for epoch ${run.groupEpoch} because the group has changed`,
     );
     return presentDelay(builder);
   }
@@ -126,7 +126,7 @@ function endRun(builder: DecisionBuilder, outcome: RunOutcome): Delay | undefine
   return undefined;
 }
 
-/** The answer to a held heartbeat as its member stands now; with its group or itself gone, the error it would meet. */
+/** Builds the response to a deferred heartbeat, whose member or group may no longer exist. */
 function answerHeld(
   builder: DecisionBuilder,
   held: DeferredHeartbeat,
@@ -134,7 +134,7 @@ function answerHeld(
 ): HeartbeatResponse {
   const { groupId, memberId, memberEpoch } = held.request;
   if (!builder.hasMember(memberId)) {
-    // A join is never told that its group is not there: it made it, and can make it again.
+    // A join never gets GROUP_ID_NOT_FOUND, because retrying it recreates the group.
     return builder.hasGroup || memberEpoch === JOIN_EPOCH
       ? heartbeatErrorResponse(
           'UNKNOWN_MEMBER_ID',
@@ -145,17 +145,17 @@ function answerHeld(
   if (hasTemporarilyLeft(builder.member(memberId))) {
     return heartbeatErrorResponse(
       'FENCED_MEMBER_EPOCH',
-      `Member "${memberId}" left for a while before it was answered: it must join again`,
+      `Member "${memberId}" left temporarily while its heartbeat was pending: it must rejoin`,
     );
   }
   return concludeHeartbeat(builder, { ...held, returned: false }, delay);
 }
 
-/** Why the target is behind the group epoch now; undefined when it is not. */
+/** Returns why the target is behind the group epoch, or undefined if it is up to date. */
 function presentDelay(builder: DecisionBuilder): Delay | undefined {
   if (!builder.hasGroup) return undefined;
   const { group, transient, context } = builder;
   if (group.assignmentEpoch >= group.groupEpoch) return undefined;
-  // Nothing keeps the next run: it starts with the next heartbeat, and this one came to nothing.
+  // If no delay applies, the last run gave no usable target and the next heartbeat starts another.
   return delayOf(group, transient, context.settings, context.nowMs) ?? 'runFailed';
 }

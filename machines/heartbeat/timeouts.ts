@@ -1,3 +1,5 @@
+/** Decisions for the session, rebalance and initial delay timers. */
+
 import { startRun } from '../assignment/assignment-run.ts';
 import { installEmptyTarget } from '../assignment/install.ts';
 import { removeMember } from '../membership/remove-member.ts';
@@ -8,11 +10,7 @@ import { withStoredConfigs } from '../state/group-epoch.ts';
 
 const SILENT = { kind: 'answer', value: undefined } as const;
 
-/**
- * The session timer of a member fired: it is removed (FENCE-1).
- *
- * @returns undefined when there is nothing to do (FENCE-3).
- */
+/** Removes a member whose session has expired. Returns undefined if it is already gone. */
 export function decideSessionExpired(
   entry: GroupEntry | undefined,
   memberId: string,
@@ -24,16 +22,15 @@ export function decideSessionExpired(
   removeMember(
     builder,
     memberId,
-    `${memberId} was silent for ${sessionTimeoutMs} ms and is removed`,
+    `${memberId} was removed because it missed its session timeout (${sessionTimeoutMs} ms)`,
   );
   return builder.build(SILENT);
 }
 
 /**
- * The rebalance timer of a member fired: it is removed if it is still at the epoch at which it was told to give
- * tasks up (section 10, FENCE-1).
+ * Removes a member that did not revoke its tasks in time. Returns undefined for a stale timer.
  *
- * @param armedEpoch the member's epoch when the timer was armed.
+ * @param timerEpoch The member epoch when the timer was started.
  */
 export function decideRebalanceExpired(
   entry: GroupEntry | undefined,
@@ -46,16 +43,16 @@ export function decideRebalanceExpired(
     return undefined;
   }
   const builder = new DecisionBuilder(entry, context);
-  const reason = `${memberId} did not give up its tasks within ${member.rebalanceTimeoutMs} ms and is removed`;
+  const reason = `${memberId} was removed because it did not revoke its tasks within ${member.rebalanceTimeoutMs} ms`;
   removeMember(builder, memberId, reason);
   return builder.build(SILENT);
 }
 
 /**
- * The initial rebalance delay is over: the members that gathered get their first target, by the configs that the
- * group's record has (ASG-5, WR-8). They learn of it at their next heartbeat.
+ * Starts the first assignment after the initial rebalance delay, using the configs stored with the
+ * group epoch. Members receive their tasks with their next heartbeat.
  *
- * @returns undefined when no delay was running.
+ * @returns Undefined if no delay was running.
  */
 export function decideInitialDelayExpired(
   entry: GroupEntry | undefined,
@@ -69,7 +66,9 @@ export function decideInitialDelayExpired(
   const isDue = group.members.size > 0 && group.assignmentEpoch < group.groupEpoch;
   if (!isDue || configured === undefined) return builder.build(SILENT);
   const { size } = group.members;
-  builder.explain(`The initial delay is over with ${size} ${size === 1 ? 'member' : 'members'}`);
+  builder.explain(
+    `The initial rebalance delay ended with ${size} ${size === 1 ? 'member' : 'members'}`,
+  );
   if (configured.problem !== undefined) {
     installEmptyTarget(builder);
   } else if (transient.run === undefined) {

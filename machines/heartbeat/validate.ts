@@ -12,11 +12,11 @@ import { validateTopology } from '../topology/topology.ts';
 import { validateTopologySize } from '../topology/topology-size.ts';
 
 /**
- * Refuses a heartbeat whose fields cannot stand, whatever the group looks like: REQ-6 to REQ-15, in that order,
- * since the first fault is the one that is named. Where patterns are not resolved, they are refused first of all
- * (REQ-12); else one that is none comes last (R-1).
+ * Validates the heartbeat fields that do not depend on the group. The order of the checks matters,
+ * because the client sees only the first error. Source topic patterns are rejected first if they
+ * are unsupported, and last if they are malformed.
  *
- * @throws ApiError INVALID_REQUEST; STREAMS_INVALID_TOPOLOGY or INVALID_REGULAR_EXPRESSION for what is in the topology.
+ * @throws ApiError INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY or INVALID_REGULAR_EXPRESSION.
  */
 export function refuseBadFields(request: HeartbeatRequest, behaviour: Behaviour): void {
   const { memberEpoch } = request;
@@ -31,7 +31,8 @@ export function refuseBadFields(request: HeartbeatRequest, behaviour: Behaviour)
   if (memberEpoch === STATIC_LEAVE_EPOCH && request.instanceId === null) {
     refuse('InstanceId cannot be null when MemberEpoch is -2');
   }
-  if (memberEpoch < STATIC_LEAVE_EPOCH) refuse(`MemberEpoch is ${memberEpoch}: wanted -2 or above`);
+  if (memberEpoch < STATIC_LEAVE_EPOCH)
+    refuse(`MemberEpoch is ${memberEpoch}: expected -2 or above`);
   refuseBadOwnedLists(request, behaviour);
   if (memberEpoch !== JOIN_EPOCH && request.topology !== null) {
     refuse(`Topology can only be sent with MemberEpoch 0, not with ${memberEpoch}`);
@@ -43,10 +44,10 @@ export function refuseBadFields(request: HeartbeatRequest, behaviour: Behaviour)
   }
 }
 
-/** As many tasks as a group may have, and more than a member has state of; whoever reports more fills memory. */
+/** Bounds the memory used by an offset report. Equal to the maximum number of tasks in a group. */
 export const REPORTED_OFFSETS_MAX = 100_000;
 
-/** Refuses an offset list that is too long, or that reports a task twice (REQ-17). Most heartbeats carry none. */
+/** Rejects an offset list that is too long or contains a task twice. */
 export function refuseBadOffsets({ taskOffsets, taskEndOffsets }: HeartbeatRequest): void {
   if (taskOffsets !== null) refuseBadReport('TaskOffsets', taskOffsets);
   if (taskEndOffsets !== null) refuseBadReport('TaskEndOffsets', taskEndOffsets);
@@ -54,16 +55,17 @@ export function refuseBadOffsets({ taskOffsets, taskEndOffsets }: HeartbeatReque
 
 function refuseBadReport(field: string, list: readonly TaskOffset[]): void {
   if (list.length > REPORTED_OFFSETS_MAX) {
-    refuse(`${field} reports ${list.length} tasks: wanted at most ${REPORTED_OFFSETS_MAX}`);
+    refuse(`${field} reports ${list.length} tasks: expected at most ${REPORTED_OFFSETS_MAX}`);
   }
   refuseRepeats(field, list);
 }
 
 /**
- * Refuses owned tasks that the configured topology does not have. Skipped while the topology is not ready, and, where
- * topologies are replaced, for a member of an older one, which may rightly still hold tasks of it (REQ-16). Neither is
- * a task refused that the member was given: topics shrank since, which it cannot know before it is answered. Kafka 4.4.0
- * refuses it again and again, and its client stops for good.
+ * Rejects owned tasks that are not in the configured topology. The check is skipped while the
+ * topology is not ready and, if topology updates are enabled, for members on an older topology.
+ *
+ * A task that was assigned to the member is always accepted, because the member cannot know yet
+ * that a topic has shrunk. Kafka 4.4.0 rejects such a task, which stops the client permanently.
  */
 export function refuseUnknownTasks(
   request: HeartbeatRequest,
@@ -109,7 +111,7 @@ function refuseBadJoin(request: HeartbeatRequest, behaviour: Behaviour): void {
     ? rebalanceTimeoutMs <= 0
     : rebalanceTimeoutMs === -1;
   if (timeoutIsBad) {
-    refuse(`RebalanceTimeoutMs is ${rebalanceTimeoutMs}: a join needs a positive one`);
+    refuse(`RebalanceTimeoutMs is ${rebalanceTimeoutMs}: it must be positive when joining`);
   }
   refuseUnlessEmpty('ActiveTasks', request.activeTasks);
   refuseUnlessEmpty('StandbyTasks', request.standbyTasks);
@@ -147,12 +149,12 @@ function refuseRepeats(field: string, offsets: readonly TaskOffset[] | null): vo
   const seen = new Set<string>();
   for (const { subtopologyId, partition } of offsets) {
     const task = taskKey(subtopologyId, partition);
-    if (seen.has(task)) refuse(`${field} names task ${task} twice`);
+    if (seen.has(task)) refuse(`${field} contains task ${task} twice`);
     seen.add(task);
   }
 }
 
-/** Nothing but characters up to U+0020, as Java's trim sees it. */
+/** Matches Java's `trim().isEmpty()`, which treats all characters up to U+0020 as blank. */
 function isBlank(text: string): boolean {
   for (let at = 0; at < text.length; at++) if (text.charCodeAt(at) > 0x20) return false;
   return true;

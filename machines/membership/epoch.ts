@@ -3,19 +3,16 @@ import type { Member } from '../model/member.ts';
 import { isSubset } from '../model/task-list.ts';
 import type { TasksByRole } from '../model/tasks.ts';
 
-/** The part of a member that its epoch is judged by. */
 export type KnownMember = Pick<Member, 'memberEpoch' | 'previousMemberEpoch'>;
 
 /**
- * Says whether a heartbeat speaks for the member as the coordinator knows it.
+ * Checks the epoch in a heartbeat against the member's stored epoch.
  *
- * @param member the member as stored.
- * @param claimedEpoch the epoch in the request; 1 or more here, joins and leaves go elsewhere.
- * @param ownsOnlyAssigned true when all three owned lists were sent and each holds only tasks given in that role.
- * @returns `replyLost` is to be treated like `current` (EPO-5). What fencing does to the member is the caller's
- *   to decide (EPO-6).
+ * The previous epoch is accepted if the member owns only tasks that are assigned to it, because the
+ * response that carried the new epoch may have been lost (KIP-1071).
  *
- * Source: KIP-1071, Request Handling; rules EPO-1 to EPO-4.
+ * @param claimedEpoch The epoch of a regular heartbeat, which is positive.
+ * @returns `current` or `replyLost` if the epoch is accepted.
  */
 export function validateMemberEpoch(
   member: KnownMember,
@@ -23,7 +20,6 @@ export function validateMemberEpoch(
   ownsOnlyAssigned: boolean,
 ): 'current' | 'replyLost' | 'fenced' {
   if (claimedEpoch === member.memberEpoch) return 'current';
-  // A lost reply leaves the client one epoch behind. Harmless, as long as it claims nothing it was not given.
   const isBehind = claimedEpoch < member.memberEpoch;
   if (isBehind && claimedEpoch === member.previousMemberEpoch && ownsOnlyAssigned) {
     return 'replyLost';
@@ -31,7 +27,7 @@ export function validateMemberEpoch(
   return 'fenced';
 }
 
-/** Whether the member sent what it owns, and each list holds only tasks it was given in that role (EPO-3). */
+/** Whether the member reported its tasks and each one is assigned to it in the same role. */
 export function ownsOnlyAssigned(member: Member, owned: TasksByRole | undefined): boolean {
   if (owned === undefined) return false;
   const { assigned } = member;
@@ -43,8 +39,8 @@ export function ownsOnlyAssigned(member: Member, owned: TasksByRole | undefined)
 }
 
 /**
- * Refuses a member whose state a newer version wrote, unless it owns nothing: what that state meant is not known.
- * It is not removed (REC-12, EPO-6).
+ * Rejects a member whose state was written by a newer version, unless it reports that it owns no
+ * tasks. The member stays in the group.
  */
 export function rejectUnknownState(member: Member, owned: TasksByRole | undefined): void {
   if (member.state !== 'unknown') return;
@@ -53,6 +49,6 @@ export function rejectUnknownState(member: Member, owned: TasksByRole | undefine
   if (ownsNothing) return;
   throw new ApiError(
     'FENCED_MEMBER_EPOCH',
-    `Member "${member.memberId}" is in a state that this version does not know: it must own nothing`,
+    `Member "${member.memberId}" is in a state unknown to this version: it must revoke all tasks and rejoin`,
   );
 }

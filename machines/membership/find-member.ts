@@ -3,17 +3,17 @@ import type { Group, GroupEntry } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
 
-/** The slot that a member of a streams group speaks to; there is a group in it (MEM-1). @throws ApiError GROUP_ID_NOT_FOUND. */
+/** Returns the entry if it contains a streams group, and throws GROUP_ID_NOT_FOUND otherwise. */
 export function requireGroup(entry: GroupEntry | undefined, groupId: string): GroupEntry {
   if (entry?.group !== undefined) return entry;
   throw new ApiError('GROUP_ID_NOT_FOUND', `Cannot find streams group "${groupId}"`);
 }
 
 /**
- * The member a heartbeat or leave speaks for. With an instance id the holder of that id counts (STAT-6, LEAVE-2),
- * without one the member id alone (MEM-3, MEM-4, LEAVE-1).
+ * Finds the sender of a heartbeat or leave. If the request has an instance id, the sender must be
+ * its current holder.
  *
- * @throws ApiError UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID when another member holds the instance id.
+ * @throws ApiError UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member has the instance id.
  */
 export function requireMember(group: Group, request: HeartbeatRequest): Member {
   const { memberId, instanceId } = request;

@@ -1,6 +1,6 @@
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 
-/** Drops all that is kept beside the log of a member that is gone, and its timers (OFS-2, FENCE-1). */
+/** Drops a removed member's transient state and cancels its timers. */
 export function forgetMember(builder: DecisionBuilder, memberId: string): void {
   const { transient } = builder;
   const wasHurried = transient.members.get(memberId)?.onShortInterval === true;
@@ -12,7 +12,7 @@ export function forgetMember(builder: DecisionBuilder, memberId: string): void {
   builder.addEffect({ type: 'cancelMember', memberId });
 }
 
-/** An answer that waits for the run in flight no longer does (OFF-8). */
+/** Stops the member's deferred heartbeat, if any, from waiting for the assignor run. */
 export function giveUpWait(builder: DecisionBuilder, memberId: string): void {
   const { run } = builder.transient;
   if (run?.waitingMemberId !== memberId) return;

@@ -5,23 +5,21 @@ import type { HeartbeatRequest } from '../state/commands.ts';
 import type { DecisionContext } from '../state/decision.ts';
 import { hasTemporarilyLeft } from './static-member.ts';
 
-/** Whose place a join takes. */
 export type Place =
-  /** Nobody's: a new member (JOIN-4, STAT-1). */
+  /** A new member. */
   | { readonly kind: 'new' }
-  /** Its own: it never left, or lost its answer (JOIN-5, STAT-2). */
+  /** A current member joins again, for example after a lost response. */
   | { readonly kind: 'own'; readonly member: Member }
-  /** Its own, after a break (STAT-3). */
+  /** A static member returns from a temporary leave with the same member id. */
   | { readonly kind: 'return'; readonly member: Member }
-  /** That of a member on a break, whose instance id it brings (STAT-3). */
+  /** A member takes over the instance id of a static member that has temporarily left. */
   | { readonly kind: 'replace'; readonly holder: Member };
 
 /**
- * Finds the place of a join: the size of the group first, then what its member id and its instance id say
- * (SIZE-1, JOIN-4, JOIN-5, STAT-1 to STAT-3).
+ * Classifies a join by its member id and instance id.
  *
- * @throws ApiError GROUP_MAX_SIZE_REACHED; INVALID_REQUEST for a member that comes with another instance id than its
- *   own, where the profile holds it to one for life; UNRELEASED_INSTANCE_ID while another has the instance id.
+ * @throws ApiError GROUP_MAX_SIZE_REACHED, UNRELEASED_INSTANCE_ID if the instance id is in use, or
+ *   INVALID_REQUEST if a member changes its instance id and the profile forbids that.
  */
 export function findPlace(
   group: Group,
@@ -55,11 +53,11 @@ function refuseIfFull({ groupId, members }: Group, { coordinator }: DecisionCont
   if (members.size < maxGroupSize) return;
   throw new ApiError(
     'GROUP_MAX_SIZE_REACHED',
-    `Cannot join group "${groupId}": it has ${members.size} members of at most ${maxGroupSize}`,
+    `Cannot join group "${groupId}": it has ${members.size} members and the limit is ${maxGroupSize}`,
   );
 }
 
-/** A member has one instance id, or none, for life (STAT-1, JOIN-5). */
+/** A member cannot add, change or drop its instance id. */
 function refuseOtherInstance({ memberId, instanceId }: Member, sent: string | null): void {
   if (instanceId === sent) return;
   throw new ApiError(

@@ -6,9 +6,9 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentOf } from '../state/member-fields.ts';
 
 /**
- * A member that joins under another process than before does not bring along what another member of that process holds
- * or has yet to give up, in whatever role: a process has one copy of a task (H10 of assignors; S10). A member owns
- * nothing when it joins, so nobody has to be told.
+ * When a member rejoins with a different process id, unassigns the tasks that other members of that
+ * process hold in any role. A process may have only one replica of a task. No revocation is needed,
+ * because a joining member owns no tasks.
  */
 export function leaveCopies(builder: DecisionBuilder, memberId: string): void {
   if (!builder.context.behaviour.oneCopyAfterMove) return;
@@ -21,7 +21,9 @@ export function leaveCopies(builder: DecisionBuilder, memberId: string): void {
     memberId,
     value: { ...assignmentOf(member), assigned },
   });
-  builder.explain(`${memberId} leaves behind what its process ${member.processId} holds already`);
+  builder.explain(
+    `${memberId} lost the tasks that its new process ${member.processId} already holds`,
+  );
 }
 
 function withoutCopiesIn(group: Group, member: Member): HeldTasks {

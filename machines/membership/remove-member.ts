@@ -4,11 +4,8 @@ import { memberTombstones } from '../state/tombstones.ts';
 import { forgetMember } from './forget-member.ts';
 
 /**
- * Takes a member out of its group (FENCE-1): its tombstones, one group epoch up, and, when it was the last one,
- * a target epoch that leaves nothing to assign. What it leaves in memory goes too; the assignor does not run
- * (FENCE-2).
- *
- * @param reason in words, for the journal.
+ * Deletes the member and bumps the group epoch. The assignor runs on a later heartbeat. An empty
+ * group has nothing to assign, so its assignment epoch advances immediately.
  */
 export function removeMember(builder: DecisionBuilder, memberId: string, reason: string): void {
   const { behaviour } = builder.context;

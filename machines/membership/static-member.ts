@@ -1,3 +1,5 @@
+/** Static membership: leaving temporarily, rejoining, and replacement by a new member id. */
+
 import { JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import { ownedSince, withoutEpochs } from '../model/task-list.ts';
@@ -8,15 +10,16 @@ import { memberTombstones } from '../state/tombstones.ts';
 import { renameInIntermediate } from '../warmup/intermediate.ts';
 import { forgetMember } from './forget-member.ts';
 
-/** Whether a static member said that it comes back: it keeps its place and its tasks until its session ends. */
+/** Whether a static member has left with epoch -2. It keeps its tasks until its session expires. */
 export function hasTemporarilyLeft(member: Member): boolean {
   return member.memberEpoch === STATIC_LEAVE_EPOCH;
 }
 
 /**
- * A static member leaves for a while: it keeps its tasks, whose assignment epochs fall to 0 so that late commits of
- * its next life pass, and owes nothing any more. Neither the group's epoch nor a timer moves: what is left of the
- * session is the time it has (LEAVE-4, LEAVE-5, OFF-C6).
+ * Records a temporary leave. The member keeps its assigned tasks and releases those pending
+ * revocation. The tasks' assignment epochs are reset to 0, so that its offset commits are accepted
+ * after it restarts. The group epoch and timers do not change: the member must return within the
+ * remainder of its session.
  */
 export function leaveTemporarily(builder: DecisionBuilder, member: Member): void {
   const { memberId, previousMemberEpoch, state, assigned } = member;
@@ -32,19 +35,19 @@ export function leaveTemporarily(builder: DecisionBuilder, member: Member): void
       pendingRevocation: NO_HELD_TASKS,
     },
   });
-  builder.explain(`${memberId} leaves for a while: instance ${member.instanceId} keeps its tasks`);
+  builder.explain(`${memberId} left temporarily: instance ${member.instanceId} keeps its tasks`);
 }
 
-/** A member as it comes back from its break: with what it had, at the epoch of a join (STAT-3). */
+/** Returns the member with its tasks unchanged and its epochs reset for a join. */
 export function resumeStaticMember(member: Member): Member {
   return { ...member, memberEpoch: JOIN_EPOCH, previousMemberEpoch: JOIN_EPOCH };
 }
 
 /**
- * Puts a joining member in the place of one on a break: it takes over registration, target and tasks, and the old
- * one is gone (STAT-3 to STAT-5). The group's epoch stays.
+ * Replaces a static member that has temporarily left. The new member inherits its metadata, state,
+ * target and tasks, so the group epoch does not change.
  *
- * @returns the new member, at epoch 0.
+ * @returns The new member, at epoch 0.
  */
 export function replaceMember(builder: DecisionBuilder, holder: Member, memberId: string): Member {
   const { groupId } = builder.group;
@@ -56,8 +59,6 @@ export function replaceMember(builder: DecisionBuilder, holder: Member, memberId
   builder.write({ type: 'currentAssignment', groupId, memberId, value: assignmentOf(member) });
   forgetMember(builder, holder.memberId);
   renameInIntermediate(builder, holder.memberId, memberId);
-  builder.explain(
-    `${memberId} takes the place of ${holder.memberId} as instance ${holder.instanceId}`,
-  );
+  builder.explain(`${memberId} replaced ${holder.memberId} as instance ${holder.instanceId}`);
   return member;
 }

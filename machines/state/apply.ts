@@ -19,18 +19,17 @@ import type {
 } from './records.ts';
 
 /**
- * Folds one record into what is known under a group id. Living a change and replaying it are the same call, so
- * a log gives back what was.
+ * Applies one record to a group entry and derives the group's state again. Live changes and log
+ * replay both use this function, so they give the same result.
  *
- * A record with a value makes the group, and the member, where they are missing, in whatever order records
- * come; a tombstone of something unknown does nothing (LOG-1, LOG-2, RP-2 to RP-5). The state of the group is
- * derived anew after every record. Costs O(log n) in the size of the group, times the tasks that change hands.
- * Soft state is not touched: it comes with the decision, or is made after a load.
+ * A compacted log has no reliable order, so any record with a value creates a missing group or
+ * member, and a tombstone for an unknown key is ignored. Transient state is not changed. The cost
+ * is O(log n) in the group size for each task of the changed member.
  *
- * @throws Error a tombstone out of order (LOG-3, LOG-4): the batch, or the load, fails.
+ * @throws Error if a tombstone is out of order, which fails the batch or the load.
  */
 export function apply(entry: GroupEntry, record: GroupRecord): GroupEntry {
-  invariant(record.groupId === entry.groupId, 'a record is applied to its own group');
+  invariant(record.groupId === entry.groupId, 'a record must be applied to its own group');
   if (record.type === 'offsetCommit') {
     return { ...entry, offsets: applyOffset(entry.offsets, record) };
   }
@@ -40,7 +39,7 @@ export function apply(entry: GroupEntry, record: GroupRecord): GroupEntry {
   return { ...entry, group: group === undefined ? undefined : settle(group) };
 }
 
-/** The targets of a group with those of many members, each once; what they share is made once. */
+/** Computes a group's targets after a batch of records, at most one per member. */
 export function foldTargets(
   group: TargetsOfGroup & Pick<Group, 'members'>,
   records: readonly MadeTarget[],
@@ -52,7 +51,7 @@ export function foldTargets(
   return { targets, ...targetsChanged(group, records) };
 }
 
-/** Gives a group targets that its records were folded into already: the same as {@link apply} one by one. */
+/** Installs the result of {@link foldTargets}. Equivalent to applying each of its records. */
 export function applyTargets(entry: GroupEntry, made: TargetsOfGroup): GroupEntry {
   const { targets, offTarget, targetTasks } = made;
   const group = entry.group ?? newGroup(entry.groupId);
@@ -83,10 +82,10 @@ function applyToGroup(group: Group, record: StreamsRecord): Group | undefined {
 
 function applyGroupMetadata(group: Group, { value }: GroupMetadataRecord): Group | undefined {
   if (value !== null) return { ...group, ...value };
-  invariant(group.members.size === 0, 'a group is deleted after its members (LOG-4)');
-  invariant(group.assignmentEpoch === -1, 'a group is deleted after its target epoch (LOG-4)');
+  invariant(group.members.size === 0, 'members must be deleted before their group');
+  invariant(group.assignmentEpoch === -1, 'target metadata must be deleted before its group');
   const state = nextGroupState(group.state, { type: 'DELETED' });
-  invariant(state === 'Dead', 'only an empty group is deleted (GS-4)');
+  invariant(state === 'Dead', 'only an empty group can be deleted');
   return undefined;
 }
 
@@ -96,8 +95,8 @@ function applyMemberMetadata(group: Group, { memberId, value }: MemberMetadataRe
     return withMember(group, { ...(before ?? newMember(memberId)), ...value });
   }
   if (before === undefined) return group;
-  invariant(before.memberEpoch === -1, 'a member is removed after its assignment (LOG-3)');
-  invariant(!group.targets.has(memberId), 'a member is removed after its target (LOG-3)');
+  invariant(before.memberEpoch === -1, 'an assignment must be deleted before its member');
+  invariant(!group.targets.has(memberId), 'a target must be deleted before its member');
   return withoutMember(group, before);
 }
 
@@ -127,7 +126,7 @@ function applyTarget(group: Group, record: TargetMemberRecord): Group {
 
 function applyTargetMetadata(group: Group, { value }: TargetMetadataRecord): Group {
   if (value !== null) return { ...group, ...value };
-  invariant(group.targets.size === 0, 'the target epoch is deleted after the targets (LOG-4)');
+  invariant(group.targets.size === 0, 'targets must be deleted before the target metadata');
   return { ...group, assignmentEpoch: -1, assignmentTimestampMs: 0 };
 }
 
@@ -170,7 +169,7 @@ function endpointsOf(member: Member | undefined): number {
   return member === undefined || member.userEndpoint === null ? 0 : 1;
 }
 
-/** An instance id is freed by the member that has it, and only by that one: another may have taken it over. */
+/** Only the current holder frees an instance id, because another member may have taken it over. */
 function moveInstanceId(
   map: PersistentMap<string>,
   before: Member | undefined,
@@ -194,7 +193,7 @@ function countStable(
   return count === 0 ? map.delete(key) : map.set(key, count);
 }
 
-/** Derives the state from the facts (coordination, section 5); the one place that sets it. */
+/** Asks the group machine for the state. No other code changes `Group.state`. */
 function settle(group: Group): Group {
   const { topology, members, stableMembersByEpoch, assignmentEpoch } = group;
   const settled = stableMembersByEpoch.get(String(assignmentEpoch)) ?? 0;

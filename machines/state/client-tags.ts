@@ -1,12 +1,14 @@
+/** Finds and describes members that lack the client tags needed for rack-aware assignment. */
+
 import { truncateList } from '../lib/truncate-list.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { KeyValue } from '../model/topology.ts';
 
-/** The key under which the group's record keeps the rack-aware assignment tags (SC-1). */
+/** The key of the rack-aware tags in the group's stored assignment configs. */
 export const RACK_AWARE_TAGS_KEY = 'rack.aware.assignment.tags';
 
-/** The rack-aware assignment tags of stored assignment configs, in their order; an absent key stands for none (SC-2). */
+/** Reads the rack-aware tags from stored assignment configs. An absent key means no tags. */
 export function storedTags(configs: readonly KeyValue[]): readonly string[] {
   const stored = configs.find(({ key }) => key === RACK_AWARE_TAGS_KEY)?.value;
   return stored === undefined ? NO_TAGS : stored.split(',');
@@ -16,10 +18,10 @@ const NO_TAGS: readonly string[] = [];
 
 type Tagged = Pick<Member, 'memberId' | 'clientTags'>;
 
-/** How people find a member: ids are made by machines. An empty client id is left out. */
+/** Member ids are generated, so messages also give the client id and the process id. */
 type Named = Pick<Member, 'memberId' | 'clientId' | 'processId'>;
 
-/** Those of the tags that a member has no value for, in their order. */
+/** Returns the tags for which the member has no value, preserving their order. */
 export function tagsMissingFrom(
   { clientTags }: Pick<Tagged, 'clientTags'>,
   tags: readonly string[],
@@ -28,10 +30,10 @@ export function tagsMissingFrom(
   return tags.filter((tag) => !clientTags.some(({ key }) => key === tag));
 }
 
-/** A tag that the assignment is to go by, and the members without a value for it, ascending by id; at least one. */
+/** A rack-aware tag and the sorted, non-empty list of members that have no value for it. */
 export type MissingTag = { readonly tag: string; readonly memberIds: readonly string[] };
 
-/** The tags that not every member has, in their order: a misspelt one is lacked by all. Looks at every member. */
+/** Scans all members and returns the tags that at least one of them lacks. */
 export function findMissingTags(
   members: readonly Tagged[],
   tags: readonly string[],
@@ -43,11 +45,11 @@ export function findMissingTags(
   });
 }
 
-/** A line that tells who lacks a tag, of all the members; the first few by name. */
+/** Describes a missing tag in one line, naming the first few members that lack it. */
 export function missingTagText({ tag, memberIds }: MissingTag, members: readonly Named[]): string {
   const { length } = memberIds;
   if (length === members.length) {
-    return `No member has the client tag ${tag}, which ${RACK_AWARE_TAGS_KEY} names`;
+    return `No member has the client tag ${tag}, which is listed in ${RACK_AWARE_TAGS_KEY}`;
   }
   const lacking = new Set(memberIds);
   const named = new Map<string, string>();
@@ -55,7 +57,7 @@ export function missingTagText({ tag, memberIds }: MissingTag, members: readonly
     if (lacking.has(member.memberId)) named.set(member.memberId, nameOf(member));
   }
   const names = memberIds.map((memberId) => named.get(memberId) ?? memberId);
-  return `${length} of ${members.length} members lack the client tag ${tag}, which ${RACK_AWARE_TAGS_KEY} names: ${truncateList(names)}`;
+  return `${length} of ${members.length} members lack the client tag ${tag}, which is listed in ${RACK_AWARE_TAGS_KEY}: ${truncateList(names)}`;
 }
 
 function nameOf({ memberId, clientId, processId }: Named): string {

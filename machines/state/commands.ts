@@ -1,20 +1,22 @@
+/** The requests and responses of the coordinator core, independent of their wire encoding. */
+
 import type { ErrorName } from '../model/errors.ts';
 import type { Endpoint } from '../model/member.ts';
 import type { PatternSearch } from '../model/patterns.ts';
 import type { TaskIds, TaskList, TaskOffset } from '../model/tasks.ts';
 import type { KeyValue, Topology } from '../model/topology.ts';
 
-/** Who is asking, as the edge knows it. */
+/** The sender of a request, as identified by the server. */
 export type Client = {
   readonly clientId: string;
-  /** Java's address text with its leading slash, as `/127.0.0.1`. */
+  /** The address in Java's format, with a leading slash: `/127.0.0.1`. */
   readonly clientHost: string;
   readonly apiVersion: number;
-  /** Which of these topics it may not create as things are now (C-3); left out, it may create all. */
+  /** Returns the topics that the client is not authorized to create. If absent, all are allowed. */
   readonly mayNotCreate?: ((names: readonly string[]) => readonly string[]) | undefined;
 };
 
-/** StreamsGroupHeartbeat as it came; all but the last field are the wire's request. Null means "not sent" (FLD-1). */
+/** A StreamsGroupHeartbeat request. A null field is unchanged since the previous heartbeat. */
 export type HeartbeatRequest = {
   readonly groupId: string;
   readonly memberId: string;
@@ -33,7 +35,7 @@ export type HeartbeatRequest = {
   readonly taskOffsets: readonly TaskOffset[] | null;
   readonly taskEndOffsets: readonly TaskOffset[] | null;
   readonly shutdownApplication: boolean;
-  /** What the topology's source topic patterns stand for, as the edge had it searched; undefined: there are none. */
+  /** The topics that match the topology's source patterns, if it has any. Added by the server. */
   readonly patternSearch?: PatternSearch | undefined;
 };
 
@@ -56,18 +58,18 @@ export type EndpointToPartitions = {
   readonly standbyPartitions: readonly TopicPartitions[];
 };
 
-/** The answer to a heartbeat. With an error, everything else has the wire's default. */
+/** A StreamsGroupHeartbeat response. On an error, the other fields have their wire defaults. */
 export type HeartbeatResponse = {
   readonly error: ErrorName;
   readonly errorMessage: string | null;
   readonly memberId: string;
   readonly memberEpoch: number;
   readonly heartbeatIntervalMs: number;
-  /** -1 where the answer carries none (a leave, an error). The edge narrows it for version 0 (X25). */
+  /** -1 for a leave or an error. The server narrows it to int32 for version 0. */
   readonly acceptableRecoveryLag: bigint;
   readonly taskOffsetIntervalMs: number;
   readonly statuses: readonly Status[];
-  /** All three null or all three set. */
+  /** The three task lists are either all null or all set. */
   readonly activeTasks: TaskList | null;
   readonly standbyTasks: TaskList | null;
   readonly warmupTasks: TaskList | null;
@@ -76,7 +78,7 @@ export type HeartbeatResponse = {
   readonly topologyDescriptionRequired: boolean;
 };
 
-/** A group as StreamsGroupDescribe shows it (topology-and-admin 12.4). */
+/** One group in a StreamsGroupDescribe response. */
 export type DescribedGroup = {
   readonly error: ErrorName;
   readonly errorMessage: string | null;
@@ -133,7 +135,7 @@ export type DescribedMember = {
   readonly isClassic: boolean;
 };
 
-/** One line of ListGroups. */
+/** One group in a ListGroups response. */
 export type ListedGroup = {
   readonly groupId: string;
   readonly protocolType: string;
@@ -141,7 +143,7 @@ export type ListedGroup = {
   readonly groupType: 'streams' | 'classic';
 };
 
-/** A commit of one group, plain or transactional; topics by name (the edge resolved ids). */
+/** An OffsetCommit or TxnOffsetCommit request, with topic ids already resolved to names. */
 export type CommitRequest = {
   readonly groupId: string;
   readonly memberId: string;
@@ -149,11 +151,11 @@ export type CommitRequest = {
   readonly instanceId: string | null;
   readonly transactional: boolean;
   readonly apiVersion: number;
-  /** How long the offsets are to be kept, 0 or more; undefined = as the settings say. Only old clients say so. */
+  /** Overrides the configured offset retention. Never negative; only old clients send it. */
   readonly retentionMs?: number | undefined;
   readonly topics: readonly {
     readonly name: string;
-    /** All zero = unknown. */
+    /** The zero UUID if the topic id is unknown. */
     readonly topicId: string;
     readonly partitions: readonly {
       readonly partition: number;
@@ -164,7 +166,7 @@ export type CommitRequest = {
   }[];
 };
 
-/** One error per partition, in the order of the request. */
+/** One error code per partition, in request order. */
 export type CommitResponse = {
   readonly topics: readonly {
     readonly name: string;
@@ -172,7 +174,7 @@ export type CommitResponse = {
   }[];
 };
 
-/** A fetch of one group's offsets; `topics` null = everything committed. */
+/** An OffsetFetch request for one group. Null `topics` requests all committed offsets. */
 export type OffsetFetchRequest = {
   readonly groupId: string;
   readonly memberId: string | null;
@@ -186,7 +188,7 @@ export type OffsetFetchResponse = {
     readonly name: string;
     readonly partitions: readonly {
       readonly partition: number;
-      /** -1 = none. */
+      /** -1 if no offset is committed. */
       readonly offset: bigint;
       readonly leaderEpoch: number;
       readonly metadata: string;
@@ -195,10 +197,9 @@ export type OffsetFetchResponse = {
   }[];
 };
 
-/** Partitions of one topic. */
 export type RequestedPartitions = { readonly name: string; readonly partitions: readonly number[] };
 
-/** By topic, then partition, in the order in which they were asked for; -1 = nobody has committed. */
+/** The highest committed offsets by topic and partition, in request order; -1 if there is none. */
 export type MaxOffsets = readonly (readonly bigint[])[];
 
 export type OffsetDeleteRequest = {
@@ -214,7 +215,7 @@ export type OffsetDeleteResponse = {
   }[];
 };
 
-/** The answer that carries an error: everything else has the wire's default. */
+/** Builds a response with the given error and wire defaults in all other fields. */
 export function heartbeatErrorResponse(
   error: ErrorName,
   errorMessage: string | null,

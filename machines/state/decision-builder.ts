@@ -14,9 +14,9 @@ const NO_EFFECTS: readonly Effect[] = [];
 const NO_WORDS: readonly string[] = [];
 
 /**
- * A decision in the making. Each record is folded in as it is written, so that every later step sees what the
- * earlier ones decided; nothing leaves it but the finished {@link GroupDecision}. It lives inside one decision
- * only, and one that writes nothing allocates nothing for it.
+ * Accumulates one {@link GroupDecision}. Each record is applied to the builder's own view of the
+ * group as it is written, so later code sees earlier changes. The lists are allocated lazily,
+ * because most heartbeats write nothing.
  */
 export class DecisionBuilder {
   readonly context: DecisionContext;
@@ -33,7 +33,7 @@ export class DecisionBuilder {
     this.#transient = entry.transient;
   }
 
-  /** A draft over a group that this very decision makes: nothing of an earlier life under its id is left (OFF-2). */
+  /** Starts a decision that creates a group. Only the offsets of an existing entry are retained. */
   static ofNewGroup(
     entry: GroupEntry | undefined,
     group: Group,
@@ -46,10 +46,10 @@ export class DecisionBuilder {
     );
   }
 
-  /** The group with all that was written so far. */
+  /** The group with all records written so far applied. */
   get group(): Group {
     const { group } = this.#entry;
-    invariant(group !== undefined, 'a decision about a group has one');
+    invariant(group !== undefined, 'the group must exist');
     return group;
   }
 
@@ -67,7 +67,7 @@ export class DecisionBuilder {
 
   member(memberId: string): Member {
     const member = this.group.members.get(memberId);
-    invariant(member !== undefined, 'a decision about a member has one');
+    invariant(member !== undefined, 'the member must exist');
     return member;
   }
 
@@ -81,7 +81,7 @@ export class DecisionBuilder {
     this.#entry = apply(this.#entry, record);
   }
 
-  /** As {@link write} one by one; a large group gets a target for each member. @param made the group's targets with them. */
+  /** Writes many target records at once. `targetState` must be the result of applying them. */
   writeTargets(records: readonly MadeTarget[], made: TargetsOfGroup): void {
     this.#records = [...(this.#records ?? NO_RECORDS), ...records];
     this.#entry = applyTargets(this.#entry, made);
@@ -92,12 +92,13 @@ export class DecisionBuilder {
     this.#effects.push(effect);
   }
 
+  /** Adds a line to the decision's journal entry. */
   explain(words: string): void {
     this.#because ??= [];
     this.#because.push(words);
   }
 
-  /** Leaves a target to be told of when its run has been looked back on. */
+  /** Reserves a position in the journal entry for an explanation that needs assignment analysis. */
   explainLater(pendingExplanation: Omit<PendingExplanation, 'place'>): void {
     this.#pendingExplanation = { ...pendingExplanation, place: this.#because?.length ?? 0 };
   }

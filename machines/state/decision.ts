@@ -11,60 +11,62 @@ import type { Client, HeartbeatRequest, HeartbeatResponse } from './commands.ts'
 import type { PreparedTarget } from './new-target.ts';
 import type { GroupRecord } from './records.ts';
 
-/** Everything one command leads to. Plain data; the shard actor carries it out, in this order. */
+/** The outcome of one command, as plain data that the shard actor executes. */
 export type Decision<TRecord, TTransient, TReply, TEffect> = {
-  /** One atomic batch, applied at once and appended with the turn's other batches. Empty for an idle heartbeat. */
+  /** Records to apply and write atomically. Empty for an idle heartbeat. */
   readonly records: readonly TRecord[];
-  /** The next in-memory state; goes with the batch: kept when it is appended, undone with it when that fails. */
+  /** The next transient state. It is rolled back with the records if the write fails. */
   readonly transient: TTransient;
-  /** Sent once the batch is committed. */
+  /** Sent after the records are committed. */
   readonly reply: Reply<TReply>;
   /**
-   * Timers to arm, work to start: carried out when the batch was handed to the log, undone when it fails. Topics to
-   * create, which nothing takes back, wait for the commit (C-2).
+   * Executed when the records are submitted to the log, and undone if the write fails. Topic
+   * creation cannot be undone, so it waits for the commit.
    */
   readonly effects: readonly TEffect[];
-  /** Why, in words a person can read in the journal. Empty when nothing happened that anyone would ask about. */
+  /** Lines for the journal, which exposes them under the same key. Empty for routine commands. */
   readonly because: readonly string[];
-  /** A target that this installs, whose reasons come when its run has been looked back on; the journal waits for them. */
+  /** Set if the journal entry must wait for the analysis of a newly installed target. */
   readonly pendingExplanation?: PendingExplanation | undefined;
 };
 
-/** An answer now, or one that waits for the run of the assignor that the heartbeat started (OFF-8). */
+/** Either a response, or a heartbeat that is deferred until its assignor run finishes. */
 export type Reply<T> =
   | { readonly kind: 'answer'; readonly value: T }
   | { readonly kind: 'held'; readonly held: DeferredHeartbeat };
 
-/** What steps 12 to 15 of a held heartbeat need (OFF-8): from the ME and PE the member had before it. */
+/** The data needed to complete a heartbeat after waiting for an assignor run. */
 export type DeferredHeartbeat = {
   readonly run: number;
   readonly request: HeartbeatRequest;
   readonly client: Client;
-  /** The member was made or joined by this heartbeat; its answer always carries task lists. */
+  /** Whether the heartbeat is a join. The response to a join always carries task lists. */
   readonly joined: boolean;
-  /** The group was made by this heartbeat. */
+  /** Whether the heartbeat created the group. */
   readonly created: boolean;
-  /** It raised the endpoint epoch already: once per heartbeat, whatever follows (IQ-1). */
+  /** Whether the heartbeat has already bumped the endpoint epoch, which it may do only once. */
   readonly endpointEpochRaised: boolean;
 };
 
-/** What a decision may look at beside the slot; the same for all decisions of one turn. */
+/** The inputs of a decision other than the group entry and the command. */
 export type DecisionContext = {
-  /** Wall clock, ms. */
+  /** Wall-clock time. */
   readonly nowMs: number;
   readonly settings: GroupSettings;
   readonly coordinator: CoordinatorSettings;
   readonly behaviour: Behaviour;
   readonly topics: TopicsView;
-  /** Taken when this decision makes a group (OFF-2). */
+  /** The incarnation number to use if this decision creates a group. */
   readonly freshIncarnation: number;
-  /** There is room to hurry one more member (RSP-8). */
+  /** Whether one more member may be given the short heartbeat interval. */
   readonly mayShortenInterval: boolean;
-  /** Failures to create this group's internal topics, as text to append to status 3 (C-8); undefined if none. */
+  /** Describes recent failures to create the topics, for the MISSING_INTERNAL_TOPICS status. */
   readonly creationFailures: (topics: readonly CreatableTopic[]) => string | undefined;
 };
 
-/** What the shard actor does beside writing and answering. Timers are keyed by group, and member where one is named. */
+/**
+ * A side effect for the shard actor to execute. Timers are keyed by group and, if given, member.
+ */
 export type Effect =
   | { readonly type: 'armSession'; readonly memberId: string; readonly delayMs: number }
   | {
@@ -74,12 +76,12 @@ export type Effect =
       readonly memberEpoch: number;
     }
   | { readonly type: 'cancelRebalance'; readonly memberId: string }
-  /** Session and rebalance timers of a member that is gone. */
+  /** Cancels the session and rebalance timers of a removed member. */
   | { readonly type: 'cancelMember'; readonly memberId: string }
   | { readonly type: 'armInitialDelay'; readonly delayMs: number }
   | { readonly type: 'cancelInitialDelay' }
   | { readonly type: 'startRun'; readonly run: AssignmentRun }
-  /** A run is due and has to wait. */
+  /** Lets the assignor prepare for a run that is delayed. */
   | { readonly type: 'prepareRun'; readonly problem: GroupProblem }
   | { readonly type: 'searchTopics'; readonly query: PatternQuery }
   | {
@@ -88,7 +90,7 @@ export type Effect =
       readonly failureTtlMs: number;
     };
 
-/** One run of the assignor; the result comes back with these tags (OFF-2). */
+/** One run of the assignor. Its outcome echoes these fields, so that a stale one can be dropped. */
 export type AssignmentRun = {
   readonly incarnation: number;
   readonly run: number;
@@ -96,7 +98,6 @@ export type AssignmentRun = {
   readonly problem: RunProblem;
 };
 
-/** What became of a run. */
 export type RunOutcome =
   | {
       readonly kind: 'assigned';
@@ -105,9 +106,9 @@ export type RunOutcome =
       readonly groupEpoch: number;
       readonly problem: RunProblem;
       readonly result: GroupResult;
-      /** What there is to install of the result; left out: it is found when it is installed. */
+      /** The result converted to records ahead of time. If absent, installation converts it. */
       readonly prepared?: PreparedTarget;
-      /** The run is being looked back on: reasons and figures come later. Left out: they never do. */
+      /** Whether move reasons and quality metrics will follow. */
       readonly hasPendingAnalysis?: boolean;
     }
   | {
@@ -118,7 +119,7 @@ export type RunOutcome =
     };
 
 export type GroupDecision<TReply> = Decision<GroupRecord, GroupTransientState, TReply, Effect> & {
-  /** The group with the records folded in, where the decision had to do it to go on; left out: that is still to be done. */
+  /** The entry with the records already applied. If absent, the caller applies them. */
   readonly folded?: GroupEntry;
 };
 export type HeartbeatDecision = GroupDecision<HeartbeatResponse>;

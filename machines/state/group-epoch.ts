@@ -1,3 +1,5 @@
+/** Bumps the group epoch and tracks the assignment configs that are stored with it. */
+
 import { ApiError } from '../model/errors.ts';
 import { byCodeUnits, LAST_EPOCH } from '../model/ids.ts';
 import type { Behaviour } from '../model/profile.ts';
@@ -10,10 +12,10 @@ import { sameKeyValues } from './member-fields.ts';
 const STANDBY_KEY = 'num.standby.replicas';
 const ASSIGNOR_KEY = 'assignor.name';
 
-/** Settings stay the same object until one changes, so the list is made once and idle heartbeats build nothing. */
+/** A settings object is replaced only when a value changes, so idle heartbeats hit this cache. */
 const configsOf = new WeakMap<GroupSettings, Map<boolean, readonly KeyValue[]>>();
 
-/** The assignment configs in force as the group's record stores them, ascending by key (SC-1, SC-2). */
+/** Returns the effective assignment configs in their stored form, sorted by key. */
 export function assignmentConfigs(
   settings: GroupSettings,
   behaviour: Behaviour,
@@ -25,7 +27,7 @@ export function assignmentConfigs(
   if (settings.rackAwareAssignmentTags.length > 0) {
     configs.push({ key: RACK_AWARE_TAGS_KEY, value: settings.rackAwareAssignmentTags.join(',') });
   }
-  // One that is missing stays the one selected: that it is gone is no reason to move tasks.
+  // An unavailable assignor still counts as selected, so that losing it causes no rebalance.
   const selected = settings.assignorSelected ? settings.assignorName : undefined;
   const value = settings.assignorMissing ?? selected;
   if (withAssignor && value !== undefined) configs.push({ key: ASSIGNOR_KEY, value });
@@ -36,8 +38,10 @@ export function assignmentConfigs(
 }
 
 /**
- * The keys whose stored value is not the one in force (GE-7). Where the profile compares key by key, an absent key
- * stands for its default and an unknown one is ignored; else any difference counts, an unknown key too (SC-2).
+ * Returns the keys whose stored value differs from the effective one.
+ *
+ * With `assignorNameIsConfig`, an absent key equals its default and unknown keys are ignored, so an
+ * upgrade causes no rebalance. Otherwise every difference counts, as in Apache Kafka.
  */
 export function changedConfigs(
   stored: readonly KeyValue[],
@@ -61,12 +65,11 @@ export function changedConfigs(
 const NO_KEYS: readonly string[] = [];
 
 /**
- * Raises the group epoch by one, whatever the number of reasons, and writes the group's record with all of its
- * current values (GE, SC-4).
+ * Increments the group epoch and writes the group metadata record.
  *
- * @param reasons in words, at least one; they go into the journal before the epochs.
- * @param values what changes beside the epoch.
- * @throws ApiError COORDINATOR_NOT_AVAILABLE when the epoch would wrap (WR-12).
+ * @param reasons At least one reason, for the journal.
+ * @param values Other fields to change in the same record.
+ * @throws ApiError COORDINATOR_NOT_AVAILABLE if the epoch would overflow.
  */
 export function bumpGroupEpoch(
   builder: DecisionBuilder,
@@ -96,11 +99,12 @@ export function bumpGroupEpoch(
 }
 
 /**
- * The settings as the group's record has them: what a target computed without a heartbeat goes by (ASG-5). An absent key
- * stands for its default, so without an assignor none is selected (SC-2); where the assignor is not among the configs, the
- * one in force counts (RT-7).
+ * Overrides the settings with the group's stored assignment configs, for an assignor run that a
+ * timer starts. An absent key means the default. If the profile does not store the assignor name,
+ * the current one is used.
  *
- * @param stored of a bump in this process, so that an assignor it names is registered, or the one that is missing.
+ * @param stored Must have been written by this process, so that the assignor it names is either
+ *   registered or equal to `settings.assignorMissing`.
  */
 export function withStoredConfigs(
   settings: GroupSettings,

@@ -4,14 +4,14 @@ import type { Member } from '../model/member.ts';
 import { forEachTask, taskKey } from '../model/task-list.ts';
 import type { HeldTasks, TaskList } from '../model/tasks.ts';
 
-/** How much a member and its process hold: assigned and pending revocation alike. */
+/** A member holds both its assigned tasks and those pending revocation. */
 type Holding = Pick<Member, 'processId' | 'assigned' | 'pendingRevocation'>;
 
 /**
- * The holders after one member changed from `before` to `after`; undefined = it is not there.
+ * Updates the index of task holders after a member changes. Undefined means an absent member.
  *
- * A release takes an active task from its holder only if the map still names that process, and of two claims
- * the later wins, so that records in any order give a result and never a failure (RP-7, LOG-7).
+ * Records may be replayed in any order, so conflicts are not errors. The later claim on an active
+ * task wins, and a release is ignored unless the index still names the releasing process.
  */
 export function moveHoldings(
   holders: Holders,

@@ -1,13 +1,15 @@
+/** Updates, compares and extracts the stored fields of a member. */
+
 import { byCodeUnits, JOIN_EPOCH } from '../model/ids.ts';
 import type { CurrentAssignment, Endpoint, Member, MemberMetadata } from '../model/member.ts';
 import type { KeyValue } from '../model/topology.ts';
 import type { Client, HeartbeatRequest } from './commands.ts';
 
 /**
- * The member with what a heartbeat says of it: null and -1 mean unchanged, but a join without endpoint clears the
- * stored one; client id and host always follow the connection (FLD-1, FLD-2).
+ * Applies a heartbeat's metadata to a member. Null and -1 mean unchanged, except that a join
+ * without an endpoint clears the stored one. The client id and host are always updated.
  *
- * @returns the same object when nothing changed.
+ * @returns The same object if the heartbeat carries no metadata.
  */
 export function updatedMember(member: Member, request: HeartbeatRequest, client: Client): Member {
   if (saysNothingNew(member, request, client)) return member;
@@ -29,7 +31,6 @@ export function updatedMember(member: Member, request: HeartbeatRequest, client:
   };
 }
 
-/** True when an ordinary heartbeat carries no field of the registration and comes from the same connection as ever. */
 function saysNothingNew(member: Member, request: HeartbeatRequest, client: Client): boolean {
   return (
     request.memberEpoch !== JOIN_EPOCH &&
@@ -44,19 +45,19 @@ function saysNothingNew(member: Member, request: HeartbeatRequest, client: Clien
   );
 }
 
-/** Ascending by key; of a key named twice the last value counts. */
+/** Sorts tags by key. The last value of a duplicate key wins. */
 function sortedTags(tags: readonly KeyValue[]): readonly KeyValue[] {
   const byKey = new Map(tags.map(({ key, value }) => [key, value]));
   return [...byKey].sort(([a], [b]) => byCodeUnits(a, b)).map(([key, value]) => ({ key, value }));
 }
 
-/** The names, for people, of the fields of the registration that differ; empty when none does. */
+/** Returns the display names of the metadata fields that differ. */
 export function changedFields(before: Member, after: Member): readonly string[] {
   if (before === after) return [];
   return FIELDS.filter(([, same]) => !same(before, after)).map(([name]) => name);
 }
 
-/** Fields whose change raises the group epoch even for a request with an instance id (GE-2). */
+/** For a static member, only changes to these fields bump the group epoch. */
 export const STATIC_BUMP_FIELDS: ReadonlySet<string> = new Set([
   'topology epoch',
   'rack',
@@ -78,12 +79,11 @@ const FIELDS: readonly (readonly [string, SameField])[] = [
   ['client tags', (a, b) => sameKeyValues(a.clientTags, b.clientTags)],
 ];
 
-/** Whether two endpoints, or their absence, are the same. */
 export function sameEndpoint(a: Endpoint | null, b: Endpoint | null): boolean {
   return a?.host === b?.host && a?.port === b?.port;
 }
 
-/** Whether two lists hold the same pairs in the same order. */
+/** Whether two lists contain the same pairs in the same order. */
 export function sameKeyValues(a: readonly KeyValue[], b: readonly KeyValue[]): boolean {
   return (
     a.length === b.length &&
@@ -91,7 +91,7 @@ export function sameKeyValues(a: readonly KeyValue[], b: readonly KeyValue[]): b
   );
 }
 
-/** The registration alone, as its record holds it. */
+/** Returns the value of the member's metadata record. */
 export function metadataOf(member: Member): MemberMetadata {
   return {
     instanceId: member.instanceId,
@@ -106,7 +106,7 @@ export function metadataOf(member: Member): MemberMetadata {
   };
 }
 
-/** What the member has now alone, as its record holds it. */
+/** Returns the value of the member's current assignment record. */
 export function assignmentOf(member: Member): CurrentAssignment {
   return {
     memberEpoch: member.memberEpoch,

@@ -3,17 +3,17 @@ import type { Group } from '../model/group.ts';
 import type { TargetsOfGroup } from './off-target.ts';
 import type { MadeTarget } from './records.ts';
 
-/** A new target: what it changes, and what becomes of the group's targets with it. */
+/** A new target assignment, as a difference from the installed one. */
 export type NewTarget = {
-  /** By id. */
+  /** Sorted by member id. */
   readonly changes: readonly TargetChange[];
-  /** One for each change, in their order. */
+  /** One record per change, in the same order. */
   readonly records: readonly MadeTarget[];
   readonly made: TargetsOfGroup;
 };
 
-/** A target as it is to be installed if nothing happened since its run began. */
+/** A target that can be installed as is if the group has not changed since its run started. */
 export type PreparedTarget = NewTarget & {
-  /** The group that the run was about. */
+  /** The group when the run started. */
   readonly group: Group;
 };

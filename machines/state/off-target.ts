@@ -1,15 +1,19 @@
+/** Incrementally tracks the members whose assigned tasks differ from their target. */
+
 import type { Group } from '../model/group.ts';
 import { countTasksIn, sameTasksByRole } from '../model/task-list.ts';
 import type { HeldTasks, TasksByRole } from '../model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 
-/** How far the members of a group are from its target. */
 export type OffTarget = Pick<Group, 'offTarget' | 'targetTasks'>;
 
-/** What everybody is to have, and how far they are from it. */
+/** The target of each member, with the values derived from the targets. */
 export type TargetsOfGroup = Pick<Group, 'targets'> & OffTarget;
 
-/** A member's tasks changed from `before` to `after`; undefined = it is not there. Costs its tasks, and nothing where it has the same. */
+/**
+ * Updates the tracking after a member's assigned tasks change, in time linear in those tasks.
+ * Undefined means an absent member.
+ */
 export function tasksChanged(
   group: TargetsOfGroup,
   memberId: string,
@@ -28,7 +32,10 @@ export function tasksChanged(
   };
 }
 
-/** What the target gives some members changed, each once; null = nothing. One that is not there has no part in it. */
+/**
+ * Updates the tracking after targets change, at most once per member. A null value deletes the
+ * target. Targets of absent members are not counted.
+ */
 export function targetsChanged(
   group: TargetsOfGroup & Pick<Group, 'members'>,
   changes: readonly { readonly memberId: string; readonly value: TasksByRole | null }[],

@@ -4,10 +4,8 @@ import type { TasksByRole } from '../model/tasks.ts';
 import type { KeyValue, Topology } from '../model/topology.ts';
 
 /**
- * The records of a group's log as values; a null value is a tombstone. Types, keys and bytes are Kafka's own
- * (`src/wire/records`).
- *
- * Source: records-and-configs, sections 1 and 2.
+ * A decoded record of the group log. A null value is a tombstone. The record types and their
+ * encoding (`src/wire/records`) are those of Kafka's `__consumer_offsets` topic.
  */
 export type GroupRecord =
   | GroupMetadataRecord
@@ -18,7 +16,7 @@ export type GroupRecord =
   | TopologyRecord
   | OffsetCommitRecord;
 
-/** Type 17. */
+/** Kafka record type 17. */
 export type GroupMetadataRecord = {
   readonly type: 'groupMetadata';
   readonly groupId: string;
@@ -32,7 +30,7 @@ export type GroupMetadataRecord = {
   } | null;
 };
 
-/** Type 19. */
+/** Kafka record type 19. */
 export type MemberMetadataRecord = {
   readonly type: 'memberMetadata';
   readonly groupId: string;
@@ -40,7 +38,7 @@ export type MemberMetadataRecord = {
   readonly value: MemberMetadata | null;
 };
 
-/** Type 20. */
+/** Kafka record type 20. */
 export type TargetMetadataRecord = {
   readonly type: 'targetMetadata';
   readonly groupId: string;
@@ -50,7 +48,7 @@ export type TargetMetadataRecord = {
   } | null;
 };
 
-/** Type 21. */
+/** Kafka record type 21. */
 export type TargetMemberRecord = {
   readonly type: 'targetMember';
   readonly groupId: string;
@@ -58,10 +56,10 @@ export type TargetMemberRecord = {
   readonly value: TasksByRole | null;
 };
 
-/** A target that there is, not its end. */
+/** A target record that is not a tombstone. */
 export type MadeTarget = TargetMemberRecord & { readonly value: TasksByRole };
 
-/** Type 22. */
+/** Kafka record type 22. */
 export type CurrentAssignmentRecord = {
   readonly type: 'currentAssignment';
   readonly groupId: string;
@@ -69,14 +67,14 @@ export type CurrentAssignmentRecord = {
   readonly value: CurrentAssignment | null;
 };
 
-/** Type 23. */
+/** Kafka record type 23. */
 export type TopologyRecord = {
   readonly type: 'topology';
   readonly groupId: string;
   readonly value: Topology | null;
 };
 
-/** Type 1. */
+/** Kafka record type 1. */
 export type OffsetCommitRecord = {
   readonly type: 'offsetCommit';
   readonly groupId: string;

@@ -3,8 +3,8 @@ import { byCodeUnits } from '../model/ids.ts';
 import type { GroupRecord } from './records.ts';
 
 /**
- * The records that take a streams group out of the log, in the order that replay asks for (RP-1, GS-4); none for
- * a slot without one. Offsets are not among them.
+ * Returns the tombstones that delete the entry's streams group, if it has one, in the order that
+ * `apply` requires. Committed offsets are not included.
  */
 export function groupTombstones(entry: GroupEntry): readonly GroupRecord[] {
   const { group, groupId } = entry;
@@ -21,7 +21,7 @@ export function groupTombstones(entry: GroupEntry): readonly GroupRecord[] {
   ];
 }
 
-/** The records that take one member out of the log, in the order of FENCE-1. */
+/** Returns the tombstones that delete a member, in the order that `apply` requires. */
 export function memberTombstones(groupId: string, memberId: string): readonly GroupRecord[] {
   return [
     tombstone('currentAssignment', groupId, memberId),

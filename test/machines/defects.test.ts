@@ -11,7 +11,7 @@ const ENDPOINT_B = { host: 'host-b', port: 7002 };
 const SHUTDOWN = ['SHUTDOWN_APPLICATION'];
 const READING = subtopology('0', { sourceTopics: ['in'] });
 
-/** Topologies that contradict themselves, each in one way. */
+/** Each of these topologies is invalid in one way. */
 const TWICE = topology(READING, READING);
 const NEGATIVE: Topology = { epoch: -1, subtopologies: [READING] };
 const OUTSIDE = topology({
@@ -23,7 +23,7 @@ const OUTSIDE_REPARTITION = topology({
   copartitionGroups: [copartition({ sourceTopics: [0], repartitionSourceTopics: [0] })],
 });
 
-/** A subtopology that writes to another, which has a store. */
+/** A subtopology that feeds a stateful one through a repartition topic. */
 const CHAIN = topology(
   subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
   subtopology('1', { repartitionSourceTopics: [info('r')], stateChangelogTopics: [info('c')] }),
@@ -44,7 +44,7 @@ function shown({ coordinator }: GroupFixture) {
   return describeGroup(slot, { behaviour, settings });
 }
 
-/** Partition counts of internal topics as they are described. */
+/** The partition counts of internal topics in the describe response. */
 function shownCounts(stage: GroupFixture): Readonly<Record<string, number>> {
   const subtopologies = shown(stage).topology?.subtopologies ?? [];
   return Object.fromEntries(
@@ -54,7 +54,7 @@ function shownCounts(stage: GroupFixture): Readonly<Record<string, number>> {
   );
 }
 
-/** What each member is described to have reported of task `0_n`: `A 0:1/9` is offset 1 of 9. */
+/** The task offsets in the describe response. `A 0:1/9` means that task 0_0 is at offset 1 of 9. */
 function shownOffsets(stage: GroupFixture): readonly string[] {
   return shown(stage).members.map(({ memberId, taskOffsets, taskEndOffsets }) => {
     const ends = new Map(taskEndOffsets.map(({ partition, offset }) => [partition, offset]));
@@ -73,16 +73,20 @@ function refusals(stage: GroupFixture, topologies: readonly Topology[]) {
   return topologies.map((one) => errorOf(stage.join('B', { with: { topology: one } })));
 }
 
-/** What is right where a recorded trace shows a defect; each title begins with the name of its trace. */
+/** Each title starts with the name of the recorded trace that shows the defect in Kafka. */
 for (const profile of ['kip', 'kafka'] as const) {
-  describe(`defects of Apache Kafka 4.4.0, answered right in profile ${profile}`, () => {
+  describe(`defects of Apache Kafka 4.4.0 that the ${profile} profile does not reproduce`, () => {
     for (const [trace, what, one] of [
-      ['topology-negative-epoch', 'an epoch below zero (V-11)', NEGATIVE],
-      ['topology-subtopology-twice', 'one id twice (V-10)', TWICE],
-      ['topology-copartition-index-outside', 'an index past the sources (V-5)', OUTSIDE],
-      ['topology-copartition-index-outside', 'an index of no topic (V-5)', OUTSIDE_REPARTITION],
+      ['topology-negative-epoch', 'a negative epoch (V-11)', NEGATIVE],
+      ['topology-subtopology-twice', 'a duplicate subtopology id (V-10)', TWICE],
+      ['topology-copartition-index-outside', 'a source index out of range (V-5)', OUTSIDE],
+      [
+        'topology-copartition-index-outside',
+        'a repartition index out of range (V-5)',
+        OUTSIDE_REPARTITION,
+      ],
     ] as const) {
-      it(`${trace}: refuses as invalid ${what}, and stores nothing`, () => {
+      it(`${trace}: rejects ${what} and stores nothing`, () => {
         const stage = staged(profile);
         const answer = stage.join('A', { with: { topology: one } });
         expect(answer?.error).to.equal('STREAMS_INVALID_TOPOLOGY');
@@ -91,7 +95,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       });
     }
 
-    it('topology-unreadable-against-a-living-group: what is invalid is so whatever the group has (V-5, V-10, V-11)', () => {
+    it('topology-unreadable-against-a-living-group: rejects an invalid topology in an existing group too (V-5, V-10, V-11)', () => {
       const stage = staged(profile);
       stage.join('A');
       const { slot } = stage.coordinator;
@@ -102,7 +106,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(errorOf(stage.beat('A'))).to.equal('NONE');
     });
 
-    it('topology-repartition-two-sizes: readers that name two sizes are refused, whichever comes first (V-13)', () => {
+    it('topology-repartition-two-sizes: rejects conflicting partition counts in either order (V-13)', () => {
       const read = (one: number, other: number) =>
         topology(
           subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
@@ -116,7 +120,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(stage.describe()).to.deep.equal(['no group']);
     });
 
-    it('topology-repartition-two-writers: the wider writer decides, in whatever order they come (6.4)', () => {
+    it('topology-repartition-two-writers: sizes the topic for the writer with more tasks, in either order', () => {
       const written = (first: string, second: string) =>
         topology(
           subtopology('0', { sourceTopics: [first], repartitionSinkTopics: ['r'] }),
@@ -144,7 +148,7 @@ for (const profile of ['kip', 'kafka'] as const) {
         { in: 3 },
       ],
     ] as const) {
-      it(`${trace}: a ready group is described with its counts right after the join that made it (12.4)`, () => {
+      it(`${trace}: describes partition counts immediately after the first join`, () => {
         const stage = staged(profile, topics);
         stage.join('A', { with: { topology: one } });
         expect(shown(stage).groupState).to.equal('Stable');
@@ -152,7 +156,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       });
     }
 
-    it('describe-empty: a group that is empty goes on to show its counts, whatever was written before (12.4, N-1)', () => {
+    it('describe-empty: still describes partition counts once the group is empty (N-1)', () => {
       const stage = staged(profile, { in: 2, r: 2, c: 2 });
       stage.join('A', { with: { topology: CHAIN } });
       stage.leave('A');
@@ -179,7 +183,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(told?.partitionsByUserEndpoint).to.deep.equal([{ ...empty, activePartitions }]);
     });
 
-    it('topology-uneven-sources: a member with an endpoint is told so, and works with what the widest gives (6.6, 6.10, I-7, I-9)', () => {
+    it('topology-uneven-sources: creates tasks for the largest source and lists only existing partitions (I-7, I-9)', () => {
       const uneven = topology(
         subtopology('0', { sourceTopics: ['a', 'b'], stateChangelogTopics: [info('c')] }),
       );
@@ -202,9 +206,10 @@ for (const profile of ['kip', 'kafka'] as const) {
       ]);
     });
 
-    // That a removal is no news of itself is held by three traces that show no defect, so that part stays as it is there
-    // (endpoint-epoch-moves, endpoint-one-entry-per-member, endpoint-standby-partitions; IQ-1, X26).
-    it('endpoint-of-a-member-that-left: whoever is told a map is told none of those that are gone (IQ-1, IQ-2, I-3)', () => {
+    // In the kafka profile a removal does not bump the endpoint epoch. The traces
+    // endpoint-epoch-moves, endpoint-one-entry-per-member and endpoint-standby-partitions rely on
+    // that.
+    it('endpoint-of-a-member-that-left: omits removed members from the map (IQ-1, IQ-2, I-3)', () => {
       const stage = staged(profile);
       stage.join('A', { with: { endpointInformationEpoch: -1 } });
       stage.join('B', { with: { userEndpoint: ENDPOINT_B, endpointInformationEpoch: -1 } });
@@ -223,19 +228,19 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(asks(-1)[1]).to.deep.equal([]);
     });
 
-    it('task-offsets: what the join that makes a group reports is kept, replaced as a whole, cleared by empty (OFS-1, OFS-2, ORD-2)', () => {
+    it('task-offsets: keeps the offsets of the first join until a later list replaces or clears them (OFS-1, OFS-2, ORD-2)', () => {
       const stage = staged(profile);
       stage.join('A', { with: { taskOffsets: at(0, 1n), taskEndOffsets: at(0, 9n) } });
       expect(shownOffsets(stage)).to.deep.equal(['A 0:1/9']);
       stage.beat('A');
-      expect(shownOffsets(stage), 'nothing said').to.deep.equal(['A 0:1/9']);
+      expect(shownOffsets(stage), 'no offsets sent').to.deep.equal(['A 0:1/9']);
       stage.beat('A', 'silent', { with: { taskOffsets: at(1, 7n) } });
       expect(shownOffsets(stage)).to.deep.equal(['A 1:7/-']);
       stage.beat('A', 'silent', { with: { taskOffsets: [] } });
       expect(shownOffsets(stage)).to.deep.equal(['A']);
     });
 
-    it('task-offsets-in-joins: every join keeps what it reports, the first, a second, a repeated one (OFS-1, JOIN-5)', () => {
+    it('task-offsets-in-joins: stores the offsets of every join (OFS-1, JOIN-5)', () => {
       const stage = staged(profile);
       stage.join('A', { with: { taskOffsets: at(0, 1n) } });
       stage.join('B', { with: { taskOffsets: at(1, 3n) } });
@@ -244,7 +249,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(shownOffsets(stage)).to.deep.equal(['A 0:2/-', 'B 1:3/-']);
     });
 
-    it('shutdown-in-the-creating-join: the group remembers it, and tells whoever comes (SHUT-1, SHUT-2)', () => {
+    it('shutdown-in-the-creating-join: reports the shutdown request to later members (SHUT-1, SHUT-2)', () => {
       const stage = staged(profile);
       const joined = stage.join('A', { with: { shutdownApplication: true } });
       expect(statusesOf(joined)).to.deep.equal(SHUTDOWN);
@@ -252,7 +257,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(statusesOf(stage.join('B'))).to.deep.equal(SHUTDOWN);
     });
 
-    it('shutdown-and-the-only-static-member: a return from a break ends no wish to shut down (SHUT-1, STAT-3)', () => {
+    it('shutdown-and-the-only-static-member: keeps the shutdown request when the instance rejoins (SHUT-1, STAT-3)', () => {
       const stage = staged(profile);
       const instanceId = 'a';
       stage.join('A', { processId: 'p1', with: { instanceId } });
@@ -263,7 +268,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(statusesOf(stage.beat('B', 'told'))).to.deep.equal(SHUTDOWN);
     });
 
-    it('topology-task-that-is-gone: a task that the member was given is known, though its topic shrank since (REQ-16)', () => {
+    it('topology-task-that-is-gone: accepts an assigned task after its topic has shrunk (REQ-16)', () => {
       const stage = staged(profile, { in: 4 });
       stage.join('A');
       stage.settle('A');

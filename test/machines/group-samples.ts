@@ -23,12 +23,12 @@ export const COORDINATOR: CoordinatorSettings = {
 type SampleMember = Partial<MemberMetadata> &
   Partial<CurrentAssignment> & { readonly target?: TasksByRole };
 
-/** Folds records over nothing. */
+/** Applies records to an empty group entry. */
 export function slotOf(records: readonly GroupRecord[], groupId: string = GROUP): GroupEntry {
   return records.reduce(apply, emptyGroupEntry(groupId));
 }
 
-/** The records of a group at epoch 3 with the members said, each settled at epoch 3 where nothing else is said. */
+/** The records of a group at epoch 3. Members are reconciled unless their fields are overridden. */
 export function groupRecords(
   members: Readonly<Record<string, SampleMember>> = {},
   options: { readonly topology?: Topology; readonly isReady?: boolean } = {},
@@ -95,7 +95,7 @@ function memberRecords(memberId: string, member: SampleMember): readonly GroupRe
   ];
 }
 
-/** A committed offset of value 7, committed at 0 ms, with what is said otherwise. */
+/** An offset commit record, by default for offset 7 at time 0. */
 export function offsetRecord(
   topic: string,
   partition: number,

@@ -17,7 +17,7 @@ import { SimulatedMember } from '../support/machines/simulated-member.ts';
 import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
 import { times } from '../support/times.ts';
 
-/** Two subtopologies over one topic, the second with state. */
+/** One stateless and one stateful subtopology. */
 const TOPOLOGY = topology(
   subtopology('0', { sourceTopics: ['in'] }),
   subtopology('1', { sourceTopics: ['in2'], stateChangelogTopics: [info('log')] }),
@@ -29,7 +29,7 @@ type Action =
       readonly who: number;
       readonly said: Said;
       readonly lost: boolean;
-      /** How far its copies are behind; undefined: it says nothing of them. */
+      /** The lag to report for the member's replicas, or undefined to report none. */
       readonly lag: number | undefined;
     }
   | { readonly kind: 'join'; readonly who: number; readonly lost: boolean }
@@ -97,7 +97,7 @@ const start = fc.record({
   warmups: fc.constantFrom(0, 1, 2),
 });
 
-/** Any assignment that keeps the hard rules: one active owner per task, one copy per process. */
+/** A random but valid assignor: one active owner per task and one replica per process. */
 function anyAssignor(seed: number): (problem: AssignmentProblem) => AssignmentResult {
   let state = seed;
   const below = (limit: number): number => {
@@ -185,7 +185,7 @@ class History {
         this.#send(each.who, true, (client) => client.leave());
         break;
       case 'forget':
-        // The process was started anew: it remembers nothing and joins.
+        // The process restarted, so it joins with no state.
         this.#send(each.who, false, (client) => client.join());
         break;
       case 'clock':
@@ -250,9 +250,11 @@ class History {
     const { slot, log } = this.coordinator;
     const { group, transient } = slot;
     const replayed = log.reduce(apply, emptyGroupEntry(GROUP_ID)).group;
-    expect(plainGroup(replayed), 'a replay gives what was lived').to.deep.equal(plainGroup(group));
+    expect(plainGroup(replayed), 'state after replaying the log').to.deep.equal(plainGroup(group));
     const loaded = compacted(log).reduce(apply, emptyGroupEntry(GROUP_ID)).group;
-    expect(plainGroup(loaded), 'so does a compacted log').to.deep.equal(plainGroup(group));
+    expect(plainGroup(loaded), 'state after replaying the compacted log').to.deep.equal(
+      plainGroup(group),
+    );
     if (group === undefined) return;
     expect(group.state).to.equal(slowState(group));
     expect(group.assignmentEpoch).to.be.at.most(group.groupEpoch);
@@ -265,7 +267,7 @@ class History {
         sum + countTasks(assigned.warmup) + countTasks(pendingRevocation.warmup),
       0,
     );
-    expect(warmups, 'no more warm-ups than there may ever have been').to.be.at.most(
+    expect(warmups, 'warm-ups stay within the highest limit ever set').to.be.at.most(
       this.#warmupsMax,
     );
     const hurried = [...transient.members.values()].filter(
@@ -273,7 +275,7 @@ class History {
     ).length;
     expect(transient.shortIntervalMembers).to.equal(hurried);
     for (const memberId of transient.members.keys()) {
-      expect(group.members.has(memberId), `${memberId} left something behind`).to.equal(true);
+      expect(group.members.has(memberId), `transient state of ${memberId} leaked`).to.equal(true);
     }
   }
 
@@ -290,10 +292,10 @@ class History {
     for (const [task, byProcess] of copies) {
       if (task.startsWith('0')) continue;
       for (const [processId, members] of byProcess) {
-        expect(members, `${processId} has one copy of ${task}`).to.have.length(1);
+        expect(members, `${processId} has one replica of ${task}`).to.have.length(1);
       }
     }
-    // As the clients see it: what they were told and have not closed.
+    // Also check the tasks that the clients are actually running.
     const running = new Map<string, string>();
     for (const client of this.clients) {
       if (!group.members.has(client.memberId)) continue;
@@ -308,7 +310,7 @@ class History {
     }
   }
 
-  /** Everybody beats and does what it is told; afterwards nothing is left to do. */
+  /** Runs fault-free heartbeats and checks that the group converges. */
   calmDown(): void {
     const { coordinator } = this;
     coordinator.holdRuns = false;
@@ -316,7 +318,7 @@ class History {
     this.#setTopics();
     while (coordinator.heldRuns.length > 0) this.#deliver(coordinator.release());
     this.#deliver(coordinator.endWaits());
-    // Kafka tells a member its tasks once; whoever missed it learns them by joining (X11).
+    // Kafka sends an assignment only once, so a member that missed it has to rejoin.
     if (this.profile === 'kafka') {
       for (let at = 0; at < 5; at++) this.play({ kind: 'join', who: at, lost: false });
     }
@@ -347,7 +349,7 @@ class History {
 
 type Start = typeof start extends fc.Arbitrary<infer T> ? T : never;
 
-/** The last value of each key, in the order of the keys: what a compacted store gives back. */
+/** Simulates a compacted store: the last value of each key, in key order. */
 function compacted(log: readonly GroupRecord[]): readonly GroupRecord[] {
   const last = new Map<string, GroupRecord>();
   for (const record of log) {
@@ -362,7 +364,7 @@ function compacted(log: readonly GroupRecord[]): readonly GroupRecord[] {
 
 for (const profile of ['kip', 'kafka'] as const) {
   describe(`random histories, profile ${profile}`, () => {
-    it('keep one owner, one copy, ordered epochs, a true log, and settle when it is calm', () => {
+    it('preserve the ownership, epoch and replay invariants, and converge once faults stop', () => {
       fc.assert(
         fc.property(start, ({ actions, ...given }) => {
           const history = new History(profile, given);

@@ -6,7 +6,7 @@ import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
 import { OwnershipChecker } from '../support/machines/ownership-checker.ts';
 import { readTasks } from '../support/machines/task-notation.ts';
 
-/** A and A2 live in process p, B in q; the one subtopology has a store. */
+/** A and A2 run in process p, and B in process q. The topology is stateful. */
 function threeMembers() {
   const stage = new GroupFixture({ topology: 'T', in: 4 });
   stage.join('A', { processId: 'p' });
@@ -38,8 +38,8 @@ function answer(memberId: string, lists: string): HeartbeatResponse {
   };
 }
 
-describe('OwnershipChecker, the checkers that run under every scenario', () => {
-  it('finds a second owner until the first has reported the task as dropped (S08)', () => {
+describe('OwnershipChecker', () => {
+  it('reports two owners until the first confirms the revocation (S08)', () => {
     const { tell, report, broken } = threeMembers();
     tell('A', '0:[0-1]');
     tell('A', '0:[0]');
@@ -49,7 +49,7 @@ describe('OwnershipChecker, the checkers that run under every scenario', () => {
     expect(broken()).to.deep.equal([]);
   });
 
-  it('finds a second copy in a process, in whatever roles, but no change of role (S10)', () => {
+  it('reports two replicas in one process, but allows a role change (S10)', () => {
     const { tell, broken } = threeMembers();
     tell('A', '0:[0]');
     tell('A', '[]|0:[0]');
@@ -59,7 +59,7 @@ describe('OwnershipChecker, the checkers that run under every scenario', () => {
     expect(broken()).to.deep.equal(['Two copies: 0_0 in p with A and A2']);
   });
 
-  it('lets go of what a member had that left, joined again or is no member any more', () => {
+  it('releases the tasks of a member that leaves, rejoins or is removed', () => {
     const { told, stage, tell, broken } = threeMembers();
     tell('A', '0:[0]');
     tell('B', '0:[0]');

@@ -6,9 +6,9 @@ import { playRecorded, reasonToSkip } from '../support/traces/recorded-trace.ts'
 
 const FOLDER = join(process.cwd(), 'test', 'recorded');
 
-/** Answers recorded from a real coordinator, played on decisions alone: no wire, no disk, no waiting. */
+/** Replays exchanges recorded from Apache Kafka against the decision functions, without I/O. */
 for (const part of ['coordination', 'topology']) {
-  describe(`recorded answers, ${part} (profile kafka)`, () => {
+  describe(`recorded responses, ${part} (profile kafka)`, () => {
     for (const file of readdirSync(join(FOLDER, part)).sort()) {
       const trace = JSON.parse(readFileSync(join(FOLDER, part, file), 'utf8')) as RecordedTrace;
       if (reasonToSkip(trace) !== undefined) continue;

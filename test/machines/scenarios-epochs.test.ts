@@ -4,9 +4,9 @@ import { readTasks } from '../support/machines/task-notation.ts';
 
 const EMPTY = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
 
-describe('scenarios EP: epochs, fencing, lifecycle', () => {
+describe('scenarios: epochs, fencing and lifecycle', () => {
   for (const profile of ['kip', 'kafka'] as const) {
-    it(`S01 A member that repeats an unanswered beat is heard; any other old or future epoch is fenced (${profile})`, () => {
+    it(`S01 A retry after a lost response is accepted; any other old or future epoch is fenced (${profile})`, () => {
       const stage = new GroupFixture({ profile });
       stage.join('A');
       stage.settle('A');
@@ -38,7 +38,7 @@ describe('scenarios EP: epochs, fencing, lifecycle', () => {
       }
     });
 
-    it(`S02 A fenced member comes back at once with epoch 0 (${profile})`, () => {
+    it(`S02 A fenced member can rejoin immediately with epoch 0 (${profile})`, () => {
       const removed = profile === 'kip';
       const stage = new GroupFixture({ profile, in: 4 });
       stage.join('A');
@@ -63,14 +63,14 @@ describe('scenarios EP: epochs, fencing, lifecycle', () => {
         expect(after - before).to.equal(removed ? 2 : 0);
       };
       check();
-      // (b) A owes a revocation: its join lets go, and B gets what it waits for.
+      // A has a pending revocation. Its rejoin releases the tasks to B.
       stage.settle('A');
       stage.join('B');
       stage.beat('A');
       check();
       stage.settle('A', 'B');
       expect(stage.member('B').told.active).not.to.deep.equal([]);
-      // (c) A waits for B.
+      // A is waiting for tasks from B.
       stage.leave('A');
       stage.settle('B');
       stage.join('A');
@@ -90,7 +90,7 @@ describe('scenarios EP: epochs, fencing, lifecycle', () => {
       expect(activeOf(first)).to.equal('[]');
       coordinator.advance(3000);
       expect(activeOf(stage.beat('A'))).to.equal('0:[0-1]');
-      // The variant: the run is held instead.
+      // The same holds when a slow assignor run causes the delay.
       const held = new GroupFixture({ profile });
       held.coordinator.holdRuns = true;
       held.coordinator.coordinator = {
@@ -126,7 +126,7 @@ describe('scenarios EP: epochs, fencing, lifecycle', () => {
       expect(stage.coordinator.slot.group).to.equal(slot.group);
     });
 
-    it(`S05 A shutdown request that rides on a leave reaches everybody (${profile})`, () => {
+    it(`S05 A shutdown request sent with a leave reaches every member (${profile})`, () => {
       const stage = new GroupFixture({ profile, in: 3 });
       for (const name of ['A', 'B', 'C']) stage.join(name);
       stage.settle('A', 'B', 'C');
@@ -141,14 +141,14 @@ describe('scenarios EP: epochs, fencing, lifecycle', () => {
       stage.leave('B');
       stage.leave('C');
       expect(statusesOf(stage.join('D'))).to.deep.equal([]);
-      // A stranger's leave is refused; only kafka has marked the group by then (LEAVE-7).
+      // An unknown member's leave is rejected, but the kafka profile records its shutdown request.
       const refused = stage.leave('X', { shutdownApplication: true });
       expect(errorOf(refused)).to.equal('UNKNOWN_MEMBER_ID');
       const marked = statusesOf(stage.beat('D', 'told')).includes('SHUTDOWN_APPLICATION');
       expect(marked).to.equal(profile === 'kafka');
     });
 
-    it(`S06 Joins and leaves have a shape, and a refused one leaves no trace (${profile})`, () => {
+    it(`S06 Malformed joins and leaves are rejected without changing state (${profile})`, () => {
       const stage = new GroupFixture({ profile });
       const changelog = { name: 'c', partitions: 3, replicationFactor: 0, topicConfigs: [] };
       const [subtopology] = stage.topology.subtopologies;

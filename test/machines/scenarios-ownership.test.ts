@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { activeOf, errorOf, GroupFixture, statusesOf } from '../support/machines/group-fixture.ts';
 
-describe('scenarios RC: reconciliation and ownership', () => {
+describe('scenarios: reconciliation and ownership', () => {
   for (const profile of ['kip', 'kafka'] as const) {
     it(`S07 A response carries all three task lists or none (${profile})`, () => {
       const stage = new GroupFixture({ profile, topology: 'T' });
@@ -23,7 +23,7 @@ describe('scenarios RC: reconciliation and ownership', () => {
       expect(nulls.at(-1)).to.equal(3);
     });
 
-    it(`S08 A task is offered to its new owner only after the old owner let go (${profile})`, () => {
+    it(`S08 A task is assigned to its new owner only after the old owner revokes it (${profile})`, () => {
       const stage = new GroupFixture({ profile });
       stage.join('A');
       stage.settle('A');
@@ -38,7 +38,7 @@ describe('scenarios RC: reconciliation and ownership', () => {
       expect(activeOf(stage.beat('B'))).to.equal('0:[1]');
     });
 
-    it(`S09 When a member goes, only its own tasks become free (${profile})`, () => {
+    it(`S09 A leaving member releases only its own tasks (${profile})`, () => {
       for (const restarts of [false, true]) {
         const stage = new GroupFixture({ profile, in: 4 });
         stage.join('A');
@@ -62,7 +62,7 @@ describe('scenarios RC: reconciliation and ownership', () => {
       }
     });
 
-    it(`S56 A null task list means "as before"; only an empty list means "nothing" (${profile})`, () => {
+    it(`S56 A null task list means unchanged, and an empty list means no tasks (${profile})`, () => {
       const stage = new GroupFixture({ profile });
       stage.join('A');
       stage.settle('A');
@@ -78,8 +78,8 @@ describe('scenarios RC: reconciliation and ownership', () => {
   }
 });
 
-describe('scenarios TM: timers and delays', () => {
-  it('S30 After a load every member has a timer, whether it speaks or not', () => {
+describe('scenarios: timers and delays', () => {
+  it('S30 After a load every member has a session timer, even if it sends no heartbeat', () => {
     const stage = new GroupFixture();
     stage.join('A');
     stage.join('B');
@@ -90,7 +90,7 @@ describe('scenarios TM: timers and delays', () => {
     expect(stage.describe().slice(1)).to.deep.equal(['A 4 0:[0-1]|[]']);
   });
 
-  it('S30 variant: a revocation owed at the restart still has its timeout', () => {
+  it('S30 A pending revocation still times out after a restart', () => {
     const stage = new GroupFixture();
     stage.join('A');
     stage.settle('A');
@@ -103,7 +103,7 @@ describe('scenarios TM: timers and delays', () => {
     expect(errorOf(stage.beat('A', 'all', { lost: true }))).to.equal('UNKNOWN_MEMBER_ID');
   });
 
-  it('S31 The revocation timer runs with the newest timeout, and only while that revocation lasts', () => {
+  it('S31 The rebalance timer uses the latest timeout and stops when the revocation completes', () => {
     const start = () => {
       const stage = new GroupFixture({ in: 3 });
       stage.join('A');
@@ -141,7 +141,7 @@ describe('scenarios TM: timers and delays', () => {
   });
 
   for (const profile of ['kip', 'kafka'] as const) {
-    it(`S32 The initial delay gathers members, starts anew for an emptied group, and always ends (${profile})`, () => {
+    it(`S32 The initial delay collects members, restarts for an emptied group, and always ends (${profile})`, () => {
       const stage = new GroupFixture({ profile, in: 8 });
       const { coordinator } = stage;
       coordinator.settings = { ...coordinator.settings, initialRebalanceDelayMs: 3000 };
@@ -174,7 +174,7 @@ describe('scenarios TM: timers and delays', () => {
       expect(coordinator.timers).to.deep.equal([]);
       stage.join('A4');
       expect(coordinator.timers).to.deep.equal(['initial delay', 'session A4']);
-      // A restart in the middle: the delay does not run on, and does not run for ever.
+      // A coordinator restart ends the delay.
       coordinator.advance(1000);
       coordinator.failOver();
       expect(coordinator.timers).to.deep.equal(['session A4']);
@@ -184,8 +184,8 @@ describe('scenarios TM: timers and delays', () => {
   }
 });
 
-describe('scenarios PR: persistence and replay', () => {
-  it('S33 Readiness is in the log, not in the object that served the last beat', () => {
+describe('scenarios: persistence and replay', () => {
+  it('S33 Topology readiness survives a failover', () => {
     const stage = new GroupFixture({ topology: 'T' });
     stage.join('A');
     stage.settle('A');
@@ -199,7 +199,7 @@ describe('scenarios PR: persistence and replay', () => {
     expect(stage.describe()[0]).to.match(/^NotReady /);
   });
 
-  it('S54 An upgrade that knows one more config key is not a config change', () => {
+  it('S54 A config key added by an upgrade does not count as a config change', () => {
     const bumps = (profile: 'kip' | 'kafka', keys: readonly string[]) => {
       const stage = new GroupFixture({ profile });
       stage.join('A');
@@ -223,8 +223,8 @@ describe('scenarios PR: persistence and replay', () => {
   });
 });
 
-describe('scenarios AC: asynchronous work', () => {
-  it("S62 An assignor's result fits the group as it is now", () => {
+describe('scenarios: asynchronous work', () => {
+  it('S62 An assignor result is adjusted to the current membership', () => {
     const stage = new GroupFixture({ in: 4 });
     const { coordinator } = stage;
     stage.join('A');
@@ -243,7 +243,7 @@ describe('scenarios AC: asynchronous work', () => {
     expect(stage.describe()).to.deep.equal(['Stable 4/4', 'A 4 0:[0-3]|[]']);
   });
 
-  it('S63 A result is for the group it was computed for, not for a namesake', () => {
+  it('S63 A result for a deleted group is not installed in a new group with the same id', () => {
     for (const restart of [false, true]) {
       const stage = new GroupFixture({ in: 4 });
       const { coordinator } = stage;
@@ -262,7 +262,7 @@ describe('scenarios AC: asynchronous work', () => {
     }
   });
 
-  it('S63 variant: a run that dies is tried again, no sooner than an interval later (OFF-6)', () => {
+  it('S63 A failed run is retried after the assignment interval (OFF-6)', () => {
     const stage = new GroupFixture({ in: 4 });
     const { coordinator } = stage;
     coordinator.settings = { ...coordinator.settings, assignmentIntervalMs: 1000 };

@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { playTrace } from '../support/traces/trace.ts';
 
-/** Traces are read from the sources, so that TRACE_UPDATE=1 rewrites what is committed. */
+/** Traces are read from the source tree, so that TRACE_UPDATE=1 rewrites the committed files. */
 const FOLDER = join(process.cwd(), 'test', 'traces');
 
-describe('traces of decisions', () => {
+describe('decision traces', () => {
   for (const name of readdirSync(FOLDER).sort()) {
     const path = join(FOLDER, name);
     const text = readFileSync(path, 'utf8');

@@ -17,13 +17,13 @@ import { readRoles, writeRoles } from '../../support/warmup/refiner.ts';
 
 const GROUP = { groupId: 'G' } as const;
 
-/** What a member has, and is to have; undefined = it leaves. */
+/** Sets a member's assigned and target tasks. Undefined `assignedTasks` removes the member. */
 type Step = {
   readonly memberId: string;
   readonly has: string | undefined;
   readonly target: string | undefined;
   readonly instanceId: string | null;
-  /** Only what it has changes. */
+  /** Leaves the target unchanged. */
   readonly keepsTarget?: boolean;
 };
 
@@ -71,7 +71,7 @@ function existing({ group }: GroupEntry): Group {
   return group;
 }
 
-/** Installs what a run that began with one group found, in what has become of it. */
+/** Installs the result of a run that started on `original` into the `current` entry. */
 function installIn(
   now: GroupEntry,
   then: Group,
@@ -105,7 +105,7 @@ function installIn(
   return draft.build({ kind: 'answer', value: undefined });
 }
 
-/** Read slowly: what everybody is to have, by the rules (OFF-3). */
+/** A naive reference implementation of each member's expected target. */
 function wantedOf(now: Group, then: Group, found: ReadonlyMap<string, TasksByRole>) {
   const wanted = new Map<string, string>();
   for (const { memberId, instanceId } of now.members.values()) {
@@ -128,7 +128,7 @@ const step: fc.Arbitrary<Step> = fc.record({
 const steps = fc.array(step, { maxLength: 8 });
 
 describe('installResult()', () => {
-  it('hands the target of a static member on to who replaced it (OFF-3b)', () => {
+  it('passes the target of a static member to its replacement (OFF-3b)', () => {
     const member = (memberId: string, instanceId: string | null): Step => ({
       memberId,
       instanceId,
@@ -160,7 +160,7 @@ describe('installResult()', () => {
     });
   });
 
-  it('gives everybody what the run found, whatever happened since it began (OFF-3, ASG-8, ASG-10)', () => {
+  it('installs the result correctly after any membership changes during the run (OFF-3, ASG-8, ASG-10)', () => {
     fc.assert(
       fc.property(
         steps,
@@ -186,7 +186,7 @@ describe('installResult()', () => {
               wanted,
             );
           }
-          // A record for each that gets something else, by id, then the epoch.
+          // Expect one record per changed target, sorted by member id, then the target metadata.
           const changed = [...after.members.keys()].filter((id) => {
             const before = existing(now).targets.get(id);
             const is = after.targets.get(id);
@@ -203,7 +203,7 @@ describe('installResult()', () => {
 });
 
 describe('prepareTarget()', () => {
-  it('stops after every so many members', () => {
+  it('yields after each chunk of members', () => {
     const ids = Array.from({ length: 450 }, (_, at) => `m${at}`);
     const members = ids.map(
       (memberId): Step => ({ memberId, has: '[]|[]|[]', target: undefined, instanceId: null }),
@@ -217,7 +217,7 @@ describe('prepareTarget()', () => {
     };
     const { result: prepared, stops } = toEnd(prepareTarget(then, result));
     expect(prepared.changes).to.have.length(450);
-    // Twice through the members.
+    // There are two passes over the members, and each yields twice.
     expect(stops).to.equal(2 + 2);
   });
 });

@@ -7,7 +7,7 @@ import type { HeldTasks, TasksByRole } from '../../../machines/model/tasks.ts';
 import { moveHoldings } from '../../../machines/state/holders.ts';
 import { readTasks, writeTasks } from '../../support/machines/task-notation.ts';
 
-/** `active|standby|warmup` as tasks. */
+/** Parses `active|standby|warmup`. */
 function roles(text: string): TasksByRole {
   const [active = '[]', standby = '[]', warmup = '[]'] = text.split('|');
   return { active: readTasks(active), standby: readTasks(standby), warmup: readTasks(warmup) };
@@ -18,15 +18,15 @@ function held(text: string, epoch: number): HeldTasks {
 }
 
 type Given = {
-  /** State, ME and PE: `stable 2/1`. */
+  /** The state, member epoch and previous member epoch: `stable 2/1`. */
   readonly is?: string;
   readonly has?: string;
-  readonly owes?: string;
+  readonly revoking?: string;
   readonly target: string;
   readonly epoch?: number;
-  /** Undefined: it did not say. */
+  /** The tasks reported in the heartbeat, if any. */
   readonly owns?: string;
-  /** What others hold, by process: `p1`'s are its own process's. */
+  /** The tasks of other members, by process. The member under test is in `p1`. */
   readonly others?: Readonly<Record<string, string>>;
 };
 
@@ -37,7 +37,7 @@ const STATES = {
   unknown: 'unknown',
 } as const;
 
-function memberOf({ is = 'stable 2/1', has = '[]', owes = '[]' }: Given): Member {
+function memberOf({ is = 'stable 2/1', has = '[]', revoking = '[]' }: Given): Member {
   const [word = '', epochs = ''] = is.split(' ');
   const [memberEpoch = 0, previousMemberEpoch = 0] = epochs.split('/').map(Number);
   return {
@@ -47,11 +47,11 @@ function memberOf({ is = 'stable 2/1', has = '[]', owes = '[]' }: Given): Member
     memberEpoch,
     previousMemberEpoch,
     assigned: held(has, 2),
-    pendingRevocation: held(owes, 2),
+    pendingRevocation: held(revoking, 2),
   };
 }
 
-/** `unrevoked 2/2 has 0:[0]|[]|[] owes 0:[1]|[]|[]`. */
+/** Reconciles and formats the result: `unrevoked 2/2 has 0:[0]|[]|[] revoking 0:[1]|[]|[]`. */
 function outcome(given: Given): string {
   const member = memberOf(given);
   let holders = moveHoldings(newGroup('g').holders, undefined, member);
@@ -71,167 +71,167 @@ function outcome(given: Given): string {
   const show = ({ active, standby, warmup }: HeldTasks) =>
     [active, standby, warmup].map(writeTasks).join('|');
   const epochs = `${after.memberEpoch}/${after.previousMemberEpoch}`;
-  const owes = show(after.pendingRevocation);
-  return `${state} ${epochs} has ${show(after.assigned)}${owes === '[]|[]|[]' ? '' : ` owes ${owes}`}`;
+  const revoking = show(after.pendingRevocation);
+  return `${state} ${epochs} has ${show(after.assigned)}${revoking === '[]|[]|[]' ? '' : ` revoking ${revoking}`}`;
 }
 
 const TABLE: readonly (readonly [string, Given, string])[] = [
   [
-    'REC-1 a member at the target is left alone',
+    'REC-1 leaves a reconciled member unchanged',
     { is: 'stable 3/2', has: '0:[0]', target: '0:[1]' },
     'same',
   ],
   [
-    'OUT-2 free tasks are given, the epoch becomes the target’s',
+    'OUT-2 assigns free tasks and advances the epoch',
     { has: '0:[0]', target: '0:[0-1]' },
     'stable 3/2 has 0:[0-1]|[]|[]',
   ],
   [
-    'OUT-4 nothing to do but the epoch',
+    'OUT-4 advances only the epoch if the tasks match',
     { has: '0:[0]', target: '0:[0]' },
     'stable 3/2 has 0:[0]|[]|[]',
   ],
   [
-    'OUT-1 what is not in the target is to be given up first',
+    'OUT-1 revokes tasks that are not in the target',
     { has: '0:[0-1]', target: '0:[0]' },
-    'unrevoked 2/2 has 0:[0]|[]|[] owes 0:[1]|[]|[]',
+    'unrevoked 2/2 has 0:[0]|[]|[] revoking 0:[1]|[]|[]',
   ],
   [
-    'REC-7 nothing is added while something is owed',
+    'REC-7 assigns no new tasks during a revocation',
     { has: '0:[0-1]', target: '0:[0,5]' },
-    'unrevoked 2/2 has 0:[0]|[]|[] owes 0:[1]|[]|[]',
+    'unrevoked 2/2 has 0:[0]|[]|[] revoking 0:[1]|[]|[]',
   ],
   [
-    'REC-8 a revocation is confirmed in the step that decides it',
+    'REC-8 skips the revocation of a task that the member does not own',
     { has: '0:[0-1]', target: '0:[0,5]', owns: '0:[0]' },
     'stable 3/2 has 0:[0,5]|[]|[]',
   ],
   [
-    'REC-2 a report that still has the task confirms nothing',
+    'REC-2 revokes a task that the member still reports',
     { has: '0:[0-1]', target: '0:[0]', owns: '0:[0-1]' },
-    'unrevoked 2/2 has 0:[0]|[]|[] owes 0:[1]|[]|[]',
+    'unrevoked 2/2 has 0:[0]|[]|[] revoking 0:[1]|[]|[]',
   ],
   [
-    'OUT-3 BLK-A another process holds it: wait',
+    'OUT-3 BLK-A waits for an active task that another process holds',
     { target: '0:[0]', others: { p2: '0:[0]' } },
     'unreleased 3/2 has []|[]|[]',
   ],
   [
-    'OUT-2 what is free is given while the rest waits',
+    'OUT-2 assigns free tasks while waiting for the others',
     { target: '0:[0-1]', others: { p2: '0:[0]' } },
     'unreleased 3/2 has 0:[1]|[]|[]',
   ],
   [
-    'BLK-A the own process holds it as standby',
+    'BLK-A blocks an active task on a standby in the same process',
     { target: '0:[0]', others: { p1: '[]|0:[0]' } },
     'unreleased 3/2 has []|[]|[]',
   ],
   [
-    'BLK-A the own process holds it as warm-up',
+    'BLK-A blocks an active task on a warm-up in the same process',
     { target: '0:[0]', others: { p1: '[]|[]|0:[0]' } },
     'unreleased 3/2 has []|[]|[]',
   ],
   [
-    'BLK-N copies of other processes do not block',
+    'BLK-N assigns an active task despite replicas in other processes',
     { target: '0:[0]', others: { p2: '[]|0:[0]' } },
     'stable 3/2 has 0:[0]|[]|[]',
   ],
   [
-    'BLK-S a standby beside the active task of the process',
+    'BLK-S blocks a standby on an active task in the same process',
     { target: '[]|0:[0]', others: { p1: '0:[0]' } },
     'unreleased 3/2 has []|[]|[]',
   ],
   [
-    'BLK-S a standby beside a standby of the process',
+    'BLK-S blocks a standby on a standby in the same process',
     { target: '[]|0:[0]', others: { p1: '[]|0:[0]' } },
     'unreleased 3/2 has []|[]|[]',
   ],
   [
-    'BLK-N a standby beside holders elsewhere',
+    'BLK-N assigns a standby despite holders in other processes',
     { target: '[]|0:[0]', others: { p2: '0:[0]|[]' } },
     'stable 3/2 has []|0:[0]|[]',
   ],
   [
-    'BLK-W a warm-up beside a copy of the process',
+    'BLK-W blocks a warm-up on a replica in the same process',
     { target: '[]|[]|0:[0]', others: { p1: '[]|0:[0]' } },
     'unreleased 3/2 has []|[]|[]',
   ],
   [
-    'BLK-N a warm-up beside holders elsewhere',
+    'BLK-N assigns a warm-up despite holders in other processes',
     { target: '[]|[]|0:[0]', others: { p2: '0:[0]|[]' } },
     'stable 3/2 has []|[]|0:[0]',
   ],
   [
-    'ROL-1 active to standby: the standby at once, the active owed',
+    'ROL-1 assigns the standby while revoking the active task',
     { has: '0:[0-1]', target: '0:[0]|0:[1]' },
-    'unrevoked 2/2 has 0:[0]|0:[1]|[] owes 0:[1]|[]|[]',
+    'unrevoked 2/2 has 0:[0]|0:[1]|[] revoking 0:[1]|[]|[]',
   ],
   [
-    'ROL-1 confirmed in the same heartbeat',
+    'ROL-1 demotes in one step if the member already reports the standby',
     { has: '0:[0-1]', target: '0:[0]|0:[1]', owns: '0:[0]|0:[1]' },
     'stable 3/2 has 0:[0]|0:[1]|[]',
   ],
   [
-    'ROL-2 standby to warm-up in one step',
+    'ROL-2 turns a standby into a warm-up in one step',
     { has: '[]|0:[0]', target: '[]|[]|0:[0]' },
     'stable 3/2 has []|[]|0:[0]',
   ],
   [
-    'ROL-2 warm-up to standby in one step',
+    'ROL-2 turns a warm-up into a standby in one step',
     { has: '[]|[]|0:[0]', target: '[]|0:[0]' },
     'stable 3/2 has []|0:[0]|[]',
   ],
   [
-    'ROL-2 also while something is owed',
+    'ROL-2 changes the role of a replica during a revocation',
     { has: '0:[5]|0:[0]', target: '[]|[]|0:[0]' },
-    'unrevoked 2/2 has []|[]|0:[0] owes 0:[5]|[]|[]',
+    'unrevoked 2/2 has []|[]|0:[0] revoking 0:[5]|[]|[]',
   ],
   [
-    'ROL-3 standby to active when nobody has it',
+    'ROL-3 promotes a standby if the active task is free',
     { has: '[]|0:[0]', target: '0:[0]' },
     'stable 3/2 has 0:[0]|[]|[]',
   ],
   [
-    'ROL-3 warm-up to active when nobody has it',
+    'ROL-3 promotes a warm-up if the active task is free',
     { has: '[]|[]|0:[0]', target: '0:[0]' },
     'stable 3/2 has 0:[0]|[]|[]',
   ],
   [
-    'ROL-3 the standby stays while the owner keeps the task',
+    'ROL-3 keeps the standby until the active task is released',
     { has: '[]|0:[0]', target: '0:[0]', others: { p2: '0:[0]' } },
     'unreleased 3/2 has []|0:[0]|[]',
   ],
   [
-    'ROL-3 the own revocations come first',
+    'ROL-3 completes revocations before a promotion',
     { has: '0:[5]|0:[0]', target: '0:[0]' },
-    'unrevoked 2/2 has []|0:[0]|[] owes 0:[5]|[]|[]',
+    'unrevoked 2/2 has []|0:[0]|[] revoking 0:[5]|[]|[]',
   ],
   [
-    'REC-3 a member that owes stays where it is until it says so',
-    { is: 'unrevoked 2/2', has: '0:[0]', owes: '0:[1]', target: '0:[0]', owns: '0:[0-1]' },
+    'REC-3 changes nothing while the member reports a revoked task',
+    { is: 'unrevoked 2/2', has: '0:[0]', revoking: '0:[1]', target: '0:[0]', owns: '0:[0-1]' },
     'same',
   ],
   [
-    'REC-3 silence confirms nothing',
-    { is: 'unrevoked 2/2', has: '0:[0]', owes: '0:[1]', target: '0:[0]' },
+    'REC-3 changes nothing if the member sends no task lists',
+    { is: 'unrevoked 2/2', has: '0:[0]', revoking: '0:[1]', target: '0:[0]' },
     'same',
   ],
   [
-    'REC-3 confirmed, and nothing else to do',
-    { is: 'unrevoked 2/2', has: '0:[0]', owes: '0:[1]', target: '0:[0]', owns: '0:[0]' },
+    'REC-3 becomes stable when the revocation is confirmed',
+    { is: 'unrevoked 2/2', has: '0:[0]', revoking: '0:[1]', target: '0:[0]', owns: '0:[0]' },
     'stable 3/2 has 0:[0]|[]|[]',
   ],
   [
-    'REC-9 confirmed, but a newer target takes more: one epoch up',
-    { is: 'unrevoked 2/2', has: '0:[0]', owes: '0:[1]', target: '[]', epoch: 5, owns: '0:[0]' },
-    'unrevoked 3/2 has []|[]|[] owes 0:[0]|[]|[]',
+    'REC-9 increments the epoch if a newer target revokes more tasks',
+    { is: 'unrevoked 2/2', has: '0:[0]', revoking: '0:[1]', target: '[]', epoch: 5, owns: '0:[0]' },
+    'unrevoked 3/2 has []|[]|[] revoking 0:[0]|[]|[]',
   ],
   [
-    'BLK-O a task given back by the newer target returns one heartbeat later',
+    'BLK-O delays a revoked task by one heartbeat if a newer target returns it',
     {
       is: 'unrevoked 2/2',
       has: '0:[0]',
-      owes: '0:[1]',
+      revoking: '0:[1]',
       target: '0:[0-1]',
       epoch: 5,
       owns: '0:[0]',
@@ -239,27 +239,27 @@ const TABLE: readonly (readonly [string, Given, string])[] = [
     'unreleased 5/2 has 0:[0]|[]|[]',
   ],
   [
-    'REC-6 a member that goes on waiting writes its epoch as previous once',
+    'REC-6 updates the previous epoch of a waiting member once',
     { is: 'unreleased 3/0', target: '0:[0]', others: { p2: '0:[0]' } },
     'unreleased 3/3 has []|[]|[]',
   ],
   [
-    'REC-6 and then nothing',
+    'REC-6 leaves a waiting member unchanged afterwards',
     { is: 'unreleased 3/3', target: '0:[0]', others: { p2: '0:[0]' } },
     'same',
   ],
   [
-    'UNRELEASED its task is free now',
+    'assigns an awaited task once it is released',
     { is: 'unreleased 3/3', target: '0:[0]' },
     'stable 3/3 has 0:[0]|[]|[]',
   ],
   [
-    'UNRELEASED a newer target takes some',
+    'revokes tasks from a waiting member for a newer target',
     { is: 'unreleased 3/3', has: '0:[0]', target: '[]', epoch: 4 },
-    'unrevoked 3/3 has []|[]|[] owes 0:[0]|[]|[]',
+    'unrevoked 3/3 has []|[]|[] revoking 0:[0]|[]|[]',
   ],
   [
-    'REC-12 an unknown state goes on from the target epoch',
+    'REC-12 moves a member in an unknown state to the assignment epoch',
     { is: 'unknown 2/1', target: '0:[0]', owns: '[]' },
     'stable 3/2 has 0:[0]|[]|[]',
   ],
@@ -272,7 +272,7 @@ describe('reconcile()', () => {
     });
   }
 
-  it('keeps the epoch since which a task is owned; a new one dates from the target (REC-5)', () => {
+  it('keeps the assignment epochs of retained tasks and sets those of new ones (REC-5)', () => {
     const given: Given = { has: '0:[0,2]', target: '0:[0-1]' };
     const { member } = reconcile({
       member: memberOf(given),

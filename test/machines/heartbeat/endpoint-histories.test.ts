@@ -7,7 +7,7 @@ const HOST_A = { host: 'host-a', port: 50_000 };
 const HOST_B = { host: 'host-b', port: 65_535 };
 const SESSION_MS = 45_000;
 
-/** The endpoint epoch of an answer, and its map as text: `host-a:50000 in[0]/in[1]` is active 0, standby 1. */
+/** The endpoint epoch and map of a response. `host-a:50000 in[0]/in[1]` is active 0, standby 1. */
 function told(answer: HeartbeatResponse | undefined): readonly [number | undefined, unknown] {
   const map = answer?.partitionsByUserEndpoint ?? null;
   return [
@@ -25,7 +25,7 @@ function staged(profile: Profile, partitions = 2): GroupFixture {
   return new GroupFixture({ in: partitions, profile });
 }
 
-/** What `name` is told when the last epoch it heard of is `epoch`. */
+/** Sends a heartbeat with the given endpoint epoch and returns the endpoints in the response. */
 function asked(
   stage: GroupFixture,
   name: string,
@@ -39,29 +39,29 @@ const news = { endpointInformationEpoch: -1 };
 
 describe('interactive-query endpoints', () => {
   for (const profile of ['kip', 'kafka'] as const) {
-    it(`S37 The endpoint epoch moves with members that have endpoints, and the map is sent when it is news (${profile})`, () => {
+    it(`S37 Only members with endpoints bump the endpoint epoch, and the map is sent when epochs differ (${profile})`, () => {
       const stage = staged(profile);
-      expect(told(stage.join('A', { with: news })), 'the first').to.deep.equal([0, []]);
-      expect(told(stage.join('C', { with: news })), 'a second').to.deep.equal([0, []]);
+      expect(told(stage.join('A', { with: news })), 'first member').to.deep.equal([0, []]);
+      expect(told(stage.join('C', { with: news })), 'second member').to.deep.equal([0, []]);
       stage.leave('C');
       expect(asked(stage, 'A', 0), 'neither has an endpoint').to.deep.equal([0, null]);
 
       const joined = stage.join('B', { with: { ...news, userEndpoint: HOST_B } });
-      expect(told(joined), 'B is in its own answer').to.deep.equal([1, ['host-b:65535 /']]);
+      expect(told(joined), 'B receives its own endpoint').to.deep.equal([1, ['host-b:65535 /']]);
       expect(asked(stage, 'A', 0, 'told')).to.deep.equal([1, ['host-b:65535 /']]);
       stage.settle('A', 'B');
       const whole = ['host-b:65535 in[1]/'];
       expect(asked(stage, 'B', 2), 'it was given a task').to.deep.equal([2, null]);
       expect(asked(stage, 'A', 1)).to.deep.equal([2, whole]);
       expect(asked(stage, 'A', 2)).to.deep.equal([2, null]);
-      expect(asked(stage, 'A', 0), 'an older one').to.deep.equal([2, whole]);
-      expect(asked(stage, 'A', 9), 'one that never was').to.deep.equal([2, whole]);
+      expect(asked(stage, 'A', 0), 'older epoch').to.deep.equal([2, whole]);
+      expect(asked(stage, 'A', 9), 'future epoch').to.deep.equal([2, whole]);
 
       stage.leave('B');
       expect(asked(stage, 'A', 2)).to.deep.equal(profile === 'kip' ? [3, []] : [2, null]);
     });
 
-    it(`S38 Threads behind one endpoint are all found, and ports are unsigned (${profile})`, () => {
+    it(`S38 The map covers all threads that share an endpoint, and ports are unsigned (${profile})`, () => {
       const stage = staged(profile, 3);
       const onA = { ...news, userEndpoint: HOST_A };
       stage.join('A1', { processId: 'P1', with: onA });
@@ -80,7 +80,7 @@ describe('interactive-query endpoints', () => {
       expect(map('B1'), 'A1 is there').to.deep.equal(['host-a:50000 in[0]/', ofB]);
     });
 
-    it(`drops an endpoint whose member is not heard of any more (I-3, ${profile})`, () => {
+    it(`drops an endpoint when its member’s session expires (I-3, ${profile})`, () => {
       const stage = staged(profile);
       stage.join('A', { with: news });
       stage.join('B', { with: { userEndpoint: HOST_B } });
@@ -89,13 +89,13 @@ describe('interactive-query endpoints', () => {
       expect(asked(stage, 'A', 2)).to.deep.equal(profile === 'kip' ? [3, []] : [2, null]);
     });
 
-    it(`drops an endpoint whose member does not give up its tasks in time (I-3, ${profile})`, () => {
+    it(`drops an endpoint when its member misses the rebalance timeout (I-3, ${profile})`, () => {
       const stage = staged(profile);
       stage.join('B', { with: { userEndpoint: HOST_B, rebalanceTimeoutMs: 10_000 } });
       const before = stage.coordinator.slot.transient.endpointEpoch;
       stage.settle('B');
       stage.join('A', { with: news });
-      // B is told to give up a task, beats on, and never says that it did.
+      // B keeps sending heartbeats but never confirms the revocation.
       stage.pass(11_000, 'silent', 'B', 'A');
       const [epoch, map] = asked(stage, 'A', -1, 'told');
       expect(map).to.deep.equal([]);
@@ -103,7 +103,7 @@ describe('interactive-query endpoints', () => {
       expect(epoch, 'B lost a task, B was removed').to.equal(before + raises);
     });
 
-    it(`follows an endpoint that moves, stays when nothing is said, and goes with a join that names none (I-1, ${profile})`, () => {
+    it(`updates a changed endpoint, keeps an omitted one, and clears it on a join without one (I-1, ${profile})`, () => {
       const stage = staged(profile);
       stage.join('A', { with: news });
       stage.join('B', { with: { userEndpoint: HOST_B } });
@@ -113,18 +113,18 @@ describe('interactive-query endpoints', () => {
         3,
         ['host-a:50000 in[1]/'],
       ]);
-      expect(told(stage.beat('B', 'silent', { with: moved })), 'said again').to.deep.equal([
+      expect(told(stage.beat('B', 'silent', { with: moved })), 'endpoint repeated').to.deep.equal([
         3,
         ['host-a:50000 in[1]/'],
       ]);
-      expect(asked(stage, 'B', 3), 'not said').to.deep.equal([3, null]);
+      expect(asked(stage, 'B', 3), 'endpoint omitted').to.deep.equal([3, null]);
       expect(told(stage.join('B', { with: { endpointInformationEpoch: 3 } }))).to.deep.equal([
         4,
         [],
       ]);
     });
 
-    it(`starts again at 0 with the map for whoever comes, after a failover (I-2, ${profile})`, () => {
+    it(`resets the endpoint epoch and resends the map after a failover (I-2, ${profile})`, () => {
       const stage = staged(profile);
       stage.join('A', { with: news });
       stage.join('B', { with: { userEndpoint: HOST_B } });
@@ -134,7 +134,7 @@ describe('interactive-query endpoints', () => {
       expect(asked(stage, 'A', 0)).to.deep.equal([0, null]);
     });
 
-    it(`lists a static member that is away, and its successor in its place (I-6, ${profile})`, () => {
+    it(`lists a static member that has temporarily left until it is replaced (I-6, ${profile})`, () => {
       const stage = staged(profile);
       stage.join('A', { with: news });
       const own = { instanceId: 'i', userEndpoint: HOST_B };
@@ -151,7 +151,7 @@ describe('interactive-query endpoints', () => {
     });
   }
 
-  it('answers 0 with the map to the join that makes the group in profile kafka, and forgets the raise (I-5)', () => {
+  it('discards the epoch bump of the first join in the kafka profile, but sends the map (I-5)', () => {
     const withEndpoint = { ...news, userEndpoint: HOST_A };
     const first = (profile: Profile) => {
       const stage = staged(profile);
@@ -172,7 +172,7 @@ describe('interactive-query endpoints', () => {
   });
 
   for (const profile of ['kip', 'kafka'] as const) {
-    it(`takes a member with an endpoint while sources are missing, and finds it when they come (I-9, ${profile})`, () => {
+    it(`accepts an endpoint while sources are missing and lists its partitions once they exist (I-9, ${profile})`, () => {
       const stage = staged(profile);
       stage.coordinator.setTopic('in', 0);
       const joined = stage.join('A', { with: { ...news, userEndpoint: HOST_A } });

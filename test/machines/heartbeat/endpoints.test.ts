@@ -45,7 +45,7 @@ const HOST_A = { host: 'host-a', port: 50000 };
 const HOST_B = { host: 'host-b', port: 65535 };
 
 describe('endpointMap()', () => {
-  it('lists the task ids below the partition count of each source topic (I-7, vector 1)', () => {
+  it('lists only partitions that exist in each source topic (I-7)', () => {
     const one = topology(subtopology('0', { sourceTopics: ['a', 'b'] }));
     const topics = topicsOf({ a: 3, b: 5 });
     const assigned = { active: [active('0', 0, 1, 2, 3, 4)], standby: [], warmup: [] };
@@ -62,7 +62,7 @@ describe('endpointMap()', () => {
     ]);
   });
 
-  it('is empty when the last member with an endpoint is gone, and looks at nobody', () => {
+  it('is empty once no member has an endpoint', () => {
     const one = topology(subtopology('0', { sourceTopics: ['a'] }));
     const topics = topicsOf({ a: 1 });
     let slot = configuredSlot(
@@ -82,7 +82,7 @@ describe('endpointMap()', () => {
     expect([slot.group?.endpointCount, mapOf(slot, topics, kip)]).to.deep.equal([0, []]);
   });
 
-  it('omits a topic of which nothing is left, and lists repartition topics like sources (I-7)', () => {
+  it('omits topics with no matching partitions and includes repartition topics (I-7)', () => {
     const topics = topicsOf({ in: 2, 'app-r-repartition': 2, 'app-agg-changelog': 2 });
     const assigned = { active: [active('0', 5), active('1', 0)], standby: [], warmup: [] };
     const slot = configuredSlot({ A: { userEndpoint: HOST_A, assigned } }, REPARTITIONED, topics);
@@ -143,7 +143,7 @@ describe('endpointMap()', () => {
     C: {},
   };
 
-  it('S38 Threads behind one endpoint are all found, and ports are unsigned (I-6)', () => {
+  it('S38 The map covers all threads that share an endpoint, and ports are unsigned (I-6)', () => {
     const topics = topicsOf({ in: 3 });
     const slot = configuredSlot(threads, STATELESS, topics);
     const onB = { userEndpoint: HOST_B, activePartitions: [], standbyPartitions: [] };
@@ -170,14 +170,14 @@ describe('endpointMap()', () => {
     ]);
   });
 
-  it('S37 The endpoint epoch moves with members that have endpoints: a map without entries is an empty list', () => {
+  it('S37 A map without entries is an empty list', () => {
     const slot = configuredSlot({ C: {} }, STATELESS, topicsOf({ in: 1 }));
     expect(mapOf(slot, topicsOf({ in: 1 }), kip)).to.deep.equal([]);
     expect(mapOf(slot, topicsOf({}), kafka)).to.deep.equal([]);
   });
 
   for (const behaviour of [kip, kafka]) {
-    it(`gives empty lists while topics are missing, in profile ${behaviour.profile} (I-9, vector 14)`, () => {
+    it(`returns empty lists while topics are missing (I-9, ${behaviour.profile})`, () => {
       const empty = { userEndpoint: HOST_A, activePartitions: [], standbyPartitions: [] };
       for (const [one, topics] of [
         [STATELESS, topicsOf({})],
@@ -189,7 +189,7 @@ describe('endpointMap()', () => {
     });
   }
 
-  it('skips a topic that is gone while its task is assigned (I-11)', () => {
+  it('skips a deleted topic whose task is still assigned (I-11)', () => {
     const one = topology(subtopology('0', { sourceTopics: ['a', 'b'] }));
     const assigned = { active: [active('0', 0)], standby: [], warmup: [] };
     const slot = configuredSlot(
@@ -206,7 +206,7 @@ describe('endpointMap()', () => {
     ]);
   });
 
-  it('names a topic that two subtopologies read once, with the partitions of both', () => {
+  it('merges the partitions of a topic that two subtopologies read', () => {
     const one = topology(
       subtopology('0', { sourceTopics: ['in'] }),
       subtopology('1', { sourceTopics: ['in'] }),
@@ -217,14 +217,14 @@ describe('endpointMap()', () => {
     expect(mapOf(slot, topics, kip)[0]?.activePartitions).to.deep.equal([
       { topic: 'in', partitions: [0, 1, 2] },
     ]);
-    // As 4.4.0 has it: once for each subtopology.
+    // Kafka 4.4.0 lists the topic once per subtopology.
     expect(mapOf(slot, topics, kafka)[0]?.activePartitions).to.deep.equal([
       { topic: 'in', partitions: [1, 2] },
       { topic: 'in', partitions: [0, 1] },
     ]);
   });
 
-  it('is made once for one state of members, topology and topics (I-10)', () => {
+  it('caches the map until members, topology or topics change (I-10)', () => {
     const topics = topicsOf({ in: 3 });
     const slot = configuredSlot(threads, STATELESS, topics);
     const first = mapOf(slot, topics, kip);
@@ -242,7 +242,7 @@ describe('endpointMap()', () => {
   });
 
   for (const behaviour of [kip, kafka]) {
-    it(`keeps what other entries list when one member changes (I-10, ${behaviour.profile})`, () => {
+    it(`reuses the other entries when one member changes (I-10, ${behaviour.profile})`, () => {
       const topics = topicsOf({ in: 3 });
       const slot = configuredSlot(threads, STATELESS, topics);
       const before = mapOf(slot, topics, behaviour);
@@ -251,7 +251,7 @@ describe('endpointMap()', () => {
       invariant(group !== undefined && changed !== undefined, 'the sample has B1');
       const assigned = { active: [active('0', 1)], standby: [], warmup: [] };
       const members = group.members.set('B1', { ...changed, assigned });
-      // Somebody has made another topic meanwhile.
+      // An unrelated topic must not invalidate the cache.
       const others = topicsOf({ in: 3, other: 1 });
       const after = mapOf({ ...slot, group: { ...group, members } }, others, behaviour);
       const onB = {
@@ -267,7 +267,7 @@ describe('endpointMap()', () => {
     });
   }
 
-  it('sees a member leave the entry that it shared (I-6, I-10)', () => {
+  it('updates a shared entry when one of its members leaves (I-6, I-10)', () => {
     const topics = topicsOf({ in: 3 });
     const slot = configuredSlot(threads, STATELESS, topics);
     mapOf(slot, topics, kip);

@@ -27,7 +27,7 @@ function settled(): GroupFixture {
 }
 
 describe('decideHeartbeat()', () => {
-  it('decides nothing for an idle heartbeat and keeps what is transient as it is', () => {
+  it('only restarts the session timer for an idle heartbeat', () => {
     const stage = settled();
     const { slot } = stage.coordinator;
     const request = stage.member('A').request('silent');
@@ -41,12 +41,12 @@ describe('decideHeartbeat()', () => {
     expect(again.records).to.equal(decision.records);
   });
 
-  it('costs the same work whatever the size (its bench runs)', () => {
+  it('gives the same benchmark check value for small and large groups', () => {
     expect(measureHeartbeatDecision(10, 100).check).to.equal(200);
     expect(measureHeartbeatDecision(300, 100).check).to.equal(200);
   });
 
-  it('refuses to wrap the group epoch (WR-12)', () => {
+  it('rejects a join that would overflow the group epoch (WR-12)', () => {
     const stage = settled();
     const { group } = stage.coordinator.slot;
     if (group === undefined) throw new Error('no group');
@@ -56,7 +56,7 @@ describe('decideHeartbeat()', () => {
     expect(stage.coordinator.slot.group).to.equal(last);
   });
 
-  it('refuses a member above the limit, never a known one (SIZE-1)', () => {
+  it('applies the group size limit to new members only (SIZE-1)', () => {
     const stage = settled();
     const { coordinator } = stage;
     coordinator.coordinator = { ...coordinator.coordinator, maxGroupSize: 1 };
@@ -68,7 +68,7 @@ describe('decideHeartbeat()', () => {
     ['kip', 'NONE'],
     ['kafka', 'INVALID_REQUEST'],
   ] as const) {
-    it(`a member of an older topology with a task of it: ${error} in profile ${profile} (REQ-16)`, () => {
+    it(`returns ${error} for a task of an older topology in the ${profile} profile (REQ-16)`, () => {
       const stage = new GroupFixture({ profile });
       const { coordinator, topology } = stage;
       const behaviour = { ...coordinator.behaviour, acceptStaleTopologyJoin: true };
@@ -81,7 +81,7 @@ describe('decideHeartbeat()', () => {
     });
   }
 
-  it('knows no group and no member that was never there (MEM-1, MEM-3, LEAVE-1)', () => {
+  it('rejects unknown groups and members (MEM-1, MEM-3, LEAVE-1)', () => {
     const stage = new GroupFixture();
     stage.member('A').epoch = 5;
     expect(errorOf(stage.beat('A'))).to.equal('GROUP_ID_NOT_FOUND');
@@ -92,7 +92,7 @@ describe('decideHeartbeat()', () => {
     expect(errorOf(stage.leave('A'))).to.equal('UNKNOWN_MEMBER_ID');
   });
 
-  it('looks for group and instance before a break (MEM-1, STAT-6, LEAVE-3)', () => {
+  it('rejects a temporary leave for an unknown group or instance (MEM-1, STAT-6, LEAVE-3)', () => {
     const stage = new GroupFixture();
     const pause = { memberEpoch: -2, instanceId: 'i' };
     expect(errorOf(stage.leave('A', pause))).to.equal('GROUP_ID_NOT_FOUND');
@@ -100,7 +100,7 @@ describe('decideHeartbeat()', () => {
     expect(errorOf(stage.leave('A', pause))).to.equal('UNKNOWN_MEMBER_ID');
   });
 
-  it('refuses more offsets than a group may have tasks, whatever they are of', () => {
+  it('rejects an offset list longer than the task limit', () => {
     const stage = settled();
     const reported = (count: number) => ({
       taskEndOffsets: Array.from({ length: count }, (_, partition) => ({
@@ -117,7 +117,7 @@ describe('decideHeartbeat()', () => {
     expect(errorOf(most)).to.equal('NONE');
   });
 
-  it('refuses a task reported twice in one offset list (REQ-17)', () => {
+  it('rejects a task reported twice in one offset list (REQ-17)', () => {
     const stage = settled();
     const offset = { subtopologyId: '0', partition: 0, offset: 1n };
     const twice = { taskOffsets: [offset, offset] };
@@ -126,7 +126,7 @@ describe('decideHeartbeat()', () => {
     );
   });
 
-  it('keeps each offset list until it is replaced; an empty one clears (OFS-1, OFS-2)', () => {
+  it('keeps each offset list until it is replaced or cleared (OFS-1, OFS-2)', () => {
     const stage = settled();
     const at = (offset: bigint) => [{ subtopologyId: '0', partition: 0, offset }];
     const transient = () => stage.coordinator.slot.transient.members.get('A');
@@ -140,7 +140,7 @@ describe('decideHeartbeat()', () => {
     expect(transient()).to.equal(undefined);
   });
 
-  it('tells a member that lacks a configured tag, in version 1 only (RSP-3)', () => {
+  it('reports missing client tags only from version 1 (RSP-3)', () => {
     const stage = settled();
     const { coordinator } = stage;
     coordinator.settings = { ...coordinator.settings, rackAwareAssignmentTags: ['zone', 'rack'] };
@@ -175,7 +175,7 @@ describe('decideDeferralExpired()', () => {
     context: coordinator.context(),
   });
 
-  it('answers a member that is gone with what it would meet now (OFF-8)', () => {
+  it('returns an error if the member or group no longer exists (OFF-8)', () => {
     expect(errorFor(settled(), 0)).to.equal('UNKNOWN_MEMBER_ID');
     expect(errorFor(settled(), 5)).to.equal('UNKNOWN_MEMBER_ID');
     expect(errorFor(new GroupFixture(), 0)).to.equal('UNKNOWN_MEMBER_ID');
@@ -184,7 +184,7 @@ describe('decideDeferralExpired()', () => {
 });
 
 describe('decideRunFinished()', () => {
-  it('drops what is not from the run in flight, and says status 5 to who waited (OFF-5)', () => {
+  it('ignores the outcome of another run or incarnation (OFF-5)', () => {
     const stage = settled();
     const { coordinator } = stage;
     coordinator.holdRuns = true;
@@ -207,7 +207,7 @@ describe('decideRunFinished()', () => {
     }
   });
 
-  it('drops a result whose topology became unready meanwhile (OFF-5, ASG-9)', () => {
+  it('drops a result if the topology is no longer ready (OFF-5, ASG-9)', () => {
     const stage = settled();
     const { coordinator } = stage;
     coordinator.holdRuns = true;
@@ -216,14 +216,14 @@ describe('decideRunFinished()', () => {
     stage.beat('A', 'told');
     expect(stage.describe()[0]).to.match(/^NotReady 4\/4$/);
     const { records, answer } = coordinator.release();
-    // B is answered with what is installed: nothing for anybody.
+    // B is reconciled to the installed target, which is empty.
     expect(records.map(({ type }) => type)).to.deep.equal(['currentAssignment']);
     expect(statusesOf(answer)).to.deep.equal(['MISSING_SOURCE_TOPICS']);
   });
 });
 
 describe('timers', () => {
-  it('that fire for nobody do nothing (FENCE-3)', () => {
+  it('are ignored for an unknown member or a stale epoch (FENCE-3)', () => {
     const { coordinator } = settled();
     const context = coordinator.context();
     expect(decideSessionExpired(coordinator.slot, 'X', context)).to.equal(undefined);
@@ -231,7 +231,7 @@ describe('timers', () => {
     expect(decideRebalanceExpired(coordinator.slot, 'A', 1, context)).to.equal(undefined);
   });
 
-  it('run for everybody after a load (LOAD-1)', () => {
+  it('restart for every member after a load (LOAD-1)', () => {
     const stage = settled();
     stage.join('B');
     stage.beat('A');
@@ -245,7 +245,7 @@ describe('timers', () => {
 });
 
 describe('topicsChanged()', () => {
-  it('marks a group only for topics that its topology names (TOP-12, H-4)', () => {
+  it('marks a group for refresh only if its topology uses a changed topic (TOP-12, H-4)', () => {
     const { slot } = settled().coordinator;
     expect(topicsChanged(slot, new Set(['other']))).to.equal(undefined);
     expect(topicsChanged(slot, new Set(['in']))).to.deep.equal({
@@ -258,7 +258,7 @@ describe('topicsChanged()', () => {
 });
 
 describe('ApiError', () => {
-  it('leaves everything as it was', () => {
+  it('leaves the group unchanged', () => {
     const stage = settled();
     const { slot } = stage.coordinator;
     const request = { ...stage.member('A').request('silent'), memberId: '' };
@@ -276,7 +276,7 @@ describe('the initial delay', () => {
     return stage;
   }
 
-  it('goes on when the group is emptied and joined again while it runs (ASG-3)', () => {
+  it('keeps running if the group empties and another member joins (ASG-3)', () => {
     const stage = delayed();
     stage.join('A');
     stage.coordinator.advance(1000);
@@ -288,7 +288,7 @@ describe('the initial delay', () => {
     expect(stage.describe()).to.deep.equal(['Stable 4/4', 'B 4 0:[0-1]|[]']);
   });
 
-  describe('ends with the configs of the record, whatever was set since (ASG-5, WR-8, SC-2)', () => {
+  describe('when settings change during the delay (ASG-5, WR-8, SC-2)', () => {
     const selected = {
       numStandbyReplicas: 1,
       rackAwareAssignmentTags: ['zone'],
@@ -318,18 +318,18 @@ describe('the initial delay', () => {
       return [problem?.assignor, problem?.numStandbyReplicas, problem?.rackAwareAssignmentTags];
     }
 
-    it('those that were set, and the defaults of those that were not', () => {
+    it('uses the stored configs, with defaults for absent keys', () => {
       expect(configsAtTheEnd(selected, unset, 'kip')).to.deep.equal(['balanced', 1, ['zone']]);
       expect(configsAtTheEnd(unset, selected, 'kip')).to.deep.equal(['sticky', 0, []]);
     });
 
-    it('in profile kafka the assignor is that of the moment (RT-7)', () => {
+    it('uses the current assignor in the kafka profile (RT-7)', () => {
       expect(configsAtTheEnd(selected, unset, 'kafka')).to.deep.equal(['sticky', 1, ['zone']]);
       expect(configsAtTheEnd(unset, selected, 'kafka')).to.deep.equal(['balanced', 0, []]);
     });
   });
 
-  it('starts no second run beside one that is out (OFF-1)', () => {
+  it('does not start a run while another is in flight (OFF-1)', () => {
     const stage = settled();
     const { coordinator } = stage;
     coordinator.holdRuns = true;
@@ -340,7 +340,7 @@ describe('the initial delay', () => {
     stage.join('C');
     coordinator.advance(3000);
     expect(coordinator.heldRuns).to.have.length(1);
-    // The old result is for an epoch that is over; the next heartbeat computes (OFF-5).
+    // The old result is stale, so the next heartbeat starts a new run.
     expect(coordinator.release().records).to.deep.equal([]);
     coordinator.holdRuns = false;
     stage.settle('C');
@@ -349,7 +349,7 @@ describe('the initial delay', () => {
 });
 
 describe('the assignment interval', () => {
-  it('is over when the wall clock went back (ASG-6)', () => {
+  it('counts as elapsed if the wall clock moves backwards (ASG-6)', () => {
     const stage = settled();
     const { coordinator } = stage;
     coordinator.settings = { ...coordinator.settings, assignmentIntervalMs: 1000 };
@@ -361,7 +361,7 @@ describe('the assignment interval', () => {
 describe('the endpoint epoch', () => {
   const endpoint = { userEndpoint: { host: 'h', port: 1 } };
 
-  it('moves with members that have an endpoint, when they go too (IQ-1)', () => {
+  it('increases when a member with an endpoint joins, gets tasks or leaves (IQ-1)', () => {
     const stage = new GroupFixture();
     const epoch = () => stage.coordinator.slot.transient.endpointEpoch;
     stage.join('A');
@@ -372,14 +372,14 @@ describe('the endpoint epoch', () => {
     stage.settle('A', 'B');
     expect(epoch(), 'it was given tasks').to.equal(2);
     stage.leave('A');
-    expect(epoch(), 'A has none').to.equal(2);
+    expect(epoch(), 'A has no endpoint').to.equal(2);
     stage.leave('B');
     expect(epoch()).to.equal(3);
   });
 });
 
-describe('the quick hand-over', () => {
-  it('hurries nobody when there is no room, and counts whom it does (RSP-8)', () => {
+describe('the short heartbeat interval', () => {
+  it('is granted only below the limit, and its members are counted (RSP-8)', () => {
     const intervals = (mayShortenInterval: boolean) => {
       const stage = settled();
       const { coordinator } = stage;

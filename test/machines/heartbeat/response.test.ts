@@ -17,34 +17,34 @@ const idle = {
   repeats: true,
 };
 
-/** Whether the lists are sent, and whether the member knows its tasks afterwards. */
+/** Returns whether the lists are sent and whether the assignment is acknowledged. */
 function told(change: Partial<Parameters<typeof tellTasks>[0]>): readonly [boolean, boolean] {
   const { lists, acknowledged } = tellTasks({ ...idle, ...change });
   return [lists.activeTasks !== null, acknowledged];
 }
 
-describe('tellTasks()', () => {
-  it('says nothing to a member that knows its tasks (RSP-6)', () => {
+describe('selectTaskLists()', () => {
+  it('omits the lists once the member has acknowledged them (RSP-6)', () => {
     expect(told({})).to.deep.equal([false, true]);
     expect(told({ said: exactly })).to.deep.equal([false, true]);
   });
-  it('answers a join with lists, a repeated one too (RSP-6a)', () => {
+  it('sends the lists on every join (RSP-6a)', () => {
     expect(told({ joined: true, said: less })).to.deep.equal([true, false]);
   });
-  it('tells what changed, and waits for the report (RSP-6b)', () => {
+  it('sends changed lists and awaits an acknowledgement (RSP-6b)', () => {
     expect(told({ tasksChanged: true })).to.deep.equal([true, false]);
   });
-  it('is acknowledged at once by a request that already reports the new lists (RSP-6)', () => {
+  it('treats a request that already reports the new lists as an acknowledgement (RSP-6)', () => {
     expect(told({ tasksChanged: true, said: exactly })).to.deep.equal([true, true]);
   });
-  it('repeats to a member that reports something else (RSP-6c)', () => {
+  it('resends the lists if the member reports different tasks (RSP-6c)', () => {
     expect(told({ said: less })).to.deep.equal([true, false]);
   });
-  it('repeats to a silent member until it reported (RSP-6d)', () => {
+  it('resends the lists until the member reports its tasks (RSP-6d)', () => {
     expect(told({ acknowledged: false })).to.deep.equal([true, false]);
     expect(told({ acknowledged: false, said: exactly })).to.deep.equal([false, true]);
   });
-  it('sends once only where the profile says so (RSP-5, X11)', () => {
+  it('sends the lists only once if the profile disables resending (RSP-5, X11)', () => {
     expect(told({ acknowledged: false, repeats: false })[0]).to.equal(false);
     expect(told({ said: less, repeats: false })[0]).to.equal(false);
     expect(told({ tasksChanged: true, repeats: false })[0]).to.equal(true);
@@ -62,7 +62,7 @@ describe('isInHandover()', () => {
   const member = newMember('A');
   const waiting = { ...member, state: 'unreleasedTasks' as const };
 
-  it('is whoever waits, owes, or has a run in flight (RSP-8)', () => {
+  it('is true while a member is revoking or waiting for tasks or an assignor run (RSP-8)', () => {
     expect(isInHandover(waiting, [], undefined, false)).to.equal(true);
     expect(isInHandover({ ...member, state: 'unrevokedTasks' }, [], undefined, false)).to.equal(
       true,
@@ -72,7 +72,7 @@ describe('isInHandover()', () => {
     expect(isInHandover(member, [], undefined, false)).to.equal(false);
     expect(isInHandover(member, [], 'interval', false)).to.equal(false);
   });
-  it('is nobody with a status that makes clients give up (RSP-8)', () => {
+  it('is false if a status prevents progress (RSP-8)', () => {
     const status = (name: 'MISSING_SOURCE_TOPICS' | 'ASSIGNMENT_DELAYED') => [
       { status: name, detail: '' },
     ];

@@ -47,7 +47,7 @@ const beat: HeartbeatRequest = {
   warmupTasks: null,
 };
 
-/** Error and words of the refusal; undefined when the fields stand. */
+/** Returns the error code and message, or undefined if the request is valid. */
 function refusal(request: HeartbeatRequest, behaviour = kip): string | undefined {
   try {
     refuseBadFields(request, behaviour);
@@ -58,14 +58,14 @@ function refusal(request: HeartbeatRequest, behaviour = kip): string | undefined
   }
 }
 
-describe('refuseBadFields()', () => {
-  it('lets a join, a heartbeat and a bare leave pass', () => {
+describe('validateHeartbeat()', () => {
+  it('accepts a join, a regular heartbeat and a minimal leave', () => {
     expect(refusal(join)).to.equal(undefined);
     expect(refusal(beat)).to.equal(undefined);
     expect(refusal({ ...beat, memberEpoch: -1 })).to.equal(undefined);
   });
 
-  it('names the first fault of many, in the order of REQ-6 to REQ-10', () => {
+  it('reports the first of several invalid fields (REQ-6 to REQ-10)', () => {
     const faults: readonly [string, Partial<HeartbeatRequest>][] = [
       ['MemberId', { memberId: ' ' }],
       ['GroupId', { groupId: '' }],
@@ -86,36 +86,36 @@ describe('refuseBadFields()', () => {
     }
   });
 
-  it('names the missing instance id of a break before partial lists (REQ-13, REQ-15)', () => {
+  it('reports a temporary leave without an instance id before incomplete task lists (REQ-13, REQ-15)', () => {
     const request = { ...beat, memberEpoch: -2, activeTasks: [] };
     expect(refusal(request)).to.match(/^INVALID_REQUEST: InstanceId /);
   });
 
-  it('refuses epochs below -2 (REQ-14)', () => {
+  it('rejects epochs below -2 (REQ-14)', () => {
     expect(refusal({ ...beat, memberEpoch: -3 })).to.match(/^INVALID_REQUEST: MemberEpoch /);
   });
 
-  it('refuses some of the three lists, at any epoch (REQ-15)', () => {
+  it('rejects a request with only some of the three task lists (REQ-15)', () => {
     for (const memberEpoch of [5, -1]) {
       expect(refusal({ ...beat, memberEpoch, warmupTasks: [] })).to.match(/^INVALID_REQUEST: Acti/);
     }
   });
 
-  it('refuses a topology outside a join (REQ-15)', () => {
+  it('rejects a topology outside a join (REQ-15)', () => {
     for (const memberEpoch of [5, -1]) {
       const request = { ...beat, memberEpoch, topology: join.topology };
       expect(refusal(request)).to.match(/^INVALID_REQUEST: Topology /);
     }
   });
 
-  it('refuses a task in two roles; in profile kafka it does not look (REQ-15, X8)', () => {
+  it('rejects a task in two roles, except in the kafka profile (REQ-15, X8)', () => {
     const own = readTasks('0:[0]');
     const request = { ...beat, activeTasks: own, standbyTasks: own, warmupTasks: [] };
     expect(refusal(request)).to.match(/^INVALID_REQUEST: A task /);
     expect(refusal(request, kafka)).to.equal(undefined);
   });
 
-  it('refuses a rebalance timeout of 0; in profile kafka only -1 (REQ-10, X9)', () => {
+  it('rejects a rebalance timeout of 0, except in the kafka profile (REQ-10, X9)', () => {
     const request = { ...join, rebalanceTimeoutMs: 0 };
     expect(refusal(request)).to.match(/^INVALID_REQUEST: RebalanceTimeoutMs /);
     expect(refusal(request, kafka)).to.equal(undefined);
@@ -126,7 +126,7 @@ describe('refuseBadFields()', () => {
     subtopologies: [{ ...subtopology, sourceTopicRegex: ['a.*'] }],
   };
 
-  it('refuses patterns before everything else where they are not resolved (REQ-12, X10, R-9)', () => {
+  it('rejects unsupported patterns before any other check (REQ-12, X10, R-9)', () => {
     const text =
       'INVALID_REQUEST: Cannot use topology: subtopology "0" has a source topic pattern, which is not taken here';
     expect(refusal({ ...join, memberId: '', topology: withPattern }, kafka)).to.equal(text);
@@ -135,7 +135,7 @@ describe('refuseBadFields()', () => {
     expect(refusal({ ...beat, memberId: '' }, kafka)).to.match(/^INVALID_REQUEST: MemberId /);
   });
 
-  it('refuses a pattern that is none after everything else (R-1)', () => {
+  it('rejects a malformed pattern after all other checks (R-1)', () => {
     const patternSearch = {
       kind: 'refused',
       error: 'INVALID_REGULAR_EXPRESSION',
@@ -147,7 +147,7 @@ describe('refuseBadFields()', () => {
     expect(refusal({ ...request, patternSearch: undefined })).to.equal(undefined);
   });
 
-  it('looks into the topology last (REQ-11)', () => {
+  it('validates the topology after the other fields (REQ-11)', () => {
     const changelog = { name: 'c', partitions: 3, replicationFactor: 0, topicConfigs: [] };
     const subtopologies = [{ ...subtopology, stateChangelogTopics: [changelog] }];
     const request = { ...join, topology: { epoch: 0, subtopologies } };

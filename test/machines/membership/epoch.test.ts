@@ -12,23 +12,23 @@ import { readTasks } from '../../support/machines/task-notation.ts';
 const known = { memberEpoch: 5, previousMemberEpoch: 3 };
 
 describe('validateMemberEpoch()', () => {
-  it('takes the present epoch, whatever is owned (EPO-1)', () => {
+  it('accepts the current epoch regardless of owned tasks (EPO-1)', () => {
     expect(validateMemberEpoch(known, 5, false)).to.equal('current');
   });
   it('fences a member that is ahead (EPO-2)', () => {
     expect(validateMemberEpoch(known, 6, true)).to.equal('fenced');
   });
-  it('hears the previous epoch of a member that owns only what it was given (EPO-3)', () => {
+  it('accepts the previous epoch if the member owns only assigned tasks (EPO-3)', () => {
     expect(validateMemberEpoch(known, 3, true)).to.equal('replyLost');
   });
-  it('fences the previous epoch of a member that owns more, or does not say (EPO-3)', () => {
+  it('fences the previous epoch if owned tasks are unassigned or unreported (EPO-3)', () => {
     expect(validateMemberEpoch(known, 3, false)).to.equal('fenced');
   });
-  it('fences any other older epoch, also between the two (EPO-4)', () => {
+  it('fences every other older epoch (EPO-4)', () => {
     expect(validateMemberEpoch(known, 4, true)).to.equal('fenced');
     expect(validateMemberEpoch(known, 2, true)).to.equal('fenced');
   });
-  it('fences every positive epoch of a member on a break (STAT-6)', () => {
+  it('fences a positive epoch after a temporary leave (STAT-6)', () => {
     expect(validateMemberEpoch({ memberEpoch: -2, previousMemberEpoch: 3 }, 3, true)).to.equal(
       'fenced',
     );
@@ -49,7 +49,7 @@ describe('ownsOnlyAssigned()', () => {
     expect(ownsOnlyAssigned(member, { ...own, active: readTasks('0:[2]') })).to.equal(false);
     expect(ownsOnlyAssigned(member, { ...own, warmup: readTasks('0:[2]') })).to.equal(false);
   });
-  it('takes silence for no proof (EPO-3)', () => {
+  it('is false if the member reports no task lists (EPO-3)', () => {
     expect(ownsOnlyAssigned(member, undefined)).to.equal(false);
   });
 });
@@ -57,7 +57,7 @@ describe('ownsOnlyAssigned()', () => {
 describe('rejectUnknownState()', () => {
   const member = { ...newMember('A'), state: 'unknown' as const };
 
-  it('lets a member in a state of a newer version on only when it owns nothing (REC-12)', () => {
+  it('accepts a member in an unknown state only if it owns no tasks (REC-12)', () => {
     expect(() => rejectUnknownState(member, NO_TASKS_BY_ROLE)).not.to.throw();
     expect(() => rejectUnknownState(member, undefined)).to.throw(ApiError);
     const own = { ...NO_TASKS_BY_ROLE, active: readTasks('0:[0]') };

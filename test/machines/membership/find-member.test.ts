@@ -7,7 +7,7 @@ import { apply } from '../../../machines/state/apply.ts';
 import { topologyOf } from '../../support/machines/group-fixture.ts';
 import { SimulatedMember } from '../../support/machines/simulated-member.ts';
 
-/** A group as a log with static members gives it: member id to instance id. */
+/** Builds a group from a map of member ids to instance ids. */
 function groupOf(members: Readonly<Record<string, string | null>>): Group {
   const { memberId: _, ...member } = newMember('');
   const slot = Object.entries(members).reduce(
@@ -36,13 +36,13 @@ describe('requireMember()', () => {
     }
   };
 
-  it('goes by the member id where no instance id is sent (MEM-3, MEM-4, LEAVE-1)', () => {
+  it('looks up the member id if no instance id is sent (MEM-3, MEM-4, LEAVE-1)', () => {
     expect(find('A', null)).to.equal('A');
     expect(find('S', null)).to.equal('S');
     expect(find('X', null)).to.equal('UNKNOWN_MEMBER_ID');
   });
 
-  it('goes by the holder of the instance id where one is sent (STAT-6, LEAVE-2)', () => {
+  it('requires the sender to hold the instance id that it sends (STAT-6, LEAVE-2)', () => {
     expect(find('S', 'i')).to.equal('S');
     expect(find('A', 'i')).to.equal('FENCED_INSTANCE_ID');
     expect(find('A', 'j')).to.equal('UNKNOWN_MEMBER_ID');

@@ -16,8 +16,8 @@ function returns(stage: GroupFixture, name: string): string | undefined {
   return errorOf(stage.join(name, { processId: 'p', with: I1 }));
 }
 
-describe('static members', () => {
-  it('may be as many as the group holds, those on a break too; a return is no new one (SIZE-1, SIZE-2)', () => {
+describe('a static member', () => {
+  it('counts toward the size limit after a temporary leave, but can be replaced (SIZE-1, SIZE-2)', () => {
     const stage = settled();
     stage.coordinator.coordinator = { ...stage.coordinator.coordinator, maxGroupSize: 1 };
     expect(errorOf(stage.join('S2', { with: I1 }))).to.equal('UNRELEASED_INSTANCE_ID');
@@ -28,7 +28,7 @@ describe('static members', () => {
     expect(returns(stage, 'S2')).to.equal('NONE');
   });
 
-  it('keeps what it owed for nobody: a break ends every revocation (LEAVE-4, REC-11)', () => {
+  it('releases tasks pending revocation when it leaves temporarily (LEAVE-4, REC-11)', () => {
     const stage = settled();
     stage.join('B');
     stage.beat('S1');
@@ -49,7 +49,7 @@ describe('static members', () => {
     expect(stage.describe()).to.deep.equal(['Stable 3/3', 'B 3 0:[1]|[]', 'S2 3 0:[0]|[]']);
   });
 
-  it('leaves nothing of the member it replaces: offsets, timers, hurry (STAT-3, OFS-2)', () => {
+  it('loses its transient state and timers when it is replaced (STAT-3, OFS-2)', () => {
     const stage = settled();
     stage.beat('S1', 'silent', {
       with: { taskOffsets: [{ subtopologyId: '0', partition: 0, offset: 7n }] },
@@ -62,7 +62,7 @@ describe('static members', () => {
     expect(stage.coordinator.timers).to.deep.equal(['session S2']);
   });
 
-  it('comes back from a break without its instance id in profile kafka, and keeps its tasks (X24)', () => {
+  it('can rejoin without its instance id and keep its tasks in the kafka profile (X24)', () => {
     const stage = settled('kafka');
     stage.leave('S1', PAUSE);
     const answer = stage.join('S1', { with: { processId: 'q' } });
@@ -75,7 +75,7 @@ describe('static members', () => {
     expect(stage.describe()).to.deep.equal(['Stable 3/3', 'S1 3 0:[0-1]|[]']);
   });
 
-  it('is known after a restart: the break lasts a full session more, the place is kept (LOAD-1, STAT-3)', () => {
+  it('can return from a temporary leave after a coordinator restart (LOAD-1, STAT-3)', () => {
     const stage = settled();
     stage.leave('S1', PAUSE);
     stage.coordinator.failOver();
@@ -89,7 +89,7 @@ describe('static members', () => {
     ['kip', 'NONE'],
     ['kafka', 'UNRELEASED_INSTANCE_ID'],
   ] as const) {
-    it(`may repeat its join after a lost answer: ${error} in profile ${profile} (STAT-2, X23)`, () => {
+    it(`gets ${error} for a repeated join in the ${profile} profile (STAT-2, X23)`, () => {
       const stage = settled(profile);
       const { length } = stage.coordinator.log;
       expect(returns(stage, 'S1')).to.equal(error);
@@ -97,7 +97,7 @@ describe('static members', () => {
     });
   }
 
-  it('is held to its instance id, or to having none, for life; kafka lets it change (STAT-1, JOIN-5, X24)', () => {
+  it('cannot add, change or drop an instance id, except in the kafka profile (STAT-1, JOIN-5, X24)', () => {
     for (const profile of ['kip', 'kafka'] as const) {
       const wanted = profile === 'kip' ? 'INVALID_REQUEST' : 'NONE';
       const other = settled(profile);
@@ -110,7 +110,7 @@ describe('static members', () => {
     }
   });
 
-  it('that leaves while its answer waits is told to join again, and keeps its place (OFF-8, STAT-6)', () => {
+  it('is fenced but not removed if it leaves while its heartbeat is deferred (OFF-8, STAT-6)', () => {
     const stage = new GroupFixture();
     stage.coordinator.holdRuns = true;
     expect(stage.join('S1', { with: I1 })).to.equal(undefined);
@@ -120,7 +120,7 @@ describe('static members', () => {
     expect(stage.coordinator.slot.group?.members.get('S1')?.memberEpoch).to.equal(-2);
   });
 
-  it('is seen to be back while the answer to its return waits for a run (OFF-8, STAT-3)', () => {
+  it('holds its instance id while the response to its rejoin is deferred (OFF-8, STAT-3)', () => {
     const stage = settled();
     stage.leave('S1', PAUSE);
     stage.coordinator.holdRuns = true;

@@ -17,7 +17,7 @@ function errorOf(slot: GroupEntry | undefined): string | undefined {
 }
 
 describe('decideConvertToClassic()', () => {
-  it('ends an empty streams group and leaves its offsets (O-3, EX-10)', () => {
+  it('deletes an empty streams group and keeps its offsets (O-3, EX-10)', () => {
     const offset = offsetRecord('in', 0);
     const slot = slotOf([...groupRecords(), offset]);
     const left = { ...slot, transient: { ...slot.transient, incarnation: 4, delaying: true } };
@@ -31,19 +31,19 @@ describe('decideConvertToClassic()', () => {
       transient: emptyGroupEntry(GROUP).transient,
       reply: { kind: 'answer', value: undefined },
       effects: [{ type: 'cancelInitialDelay' }],
-      because: ['The group gave way to a classic one: its topology is forgotten, its offsets stay'],
+      because: ['Converted to a classic group: the topology was deleted and the offsets were kept'],
     });
     const after = decision.records.reduce(apply, slot);
     expect({ ...after, transient: decision.transient }).to.deep.equal(slotOf([offset]));
   });
 
-  it('is refused by a group with members, which stays as it is (MEM-2)', () => {
+  it('rejects a group with members (MEM-2)', () => {
     expect(errorOf(slotOf(groupRecords({ A: {} })))).to.equal('INCONSISTENT_GROUP_PROTOCOL');
     const notReady = slotOf(groupRecords({ A: {} }, { isReady: false }));
     expect(errorOf(notReady)).to.equal('INCONSISTENT_GROUP_PROTOCOL');
   });
 
-  it('has nothing to do where no streams group is', () => {
+  it('returns GROUP_ID_NOT_FOUND if there is no streams group', () => {
     for (const slot of [undefined, slotOf([]), slotOf([offsetRecord('in', 0)])]) {
       expect(errorOf(slot)).to.equal('GROUP_ID_NOT_FOUND');
     }

@@ -100,7 +100,7 @@ const whole: readonly GroupRecord[] = [
 ];
 
 describe('S34 Loading makes no assumption about the order of records', () => {
-  it('ignores tombstones of what it does not know (LOG-1, RP-4)', () => {
+  it('ignores tombstones for unknown keys (LOG-1, RP-4)', () => {
     const slot = fold(
       group(null),
       topology.type === 'topology' ? { ...topology, value: null } : topology,
@@ -113,7 +113,7 @@ describe('S34 Loading makes no assumption about the order of records', () => {
     expect(slot).to.deep.equal(emptyGroupEntry(groupId));
   });
 
-  it('makes the group and the member from whichever record comes first (LOG-2, RP-2, RP-5)', () => {
+  it('creates the group and the member from whichever record comes first (LOG-2, RP-2, RP-5)', () => {
     const forwards = fold(...whole);
     const backwards = fold(...whole.toReversed());
     expect(forwards.group?.state).to.equal('Stable');
@@ -127,7 +127,7 @@ describe('S34 Loading makes no assumption about the order of records', () => {
     expect(fold(offset(true), offset(false)).offsets.size).to.equal(0);
   });
 
-  it('forgets a group by its tombstones, and makes a fresh one under the same id (RP-1)', () => {
+  it('deletes a group and can create a new one with the same id (RP-1)', () => {
     const slot = fold(...whole);
     const gone = groupTombstones(slot).reduce(apply, slot);
     expect(gone.group).to.equal(undefined);
@@ -137,7 +137,7 @@ describe('S34 Loading makes no assumption about the order of records', () => {
 });
 
 describe('apply()', () => {
-  it('sets from each record what it says, and from the topology when it is ready (LOG-5)', () => {
+  it('sets the fields of each record type and derives readiness (LOG-5)', () => {
     const of = (...records: readonly GroupRecord[]) => {
       const { group: set } = fold(...records);
       return {
@@ -171,7 +171,7 @@ describe('apply()', () => {
     expect(of(member('A'), topology, group(7)).state).to.equal('Assigning');
   });
 
-  it('keeps a member whose assignment is gone, at epoch -1 and without tasks (LOG-3)', () => {
+  it('leaves a member at epoch -1 without tasks after its assignment tombstone (LOG-3)', () => {
     const { group: after } = fold(...whole, current('A', null));
     const left = after?.members.get('A');
     expect([left?.memberEpoch, left?.previousMemberEpoch, left?.assigned]).to.deep.equal([
@@ -183,7 +183,7 @@ describe('apply()', () => {
     expect(after?.holders.active.get('0_1')).to.equal('p2');
   });
 
-  it('refuses tombstones out of order (LOG-3, LOG-4)', () => {
+  it('rejects out-of-order tombstones (LOG-3, LOG-4)', () => {
     const wrong: readonly (readonly GroupRecord[])[] = [
       [member('A', null)],
       [current('A', null), member('A', null)],
@@ -197,22 +197,22 @@ describe('apply()', () => {
     const second = current('B', { assigned: active('0:[0-1]', 3) });
     const both = fold(...whole, second);
     expect(both.group?.holders.active.get('0_0')).to.equal('p2');
-    // A lets go of what the map no longer says is its own: that changes nothing.
+    // A releases a task that the index attributes to B, which changes nothing.
     const released = apply(both, current('A', {}));
     expect(released.group?.holders.active.get('0_0')).to.equal('p2');
   });
 
-  it('moves what a member holds when its process changes (RP-7)', () => {
+  it('updates the task holders when a member changes process (RP-7)', () => {
     const slot = fold(...whole, member('A', { processId: 'p9' }));
     expect(slot.group?.holders.active.get('0_0')).to.equal('p9');
   });
 
-  it('counts tasks pending revocation as held (section 7)', () => {
+  it('counts tasks pending revocation as held', () => {
     const slot = fold(...whole, current('A', { pendingRevocation: active('0:[0]', 2) }));
     expect(slot.group?.holders.active.get('0_0')).to.equal('p1');
   });
 
-  it('counts the members of a process that hold a copy', () => {
+  it('counts the members of a process that hold a replica', () => {
     const copy = { ...nothing, standby: readTasks('0:[3]') };
     const slot = fold(
       member('A'),
@@ -226,21 +226,21 @@ describe('apply()', () => {
     expect(none.group?.holders.standby.size).to.equal(0);
   });
 
-  it('frees an instance id only by the member that has it', () => {
+  it('keeps an instance id when its former holder is removed', () => {
     const slot = fold(member('A', { instanceId: 'i' }), member('B', { instanceId: 'i' }));
     expect(slot.group?.staticMembers.get('i')).to.equal('B');
     const gone = [current('A', null), member('A', null)].reduce(apply, slot);
     expect(gone.group?.staticMembers.get('i')).to.equal('B');
   });
 
-  it('begins a group at epochs 1 (WR-11)', () => {
+  it('starts a group at group epoch 1 and assignment epoch 1 (WR-11)', () => {
     const { groupEpoch, assignmentEpoch, validatedTopologyEpoch } = newGroup(groupId);
     expect([groupEpoch, assignmentEpoch, validatedTopologyEpoch]).to.deep.equal([1, 1, -1]);
   });
 });
 
 describe('groupTombstones()', () => {
-  it('come in the order that replay asks for (RP-1)', () => {
+  it('returns tombstones in the order that replay requires (RP-1)', () => {
     const tombstones = groupTombstones(fold(...whole)).map((record) =>
       'memberId' in record ? `${record.type} ${record.memberId}` : record.type,
     );

@@ -14,7 +14,7 @@ const tagged = (memberId: string, ...keys: readonly string[]) => ({
 });
 
 describe('storedTags()', () => {
-  it('reads the tags of stored configs, none where the key is absent (SC-1, SC-2)', () => {
+  it('reads the stored tags, or none if the key is absent (SC-1, SC-2)', () => {
     const standbys = { key: 'num.standby.replicas', value: '1' };
     const tags = { key: 'rack.aware.assignment.tags', value: 'zone,rack' };
     expect(storedTags([standbys, tags])).to.deep.equal(['zone', 'rack']);
@@ -25,7 +25,7 @@ describe('storedTags()', () => {
 describe('findMissingTags()', () => {
   const members = [tagged('B', 'zone'), tagged('A', 'zone', 'rack'), tagged('C')];
 
-  it('names the members that lack a tag, whatever its value is, in the order of the tags', () => {
+  it('lists the members that lack each tag, in tag order', () => {
     expect(findMissingTags(members, ['zoen', 'rack', 'zone'])).to.deep.equal([
       { tag: 'zoen', memberIds: ['A', 'B', 'C'] },
       { tag: 'rack', memberIds: ['B', 'C'] },
@@ -39,14 +39,14 @@ describe('findMissingTags()', () => {
     ]);
   });
 
-  it('is told in a line that tells a tag that nobody has from one that some lack', () => {
+  it('distinguishes a tag that all members lack from one that only some lack', () => {
     const named = members.map((member) => ({ ...member, clientId: 'app', processId: 'p' }));
     const lines = findMissingTags(members, ['zoen', 'zone']).map((each) =>
       missingTagText(each, named),
     );
     expect(lines).to.deep.equal([
-      'No member has the client tag zoen, which rack.aware.assignment.tags names',
-      '1 of 3 members lack the client tag zone, which rack.aware.assignment.tags names: C (client app, process p)',
+      'No member has the client tag zoen, which is listed in rack.aware.assignment.tags',
+      '1 of 3 members lack the client tag zone, which is listed in rack.aware.assignment.tags: C (client app, process p)',
     ]);
   });
 });
@@ -56,7 +56,9 @@ describe('the journal of a group with rack-aware tags', () => {
   const setTags = ({ coordinator }: GroupFixture, ...tags: readonly string[]) => {
     coordinator.settings = { ...coordinator.settings, rackAwareAssignmentTags: tags };
   };
-  /** What is said of epochs and tags when a member sends what it would send next, and these client tags. */
+  /**
+   * Sends a heartbeat with the given client tags and returns the journal lines on joins and tags.
+   */
   function said(stage: GroupFixture, name: string, ...keys: readonly string[]): readonly string[] {
     const member = stage.member(name);
     const { clientTags } = tagged(name, ...keys);
@@ -68,7 +70,7 @@ describe('the journal of a group with rack-aware tags', () => {
     return because.filter((line) => /tag|joined/.test(line));
   }
 
-  it('tells who lacks them on joining, and on changing its tags', () => {
+  it('reports missing tags when a member joins or changes its tags', () => {
     const stage = new GroupFixture();
     setTags(stage, 'zone', 'rack');
     expect(said(stage, 'A', 'zone')).to.deep.equal([
@@ -80,15 +82,15 @@ describe('the journal of a group with rack-aware tags', () => {
     ]);
   });
 
-  it('tells of each new tag who lacks it', () => {
+  it('reports the members that lack a newly configured tag', () => {
     const stage = new GroupFixture();
     said(stage, 'A', 'zone');
     said(stage, 'B');
     setTags(stage, 'zone', 'zoen');
     expect(said(stage, 'A', 'zone')).to.deep.equal([
       'rack.aware.assignment.tags changed: group epoch 3 -> 4',
-      '1 of 2 members lack the client tag zone, which rack.aware.assignment.tags names: B (client c, process pB)',
-      'No member has the client tag zoen, which rack.aware.assignment.tags names',
+      '1 of 2 members lack the client tag zone, which is listed in rack.aware.assignment.tags: B (client c, process pB)',
+      'No member has the client tag zoen, which is listed in rack.aware.assignment.tags',
     ]);
     expect(said(stage, 'A', 'zone')).to.deep.equal([]);
   });

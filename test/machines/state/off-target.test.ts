@@ -17,7 +17,7 @@ const roles = fc.constantFrom(
 );
 const step = fc.record({
   memberId: fc.constantFrom('A', 'B', 'C', 'D'),
-  /** What changes; undefined = it is no more. */
+  /** Undefined removes the member or the target. */
   has: fc.option(roles, { nil: undefined }),
   target: fc.option(roles, { nil: undefined }),
 });
@@ -42,7 +42,7 @@ function recordsOf({ memberId, has, target }: Step): readonly GroupRecord[] {
       { type: 'currentAssignment', groupId, memberId, value: assignmentOf(member) },
     ];
   }
-  // A member goes in this order, and a target may well be there before its member.
+  // Remove the member, then write its target: on replay a target can precede its member.
   return [
     { type: 'targetMember', groupId, memberId, value: null },
     { type: 'currentAssignment', groupId, memberId, value: null },
@@ -51,7 +51,7 @@ function recordsOf({ memberId, has, target }: Step): readonly GroupRecord[] {
   ];
 }
 
-/** Read slowly: by what is written of their tasks. */
+/** A naive reference implementation that compares the tasks as text. */
 function offTargetOf({ members, targets }: Group): readonly string[] {
   return [...members.keys()].filter((memberId) => {
     const assigned = members.get(memberId)?.assigned ?? readRoles();
@@ -67,7 +67,7 @@ function targetTasksOf({ members, targets }: Group): number {
 }
 
 describe('members off target', () => {
-  it('are those that have other tasks than the target gives them, after every record (WU-2)', () => {
+  it('match a full recomputation after every record (WU-2)', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 24 }), (steps) => {
         let slot = emptyGroupEntry('G');
