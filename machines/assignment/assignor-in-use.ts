@@ -16,5 +16,7 @@ export function assignorInUse(
   subtopologies: readonly { readonly stateChangelogTopics: readonly unknown[] }[],
 ): string {
   if (assignorSelected || !behaviour.assignorByState) return assignorName;
-  return assignorByState(subtopologies.some((each) => each.stateChangelogTopics.length > 0));
+  return assignorByState(
+    subtopologies.some((subtopology) => subtopology.stateChangelogTopics.length > 0),
+  );
 }

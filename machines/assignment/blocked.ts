@@ -19,9 +19,9 @@ export function isBlocked(
 ): boolean {
   const key = taskKey(subtopologyId, partition);
   const { processId, assigned } = member;
-  const othersHold = (copies: 'standby' | 'warmup'): boolean => {
-    const held = holders[copies].get(key)?.get(processId) ?? 0;
-    return held > (hasTask(assigned[copies], subtopologyId, partition) ? 1 : 0);
+  const othersHold = (replicaRole: 'standby' | 'warmup'): boolean => {
+    const holderCount = holders[replicaRole].get(key)?.get(processId) ?? 0;
+    return holderCount > (hasTask(assigned[replicaRole], subtopologyId, partition) ? 1 : 0);
   };
   switch (role) {
     case 'active':

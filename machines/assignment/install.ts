@@ -8,15 +8,25 @@ import type { RunInFlight } from '../model/transient-state.ts';
 import type { RunOutcome } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import type { NewTarget, PreparedTarget } from '../state/new-target.ts';
-import { type TargetsOfGroup, targetsChanged, tasksChanged } from '../state/off-target.ts';
-import { byMember, newTarget, noteChange, prepareTarget, recordsOf } from './prepare-target.ts';
+import {
+  type TargetState,
+  trackAssignmentChange,
+  trackTargetChanges,
+} from '../state/off-target.ts';
+import {
+  addChange,
+  byMember,
+  newTarget,
+  prepareTarget,
+  toTargetRecords,
+} from './prepare-target.ts';
 
 /** Gives every member an empty target. Used while the topology is not ready. */
 export function installEmptyTarget(builder: DecisionBuilder): void {
   const { group } = builder;
   const changes: TargetChange[] = [];
   for (const memberId of group.members.keys()) {
-    noteChange(changes, memberId, group.targets.get(memberId), NO_TASKS_BY_ROLE);
+    addChange(changes, memberId, group.targets.get(memberId), NO_TASKS_BY_ROLE);
   }
   install(builder, group.groupEpoch, newTarget(group, changes.sort(byMember)));
 }
@@ -36,63 +46,74 @@ export function installResult(
   const { groupEpoch, problem, result, hasPendingAnalysis } = outcome;
   const prepared = outcome.prepared ?? runToCompletion(prepareTarget(problem.group, result));
   const assignor = result.fallback?.assignor ?? problem.assignor;
-  const target = withWhatCameSince(prepared, builder.group, run);
+  const target = rebaseTarget(prepared, builder.group, run);
   install(builder, groupEpoch, target, hasPendingAnalysis === true ? assignor : undefined);
 }
 
 /** Adjusts a prepared target for the changes to the group since its run started. */
-function withWhatCameSince(
-  { group: then, changes, records, made }: PreparedTarget,
-  now: Group,
+function rebaseTarget(
+  { group: original, changes, records, targetState }: PreparedTarget,
+  current: Group,
   { instanceIds }: RunInFlight,
 ): NewTarget {
-  let sofar = made;
+  let rebased = targetState;
   /** Members that joined, left or had their target changed during the run. */
-  const others = new Set<string>();
-  then.members.forEachChange(now.members, (memberId, before, after) => {
-    if (before === undefined || after === undefined) others.add(memberId);
+  const affectedIds = new Set<string>();
+  original.members.forEachChange(current.members, (memberId, before, after) => {
+    if (before === undefined || after === undefined) affectedIds.add(memberId);
     if (before?.assigned === after?.assigned) return;
-    sofar = { ...sofar, ...tasksChanged(sofar, memberId, before?.assigned, after?.assigned) };
+    rebased = {
+      ...rebased,
+      ...trackAssignmentChange(rebased, memberId, before?.assigned, after?.assigned),
+    };
   });
-  then.targets.forEachChange(now.targets, (memberId) => others.add(memberId));
-  if (others.size === 0) return { changes, records, made: sofar };
+  original.targets.forEachChange(current.targets, (memberId) => affectedIds.add(memberId));
+  if (affectedIds.size === 0) return { changes, records, targetState: rebased };
 
   const changed = new Map(changes.map(({ memberId, after }) => [memberId, after]));
-  const found = (memberId: string) => changed.get(memberId) ?? then.targets.get(memberId);
-  const handedOn = (memberId: string) => {
-    const instanceId = now.members.get(memberId)?.instanceId ?? null;
+  const computedTarget = (memberId: string) =>
+    changed.get(memberId) ?? original.targets.get(memberId);
+  const inheritedTarget = (memberId: string) => {
+    const instanceId = current.members.get(memberId)?.instanceId ?? null;
     const replaced = instanceId === null ? undefined : instanceIds.get(instanceId);
-    return replaced === undefined || now.members.has(replaced) ? undefined : found(replaced);
+    return replaced === undefined || current.members.has(replaced)
+      ? undefined
+      : computedTarget(replaced);
   };
-  const ofOthers: TargetChange[] = [];
-  const values = Array.from(others, (memberId) => {
-    const before = now.targets.get(memberId);
-    if (!now.members.has(memberId)) return { memberId, value: before ?? null };
-    const after = then.members.has(memberId) ? found(memberId) : handedOn(memberId);
-    const noted = ofOthers.length;
-    noteChange(ofOthers, memberId, before, after ?? NO_TASKS_BY_ROLE);
-    return { memberId, value: ofOthers[noted]?.after ?? before ?? null };
+  const affectedChanges: TargetChange[] = [];
+  const values = Array.from(affectedIds, (memberId) => {
+    const before = current.targets.get(memberId);
+    if (!current.members.has(memberId)) return { memberId, value: before ?? null };
+    const after = original.members.has(memberId)
+      ? computedTarget(memberId)
+      : inheritedTarget(memberId);
+    const changeIndex = affectedChanges.length;
+    addChange(affectedChanges, memberId, before, after ?? NO_TASKS_BY_ROLE);
+    return { memberId, value: affectedChanges[changeIndex]?.after ?? before ?? null };
   });
-  const all = [...changes.filter(({ memberId }) => !others.has(memberId)), ...ofOthers];
-  all.sort(byMember);
+  const allChanges = [
+    ...changes.filter(({ memberId }) => !affectedIds.has(memberId)),
+    ...affectedChanges,
+  ];
+  allChanges.sort(byMember);
   return {
-    changes: all,
-    records: recordsOf(now.groupId, all),
-    made: withValues(sofar, now, values),
+    changes: allChanges,
+    records: toTargetRecords(current.groupId, allChanges),
+    targetState: setTargets(rebased, current, values),
   };
 }
 
 /** Sets the targets of the given members. A null value deletes the target. */
-function withValues(
-  made: TargetsOfGroup,
+function setTargets(
+  targetState: TargetState,
   { members }: Group,
   values: readonly { readonly memberId: string; readonly value: TasksByRole | null }[],
-): TargetsOfGroup {
-  let { targets } = made;
+): TargetState {
+  let { targets } = targetState;
   for (const { memberId, value } of values) {
     targets = value === null ? targets.delete(memberId) : targets.set(memberId, value);
   }
-  return { targets, ...targetsChanged({ ...made, members }, values) };
+  return { targets, ...trackTargetChanges({ ...targetState, members }, values) };
 }
 
 /**
@@ -103,11 +124,11 @@ function withValues(
 function install(
   builder: DecisionBuilder,
   assignmentEpoch: number,
-  { changes, records, made }: NewTarget,
+  { changes, records, targetState }: NewTarget,
   assignor?: string,
 ): void {
   const { groupId } = builder.group;
-  builder.writeTargets(records, made);
+  builder.writeTargets(records, targetState);
   builder.write({
     type: 'targetMetadata',
     groupId,

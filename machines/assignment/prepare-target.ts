@@ -7,10 +7,10 @@ import { sameTasksByRole } from '../model/task-list.ts';
 import { NO_TASKS_BY_ROLE, type TasksByRole } from '../model/tasks.ts';
 import { foldTargets } from '../state/apply.ts';
 import type { NewTarget, PreparedTarget } from '../state/new-target.ts';
-import type { TargetsOfGroup } from '../state/off-target.ts';
-import type { MadeTarget } from '../state/records.ts';
+import type { TargetState } from '../state/off-target.ts';
+import type { TargetValueRecord } from '../state/records.ts';
 
-const MEMBERS_AT_ONCE = 200;
+const MEMBERS_PER_CHUNK = 200;
 
 /**
  * Converts an assignor result into target records ahead of the decision that installs it. Yields
@@ -18,38 +18,38 @@ const MEMBERS_AT_ONCE = 200;
  */
 export function* prepareTarget(
   group: Group,
-  { memberIds, installed, targets: found }: GroupResult,
+  { memberIds, installed, targets }: GroupResult,
 ): Generator<void, PreparedTarget> {
   const changes: TargetChange[] = [];
-  for (let at = 0; at < memberIds.length; at++) {
-    const before = installed[at];
-    const isSame = before && found instanceof EncodedTargets && found.isSame(at, before);
+  for (let index = 0; index < memberIds.length; index++) {
+    const before = installed[index];
+    const isSame = before && targets instanceof EncodedTargets && targets.isSame(index, before);
     if (!isSame) {
-      noteChange(changes, memberIds[at] as string, before, found.at(at) ?? NO_TASKS_BY_ROLE);
+      addChange(changes, memberIds[index] as string, before, targets.at(index) ?? NO_TASKS_BY_ROLE);
     }
-    if (at % MEMBERS_AT_ONCE === MEMBERS_AT_ONCE - 1) yield;
+    if (index % MEMBERS_PER_CHUNK === MEMBERS_PER_CHUNK - 1) yield;
   }
-  letGo(changes, memberIds.length);
+  detachFromRun(changes, memberIds.length);
   changes.sort(byMember);
-  const records: MadeTarget[] = [];
-  let made: TargetsOfGroup = group;
-  for (let from = 0; from < changes.length; from += MEMBERS_AT_ONCE) {
+  const records: TargetValueRecord[] = [];
+  let targetState: TargetState = group;
+  for (let from = 0; from < changes.length; from += MEMBERS_PER_CHUNK) {
     if (from > 0) yield;
-    const part = recordsOf(group.groupId, changes.slice(from, from + MEMBERS_AT_ONCE));
-    made = foldTargets({ ...made, members: group.members }, part);
-    records.push(...part);
+    const chunk = toTargetRecords(group.groupId, changes.slice(from, from + MEMBERS_PER_CHUNK));
+    targetState = foldTargets({ ...targetState, members: group.members }, chunk);
+    records.push(...chunk);
   }
-  return { group, changes, records, made };
+  return { group, changes, records, targetState };
 }
 
 /** Builds the records and the resulting target state for a list of changes. */
 export function newTarget(group: Group, changes: readonly TargetChange[]): NewTarget {
-  const records = recordsOf(group.groupId, changes);
-  return { changes, records, made: foldTargets(group, records) };
+  const records = toTargetRecords(group.groupId, changes);
+  return { changes, records, targetState: foldTargets(group, records) };
 }
 
 /** Appends a change unless the member already has that target. */
-export function noteChange(
+export function addChange(
   changes: TargetChange[],
   memberId: string,
   before: TasksByRole | undefined,
@@ -59,11 +59,14 @@ export function noteChange(
   changes.push({ memberId, before: before ?? NO_TASKS_BY_ROLE, after });
 }
 
-export function byMember(one: TargetChange, other: TargetChange): number {
-  return byCodeUnits(one.memberId, other.memberId);
+export function byMember(a: TargetChange, b: TargetChange): number {
+  return byCodeUnits(a.memberId, b.memberId);
 }
 
-export function recordsOf(groupId: string, changes: readonly TargetChange[]): MadeTarget[] {
+export function toTargetRecords(
+  groupId: string,
+  changes: readonly TargetChange[],
+): TargetValueRecord[] {
   return changes.map(({ memberId, after }) => ({
     type: 'targetMember',
     groupId,
@@ -76,7 +79,7 @@ export function recordsOf(groupId: string, changes: readonly TargetChange[]): Ma
  * Encoded targets share the arrays of their run. If only some of them are installed, each takes its
  * own copy, so that it does not keep the whole result in memory.
  */
-function letGo(changes: readonly TargetChange[], memberCount: number): void {
+function detachFromRun(changes: readonly TargetChange[], memberCount: number): void {
   if (changes.length >= memberCount) return;
   for (const { after } of changes) if (after instanceof EncodedTasks) after.letGo();
 }

@@ -17,7 +17,7 @@ import type { HeldTasks, TaskList, TasksByRole } from '../model/tasks.ts';
 import { NO_HELD_TASKS, NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import { isBlocked } from './blocked.ts';
 
-export type Reconciliation = {
+export type ReconcileInput = {
   readonly member: Member;
   /** The epoch of the installed target. */
   readonly assignmentEpoch: number;
@@ -29,7 +29,7 @@ export type Reconciliation = {
   readonly holders: Holders;
 };
 
-export type Reconciled = {
+export type ReconcileResult = {
   readonly member: Member;
   /** Target tasks that have not been released yet. */
   readonly waitingFor: TasksByRole;
@@ -44,7 +44,7 @@ export function isReconciledTo(member: Member, assignmentEpoch: number): boolean
  * Moves a member one step toward its target (KIP-1071). Compares its tasks with the target, sends
  * the findings to the member machine, and executes the actions that change its assignment.
  */
-export function reconcile(input: Reconciliation): Reconciled {
+export function reconcile(input: ReconcileInput): ReconcileResult {
   const { member, assignmentEpoch, owned } = input;
   if (isReconciledTo(member, assignmentEpoch)) return unchanged(member);
   switch (member.state) {
@@ -60,7 +60,7 @@ export function reconcile(input: Reconciliation): Reconciled {
   }
 }
 
-function unchanged(member: Member): Reconciled {
+function unchanged(member: Member): ReconcileResult {
   return { member, waitingFor: NO_TASKS_BY_ROLE };
 }
 
@@ -75,9 +75,9 @@ function isReleased(tasks: HeldTasks, owned: TasksByRole | undefined): boolean {
 }
 
 /** STEP(epoch): REC-4 to REC-9, ROL-1 to ROL-3, OUT-1 to OUT-4. */
-function stepFrom(input: Reconciliation, epoch: number): Reconciled {
+function stepFrom(input: ReconcileInput, epoch: number): ReconcileResult {
   const { member, assignmentEpoch, owned } = input;
-  const wanted = compare(input);
+  const wanted = diffTasks(input);
   const mustRevoke = !isEmpty(wanted.revoke) && !isReleased(wanted.revoke, owned);
   const mustWait = !isEmpty(wanted.blocked);
   const state = nextMemberState(member.state, {
@@ -86,7 +86,7 @@ function stepFrom(input: Reconciliation, epoch: number): Reconciled {
     mustRevoke,
     mustWait,
   });
-  const assigned = mustRevoke ? wanted.untilRevoked : wanted.whenRevoked;
+  const assigned = mustRevoke ? wanted.duringRevocation : wanted.afterRevocation;
   const next: CurrentAssignment = {
     memberEpoch: mustRevoke ? epoch : assignmentEpoch,
     previousMemberEpoch: member.memberEpoch,
@@ -104,66 +104,75 @@ function stepFrom(input: Reconciliation, epoch: number): Reconciled {
  * Compares the member's assigned tasks with its target. A standby or warm-up task that is to become
  * active is not revoked: it keeps running until it can be promoted.
  */
-function compare({ member, target, holders, assignmentEpoch }: Reconciliation): {
+function diffTasks({ member, target, holders, assignmentEpoch }: ReconcileInput): {
   readonly revoke: HeldTasks;
   readonly blocked: TasksByRole;
-  readonly untilRevoked: HeldTasks;
-  readonly whenRevoked: HeldTasks;
+  readonly duringRevocation: HeldTasks;
+  readonly afterRevocation: HeldTasks;
 } {
   const { active, standby, warmup } = member.assigned;
   // In a large group, a rebalance leaves most members unchanged.
-  if (sameTasksByRole(target, member.assigned)) return nothingToDo(member.assigned);
-  const copies = unionTasks(target.standby, target.warmup);
-  const kept = unionTasks(target.active, copies);
+  if (sameTasksByRole(target, member.assigned)) return emptyDiff(member.assigned);
+  const targetReplicas = unionTasks(target.standby, target.warmup);
+  const targetTasks = unionTasks(target.active, targetReplicas);
 
-  const wantedActive = subtractTasks(target.active, active);
-  const wantedStandby = subtractTasks(target.standby, standby);
-  const wantedWarmup = subtractTasks(target.warmup, warmup);
+  const missingActive = subtractTasks(target.active, active);
+  const missingStandby = subtractTasks(target.standby, standby);
+  const missingWarmup = subtractTasks(target.warmup, warmup);
   const free = {
-    active: selectTasks(wantedActive, (id, at) => !isBlocked(holders, member, 'active', id, at)),
-    standby: selectTasks(wantedStandby, (id, at) => !isBlocked(holders, member, 'standby', id, at)),
-    warmup: selectTasks(wantedWarmup, (id, at) => !isBlocked(holders, member, 'warmup', id, at)),
+    active: selectTasks(
+      missingActive,
+      (id, partition) => !isBlocked(holders, member, 'active', id, partition),
+    ),
+    standby: selectTasks(
+      missingStandby,
+      (id, partition) => !isBlocked(holders, member, 'standby', id, partition),
+    ),
+    warmup: selectTasks(
+      missingWarmup,
+      (id, partition) => !isBlocked(holders, member, 'warmup', id, partition),
+    ),
   };
   // Role changes of the member's own tasks need not wait for its revocations.
-  const ownCopies = unionTasks(standby, warmup);
+  const ownReplicas = unionTasks(standby, warmup);
   const inPlace = {
     standby: intersectTasks(free.standby, unionTasks(active, warmup)),
-    warmup: intersectTasks(free.warmup, ownCopies),
+    warmup: intersectTasks(free.warmup, ownReplicas),
   };
-  const keptActive = intersectTasks(active, target.active);
-  const keepCopies = (held: TaskList, swapped: TaskList, promoted: TaskList): TaskList =>
-    subtractTasks(subtractTasks(intersectTasks(held, kept), swapped), promoted);
+  const retainedActive = intersectTasks(active, target.active);
+  const retainReplicas = (held: TaskList, swapped: TaskList, promoted: TaskList): TaskList =>
+    subtractTasks(subtractTasks(intersectTasks(held, targetTasks), swapped), promoted);
 
   return {
     revoke: {
       active: subtractTasks(active, target.active),
-      standby: subtractTasks(standby, kept),
-      warmup: subtractTasks(warmup, kept),
+      standby: subtractTasks(standby, targetTasks),
+      warmup: subtractTasks(warmup, targetTasks),
     },
     blocked: {
-      active: subtractTasks(wantedActive, free.active),
-      standby: subtractTasks(wantedStandby, free.standby),
-      warmup: subtractTasks(wantedWarmup, free.warmup),
+      active: subtractTasks(missingActive, free.active),
+      standby: subtractTasks(missingStandby, free.standby),
+      warmup: subtractTasks(missingWarmup, free.warmup),
     },
-    untilRevoked: {
-      active: keptActive,
-      standby: unionTasks(keepCopies(standby, inPlace.warmup, []), inPlace.standby),
-      warmup: unionTasks(keepCopies(warmup, inPlace.standby, []), inPlace.warmup),
+    duringRevocation: {
+      active: retainedActive,
+      standby: unionTasks(retainReplicas(standby, inPlace.warmup, []), inPlace.standby),
+      warmup: unionTasks(retainReplicas(warmup, inPlace.standby, []), inPlace.warmup),
     },
-    whenRevoked: {
-      active: unionActiveTasks(keptActive, ownedSince(free.active, assignmentEpoch)),
-      standby: unionTasks(keepCopies(standby, free.warmup, free.active), free.standby),
-      warmup: unionTasks(keepCopies(warmup, free.standby, free.active), free.warmup),
+    afterRevocation: {
+      active: unionActiveTasks(retainedActive, ownedSince(free.active, assignmentEpoch)),
+      standby: unionTasks(retainReplicas(standby, free.warmup, free.active), free.standby),
+      warmup: unionTasks(retainReplicas(warmup, free.standby, free.active), free.warmup),
     },
   };
 }
 
-function nothingToDo(assigned: HeldTasks): ReturnType<typeof compare> {
+function emptyDiff(assigned: HeldTasks): ReturnType<typeof diffTasks> {
   return {
     revoke: NO_HELD_TASKS,
     blocked: NO_TASKS_BY_ROLE,
-    untilRevoked: assigned,
-    whenRevoked: assigned,
+    duringRevocation: assigned,
+    afterRevocation: assigned,
   };
 }
 

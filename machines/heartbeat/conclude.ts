@@ -17,12 +17,18 @@ import {
   isIntermediateKnown,
 } from '../warmup/intermediate.ts';
 import { endpointMap } from './endpoints.ts';
-import { deniedTopics, heartbeatAnswer, isInHandover, statusesOf, tellTasks } from './response.ts';
+import {
+  deniedTopics,
+  heartbeatResponse,
+  isInHandover,
+  selectTaskLists,
+  statusesOf,
+} from './response.ts';
 
 /** A heartbeat that has passed validation and has updated the group. */
-export type Beat = Omit<DeferredHeartbeat, 'run'> & {
+export type AcceptedHeartbeat = Omit<DeferredHeartbeat, 'run'> & {
   /** Whether a static member is rejoining while its stored epoch is still -2. */
-  readonly returned: boolean;
+  readonly resumed: boolean;
 };
 
 /**
@@ -33,26 +39,27 @@ export type Beat = Omit<DeferredHeartbeat, 'run'> & {
  */
 export function concludeHeartbeat(
   builder: DecisionBuilder,
-  beat: Beat,
+  heartbeat: AcceptedHeartbeat,
   delay: Delay | undefined,
 ): HeartbeatResponse {
   const { context } = builder;
-  const { request, client } = beat;
+  const { request, client } = heartbeat;
   const { memberId } = request;
-  const said = ownedTasks(request);
+  const owned = ownedTasks(request);
   const stored = builder.member(memberId);
-  const before = beat.returned ? resumeStaticMember(stored) : stored;
-  const after = reconcileMember(builder, before, said);
+  const before = heartbeat.resumed ? resumeStaticMember(stored) : stored;
+  const after = reconcileMember(builder, before, owned);
   builder.addEffect({ type: 'armSession', memberId, delayMs: context.settings.sessionTimeoutMs });
 
   const tasksChanged = !sameTasksByRole(after.assigned, before.assigned);
   const { transient } = builder;
-  const isNews = tasksChanged && after.userEndpoint !== null && !beat.endpointEpochRaised;
-  const endpointEpoch = transient.endpointEpoch + (isNews ? 1 : 0);
-  const isCounted = !beat.created || context.behaviour.countEndpointsOfCreatingJoin;
+  const bumpsEndpointEpoch =
+    tasksChanged && after.userEndpoint !== null && !heartbeat.endpointEpochRaised;
+  const endpointEpoch = transient.endpointEpoch + (bumpsEndpointEpoch ? 1 : 0);
+  const keepsBump = !heartbeat.created || context.behaviour.countEndpointsOfCreatingJoin;
   // Kafka discards the bump made by the join that creates the group, but still uses it to decide
   // whether that member is sent the endpoint map.
-  const raisedEpoch = endpointEpoch + Number(!isCounted && beat.endpointEpochRaised);
+  const raisedEpoch = endpointEpoch + Number(!keepsBump && heartbeat.endpointEpochRaised);
 
   const statuses = statusesOf({
     group: builder.group,
@@ -63,33 +70,33 @@ export function concludeHeartbeat(
     client,
     context,
   });
-  const known = builder.transientOf(memberId);
-  const { lists, acknowledged } = tellTasks({
-    joined: beat.joined,
+  const memberTransient = builder.transientOf(memberId);
+  const { lists, acknowledged } = selectTaskLists({
+    joined: heartbeat.joined,
     tasksChanged,
     assigned: after.assigned,
-    said,
-    acknowledged: known.acknowledged,
+    owned,
+    acknowledged: memberTransient.acknowledged,
     repeats: context.behaviour.repeatTasksUntilAcknowledged,
   });
   const { handoverHeartbeatIntervalMs } = context.coordinator;
   const { heartbeatIntervalMs } = context.settings;
-  const hurried =
+  const onShortInterval =
     handoverHeartbeatIntervalMs > 0 &&
     isInHandover(after, statuses, delay, isAboutToTakeOver(builder, memberId)) &&
-    (known.onShortInterval || context.mayShortenInterval);
+    (memberTransient.onShortInterval || context.mayShortenInterval);
 
-  if (isNews && isCounted) builder.updateTransient({ endpointEpoch });
-  noteAnswered(builder, memberId, { acknowledged, onShortInterval: hurried });
-  askForTopics(builder, client);
-  return heartbeatAnswer({
+  if (bumpsEndpointEpoch && keepsBump) builder.updateTransient({ endpointEpoch });
+  recordResponse(builder, memberId, { acknowledged, onShortInterval });
+  requestInternalTopics(builder, client);
+  return heartbeatResponse({
     member: after,
-    heartbeatIntervalMs: hurried
+    heartbeatIntervalMs: onShortInterval
       ? Math.min(handoverHeartbeatIntervalMs, heartbeatIntervalMs)
       : heartbeatIntervalMs,
     statuses,
     lists,
-    endpointEpoch: isCounted ? endpointEpoch : 0,
+    endpointEpoch: keepsBump ? endpointEpoch : 0,
     endpoints:
       request.endpointInformationEpoch === raisedEpoch
         ? null
@@ -107,7 +114,7 @@ export function concludeHeartbeat(
 function reconcileMember(
   builder: DecisionBuilder,
   before: Member,
-  said: TasksByRole | undefined,
+  owned: TasksByRole | undefined,
 ): Member {
   const { group } = builder;
   // Idle heartbeats return here.
@@ -116,7 +123,7 @@ function reconcileMember(
     member: before,
     assignmentEpoch: group.assignmentEpoch,
     target: intermediateTarget(builder, before.memberId),
-    owned: said,
+    owned,
     holders: group.holders,
   });
   if (after === before) return before;
@@ -140,21 +147,22 @@ function reconcileMember(
 }
 
 /** Remembers what the response tells the member. Allocates nothing if that is unchanged. */
-function noteAnswered(
+function recordResponse(
   builder: DecisionBuilder,
   memberId: string,
-  {
-    acknowledged,
-    onShortInterval: hurried,
-  }: Pick<MemberTransientState, 'acknowledged' | 'onShortInterval'>,
+  { acknowledged, onShortInterval }: Pick<MemberTransientState, 'acknowledged' | 'onShortInterval'>,
 ): void {
-  const known = builder.transientOf(memberId);
-  if (acknowledged === known.acknowledged && hurried === known.onShortInterval) return;
-  builder.updateMemberTransient(memberId, { acknowledged, onShortInterval: hurried });
-  const more = Number(hurried) - Number(known.onShortInterval);
-  if (more !== 0)
+  const memberTransient = builder.transientOf(memberId);
+  if (
+    acknowledged === memberTransient.acknowledged &&
+    onShortInterval === memberTransient.onShortInterval
+  )
+    return;
+  builder.updateMemberTransient(memberId, { acknowledged, onShortInterval });
+  const delta = Number(onShortInterval) - Number(memberTransient.onShortInterval);
+  if (delta !== 0)
     builder.updateTransient({
-      shortIntervalMembers: builder.transient.shortIntervalMembers + more,
+      shortIntervalMembers: builder.transient.shortIntervalMembers + delta,
     });
 }
 
@@ -162,7 +170,7 @@ function noteAnswered(
  * Requests the missing internal topics on every heartbeat of an authorized client. The topic
  * creator skips those that are in flight or have failed recently.
  */
-function askForTopics(builder: DecisionBuilder, client: Client): void {
+function requestInternalTopics(builder: DecisionBuilder, client: Client): void {
   const topics = builder.transient.configured?.missingInternalTopics;
   if (topics === undefined || topics.length === 0) return;
   if (deniedTopics(client, topics).length > 0) return;

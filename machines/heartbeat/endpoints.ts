@@ -30,24 +30,24 @@ export function endpointMap(input: {
 }): readonly EndpointToPartitions[] {
   const { group, transient, topics, behaviour } = input;
   if (group.endpointCount === 0) return NO_ENDPOINTS;
-  const known = lastMaps.get(group.members);
+  const cached = mapCache.get(group.members);
   if (
-    known !== undefined &&
-    known.configured === transient.configured &&
-    known.topics === topics &&
-    known.behaviour === behaviour
+    cached !== undefined &&
+    cached.configured === transient.configured &&
+    cached.topics === topics &&
+    cached.behaviour === behaviour
   ) {
-    return known.map;
+    return cached.map;
   }
   const map = computeMap(group, transient.configured, topics, behaviour);
-  lastMaps.set(group.members, { configured: transient.configured, topics, behaviour, map });
+  mapCache.set(group.members, { configured: transient.configured, topics, behaviour, map });
   return map;
 }
 
 const NO_ENDPOINTS: readonly EndpointToPartitions[] = [];
 
 /** The member map is immutable, so its identity is a valid cache key. */
-const lastMaps = new WeakMap<
+const mapCache = new WeakMap<
   Group['members'],
   {
     readonly configured: ConfiguredTopology | undefined;
@@ -71,54 +71,58 @@ function computeMap(
   const inputs = configured === undefined ? NO_INPUTS : inputsOf(configured, topics);
   return entries.map(({ userEndpoint, members: sharing }) => ({
     userEndpoint,
-    ...served(sharing, inputs, behaviour),
+    ...entryPartitions(sharing, inputs, behaviour),
   }));
 }
 
-type Served = Pick<EndpointToPartitions, 'activePartitions' | 'standbyPartitions'>;
+type EntryPartitions = Pick<EndpointToPartitions, 'activePartitions' | 'standbyPartitions'>;
 
 /**
  * Caches an entry's partitions under its first member, so that a heartbeat during a rebalance
  * recomputes only the entries whose members changed.
  */
-const lastServed = new WeakMap<
+const partitionCache = new WeakMap<
   Member,
   {
     readonly sharing: readonly Member[];
-    readonly inputs: Inputs;
+    readonly inputs: InputTopics;
     readonly behaviour: Behaviour;
-    readonly served: Served;
+    readonly partitions: EntryPartitions;
   }
 >();
 
-function served(sharing: readonly Member[], inputs: Inputs, behaviour: Behaviour): Served {
+function entryPartitions(
+  sharing: readonly Member[],
+  inputs: InputTopics,
+  behaviour: Behaviour,
+): EntryPartitions {
   const [first] = sharing;
   invariant(first !== undefined, 'an endpoint entry must have a member');
-  const known = lastServed.get(first);
+  const cached = partitionCache.get(first);
   if (
-    known !== undefined &&
-    known.inputs === inputs &&
-    known.behaviour === behaviour &&
-    sameElements(known.sharing, sharing)
+    cached !== undefined &&
+    cached.inputs === inputs &&
+    cached.behaviour === behaviour &&
+    sameElements(cached.sharing, sharing)
   ) {
-    return known.served;
+    return cached.partitions;
   }
-  const inOneList = (lists: readonly TaskList[]) => {
+  const listPartitions = (lists: readonly TaskList[]) => {
     const read = partitionsRead(lists.flat(), inputs);
     return behaviour.mergeEndpoints ? mergeTopics(read) : read;
   };
-  const made: Served = {
-    activePartitions: inOneList(sharing.map((member) => member.assigned.active)),
-    standbyPartitions: inOneList(
+  const computed: EntryPartitions = {
+    activePartitions: listPartitions(sharing.map((member) => member.assigned.active)),
+    standbyPartitions: listPartitions(
       sharing.flatMap((member) => [member.assigned.standby, member.assigned.warmup]),
     ),
   };
-  lastServed.set(first, { sharing, inputs, behaviour, served: made });
-  return made;
+  partitionCache.set(first, { sharing, inputs, behaviour, partitions: computed });
+  return computed;
 }
 
-function sameElements<T>(some: readonly T[], others: readonly T[]): boolean {
-  return some.length === others.length && some.every((one, at) => one === others[at]);
+function sameElements<T>(left: readonly T[], right: readonly T[]): boolean {
+  return left.length === right.length && left.every((element, index) => element === right[index]);
 }
 
 function byMember(members: readonly Member[]): readonly Entry[] {
@@ -137,9 +141,9 @@ function byEndpoint(members: readonly Member[]): readonly Entry[] {
     const { userEndpoint } = member;
     if (userEndpoint === null) continue;
     const key = `${userEndpoint.port} ${userEndpoint.host}`;
-    const known = entries.get(key);
-    if (known === undefined) entries.set(key, { userEndpoint, members: [member] });
-    else known.members.push(member);
+    const existing = entries.get(key);
+    if (existing === undefined) entries.set(key, { userEndpoint, members: [member] });
+    else existing.members.push(member);
   }
   return [...entries.values()].sort(
     ({ userEndpoint: a }, { userEndpoint: b }) => byCodeUnits(a.host, b.host) || a.port - b.port,
@@ -147,59 +151,60 @@ function byEndpoint(members: readonly Member[]): readonly Entry[] {
 }
 
 /** A source or repartition topic with its actual partition count. */
-type Input = { readonly topic: string; readonly partitionCount: number };
+type InputTopic = { readonly topic: string; readonly partitionCount: number };
 
 /** Keyed by subtopology id. */
-type Inputs = ReadonlyMap<string, readonly Input[]>;
+type InputTopics = ReadonlyMap<string, readonly InputTopic[]>;
 
-const NO_INPUTS: Inputs = new Map();
-const lastInputs = new WeakMap<
+const NO_INPUTS: InputTopics = new Map();
+const inputCache = new WeakMap<
   ConfiguredTopology,
-  { readonly topics: TopicsView; readonly inputs: Inputs }
+  { readonly topics: TopicsView; readonly inputs: InputTopics }
 >();
 
 /** Returns the previous object if only unrelated topics changed, which keeps the caches valid. */
-function inputsOf(configured: ConfiguredTopology, topics: TopicsView): Inputs {
-  const known = lastInputs.get(configured);
-  if (known?.topics === topics) return known.inputs;
-  const made = findInputs(configured, topics);
-  const inputs = known !== undefined && sameInputs(known.inputs, made) ? known.inputs : made;
-  lastInputs.set(configured, { topics, inputs });
+function inputsOf(configured: ConfiguredTopology, topics: TopicsView): InputTopics {
+  const cached = inputCache.get(configured);
+  if (cached?.topics === topics) return cached.inputs;
+  const computed = findInputs(configured, topics);
+  const inputs =
+    cached !== undefined && sameInputs(cached.inputs, computed) ? cached.inputs : computed;
+  inputCache.set(configured, { topics, inputs });
   return inputs;
 }
 
-function findInputs(configured: ConfiguredTopology, topics: TopicsView): Inputs {
+function findInputs(configured: ConfiguredTopology, topics: TopicsView): InputTopics {
   return new Map(
-    configured.subtopologies.map((one) => {
+    configured.subtopologies.map((subtopology) => {
       const names = [
-        ...one.sourceTopics,
-        ...one.repartitionSourceTopics.map((topic) => topic.name),
+        ...subtopology.sourceTopics,
+        ...subtopology.repartitionSourceTopics.map((topic) => topic.name),
       ];
-      const inputs = names.flatMap((name): Input[] => {
+      const inputs = names.flatMap((name): InputTopic[] => {
         const topic = topics.topic(name);
         return topic === undefined ? [] : [{ topic: name, partitionCount: topic.partitionCount }];
       });
-      return [one.subtopologyId, inputs] as const;
+      return [subtopology.subtopologyId, inputs] as const;
     }),
   );
 }
 
 /** Both arguments must come from the same topology. */
-function sameInputs(some: Inputs, others: Inputs): boolean {
-  return [...some].every(([subtopologyId, inputs]) => {
-    const other = others.get(subtopologyId) ?? [];
+function sameInputs(left: InputTopics, right: InputTopics): boolean {
+  return [...left].every(([subtopologyId, inputs]) => {
+    const other = right.get(subtopologyId) ?? [];
     return (
       inputs.length === other.length &&
       inputs.every(
-        ({ topic, partitionCount }, at) =>
-          topic === other[at]?.topic && partitionCount === other[at]?.partitionCount,
+        ({ topic, partitionCount }, index) =>
+          topic === other[index]?.topic && partitionCount === other[index]?.partitionCount,
       )
     );
   });
 }
 
 /** Returns the partitions that the tasks read, omitting topics of which they read none. */
-function partitionsRead(tasks: TaskList, inputs: Inputs): readonly TopicPartitions[] {
+function partitionsRead(tasks: TaskList, inputs: InputTopics): readonly TopicPartitions[] {
   return tasks.flatMap(({ subtopologyId, partitions }) =>
     (inputs.get(subtopologyId) ?? []).flatMap(({ topic, partitionCount }): TopicPartitions[] => {
       const read = partitions.filter((partition) => partition < partitionCount);
@@ -210,13 +215,13 @@ function partitionsRead(tasks: TaskList, inputs: Inputs): readonly TopicPartitio
 
 /** Sorts topics and partitions and removes duplicates. */
 function mergeTopics(read: readonly TopicPartitions[]): readonly TopicPartitions[] {
-  const found = new Map<string, Set<number>>();
+  const byTopic = new Map<string, Set<number>>();
   for (const { topic, partitions } of read) {
-    const sofar = found.get(topic) ?? new Set();
-    for (const partition of partitions) sofar.add(partition);
-    found.set(topic, sofar);
+    const merged = byTopic.get(topic) ?? new Set();
+    for (const partition of partitions) merged.add(partition);
+    byTopic.set(topic, merged);
   }
-  return [...found]
+  return [...byTopic]
     .sort(([a], [b]) => byCodeUnits(a, b))
     .map(([topic, partitions]) => ({
       topic,

@@ -1,8 +1,8 @@
 import { ownsOnlyAssigned, rejectUnknownState, validateMemberEpoch } from '../membership/epoch.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
-import { findPlace } from '../membership/join.ts';
+import { classifyJoin } from '../membership/join.ts';
 import { ownedTasks } from '../membership/owned.ts';
-import { leaveCopies } from '../membership/process-change.ts';
+import { dropDuplicateReplicas } from '../membership/process-change.ts';
 import { removeMember } from '../membership/remove-member.ts';
 import {
   hasTemporarilyLeft,
@@ -32,15 +32,15 @@ import {
   metadataOf,
   STATIC_BUMP_FIELDS,
   sameEndpoint,
-  updatedMember,
+  updateMetadata,
 } from '../state/member-fields.ts';
 import { awaitPatterns, settlePatterns } from '../topology/patterns.ts';
 import { adoptTopology, refreshTopology, validatedEpoch } from '../topology/topology-refresh.ts';
 import { maybeStepOn, noteReport } from '../warmup/intermediate.ts';
 import { concludeHeartbeat } from './conclude.ts';
-import { decideLeave, noteShutdown } from './leave.ts';
-import { findTarget } from './target.ts';
-import { refuseBadFields, refuseBadOffsets, refuseUnknownTasks } from './validate.ts';
+import { decideLeave, recordShutdownRequest } from './leave.ts';
+import { updateTarget } from './target.ts';
+import { validateHeartbeat, validateOwnedTasks, validateTaskOffsets } from './validate.ts';
 
 /**
  * Decides a StreamsGroupHeartbeat: a join (epoch 0), a leave (-1 or -2) or a regular heartbeat.
@@ -55,18 +55,18 @@ export function decideHeartbeat(
   client: Client,
   context: DecisionContext,
 ): HeartbeatDecision {
-  refuseBadFields(request, context.behaviour);
+  validateHeartbeat(request, context.behaviour);
   if (request.memberEpoch < JOIN_EPOCH) return decideLeave(entry, request, context);
   if (request.memberEpoch === JOIN_EPOCH) return decideJoin(entry, request, client, context);
 
   const builder = new DecisionBuilder(requireGroup(entry, request.groupId), context);
   const member = requireMember(builder.group, request);
-  const fenced = fence(builder, member, request);
+  const fenced = fenceIfEpochInvalid(builder, member, request);
   if (fenced !== undefined) return fenced;
   const waiting = awaitPatterns(builder, request);
   if (waiting !== undefined) return waiting;
-  const known = { isNew: false, created: false, returned: false };
-  return proceed(builder, member, request, client, known);
+  const admission = { isNew: false, created: false, resumed: false };
+  return processHeartbeat(builder, member, request, client, admission);
 }
 
 /** Creates the group if necessary, then adds, resumes or replaces a member. */
@@ -80,7 +80,7 @@ function decideJoin(
   const created = entry?.group === undefined;
   const builder =
     entry === undefined || created
-      ? DecisionBuilder.ofNewGroup(
+      ? DecisionBuilder.forNewGroup(
           entry,
           newGroup(groupId),
           newTransientState(context.freshIncarnation),
@@ -89,24 +89,27 @@ function decideJoin(
       : new DecisionBuilder(entry, context);
   const waiting = awaitPatterns(builder, request);
   if (waiting !== undefined) return waiting;
-  const place = findPlace(builder.group, request, context);
-  const known = { isNew: false, created, returned: false };
-  switch (place.kind) {
+  const join = classifyJoin(builder.group, request, context);
+  const admission = { isNew: false, created, resumed: false };
+  switch (join.kind) {
     case 'new': {
       const processId = context.behaviour.missingProcessIsOwn ? memberId : '';
       const member = { ...newMember(memberId), processId };
-      return proceed(builder, member, request, client, { ...known, isNew: true });
+      return processHeartbeat(builder, member, request, client, { ...admission, isNew: true });
     }
-    case 'own':
-      return proceed(builder, place.member, request, client, known);
-    case 'return':
-      return proceed(builder, place.member, request, client, { ...known, returned: true });
+    case 'rejoin':
+      return processHeartbeat(builder, join.member, request, client, admission);
+    case 'resume':
+      return processHeartbeat(builder, join.member, request, client, {
+        ...admission,
+        resumed: true,
+      });
     case 'replace': {
-      const member = replaceMember(builder, place.holder, memberId);
-      return proceed(builder, member, request, client, known);
+      const member = replaceMember(builder, join.holder, memberId);
+      return processHeartbeat(builder, member, request, client, admission);
     }
     default:
-      return unreachable(place);
+      return unreachable(join);
   }
 }
 
@@ -116,7 +119,7 @@ function decideJoin(
  * @returns The decision that removes a fenced member, or undefined if the epoch is accepted.
  * @throws ApiError FENCED_MEMBER_EPOCH if the member is fenced but stays in the group.
  */
-function fence(
+function fenceIfEpochInvalid(
   builder: DecisionBuilder,
   member: Member,
   request: HeartbeatRequest,
@@ -142,42 +145,43 @@ function fence(
   });
 }
 
-type HowItCame = {
+type Admission = {
   readonly isNew: boolean;
   /** Whether this heartbeat creates the group. */
   readonly created: boolean;
   /** Whether a static member is rejoining after a temporary leave. */
-  readonly returned: boolean;
+  readonly resumed: boolean;
 };
 
 /** The common path of joins and regular heartbeats, once the member is identified. */
-function proceed(
+function processHeartbeat(
   builder: DecisionBuilder,
   stored: Member,
   request: HeartbeatRequest,
   client: Client,
-  { isNew, created, returned }: HowItCame,
+  { isNew, created, resumed }: Admission,
 ): HeartbeatDecision {
   const { context } = builder;
   const { memberId } = request;
   const joined = request.memberEpoch === JOIN_EPOCH;
-  const foundEmpty = builder.group.members.size === 0;
+  const wasEmpty = builder.group.members.size === 0;
 
-  const member = updatedMember(stored, request, client);
+  const member = updateMetadata(stored, request, client);
   const reasons = registerMember(builder, stored, member, request, isNew);
-  if (joined && !isNew && member.processId !== stored.processId) leaveCopies(builder, memberId);
+  if (joined && !isNew && member.processId !== stored.processId)
+    dropDuplicateReplicas(builder, memberId);
   const adopted = adoptTopology(builder, request);
   if (adopted !== undefined) reasons.push(adopted);
   settlePatterns(builder, request);
   const { metadataHash, reason } = refreshTopology(builder);
   if (reason !== undefined) reasons.push(reason);
-  refuseBadOffsets(request);
-  refuseUnknownTasks(request, member, builder.transient.configured, context.behaviour);
+  validateTaskOffsets(request);
+  validateOwnedTasks(request, member, builder.transient.configured, context.behaviour);
   recordTaskOffsets(builder, request, client);
   // A heartbeat bumps the group epoch at most once.
   if (!bumpIfNeeded(builder, reasons, metadataHash)) maybeStepOn(builder, memberId);
   const { initialRebalanceDelayMs } = context.settings;
-  if (joined && foundEmpty && initialRebalanceDelayMs > 0 && !builder.transient.delaying) {
+  if (joined && wasEmpty && initialRebalanceDelayMs > 0 && !builder.transient.delaying) {
     builder.updateTransient({ delaying: true });
     builder.addEffect({ type: 'armInitialDelay', delayMs: initialRebalanceDelayMs });
     builder.explain(
@@ -186,27 +190,30 @@ function proceed(
   }
   // Update transient state now, even if the response is deferred, so that a failed write rolls it
   // back too.
-  noteShutdown(builder, request);
+  recordShutdownRequest(builder, request);
   const endpointEpochRaised = !sameEndpoint(stored.userEndpoint, member.userEndpoint);
   const isCounted = !created || context.behaviour.countEndpointsOfCreatingJoin;
   if (endpointEpochRaised && isCounted) {
     builder.updateTransient({ endpointEpoch: builder.transient.endpointEpoch + 1 });
   }
-  const target = findTarget(builder, memberId);
-  if (target.kind === 'wait') {
+  const target = updateTarget(builder, memberId);
+  if (target.kind === 'defer') {
     // Record the rejoin now, so that no other member takes the instance id during the deferral.
-    if (returned) writeReturn(builder, memberId);
+    if (resumed) writeResumedMember(builder, memberId);
     builder.addEffect({ type: 'armSession', memberId, delayMs: context.settings.sessionTimeoutMs });
-    const held = { run: target.run, request, client, joined, created, endpointEpochRaised };
-    return builder.build({ kind: 'held', held });
+    const deferred = { run: target.run, request, client, joined, created, endpointEpochRaised };
+    return builder.build({ kind: 'held', held: deferred });
   }
   // The fields are listed because extending a spread gives each object a new shape in V8, which
   // deoptimizes the code that reads it.
-  const beat = { request, client, joined, created, endpointEpochRaised, returned };
-  return builder.build({ kind: 'answer', value: concludeHeartbeat(builder, beat, target.delay) });
+  const heartbeat = { request, client, joined, created, endpointEpochRaised, resumed };
+  return builder.build({
+    kind: 'answer',
+    value: concludeHeartbeat(builder, heartbeat, target.delay),
+  });
 }
 
-function writeReturn(builder: DecisionBuilder, memberId: string): void {
+function writeResumedMember(builder: DecisionBuilder, memberId: string): void {
   const { groupId } = builder.group;
   const value = assignmentOf(resumeStaticMember(builder.member(memberId)));
   builder.write({ type: 'currentAssignment', groupId, memberId, value });
@@ -229,17 +236,19 @@ function registerMember(
     memberId,
     value: metadataOf(member),
   });
-  const lacks = sayLacks(member, builder.context.settings);
-  if (isNew) return [`${memberId} joined${lacks}`];
-  const counts =
+  const tagSuffix = missingTagsSuffix(member, builder.context.settings);
+  if (isNew) return [`${memberId} joined${tagSuffix}`];
+  const relevantFields =
     request.instanceId === null
       ? changed
       : changed.filter((field) => STATIC_BUMP_FIELDS.has(field));
-  return counts.length === 0 ? [] : [`${memberId} changed its ${counts.join(', ')}${lacks}`];
+  return relevantFields.length === 0
+    ? []
+    : [`${memberId} changed its ${relevantFields.join(', ')}${tagSuffix}`];
 }
 
 /** Returns a journal suffix that lists the member's missing rack-aware tags, or an empty string. */
-function sayLacks(member: Member, { rackAwareAssignmentTags }: GroupSettings): string {
+function missingTagsSuffix(member: Member, { rackAwareAssignmentTags }: GroupSettings): string {
   const tags = tagsMissingFrom(member, rackAwareAssignmentTags);
   return tags.length === 0
     ? ''
@@ -253,22 +262,25 @@ function recordTaskOffsets(
   client: Client,
 ): void {
   const { memberId, taskOffsets, taskEndOffsets } = request;
-  const known = builder.transientOf(memberId);
-  const saysNothing = taskOffsets === null && taskEndOffsets === null;
-  if (saysNothing && known.heartbeatVersion === client.apiVersion) return;
+  const admission = builder.transientOf(memberId);
+  const hasNoOffsets = taskOffsets === null && taskEndOffsets === null;
+  if (hasNoOffsets && admission.heartbeatVersion === client.apiVersion) return;
   noteReport(builder, memberId, {
-    taskOffsets: taskOffsets ?? known.taskOffsets,
-    taskEndOffsets: taskEndOffsets ?? known.taskEndOffsets,
-    reportedAtMs: saysNothing ? known.reportedAtMs : builder.context.nowMs,
+    taskOffsets: taskOffsets ?? admission.taskOffsets,
+    taskEndOffsets: taskEndOffsets ?? admission.taskEndOffsets,
+    reportedAtMs: hasNoOffsets ? admission.reportedAtMs : builder.context.nowMs,
     heartbeatVersion: client.apiVersion,
   });
 }
 
 /** Tells the operator if newly configured tags are misspelled or not yet set on every member. */
-function sayLackedTags(builder: DecisionBuilder): void {
+function explainMissingTags(builder: DecisionBuilder): void {
   const members = [...builder.group.members.values()];
-  for (const lacked of findMissingTags(members, builder.context.settings.rackAwareAssignmentTags)) {
-    builder.explain(missingTagText(lacked, members));
+  for (const missing of findMissingTags(
+    members,
+    builder.context.settings.rackAwareAssignmentTags,
+  )) {
+    builder.explain(missingTagText(missing, members));
   }
 }
 
@@ -293,6 +305,6 @@ function bumpIfNeeded(builder: DecisionBuilder, reasons: string[], metadataHash:
     lastAssignmentConfigs: assignmentConfigs(settings, behaviour),
   });
   const isNew = group.lastAssignmentConfigs.length === 0;
-  if (!isNew && configs.includes(RACK_AWARE_TAGS_KEY)) sayLackedTags(builder);
+  if (!isNew && configs.includes(RACK_AWARE_TAGS_KEY)) explainMissingTags(builder);
   return true;
 }

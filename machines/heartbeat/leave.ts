@@ -1,5 +1,5 @@
 import { requireGroup, requireMember } from '../membership/find-member.ts';
-import { giveUpWait } from '../membership/forget-member.ts';
+import { cancelDeferral } from '../membership/forget-member.ts';
 import { removeMember } from '../membership/remove-member.ts';
 import { leaveTemporarily } from '../membership/static-member.ts';
 import { ApiError } from '../model/errors.ts';
@@ -10,7 +10,7 @@ import type { HeartbeatRequest } from '../state/commands.ts';
 import { heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
-import { leaveAnswer } from './response.ts';
+import { leaveResponse } from './response.ts';
 
 /**
  * Decides a leave, which is permanent (epoch -1) or, for a static member, temporary (epoch -2).
@@ -25,31 +25,31 @@ export function decideLeave(
   context: DecisionContext,
 ): HeartbeatDecision {
   const builder = new DecisionBuilder(requireGroup(entry, request.groupId), context);
-  if (!context.behaviour.shutdownNeedsAcceptedLeave) noteShutdown(builder, request);
+  if (!context.behaviour.shutdownNeedsAcceptedLeave) recordShutdownRequest(builder, request);
   let member: Member;
   try {
     member = requireMember(builder.group, request);
-  } catch (refusal) {
+  } catch (error) {
     // Throwing would discard a recorded shutdown request, so return the error in a decision.
-    const marksGroup = builder.transient !== entry?.transient;
-    if (!(refusal instanceof ApiError) || !marksGroup) throw refusal;
+    const shutdownRecorded = builder.transient !== entry?.transient;
+    if (!(error instanceof ApiError) || !shutdownRecorded) throw error;
     return builder.build({
       kind: 'answer',
-      value: heartbeatErrorResponse(refusal.error, refusal.text),
+      value: heartbeatErrorResponse(error.error, error.text),
     });
   }
-  noteShutdown(builder, request);
+  recordShutdownRequest(builder, request);
   if (request.memberEpoch === STATIC_LEAVE_EPOCH) {
     leaveTemporarily(builder, member);
-    giveUpWait(builder, member.memberId);
+    cancelDeferral(builder, member.memberId);
   } else {
     removeMember(builder, member.memberId, `${member.memberId} left`);
   }
-  return builder.build({ kind: 'answer', value: leaveAnswer(request) });
+  return builder.build({ kind: 'answer', value: leaveResponse(request) });
 }
 
 /** Remembers the first member to request an application shutdown, until the group is empty. */
-export function noteShutdown(builder: DecisionBuilder, request: HeartbeatRequest): void {
+export function recordShutdownRequest(builder: DecisionBuilder, request: HeartbeatRequest): void {
   if (!request.shutdownApplication || builder.transient.shutdownBy !== undefined) return;
   builder.updateTransient({ shutdownBy: request.memberId });
   builder.explain(`${request.memberId} requested an application shutdown`);

@@ -21,7 +21,7 @@ import type { DecisionContext } from '../state/decision.ts';
 const NO_STATUSES: readonly Status[] = [];
 
 /** The response to a leave echoes the member id and epoch. All other fields have their defaults. */
-export function leaveAnswer(request: HeartbeatRequest): HeartbeatResponse {
+export function leaveResponse(request: HeartbeatRequest): HeartbeatResponse {
   return {
     ...heartbeatErrorResponse('NONE', null),
     memberId: request.memberId,
@@ -46,21 +46,23 @@ const NO_LISTS: TaskLists = { activeTasks: null, standbyTasks: null, warmupTasks
  * @param input.acknowledged Whether the member had already reported the lists it was last sent.
  * @param input.repeats Whether to resend the lists until the member reports them.
  */
-export function tellTasks(input: {
+export function selectTaskLists(input: {
   readonly joined: boolean;
   readonly tasksChanged: boolean;
   readonly assigned: HeldTasks;
-  readonly said: TasksByRole | undefined;
+  readonly owned: TasksByRole | undefined;
   readonly acknowledged: boolean;
   readonly repeats: boolean;
 }): { readonly lists: TaskLists; readonly acknowledged: boolean } {
-  const { joined, tasksChanged, assigned, said, repeats } = input;
-  const knows = said === undefined ? undefined : sameTasksByRole(said, assigned);
-  const isDue =
-    joined || tasksChanged || (repeats && (knows === undefined ? !input.acknowledged : !knows));
+  const { joined, tasksChanged, assigned, owned, repeats } = input;
+  const reportMatches = owned === undefined ? undefined : sameTasksByRole(owned, assigned);
+  const mustSend =
+    joined ||
+    tasksChanged ||
+    (repeats && (reportMatches === undefined ? !input.acknowledged : !reportMatches));
   return {
-    lists: isDue ? listsOf(assigned) : NO_LISTS,
-    acknowledged: knows ?? (isDue ? false : input.acknowledged),
+    lists: mustSend ? listsOf(assigned) : NO_LISTS,
+    acknowledged: reportMatches ?? (mustSend ? false : input.acknowledged),
   };
 }
 
@@ -93,7 +95,7 @@ export function statusesOf(input: StatusInput): readonly Status[] {
     });
   }
   if (delay !== undefined) {
-    statuses.push({ status: 'ASSIGNMENT_DELAYED', detail: DELAYS[delay] });
+    statuses.push({ status: 'ASSIGNMENT_DELAYED', detail: DELAY_DETAILS[delay] });
   }
   if (configured?.problem !== undefined) statuses.push(topologyStatus(configured, input));
   if (shutdownBy !== undefined) {
@@ -112,7 +114,7 @@ export function statusesOf(input: StatusInput): readonly Status[] {
   return statuses.length === 0 ? NO_STATUSES : statuses;
 }
 
-const DELAYS: Readonly<Record<Delay, string>> = {
+const DELAY_DETAILS: Readonly<Record<Delay, string>> = {
   initialDelay: 'The assignment is delayed until the initial rebalance delay expires',
   interval: 'The assignment is delayed until the assignment interval has elapsed',
   runInFlight: 'The assignment is being computed',
@@ -125,11 +127,11 @@ function topologyStatus(configured: ConfiguredTopology, { client, context }: Sta
   const detail = problem?.detail ?? '';
   if (status !== 'MISSING_INTERNAL_TOPICS') return { status, detail };
   const denied = deniedTopics(client, missingInternalTopics);
-  const why =
+  const reason =
     denied.length > 0
       ? `CREATE is not authorized on ${truncateList(denied)}`
       : context.creationFailures(missingInternalTopics);
-  return { status, detail: why === undefined ? detail : `${detail}; ${why}` };
+  return { status, detail: reason === undefined ? detail : `${detail}; ${reason}` };
 }
 
 /** Returns the topics that the client may not create. If there are any, no topic is created. */
@@ -158,22 +160,22 @@ export function isInHandover(
   delay: Delay | undefined,
   takesOver: boolean,
 ): boolean {
-  const moves =
+  const isMoving =
     takesOver ||
     member.state === 'unreleasedTasks' ||
     member.state === 'unrevokedTasks' ||
     delay === 'runInFlight';
-  return moves && statuses.every(({ status }) => HURRIED_STATUSES.has(status));
+  return isMoving && statuses.every(({ status }) => NON_BLOCKING_STATUSES.has(status));
 }
 
-const HURRIED_STATUSES: ReadonlySet<Status['status']> = new Set([
+const NON_BLOCKING_STATUSES: ReadonlySet<Status['status']> = new Set([
   'STALE_TOPOLOGY',
   'ASSIGNMENT_DELAYED',
   'MISSING_CLIENT_TAGS',
 ] as const);
 
 /** Builds the successful response to a join or a regular heartbeat. */
-export function heartbeatAnswer(input: {
+export function heartbeatResponse(input: {
   readonly member: Member;
   readonly heartbeatIntervalMs: number;
   readonly statuses: readonly Status[];

@@ -20,21 +20,21 @@ import type {
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { concludeHeartbeat } from './conclude.ts';
 
-export type TargetFound =
+export type TargetStatus =
   /** Respond now. `delay` is set if the new target is not available yet. */
-  | { readonly kind: 'go'; readonly delay: Delay | undefined }
+  | { readonly kind: 'respond'; readonly delay: Delay | undefined }
   /** Defer the response until the run finishes. */
-  | { readonly kind: 'wait'; readonly run: number };
+  | { readonly kind: 'defer'; readonly run: number };
 
 /**
  * Starts an assignor run if the target is behind the group epoch and no delay applies. If the
  * topology is not ready, installs an empty target instead.
  */
-export function findTarget(builder: DecisionBuilder, memberId: string): TargetFound {
+export function updateTarget(builder: DecisionBuilder, memberId: string): TargetStatus {
   const { group, transient, context } = builder;
   const { configured } = transient;
   if (group.assignmentEpoch >= group.groupEpoch) {
-    return { kind: 'go', delay: transient.delaying ? 'initialDelay' : undefined };
+    return { kind: 'respond', delay: transient.delaying ? 'initialDelay' : undefined };
   }
   const delay = delayOf(group, transient, context.settings, context.nowMs);
   const isReady = configured !== undefined && configured.problem === undefined;
@@ -42,19 +42,19 @@ export function findTarget(builder: DecisionBuilder, memberId: string): TargetFo
     // Abandon any run in flight, because its topology is no longer valid.
     builder.updateTransient({ run: undefined, runFailedAtMs: undefined, fallback: undefined });
     installEmptyTarget(builder);
-    return { kind: 'go', delay: undefined };
+    return { kind: 'respond', delay: undefined };
   }
   if (delay === 'runInFlight' && transient.run?.waitingMemberId === memberId) {
-    return { kind: 'wait', run: transient.run.run };
+    return { kind: 'defer', run: transient.run.run };
   }
-  if (configured === undefined) return { kind: 'go', delay };
+  if (configured === undefined) return { kind: 'respond', delay };
   if (delay !== undefined) {
     prepareRun(builder, configured);
-    return { kind: 'go', delay };
+    return { kind: 'respond', delay };
   }
-  const waits = context.coordinator.assignorAnswerWaitMs > 0;
-  const run = startRun(builder, configured, context.settings, waits ? memberId : undefined);
-  return waits ? { kind: 'wait', run } : { kind: 'go', delay: 'runInFlight' };
+  const shouldDefer = context.coordinator.assignorAnswerWaitMs > 0;
+  const run = startRun(builder, configured, context.settings, shouldDefer ? memberId : undefined);
+  return shouldDefer ? { kind: 'defer', run } : { kind: 'respond', delay: 'runInFlight' };
 }
 
 /**
@@ -66,17 +66,17 @@ export function findTarget(builder: DecisionBuilder, memberId: string): TargetFo
 export function decideRunFinished(
   entry: GroupEntry | undefined,
   outcome: RunOutcome,
-  held: DeferredHeartbeat | undefined,
+  deferred: DeferredHeartbeat | undefined,
   context: DecisionContext,
 ): GroupDecision<HeartbeatResponse | undefined> {
   const builder = new DecisionBuilder(
-    entry ?? emptyGroupEntry(held?.request.groupId ?? ''),
+    entry ?? emptyGroupEntry(deferred?.request.groupId ?? ''),
     context,
   );
   const delay = entry?.group === undefined ? undefined : endRun(builder, outcome);
   return builder.build({
     kind: 'answer',
-    value: held === undefined ? undefined : answerHeld(builder, held, delay),
+    value: deferred === undefined ? undefined : completeDeferred(builder, deferred, delay),
   });
 }
 
@@ -86,22 +86,25 @@ export function decideRunFinished(
  */
 export function decideDeferralExpired(
   entry: GroupEntry | undefined,
-  held: DeferredHeartbeat,
+  deferred: DeferredHeartbeat,
   context: DecisionContext,
 ): HeartbeatDecision {
-  const builder = new DecisionBuilder(entry ?? emptyGroupEntry(held.request.groupId), context);
+  const builder = new DecisionBuilder(entry ?? emptyGroupEntry(deferred.request.groupId), context);
   const { run } = builder.transient;
-  const waitsOn = run?.run === held.run && run.waitingMemberId === held.request.memberId;
-  if (waitsOn) builder.updateTransient({ run: { ...run, waitingMemberId: undefined } });
-  return builder.build({ kind: 'answer', value: answerHeld(builder, held, presentDelay(builder)) });
+  const isWaiting = run?.run === deferred.run && run.waitingMemberId === deferred.request.memberId;
+  if (isWaiting) builder.updateTransient({ run: { ...run, waitingMemberId: undefined } });
+  return builder.build({
+    kind: 'answer',
+    value: completeDeferred(builder, deferred, currentDelay(builder)),
+  });
 }
 
 /** Applies a run's outcome. Returns the delay to report if no target was installed. */
 function endRun(builder: DecisionBuilder, outcome: RunOutcome): Delay | undefined {
   const { group, transient, context } = builder;
   const { run, configured } = transient;
-  const isOurs = outcome.incarnation === transient.incarnation && outcome.run === run?.run;
-  if (run === undefined || !isOurs) return presentDelay(builder);
+  const isCurrentRun = outcome.incarnation === transient.incarnation && outcome.run === run?.run;
+  if (run === undefined || !isCurrentRun) return currentDelay(builder);
   builder.updateTransient({ run: undefined });
   if (outcome.kind === 'failed') {
     builder.updateTransient({ runFailedAtMs: context.nowMs });
@@ -117,22 +120,22 @@ function endRun(builder: DecisionBuilder, outcome: RunOutcome): Delay | undefine
     builder.explain(
       `Discarded the target computed for epoch ${run.groupEpoch} because the group has changed`,
     );
-    return presentDelay(builder);
+    return currentDelay(builder);
   }
-  const { fallback: standIn } = outcome.result;
-  builder.updateTransient({ runFailedAtMs: undefined, fallback: standIn });
-  if (standIn !== undefined) builder.explain(fallbackText(standIn));
+  const { fallback } = outcome.result;
+  builder.updateTransient({ runFailedAtMs: undefined, fallback });
+  if (fallback !== undefined) builder.explain(fallbackText(fallback));
   installResult(builder, run, outcome);
   return undefined;
 }
 
 /** Builds the response to a deferred heartbeat, whose member or group may no longer exist. */
-function answerHeld(
+function completeDeferred(
   builder: DecisionBuilder,
-  held: DeferredHeartbeat,
+  deferred: DeferredHeartbeat,
   delay: Delay | undefined,
 ): HeartbeatResponse {
-  const { groupId, memberId, memberEpoch } = held.request;
+  const { groupId, memberId, memberEpoch } = deferred.request;
   if (!builder.hasMember(memberId)) {
     // A join never gets GROUP_ID_NOT_FOUND, because retrying it recreates the group.
     return builder.hasGroup || memberEpoch === JOIN_EPOCH
@@ -148,11 +151,11 @@ function answerHeld(
       `Member "${memberId}" left temporarily while its heartbeat was pending: it must rejoin`,
     );
   }
-  return concludeHeartbeat(builder, { ...held, returned: false }, delay);
+  return concludeHeartbeat(builder, { ...deferred, resumed: false }, delay);
 }
 
 /** Returns why the target is behind the group epoch, or undefined if it is up to date. */
-function presentDelay(builder: DecisionBuilder): Delay | undefined {
+function currentDelay(builder: DecisionBuilder): Delay | undefined {
   if (!builder.hasGroup) return undefined;
   const { group, transient, context } = builder;
   if (group.assignmentEpoch >= group.groupEpoch) return undefined;

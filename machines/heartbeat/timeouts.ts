@@ -8,7 +8,7 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { withStoredConfigs } from '../state/group-epoch.ts';
 
-const SILENT = { kind: 'answer', value: undefined } as const;
+const NO_RESPONSE = { kind: 'answer', value: undefined } as const;
 
 /** Removes a member whose session has expired. Returns undefined if it is already gone. */
 export function decideSessionExpired(
@@ -24,7 +24,7 @@ export function decideSessionExpired(
     memberId,
     `${memberId} was removed because it missed its session timeout (${sessionTimeoutMs} ms)`,
   );
-  return builder.build(SILENT);
+  return builder.build(NO_RESPONSE);
 }
 
 /**
@@ -35,17 +35,17 @@ export function decideSessionExpired(
 export function decideRebalanceExpired(
   entry: GroupEntry | undefined,
   memberId: string,
-  armedEpoch: number,
+  timerEpoch: number,
   context: DecisionContext,
 ): GroupDecision<undefined> | undefined {
   const member = entry?.group?.members.get(memberId);
-  if (entry === undefined || member === undefined || member.memberEpoch !== armedEpoch) {
+  if (entry === undefined || member === undefined || member.memberEpoch !== timerEpoch) {
     return undefined;
   }
   const builder = new DecisionBuilder(entry, context);
   const reason = `${memberId} was removed because it did not revoke its tasks within ${member.rebalanceTimeoutMs} ms`;
   removeMember(builder, memberId, reason);
-  return builder.build(SILENT);
+  return builder.build(NO_RESPONSE);
 }
 
 /**
@@ -64,7 +64,7 @@ export function decideInitialDelayExpired(
   const { group, transient } = builder;
   const { configured } = transient;
   const isDue = group.members.size > 0 && group.assignmentEpoch < group.groupEpoch;
-  if (!isDue || configured === undefined) return builder.build(SILENT);
+  if (!isDue || configured === undefined) return builder.build(NO_RESPONSE);
   const { size } = group.members;
   builder.explain(
     `The initial rebalance delay ended with ${size} ${size === 1 ? 'member' : 'members'}`,
@@ -76,5 +76,5 @@ export function decideInitialDelayExpired(
     const settings = withStoredConfigs(context.settings, stored, context.behaviour);
     startRun(builder, configured, settings, undefined);
   }
-  return builder.build(SILENT);
+  return builder.build(NO_RESPONSE);
 }

@@ -18,24 +18,24 @@ import { validateTopologySize } from '../topology/topology-size.ts';
  *
  * @throws ApiError INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY or INVALID_REGULAR_EXPRESSION.
  */
-export function refuseBadFields(request: HeartbeatRequest, behaviour: Behaviour): void {
+export function validateHeartbeat(request: HeartbeatRequest, behaviour: Behaviour): void {
   const { memberEpoch } = request;
   if (memberEpoch === JOIN_EPOCH) rejectPatterns(request, behaviour);
-  if (isBlank(request.memberId)) refuse('MemberId cannot be empty');
-  if (isBlank(request.groupId)) refuse('GroupId cannot be empty');
+  if (isBlank(request.memberId)) reject('MemberId cannot be empty');
+  if (isBlank(request.groupId)) reject('GroupId cannot be empty');
   if (request.instanceId !== null && isBlank(request.instanceId)) {
-    refuse('InstanceId cannot be empty');
+    reject('InstanceId cannot be empty');
   }
-  if (request.rackId !== null && isBlank(request.rackId)) refuse('RackId cannot be empty');
-  if (memberEpoch === JOIN_EPOCH) refuseBadJoin(request, behaviour);
+  if (request.rackId !== null && isBlank(request.rackId)) reject('RackId cannot be empty');
+  if (memberEpoch === JOIN_EPOCH) validateJoin(request, behaviour);
   if (memberEpoch === STATIC_LEAVE_EPOCH && request.instanceId === null) {
-    refuse('InstanceId cannot be null when MemberEpoch is -2');
+    reject('InstanceId cannot be null when MemberEpoch is -2');
   }
   if (memberEpoch < STATIC_LEAVE_EPOCH)
-    refuse(`MemberEpoch is ${memberEpoch}: expected -2 or above`);
-  refuseBadOwnedLists(request, behaviour);
+    reject(`MemberEpoch is ${memberEpoch}: expected -2 or above`);
+  validateTaskLists(request, behaviour);
   if (memberEpoch !== JOIN_EPOCH && request.topology !== null) {
-    refuse(`Topology can only be sent with MemberEpoch 0, not with ${memberEpoch}`);
+    reject(`Topology can only be sent with MemberEpoch 0, not with ${memberEpoch}`);
   }
   if (memberEpoch === JOIN_EPOCH && request.topology !== null) {
     validateTopologySize(request.topology);
@@ -48,16 +48,16 @@ export function refuseBadFields(request: HeartbeatRequest, behaviour: Behaviour)
 export const REPORTED_OFFSETS_MAX = 100_000;
 
 /** Rejects an offset list that is too long or contains a task twice. */
-export function refuseBadOffsets({ taskOffsets, taskEndOffsets }: HeartbeatRequest): void {
-  if (taskOffsets !== null) refuseBadReport('TaskOffsets', taskOffsets);
-  if (taskEndOffsets !== null) refuseBadReport('TaskEndOffsets', taskEndOffsets);
+export function validateTaskOffsets({ taskOffsets, taskEndOffsets }: HeartbeatRequest): void {
+  if (taskOffsets !== null) validateOffsetList('TaskOffsets', taskOffsets);
+  if (taskEndOffsets !== null) validateOffsetList('TaskEndOffsets', taskEndOffsets);
 }
 
-function refuseBadReport(field: string, list: readonly TaskOffset[]): void {
+function validateOffsetList(field: string, list: readonly TaskOffset[]): void {
   if (list.length > REPORTED_OFFSETS_MAX) {
-    refuse(`${field} reports ${list.length} tasks: expected at most ${REPORTED_OFFSETS_MAX}`);
+    reject(`${field} reports ${list.length} tasks: expected at most ${REPORTED_OFFSETS_MAX}`);
   }
-  refuseRepeats(field, list);
+  rejectDuplicates(field, list);
 }
 
 /**
@@ -67,7 +67,7 @@ function refuseBadReport(field: string, list: readonly TaskOffset[]): void {
  * A task that was assigned to the member is always accepted, because the member cannot know yet
  * that a topic has shrunk. Kafka 4.4.0 rejects such a task, which stops the client permanently.
  */
-export function refuseUnknownTasks(
+export function validateOwnedTasks(
   request: HeartbeatRequest,
   member: Member,
   configured: ConfiguredTopology | undefined,
@@ -75,91 +75,93 @@ export function refuseUnknownTasks(
 ): void {
   if (configured === undefined || configured.problem !== undefined) return;
   if (behaviour.topologyUpdates && member.topologyEpoch < configured.topologyEpoch) return;
-  const given = [member.assigned, member.pendingRevocation];
-  const isGiven = (subtopologyId: string, partition: number) =>
-    given.some(({ active, standby, warmup }) =>
+  const heldTasks = [member.assigned, member.pendingRevocation];
+  const isHeld = (subtopologyId: string, partition: number) =>
+    heldTasks.some(({ active, standby, warmup }) =>
       [active, standby, warmup].some((tasks) => hasTask(tasks, subtopologyId, partition)),
     );
   for (const list of [request.activeTasks, request.standbyTasks, request.warmupTasks]) {
-    if (list !== null) refuseUnknown(list, configured, isGiven);
+    if (list !== null) rejectUnknownTasks(list, configured, isHeld);
   }
 }
 
-function refuseUnknown(
+function rejectUnknownTasks(
   list: readonly TaskIds[],
   { subtopologies }: ConfiguredTopology,
-  isGiven: (subtopologyId: string, partition: number) => boolean,
+  isHeld: (subtopologyId: string, partition: number) => boolean,
 ): void {
   for (const { subtopologyId, partitions } of list) {
-    const known = subtopologies.find((each) => each.subtopologyId === subtopologyId);
-    const taskCount = known?.taskCount ?? 0;
-    const strange = partitions.find(
-      (each) => (each < 0 || each >= taskCount) && !isGiven(subtopologyId, each),
+    const subtopology = subtopologies.find(
+      (candidate) => candidate.subtopologyId === subtopologyId,
     );
-    if (known === undefined && (strange !== undefined || partitions.length === 0)) {
-      refuse(`Subtopology "${subtopologyId}" is not in the topology`);
+    const taskCount = subtopology?.taskCount ?? 0;
+    const unknownPartition = partitions.find(
+      (candidate) => (candidate < 0 || candidate >= taskCount) && !isHeld(subtopologyId, candidate),
+    );
+    if (subtopology === undefined && (unknownPartition !== undefined || partitions.length === 0)) {
+      reject(`Subtopology "${subtopologyId}" is not in the topology`);
     }
-    if (strange === undefined) continue;
-    const task = taskKey(subtopologyId, strange);
-    refuse(`Task ${task} does not exist: subtopology has ${taskCount} tasks`);
+    if (unknownPartition === undefined) continue;
+    const task = taskKey(subtopologyId, unknownPartition);
+    reject(`Task ${task} does not exist: subtopology has ${taskCount} tasks`);
   }
 }
 
-function refuseBadJoin(request: HeartbeatRequest, behaviour: Behaviour): void {
+function validateJoin(request: HeartbeatRequest, behaviour: Behaviour): void {
   const { rebalanceTimeoutMs } = request;
-  const timeoutIsBad = behaviour.refuseNonPositiveRebalanceTimeout
+  const isTimeoutInvalid = behaviour.refuseNonPositiveRebalanceTimeout
     ? rebalanceTimeoutMs <= 0
     : rebalanceTimeoutMs === -1;
-  if (timeoutIsBad) {
-    refuse(`RebalanceTimeoutMs is ${rebalanceTimeoutMs}: it must be positive when joining`);
+  if (isTimeoutInvalid) {
+    reject(`RebalanceTimeoutMs is ${rebalanceTimeoutMs}: it must be positive when joining`);
   }
-  refuseUnlessEmpty('ActiveTasks', request.activeTasks);
-  refuseUnlessEmpty('StandbyTasks', request.standbyTasks);
-  refuseUnlessEmpty('WarmupTasks', request.warmupTasks);
-  if (request.topology === null) refuse('Topology cannot be null when MemberEpoch is 0');
+  requireEmpty('ActiveTasks', request.activeTasks);
+  requireEmpty('StandbyTasks', request.standbyTasks);
+  requireEmpty('WarmupTasks', request.warmupTasks);
+  if (request.topology === null) reject('Topology cannot be null when MemberEpoch is 0');
 }
 
-function refuseUnlessEmpty(field: string, list: readonly TaskIds[] | null): void {
-  if (list === null || list.length > 0) refuse(`${field} must be an empty list on a join`);
+function requireEmpty(field: string, list: readonly TaskIds[] | null): void {
+  if (list === null || list.length > 0) reject(`${field} must be an empty list on a join`);
 }
 
-function refuseBadOwnedLists(request: HeartbeatRequest, behaviour: Behaviour): void {
+function validateTaskLists(request: HeartbeatRequest, behaviour: Behaviour): void {
   const { activeTasks, standbyTasks, warmupTasks } = request;
   const anyNull = activeTasks === null || standbyTasks === null || warmupTasks === null;
   if (!anyNull) {
-    if (behaviour.refuseOverlappingTasks) refuseOverlap(ownedTasks(request));
+    if (behaviour.refuseOverlappingTasks) rejectOverlap(ownedTasks(request));
     return;
   }
   if (activeTasks !== null || standbyTasks !== null || warmupTasks !== null) {
-    refuse('ActiveTasks, StandbyTasks and WarmupTasks must be all null or all set');
+    reject('ActiveTasks, StandbyTasks and WarmupTasks must be all null or all set');
   }
 }
 
-function refuseOverlap(owned: TasksByRole | undefined): void {
+function rejectOverlap(owned: TasksByRole | undefined): void {
   if (owned === undefined) return;
   const { active, standby, warmup } = owned;
   if (areDisjoint(active, standby) && areDisjoint(active, warmup) && areDisjoint(standby, warmup)) {
     return;
   }
-  refuse('A task is in more than one of ActiveTasks, StandbyTasks and WarmupTasks');
+  reject('A task is in more than one of ActiveTasks, StandbyTasks and WarmupTasks');
 }
 
-function refuseRepeats(field: string, offsets: readonly TaskOffset[] | null): void {
+function rejectDuplicates(field: string, offsets: readonly TaskOffset[] | null): void {
   if (offsets === null || offsets.length < 2) return;
   const seen = new Set<string>();
   for (const { subtopologyId, partition } of offsets) {
     const task = taskKey(subtopologyId, partition);
-    if (seen.has(task)) refuse(`${field} contains task ${task} twice`);
+    if (seen.has(task)) reject(`${field} contains task ${task} twice`);
     seen.add(task);
   }
 }
 
 /** Matches Java's `trim().isEmpty()`, which treats all characters up to U+0020 as blank. */
 function isBlank(text: string): boolean {
-  for (let at = 0; at < text.length; at++) if (text.charCodeAt(at) > 0x20) return false;
+  for (let index = 0; index < text.length; index++) if (text.charCodeAt(index) > 0x20) return false;
   return true;
 }
 
-function refuse(message: string): never {
+function reject(message: string): never {
   throw new ApiError('INVALID_REQUEST', message);
 }

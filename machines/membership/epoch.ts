@@ -3,7 +3,7 @@ import type { Member } from '../model/member.ts';
 import { isSubset } from '../model/task-list.ts';
 import type { TasksByRole } from '../model/tasks.ts';
 
-export type KnownMember = Pick<Member, 'memberEpoch' | 'previousMemberEpoch'>;
+export type MemberEpochs = Pick<Member, 'memberEpoch' | 'previousMemberEpoch'>;
 
 /**
  * Checks the epoch in a heartbeat against the member's stored epoch.
@@ -15,7 +15,7 @@ export type KnownMember = Pick<Member, 'memberEpoch' | 'previousMemberEpoch'>;
  * @returns `current` or `replyLost` if the epoch is accepted.
  */
 export function validateMemberEpoch(
-  member: KnownMember,
+  member: MemberEpochs,
   claimedEpoch: number,
   ownsOnlyAssigned: boolean,
 ): 'current' | 'replyLost' | 'fenced' {

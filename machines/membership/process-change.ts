@@ -10,10 +10,10 @@ import { assignmentOf } from '../state/member-fields.ts';
  * process hold in any role. A process may have only one replica of a task. No revocation is needed,
  * because a joining member owns no tasks.
  */
-export function leaveCopies(builder: DecisionBuilder, memberId: string): void {
+export function dropDuplicateReplicas(builder: DecisionBuilder, memberId: string): void {
   if (!builder.context.behaviour.oneCopyAfterMove) return;
   const member = builder.member(memberId);
-  const assigned = withoutCopiesIn(builder.group, member);
+  const assigned = withoutDuplicates(builder.group, member);
   if (sameTasksByRole(assigned, member.assigned)) return;
   builder.write({
     type: 'currentAssignment',
@@ -26,7 +26,7 @@ export function leaveCopies(builder: DecisionBuilder, memberId: string): void {
   );
 }
 
-function withoutCopiesIn(group: Group, member: Member): HeldTasks {
+function withoutDuplicates(group: Group, member: Member): HeldTasks {
   let held: TaskList = NO_TASKS;
   for (const other of group.members.values()) {
     if (other.processId !== member.processId || other.memberId === member.memberId) continue;

@@ -5,17 +5,17 @@ import { invariant, unreachable } from '../model/errors.ts';
 import type { CommittedOffset, Group, GroupEntry, Offsets } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
 import { NO_HELD_TASKS } from '../model/tasks.ts';
-import { moveHoldings } from './holders.ts';
-import { type TargetsOfGroup, targetsChanged, tasksChanged } from './off-target.ts';
+import { updateHolders } from './holders.ts';
+import { type TargetState, trackAssignmentChange, trackTargetChanges } from './off-target.ts';
 import type {
   CurrentAssignmentRecord,
   GroupMetadataRecord,
   GroupRecord,
-  MadeTarget,
   MemberMetadataRecord,
   OffsetCommitRecord,
   TargetMemberRecord,
   TargetMetadataRecord,
+  TargetValueRecord,
 } from './records.ts';
 
 /**
@@ -36,27 +36,27 @@ export function apply(entry: GroupEntry, record: GroupRecord): GroupEntry {
   if (record.value === null && entry.group === undefined) return entry;
   const group = applyToGroup(entry.group ?? newGroup(entry.groupId), record);
   if (group === entry.group) return entry;
-  return { ...entry, group: group === undefined ? undefined : settle(group) };
+  return { ...entry, group: group === undefined ? undefined : deriveState(group) };
 }
 
 /** Computes a group's targets after a batch of records, at most one per member. */
 export function foldTargets(
-  group: TargetsOfGroup & Pick<Group, 'members'>,
-  records: readonly MadeTarget[],
-): TargetsOfGroup {
+  group: TargetState & Pick<Group, 'members'>,
+  records: readonly TargetValueRecord[],
+): TargetState {
   const targets = group.targets.setAll(
     records.map(({ memberId }) => memberId),
     records.map(({ value }) => value),
   );
-  return { targets, ...targetsChanged(group, records) };
+  return { targets, ...trackTargetChanges(group, records) };
 }
 
 /** Installs the result of {@link foldTargets}. Equivalent to applying each of its records. */
-export function applyTargets(entry: GroupEntry, made: TargetsOfGroup): GroupEntry {
-  const { targets, offTarget, targetTasks } = made;
+export function applyTargets(entry: GroupEntry, targetState: TargetState): GroupEntry {
+  const { targets, offTarget, targetTasks } = targetState;
   const group = entry.group ?? newGroup(entry.groupId);
   if (targets === group.targets) return entry;
-  return { ...entry, group: settle({ ...group, targets, offTarget, targetTasks }) };
+  return { ...entry, group: deriveState({ ...group, targets, offTarget, targetTasks }) };
 }
 
 type StreamsRecord = Exclude<GroupRecord, OffsetCommitRecord>;
@@ -120,7 +120,7 @@ function applyTarget(group: Group, record: TargetMemberRecord): Group {
   const targets =
     value === null ? group.targets.delete(memberId) : group.targets.set(memberId, value);
   if (targets === group.targets) return group;
-  const { offTarget, targetTasks } = targetsChanged(group, [record]);
+  const { offTarget, targetTasks } = trackTargetChanges(group, [record]);
   return { ...group, targets, offTarget, targetTasks };
 }
 
@@ -133,17 +133,22 @@ function applyTargetMetadata(group: Group, { value }: TargetMetadataRecord): Gro
 function withMember(group: Group, member: Member): Group {
   const { memberId, assigned } = member;
   const before = group.members.get(memberId);
-  const { offTarget, targetTasks } = tasksChanged(group, memberId, before?.assigned, assigned);
+  const { offTarget, targetTasks } = trackAssignmentChange(
+    group,
+    memberId,
+    before?.assigned,
+    assigned,
+  );
   return {
     ...group,
     members: group.members.set(memberId, member),
-    staticMembers: moveInstanceId(group.staticMembers, before, member),
-    holders: moveHoldings(group.holders, before, member),
-    endpointCount: group.endpointCount - endpointsOf(before) + endpointsOf(member),
+    staticMembers: updateStaticMembers(group.staticMembers, before, member),
+    holders: updateHolders(group.holders, before, member),
+    endpointCount: group.endpointCount - countEndpoints(before) + countEndpoints(member),
     offTarget,
     targetTasks,
-    stableMembersByEpoch: countStable(
-      countStable(group.stableMembersByEpoch, before, -1),
+    stableMembersByEpoch: adjustStableCount(
+      adjustStableCount(group.stableMembersByEpoch, before, -1),
       member,
       1,
     ),
@@ -152,25 +157,25 @@ function withMember(group: Group, member: Member): Group {
 
 function withoutMember(group: Group, member: Member): Group {
   const { memberId, assigned } = member;
-  const { offTarget, targetTasks } = tasksChanged(group, memberId, assigned, undefined);
+  const { offTarget, targetTasks } = trackAssignmentChange(group, memberId, assigned, undefined);
   return {
     ...group,
     members: group.members.delete(memberId),
-    staticMembers: moveInstanceId(group.staticMembers, member, undefined),
-    holders: moveHoldings(group.holders, member, undefined),
-    endpointCount: group.endpointCount - endpointsOf(member),
+    staticMembers: updateStaticMembers(group.staticMembers, member, undefined),
+    holders: updateHolders(group.holders, member, undefined),
+    endpointCount: group.endpointCount - countEndpoints(member),
     offTarget,
     targetTasks,
-    stableMembersByEpoch: countStable(group.stableMembersByEpoch, member, -1),
+    stableMembersByEpoch: adjustStableCount(group.stableMembersByEpoch, member, -1),
   };
 }
 
-function endpointsOf(member: Member | undefined): number {
+function countEndpoints(member: Member | undefined): number {
   return member === undefined || member.userEndpoint === null ? 0 : 1;
 }
 
 /** Only the current holder frees an instance id, because another member may have taken it over. */
-function moveInstanceId(
+function updateStaticMembers(
   map: PersistentMap<string>,
   before: Member | undefined,
   after: Member | undefined,
@@ -182,28 +187,28 @@ function moveInstanceId(
   return to === null || after === undefined ? freed : freed.set(to, after.memberId);
 }
 
-function countStable(
+function adjustStableCount(
   map: PersistentMap<number>,
   member: Member | undefined,
-  by: 1 | -1,
+  delta: 1 | -1,
 ): PersistentMap<number> {
   if (member === undefined || member.state !== 'stable') return map;
   const key = String(member.memberEpoch);
-  const count = (map.get(key) ?? 0) + by;
+  const count = (map.get(key) ?? 0) + delta;
   return count === 0 ? map.delete(key) : map.set(key, count);
 }
 
 /** Asks the group machine for the state. No other code changes `Group.state`. */
-function settle(group: Group): Group {
+function deriveState(group: Group): Group {
   const { topology, members, stableMembersByEpoch, assignmentEpoch } = group;
-  const settled = stableMembersByEpoch.get(String(assignmentEpoch)) ?? 0;
+  const reconciledMembers = stableMembersByEpoch.get(String(assignmentEpoch)) ?? 0;
   const state = nextGroupState(group.state, {
     type: 'SETTLED',
     memberCount: members.size,
     topologyReady: topology !== undefined && topology.epoch === group.validatedTopologyEpoch,
     groupEpoch: group.groupEpoch,
     assignmentEpoch,
-    unsettledMembers: members.size - settled,
+    unsettledMembers: members.size - reconciledMembers,
   });
   return state === group.state ? group : { ...group, state };
 }

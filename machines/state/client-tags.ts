@@ -16,14 +16,14 @@ export function storedTags(configs: readonly KeyValue[]): readonly string[] {
 
 const NO_TAGS: readonly string[] = [];
 
-type Tagged = Pick<Member, 'memberId' | 'clientTags'>;
+type TaggedMember = Pick<Member, 'memberId' | 'clientTags'>;
 
 /** Member ids are generated, so messages also give the client id and the process id. */
-type Named = Pick<Member, 'memberId' | 'clientId' | 'processId'>;
+type MemberIdentity = Pick<Member, 'memberId' | 'clientId' | 'processId'>;
 
 /** Returns the tags for which the member has no value, preserving their order. */
 export function tagsMissingFrom(
-  { clientTags }: Pick<Tagged, 'clientTags'>,
+  { clientTags }: Pick<TaggedMember, 'clientTags'>,
   tags: readonly string[],
 ): readonly string[] {
   if (tags.length === 0) return NO_TAGS;
@@ -35,7 +35,7 @@ export type MissingTag = { readonly tag: string; readonly memberIds: readonly st
 
 /** Scans all members and returns the tags that at least one of them lacks. */
 export function findMissingTags(
-  members: readonly Tagged[],
+  members: readonly TaggedMember[],
   tags: readonly string[],
 ): readonly MissingTag[] {
   return tags.flatMap((tag) => {
@@ -46,21 +46,24 @@ export function findMissingTags(
 }
 
 /** Describes a missing tag in one line, naming the first few members that lack it. */
-export function missingTagText({ tag, memberIds }: MissingTag, members: readonly Named[]): string {
+export function missingTagText(
+  { tag, memberIds }: MissingTag,
+  members: readonly MemberIdentity[],
+): string {
   const { length } = memberIds;
   if (length === members.length) {
     return `No member has the client tag ${tag}, which is listed in ${RACK_AWARE_TAGS_KEY}`;
   }
   const lacking = new Set(memberIds);
-  const named = new Map<string, string>();
+  const namesById = new Map<string, string>();
   for (const member of members) {
-    if (lacking.has(member.memberId)) named.set(member.memberId, nameOf(member));
+    if (lacking.has(member.memberId)) namesById.set(member.memberId, formatMember(member));
   }
-  const names = memberIds.map((memberId) => named.get(memberId) ?? memberId);
+  const names = memberIds.map((memberId) => namesById.get(memberId) ?? memberId);
   return `${length} of ${members.length} members lack the client tag ${tag}, which is listed in ${RACK_AWARE_TAGS_KEY}: ${truncateList(names)}`;
 }
 
-function nameOf({ memberId, clientId, processId }: Named): string {
+function formatMember({ memberId, clientId, processId }: MemberIdentity): string {
   const client = clientId === '' ? '' : `client ${clientId}, `;
   return `${memberId} (${client}process ${processId})`;
 }

@@ -6,12 +6,12 @@ import type { Member } from '../model/member.ts';
 import type { GroupTransientState, MemberTransientState } from '../model/transient-state.ts';
 import { apply, applyTargets } from './apply.ts';
 import type { DecisionContext, Effect, GroupDecision, Reply } from './decision.ts';
-import type { TargetsOfGroup } from './off-target.ts';
-import type { GroupRecord, MadeTarget } from './records.ts';
+import type { TargetState } from './off-target.ts';
+import type { GroupRecord, TargetValueRecord } from './records.ts';
 
 const NO_RECORDS: readonly GroupRecord[] = [];
 const NO_EFFECTS: readonly Effect[] = [];
-const NO_WORDS: readonly string[] = [];
+const NO_JOURNAL_LINES: readonly string[] = [];
 
 /**
  * Accumulates one {@link GroupDecision}. Each record is applied to the builder's own view of the
@@ -24,7 +24,7 @@ export class DecisionBuilder {
   #transient: GroupTransientState;
   #records: GroupRecord[] | undefined;
   #effects: Effect[] | undefined;
-  #because: string[] | undefined;
+  #journalLines: string[] | undefined;
   #pendingExplanation: PendingExplanation | undefined;
 
   constructor(entry: GroupEntry, context: DecisionContext) {
@@ -34,7 +34,7 @@ export class DecisionBuilder {
   }
 
   /** Starts a decision that creates a group. Only the offsets of an existing entry are retained. */
-  static ofNewGroup(
+  static forNewGroup(
     entry: GroupEntry | undefined,
     group: Group,
     transient: GroupTransientState,
@@ -82,9 +82,9 @@ export class DecisionBuilder {
   }
 
   /** Writes many target records at once. `targetState` must be the result of applying them. */
-  writeTargets(records: readonly MadeTarget[], made: TargetsOfGroup): void {
+  writeTargets(records: readonly TargetValueRecord[], targetState: TargetState): void {
     this.#records = [...(this.#records ?? NO_RECORDS), ...records];
-    this.#entry = applyTargets(this.#entry, made);
+    this.#entry = applyTargets(this.#entry, targetState);
   }
 
   addEffect(effect: Effect): void {
@@ -93,14 +93,14 @@ export class DecisionBuilder {
   }
 
   /** Adds a line to the decision's journal entry. */
-  explain(words: string): void {
-    this.#because ??= [];
-    this.#because.push(words);
+  explain(line: string): void {
+    this.#journalLines ??= [];
+    this.#journalLines.push(line);
   }
 
   /** Reserves a position in the journal entry for an explanation that needs assignment analysis. */
   explainLater(pendingExplanation: Omit<PendingExplanation, 'place'>): void {
-    this.#pendingExplanation = { ...pendingExplanation, place: this.#because?.length ?? 0 };
+    this.#pendingExplanation = { ...pendingExplanation, place: this.#journalLines?.length ?? 0 };
   }
 
   updateTransient(transient: Partial<GroupTransientState>): void {
@@ -119,7 +119,7 @@ export class DecisionBuilder {
       transient: this.#transient,
       reply,
       effects: this.#effects ?? NO_EFFECTS,
-      because: this.#because ?? NO_WORDS,
+      because: this.#journalLines ?? NO_JOURNAL_LINES,
       pendingExplanation: this.#pendingExplanation,
     };
   }

@@ -13,7 +13,7 @@ const STANDBY_KEY = 'num.standby.replicas';
 const ASSIGNOR_KEY = 'assignor.name';
 
 /** A settings object is replaced only when a value changes, so idle heartbeats hit this cache. */
-const configsOf = new WeakMap<GroupSettings, Map<boolean, readonly KeyValue[]>>();
+const configCache = new WeakMap<GroupSettings, Map<boolean, readonly KeyValue[]>>();
 
 /** Returns the effective assignment configs in their stored form, sorted by key. */
 export function assignmentConfigs(
@@ -21,8 +21,8 @@ export function assignmentConfigs(
   behaviour: Behaviour,
 ): readonly KeyValue[] {
   const withAssignor = behaviour.assignorNameIsConfig;
-  const known = configsOf.get(settings)?.get(withAssignor);
-  if (known !== undefined) return known;
+  const cached = configCache.get(settings)?.get(withAssignor);
+  if (cached !== undefined) return cached;
   const configs = [{ key: STANDBY_KEY, value: String(settings.numStandbyReplicas) }];
   if (settings.rackAwareAssignmentTags.length > 0) {
     configs.push({ key: RACK_AWARE_TAGS_KEY, value: settings.rackAwareAssignmentTags.join(',') });
@@ -32,8 +32,8 @@ export function assignmentConfigs(
   const value = settings.assignorMissing ?? selected;
   if (withAssignor && value !== undefined) configs.push({ key: ASSIGNOR_KEY, value });
   configs.sort((a, b) => byCodeUnits(a.key, b.key));
-  const byKind = configsOf.get(settings) ?? new Map<boolean, readonly KeyValue[]>();
-  configsOf.set(settings, byKind.set(withAssignor, configs));
+  const variants = configCache.get(settings) ?? new Map<boolean, readonly KeyValue[]>();
+  configCache.set(settings, variants.set(withAssignor, configs));
   return configs;
 }
 
@@ -57,8 +57,8 @@ export function changedConfigs(
     return [...keys].filter((key) => current.get(key) !== before.get(key));
   }
   return [STANDBY_KEY, RACK_AWARE_TAGS_KEY, ASSIGNOR_KEY].filter((key) => {
-    const absent = key === STANDBY_KEY ? '0' : '';
-    return (current.get(key) ?? absent) !== (before.get(key) ?? absent);
+    const defaultValue = key === STANDBY_KEY ? '0' : '';
+    return (current.get(key) ?? defaultValue) !== (before.get(key) ?? defaultValue);
   });
 }
 
@@ -111,7 +111,7 @@ export function withStoredConfigs(
   stored: readonly KeyValue[],
   behaviour: Behaviour,
 ): GroupSettings {
-  const storedValue = (wanted: string) => stored.find(({ key }) => key === wanted)?.value;
+  const storedValue = (configKey: string) => stored.find(({ key }) => key === configKey)?.value;
   const standbys = storedValue(STANDBY_KEY);
   const assignor = storedValue(ASSIGNOR_KEY);
   const isMissing = assignor !== undefined && assignor === settings.assignorMissing;

@@ -13,7 +13,7 @@ type Holding = Pick<Member, 'processId' | 'assigned' | 'pendingRevocation'>;
  * Records may be replayed in any order, so conflicts are not errors. The later claim on an active
  * task wins, and a release is ignored unless the index still names the releasing process.
  */
-export function moveHoldings(
+export function updateHolders(
   holders: Holders,
   before: Holding | undefined,
   after: Holding | undefined,
@@ -27,23 +27,23 @@ export function moveHoldings(
   }
   let { active, standby, warmup } = holders;
   if (before !== undefined) {
-    for (const tasks of parts(before)) {
+    for (const tasks of heldTaskSets(before)) {
       active = release(active, tasks.active, before.processId);
-      standby = count(standby, tasks.standby, before.processId, -1);
-      warmup = count(warmup, tasks.warmup, before.processId, -1);
+      standby = adjustCounts(standby, tasks.standby, before.processId, -1);
+      warmup = adjustCounts(warmup, tasks.warmup, before.processId, -1);
     }
   }
   if (after !== undefined) {
-    for (const tasks of parts(after)) {
+    for (const tasks of heldTaskSets(after)) {
       active = claim(active, tasks.active, after.processId);
-      standby = count(standby, tasks.standby, after.processId, 1);
-      warmup = count(warmup, tasks.warmup, after.processId, 1);
+      standby = adjustCounts(standby, tasks.standby, after.processId, 1);
+      warmup = adjustCounts(warmup, tasks.warmup, after.processId, 1);
     }
   }
   return { active, standby, warmup };
 }
 
-function parts(holding: Holding): readonly HeldTasks[] {
+function heldTaskSets(holding: Holding): readonly HeldTasks[] {
   return [holding.assigned, holding.pendingRevocation];
 }
 
@@ -72,17 +72,17 @@ function release(
   return next;
 }
 
-function count(
+function adjustCounts(
   map: PersistentMap<ReadonlyMap<string, number>>,
   tasks: TaskList,
   processId: string,
-  by: 1 | -1,
+  delta: 1 | -1,
 ): PersistentMap<ReadonlyMap<string, number>> {
   let next = map;
   forEachTask(tasks, (subtopologyId, partition) => {
     const key = taskKey(subtopologyId, partition);
     const processes = new Map(next.get(key));
-    const members = (processes.get(processId) ?? 0) + by;
+    const members = (processes.get(processId) ?? 0) + delta;
     if (members > 0) processes.set(processId, members);
     else processes.delete(processId);
     next = processes.size > 0 ? next.set(key, processes) : next.delete(key);

@@ -11,8 +11,8 @@ import type { Client, HeartbeatRequest } from './commands.ts';
  *
  * @returns The same object if the heartbeat carries no metadata.
  */
-export function updatedMember(member: Member, request: HeartbeatRequest, client: Client): Member {
-  if (saysNothingNew(member, request, client)) return member;
+export function updateMetadata(member: Member, request: HeartbeatRequest, client: Client): Member {
+  if (hasNoMetadataUpdate(member, request, client)) return member;
   const { rebalanceTimeoutMs } = request;
   return {
     ...member,
@@ -31,7 +31,7 @@ export function updatedMember(member: Member, request: HeartbeatRequest, client:
   };
 }
 
-function saysNothingNew(member: Member, request: HeartbeatRequest, client: Client): boolean {
+function hasNoMetadataUpdate(member: Member, request: HeartbeatRequest, client: Client): boolean {
   return (
     request.memberEpoch !== JOIN_EPOCH &&
     request.instanceId === null &&
@@ -87,7 +87,7 @@ export function sameEndpoint(a: Endpoint | null, b: Endpoint | null): boolean {
 export function sameKeyValues(a: readonly KeyValue[], b: readonly KeyValue[]): boolean {
   return (
     a.length === b.length &&
-    a.every(({ key, value }, at) => key === b[at]?.key && value === b[at]?.value)
+    a.every(({ key, value }, index) => key === b[index]?.key && value === b[index]?.value)
   );
 }
 

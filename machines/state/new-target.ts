@@ -1,15 +1,15 @@
 import type { TargetChange } from '../model/assignment-analysis.ts';
 import type { Group } from '../model/group.ts';
-import type { TargetsOfGroup } from './off-target.ts';
-import type { MadeTarget } from './records.ts';
+import type { TargetState } from './off-target.ts';
+import type { TargetValueRecord } from './records.ts';
 
 /** A new target assignment, as a difference from the installed one. */
 export type NewTarget = {
   /** Sorted by member id. */
   readonly changes: readonly TargetChange[];
   /** One record per change, in the same order. */
-  readonly records: readonly MadeTarget[];
-  readonly made: TargetsOfGroup;
+  readonly records: readonly TargetValueRecord[];
+  readonly targetState: TargetState;
 };
 
 /** A target that can be installed as is if the group has not changed since its run started. */

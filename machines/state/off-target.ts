@@ -8,14 +8,14 @@ import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 export type OffTarget = Pick<Group, 'offTarget' | 'targetTasks'>;
 
 /** The target of each member, with the values derived from the targets. */
-export type TargetsOfGroup = Pick<Group, 'targets'> & OffTarget;
+export type TargetState = Pick<Group, 'targets'> & OffTarget;
 
 /**
  * Updates the tracking after a member's assigned tasks change, in time linear in those tasks.
  * Undefined means an absent member.
  */
-export function tasksChanged(
-  group: TargetsOfGroup,
+export function trackAssignmentChange(
+  group: TargetState,
   memberId: string,
   before: HeldTasks | undefined,
   after: HeldTasks | undefined,
@@ -28,7 +28,7 @@ export function tasksChanged(
     offTarget: isOff ? offTarget.set(memberId, true) : offTarget.delete(memberId),
     targetTasks:
       group.targetTasks +
-      (Number(after !== undefined) - Number(before !== undefined)) * activeTasks(target),
+      (Number(after !== undefined) - Number(before !== undefined)) * countActiveTasks(target),
   };
 }
 
@@ -36,26 +36,29 @@ export function tasksChanged(
  * Updates the tracking after targets change, at most once per member. A null value deletes the
  * target. Targets of absent members are not counted.
  */
-export function targetsChanged(
-  group: TargetsOfGroup & Pick<Group, 'members'>,
+export function trackTargetChanges(
+  group: TargetState & Pick<Group, 'members'>,
   changes: readonly { readonly memberId: string; readonly value: TasksByRole | null }[],
 ): OffTarget {
-  const off: string[] = [];
+  const offTargetIds: string[] = [];
   let { offTarget, targetTasks } = group;
   for (const { memberId, value } of changes) {
     const assigned = group.members.get(memberId)?.assigned;
     if (assigned === undefined) continue;
-    targetTasks += activeTasks(value) - activeTasks(group.targets.get(memberId));
-    if (isOffTarget(assigned, value)) off.push(memberId);
+    targetTasks += countActiveTasks(value) - countActiveTasks(group.targets.get(memberId));
+    if (isOffTarget(assigned, value)) offTargetIds.push(memberId);
     else offTarget = offTarget.delete(memberId);
   }
-  return { offTarget: offTarget.setAll(off, new Array<true>(off.length).fill(true)), targetTasks };
+  return {
+    offTarget: offTarget.setAll(offTargetIds, new Array<true>(offTargetIds.length).fill(true)),
+    targetTasks,
+  };
 }
 
 function isOffTarget(assigned: HeldTasks, target: TasksByRole | null | undefined): boolean {
   return !sameTasksByRole(target ?? NO_TASKS_BY_ROLE, assigned);
 }
 
-function activeTasks(target: TasksByRole | null | undefined): number {
+function countActiveTasks(target: TasksByRole | null | undefined): number {
   return target ? countTasksIn(target, 'active') : 0;
 }

@@ -57,7 +57,7 @@ export type TargetMemberRecord = {
 };
 
 /** A target record that is not a tombstone. */
-export type MadeTarget = TargetMemberRecord & { readonly value: TasksByRole };
+export type TargetValueRecord = TargetMemberRecord & { readonly value: TasksByRole };
 
 /** Kafka record type 22. */
 export type CurrentAssignmentRecord = {

@@ -9,17 +9,17 @@ import { copartition, info, subtopology, topology } from '../support/machines/to
 const ENDPOINT_A = { host: 'host-a', port: 7001 };
 const ENDPOINT_B = { host: 'host-b', port: 7002 };
 const SHUTDOWN = ['SHUTDOWN_APPLICATION'];
-const READING = subtopology('0', { sourceTopics: ['in'] });
+const SOURCE_READER = subtopology('0', { sourceTopics: ['in'] });
 
 /** Each of these topologies is invalid in one way. */
-const TWICE = topology(READING, READING);
-const NEGATIVE: Topology = { epoch: -1, subtopologies: [READING] };
-const OUTSIDE = topology({
-  ...READING,
+const DUPLICATE_ID = topology(SOURCE_READER, SOURCE_READER);
+const NEGATIVE_EPOCH: Topology = { epoch: -1, subtopologies: [SOURCE_READER] };
+const BAD_SOURCE_INDEX = topology({
+  ...SOURCE_READER,
   copartitionGroups: [copartition({ sourceTopics: [0, 5] })],
 });
-const OUTSIDE_REPARTITION = topology({
-  ...READING,
+const BAD_REPARTITION_INDEX = topology({
+  ...SOURCE_READER,
   copartitionGroups: [copartition({ sourceTopics: [0], repartitionSourceTopics: [0] })],
 });
 
@@ -29,34 +29,34 @@ const CHAIN = topology(
   subtopology('1', { repartitionSourceTopics: [info('r')], stateChangelogTopics: [info('c')] }),
 );
 
-function staged(
+function createFixture(
   profile: Profile,
   topics: Readonly<Record<string, number>> = { in: 2 },
 ): GroupFixture {
-  const stage = new GroupFixture({ profile });
-  stage.coordinator.setTopic('in', 0);
-  for (const [name, count] of Object.entries(topics)) stage.coordinator.setTopic(name, count);
-  return stage;
+  const fixture = new GroupFixture({ profile });
+  fixture.coordinator.setTopic('in', 0);
+  for (const [name, count] of Object.entries(topics)) fixture.coordinator.setTopic(name, count);
+  return fixture;
 }
 
-function shown({ coordinator }: GroupFixture) {
+function describeFixture({ coordinator }: GroupFixture) {
   const { slot, behaviour, settings } = coordinator;
   return describeGroup(slot, { behaviour, settings });
 }
 
 /** The partition counts of internal topics in the describe response. */
-function shownCounts(stage: GroupFixture): Readonly<Record<string, number>> {
-  const subtopologies = shown(stage).topology?.subtopologies ?? [];
+function describedCounts(fixture: GroupFixture): Readonly<Record<string, number>> {
+  const subtopologies = describeFixture(fixture).topology?.subtopologies ?? [];
   return Object.fromEntries(
     subtopologies
-      .flatMap((one) => [...one.stateChangelogTopics, ...one.repartitionSourceTopics])
+      .flatMap((sample) => [...sample.stateChangelogTopics, ...sample.repartitionSourceTopics])
       .map(({ name, partitions }) => [name, partitions]),
   );
 }
 
 /** The task offsets in the describe response. `A 0:1/9` means that task 0_0 is at offset 1 of 9. */
-function shownOffsets(stage: GroupFixture): readonly string[] {
-  return shown(stage).members.map(({ memberId, taskOffsets, taskEndOffsets }) => {
+function describedOffsets(fixture: GroupFixture): readonly string[] {
+  return describeFixture(fixture).members.map(({ memberId, taskOffsets, taskEndOffsets }) => {
     const ends = new Map(taskEndOffsets.map(({ partition, offset }) => [partition, offset]));
     const tasks = taskOffsets.map(
       ({ partition, offset }) => `${partition}:${offset}/${ends.get(partition) ?? '-'}`,
@@ -65,59 +65,59 @@ function shownOffsets(stage: GroupFixture): readonly string[] {
   });
 }
 
-function at(partition: number, offset: bigint): readonly TaskOffset[] {
+function offsetReport(partition: number, offset: bigint): readonly TaskOffset[] {
   return [{ subtopologyId: '0', partition, offset }];
 }
 
-function refusals(stage: GroupFixture, topologies: readonly Topology[]) {
-  return topologies.map((one) => errorOf(stage.join('B', { with: { topology: one } })));
+function joinErrors(fixture: GroupFixture, topologies: readonly Topology[]) {
+  return topologies.map((sample) => errorOf(fixture.join('B', { with: { topology: sample } })));
 }
 
 /** Each title starts with the name of the recorded trace that shows the defect in Kafka. */
 for (const profile of ['kip', 'kafka'] as const) {
   describe(`defects of Apache Kafka 4.4.0 that the ${profile} profile does not reproduce`, () => {
-    for (const [trace, what, one] of [
-      ['topology-negative-epoch', 'a negative epoch (V-11)', NEGATIVE],
-      ['topology-subtopology-twice', 'a duplicate subtopology id (V-10)', TWICE],
-      ['topology-copartition-index-outside', 'a source index out of range (V-5)', OUTSIDE],
+    for (const [trace, defect, sample] of [
+      ['topology-negative-epoch', 'a negative epoch (V-11)', NEGATIVE_EPOCH],
+      ['topology-subtopology-twice', 'a duplicate subtopology id (V-10)', DUPLICATE_ID],
+      ['topology-copartition-index-outside', 'a source index out of range (V-5)', BAD_SOURCE_INDEX],
       [
         'topology-copartition-index-outside',
         'a repartition index out of range (V-5)',
-        OUTSIDE_REPARTITION,
+        BAD_REPARTITION_INDEX,
       ],
     ] as const) {
-      it(`${trace}: rejects ${what} and stores nothing`, () => {
-        const stage = staged(profile);
-        const answer = stage.join('A', { with: { topology: one } });
-        expect(answer?.error).to.equal('STREAMS_INVALID_TOPOLOGY');
-        expect(answer?.errorMessage).to.match(/^Cannot use topology: /);
-        expect([stage.describe(), stage.coordinator.log]).to.deep.equal([['no group'], []]);
+      it(`${trace}: rejects ${defect} and stores nothing`, () => {
+        const fixture = createFixture(profile);
+        const response = fixture.join('A', { with: { topology: sample } });
+        expect(response?.error).to.equal('STREAMS_INVALID_TOPOLOGY');
+        expect(response?.errorMessage).to.match(/^Cannot use topology: /);
+        expect([fixture.describe(), fixture.coordinator.log]).to.deep.equal([['no group'], []]);
       });
     }
 
     it('topology-unreadable-against-a-living-group: rejects an invalid topology in an existing group too (V-5, V-10, V-11)', () => {
-      const stage = staged(profile);
-      stage.join('A');
-      const { slot } = stage.coordinator;
-      expect(refusals(stage, [OUTSIDE, TWICE, NEGATIVE])).to.deep.equal(
+      const fixture = createFixture(profile);
+      fixture.join('A');
+      const { slot } = fixture.coordinator;
+      expect(joinErrors(fixture, [BAD_SOURCE_INDEX, DUPLICATE_ID, NEGATIVE_EPOCH])).to.deep.equal(
         Array(3).fill('STREAMS_INVALID_TOPOLOGY'),
       );
-      expect(stage.coordinator.slot).to.equal(slot);
-      expect(errorOf(stage.beat('A'))).to.equal('NONE');
+      expect(fixture.coordinator.slot).to.equal(slot);
+      expect(errorOf(fixture.beat('A'))).to.equal('NONE');
     });
 
     it('topology-repartition-two-sizes: rejects conflicting partition counts in either order (V-13)', () => {
-      const read = (one: number, other: number) =>
+      const read = (sample: number, other: number) =>
         topology(
           subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
-          subtopology('1', { repartitionSourceTopics: [info('r', { partitions: one })] }),
+          subtopology('1', { repartitionSourceTopics: [info('r', { partitions: sample })] }),
           subtopology('2', { repartitionSourceTopics: [info('r', { partitions: other })] }),
         );
-      const stage = staged(profile);
-      expect(refusals(stage, [read(3, 5), read(5, 3)])).to.deep.equal(
+      const fixture = createFixture(profile);
+      expect(joinErrors(fixture, [read(3, 5), read(5, 3)])).to.deep.equal(
         Array(2).fill('STREAMS_INVALID_TOPOLOGY'),
       );
-      expect(stage.describe()).to.deep.equal(['no group']);
+      expect(fixture.describe()).to.deep.equal(['no group']);
     });
 
     it('topology-repartition-two-writers: sizes the topic for the writer with more tasks, in either order', () => {
@@ -127,74 +127,74 @@ for (const profile of ['kip', 'kafka'] as const) {
           subtopology('1', { sourceTopics: [second], repartitionSinkTopics: ['r'] }),
           subtopology('2', { repartitionSourceTopics: [info('r')] }),
         );
-      for (const one of [written('narrow', 'wide'), written('wide', 'narrow')]) {
-        const stage = staged(profile, { narrow: 2, wide: 5 });
-        expect(statusesOf(stage.join('A', { with: { topology: one } }))).to.deep.equal([
+      for (const sample of [written('narrow', 'wide'), written('wide', 'narrow')]) {
+        const fixture = createFixture(profile, { narrow: 2, wide: 5 });
+        expect(statusesOf(fixture.join('A', { with: { topology: sample } }))).to.deep.equal([
           'MISSING_INTERNAL_TOPICS',
         ]);
-        expect(stage.coordinator.createdTopics).to.deep.equal(['r:5']);
-        stage.coordinator.setTopic('r', 5);
-        stage.settle('A');
-        expect(shownCounts(stage)).to.deep.equal({ r: 5 });
+        expect(fixture.coordinator.createdTopics).to.deep.equal(['r:5']);
+        fixture.coordinator.setTopic('r', 5);
+        fixture.settle('A');
+        expect(describedCounts(fixture)).to.deep.equal({ r: 5 });
       }
     });
 
-    for (const [trace, one, topics, counts] of [
+    for (const [trace, sample, topics, counts] of [
       ['describe-before-first-beat', CHAIN, { in: 3, r: 3, c: 3 }, { c: 3, r: 3 }],
       [
         'topology-source-is-changelog',
-        topology({ ...READING, stateChangelogTopics: [info('in')] }),
+        topology({ ...SOURCE_READER, stateChangelogTopics: [info('in')] }),
         { in: 3 },
         { in: 3 },
       ],
     ] as const) {
       it(`${trace}: describes partition counts immediately after the first join`, () => {
-        const stage = staged(profile, topics);
-        stage.join('A', { with: { topology: one } });
-        expect(shown(stage).groupState).to.equal('Stable');
-        expect(shownCounts(stage)).to.deep.equal(counts);
+        const fixture = createFixture(profile, topics);
+        fixture.join('A', { with: { topology: sample } });
+        expect(describeFixture(fixture).groupState).to.equal('Stable');
+        expect(describedCounts(fixture)).to.deep.equal(counts);
       });
     }
 
     it('describe-empty: still describes partition counts once the group is empty (N-1)', () => {
-      const stage = staged(profile, { in: 2, r: 2, c: 2 });
-      stage.join('A', { with: { topology: CHAIN } });
-      stage.leave('A');
-      expect(stage.describe()).to.deep.equal(['Empty 3/3']);
-      expect(shownCounts(stage)).to.deep.equal({ c: 2, r: 2 });
+      const fixture = createFixture(profile, { in: 2, r: 2, c: 2 });
+      fixture.join('A', { with: { topology: CHAIN } });
+      fixture.leave('A');
+      expect(fixture.describe()).to.deep.equal(['Empty 3/3']);
+      expect(describedCounts(fixture)).to.deep.equal({ c: 2, r: 2 });
     });
 
     it('topology-endpoint-while-source-missing: members with endpoints are served while a source is missing (I-9)', () => {
-      const stage = staged(profile, {});
+      const fixture = createFixture(profile, {});
       const withA = { userEndpoint: ENDPOINT_A, endpointInformationEpoch: -1 };
-      const joined = stage.join('A', { with: withA });
+      const joined = fixture.join('A', { with: withA });
       const empty = { userEndpoint: ENDPOINT_A, activePartitions: [], standbyPartitions: [] };
       expect([errorOf(joined), statusesOf(joined)]).to.deep.equal([
         'NONE',
         ['MISSING_SOURCE_TOPICS'],
       ]);
       expect(joined?.partitionsByUserEndpoint).to.deep.equal([empty]);
-      const second = stage.join('B', { with: { endpointInformationEpoch: -1 } });
+      const second = fixture.join('B', { with: { endpointInformationEpoch: -1 } });
       expect(second?.partitionsByUserEndpoint).to.deep.equal([empty]);
-      stage.coordinator.setTopic('in', 2);
-      stage.settle('A', 'B');
-      const told = stage.beat('B', 'silent', { with: { endpointInformationEpoch: -1 } });
+      fixture.coordinator.setTopic('in', 2);
+      fixture.settle('A', 'B');
+      const response = fixture.beat('B', 'silent', { with: { endpointInformationEpoch: -1 } });
       const activePartitions = [{ topic: 'in', partitions: [0] }];
-      expect(told?.partitionsByUserEndpoint).to.deep.equal([{ ...empty, activePartitions }]);
+      expect(response?.partitionsByUserEndpoint).to.deep.equal([{ ...empty, activePartitions }]);
     });
 
     it('topology-uneven-sources: creates tasks for the largest source and lists only existing partitions (I-7, I-9)', () => {
       const uneven = topology(
         subtopology('0', { sourceTopics: ['a', 'b'], stateChangelogTopics: [info('c')] }),
       );
-      const stage = staged(profile, { a: 3, b: 5 });
+      const fixture = createFixture(profile, { a: 3, b: 5 });
       const endpoint = { userEndpoint: ENDPOINT_A, endpointInformationEpoch: -1 };
-      const joined = stage.join('A', { with: { ...endpoint, topology: uneven } });
+      const joined = fixture.join('A', { with: { ...endpoint, topology: uneven } });
       expect(statusesOf(joined)).to.deep.equal(['MISSING_INTERNAL_TOPICS']);
-      stage.coordinator.setTopic('c', 5);
-      const told = stage.beat('A', 'silent', { with: { endpointInformationEpoch: -1 } });
-      expect(activeOf(told)).to.equal('0:[0-4]');
-      expect(told?.partitionsByUserEndpoint).to.deep.equal([
+      fixture.coordinator.setTopic('c', 5);
+      const response = fixture.beat('A', 'silent', { with: { endpointInformationEpoch: -1 } });
+      expect(activeOf(response)).to.equal('0:[0-4]');
+      expect(response?.partitionsByUserEndpoint).to.deep.equal([
         {
           userEndpoint: ENDPOINT_A,
           activePartitions: [
@@ -210,75 +210,77 @@ for (const profile of ['kip', 'kafka'] as const) {
     // endpoint-epoch-moves, endpoint-one-entry-per-member and endpoint-standby-partitions rely on
     // that.
     it('endpoint-of-a-member-that-left: omits removed members from the map (IQ-1, IQ-2, I-3)', () => {
-      const stage = staged(profile);
-      stage.join('A', { with: { endpointInformationEpoch: -1 } });
-      stage.join('B', { with: { userEndpoint: ENDPOINT_B, endpointInformationEpoch: -1 } });
-      stage.settle('A', 'B');
-      const asks = (epoch: number) => {
-        const answer = stage.beat('A', 'silent', { with: { endpointInformationEpoch: epoch } });
-        return [answer?.endpointInformationEpoch, answer?.partitionsByUserEndpoint];
+      const fixture = createFixture(profile);
+      fixture.join('A', { with: { endpointInformationEpoch: -1 } });
+      fixture.join('B', { with: { userEndpoint: ENDPOINT_B, endpointInformationEpoch: -1 } });
+      fixture.settle('A', 'B');
+      const fetchEndpoints = (epoch: number) => {
+        const response = fixture.beat('A', 'silent', { with: { endpointInformationEpoch: epoch } });
+        return [response?.endpointInformationEpoch, response?.partitionsByUserEndpoint];
       };
-      const [before] = asks(-1);
-      stage.leave('B');
-      const isNews = profile === 'kip';
-      expect(asks(Number(before))).to.deep.equal([
-        Number(before) + (isNews ? 1 : 0),
-        isNews ? [] : null,
+      const [before] = fetchEndpoints(-1);
+      fixture.leave('B');
+      const bumpsEpoch = profile === 'kip';
+      expect(fetchEndpoints(Number(before))).to.deep.equal([
+        Number(before) + (bumpsEpoch ? 1 : 0),
+        bumpsEpoch ? [] : null,
       ]);
-      expect(asks(-1)[1]).to.deep.equal([]);
+      expect(fetchEndpoints(-1)[1]).to.deep.equal([]);
     });
 
     it('task-offsets: keeps the offsets of the first join until a later list replaces or clears them (OFS-1, OFS-2, ORD-2)', () => {
-      const stage = staged(profile);
-      stage.join('A', { with: { taskOffsets: at(0, 1n), taskEndOffsets: at(0, 9n) } });
-      expect(shownOffsets(stage)).to.deep.equal(['A 0:1/9']);
-      stage.beat('A');
-      expect(shownOffsets(stage), 'no offsets sent').to.deep.equal(['A 0:1/9']);
-      stage.beat('A', 'silent', { with: { taskOffsets: at(1, 7n) } });
-      expect(shownOffsets(stage)).to.deep.equal(['A 1:7/-']);
-      stage.beat('A', 'silent', { with: { taskOffsets: [] } });
-      expect(shownOffsets(stage)).to.deep.equal(['A']);
+      const fixture = createFixture(profile);
+      fixture.join('A', {
+        with: { taskOffsets: offsetReport(0, 1n), taskEndOffsets: offsetReport(0, 9n) },
+      });
+      expect(describedOffsets(fixture)).to.deep.equal(['A 0:1/9']);
+      fixture.beat('A');
+      expect(describedOffsets(fixture), 'no offsets sent').to.deep.equal(['A 0:1/9']);
+      fixture.beat('A', 'silent', { with: { taskOffsets: offsetReport(1, 7n) } });
+      expect(describedOffsets(fixture)).to.deep.equal(['A 1:7/-']);
+      fixture.beat('A', 'silent', { with: { taskOffsets: [] } });
+      expect(describedOffsets(fixture)).to.deep.equal(['A']);
     });
 
     it('task-offsets-in-joins: stores the offsets of every join (OFS-1, JOIN-5)', () => {
-      const stage = staged(profile);
-      stage.join('A', { with: { taskOffsets: at(0, 1n) } });
-      stage.join('B', { with: { taskOffsets: at(1, 3n) } });
-      expect(shownOffsets(stage)).to.deep.equal(['A 0:1/-', 'B 1:3/-']);
-      stage.join('A', { with: { taskOffsets: at(0, 2n) } });
-      expect(shownOffsets(stage)).to.deep.equal(['A 0:2/-', 'B 1:3/-']);
+      const fixture = createFixture(profile);
+      fixture.join('A', { with: { taskOffsets: offsetReport(0, 1n) } });
+      fixture.join('B', { with: { taskOffsets: offsetReport(1, 3n) } });
+      expect(describedOffsets(fixture)).to.deep.equal(['A 0:1/-', 'B 1:3/-']);
+      fixture.join('A', { with: { taskOffsets: offsetReport(0, 2n) } });
+      expect(describedOffsets(fixture)).to.deep.equal(['A 0:2/-', 'B 1:3/-']);
     });
 
     it('shutdown-in-the-creating-join: reports the shutdown request to later members (SHUT-1, SHUT-2)', () => {
-      const stage = staged(profile);
-      const joined = stage.join('A', { with: { shutdownApplication: true } });
+      const fixture = createFixture(profile);
+      const joined = fixture.join('A', { with: { shutdownApplication: true } });
       expect(statusesOf(joined)).to.deep.equal(SHUTDOWN);
-      expect(statusesOf(stage.beat('A'))).to.deep.equal(SHUTDOWN);
-      expect(statusesOf(stage.join('B'))).to.deep.equal(SHUTDOWN);
+      expect(statusesOf(fixture.beat('A'))).to.deep.equal(SHUTDOWN);
+      expect(statusesOf(fixture.join('B'))).to.deep.equal(SHUTDOWN);
     });
 
     it('shutdown-and-the-only-static-member: keeps the shutdown request when the instance rejoins (SHUT-1, STAT-3)', () => {
-      const stage = staged(profile);
+      const fixture = createFixture(profile);
       const instanceId = 'a';
-      stage.join('A', { processId: 'p1', with: { instanceId } });
-      stage.settle('A');
-      stage.leave('A', { memberEpoch: -2, instanceId, shutdownApplication: true });
-      const returned = stage.join('B', { processId: 'p1', with: { instanceId } });
+      fixture.join('A', { processId: 'p1', with: { instanceId } });
+      fixture.settle('A');
+      fixture.leave('A', { memberEpoch: -2, instanceId, shutdownApplication: true });
+      const returned = fixture.join('B', { processId: 'p1', with: { instanceId } });
       expect(statusesOf(returned)).to.deep.equal(SHUTDOWN);
-      expect(statusesOf(stage.beat('B', 'told'))).to.deep.equal(SHUTDOWN);
+      expect(statusesOf(fixture.beat('B', 'told'))).to.deep.equal(SHUTDOWN);
     });
 
     it('topology-task-that-is-gone: accepts an assigned task after its topic has shrunk (REQ-16)', () => {
-      const stage = staged(profile, { in: 4 });
-      stage.join('A');
-      stage.settle('A');
-      stage.coordinator.setTopic('in', 2);
-      const reported = stage.beat('A', 'told');
+      const fixture = createFixture(profile, { in: 4 });
+      fixture.join('A');
+      fixture.settle('A');
+      fixture.coordinator.setTopic('in', 2);
+      const reported = fixture.beat('A', 'told');
       expect([errorOf(reported), activeOf(reported)]).to.deep.equal(['NONE', '0:[0-1]']);
       const activeTasks = [{ subtopologyId: '0', partitions: [0, 1, 3] }];
-      stage.beat('A', 'told');
-      const strange = { activeTasks, standbyTasks: [], warmupTasks: [] };
-      expect(errorOf(stage.beat('A', 'told', { with: strange, lost: true }))).to.equal(
+      fixture.beat('A', 'told');
+      const unknownTasks = { activeTasks, standbyTasks: [], warmupTasks: [] };
+      expect(errorOf(fixture.beat('A', 'told', { with: unknownTasks, lost: true }))).to.equal(
         'INVALID_REQUEST',
       );
     });

@@ -61,22 +61,22 @@ export function groupRecords(
 }
 
 function memberRecords(memberId: string, member: SampleMember): readonly GroupRecord[] {
-  const { target, ...said } = member;
+  const { target, ...fields } = member;
   return [
     {
       type: 'memberMetadata',
       groupId: GROUP,
       memberId,
       value: {
-        instanceId: said.instanceId ?? null,
-        rackId: said.rackId ?? null,
-        clientId: said.clientId ?? `client-${memberId}`,
-        clientHost: said.clientHost ?? '/127.0.0.1',
-        rebalanceTimeoutMs: said.rebalanceTimeoutMs ?? 60_000,
-        topologyEpoch: said.topologyEpoch ?? 0,
-        processId: said.processId ?? `p-${memberId}`,
-        userEndpoint: said.userEndpoint ?? null,
-        clientTags: said.clientTags ?? [],
+        instanceId: fields.instanceId ?? null,
+        rackId: fields.rackId ?? null,
+        clientId: fields.clientId ?? `client-${memberId}`,
+        clientHost: fields.clientHost ?? '/127.0.0.1',
+        rebalanceTimeoutMs: fields.rebalanceTimeoutMs ?? 60_000,
+        topologyEpoch: fields.topologyEpoch ?? 0,
+        processId: fields.processId ?? `p-${memberId}`,
+        userEndpoint: fields.userEndpoint ?? null,
+        clientTags: fields.clientTags ?? [],
       },
     },
     { type: 'targetMember', groupId: GROUP, memberId, value: target ?? NO_TASKS_BY_ROLE },
@@ -85,11 +85,11 @@ function memberRecords(memberId: string, member: SampleMember): readonly GroupRe
       groupId: GROUP,
       memberId,
       value: {
-        memberEpoch: said.memberEpoch ?? 0,
-        previousMemberEpoch: said.previousMemberEpoch ?? 0,
-        state: said.state ?? 'stable',
-        assigned: said.assigned ?? NO_HELD_TASKS,
-        pendingRevocation: said.pendingRevocation ?? NO_HELD_TASKS,
+        memberEpoch: fields.memberEpoch ?? 0,
+        previousMemberEpoch: fields.previousMemberEpoch ?? 0,
+        state: fields.state ?? 'stable',
+        assigned: fields.assigned ?? NO_HELD_TASKS,
+        pendingRevocation: fields.pendingRevocation ?? NO_HELD_TASKS,
       },
     },
   ];

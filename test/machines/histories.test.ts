@@ -25,27 +25,27 @@ const TOPOLOGY = topology(
 
 type Action =
   | {
-      readonly kind: 'beat';
-      readonly who: number;
-      readonly said: Said;
+      readonly kind: 'heartbeat';
+      readonly clientIndex: number;
+      readonly report: Said;
       readonly lost: boolean;
       /** The lag to report for the member's replicas, or undefined to report none. */
       readonly lag: number | undefined;
     }
-  | { readonly kind: 'join'; readonly who: number; readonly lost: boolean }
-  | { readonly kind: 'leave' | 'forget'; readonly who: number }
+  | { readonly kind: 'join'; readonly clientIndex: number; readonly lost: boolean }
+  | { readonly kind: 'leave' | 'restartClient'; readonly clientIndex: number }
   | { readonly kind: 'clock'; readonly ms: number }
-  | { readonly kind: 'grow' | 'vanish' | 'release' | 'fail' | 'waited' | 'failOver' }
+  | { readonly kind: 'grow' | 'deleteSource' | 'release' | 'fail' | 'expireDeferrals' | 'failOver' }
   | { readonly kind: 'hold'; readonly on: boolean }
   | { readonly kind: 'standbys' | 'warmups'; readonly count: number };
 
-const who = fc.nat({ max: 4 });
+const clientIndex = fc.nat({ max: 4 });
 const action: fc.Arbitrary<Action> = fc.oneof(
   {
     weight: 12,
     arbitrary: fc.record({
-      kind: fc.constant('beat' as const),
-      who,
+      kind: fc.constant('heartbeat' as const),
+      clientIndex,
       said: fc.constantFrom<Said>('silent', 'told', 'all'),
       lost: fc.boolean(),
       lag: fc.constantFrom(undefined, undefined, 0, 10_000, 10_001),
@@ -53,11 +53,14 @@ const action: fc.Arbitrary<Action> = fc.oneof(
   },
   {
     weight: 4,
-    arbitrary: fc.record({ kind: fc.constant('join' as const), who, lost: fc.boolean() }),
+    arbitrary: fc.record({ kind: fc.constant('join' as const), clientIndex, lost: fc.boolean() }),
   },
   {
     weight: 2,
-    arbitrary: fc.record({ kind: fc.constantFrom('leave' as const, 'forget' as const), who }),
+    arbitrary: fc.record({
+      kind: fc.constantFrom('leave' as const, 'restartClient' as const),
+      clientIndex,
+    }),
   },
   {
     weight: 2,
@@ -68,10 +71,10 @@ const action: fc.Arbitrary<Action> = fc.oneof(
     arbitrary: fc.record({
       kind: fc.constantFrom(
         'grow' as const,
-        'vanish' as const,
+        'deleteSource' as const,
         'release' as const,
         'fail' as const,
-        'waited' as const,
+        'expireDeferrals' as const,
         'failOver' as const,
       ),
     }),
@@ -98,7 +101,7 @@ const start = fc.record({
 });
 
 /** A random but valid assignor: one active owner per task and one replica per process. */
-function anyAssignor(seed: number): (problem: AssignmentProblem) => AssignmentResult {
+function randomAssignor(seed: number): (problem: AssignmentProblem) => AssignmentResult {
   let state = seed;
   const below = (limit: number): number => {
     state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
@@ -119,16 +122,16 @@ function anyAssignor(seed: number): (problem: AssignmentProblem) => AssignmentRe
       }
     }
     return {
-      members: members.map((_, at) => ({
-        active: listOf(active[at] ?? []),
-        standby: listOf(standby[at] ?? []),
+      members: members.map((_, index) => ({
+        active: listOf(active[index] ?? []),
+        standby: listOf(standby[index] ?? []),
       })),
       unassigned: [],
     };
   };
 }
 
-const HARMLESS = new Set([
+const EXPECTED_ERRORS = new Set([
   'NONE',
   'UNKNOWN_MEMBER_ID',
   'FENCED_MEMBER_EPOCH',
@@ -139,28 +142,28 @@ const HARMLESS = new Set([
 class History {
   readonly coordinator: InMemoryCoordinator;
   readonly clients = ['pA', 'pA', 'pB', 'pB', 'pC'].map(
-    (processId, at) => new SimulatedMember(`m${at}`, processId, TOPOLOGY),
+    (processId, index) => new SimulatedMember(`m${index}`, processId, TOPOLOGY),
   );
   readonly profile: Profile;
   #partitions = 2;
   #warmupsMax: number;
 
-  constructor(profile: Profile, { seed, ...given }: Omit<Start, 'actions'>) {
+  constructor(profile: Profile, { seed, ...options }: Omit<Start, 'actions'>) {
     this.profile = profile;
-    this.coordinator = new InMemoryCoordinator(anyAssignor(seed));
-    this.#warmupsMax = given.warmups;
+    this.coordinator = new InMemoryCoordinator(randomAssignor(seed));
+    this.#warmupsMax = options.warmups;
     const { coordinator } = this;
     coordinator.behaviour = resolveBehaviour(profile);
     coordinator.settings = {
       ...coordinator.settings,
-      initialRebalanceDelayMs: given.delayMs,
-      assignmentIntervalMs: given.intervalMs,
-      numWarmupReplicas: given.warmups,
+      initialRebalanceDelayMs: options.delayMs,
+      assignmentIntervalMs: options.intervalMs,
+      numWarmupReplicas: options.warmups,
     };
     coordinator.coordinator = {
       ...coordinator.coordinator,
-      assignorAnswerWaitMs: given.waitMs,
-      handoverHeartbeatIntervalMs: given.handoverMs,
+      assignorAnswerWaitMs: options.waitMs,
+      handoverHeartbeatIntervalMs: options.handoverMs,
     };
     this.#setTopics();
   }
@@ -169,33 +172,33 @@ class History {
     for (const name of ['in', 'in2', 'log']) this.coordinator.setTopic(name, this.#partitions);
   }
 
-  play(each: Action): void {
+  play(step: Action): void {
     const { coordinator } = this;
-    switch (each.kind) {
-      case 'beat':
-        this.#send(each.who, each.lost, (client) => ({
-          ...client.request(each.said),
-          ...client.reports(each.lag),
+    switch (step.kind) {
+      case 'heartbeat':
+        this.#send(step.clientIndex, step.lost, (client) => ({
+          ...client.request(step.report),
+          ...client.reports(step.lag),
         }));
         break;
       case 'join':
-        this.#send(each.who, each.lost, (client) => client.join());
+        this.#send(step.clientIndex, step.lost, (client) => client.join());
         break;
       case 'leave':
-        this.#send(each.who, true, (client) => client.leave());
+        this.#send(step.clientIndex, true, (client) => client.leave());
         break;
-      case 'forget':
+      case 'restartClient':
         // The process restarted, so it joins with no state.
-        this.#send(each.who, false, (client) => client.join());
+        this.#send(step.clientIndex, false, (client) => client.join());
         break;
       case 'clock':
-        this.#deliver(coordinator.advance(each.ms));
+        this.#deliver(coordinator.advance(step.ms));
         break;
       case 'grow':
         this.#partitions = Math.min(6, this.#partitions + 1);
         this.#setTopics();
         break;
-      case 'vanish':
+      case 'deleteSource':
         coordinator.setTopic('in', 0);
         break;
       case 'release':
@@ -204,31 +207,31 @@ class History {
       case 'fail':
         this.#deliver(coordinator.fail('it broke'));
         break;
-      case 'waited':
+      case 'expireDeferrals':
         this.#deliver(coordinator.endWaits());
         break;
       case 'failOver':
         this.#deliver(coordinator.failOver());
         break;
       case 'hold':
-        coordinator.holdRuns = each.on;
+        coordinator.holdRuns = step.on;
         break;
       case 'standbys':
-        coordinator.settings = { ...coordinator.settings, numStandbyReplicas: each.count };
+        coordinator.settings = { ...coordinator.settings, numStandbyReplicas: step.count };
         break;
       case 'warmups':
-        this.#warmupsMax = Math.max(this.#warmupsMax, each.count);
-        coordinator.settings = { ...coordinator.settings, numWarmupReplicas: each.count };
+        this.#warmupsMax = Math.max(this.#warmupsMax, step.count);
+        coordinator.settings = { ...coordinator.settings, numWarmupReplicas: step.count };
         break;
     }
   }
 
   #send(
-    at: number,
+    index: number,
     lost: boolean,
     request: (client: SimulatedMember) => ReturnType<SimulatedMember['join']>,
   ): void {
-    const client = this.clients[at];
+    const client = this.clients[index];
     if (client === undefined) return;
     const sent = request(client);
     const outcome = this.coordinator.heartbeat(sent, {
@@ -238,7 +241,7 @@ class History {
     });
     const { answer } = outcome;
     if (answer === undefined) return;
-    expect(HARMLESS, answer.errorMessage ?? '').to.include(answer.error);
+    expect(EXPECTED_ERRORS, answer.errorMessage ?? '').to.include(answer.error);
     if (!lost) client.read(answer);
   }
 
@@ -270,10 +273,10 @@ class History {
     expect(warmups, 'warm-ups stay within the highest limit ever set').to.be.at.most(
       this.#warmupsMax,
     );
-    const hurried = [...transient.members.values()].filter(
+    const shortIntervalCount = [...transient.members.values()].filter(
       (member) => member.onShortInterval,
     ).length;
-    expect(transient.shortIntervalMembers).to.equal(hurried);
+    expect(transient.shortIntervalMembers).to.equal(shortIntervalCount);
     for (const memberId of transient.members.keys()) {
       expect(group.members.has(memberId), `transient state of ${memberId} leaked`).to.equal(true);
     }
@@ -311,7 +314,7 @@ class History {
   }
 
   /** Runs fault-free heartbeats and checks that the group converges. */
-  calmDown(): void {
+  converge(): void {
     const { coordinator } = this;
     coordinator.holdRuns = false;
     coordinator.assignor = keepingAssignor;
@@ -320,11 +323,12 @@ class History {
     this.#deliver(coordinator.endWaits());
     // Kafka sends an assignment only once, so a member that missed it has to rejoin.
     if (this.profile === 'kafka') {
-      for (let at = 0; at < 5; at++) this.play({ kind: 'join', who: at, lost: false });
+      for (let index = 0; index < 5; index++)
+        this.play({ kind: 'join', clientIndex: index, lost: false });
     }
     for (let round = 0; round < 40; round++) {
-      for (let at = 0; at < 5; at++) {
-        this.play({ kind: 'beat', who: at, said: 'told', lost: false, lag: 0 });
+      for (let index = 0; index < 5; index++) {
+        this.play({ kind: 'heartbeat', clientIndex: index, report: 'told', lost: false, lag: 0 });
       }
       this.check();
       this.play({ kind: 'clock', ms: 2000 });
@@ -340,8 +344,14 @@ class History {
       expect(client.told.warmup, client.memberId).to.deep.equal([]);
     }
     const records = coordinator.log.length;
-    for (let at = 0; at < 5; at++) {
-      this.play({ kind: 'beat', who: at, said: 'silent', lost: false, lag: undefined });
+    for (let index = 0; index < 5; index++) {
+      this.play({
+        kind: 'heartbeat',
+        clientIndex: index,
+        report: 'silent',
+        lost: false,
+        lag: undefined,
+      });
     }
     expect(coordinator.log.length, 'idle heartbeats write nothing').to.equal(records);
   }
@@ -366,13 +376,13 @@ for (const profile of ['kip', 'kafka'] as const) {
   describe(`random histories, profile ${profile}`, () => {
     it('preserve the ownership, epoch and replay invariants, and converge once faults stop', () => {
       fc.assert(
-        fc.property(start, ({ actions, ...given }) => {
-          const history = new History(profile, given);
-          for (const each of actions) {
-            history.play(each);
+        fc.property(start, ({ actions, ...options }) => {
+          const history = new History(profile, options);
+          for (const step of actions) {
+            history.play(step);
             history.check();
           }
-          history.calmDown();
+          history.converge();
         }),
         { numRuns: times(20) },
       );

@@ -8,26 +8,26 @@ import { readTasks } from '../support/machines/task-notation.ts';
 
 /** A and A2 run in process p, and B in process q. The topology is stateful. */
 function threeMembers() {
-  const stage = new GroupFixture({ topology: 'T', in: 4 });
-  stage.join('A', { processId: 'p' });
-  stage.join('A2', { processId: 'p' });
-  stage.join('B', { processId: 'q' });
-  const { group } = stage.coordinator.slot;
-  const told = new OwnershipChecker();
+  const fixture = new GroupFixture({ topology: 'T', in: 4 });
+  fixture.join('A', { processId: 'p' });
+  fixture.join('A2', { processId: 'p' });
+  fixture.join('B', { processId: 'q' });
+  const { group } = fixture.coordinator.slot;
+  const checker = new OwnershipChecker();
   return {
-    stage,
-    told,
-    tell: (memberId: string, lists: string) => told.told(answer(memberId, lists)),
+    stage: fixture,
+    told: checker,
+    assign: (memberId: string, lists: string) => checker.told(response(memberId, lists)),
     report: (memberId: string, lists: string) => {
-      const { activeTasks, standbyTasks, warmupTasks } = answer(memberId, lists);
-      const lost = { activeTasks, standbyTasks, warmupTasks };
-      told.heard({ ...idleHeartbeat('g', memberId, 2), ...lost });
+      const { activeTasks, standbyTasks, warmupTasks } = response(memberId, lists);
+      const owned = { activeTasks, standbyTasks, warmupTasks };
+      checker.heard({ ...idleHeartbeat('g', memberId, 2), ...owned });
     },
-    broken: () => told.violations(group),
+    violations: () => checker.violations(group),
   };
 }
 
-function answer(memberId: string, lists: string): HeartbeatResponse {
+function response(memberId: string, lists: string): HeartbeatResponse {
   const [active = '[]', standby = '[]', warmup = '[]'] = lists.split('|');
   return {
     ...heartbeatErrorResponse('NONE', null),
@@ -40,41 +40,41 @@ function answer(memberId: string, lists: string): HeartbeatResponse {
 
 describe('OwnershipChecker', () => {
   it('reports two owners until the first confirms the revocation (S08)', () => {
-    const { tell, report, broken } = threeMembers();
-    tell('A', '0:[0-1]');
-    tell('A', '0:[0]');
-    tell('B', '0:[1-2]');
-    expect(broken()).to.deep.equal(['Two owners: 0_1 with A and B']);
+    const { assign, report, violations } = threeMembers();
+    assign('A', '0:[0-1]');
+    assign('A', '0:[0]');
+    assign('B', '0:[1-2]');
+    expect(violations()).to.deep.equal(['Two owners: 0_1 with A and B']);
     report('A', '0:[0]');
-    expect(broken()).to.deep.equal([]);
+    expect(violations()).to.deep.equal([]);
   });
 
   it('reports two replicas in one process, but allows a role change (S10)', () => {
-    const { tell, broken } = threeMembers();
-    tell('A', '0:[0]');
-    tell('A', '[]|0:[0]');
-    tell('B', '[]|0:[0]');
-    expect(broken()).to.deep.equal([]);
-    tell('A2', '[]|[]|0:[0]');
-    expect(broken()).to.deep.equal(['Two copies: 0_0 in p with A and A2']);
+    const { assign, violations } = threeMembers();
+    assign('A', '0:[0]');
+    assign('A', '[]|0:[0]');
+    assign('B', '[]|0:[0]');
+    expect(violations()).to.deep.equal([]);
+    assign('A2', '[]|[]|0:[0]');
+    expect(violations()).to.deep.equal(['Two copies: 0_0 in p with A and A2']);
   });
 
   it('releases the tasks of a member that leaves, rejoins or is removed', () => {
-    const { told, stage, tell, broken } = threeMembers();
-    tell('A', '0:[0]');
-    tell('B', '0:[0]');
-    told.heard(idleHeartbeat('g', 'A', -1));
-    expect(broken()).to.deep.equal([]);
-    tell('A', '0:[0]');
-    told.heard({
+    const { told: checker, stage: fixture, assign, violations } = threeMembers();
+    assign('A', '0:[0]');
+    assign('B', '0:[0]');
+    checker.heard(idleHeartbeat('g', 'A', -1));
+    expect(violations()).to.deep.equal([]);
+    assign('A', '0:[0]');
+    checker.heard({
       ...idleHeartbeat('g', 'A', 0),
       activeTasks: [],
       standbyTasks: [],
       warmupTasks: [],
     });
-    expect(broken()).to.deep.equal([]);
-    tell('A', '0:[0]');
-    stage.leave('B');
-    expect(told.violations(stage.coordinator.slot.group)).to.deep.equal([]);
+    expect(violations()).to.deep.equal([]);
+    assign('A', '0:[0]');
+    fixture.leave('B');
+    expect(checker.violations(fixture.coordinator.slot.group)).to.deep.equal([]);
   });
 });

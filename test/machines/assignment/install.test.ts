@@ -20,7 +20,7 @@ const GROUP = { groupId: 'G' } as const;
 /** Sets a member's assigned and target tasks. Undefined `assignedTasks` removes the member. */
 type Step = {
   readonly memberId: string;
-  readonly has: string | undefined;
+  readonly assignedTasks: string | undefined;
   readonly target: string | undefined;
   readonly instanceId: string | null;
   /** Leaves the target unchanged. */
@@ -29,7 +29,7 @@ type Step = {
 
 function recordsOf({
   memberId,
-  has,
+  assignedTasks,
   target,
   instanceId,
   keepsTarget,
@@ -40,7 +40,7 @@ function recordsOf({
     memberId,
     value: target === undefined ? null : readRoles(target),
   };
-  if (has === undefined) {
+  if (assignedTasks === undefined) {
     return [
       { ...targetRecord, value: null },
       { ...GROUP, type: 'currentAssignment', memberId, value: null },
@@ -48,7 +48,7 @@ function recordsOf({
     ];
   }
   const { memberId: _, ...value } = { ...newMember(memberId), instanceId };
-  const { active, standby, warmup } = readRoles(has);
+  const { active, standby, warmup } = readRoles(assignedTasks);
   const assigned = { active: ownedSince(active, 1), standby, warmup };
   return [
     { ...GROUP, type: 'memberMetadata', memberId, value },
@@ -62,7 +62,7 @@ function recordsOf({
   ];
 }
 
-function play(before: GroupEntry, steps: readonly Step[]): GroupEntry {
+function applySteps(before: GroupEntry, steps: readonly Step[]): GroupEntry {
   return steps.flatMap(recordsOf).reduce(apply, before);
 }
 
@@ -73,54 +73,58 @@ function existing({ group }: GroupEntry): Group {
 
 /** Installs the result of a run that started on `original` into the `current` entry. */
 function installIn(
-  now: GroupEntry,
-  then: Group,
-  found: ReadonlyMap<string, TasksByRole>,
+  current: GroupEntry,
+  original: Group,
+  computed: ReadonlyMap<string, TasksByRole>,
   { isPrepared }: { readonly isPrepared: boolean },
 ) {
-  const memberIds = [...found.keys()];
+  const memberIds = [...computed.keys()];
   const result = {
     memberIds,
-    installed: memberIds.map((memberId) => then.targets.get(memberId)),
-    targets: [...found.values()],
+    installed: memberIds.map((memberId) => original.targets.get(memberId)),
+    targets: [...computed.values()],
     unassigned: [],
   };
   const run = {
     run: 1,
     groupEpoch: 2,
     topologyEpoch: 0,
-    instanceIds: then.staticMembers,
+    instanceIds: original.staticMembers,
     waitingMemberId: undefined,
   };
-  const draft = new DecisionBuilder(now, { nowMs: 5 } as DecisionContext);
-  installResult(draft, run, {
+  const builder = new DecisionBuilder(current, { nowMs: 5 } as DecisionContext);
+  installResult(builder, run, {
     kind: 'assigned',
     incarnation: 1,
     run: 1,
     groupEpoch: 2,
-    problem: { group: then } as RunProblem,
+    problem: { group: original } as RunProblem,
     result,
-    ...(isPrepared && { prepared: toEnd(prepareTarget(then, result)).result }),
+    ...(isPrepared && { prepared: toEnd(prepareTarget(original, result)).result }),
   });
-  return draft.build({ kind: 'answer', value: undefined });
+  return builder.build({ kind: 'answer', value: undefined });
 }
 
 /** A naive reference implementation of each member's expected target. */
-function wantedOf(now: Group, then: Group, found: ReadonlyMap<string, TasksByRole>) {
-  const wanted = new Map<string, string>();
-  for (const { memberId, instanceId } of now.members.values()) {
-    const replaced = instanceId === null ? undefined : then.staticMembers.get(instanceId);
-    const isHandedOn = replaced !== undefined && !now.members.has(replaced);
-    const from = then.members.has(memberId) ? memberId : isHandedOn ? replaced : undefined;
-    wanted.set(memberId, writeRoles(found.get(from ?? '') ?? readRoles()));
+function expectedTargets(
+  current: Group,
+  original: Group,
+  computed: ReadonlyMap<string, TasksByRole>,
+) {
+  const expected = new Map<string, string>();
+  for (const { memberId, instanceId } of current.members.values()) {
+    const replaced = instanceId === null ? undefined : original.staticMembers.get(instanceId);
+    const isInherited = replaced !== undefined && !current.members.has(replaced);
+    const from = original.members.has(memberId) ? memberId : isInherited ? replaced : undefined;
+    expected.set(memberId, writeRoles(computed.get(from ?? '') ?? readRoles()));
   }
-  return wanted;
+  return expected;
 }
 
 const tasks = fc.constantFrom('[]|[]|[]', '0:[0]|[]|[]', '0:[1]|[]|[]', '[]|0:[0]|[]');
 const step: fc.Arbitrary<Step> = fc.record({
   memberId: fc.constantFrom('A', 'B', 'C', 'D'),
-  has: fc.option(tasks, { nil: undefined }),
+  assignedTasks: fc.option(tasks, { nil: undefined }),
   target: fc.option(tasks, { nil: undefined }),
   instanceId: fc.constantFrom(null, null, 'i', 'j'),
   keepsTarget: fc.boolean(),
@@ -132,24 +136,24 @@ describe('installResult()', () => {
     const member = (memberId: string, instanceId: string | null): Step => ({
       memberId,
       instanceId,
-      has: '[]|[]|[]',
+      assignedTasks: '[]|[]|[]',
       target: undefined,
     });
-    const then = play(emptyGroupEntry('G'), [
+    const original = applySteps(emptyGroupEntry('G'), [
       member('S1', 'i'),
       member('T', 'j'),
       member('gone', null),
     ]);
-    const now = play(emptyGroupEntry('G'), [
+    const current = applySteps(emptyGroupEntry('G'), [
       member('S2', 'i'),
       member('T', 'j'),
       member('late', null),
     ]);
-    const found = new Map(
-      ['S1', 'T', 'gone'].map((memberId, at) => [memberId, readRoles(`0:[${at}]|[]|[]`)]),
+    const computed = new Map(
+      ['S1', 'T', 'gone'].map((memberId, index) => [memberId, readRoles(`0:[${index}]|[]|[]`)]),
     );
-    const { folded } = installIn(now, existing(then), found, { isPrepared: true });
-    const installed = [...existing(folded ?? now).targets].map(([memberId, target]) => [
+    const { folded } = installIn(current, existing(original), computed, { isPrepared: true });
+    const installed = [...existing(folded ?? current).targets].map(([memberId, target]) => [
       memberId,
       writeRoles(target),
     ]);
@@ -167,33 +171,37 @@ describe('installResult()', () => {
         steps,
         fc.array(tasks, { minLength: 4, maxLength: 4 }),
         fc.boolean(),
-        (first, since, given, isPrepared) => {
-          const start = play(emptyGroupEntry('G'), [
-            { memberId: 'A', has: '[]|[]|[]', target: undefined, instanceId: null },
-            ...first,
+        (beforeRun, duringRun, results, isPrepared) => {
+          const start = applySteps(emptyGroupEntry('G'), [
+            { memberId: 'A', assignedTasks: '[]|[]|[]', target: undefined, instanceId: null },
+            ...beforeRun,
           ]);
-          const then = existing(start);
-          const now = play(start, since);
-          const found = new Map(
-            [...then.members.keys()].map((id, at) => [id, readRoles(given[at])]),
+          const original = existing(start);
+          const current = applySteps(start, duringRun);
+          const computed = new Map(
+            [...original.members.keys()].map((id, index) => [id, readRoles(results[index])]),
           );
-          const { records, folded } = installIn(now, then, found, { isPrepared });
+          const { records, folded } = installIn(current, original, computed, { isPrepared });
 
-          const after = existing(folded ?? now);
-          expect(folded).to.deep.equal(records.reduce(apply, now));
-          for (const [memberId, wanted] of wantedOf(existing(now), then, found)) {
+          const after = existing(folded ?? current);
+          expect(folded).to.deep.equal(records.reduce(apply, current));
+          for (const [memberId, expected] of expectedTargets(
+            existing(current),
+            original,
+            computed,
+          )) {
             expect(writeRoles(after.targets.get(memberId) ?? readRoles()), memberId).to.equal(
-              wanted,
+              expected,
             );
           }
           // Expect one record per changed target, sorted by member id, then the target metadata.
           const changed = [...after.members.keys()].filter((id) => {
-            const before = existing(now).targets.get(id);
-            const is = after.targets.get(id);
-            return before === undefined || writeRoles(before) !== writeRoles(is ?? readRoles());
+            const before = existing(current).targets.get(id);
+            const target = after.targets.get(id);
+            return before === undefined || writeRoles(before) !== writeRoles(target ?? readRoles());
           });
           expect(
-            records.map((each) => ('memberId' in each ? each.memberId : each.type)),
+            records.map((record) => ('memberId' in record ? record.memberId : record.type)),
           ).to.deep.equal([...changed.sort(), 'targetMetadata']);
         },
       ),
@@ -204,18 +212,23 @@ describe('installResult()', () => {
 
 describe('prepareTarget()', () => {
   it('yields after each chunk of members', () => {
-    const ids = Array.from({ length: 450 }, (_, at) => `m${at}`);
+    const ids = Array.from({ length: 450 }, (_, index) => `m${index}`);
     const members = ids.map(
-      (memberId): Step => ({ memberId, has: '[]|[]|[]', target: undefined, instanceId: null }),
+      (memberId): Step => ({
+        memberId,
+        assignedTasks: '[]|[]|[]',
+        target: undefined,
+        instanceId: null,
+      }),
     );
-    const then = existing(play(emptyGroupEntry('G'), members));
+    const original = existing(applySteps(emptyGroupEntry('G'), members));
     const result = {
       memberIds: ids,
       installed: ids.map(() => undefined),
-      targets: ids.map((_, at) => readRoles(`0:[${at}]|[]|[]`)),
+      targets: ids.map((_, index) => readRoles(`0:[${index}]|[]|[]`)),
       unassigned: [],
     };
-    const { result: prepared, stops } = toEnd(prepareTarget(then, result));
+    const { result: prepared, stops } = toEnd(prepareTarget(original, result));
     expect(prepared.changes).to.have.length(450);
     // There are two passes over the members, and each yields twice.
     expect(stops).to.equal(2 + 2);

@@ -4,7 +4,7 @@ import { newGroup, newMember } from '../../../machines/model/empty.ts';
 import type { Member } from '../../../machines/model/member.ts';
 import { ownedSince } from '../../../machines/model/task-list.ts';
 import type { HeldTasks, TasksByRole } from '../../../machines/model/tasks.ts';
-import { moveHoldings } from '../../../machines/state/holders.ts';
+import { updateHolders } from '../../../machines/state/holders.ts';
 import { readTasks, writeTasks } from '../../support/machines/task-notation.ts';
 
 /** Parses `active|standby|warmup`. */
@@ -17,9 +17,9 @@ function held(text: string, epoch: number): HeldTasks {
   return { active: ownedSince(active, epoch), standby, warmup };
 }
 
-type Given = {
+type Scenario = {
   /** The state, member epoch and previous member epoch: `stable 2/1`. */
-  readonly is?: string;
+  readonly state?: string;
   readonly has?: string;
   readonly revoking?: string;
   readonly target: string;
@@ -37,13 +37,13 @@ const STATES = {
   unknown: 'unknown',
 } as const;
 
-function memberOf({ is = 'stable 2/1', has = '[]', revoking = '[]' }: Given): Member {
-  const [word = '', epochs = ''] = is.split(' ');
+function memberOf({ state = 'stable 2/1', has = '[]', revoking = '[]' }: Scenario): Member {
+  const [stateName = '', epochs = ''] = state.split(' ');
   const [memberEpoch = 0, previousMemberEpoch = 0] = epochs.split('/').map(Number);
   return {
     ...newMember('A'),
     processId: 'p1',
-    state: STATES[word as keyof typeof STATES],
+    state: STATES[stateName as keyof typeof STATES],
     memberEpoch,
     previousMemberEpoch,
     assigned: held(has, 2),
@@ -52,18 +52,18 @@ function memberOf({ is = 'stable 2/1', has = '[]', revoking = '[]' }: Given): Me
 }
 
 /** Reconciles and formats the result: `unrevoked 2/2 has 0:[0]|[]|[] revoking 0:[1]|[]|[]`. */
-function outcome(given: Given): string {
-  const member = memberOf(given);
-  let holders = moveHoldings(newGroup('g').holders, undefined, member);
-  for (const [processId, tasks] of Object.entries(given.others ?? {})) {
+function outcome(scenario: Scenario): string {
+  const member = memberOf(scenario);
+  let holders = updateHolders(newGroup('g').holders, undefined, member);
+  for (const [processId, tasks] of Object.entries(scenario.others ?? {})) {
     const other = { processId, assigned: held(tasks, 1), pendingRevocation: held('[]', 0) };
-    holders = moveHoldings(holders, undefined, other);
+    holders = updateHolders(holders, undefined, other);
   }
   const { member: after } = reconcile({
     member,
-    assignmentEpoch: given.epoch ?? 3,
-    target: roles(given.target),
-    owned: given.owns === undefined ? undefined : roles(given.owns),
+    assignmentEpoch: scenario.epoch ?? 3,
+    target: roles(scenario.target),
+    owned: scenario.owns === undefined ? undefined : roles(scenario.owns),
     holders,
   });
   if (after === member) return 'same';
@@ -75,10 +75,10 @@ function outcome(given: Given): string {
   return `${state} ${epochs} has ${show(after.assigned)}${revoking === '[]|[]|[]' ? '' : ` revoking ${revoking}`}`;
 }
 
-const TABLE: readonly (readonly [string, Given, string])[] = [
+const TABLE: readonly (readonly [string, Scenario, string])[] = [
   [
     'REC-1 leaves a reconciled member unchanged',
-    { is: 'stable 3/2', has: '0:[0]', target: '0:[1]' },
+    { state: 'stable 3/2', has: '0:[0]', target: '0:[1]' },
     'same',
   ],
   [
@@ -208,28 +208,35 @@ const TABLE: readonly (readonly [string, Given, string])[] = [
   ],
   [
     'REC-3 changes nothing while the member reports a revoked task',
-    { is: 'unrevoked 2/2', has: '0:[0]', revoking: '0:[1]', target: '0:[0]', owns: '0:[0-1]' },
+    { state: 'unrevoked 2/2', has: '0:[0]', revoking: '0:[1]', target: '0:[0]', owns: '0:[0-1]' },
     'same',
   ],
   [
     'REC-3 changes nothing if the member sends no task lists',
-    { is: 'unrevoked 2/2', has: '0:[0]', revoking: '0:[1]', target: '0:[0]' },
+    { state: 'unrevoked 2/2', has: '0:[0]', revoking: '0:[1]', target: '0:[0]' },
     'same',
   ],
   [
     'REC-3 becomes stable when the revocation is confirmed',
-    { is: 'unrevoked 2/2', has: '0:[0]', revoking: '0:[1]', target: '0:[0]', owns: '0:[0]' },
+    { state: 'unrevoked 2/2', has: '0:[0]', revoking: '0:[1]', target: '0:[0]', owns: '0:[0]' },
     'stable 3/2 has 0:[0]|[]|[]',
   ],
   [
     'REC-9 increments the epoch if a newer target revokes more tasks',
-    { is: 'unrevoked 2/2', has: '0:[0]', revoking: '0:[1]', target: '[]', epoch: 5, owns: '0:[0]' },
+    {
+      state: 'unrevoked 2/2',
+      has: '0:[0]',
+      revoking: '0:[1]',
+      target: '[]',
+      epoch: 5,
+      owns: '0:[0]',
+    },
     'unrevoked 3/2 has []|[]|[] revoking 0:[0]|[]|[]',
   ],
   [
     'BLK-O delays a revoked task by one heartbeat if a newer target returns it',
     {
-      is: 'unrevoked 2/2',
+      state: 'unrevoked 2/2',
       has: '0:[0]',
       revoking: '0:[1]',
       target: '0:[0-1]',
@@ -240,44 +247,44 @@ const TABLE: readonly (readonly [string, Given, string])[] = [
   ],
   [
     'REC-6 updates the previous epoch of a waiting member once',
-    { is: 'unreleased 3/0', target: '0:[0]', others: { p2: '0:[0]' } },
+    { state: 'unreleased 3/0', target: '0:[0]', others: { p2: '0:[0]' } },
     'unreleased 3/3 has []|[]|[]',
   ],
   [
     'REC-6 leaves a waiting member unchanged afterwards',
-    { is: 'unreleased 3/3', target: '0:[0]', others: { p2: '0:[0]' } },
+    { state: 'unreleased 3/3', target: '0:[0]', others: { p2: '0:[0]' } },
     'same',
   ],
   [
     'assigns an awaited task once it is released',
-    { is: 'unreleased 3/3', target: '0:[0]' },
+    { state: 'unreleased 3/3', target: '0:[0]' },
     'stable 3/3 has 0:[0]|[]|[]',
   ],
   [
     'revokes tasks from a waiting member for a newer target',
-    { is: 'unreleased 3/3', has: '0:[0]', target: '[]', epoch: 4 },
+    { state: 'unreleased 3/3', has: '0:[0]', target: '[]', epoch: 4 },
     'unrevoked 3/3 has []|[]|[] revoking 0:[0]|[]|[]',
   ],
   [
     'REC-12 moves a member in an unknown state to the assignment epoch',
-    { is: 'unknown 2/1', target: '0:[0]', owns: '[]' },
+    { state: 'unknown 2/1', target: '0:[0]', owns: '[]' },
     'stable 3/2 has 0:[0]|[]|[]',
   ],
 ];
 
 describe('reconcile()', () => {
-  for (const [title, given, expected] of TABLE) {
+  for (const [title, scenario, expected] of TABLE) {
     it(title, () => {
-      expect(outcome(given)).to.equal(expected);
+      expect(outcome(scenario)).to.equal(expected);
     });
   }
 
   it('keeps the assignment epochs of retained tasks and sets those of new ones (REC-5)', () => {
-    const given: Given = { has: '0:[0,2]', target: '0:[0-1]' };
+    const scenario: Scenario = { has: '0:[0,2]', target: '0:[0-1]' };
     const { member } = reconcile({
-      member: memberOf(given),
+      member: memberOf(scenario),
       assignmentEpoch: 3,
-      target: roles(given.target),
+      target: roles(scenario.target),
       owned: roles('0:[0]'),
       holders: newGroup('g').holders,
     });

@@ -8,10 +8,12 @@ const HOST_B = { host: 'host-b', port: 65_535 };
 const SESSION_MS = 45_000;
 
 /** The endpoint epoch and map of a response. `host-a:50000 in[0]/in[1]` is active 0, standby 1. */
-function told(answer: HeartbeatResponse | undefined): readonly [number | undefined, unknown] {
-  const map = answer?.partitionsByUserEndpoint ?? null;
+function endpointsOf(
+  response: HeartbeatResponse | undefined,
+): readonly [number | undefined, unknown] {
+  const map = response?.partitionsByUserEndpoint ?? null;
   return [
-    answer?.endpointInformationEpoch,
+    response?.endpointInformationEpoch,
     map?.map(({ userEndpoint, activePartitions, standbyPartitions }) => {
       const [active, standby] = [activePartitions, standbyPartitions].map((topics) =>
         topics.map(({ topic, partitions }) => `${topic}[${partitions}]`).join(' '),
@@ -21,142 +23,154 @@ function told(answer: HeartbeatResponse | undefined): readonly [number | undefin
   ];
 }
 
-function staged(profile: Profile, partitions = 2): GroupFixture {
+function createFixture(profile: Profile, partitions = 2): GroupFixture {
   return new GroupFixture({ in: partitions, profile });
 }
 
 /** Sends a heartbeat with the given endpoint epoch and returns the endpoints in the response. */
-function asked(
-  stage: GroupFixture,
+function fetchEndpoints(
+  fixture: GroupFixture,
   name: string,
   epoch: number,
-  said: 'silent' | 'told' = 'silent',
+  report: 'silent' | 'told' = 'silent',
 ) {
-  return told(stage.beat(name, said, { with: { endpointInformationEpoch: epoch } }));
+  return endpointsOf(fixture.beat(name, report, { with: { endpointInformationEpoch: epoch } }));
 }
 
-const news = { endpointInformationEpoch: -1 };
+const staleEpoch = { endpointInformationEpoch: -1 };
 
 describe('interactive-query endpoints', () => {
   for (const profile of ['kip', 'kafka'] as const) {
     it(`S37 Only members with endpoints bump the endpoint epoch, and the map is sent when epochs differ (${profile})`, () => {
-      const stage = staged(profile);
-      expect(told(stage.join('A', { with: news })), 'first member').to.deep.equal([0, []]);
-      expect(told(stage.join('C', { with: news })), 'second member').to.deep.equal([0, []]);
-      stage.leave('C');
-      expect(asked(stage, 'A', 0), 'neither has an endpoint').to.deep.equal([0, null]);
+      const fixture = createFixture(profile);
+      expect(endpointsOf(fixture.join('A', { with: staleEpoch })), 'first member').to.deep.equal([
+        0,
+        [],
+      ]);
+      expect(endpointsOf(fixture.join('C', { with: staleEpoch })), 'second member').to.deep.equal([
+        0,
+        [],
+      ]);
+      fixture.leave('C');
+      expect(fetchEndpoints(fixture, 'A', 0), 'neither has an endpoint').to.deep.equal([0, null]);
 
-      const joined = stage.join('B', { with: { ...news, userEndpoint: HOST_B } });
-      expect(told(joined), 'B receives its own endpoint').to.deep.equal([1, ['host-b:65535 /']]);
-      expect(asked(stage, 'A', 0, 'told')).to.deep.equal([1, ['host-b:65535 /']]);
-      stage.settle('A', 'B');
-      const whole = ['host-b:65535 in[1]/'];
-      expect(asked(stage, 'B', 2), 'it was given a task').to.deep.equal([2, null]);
-      expect(asked(stage, 'A', 1)).to.deep.equal([2, whole]);
-      expect(asked(stage, 'A', 2)).to.deep.equal([2, null]);
-      expect(asked(stage, 'A', 0), 'older epoch').to.deep.equal([2, whole]);
-      expect(asked(stage, 'A', 9), 'future epoch').to.deep.equal([2, whole]);
+      const joined = fixture.join('B', { with: { ...staleEpoch, userEndpoint: HOST_B } });
+      expect(endpointsOf(joined), 'B receives its own endpoint').to.deep.equal([
+        1,
+        ['host-b:65535 /'],
+      ]);
+      expect(fetchEndpoints(fixture, 'A', 0, 'told')).to.deep.equal([1, ['host-b:65535 /']]);
+      fixture.settle('A', 'B');
+      const fullMap = ['host-b:65535 in[1]/'];
+      expect(fetchEndpoints(fixture, 'B', 2), 'it was given a task').to.deep.equal([2, null]);
+      expect(fetchEndpoints(fixture, 'A', 1)).to.deep.equal([2, fullMap]);
+      expect(fetchEndpoints(fixture, 'A', 2)).to.deep.equal([2, null]);
+      expect(fetchEndpoints(fixture, 'A', 0), 'older epoch').to.deep.equal([2, fullMap]);
+      expect(fetchEndpoints(fixture, 'A', 9), 'future epoch').to.deep.equal([2, fullMap]);
 
-      stage.leave('B');
-      expect(asked(stage, 'A', 2)).to.deep.equal(profile === 'kip' ? [3, []] : [2, null]);
+      fixture.leave('B');
+      expect(fetchEndpoints(fixture, 'A', 2)).to.deep.equal(
+        profile === 'kip' ? [3, []] : [2, null],
+      );
     });
 
     it(`S38 The map covers all threads that share an endpoint, and ports are unsigned (${profile})`, () => {
-      const stage = staged(profile, 3);
-      const onA = { ...news, userEndpoint: HOST_A };
-      stage.join('A1', { processId: 'P1', with: onA });
-      stage.join('A2', { processId: 'P1', with: onA });
-      stage.join('B1', { processId: 'P2', with: { ...news, userEndpoint: HOST_B } });
-      stage.settle('A1', 'A2', 'B1');
-      const map = (name: string) => asked(stage, name, -1)[1];
-      const ofB = 'host-b:65535 in[2]/';
+      const fixture = createFixture(profile, 3);
+      const onA = { ...staleEpoch, userEndpoint: HOST_A };
+      fixture.join('A1', { processId: 'P1', with: onA });
+      fixture.join('A2', { processId: 'P1', with: onA });
+      fixture.join('B1', { processId: 'P2', with: { ...staleEpoch, userEndpoint: HOST_B } });
+      fixture.settle('A1', 'A2', 'B1');
+      const map = (name: string) => fetchEndpoints(fixture, name, -1)[1];
+      const entryB = 'host-b:65535 in[2]/';
       expect(map('B1')).to.deep.equal(
         profile === 'kip'
-          ? ['host-a:50000 in[0,1]/', ofB]
-          : ['host-a:50000 in[0]/', 'host-a:50000 in[1]/', ofB],
+          ? ['host-a:50000 in[0,1]/', entryB]
+          : ['host-a:50000 in[0]/', 'host-a:50000 in[1]/', entryB],
       );
       expect(map('A1')).to.deep.equal(map('B1'));
-      stage.leave('A2');
-      expect(map('B1'), 'A1 is there').to.deep.equal(['host-a:50000 in[0]/', ofB]);
+      fixture.leave('A2');
+      expect(map('B1'), 'A1 is there').to.deep.equal(['host-a:50000 in[0]/', entryB]);
     });
 
     it(`drops an endpoint when its member’s session expires (I-3, ${profile})`, () => {
-      const stage = staged(profile);
-      stage.join('A', { with: news });
-      stage.join('B', { with: { userEndpoint: HOST_B } });
-      stage.settle('A', 'B');
-      stage.pass(SESSION_MS, 'told', 'A');
-      expect(asked(stage, 'A', 2)).to.deep.equal(profile === 'kip' ? [3, []] : [2, null]);
+      const fixture = createFixture(profile);
+      fixture.join('A', { with: staleEpoch });
+      fixture.join('B', { with: { userEndpoint: HOST_B } });
+      fixture.settle('A', 'B');
+      fixture.pass(SESSION_MS, 'told', 'A');
+      expect(fetchEndpoints(fixture, 'A', 2)).to.deep.equal(
+        profile === 'kip' ? [3, []] : [2, null],
+      );
     });
 
     it(`drops an endpoint when its member misses the rebalance timeout (I-3, ${profile})`, () => {
-      const stage = staged(profile);
-      stage.join('B', { with: { userEndpoint: HOST_B, rebalanceTimeoutMs: 10_000 } });
-      const before = stage.coordinator.slot.transient.endpointEpoch;
-      stage.settle('B');
-      stage.join('A', { with: news });
+      const fixture = createFixture(profile);
+      fixture.join('B', { with: { userEndpoint: HOST_B, rebalanceTimeoutMs: 10_000 } });
+      const before = fixture.coordinator.slot.transient.endpointEpoch;
+      fixture.settle('B');
+      fixture.join('A', { with: staleEpoch });
       // B keeps sending heartbeats but never confirms the revocation.
-      stage.pass(11_000, 'silent', 'B', 'A');
-      const [epoch, map] = asked(stage, 'A', -1, 'told');
+      fixture.pass(11_000, 'silent', 'B', 'A');
+      const [epoch, map] = fetchEndpoints(fixture, 'A', -1, 'told');
       expect(map).to.deep.equal([]);
-      const raises = profile === 'kip' ? 2 : 1;
-      expect(epoch, 'B lost a task, B was removed').to.equal(before + raises);
+      const bumps = profile === 'kip' ? 2 : 1;
+      expect(epoch, 'B lost a task, B was removed').to.equal(before + bumps);
     });
 
     it(`updates a changed endpoint, keeps an omitted one, and clears it on a join without one (I-1, ${profile})`, () => {
-      const stage = staged(profile);
-      stage.join('A', { with: news });
-      stage.join('B', { with: { userEndpoint: HOST_B } });
-      stage.settle('A', 'B');
+      const fixture = createFixture(profile);
+      fixture.join('A', { with: staleEpoch });
+      fixture.join('B', { with: { userEndpoint: HOST_B } });
+      fixture.settle('A', 'B');
       const moved = { userEndpoint: HOST_A, endpointInformationEpoch: 2 };
-      expect(told(stage.beat('B', 'silent', { with: moved }))).to.deep.equal([
+      expect(endpointsOf(fixture.beat('B', 'silent', { with: moved }))).to.deep.equal([
         3,
         ['host-a:50000 in[1]/'],
       ]);
-      expect(told(stage.beat('B', 'silent', { with: moved })), 'endpoint repeated').to.deep.equal([
-        3,
-        ['host-a:50000 in[1]/'],
-      ]);
-      expect(asked(stage, 'B', 3), 'endpoint omitted').to.deep.equal([3, null]);
-      expect(told(stage.join('B', { with: { endpointInformationEpoch: 3 } }))).to.deep.equal([
-        4,
-        [],
-      ]);
+      expect(
+        endpointsOf(fixture.beat('B', 'silent', { with: moved })),
+        'endpoint repeated',
+      ).to.deep.equal([3, ['host-a:50000 in[1]/']]);
+      expect(fetchEndpoints(fixture, 'B', 3), 'endpoint omitted').to.deep.equal([3, null]);
+      expect(
+        endpointsOf(fixture.join('B', { with: { endpointInformationEpoch: 3 } })),
+      ).to.deep.equal([4, []]);
     });
 
     it(`resets the endpoint epoch and resends the map after a failover (I-2, ${profile})`, () => {
-      const stage = staged(profile);
-      stage.join('A', { with: news });
-      stage.join('B', { with: { userEndpoint: HOST_B } });
-      stage.settle('A', 'B');
-      stage.coordinator.failOver();
-      expect(asked(stage, 'A', 2)).to.deep.equal([0, ['host-b:65535 in[1]/']]);
-      expect(asked(stage, 'A', 0)).to.deep.equal([0, null]);
+      const fixture = createFixture(profile);
+      fixture.join('A', { with: staleEpoch });
+      fixture.join('B', { with: { userEndpoint: HOST_B } });
+      fixture.settle('A', 'B');
+      fixture.coordinator.failOver();
+      expect(fetchEndpoints(fixture, 'A', 2)).to.deep.equal([0, ['host-b:65535 in[1]/']]);
+      expect(fetchEndpoints(fixture, 'A', 0)).to.deep.equal([0, null]);
     });
 
     it(`lists a static member that has temporarily left until it is replaced (I-6, ${profile})`, () => {
-      const stage = staged(profile);
-      stage.join('A', { with: news });
-      const own = { instanceId: 'i', userEndpoint: HOST_B };
-      stage.join('B', { processId: 'P2', with: own });
-      stage.settle('A');
-      stage.beat('B', 'told', { with: { instanceId: 'i' } });
-      stage.settle('A');
-      const { assigned } = stage.coordinator.slot.group?.members.get('B') ?? {};
+      const fixture = createFixture(profile);
+      fixture.join('A', { with: staleEpoch });
+      const staticFields = { instanceId: 'i', userEndpoint: HOST_B };
+      fixture.join('B', { processId: 'P2', with: staticFields });
+      fixture.settle('A');
+      fixture.beat('B', 'told', { with: { instanceId: 'i' } });
+      fixture.settle('A');
+      const { assigned } = fixture.coordinator.slot.group?.members.get('B') ?? {};
       expect(assigned?.active.map(({ partitions }) => partitions)).to.deep.equal([[1]]);
-      stage.leave('B', { memberEpoch: -2, instanceId: 'i' });
-      expect(asked(stage, 'A', -1)[1]).to.deep.equal(['host-b:65535 in[1]/']);
-      stage.join('B2', { processId: 'P2', with: { ...own, userEndpoint: HOST_A } });
-      expect(asked(stage, 'A', -1)[1]).to.deep.equal(['host-a:50000 in[1]/']);
+      fixture.leave('B', { memberEpoch: -2, instanceId: 'i' });
+      expect(fetchEndpoints(fixture, 'A', -1)[1]).to.deep.equal(['host-b:65535 in[1]/']);
+      fixture.join('B2', { processId: 'P2', with: { ...staticFields, userEndpoint: HOST_A } });
+      expect(fetchEndpoints(fixture, 'A', -1)[1]).to.deep.equal(['host-a:50000 in[1]/']);
     });
   }
 
   it('discards the epoch bump of the first join in the kafka profile, but sends the map (I-5)', () => {
-    const withEndpoint = { ...news, userEndpoint: HOST_A };
+    const withEndpoint = { ...staleEpoch, userEndpoint: HOST_A };
     const first = (profile: Profile) => {
-      const stage = staged(profile);
-      const joined = told(stage.join('A', { with: withEndpoint }));
-      return [joined, asked(stage, 'A', 0), asked(stage, 'A', 1)];
+      const fixture = createFixture(profile);
+      const joined = endpointsOf(fixture.join('A', { with: withEndpoint }));
+      return [joined, fetchEndpoints(fixture, 'A', 0), fetchEndpoints(fixture, 'A', 1)];
     };
     const map = ['host-a:50000 in[0,1]/'];
     expect(first('kip')).to.deep.equal([
@@ -173,15 +187,18 @@ describe('interactive-query endpoints', () => {
 
   for (const profile of ['kip', 'kafka'] as const) {
     it(`accepts an endpoint while sources are missing and lists its partitions once they exist (I-9, ${profile})`, () => {
-      const stage = staged(profile);
-      stage.coordinator.setTopic('in', 0);
-      const joined = stage.join('A', { with: { ...news, userEndpoint: HOST_A } });
+      const fixture = createFixture(profile);
+      fixture.coordinator.setTopic('in', 0);
+      const joined = fixture.join('A', { with: { ...staleEpoch, userEndpoint: HOST_A } });
       expect(joined?.error).to.equal('NONE');
       const epoch = profile === 'kip' ? 1 : 0;
-      expect(told(joined)).to.deep.equal([epoch, ['host-a:50000 /']]);
-      stage.coordinator.setTopic('in', 2);
-      stage.settle('A');
-      expect(asked(stage, 'A', epoch)).to.deep.equal([epoch + 1, ['host-a:50000 in[0,1]/']]);
+      expect(endpointsOf(joined)).to.deep.equal([epoch, ['host-a:50000 /']]);
+      fixture.coordinator.setTopic('in', 2);
+      fixture.settle('A');
+      expect(fetchEndpoints(fixture, 'A', epoch)).to.deep.equal([
+        epoch + 1,
+        ['host-a:50000 in[0,1]/'],
+      ]);
     });
   }
 });

@@ -23,17 +23,17 @@ const kafka = resolveBehaviour('kafka');
 
 type Members = Parameters<typeof groupRecords>[0];
 
-function configuredSlot(members: Members, one: Topology, topics: TopicsView): GroupEntry {
-  const slot = slotOf(groupRecords(members, { topology: one }));
+function configuredEntry(members: Members, sample: Topology, topics: TopicsView): GroupEntry {
+  const entry = slotOf(groupRecords(members, { topology: sample }));
   return {
-    ...slot,
-    transient: { ...slot.transient, configured: configureTopology(one, topics, kip) },
+    ...entry,
+    transient: { ...entry.transient, configured: configureTopology(sample, topics, kip) },
   };
 }
 
-function mapOf(slot: GroupEntry, topics: TopicsView, behaviour: Behaviour) {
-  invariant(slot.group !== undefined, 'the sample has a group');
-  return endpointMap({ group: slot.group, transient: slot.transient, topics, behaviour });
+function mapOf(entry: GroupEntry, topics: TopicsView, behaviour: Behaviour) {
+  invariant(entry.group !== undefined, 'the sample has a group');
+  return endpointMap({ group: entry.group, transient: entry.transient, topics, behaviour });
 }
 
 const active = (subtopologyId: string, ...partitions: number[]) => ({
@@ -46,11 +46,11 @@ const HOST_B = { host: 'host-b', port: 65535 };
 
 describe('endpointMap()', () => {
   it('lists only partitions that exist in each source topic (I-7)', () => {
-    const one = topology(subtopology('0', { sourceTopics: ['a', 'b'] }));
+    const sample = topology(subtopology('0', { sourceTopics: ['a', 'b'] }));
     const topics = topicsOf({ a: 3, b: 5 });
     const assigned = { active: [active('0', 0, 1, 2, 3, 4)], standby: [], warmup: [] };
-    const slot = configuredSlot({ A: { userEndpoint: HOST_A, assigned } }, one, topics);
-    expect(mapOf(slot, topics, kip)).to.deep.equal([
+    const entry = configuredEntry({ A: { userEndpoint: HOST_A, assigned } }, sample, topics);
+    expect(mapOf(entry, topics, kip)).to.deep.equal([
       {
         userEndpoint: HOST_A,
         activePartitions: [
@@ -63,14 +63,14 @@ describe('endpointMap()', () => {
   });
 
   it('is empty once no member has an endpoint', () => {
-    const one = topology(subtopology('0', { sourceTopics: ['a'] }));
+    const sample = topology(subtopology('0', { sourceTopics: ['a'] }));
     const topics = topicsOf({ a: 1 });
-    let slot = configuredSlot(
+    let entry = configuredEntry(
       { A: { userEndpoint: HOST_A }, B: {}, C: { userEndpoint: HOST_B } },
-      one,
+      sample,
       topics,
     );
-    expect([slot.group?.endpointCount, mapOf(slot, topics, kip).length]).to.deep.equal([2, 2]);
+    expect([entry.group?.endpointCount, mapOf(entry, topics, kip).length]).to.deep.equal([2, 2]);
     const { memberId: _, ...metadata } = newMember('');
     const records: readonly GroupRecord[] = [
       { type: 'memberMetadata', groupId: 'g', memberId: 'A', value: metadata },
@@ -78,15 +78,15 @@ describe('endpointMap()', () => {
       { type: 'currentAssignment', groupId: 'g', memberId: 'C', value: null },
       { type: 'memberMetadata', groupId: 'g', memberId: 'C', value: null },
     ];
-    for (const record of records) slot = apply(slot, record);
-    expect([slot.group?.endpointCount, mapOf(slot, topics, kip)]).to.deep.equal([0, []]);
+    for (const record of records) entry = apply(entry, record);
+    expect([entry.group?.endpointCount, mapOf(entry, topics, kip)]).to.deep.equal([0, []]);
   });
 
   it('omits topics with no matching partitions and includes repartition topics (I-7)', () => {
     const topics = topicsOf({ in: 2, 'app-r-repartition': 2, 'app-agg-changelog': 2 });
     const assigned = { active: [active('0', 5), active('1', 0)], standby: [], warmup: [] };
-    const slot = configuredSlot({ A: { userEndpoint: HOST_A, assigned } }, REPARTITIONED, topics);
-    expect(mapOf(slot, topics, kip)).to.deep.equal([
+    const entry = configuredEntry({ A: { userEndpoint: HOST_A, assigned } }, REPARTITIONED, topics);
+    expect(mapOf(entry, topics, kip)).to.deep.equal([
       {
         userEndpoint: HOST_A,
         activePartitions: [{ topic: 'app-r-repartition', partitions: [0] }],
@@ -97,7 +97,7 @@ describe('endpointMap()', () => {
 
   it('S39 Warm-ups and standbys are listed as standby partitions; pending revocation is not (I-7, I-8)', () => {
     const topics = topicsOf({ in: 4 });
-    const slot = configuredSlot(
+    const entry = configuredEntry(
       {
         A: {
           userEndpoint: HOST_A,
@@ -116,7 +116,7 @@ describe('endpointMap()', () => {
       STATELESS,
       topics,
     );
-    expect(mapOf(slot, topics, kip)).to.deep.equal([
+    expect(mapOf(entry, topics, kip)).to.deep.equal([
       {
         userEndpoint: HOST_A,
         activePartitions: [{ topic: 'in', partitions: [1] }],
@@ -145,9 +145,9 @@ describe('endpointMap()', () => {
 
   it('S38 The map covers all threads that share an endpoint, and ports are unsigned (I-6)', () => {
     const topics = topicsOf({ in: 3 });
-    const slot = configuredSlot(threads, STATELESS, topics);
+    const entry = configuredEntry(threads, STATELESS, topics);
     const onB = { userEndpoint: HOST_B, activePartitions: [], standbyPartitions: [] };
-    expect(mapOf(slot, topics, kip)).to.deep.equal([
+    expect(mapOf(entry, topics, kip)).to.deep.equal([
       {
         userEndpoint: HOST_A,
         activePartitions: [{ topic: 'in', partitions: [0, 2] }],
@@ -155,7 +155,7 @@ describe('endpointMap()', () => {
       },
       onB,
     ]);
-    expect(mapOf(slot, topics, kafka)).to.deep.equal([
+    expect(mapOf(entry, topics, kafka)).to.deep.equal([
       {
         userEndpoint: HOST_A,
         activePartitions: [{ topic: 'in', partitions: [2] }],
@@ -171,33 +171,33 @@ describe('endpointMap()', () => {
   });
 
   it('S37 A map without entries is an empty list', () => {
-    const slot = configuredSlot({ C: {} }, STATELESS, topicsOf({ in: 1 }));
-    expect(mapOf(slot, topicsOf({ in: 1 }), kip)).to.deep.equal([]);
-    expect(mapOf(slot, topicsOf({}), kafka)).to.deep.equal([]);
+    const entry = configuredEntry({ C: {} }, STATELESS, topicsOf({ in: 1 }));
+    expect(mapOf(entry, topicsOf({ in: 1 }), kip)).to.deep.equal([]);
+    expect(mapOf(entry, topicsOf({}), kafka)).to.deep.equal([]);
   });
 
   for (const behaviour of [kip, kafka]) {
     it(`returns empty lists while topics are missing (I-9, ${behaviour.profile})`, () => {
       const empty = { userEndpoint: HOST_A, activePartitions: [], standbyPartitions: [] };
-      for (const [one, topics] of [
+      for (const [sample, topics] of [
         [STATELESS, topicsOf({})],
         [REPARTITIONED, topicsOf({ in: 2 })],
       ] as const) {
-        const slot = configuredSlot({ A: { userEndpoint: HOST_A } }, one, topics);
-        expect(mapOf(slot, topics, behaviour)).to.deep.equal([empty]);
+        const entry = configuredEntry({ A: { userEndpoint: HOST_A } }, sample, topics);
+        expect(mapOf(entry, topics, behaviour)).to.deep.equal([empty]);
       }
     });
   }
 
   it('skips a deleted topic whose task is still assigned (I-11)', () => {
-    const one = topology(subtopology('0', { sourceTopics: ['a', 'b'] }));
+    const sample = topology(subtopology('0', { sourceTopics: ['a', 'b'] }));
     const assigned = { active: [active('0', 0)], standby: [], warmup: [] };
-    const slot = configuredSlot(
+    const entry = configuredEntry(
       { A: { userEndpoint: HOST_A, assigned } },
-      one,
+      sample,
       topicsOf({ a: 1, b: 1 }),
     );
-    expect(mapOf(slot, topicsOf({ b: 1 }), kip)).to.deep.equal([
+    expect(mapOf(entry, topicsOf({ b: 1 }), kip)).to.deep.equal([
       {
         userEndpoint: HOST_A,
         activePartitions: [{ topic: 'b', partitions: [0] }],
@@ -207,18 +207,18 @@ describe('endpointMap()', () => {
   });
 
   it('merges the partitions of a topic that two subtopologies read', () => {
-    const one = topology(
+    const sample = topology(
       subtopology('0', { sourceTopics: ['in'] }),
       subtopology('1', { sourceTopics: ['in'] }),
     );
     const topics = topicsOf({ in: 3 });
     const assigned = { active: [active('0', 2, 1), active('1', 1, 0)], standby: [], warmup: [] };
-    const slot = configuredSlot({ A: { userEndpoint: HOST_A, assigned } }, one, topics);
-    expect(mapOf(slot, topics, kip)[0]?.activePartitions).to.deep.equal([
+    const entry = configuredEntry({ A: { userEndpoint: HOST_A, assigned } }, sample, topics);
+    expect(mapOf(entry, topics, kip)[0]?.activePartitions).to.deep.equal([
       { topic: 'in', partitions: [0, 1, 2] },
     ]);
     // Kafka 4.4.0 lists the topic once per subtopology.
-    expect(mapOf(slot, topics, kafka)[0]?.activePartitions).to.deep.equal([
+    expect(mapOf(entry, topics, kafka)[0]?.activePartitions).to.deep.equal([
       { topic: 'in', partitions: [1, 2] },
       { topic: 'in', partitions: [0, 1] },
     ]);
@@ -226,12 +226,12 @@ describe('endpointMap()', () => {
 
   it('caches the map until members, topology or topics change (I-10)', () => {
     const topics = topicsOf({ in: 3 });
-    const slot = configuredSlot(threads, STATELESS, topics);
-    const first = mapOf(slot, topics, kip);
+    const entry = configuredEntry(threads, STATELESS, topics);
+    const first = mapOf(entry, topics, kip);
     expect(
-      mapOf({ ...slot, transient: { ...slot.transient, endpointEpoch: 9 } }, topics, kip),
+      mapOf({ ...entry, transient: { ...entry.transient, endpointEpoch: 9 } }, topics, kip),
     ).to.equal(first);
-    expect(mapOf(slot, topicsOf({ in: 1 }), kip)).to.deep.equal([
+    expect(mapOf(entry, topicsOf({ in: 1 }), kip)).to.deep.equal([
       {
         userEndpoint: HOST_A,
         activePartitions: [{ topic: 'in', partitions: [0] }],
@@ -244,36 +244,38 @@ describe('endpointMap()', () => {
   for (const behaviour of [kip, kafka]) {
     it(`reuses the other entries when one member changes (I-10, ${behaviour.profile})`, () => {
       const topics = topicsOf({ in: 3 });
-      const slot = configuredSlot(threads, STATELESS, topics);
-      const before = mapOf(slot, topics, behaviour);
-      const { group } = slot;
+      const entry = configuredEntry(threads, STATELESS, topics);
+      const before = mapOf(entry, topics, behaviour);
+      const { group } = entry;
       const changed = group?.members.get('B1');
       invariant(group !== undefined && changed !== undefined, 'the sample has B1');
       const assigned = { active: [active('0', 1)], standby: [], warmup: [] };
       const members = group.members.set('B1', { ...changed, assigned });
       // An unrelated topic must not invalidate the cache.
       const others = topicsOf({ in: 3, other: 1 });
-      const after = mapOf({ ...slot, group: { ...group, members } }, others, behaviour);
+      const after = mapOf({ ...entry, group: { ...group, members } }, others, behaviour);
       const onB = {
         userEndpoint: HOST_B,
         activePartitions: [{ topic: 'in', partitions: [1] }],
         standbyPartitions: [],
       };
       expect(after).to.deep.equal([...before.slice(0, -1), onB]);
-      for (const [at, { activePartitions, standbyPartitions }] of before.slice(0, -1).entries()) {
-        expect(after[at]?.activePartitions).to.equal(activePartitions);
-        expect(after[at]?.standbyPartitions).to.equal(standbyPartitions);
+      for (const [index, { activePartitions, standbyPartitions }] of before
+        .slice(0, -1)
+        .entries()) {
+        expect(after[index]?.activePartitions).to.equal(activePartitions);
+        expect(after[index]?.standbyPartitions).to.equal(standbyPartitions);
       }
     });
   }
 
   it('updates a shared entry when one of its members leaves (I-6, I-10)', () => {
     const topics = topicsOf({ in: 3 });
-    const slot = configuredSlot(threads, STATELESS, topics);
-    mapOf(slot, topics, kip);
-    const { group } = slot;
+    const entry = configuredEntry(threads, STATELESS, topics);
+    mapOf(entry, topics, kip);
+    const { group } = entry;
     invariant(group !== undefined, 'the sample has a group');
-    const left = { ...slot, group: { ...group, members: group.members.delete('A2') } };
+    const left = { ...entry, group: { ...group, members: group.members.delete('A2') } };
     expect(mapOf(left, topics, kip)[0]).to.deep.equal({
       userEndpoint: HOST_A,
       activePartitions: [{ topic: 'in', partitions: [2] }],

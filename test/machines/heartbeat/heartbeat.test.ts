@@ -19,25 +19,25 @@ import { errorOf, GroupFixture, statusesOf } from '../../support/machines/group-
 
 const CLIENT = { clientId: 'client-A', clientHost: '/127.0.0.1', apiVersion: 1 };
 
-function settled(): GroupFixture {
-  const stage = new GroupFixture();
-  stage.join('A');
-  stage.settle('A');
-  return stage;
+function stableGroup(): GroupFixture {
+  const fixture = new GroupFixture();
+  fixture.join('A');
+  fixture.settle('A');
+  return fixture;
 }
 
 describe('decideHeartbeat()', () => {
   it('only restarts the session timer for an idle heartbeat', () => {
-    const stage = settled();
-    const { slot } = stage.coordinator;
-    const request = stage.member('A').request('silent');
-    const decision = decideHeartbeat(slot, request, CLIENT, stage.coordinator.context());
-    expect(decision.transient).to.equal(slot.transient);
+    const fixture = stableGroup();
+    const { slot: entry } = fixture.coordinator;
+    const request = fixture.member('A').request('silent');
+    const decision = decideHeartbeat(entry, request, CLIENT, fixture.coordinator.context());
+    expect(decision.transient).to.equal(entry.transient);
     expect([decision.records, decision.because]).to.deep.equal([[], []]);
     expect(decision.effects).to.deep.equal([
       { type: 'armSession', memberId: 'A', delayMs: 45_000 },
     ]);
-    const again = decideHeartbeat(slot, request, CLIENT, stage.coordinator.context());
+    const again = decideHeartbeat(entry, request, CLIENT, fixture.coordinator.context());
     expect(again.records).to.equal(decision.records);
   });
 
@@ -47,21 +47,21 @@ describe('decideHeartbeat()', () => {
   });
 
   it('rejects a join that would overflow the group epoch (WR-12)', () => {
-    const stage = settled();
-    const { group } = stage.coordinator.slot;
+    const fixture = stableGroup();
+    const { group } = fixture.coordinator.slot;
     if (group === undefined) throw new Error('no group');
     const last = { ...group, groupEpoch: LAST_EPOCH, assignmentEpoch: LAST_EPOCH };
-    stage.coordinator.slot = { ...stage.coordinator.slot, group: last };
-    expect(errorOf(stage.join('B'))).to.equal('COORDINATOR_NOT_AVAILABLE');
-    expect(stage.coordinator.slot.group).to.equal(last);
+    fixture.coordinator.slot = { ...fixture.coordinator.slot, group: last };
+    expect(errorOf(fixture.join('B'))).to.equal('COORDINATOR_NOT_AVAILABLE');
+    expect(fixture.coordinator.slot.group).to.equal(last);
   });
 
   it('applies the group size limit to new members only (SIZE-1)', () => {
-    const stage = settled();
-    const { coordinator } = stage;
+    const fixture = stableGroup();
+    const { coordinator } = fixture;
     coordinator.coordinator = { ...coordinator.coordinator, maxGroupSize: 1 };
-    expect(errorOf(stage.join('B'))).to.equal('GROUP_MAX_SIZE_REACHED');
-    expect(errorOf(stage.join('A'))).to.equal('NONE');
+    expect(errorOf(fixture.join('B'))).to.equal('GROUP_MAX_SIZE_REACHED');
+    expect(errorOf(fixture.join('A'))).to.equal('NONE');
   });
 
   for (const [profile, error] of [
@@ -69,39 +69,39 @@ describe('decideHeartbeat()', () => {
     ['kafka', 'INVALID_REQUEST'],
   ] as const) {
     it(`returns ${error} for a task of an older topology in the ${profile} profile (REQ-16)`, () => {
-      const stage = new GroupFixture({ profile });
-      const { coordinator, topology } = stage;
+      const fixture = new GroupFixture({ profile });
+      const { coordinator, topology } = fixture;
       const behaviour = { ...coordinator.behaviour, acceptStaleTopologyJoin: true };
       coordinator.behaviour = behaviour;
-      stage.join('B', { with: { topology: { ...topology, epoch: 1 } } });
-      stage.join('A');
+      fixture.join('B', { with: { topology: { ...topology, epoch: 1 } } });
+      fixture.join('A');
       const activeTasks = [{ subtopologyId: 'old', partitions: [0] }];
       const owned = { activeTasks, standbyTasks: [], warmupTasks: [] };
-      expect(errorOf(stage.beat('A', 'silent', { with: owned }))).to.equal(error);
+      expect(errorOf(fixture.beat('A', 'silent', { with: owned }))).to.equal(error);
     });
   }
 
   it('rejects unknown groups and members (MEM-1, MEM-3, LEAVE-1)', () => {
-    const stage = new GroupFixture();
-    stage.member('A').epoch = 5;
-    expect(errorOf(stage.beat('A'))).to.equal('GROUP_ID_NOT_FOUND');
-    expect(errorOf(stage.leave('A'))).to.equal('GROUP_ID_NOT_FOUND');
-    stage.join('B');
-    stage.member('A').epoch = 5;
-    expect(errorOf(stage.beat('A'))).to.equal('UNKNOWN_MEMBER_ID');
-    expect(errorOf(stage.leave('A'))).to.equal('UNKNOWN_MEMBER_ID');
+    const fixture = new GroupFixture();
+    fixture.member('A').epoch = 5;
+    expect(errorOf(fixture.beat('A'))).to.equal('GROUP_ID_NOT_FOUND');
+    expect(errorOf(fixture.leave('A'))).to.equal('GROUP_ID_NOT_FOUND');
+    fixture.join('B');
+    fixture.member('A').epoch = 5;
+    expect(errorOf(fixture.beat('A'))).to.equal('UNKNOWN_MEMBER_ID');
+    expect(errorOf(fixture.leave('A'))).to.equal('UNKNOWN_MEMBER_ID');
   });
 
   it('rejects a temporary leave for an unknown group or instance (MEM-1, STAT-6, LEAVE-3)', () => {
-    const stage = new GroupFixture();
-    const pause = { memberEpoch: -2, instanceId: 'i' };
-    expect(errorOf(stage.leave('A', pause))).to.equal('GROUP_ID_NOT_FOUND');
-    stage.join('A');
-    expect(errorOf(stage.leave('A', pause))).to.equal('UNKNOWN_MEMBER_ID');
+    const fixture = new GroupFixture();
+    const temporaryLeave = { memberEpoch: -2, instanceId: 'i' };
+    expect(errorOf(fixture.leave('A', temporaryLeave))).to.equal('GROUP_ID_NOT_FOUND');
+    fixture.join('A');
+    expect(errorOf(fixture.leave('A', temporaryLeave))).to.equal('UNKNOWN_MEMBER_ID');
   });
 
   it('rejects an offset list longer than the task limit', () => {
-    const stage = settled();
+    const fixture = stableGroup();
     const reported = (count: number) => ({
       taskEndOffsets: Array.from({ length: count }, (_, partition) => ({
         subtopologyId: 'gone',
@@ -109,65 +109,73 @@ describe('decideHeartbeat()', () => {
         offset: 1n,
       })),
     });
-    const { transient } = stage.coordinator.slot;
-    const many = stage.beat('A', 'silent', { with: reported(REPORTED_OFFSETS_MAX + 1) });
+    const { transient } = fixture.coordinator.slot;
+    const many = fixture.beat('A', 'silent', { with: reported(REPORTED_OFFSETS_MAX + 1) });
     expect(errorOf(many)).to.equal('INVALID_REQUEST');
-    expect(stage.coordinator.slot.transient).to.equal(transient);
-    const most = stage.beat('A', 'silent', { with: reported(REPORTED_OFFSETS_MAX) });
+    expect(fixture.coordinator.slot.transient).to.equal(transient);
+    const most = fixture.beat('A', 'silent', { with: reported(REPORTED_OFFSETS_MAX) });
     expect(errorOf(most)).to.equal('NONE');
   });
 
   it('rejects a task reported twice in one offset list (REQ-17)', () => {
-    const stage = settled();
+    const fixture = stableGroup();
     const offset = { subtopologyId: '0', partition: 0, offset: 1n };
     const twice = { taskOffsets: [offset, offset] };
-    expect(errorOf(stage.beat('A', 'silent', { with: twice, lost: true }))).to.equal(
+    expect(errorOf(fixture.beat('A', 'silent', { with: twice, lost: true }))).to.equal(
       'INVALID_REQUEST',
     );
   });
 
   it('keeps each offset list until it is replaced or cleared (OFS-1, OFS-2)', () => {
-    const stage = settled();
-    const at = (offset: bigint) => [{ subtopologyId: '0', partition: 0, offset }];
-    const transient = () => stage.coordinator.slot.transient.members.get('A');
-    stage.beat('A', 'silent', { with: { taskOffsets: at(2n ** 60n), taskEndOffsets: at(9n) } });
-    stage.beat('A', 'silent', { with: { taskOffsets: at(3n) } });
-    stage.beat('A');
-    expect([transient()?.taskOffsets, transient()?.taskEndOffsets]).to.deep.equal([at(3n), at(9n)]);
-    stage.beat('A', 'silent', { with: { taskEndOffsets: [] } });
-    expect([transient()?.taskOffsets, transient()?.taskEndOffsets]).to.deep.equal([at(3n), []]);
-    stage.leave('A');
+    const fixture = stableGroup();
+    const offsetReport = (offset: bigint) => [{ subtopologyId: '0', partition: 0, offset }];
+    const transient = () => fixture.coordinator.slot.transient.members.get('A');
+    fixture.beat('A', 'silent', {
+      with: { taskOffsets: offsetReport(2n ** 60n), taskEndOffsets: offsetReport(9n) },
+    });
+    fixture.beat('A', 'silent', { with: { taskOffsets: offsetReport(3n) } });
+    fixture.beat('A');
+    expect([transient()?.taskOffsets, transient()?.taskEndOffsets]).to.deep.equal([
+      offsetReport(3n),
+      offsetReport(9n),
+    ]);
+    fixture.beat('A', 'silent', { with: { taskEndOffsets: [] } });
+    expect([transient()?.taskOffsets, transient()?.taskEndOffsets]).to.deep.equal([
+      offsetReport(3n),
+      [],
+    ]);
+    fixture.leave('A');
     expect(transient()).to.equal(undefined);
   });
 
   it('reports missing client tags only from version 1 (RSP-3)', () => {
-    const stage = settled();
-    const { coordinator } = stage;
+    const fixture = stableGroup();
+    const { coordinator } = fixture;
     coordinator.settings = { ...coordinator.settings, rackAwareAssignmentTags: ['zone', 'rack'] };
     const tags = [{ key: 'zone', value: 'z' }];
-    const answer = stage.beat('A', 'silent', { with: { clientTags: tags } });
-    expect(answer?.statuses).to.deep.equal([
+    const response = fixture.beat('A', 'silent', { with: { clientTags: tags } });
+    expect(response?.statuses).to.deep.equal([
       { status: 'MISSING_CLIENT_TAGS', detail: 'The member lacks the client tag rack' },
     ]);
-    expect(stage.beat('A', 'silent', { version: 0 })?.statuses).to.deep.equal([]);
-    expect(stage.beat('A', 'silent', { with: { clientTags: [] } })?.statuses).to.deep.equal([
+    expect(fixture.beat('A', 'silent', { version: 0 })?.statuses).to.deep.equal([]);
+    expect(fixture.beat('A', 'silent', { with: { clientTags: [] } })?.statuses).to.deep.equal([
       { status: 'MISSING_CLIENT_TAGS', detail: 'The member lacks the client tags zone, rack' },
     ]);
   });
 });
 
 describe('decideDeferralExpired()', () => {
-  const held = (stage: GroupFixture, memberEpoch: number): DeferredHeartbeat => ({
+  const deferred = (fixture: GroupFixture, memberEpoch: number): DeferredHeartbeat => ({
     run: 1,
-    request: { ...stage.member('B').join(), memberEpoch },
+    request: { ...fixture.member('B').join(), memberEpoch },
     client: CLIENT,
     joined: memberEpoch === 0,
     created: false,
     endpointEpochRaised: false,
   });
-  const errorFor = (stage: GroupFixture, memberEpoch: number) => {
-    const { slotOrNone, context } = bound(stage);
-    const { reply } = decideDeferralExpired(slotOrNone, held(stage, memberEpoch), context);
+  const errorFor = (fixture: GroupFixture, memberEpoch: number) => {
+    const { slotOrNone, context } = bound(fixture);
+    const { reply } = decideDeferralExpired(slotOrNone, deferred(fixture, memberEpoch), context);
     return reply.kind === 'answer' ? reply.value.error : reply.kind;
   };
   const bound = ({ coordinator }: GroupFixture) => ({
@@ -176,8 +184,8 @@ describe('decideDeferralExpired()', () => {
   });
 
   it('returns an error if the member or group no longer exists (OFF-8)', () => {
-    expect(errorFor(settled(), 0)).to.equal('UNKNOWN_MEMBER_ID');
-    expect(errorFor(settled(), 5)).to.equal('UNKNOWN_MEMBER_ID');
+    expect(errorFor(stableGroup(), 0)).to.equal('UNKNOWN_MEMBER_ID');
+    expect(errorFor(stableGroup(), 5)).to.equal('UNKNOWN_MEMBER_ID');
     expect(errorFor(new GroupFixture(), 0)).to.equal('UNKNOWN_MEMBER_ID');
     expect(errorFor(new GroupFixture(), 5)).to.equal('GROUP_ID_NOT_FOUND');
   });
@@ -185,10 +193,10 @@ describe('decideDeferralExpired()', () => {
 
 describe('decideRunFinished()', () => {
   it('ignores the outcome of another run or incarnation (OFF-5)', () => {
-    const stage = settled();
-    const { coordinator } = stage;
+    const fixture = stableGroup();
+    const { coordinator } = fixture;
     coordinator.holdRuns = true;
-    stage.join('B');
+    fixture.join('B');
     const [run] = coordinator.heldRuns;
     if (run === undefined) throw new Error('no run');
     const result = runAssignor(coordinator.assignor, run.problem);
@@ -208,23 +216,23 @@ describe('decideRunFinished()', () => {
   });
 
   it('drops a result if the topology is no longer ready (OFF-5, ASG-9)', () => {
-    const stage = settled();
-    const { coordinator } = stage;
+    const fixture = stableGroup();
+    const { coordinator } = fixture;
     coordinator.holdRuns = true;
-    stage.join('B');
+    fixture.join('B');
     coordinator.setTopic('in', 0);
-    stage.beat('A', 'told');
-    expect(stage.describe()[0]).to.match(/^NotReady 4\/4$/);
-    const { records, answer } = coordinator.release();
+    fixture.beat('A', 'told');
+    expect(fixture.describe()[0]).to.match(/^NotReady 4\/4$/);
+    const { records, answer: response } = coordinator.release();
     // B is reconciled to the installed target, which is empty.
     expect(records.map(({ type }) => type)).to.deep.equal(['currentAssignment']);
-    expect(statusesOf(answer)).to.deep.equal(['MISSING_SOURCE_TOPICS']);
+    expect(statusesOf(response)).to.deep.equal(['MISSING_SOURCE_TOPICS']);
   });
 });
 
 describe('timers', () => {
   it('are ignored for an unknown member or a stale epoch (FENCE-3)', () => {
-    const { coordinator } = settled();
+    const { coordinator } = stableGroup();
     const context = coordinator.context();
     expect(decideSessionExpired(coordinator.slot, 'X', context)).to.equal(undefined);
     expect(decideSessionExpired(undefined, 'A', context)).to.equal(undefined);
@@ -232,10 +240,10 @@ describe('timers', () => {
   });
 
   it('restart for every member after a load (LOAD-1)', () => {
-    const stage = settled();
-    stage.join('B');
-    stage.beat('A');
-    const effects = decideLoaded(stage.coordinator.slot, stage.coordinator.context());
+    const fixture = stableGroup();
+    fixture.join('B');
+    fixture.beat('A');
+    const effects = decideLoaded(fixture.coordinator.slot, fixture.coordinator.context());
     expect(effects).to.have.deep.members([
       { type: 'armSession', memberId: 'A', delayMs: 45_000 },
       { type: 'armRebalance', memberId: 'A', delayMs: 60_000, memberEpoch: 2 },
@@ -246,46 +254,46 @@ describe('timers', () => {
 
 describe('topicsChanged()', () => {
   it('marks a group for refresh only if its topology uses a changed topic (TOP-12, H-4)', () => {
-    const { slot } = settled().coordinator;
-    expect(topicsChanged(slot, new Set(['other']))).to.equal(undefined);
-    expect(topicsChanged(slot, new Set(['in']))).to.deep.equal({
-      ...slot.transient,
+    const { slot: entry } = stableGroup().coordinator;
+    expect(topicsChanged(entry, new Set(['other']))).to.equal(undefined);
+    expect(topicsChanged(entry, new Set(['in']))).to.deep.equal({
+      ...entry.transient,
       refreshDue: true,
     });
-    const marked = { ...slot, transient: { ...slot.transient, refreshDue: true } };
+    const marked = { ...entry, transient: { ...entry.transient, refreshDue: true } };
     expect(topicsChanged(marked, new Set(['in']))).to.equal(undefined);
   });
 });
 
 describe('ApiError', () => {
   it('leaves the group unchanged', () => {
-    const stage = settled();
-    const { slot } = stage.coordinator;
-    const request = { ...stage.member('A').request('silent'), memberId: '' };
-    const decide = () => decideHeartbeat(slot, request, CLIENT, stage.coordinator.context());
+    const fixture = stableGroup();
+    const { slot: entry } = fixture.coordinator;
+    const request = { ...fixture.member('A').request('silent'), memberId: '' };
+    const decide = () => decideHeartbeat(entry, request, CLIENT, fixture.coordinator.context());
     expect(decide).to.throw(ApiError);
-    expect(stage.coordinator.slot).to.equal(slot);
+    expect(fixture.coordinator.slot).to.equal(entry);
   });
 });
 
 describe('the initial delay', () => {
   function delayed(profile: Profile = 'kip'): GroupFixture {
-    const stage = new GroupFixture({ profile });
-    const { coordinator } = stage;
+    const fixture = new GroupFixture({ profile });
+    const { coordinator } = fixture;
     coordinator.settings = { ...coordinator.settings, initialRebalanceDelayMs: 3000 };
-    return stage;
+    return fixture;
   }
 
   it('keeps running if the group empties and another member joins (ASG-3)', () => {
-    const stage = delayed();
-    stage.join('A');
-    stage.coordinator.advance(1000);
-    stage.leave('A');
-    stage.coordinator.advance(1000);
-    stage.join('B');
-    stage.coordinator.advance(1000);
-    stage.settle('B');
-    expect(stage.describe()).to.deep.equal(['Stable 4/4', 'B 4 0:[0-1]|[]']);
+    const fixture = delayed();
+    fixture.join('A');
+    fixture.coordinator.advance(1000);
+    fixture.leave('A');
+    fixture.coordinator.advance(1000);
+    fixture.join('B');
+    fixture.coordinator.advance(1000);
+    fixture.settle('B');
+    expect(fixture.describe()).to.deep.equal(['Stable 4/4', 'B 4 0:[0-1]|[]']);
   });
 
   describe('when settings change during the delay (ASG-5, WR-8, SC-2)', () => {
@@ -307,11 +315,11 @@ describe('the initial delay', () => {
       after: Partial<GroupSettings>,
       profile: Profile,
     ) {
-      const stage = delayed(profile);
-      const { coordinator } = stage;
+      const fixture = delayed(profile);
+      const { coordinator } = fixture;
       coordinator.holdRuns = true;
       coordinator.settings = { ...coordinator.settings, ...before };
-      stage.join('A');
+      fixture.join('A');
       coordinator.settings = { ...coordinator.settings, ...after };
       coordinator.advance(3000);
       const problem = coordinator.heldRuns[0]?.problem;
@@ -330,31 +338,31 @@ describe('the initial delay', () => {
   });
 
   it('does not start a run while another is in flight (OFF-1)', () => {
-    const stage = settled();
-    const { coordinator } = stage;
+    const fixture = stableGroup();
+    const { coordinator } = fixture;
     coordinator.holdRuns = true;
-    stage.join('B');
-    stage.leave('A');
-    stage.leave('B');
+    fixture.join('B');
+    fixture.leave('A');
+    fixture.leave('B');
     coordinator.settings = { ...coordinator.settings, initialRebalanceDelayMs: 3000 };
-    stage.join('C');
+    fixture.join('C');
     coordinator.advance(3000);
     expect(coordinator.heldRuns).to.have.length(1);
     // The old result is stale, so the next heartbeat starts a new run.
     expect(coordinator.release().records).to.deep.equal([]);
     coordinator.holdRuns = false;
-    stage.settle('C');
-    expect(stage.describe()[1]).to.match(/^C \d 0:\[0-1\]\|\[\]$/);
+    fixture.settle('C');
+    expect(fixture.describe()[1]).to.match(/^C \d 0:\[0-1\]\|\[\]$/);
   });
 });
 
 describe('the assignment interval', () => {
   it('counts as elapsed if the wall clock moves backwards (ASG-6)', () => {
-    const stage = settled();
-    const { coordinator } = stage;
+    const fixture = stableGroup();
+    const { coordinator } = fixture;
     coordinator.settings = { ...coordinator.settings, assignmentIntervalMs: 1000 };
     coordinator.nowMs -= 5000;
-    expect(statusesOf(stage.join('B'))).to.deep.equal([]);
+    expect(statusesOf(fixture.join('B'))).to.deep.equal([]);
   });
 });
 
@@ -362,18 +370,18 @@ describe('the endpoint epoch', () => {
   const endpoint = { userEndpoint: { host: 'h', port: 1 } };
 
   it('increases when a member with an endpoint joins, gets tasks or leaves (IQ-1)', () => {
-    const stage = new GroupFixture();
-    const epoch = () => stage.coordinator.slot.transient.endpointEpoch;
-    stage.join('A');
-    stage.settle('A');
+    const fixture = new GroupFixture();
+    const epoch = () => fixture.coordinator.slot.transient.endpointEpoch;
+    fixture.join('A');
+    fixture.settle('A');
     expect(epoch()).to.equal(0);
-    stage.join('B', { with: endpoint });
+    fixture.join('B', { with: endpoint });
     expect(epoch()).to.equal(1);
-    stage.settle('A', 'B');
+    fixture.settle('A', 'B');
     expect(epoch(), 'it was given tasks').to.equal(2);
-    stage.leave('A');
+    fixture.leave('A');
     expect(epoch(), 'A has no endpoint').to.equal(2);
-    stage.leave('B');
+    fixture.leave('B');
     expect(epoch()).to.equal(3);
   });
 });
@@ -381,14 +389,20 @@ describe('the endpoint epoch', () => {
 describe('the short heartbeat interval', () => {
   it('is granted only below the limit, and its members are counted (RSP-8)', () => {
     const intervals = (mayShortenInterval: boolean) => {
-      const stage = settled();
-      const { coordinator } = stage;
+      const fixture = stableGroup();
+      const { coordinator } = fixture;
       coordinator.mayShortenInterval = mayShortenInterval;
       coordinator.coordinator = { ...coordinator.coordinator, handoverHeartbeatIntervalMs: 300 };
-      const told = [stage.join('B'), stage.beat('A')].map((each) => each?.heartbeatIntervalMs);
+      const intervalsMs = [fixture.join('B'), fixture.beat('A')].map(
+        (response) => response?.heartbeatIntervalMs,
+      );
       const { shortIntervalMembers } = coordinator.slot.transient;
-      stage.leave('B');
-      return [...told, shortIntervalMembers, coordinator.slot.transient.shortIntervalMembers];
+      fixture.leave('B');
+      return [
+        ...intervalsMs,
+        shortIntervalMembers,
+        coordinator.slot.transient.shortIntervalMembers,
+      ];
     };
     expect(intervals(true)).to.deep.equal([300, 300, 2, 1]);
     expect(intervals(false)).to.deep.equal([5000, 5000, 0, 0]);

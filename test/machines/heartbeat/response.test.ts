@@ -1,56 +1,58 @@
 import { expect } from 'chai';
-import { isInHandover, tellTasks } from '../../../machines/heartbeat/response.ts';
+import { isInHandover, selectTaskLists } from '../../../machines/heartbeat/response.ts';
 import { newMember } from '../../../machines/model/empty.ts';
 import { ownedSince } from '../../../machines/model/task-list.ts';
 import type { TasksByRole } from '../../../machines/model/tasks.ts';
 import { readTasks } from '../../support/machines/task-notation.ts';
 
 const assigned = { active: ownedSince(readTasks('0:[0]'), 2), standby: [], warmup: [] };
-const exactly: TasksByRole = { active: readTasks('0:[0]'), standby: [], warmup: [] };
-const less: TasksByRole = { active: [], standby: [], warmup: [] };
+const allTasks: TasksByRole = { active: readTasks('0:[0]'), standby: [], warmup: [] };
+const noTasks: TasksByRole = { active: [], standby: [], warmup: [] };
 const idle = {
   joined: false,
   tasksChanged: false,
   assigned,
-  said: undefined,
+  owned: undefined,
   acknowledged: true,
   repeats: true,
 };
 
 /** Returns whether the lists are sent and whether the assignment is acknowledged. */
-function told(change: Partial<Parameters<typeof tellTasks>[0]>): readonly [boolean, boolean] {
-  const { lists, acknowledged } = tellTasks({ ...idle, ...change });
+function outcome(
+  change: Partial<Parameters<typeof selectTaskLists>[0]>,
+): readonly [boolean, boolean] {
+  const { lists, acknowledged } = selectTaskLists({ ...idle, ...change });
   return [lists.activeTasks !== null, acknowledged];
 }
 
 describe('selectTaskLists()', () => {
   it('omits the lists once the member has acknowledged them (RSP-6)', () => {
-    expect(told({})).to.deep.equal([false, true]);
-    expect(told({ said: exactly })).to.deep.equal([false, true]);
+    expect(outcome({})).to.deep.equal([false, true]);
+    expect(outcome({ owned: allTasks })).to.deep.equal([false, true]);
   });
   it('sends the lists on every join (RSP-6a)', () => {
-    expect(told({ joined: true, said: less })).to.deep.equal([true, false]);
+    expect(outcome({ joined: true, owned: noTasks })).to.deep.equal([true, false]);
   });
   it('sends changed lists and awaits an acknowledgement (RSP-6b)', () => {
-    expect(told({ tasksChanged: true })).to.deep.equal([true, false]);
+    expect(outcome({ tasksChanged: true })).to.deep.equal([true, false]);
   });
   it('treats a request that already reports the new lists as an acknowledgement (RSP-6)', () => {
-    expect(told({ tasksChanged: true, said: exactly })).to.deep.equal([true, true]);
+    expect(outcome({ tasksChanged: true, owned: allTasks })).to.deep.equal([true, true]);
   });
   it('resends the lists if the member reports different tasks (RSP-6c)', () => {
-    expect(told({ said: less })).to.deep.equal([true, false]);
+    expect(outcome({ owned: noTasks })).to.deep.equal([true, false]);
   });
   it('resends the lists until the member reports its tasks (RSP-6d)', () => {
-    expect(told({ acknowledged: false })).to.deep.equal([true, false]);
-    expect(told({ acknowledged: false, said: exactly })).to.deep.equal([false, true]);
+    expect(outcome({ acknowledged: false })).to.deep.equal([true, false]);
+    expect(outcome({ acknowledged: false, owned: allTasks })).to.deep.equal([false, true]);
   });
   it('sends the lists only once if the profile disables resending (RSP-5, X11)', () => {
-    expect(told({ acknowledged: false, repeats: false })[0]).to.equal(false);
-    expect(told({ said: less, repeats: false })[0]).to.equal(false);
-    expect(told({ tasksChanged: true, repeats: false })[0]).to.equal(true);
+    expect(outcome({ acknowledged: false, repeats: false })[0]).to.equal(false);
+    expect(outcome({ owned: noTasks, repeats: false })[0]).to.equal(false);
+    expect(outcome({ tasksChanged: true, repeats: false })[0]).to.equal(true);
   });
   it('sends the three lists without epochs (RSP-4)', () => {
-    expect(tellTasks({ ...idle, joined: true }).lists).to.deep.equal({
+    expect(selectTaskLists({ ...idle, joined: true }).lists).to.deep.equal({
       activeTasks: [{ subtopologyId: '0', partitions: [0] }],
       standbyTasks: [],
       warmupTasks: [],

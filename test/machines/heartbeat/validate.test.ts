@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { refuseBadFields } from '../../../machines/heartbeat/validate.ts';
+import { validateHeartbeat } from '../../../machines/heartbeat/validate.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
@@ -37,7 +37,7 @@ const join: HeartbeatRequest = {
   taskEndOffsets: null,
   shutdownApplication: false,
 };
-const beat: HeartbeatRequest = {
+const heartbeat: HeartbeatRequest = {
   ...join,
   memberEpoch: 5,
   rebalanceTimeoutMs: -1,
@@ -48,9 +48,9 @@ const beat: HeartbeatRequest = {
 };
 
 /** Returns the error code and message, or undefined if the request is valid. */
-function refusal(request: HeartbeatRequest, behaviour = kip): string | undefined {
+function validationError(request: HeartbeatRequest, behaviour = kip): string | undefined {
   try {
-    refuseBadFields(request, behaviour);
+    validateHeartbeat(request, behaviour);
     return undefined;
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
@@ -60,9 +60,9 @@ function refusal(request: HeartbeatRequest, behaviour = kip): string | undefined
 
 describe('validateHeartbeat()', () => {
   it('accepts a join, a regular heartbeat and a minimal leave', () => {
-    expect(refusal(join)).to.equal(undefined);
-    expect(refusal(beat)).to.equal(undefined);
-    expect(refusal({ ...beat, memberEpoch: -1 })).to.equal(undefined);
+    expect(validationError(join)).to.equal(undefined);
+    expect(validationError(heartbeat)).to.equal(undefined);
+    expect(validationError({ ...heartbeat, memberEpoch: -1 })).to.equal(undefined);
   });
 
   it('reports the first of several invalid fields (REQ-6 to REQ-10)', () => {
@@ -81,44 +81,50 @@ describe('validateHeartbeat()', () => {
       for (let from = 0; from < faults.length; from++) {
         const request = Object.assign({ ...join }, ...faults.slice(from).map(([, fault]) => fault));
         const name = faults[from]?.[0];
-        expect(refusal(request, behaviour)).to.match(new RegExp(`^INVALID_REQUEST: ${name} `));
+        expect(validationError(request, behaviour)).to.match(
+          new RegExp(`^INVALID_REQUEST: ${name} `),
+        );
       }
     }
   });
 
   it('reports a temporary leave without an instance id before incomplete task lists (REQ-13, REQ-15)', () => {
-    const request = { ...beat, memberEpoch: -2, activeTasks: [] };
-    expect(refusal(request)).to.match(/^INVALID_REQUEST: InstanceId /);
+    const request = { ...heartbeat, memberEpoch: -2, activeTasks: [] };
+    expect(validationError(request)).to.match(/^INVALID_REQUEST: InstanceId /);
   });
 
   it('rejects epochs below -2 (REQ-14)', () => {
-    expect(refusal({ ...beat, memberEpoch: -3 })).to.match(/^INVALID_REQUEST: MemberEpoch /);
+    expect(validationError({ ...heartbeat, memberEpoch: -3 })).to.match(
+      /^INVALID_REQUEST: MemberEpoch /,
+    );
   });
 
   it('rejects a request with only some of the three task lists (REQ-15)', () => {
     for (const memberEpoch of [5, -1]) {
-      expect(refusal({ ...beat, memberEpoch, warmupTasks: [] })).to.match(/^INVALID_REQUEST: Acti/);
+      expect(validationError({ ...heartbeat, memberEpoch, warmupTasks: [] })).to.match(
+        /^INVALID_REQUEST: Acti/,
+      );
     }
   });
 
   it('rejects a topology outside a join (REQ-15)', () => {
     for (const memberEpoch of [5, -1]) {
-      const request = { ...beat, memberEpoch, topology: join.topology };
-      expect(refusal(request)).to.match(/^INVALID_REQUEST: Topology /);
+      const request = { ...heartbeat, memberEpoch, topology: join.topology };
+      expect(validationError(request)).to.match(/^INVALID_REQUEST: Topology /);
     }
   });
 
   it('rejects a task in two roles, except in the kafka profile (REQ-15, X8)', () => {
     const own = readTasks('0:[0]');
-    const request = { ...beat, activeTasks: own, standbyTasks: own, warmupTasks: [] };
-    expect(refusal(request)).to.match(/^INVALID_REQUEST: A task /);
-    expect(refusal(request, kafka)).to.equal(undefined);
+    const request = { ...heartbeat, activeTasks: own, standbyTasks: own, warmupTasks: [] };
+    expect(validationError(request)).to.match(/^INVALID_REQUEST: A task /);
+    expect(validationError(request, kafka)).to.equal(undefined);
   });
 
   it('rejects a rebalance timeout of 0, except in the kafka profile (REQ-10, X9)', () => {
     const request = { ...join, rebalanceTimeoutMs: 0 };
-    expect(refusal(request)).to.match(/^INVALID_REQUEST: RebalanceTimeoutMs /);
-    expect(refusal(request, kafka)).to.equal(undefined);
+    expect(validationError(request)).to.match(/^INVALID_REQUEST: RebalanceTimeoutMs /);
+    expect(validationError(request, kafka)).to.equal(undefined);
   });
 
   const withPattern = {
@@ -129,10 +135,14 @@ describe('validateHeartbeat()', () => {
   it('rejects unsupported patterns before any other check (REQ-12, X10, R-9)', () => {
     const text =
       'INVALID_REQUEST: Cannot use topology: subtopology "0" has a source topic pattern, which is not taken here';
-    expect(refusal({ ...join, memberId: '', topology: withPattern }, kafka)).to.equal(text);
-    const refusing = resolveBehaviour('kip', { resolveSourceTopicRegex: false });
-    expect(refusal({ ...join, memberId: '', topology: withPattern }, refusing)).to.equal(text);
-    expect(refusal({ ...beat, memberId: '' }, kafka)).to.match(/^INVALID_REQUEST: MemberId /);
+    expect(validationError({ ...join, memberId: '', topology: withPattern }, kafka)).to.equal(text);
+    const withoutPatterns = resolveBehaviour('kip', { resolveSourceTopicRegex: false });
+    expect(
+      validationError({ ...join, memberId: '', topology: withPattern }, withoutPatterns),
+    ).to.equal(text);
+    expect(validationError({ ...heartbeat, memberId: '' }, kafka)).to.match(
+      /^INVALID_REQUEST: MemberId /,
+    );
   });
 
   it('rejects a malformed pattern after all other checks (R-1)', () => {
@@ -142,16 +152,18 @@ describe('validateHeartbeat()', () => {
       reason: 'it is odd',
     } as const;
     const request = { ...join, topology: withPattern, patternSearch };
-    expect(refusal(request)).to.equal('INVALID_REGULAR_EXPRESSION: Cannot use topology: it is odd');
-    expect(refusal({ ...request, rackId: '' })).to.match(/^INVALID_REQUEST: RackId /);
-    expect(refusal({ ...request, patternSearch: undefined })).to.equal(undefined);
+    expect(validationError(request)).to.equal(
+      'INVALID_REGULAR_EXPRESSION: Cannot use topology: it is odd',
+    );
+    expect(validationError({ ...request, rackId: '' })).to.match(/^INVALID_REQUEST: RackId /);
+    expect(validationError({ ...request, patternSearch: undefined })).to.equal(undefined);
   });
 
   it('validates the topology after the other fields (REQ-11)', () => {
     const changelog = { name: 'c', partitions: 3, replicationFactor: 0, topicConfigs: [] };
     const subtopologies = [{ ...subtopology, stateChangelogTopics: [changelog] }];
     const request = { ...join, topology: { epoch: 0, subtopologies } };
-    expect(refusal(request)).to.match(/^STREAMS_INVALID_TOPOLOGY: /);
-    expect(refusal({ ...request, rackId: '' })).to.match(/^INVALID_REQUEST: RackId /);
+    expect(validationError(request)).to.match(/^STREAMS_INVALID_TOPOLOGY: /);
+    expect(validationError({ ...request, rackId: '' })).to.match(/^INVALID_REQUEST: RackId /);
   });
 });

@@ -9,24 +9,24 @@ import { ApiError } from '../../../machines/model/errors.ts';
 import { NO_TASKS_BY_ROLE } from '../../../machines/model/tasks.ts';
 import { readTasks } from '../../support/machines/task-notation.ts';
 
-const known = { memberEpoch: 5, previousMemberEpoch: 3 };
+const epochs = { memberEpoch: 5, previousMemberEpoch: 3 };
 
 describe('validateMemberEpoch()', () => {
   it('accepts the current epoch regardless of owned tasks (EPO-1)', () => {
-    expect(validateMemberEpoch(known, 5, false)).to.equal('current');
+    expect(validateMemberEpoch(epochs, 5, false)).to.equal('current');
   });
   it('fences a member that is ahead (EPO-2)', () => {
-    expect(validateMemberEpoch(known, 6, true)).to.equal('fenced');
+    expect(validateMemberEpoch(epochs, 6, true)).to.equal('fenced');
   });
   it('accepts the previous epoch if the member owns only assigned tasks (EPO-3)', () => {
-    expect(validateMemberEpoch(known, 3, true)).to.equal('replyLost');
+    expect(validateMemberEpoch(epochs, 3, true)).to.equal('replyLost');
   });
   it('fences the previous epoch if owned tasks are unassigned or unreported (EPO-3)', () => {
-    expect(validateMemberEpoch(known, 3, false)).to.equal('fenced');
+    expect(validateMemberEpoch(epochs, 3, false)).to.equal('fenced');
   });
   it('fences every other older epoch (EPO-4)', () => {
-    expect(validateMemberEpoch(known, 4, true)).to.equal('fenced');
-    expect(validateMemberEpoch(known, 2, true)).to.equal('fenced');
+    expect(validateMemberEpoch(epochs, 4, true)).to.equal('fenced');
+    expect(validateMemberEpoch(epochs, 2, true)).to.equal('fenced');
   });
   it('fences a positive epoch after a temporary leave (STAT-6)', () => {
     expect(validateMemberEpoch({ memberEpoch: -2, previousMemberEpoch: 3 }, 3, true)).to.equal(

@@ -10,7 +10,7 @@ import { SimulatedMember } from '../../support/machines/simulated-member.ts';
 /** Builds a group from a map of member ids to instance ids. */
 function groupOf(members: Readonly<Record<string, string | null>>): Group {
   const { memberId: _, ...member } = newMember('');
-  const slot = Object.entries(members).reduce(
+  const entry = Object.entries(members).reduce(
     (before, [memberId, instanceId]) =>
       apply(before, {
         type: 'memberMetadata',
@@ -20,8 +20,8 @@ function groupOf(members: Readonly<Record<string, string | null>>): Group {
       }),
     emptyGroupEntry('g'),
   );
-  if (slot.group === undefined) throw new Error('no group');
-  return slot.group;
+  if (entry.group === undefined) throw new Error('no group');
+  return entry.group;
 }
 
 describe('requireMember()', () => {

@@ -6,21 +6,21 @@ import type { GroupEntry } from '../../../machines/model/group.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { GROUP, groupRecords, offsetRecord, slotOf } from '../group-samples.ts';
 
-function errorOf(slot: GroupEntry | undefined): string | undefined {
+function errorOf(entry: GroupEntry | undefined): string | undefined {
   try {
-    decideConvertToClassic(slot);
+    decideConvertToClassic(entry);
     return undefined;
-  } catch (refusal) {
-    if (!(refusal instanceof ApiError)) throw refusal;
-    return refusal.error;
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    return error.error;
   }
 }
 
 describe('decideConvertToClassic()', () => {
   it('deletes an empty streams group and keeps its offsets (O-3, EX-10)', () => {
     const offset = offsetRecord('in', 0);
-    const slot = slotOf([...groupRecords(), offset]);
-    const left = { ...slot, transient: { ...slot.transient, incarnation: 4, delaying: true } };
+    const entry = slotOf([...groupRecords(), offset]);
+    const left = { ...entry, transient: { ...entry.transient, incarnation: 4, delaying: true } };
     const decision = decideConvertToClassic(left);
     expect(decision).to.deep.equal({
       records: [
@@ -33,7 +33,7 @@ describe('decideConvertToClassic()', () => {
       effects: [{ type: 'cancelInitialDelay' }],
       because: ['Converted to a classic group: the topology was deleted and the offsets were kept'],
     });
-    const after = decision.records.reduce(apply, slot);
+    const after = decision.records.reduce(apply, entry);
     expect({ ...after, transient: decision.transient }).to.deep.equal(slotOf([offset]));
   });
 
@@ -44,8 +44,8 @@ describe('decideConvertToClassic()', () => {
   });
 
   it('returns GROUP_ID_NOT_FOUND if there is no streams group', () => {
-    for (const slot of [undefined, slotOf([]), slotOf([offsetRecord('in', 0)])]) {
-      expect(errorOf(slot)).to.equal('GROUP_ID_NOT_FOUND');
+    for (const entry of [undefined, slotOf([]), slotOf([offsetRecord('in', 0)])]) {
+      expect(errorOf(entry)).to.equal('GROUP_ID_NOT_FOUND');
     }
   });
 });

@@ -87,7 +87,7 @@ function fold(...records: readonly GroupRecord[]): GroupEntry {
   return records.reduce(apply, emptyGroupEntry(groupId));
 }
 
-const whole: readonly GroupRecord[] = [
+const stableGroupRecords: readonly GroupRecord[] = [
   topology,
   group(2),
   member('A'),
@@ -101,7 +101,7 @@ const whole: readonly GroupRecord[] = [
 
 describe('S34 Loading makes no assumption about the order of records', () => {
   it('ignores tombstones for unknown keys (LOG-1, RP-4)', () => {
-    const slot = fold(
+    const entry = fold(
       group(null),
       topology.type === 'topology' ? { ...topology, value: null } : topology,
       targetEpoch(null),
@@ -110,26 +110,26 @@ describe('S34 Loading makes no assumption about the order of records', () => {
       current('A', null),
       offset(false),
     );
-    expect(slot).to.deep.equal(emptyGroupEntry(groupId));
+    expect(entry).to.deep.equal(emptyGroupEntry(groupId));
   });
 
   it('creates the group and the member from whichever record comes first (LOG-2, RP-2, RP-5)', () => {
-    const forwards = fold(...whole);
-    const backwards = fold(...whole.toReversed());
+    const forwards = fold(...stableGroupRecords);
+    const backwards = fold(...stableGroupRecords.toReversed());
     expect(forwards.group?.state).to.equal('Stable');
     expect(plainGroup(backwards.group)).to.deep.equal(plainGroup(forwards.group));
   });
 
   it('keeps the offsets of an id that becomes a streams group (RP-3)', () => {
-    const slot = fold(offset(true), ...whole);
-    expect(plainMap(slot.offsets)).to.deep.equal(plainMap(fold(offset(true)).offsets));
-    expect(slot.group?.members.size).to.equal(2);
+    const entry = fold(offset(true), ...stableGroupRecords);
+    expect(plainMap(entry.offsets)).to.deep.equal(plainMap(fold(offset(true)).offsets));
+    expect(entry.group?.members.size).to.equal(2);
     expect(fold(offset(true), offset(false)).offsets.size).to.equal(0);
   });
 
   it('deletes a group and can create a new one with the same id (RP-1)', () => {
-    const slot = fold(...whole);
-    const gone = groupTombstones(slot).reduce(apply, slot);
+    const entry = fold(...stableGroupRecords);
+    const gone = groupTombstones(entry).reduce(apply, entry);
     expect(gone.group).to.equal(undefined);
     const again = apply(gone, member('C'));
     expect(plainGroup(again.group)).to.deep.equal(plainGroup(fold(member('C')).group));
@@ -138,7 +138,7 @@ describe('S34 Loading makes no assumption about the order of records', () => {
 
 describe('apply()', () => {
   it('sets the fields of each record type and derives readiness (LOG-5)', () => {
-    const of = (...records: readonly GroupRecord[]) => {
+    const summarize = (...records: readonly GroupRecord[]) => {
       const { group: set } = fold(...records);
       return {
         epochs: [set?.groupEpoch, set?.assignmentEpoch, set?.validatedTopologyEpoch],
@@ -150,7 +150,7 @@ describe('apply()', () => {
         state: set?.state,
       };
     };
-    const fresh = of(member('A'));
+    const fresh = summarize(member('A'));
     expect(fresh).to.deep.equal({
       epochs: [1, 1, -1],
       hash: 0n,
@@ -160,19 +160,23 @@ describe('apply()', () => {
       targets: [],
       state: 'NotReady',
     });
-    expect(of(member('A'), group(7))).to.deep.equal({ ...fresh, epochs: [7, 1, 0], hash: 7n });
-    expect(of(member('A'), targetEpoch(4))).to.deep.equal({
+    expect(summarize(member('A'), group(7))).to.deep.equal({
+      ...fresh,
+      epochs: [7, 1, 0],
+      hash: 7n,
+    });
+    expect(summarize(member('A'), targetEpoch(4))).to.deep.equal({
       ...fresh,
       epochs: [1, 4, -1],
       timestamp: 5,
     });
-    expect(of(member('A'), target('A'))).to.deep.equal({ ...fresh, targets: ['A'] });
-    expect(of(member('A'), topology)).to.deep.equal({ ...fresh, topology: 0 });
-    expect(of(member('A'), topology, group(7)).state).to.equal('Assigning');
+    expect(summarize(member('A'), target('A'))).to.deep.equal({ ...fresh, targets: ['A'] });
+    expect(summarize(member('A'), topology)).to.deep.equal({ ...fresh, topology: 0 });
+    expect(summarize(member('A'), topology, group(7)).state).to.equal('Assigning');
   });
 
   it('leaves a member at epoch -1 without tasks after its assignment tombstone (LOG-3)', () => {
-    const { group: after } = fold(...whole, current('A', null));
+    const { group: after } = fold(...stableGroupRecords, current('A', null));
     const left = after?.members.get('A');
     expect([left?.memberEpoch, left?.previousMemberEpoch, left?.assigned]).to.deep.equal([
       -1,
@@ -190,12 +194,13 @@ describe('apply()', () => {
       [targetEpoch(null)],
       [group(null)],
     ];
-    for (const records of wrong) expect(() => fold(...whole, ...records)).to.throw('Invariant');
+    for (const records of wrong)
+      expect(() => fold(...stableGroupRecords, ...records)).to.throw('Invariant');
   });
 
   it('lets the later of two claims win and never fails (LOG-7, RP-7)', () => {
     const second = current('B', { assigned: active('0:[0-1]', 3) });
-    const both = fold(...whole, second);
+    const both = fold(...stableGroupRecords, second);
     expect(both.group?.holders.active.get('0_0')).to.equal('p2');
     // A releases a task that the index attributes to B, which changes nothing.
     const released = apply(both, current('A', {}));
@@ -203,33 +208,36 @@ describe('apply()', () => {
   });
 
   it('updates the task holders when a member changes process (RP-7)', () => {
-    const slot = fold(...whole, member('A', { processId: 'p9' }));
-    expect(slot.group?.holders.active.get('0_0')).to.equal('p9');
+    const entry = fold(...stableGroupRecords, member('A', { processId: 'p9' }));
+    expect(entry.group?.holders.active.get('0_0')).to.equal('p9');
   });
 
   it('counts tasks pending revocation as held', () => {
-    const slot = fold(...whole, current('A', { pendingRevocation: active('0:[0]', 2) }));
-    expect(slot.group?.holders.active.get('0_0')).to.equal('p1');
+    const entry = fold(
+      ...stableGroupRecords,
+      current('A', { pendingRevocation: active('0:[0]', 2) }),
+    );
+    expect(entry.group?.holders.active.get('0_0')).to.equal('p1');
   });
 
   it('counts the members of a process that hold a replica', () => {
-    const copy = { ...nothing, standby: readTasks('0:[3]') };
-    const slot = fold(
+    const replica = { ...nothing, standby: readTasks('0:[3]') };
+    const entry = fold(
       member('A'),
       member('B'),
-      ...['A', 'B'].map((id) => current(id, { assigned: copy })),
+      ...['A', 'B'].map((id) => current(id, { assigned: replica })),
     );
-    expect(slot.group?.holders.standby.get('0_3')).to.deep.equal(new Map([['p1', 2]]));
-    const less = apply(slot, current('A', {}));
+    expect(entry.group?.holders.standby.get('0_3')).to.deep.equal(new Map([['p1', 2]]));
+    const less = apply(entry, current('A', {}));
     expect(less.group?.holders.standby.get('0_3')).to.deep.equal(new Map([['p1', 1]]));
     const none = apply(less, current('B', {}));
     expect(none.group?.holders.standby.size).to.equal(0);
   });
 
   it('keeps an instance id when its former holder is removed', () => {
-    const slot = fold(member('A', { instanceId: 'i' }), member('B', { instanceId: 'i' }));
-    expect(slot.group?.staticMembers.get('i')).to.equal('B');
-    const gone = [current('A', null), member('A', null)].reduce(apply, slot);
+    const entry = fold(member('A', { instanceId: 'i' }), member('B', { instanceId: 'i' }));
+    expect(entry.group?.staticMembers.get('i')).to.equal('B');
+    const gone = [current('A', null), member('A', null)].reduce(apply, entry);
     expect(gone.group?.staticMembers.get('i')).to.equal('B');
   });
 
@@ -241,7 +249,7 @@ describe('apply()', () => {
 
 describe('groupTombstones()', () => {
   it('returns tombstones in the order that replay requires (RP-1)', () => {
-    const tombstones = groupTombstones(fold(...whole)).map((record) =>
+    const tombstones = groupTombstones(fold(...stableGroupRecords)).map((record) =>
       'memberId' in record ? `${record.type} ${record.memberId}` : record.type,
     );
     expect(tombstones).to.deep.equal([

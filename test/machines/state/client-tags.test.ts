@@ -41,8 +41,8 @@ describe('findMissingTags()', () => {
 
   it('distinguishes a tag that all members lack from one that only some lack', () => {
     const named = members.map((member) => ({ ...member, clientId: 'app', processId: 'p' }));
-    const lines = findMissingTags(members, ['zoen', 'zone']).map((each) =>
-      missingTagText(each, named),
+    const lines = findMissingTags(members, ['zoen', 'zone']).map((missing) =>
+      missingTagText(missing, named),
     );
     expect(lines).to.deep.equal([
       'No member has the client tag zoen, which is listed in rack.aware.assignment.tags',
@@ -59,10 +59,14 @@ describe('the journal of a group with rack-aware tags', () => {
   /**
    * Sends a heartbeat with the given client tags and returns the journal lines on joins and tags.
    */
-  function said(stage: GroupFixture, name: string, ...keys: readonly string[]): readonly string[] {
-    const member = stage.member(name);
+  function journalLines(
+    fixture: GroupFixture,
+    name: string,
+    ...keys: readonly string[]
+  ): readonly string[] {
+    const member = fixture.member(name);
     const { clientTags } = tagged(name, ...keys);
-    const { answer, because } = stage.coordinator.heartbeat(
+    const { answer, because } = fixture.coordinator.heartbeat(
       { ...member.request('silent'), clientTags },
       client,
     );
@@ -71,27 +75,29 @@ describe('the journal of a group with rack-aware tags', () => {
   }
 
   it('reports missing tags when a member joins or changes its tags', () => {
-    const stage = new GroupFixture();
-    setTags(stage, 'zone', 'rack');
-    expect(said(stage, 'A', 'zone')).to.deep.equal([
+    const fixture = new GroupFixture();
+    setTags(fixture, 'zone', 'rack');
+    expect(journalLines(fixture, 'A', 'zone')).to.deep.equal([
       'A joined (it lacks the client tag rack); Topology 0 set by A; All topics of the topology are there: group epoch 1 -> 2',
     ]);
-    expect(said(stage, 'B', 'zone', 'rack')).to.deep.equal(['B joined: group epoch 2 -> 3']);
-    expect(said(stage, 'A', 'zoen')).to.deep.equal([
+    expect(journalLines(fixture, 'B', 'zone', 'rack')).to.deep.equal([
+      'B joined: group epoch 2 -> 3',
+    ]);
+    expect(journalLines(fixture, 'A', 'zoen')).to.deep.equal([
       'A changed its client tags (it lacks the client tags zone, rack): group epoch 3 -> 4',
     ]);
   });
 
   it('reports the members that lack a newly configured tag', () => {
-    const stage = new GroupFixture();
-    said(stage, 'A', 'zone');
-    said(stage, 'B');
-    setTags(stage, 'zone', 'zoen');
-    expect(said(stage, 'A', 'zone')).to.deep.equal([
+    const fixture = new GroupFixture();
+    journalLines(fixture, 'A', 'zone');
+    journalLines(fixture, 'B');
+    setTags(fixture, 'zone', 'zoen');
+    expect(journalLines(fixture, 'A', 'zone')).to.deep.equal([
       'rack.aware.assignment.tags changed: group epoch 3 -> 4',
       '1 of 2 members lack the client tag zone, which is listed in rack.aware.assignment.tags: B (client c, process pB)',
       'No member has the client tag zoen, which is listed in rack.aware.assignment.tags',
     ]);
-    expect(said(stage, 'A', 'zone')).to.deep.equal([]);
+    expect(journalLines(fixture, 'A', 'zone')).to.deep.equal([]);
   });
 });

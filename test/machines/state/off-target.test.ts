@@ -18,14 +18,14 @@ const roles = fc.constantFrom(
 const step = fc.record({
   memberId: fc.constantFrom('A', 'B', 'C', 'D'),
   /** Undefined removes the member or the target. */
-  has: fc.option(roles, { nil: undefined }),
+  assignedTasks: fc.option(roles, { nil: undefined }),
   target: fc.option(roles, { nil: undefined }),
 });
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
-function recordsOf({ memberId, has, target }: Step): readonly GroupRecord[] {
+function recordsOf({ memberId, assignedTasks, target }: Step): readonly GroupRecord[] {
   const groupId = 'G';
-  const { active, standby, warmup } = readRoles(has);
+  const { active, standby, warmup } = readRoles(assignedTasks);
   const member = {
     ...newMember(memberId),
     assigned: { active: ownedSince(active, 1), standby, warmup },
@@ -36,7 +36,7 @@ function recordsOf({ memberId, has, target }: Step): readonly GroupRecord[] {
     memberId,
     value: target === undefined ? null : readRoles(target),
   };
-  if (has !== undefined) {
+  if (assignedTasks !== undefined) {
     return [
       targetRecord,
       { type: 'currentAssignment', groupId, memberId, value: assignmentOf(member) },
@@ -70,10 +70,10 @@ describe('members off target', () => {
   it('match a full recomputation after every record (WU-2)', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 24 }), (steps) => {
-        let slot = emptyGroupEntry('G');
+        let entry = emptyGroupEntry('G');
         for (const record of steps.flatMap(recordsOf)) {
-          slot = apply(slot, record);
-          const { group } = slot;
+          entry = apply(entry, record);
+          const { group } = entry;
           if (group === undefined) continue;
           expect([...group.offTarget.keys()].sort()).to.deep.equal([...offTargetOf(group)].sort());
           expect(group.targetTasks).to.equal(targetTasksOf(group));
