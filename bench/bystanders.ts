@@ -68,7 +68,7 @@ async function timeBeats(
       const dueMs = startMs + (nth * 1000) / beatsPerSecond;
       if (nth === latencies.length || dueMs > sentMs) break;
       beats.push(
-        (members[nth % members.length] as ScriptedMember).beat().then(({ errorCode }) => {
+        (members[nth % members.length] as ScriptedMember).heartbeat().then(({ errorCode }) => {
           if (errorCode !== 0) throw new Error(`Refused: ${errorCode}`);
           latencies[nth] = performance.now() - sentMs;
         }),

@@ -3,15 +3,15 @@ import { PersistentMap } from '../machines/lib/persistent-map.ts';
 import {
   type GroupProblem,
   type GroupResult,
-  gatherProblem,
   type RunProblem,
+  toGroupProblem,
 } from '../machines/model/assignment.ts';
 import { emptyGroupEntry, newGroup, newMember } from '../machines/model/empty.ts';
 import type { Group } from '../machines/model/group.ts';
 import type { DecisionContext, GroupDecision } from '../machines/state/decision.ts';
 import { DecisionBuilder } from '../machines/state/decision-builder.ts';
 import type { PreparedTarget } from '../machines/state/new-target.ts';
-import { listOf, type ProblemFile, problemFromFile } from '../src/problem/problem-file.ts';
+import { type ProblemFile, problemFromFile, taskListOf } from '../src/problem/problem-file.ts';
 
 /** A group as the run before saw it, and as the present run sees it: two problems that share what did not change. */
 export type CellEvent = { readonly before: GroupProblem; readonly after: RunProblem };
@@ -21,14 +21,14 @@ export type CellEvent = { readonly before: GroupProblem; readonly after: RunProb
  * thousand that join a new group all but the last are known when the run is due. Everybody's target is what it holds.
  */
 export function eventOf(cell: ProblemFile): CellEvent {
-  const gathered = gatherProblem(problemFromFile(cell));
+  const gathered = toGroupProblem(problemFromFile(cell));
   const group = groupOf(gathered);
   const after = { ...gathered, targets: group.targets, group };
   const departed = cell.departed ?? [];
   if (departed.length > 0) {
     let { members, targets } = after;
     for (const { id, process, active, standby } of departed) {
-      const assigned = { active: listOf(active), standby: listOf(standby), warmup: [] };
+      const assigned = { active: taskListOf(active), standby: taskListOf(standby), warmup: [] };
       members = members.set(id, {
         memberId: id,
         instanceId: null,

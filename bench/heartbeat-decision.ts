@@ -4,7 +4,7 @@ import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
 import { emptyGroupEntry, newTransientState } from '../machines/model/empty.ts';
 import type { GroupEntry } from '../machines/model/group.ts';
 import { resolveBehaviour } from '../machines/model/profile.ts';
-import { ownedSince } from '../machines/model/task-list.ts';
+import { withEpoch } from '../machines/model/task-list.ts';
 import type { TasksByRole } from '../machines/model/tasks.ts';
 import { apply } from '../machines/state/apply.ts';
 import type { Client, HeartbeatRequest } from '../machines/state/commands.ts';
@@ -125,7 +125,7 @@ export function recordsOfMember(
         memberEpoch: 2,
         previousMemberEpoch: 1,
         state: 'stable',
-        assigned: { ...has, active: ownedSince(has.active, 2) },
+        assigned: { ...has, active: withEpoch(has.active, 2) },
         pendingRevocation: { active: [], standby: [], warmup: [] },
       },
     },
@@ -180,7 +180,7 @@ export function idleContext(partitions: number): DecisionContext {
     },
     coordinator: {
       maxGroupSize: 2 ** 31 - 1,
-      assignorAnswerWaitMs: 100,
+      assignorResponseWaitMs: 100,
       handoverHeartbeatIntervalMs: 300,
       warmupWaitMaxMs: 600_000,
       offsetMetadataMaxBytes: 4096,

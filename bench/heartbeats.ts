@@ -96,7 +96,7 @@ export async function joinAndSettle(members: readonly ScriptedMember[]): Promise
     const answers = await Promise.all(members.map((member) => member.acknowledge()));
     refuseErrors(answers);
     const isCalm = members.every(
-      (member, at) => member.memberEpoch === before[at] && member.given === member.owned,
+      (member, at) => member.memberEpoch === before[at] && member.assigned === member.owned,
     );
     if (isCalm) return;
   }
@@ -120,7 +120,7 @@ async function beatIdly(
     while (sent < beats) {
       const member = members[sent % members.length];
       sent++;
-      const answer = await member?.beat();
+      const answer = await member?.heartbeat();
       if (answer?.errorCode === 0 && answer.activeTasks === null) idle++;
     }
   };

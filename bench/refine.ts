@@ -58,10 +58,10 @@ export async function benchRefine(cell: RefineCell, limits: TimingLimits): Promi
   // The first task goes from the first member to the third, which gets a warm-up; the last but two has nothing to do with it.
   const [due, plain] = [idOf(2), idOf(cell.members - 3)];
   const known = { ...slot, transient: beat(slot, plain).transient };
-  const unknown = { ...known, transient: { ...known.transient, derived: undefined } };
+  const unknown = { ...known, transient: { ...known.transient, cachedRefinement: undefined } };
   const stale = {
     ...known,
-    transient: { ...known.transient, reporters: PersistentMap.from([[due, true as const]]) },
+    transient: { ...known.transient, changedReporters: PersistentMap.from([[due, true as const]]) },
   };
   const copies = known.group?.members.get(plain)?.assigned.standby ?? [];
   const report = { ...idleRequest(plain), taskOffsets: reportOf(copies, 100_000n) };
@@ -73,7 +73,7 @@ export async function benchRefine(cell: RefineCell, limits: TimingLimits): Promi
   const againUs = await us(() => beat(stale, plain));
   const stepUs = await us(() => beat(stale, due));
   const scanUs = await us(() => scan(slot));
-  const { derived } = beat(unknown, plain).transient;
+  const { cachedRefinement: derived } = beat(unknown, plain).transient;
   const moves = derived?.refinement.moves ?? [];
   return {
     ...cell,

@@ -9,7 +9,7 @@ import {
   ASSIGNORS,
   type AssignorFallback,
   type AssignorName,
-  assignorByState,
+  defaultAssignorFor,
 } from '../machines/model/assignors.ts';
 import { BufferPool } from './buffer/buffer-pool.ts';
 import { type EncodedProblem, readAnalysis, readResult } from './encoding/encode.ts';
@@ -239,7 +239,7 @@ export class AssignorPool implements AssignorPort {
     deadlineMs: number,
   ): Promise<string | undefined> {
     const outcome = await this.#run(job, deadlineMs);
-    return outcome.status === 'broken' ? outcome.breach : undefined;
+    return outcome.status === 'broken' ? outcome.violation : undefined;
   }
 
   async #run(job: AssignmentJob, deadlineMs: number): Promise<AssignmentOutcome> {
@@ -269,7 +269,7 @@ export class AssignorPool implements AssignorPort {
   ): Promise<AssignmentAnalysis | undefined> {
     if (this.#closed) return undefined;
     try {
-      await this.#run({ buffer: encoded.dense.buffer, hasPendingAnalysis: true }, deadlineMs);
+      await this.#run({ buffer: encoded.dense.buffer, analyzeOnly: true }, deadlineMs);
       const found = readAnalysis(encoded, isByModule);
       encoded.release();
       return found;
@@ -303,7 +303,7 @@ export class AssignorPool implements AssignorPort {
     if (outcome.status === 'broken') {
       throw new AssignorError(
         'broken',
-        `Assignment of group "${problem.groupId}" refused: ${outcome.breach}`,
+        `Assignment of group "${problem.groupId}" refused: ${outcome.violation}`,
       );
     }
     const { size } = encoded.dense;
@@ -333,7 +333,7 @@ function isSomethingToAssign({ members, subtopologies }: GroupProblem): boolean 
 /** The assignor that would be used if nobody had selected one. */
 function standInFor({ placeAsKafka, subtopologies }: GroupProblem): AssignorName {
   if (placeAsKafka === true) return ASSIGNORS[0];
-  return assignorByState(subtopologies.some(({ stateful }) => stateful));
+  return defaultAssignorFor(subtopologies.some(({ stateful }) => stateful));
 }
 
 /** The assignor asked for stands in for one that the group selects and nobody has here. */

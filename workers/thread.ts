@@ -1,8 +1,8 @@
 import { analyzeAssignment } from './analysis/analyze.ts';
-import { assignDense } from './assignors/index.ts';
-import { type Dense, openDense } from './buffer/layout.ts';
+import { runAlgorithm } from './assignors/index.ts';
+import { openWorkspace, type Workspace } from './buffer/layout.ts';
 import { lowerThreadPriority } from './threads/thread-priority.ts';
-import { type Placement, takePlacement } from './validation/placement.ts';
+import { applyPlacement, type Placement } from './validation/placement.ts';
 import { findViolation } from './validation/validate.ts';
 
 /** What a thread is given: the problem, which is also the place for the result. */
@@ -11,7 +11,7 @@ export type AssignmentJob = {
   /** Somebody else's assignment, only to be checked. */
   readonly placement?: Placement;
   /** The result is there and sound: only looks back on how it came about. */
-  readonly hasPendingAnalysis?: true;
+  readonly analyzeOnly?: true;
 };
 
 /** What came of it. `broken` names the hard invariant that the result would break. */
@@ -22,31 +22,31 @@ export type AssignmentOutcome =
       readonly threadMs?: number;
     }
   | { readonly status: 'noProcess' }
-  | { readonly status: 'broken'; readonly breach: string };
+  | { readonly status: 'broken'; readonly violation: string };
 
 lowerThreadPriority();
 
 /** Runs one assignment and checks it, or looks back on one; the entry of a pool's thread. */
 export default function runAssignment(job: AssignmentJob): AssignmentOutcome {
-  const { buffer, placement, hasPendingAnalysis } = job;
+  const { buffer, placement, analyzeOnly: hasPendingAnalysis } = job;
   const startedMs = performance.now();
-  const dense = openDense(buffer);
+  const dense = openWorkspace(buffer);
   if (hasPendingAnalysis) {
     analyzeAssignment(dense);
     return { status: 'assigned' };
   }
   if (dense.size.tasks > 0 && dense.size.members === 0) return { status: 'noProcess' };
   const breach = placement === undefined ? assigned(dense) : placed(dense, placement);
-  if (breach !== undefined) return { status: 'broken', breach };
+  if (breach !== undefined) return { status: 'broken', violation: breach };
   if (placement !== undefined) return { status: 'assigned' };
   return { status: 'assigned', threadMs: performance.now() - startedMs };
 }
 
-function assigned(dense: Dense): string | undefined {
-  assignDense(dense);
+function assigned(dense: Workspace): string | undefined {
+  runAlgorithm(dense);
   return findViolation(dense);
 }
 
-function placed(dense: Dense, placement: Placement): string | undefined {
-  return takePlacement(dense, placement) ?? findViolation(dense, { promisesQuotas: false });
+function placed(dense: Workspace, placement: Placement): string | undefined {
+  return applyPlacement(dense, placement) ?? findViolation(dense, { promisesQuotas: false });
 }

@@ -102,7 +102,7 @@ export class DecisionExecutor {
   ): Promise<JournalEntry> {
     const found = await analysis;
     if (found !== undefined) {
-      const { figures } = found;
+      const { quality: figures } = found;
       const { incarnation, group } = pendingExplanation;
       this.#env.metrics.targetInstalled(figures);
       this.#recordQuality(what.groupId, { incarnation, group, figures });
@@ -111,7 +111,7 @@ export class DecisionExecutor {
       explainTarget(pendingExplanation, found),
       this.#env.clock,
     );
-    const lines = what.because.toSpliced(pendingExplanation.place, 0, ...because);
+    const lines = what.because.toSpliced(pendingExplanation.lineIndex, 0, ...because);
     return journalEntry({ ...what, because: lines, report });
   }
 

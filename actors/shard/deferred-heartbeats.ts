@@ -50,7 +50,7 @@ export class HeldAnswers {
     }
     this.#parked.park(groupId, held, reply);
     const purpose = { type: 'answerWait', groupId, run: held.run } as const;
-    this.#timers.arm(waitKey(groupId), this.#env.coordinator.assignorAnswerWaitMs, purpose);
+    this.#timers.arm(waitKey(groupId), this.#env.coordinator.assignorResponseWaitMs, purpose);
   }
 
   /** A run ended: its target is installed, and whoever waits for it is answered in the same batch. */

@@ -84,7 +84,7 @@ export class ShardActor implements Schedulable {
     });
   }
 
-  get life(): Life {
+  get state(): Life {
     return this.#life;
   }
 

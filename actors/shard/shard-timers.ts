@@ -47,7 +47,7 @@ export function syncTimers(
     timers.cancel(sessionKey(groupId, memberId));
     timers.cancel(rebalanceKey(groupId, memberId));
   }
-  if (entry === undefined || !entry.transient.delaying) timers.cancel(delayKey(groupId));
+  if (entry === undefined || !entry.transient.inInitialDelay) timers.cancel(delayKey(groupId));
   else if (!timers.has(delayKey(groupId))) {
     timers.arm(delayKey(groupId), context.settings.initialRebalanceDelayMs, {
       type: 'initialDelay',

@@ -145,7 +145,7 @@ function describeSubtopology(
 ): DescribedSubtopology {
   // Where lists are sets, a topic named twice is one topic.
   const sorted = (names: readonly string[]) =>
-    (behaviour.topologyListOrderIsFree ? [...new Set(names)] : names).toSorted(byCodeUnits);
+    (behaviour.ignoreTopologyListOrder ? [...new Set(names)] : names).toSorted(byCodeUnits);
   const infos = (topics: readonly TopicInfo[]): readonly DescribedTopicInfo[] =>
     topics
       .map((topic) => ({ ...topic, partitions: decided?.get(topic.name) ?? topic.partitions }))

@@ -18,6 +18,6 @@ export function endGroup(
   return {
     records: groupTombstones(entry),
     transient: newTransientState(NO_INCARNATION),
-    effects: entry.transient.delaying ? [{ type: 'cancelInitialDelay' }] : [],
+    effects: entry.transient.inInitialDelay ? [{ type: 'cancelInitialDelay' }] : [],
   };
 }

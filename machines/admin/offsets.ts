@@ -4,7 +4,7 @@ import type { CommittedOffset, Group, GroupEntry } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { CoordinatorSettings } from '../model/settings.ts';
-import { type TopicsView, UNKNOWN_TOPIC } from '../model/topics.ts';
+import { type TopicsView, UNKNOWN_TOPIC_ID } from '../model/topics.ts';
 import type { Topology } from '../model/topology.ts';
 import type {
   CommitRequest,
@@ -84,7 +84,7 @@ export function decideCommit(
         offset,
         // The one version of the record that has a time of expiry has neither of these.
         leaderEpoch: expires ? -1 : leaderEpoch,
-        topicId: expires ? UNKNOWN_TOPIC : topicId,
+        topicId: expires ? UNKNOWN_TOPIC_ID : topicId,
         metadata,
         commitTimestampMs: context.nowMs,
         expireTimestampMs,
@@ -223,7 +223,7 @@ export function decideExpiry(
   const isOver =
     entry.group?.state === 'Empty' &&
     expired.length === all.length &&
-    context.coordinator.offsetsAreElsewhere !== true;
+    context.coordinator.offsetsStoredUpstream !== true;
   if (records.length === 0 && !isOver) return undefined;
   const end = isOver ? endGroup(entry) : { records: [], transient: entry.transient, effects: [] };
   return {
@@ -254,7 +254,7 @@ export function decideTopicsDeleted(
   const records = offsetsInOrder(entry)
     .filter(({ topic, committed }) => {
       if (!deleted.has(topic)) return false;
-      return committed.topicId === UNKNOWN_TOPIC || committed.topicId === deleted.get(topic);
+      return committed.topicId === UNKNOWN_TOPIC_ID || committed.topicId === deleted.get(topic);
     })
     .map(({ topic, partition }) => tombstone(entry.groupId, topic, partition));
   if (records.length === 0) return undefined;

@@ -25,7 +25,7 @@ export function delayOf(
   const { assignmentIntervalMs } = settings;
   const isWithin = (sinceMs: number): boolean =>
     nowMs >= sinceMs && nowMs - sinceMs < assignmentIntervalMs;
-  if (transient.delaying) return 'initialDelay';
+  if (transient.inInitialDelay) return 'initialDelay';
   if (group.assignmentTimestampMs !== 0 && isWithin(group.assignmentTimestampMs)) return 'interval';
   if (transient.run !== undefined) return 'runInFlight';
   if (transient.runFailedAtMs !== undefined && isWithin(transient.runFailedAtMs))

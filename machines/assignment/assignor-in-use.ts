@@ -1,6 +1,6 @@
-import { assignorByState } from '../model/assignors.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { GroupSettings } from '../model/settings.ts';
+import { defaultAssignorFor } from '../model/assignors.ts';
 
 export type AssignorChoice = Pick<GroupSettings, 'assignorName' | 'assignorSelected'>;
 
@@ -12,11 +12,11 @@ export type AssignorChoice = Pick<GroupSettings, 'assignorName' | 'assignorSelec
  */
 export function assignorInUse(
   { assignorName, assignorSelected }: AssignorChoice,
-  behaviour: Pick<Behaviour, 'assignorByState'>,
+  behaviour: Pick<Behaviour, 'defaultAssignorByTopology'>,
   subtopologies: readonly { readonly stateChangelogTopics: readonly unknown[] }[],
 ): string {
-  if (assignorSelected || !behaviour.assignorByState) return assignorName;
-  return assignorByState(
+  if (assignorSelected || !behaviour.defaultAssignorByTopology) return assignorName;
+  return defaultAssignorFor(
     subtopologies.some((subtopology) => subtopology.stateChangelogTopics.length > 0),
   );
 }

@@ -81,5 +81,5 @@ export function toTargetRecords(
  */
 function detachFromRun(changes: readonly TargetChange[], memberCount: number): void {
   if (changes.length >= memberCount) return;
-  for (const { after } of changes) if (after instanceof EncodedTasks) after.letGo();
+  for (const { after } of changes) if (after instanceof EncodedTasks) after.detach();
 }

@@ -4,7 +4,6 @@ import type { CurrentAssignment, Member } from '../model/member.ts';
 import {
   areDisjoint,
   intersectTasks,
-  ownedSince,
   sameActiveTasks,
   sameTasks,
   sameTasksByRole,
@@ -12,9 +11,15 @@ import {
   subtractTasks,
   unionActiveTasks,
   unionTasks,
+  withEpoch,
 } from '../model/task-list.ts';
-import type { HeldTasks, TaskList, TasksByRole } from '../model/tasks.ts';
-import { NO_HELD_TASKS, NO_TASKS_BY_ROLE } from '../model/tasks.ts';
+import {
+  type HeldTasks,
+  type TaskList,
+  type TasksByRole,
+  NO_HELD_TASKS,
+  NO_TASKS_BY_ROLE,
+} from '../model/tasks.ts';
 import { isBlocked } from './blocked.ts';
 
 export type ReconcileInput = {
@@ -160,7 +165,7 @@ function diffTasks({ member, target, holders, assignmentEpoch }: ReconcileInput)
       warmup: unionTasks(retainReplicas(warmup, inPlace.standby, []), inPlace.warmup),
     },
     afterRevocation: {
-      active: unionActiveTasks(retainedActive, ownedSince(free.active, assignmentEpoch)),
+      active: unionActiveTasks(retainedActive, withEpoch(free.active, assignmentEpoch)),
       standby: unionTasks(retainReplicas(standby, free.warmup, free.active), free.standby),
       warmup: unionTasks(retainReplicas(warmup, free.standby, free.active), free.warmup),
     },

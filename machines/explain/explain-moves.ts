@@ -100,8 +100,8 @@ function whyOfRun({ group }: Pick<DecisionBuilder, 'group'>, run: ToldRun | unde
     const held = group.members.get(memberId)?.assigned[role] ?? NO_TASKS;
     const reasonOf =
       role === 'active'
-        ? reasons.ofActives(subtopologyId)
-        : reasons.ofStandbys(memberId, subtopologyId);
+        ? reasons.forActives(subtopologyId)
+        : reasons.forStandbys(memberId, subtopologyId);
     return (partition) =>
       reasonOf(partition) ?? (hasTask(held, subtopologyId, partition) ? 'held' : undefined);
   };
@@ -121,9 +121,9 @@ function whyWords({ role, to, why }: Way, isOne: boolean, run: ToldRun | undefin
   if (to === undefined) return role === 'standby' ? ': there are to be fewer' : '';
   if (why === undefined || run === undefined) return '';
   if (why === 'held') return `: ${to} has ${isOne ? 'it' : 'them'} already`;
-  const { tasks, statefulTasks, sharers } = run.analysis.figures;
+  const { tasks, statefulTasks, sharers } = run.analysis.quality;
   const shares = { statefulShare: statefulTasks / sharers, activeShare: tasks / sharers };
-  return `: ${reasonText(why, { assignor: run.assignor, to, isOne, ...shares })}`;
+  return `: ${reasonText(why, { assignor: run.assignor, to, isSingular: isOne, ...shares })}`;
 }
 
 function reportOf(run: ToldRun, ways: readonly Way[], taskCount: number): TargetReport {
@@ -139,7 +139,7 @@ function reportOf(run: ToldRun, ways: readonly Way[], taskCount: number): Target
   }
   return {
     assignor: run.assignor,
-    figures: run.analysis.figures,
+    figures: run.analysis.quality,
     moves,
     movesLeftOut: taskCount - (MOVED_TASKS_MAX - room),
   };

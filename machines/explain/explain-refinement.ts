@@ -1,4 +1,4 @@
-import type { Grant, TaskMove, Warming } from '../model/refinement.ts';
+import type { Grant, TaskMove, WarmupStatus } from '../model/refinement.ts';
 import { appendTask, type OpenTaskList } from '../model/task-list.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { LINES_MAX, type Move, sayLines } from './explain-moves.ts';
@@ -64,7 +64,7 @@ function isNoNews(before: TaskMove | undefined, move: TaskMove): boolean {
 }
 
 function hasSameEnd(one: TaskMove, other: TaskMove): boolean {
-  if (one.kind === 'granted') return other.kind === 'granted' && one.because === other.because;
+  if (one.kind === 'granted') return other.kind === 'granted' && one.reason === other.reason;
   return other.kind === 'staged' && one.runner === other.runner && one.warming === other.warming;
 }
 
@@ -81,11 +81,11 @@ function isSaidAlike(one: TaskMove, other: TaskMove): boolean {
 /** Where nobody had a task, what the target says is all there is to say, unless something of it is on disk. */
 function isWorthSaying(move: TaskMove): boolean {
   if (move.kind === 'staged') return true;
-  if (GRANTS[move.because] === undefined) return false;
-  return move.holder !== undefined || move.because === 'onDisk';
+  if (GRANTS[move.reason] === undefined) return false;
+  return move.holder !== undefined || move.reason === 'onDisk';
 }
 
-const TELLING_LAG: ReadonlySet<Grant | Warming> = new Set([
+const TELLING_LAG: ReadonlySet<Grant | WarmupStatus> = new Set([
   'caughtUp',
   'waited',
   'warmup',
@@ -93,7 +93,7 @@ const TELLING_LAG: ReadonlySet<Grant | Warming> = new Set([
 ] as const);
 
 function tellsLag(move: TaskMove): boolean {
-  return TELLING_LAG.has(move.kind === 'granted' ? move.because : move.warming);
+  return TELLING_LAG.has(move.kind === 'granted' ? move.reason : move.warming);
 }
 
 /** Clients count to the last record: a copy with nothing left to restore is one ahead of the end. */
@@ -107,7 +107,7 @@ type Limits = Pick<DecisionBuilder['context'], 'settings' | 'coordinator'>;
 function wordsFor(move: TaskMove, limits: Limits): readonly [string, string] {
   const { holder, owner } = move;
   if (move.kind === 'granted') {
-    const why = GRANTS[move.because]?.(move, limits) ?? '';
+    const why = GRANTS[move.reason]?.(move, limits) ?? '';
     const way = holder === undefined ? `to ${owner}` : `from ${holder} to ${owner}`;
     return holder === undefined
       ? [`goes ${way}: ${why}`, `go ${way}: ${why}`]
@@ -136,7 +136,7 @@ const GRANTS: Readonly<Record<Grant, Words | undefined>> = {
   cold: () => 'nobody has a copy that is caught up',
 };
 
-const WARMINGS: Readonly<Record<Warming, Words>> = {
+const WARMINGS: Readonly<Record<WarmupStatus, Words>> = {
   warmup: (move, limits) => `until a warm-up on ${move.owner} is ${within(move, limits)}`,
   standby: (move, limits) => `until a standby beside ${move.owner} is ${within(move, limits)}`,
   noRoom: ({ owner }, { settings }) =>

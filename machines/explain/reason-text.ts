@@ -13,7 +13,7 @@ export type ReasonContext = {
   readonly statefulShare: number;
   readonly activeShare: number;
   /** One task is spoken of. */
-  readonly isOne: boolean;
+  readonly isSingular: boolean;
   /** Its owner is known to have left. */
   readonly hasLeft?: boolean;
 };
@@ -28,13 +28,13 @@ export function reasonText({ leaving, landing }: MoveReason, context: ReasonCont
 }
 
 const LEFT: Words<(typeof DEPARTURE_REASONS)[number]> = {
-  unheard: ({ isOne, hasLeft }) =>
+  unheard: ({ isSingular: isOne, hasLeft }) =>
     hasLeft === true
       ? 'its owner left, and no member reports state of it'
       : isOne
         ? 'no member was assigned it, or reports state of it'
         : 'no member was assigned them, or reports state of them',
-  unowned: ({ isOne, hasLeft }) =>
+  unowned: ({ isSingular: isOne, hasLeft }) =>
     hasLeft === true ? 'its owner left' : `no member was assigned ${isOne ? 'it' : 'them'}`,
   staleOwner: (context) => `${owner(context)} has an older topology`,
   aboveStatefulShare: (context) =>
@@ -45,31 +45,33 @@ const LEFT: Words<(typeof DEPARTURE_REASONS)[number]> = {
   aboveSubtopologyShare: (context) =>
     `${owner(context)} had more than an even share of the subtopology`,
   ownerFull: (context) =>
-    `${owner(context)} has an even share (${shareText(context.activeShare)}) without ${context.isOne ? 'it' : 'them'}`,
+    `${owner(context)} has an even share (${shareText(context.activeShare)}) without ${context.isSingular ? 'it' : 'them'}`,
   tooFewCopies: () => 'there were too few standbys',
-  copyPromoted: ({ isOne }) =>
+  copyPromoted: ({ isSingular: isOne }) =>
     isOne ? 'a process with a standby runs it now' : 'processes with standbys run them now',
   sameTags: () => 'a standby was no different from the other copies by its tags',
-  holderFull: ({ isOne }) =>
+  holderFull: ({ isSingular: isOne }) =>
     `who had a standby has an even share of all tasks without ${isOne ? 'it' : 'them'}`,
-  assignor: ({ assignor, isOne }) => `${assignor} placed ${isOne ? 'it' : 'them'} anew`,
+  assignor: ({ assignor, isSingular: isOne }) => `${assignor} placed ${isOne ? 'it' : 'them'} anew`,
 };
 
 const LANDED: Words<(typeof PLACEMENT_REASONS)[number]> = {
-  wasActive: ({ to, isOne }) => `${to} had ${isOne ? 'it' : 'them'} as active`,
-  hadStandby: ({ to, isOne }) => `${to} had ${isOne ? 'a standby' : 'standbys'}`,
-  hadWarmup: ({ to, isOne }) => `${to} had ${isOne ? 'a warm-up' : 'warm-ups'}`,
-  claimed: ({ to, isOne }) => `${to} says that it had ${isOne ? 'it' : 'them'}`,
-  processHad: ({ to, isOne }) => `the process of ${to} had ${isOne ? 'it' : 'them'}`,
-  onDisk: ({ to, isOne }) => `the process of ${to} has ${isOne ? 'its' : 'their'} state on disk`,
+  wasActive: ({ to, isSingular: isOne }) => `${to} had ${isOne ? 'it' : 'them'} as active`,
+  hadStandby: ({ to, isSingular: isOne }) => `${to} had ${isOne ? 'a standby' : 'standbys'}`,
+  hadWarmup: ({ to, isSingular: isOne }) => `${to} had ${isOne ? 'a warm-up' : 'warm-ups'}`,
+  claimed: ({ to, isSingular: isOne }) => `${to} says that it had ${isOne ? 'it' : 'them'}`,
+  processHad: ({ to, isSingular: isOne }) => `the process of ${to} had ${isOne ? 'it' : 'them'}`,
+  onDisk: ({ to, isSingular: isOne }) =>
+    `the process of ${to} has ${isOne ? 'its' : 'their'} state on disk`,
   newTags: ({ to }) => `${to} has a tag value that no other copy has`,
-  belowShare: ({ to, isOne }) => `${to} needs ${isOne ? 'it' : 'them'} for an even share`,
+  belowShare: ({ to, isSingular: isOne }) =>
+    `${to} needs ${isOne ? 'it' : 'them'} for an even share`,
   noOtherProcess: () => 'every process has a copy',
-  assignor: ({ assignor, isOne }) => `${assignor} placed ${isOne ? 'it' : 'them'}`,
+  assignor: ({ assignor, isSingular: isOne }) => `${assignor} placed ${isOne ? 'it' : 'them'}`,
 };
 
 /** By the assignment that is in force; by the last target another member may have been meant. */
-function owner({ isOne }: ReasonContext): string {
+function owner({ isSingular: isOne }: ReasonContext): string {
   return isOne ? 'its owner' : 'their owner';
 }
 

@@ -66,7 +66,7 @@ export function concludeHeartbeat(
     member: after,
     configured: transient.configured,
     delay,
-    shutdownBy: transient.shutdownBy,
+    shutdownBy: transient.shutdownRequestedBy,
     client,
     context,
   });

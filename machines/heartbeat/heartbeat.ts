@@ -21,8 +21,7 @@ import {
   RACK_AWARE_TAGS_KEY,
   tagsMissingFrom,
 } from '../state/client-tags.ts';
-import type { Client, HeartbeatRequest } from '../state/commands.ts';
-import { heartbeatErrorResponse } from '../state/commands.ts';
+import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentConfigs, bumpGroupEpoch, changedConfigs } from '../state/group-epoch.ts';
@@ -36,11 +35,11 @@ import {
 } from '../state/member-fields.ts';
 import { awaitPatterns, settlePatterns } from '../topology/patterns.ts';
 import { adoptTopology, refreshTopology, validatedEpoch } from '../topology/topology-refresh.ts';
-import { maybeStepOn, noteReport } from '../warmup/intermediate.ts';
 import { concludeHeartbeat } from './conclude.ts';
 import { decideLeave, recordShutdownRequest } from './leave.ts';
 import { updateTarget } from './target.ts';
 import { validateHeartbeat, validateOwnedTasks, validateTaskOffsets } from './validate.ts';
+import { maybeAdvanceWarmups, recordReport } from '../warmup/intermediate.ts';
 
 /**
  * Decides a StreamsGroupHeartbeat: a join (epoch 0), a leave (-1 or -2) or a regular heartbeat.
@@ -93,7 +92,7 @@ function decideJoin(
   const admission = { isNew: false, created, resumed: false };
   switch (join.kind) {
     case 'new': {
-      const processId = context.behaviour.missingProcessIsOwn ? memberId : '';
+      const processId = context.behaviour.processIdDefaultsToMemberId ? memberId : '';
       const member = { ...newMember(memberId), processId };
       return processHeartbeat(builder, member, request, client, { ...admission, isNew: true });
     }
@@ -179,10 +178,10 @@ function processHeartbeat(
   validateOwnedTasks(request, member, builder.transient.configured, context.behaviour);
   recordTaskOffsets(builder, request, client);
   // A heartbeat bumps the group epoch at most once.
-  if (!bumpIfNeeded(builder, reasons, metadataHash)) maybeStepOn(builder, memberId);
+  if (!bumpIfNeeded(builder, reasons, metadataHash)) maybeAdvanceWarmups(builder, memberId);
   const { initialRebalanceDelayMs } = context.settings;
-  if (joined && wasEmpty && initialRebalanceDelayMs > 0 && !builder.transient.delaying) {
-    builder.updateTransient({ delaying: true });
+  if (joined && wasEmpty && initialRebalanceDelayMs > 0 && !builder.transient.inInitialDelay) {
+    builder.updateTransient({ inInitialDelay: true });
     builder.addEffect({ type: 'armInitialDelay', delayMs: initialRebalanceDelayMs });
     builder.explain(
       `The first assignment is delayed by ${initialRebalanceDelayMs} ms to let more members join`,
@@ -265,7 +264,7 @@ function recordTaskOffsets(
   const admission = builder.transientOf(memberId);
   const hasNoOffsets = taskOffsets === null && taskEndOffsets === null;
   if (hasNoOffsets && admission.heartbeatVersion === client.apiVersion) return;
-  noteReport(builder, memberId, {
+  recordReport(builder, memberId, {
     taskOffsets: taskOffsets ?? admission.taskOffsets,
     taskEndOffsets: taskEndOffsets ?? admission.taskEndOffsets,
     reportedAtMs: hasNoOffsets ? admission.reportedAtMs : builder.context.nowMs,

@@ -6,8 +6,7 @@ import { ApiError } from '../model/errors.ts';
 import type { GroupEntry } from '../model/group.ts';
 import { STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
-import type { HeartbeatRequest } from '../state/commands.ts';
-import { heartbeatErrorResponse } from '../state/commands.ts';
+import { type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { leaveResponse } from './response.ts';
@@ -50,7 +49,7 @@ export function decideLeave(
 
 /** Remembers the first member to request an application shutdown, until the group is empty. */
 export function recordShutdownRequest(builder: DecisionBuilder, request: HeartbeatRequest): void {
-  if (!request.shutdownApplication || builder.transient.shutdownBy !== undefined) return;
-  builder.updateTransient({ shutdownBy: request.memberId });
+  if (!request.shutdownApplication || builder.transient.shutdownRequestedBy !== undefined) return;
+  builder.updateTransient({ shutdownRequestedBy: request.memberId });
   builder.explain(`${request.memberId} requested an application shutdown`);
 }

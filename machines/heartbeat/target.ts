@@ -1,15 +1,13 @@
 /** Starts assignor runs, handles their outcomes and completes the heartbeats that wait for them. */
 
-import type { Delay } from '../assignment/assignment-run.ts';
-import { delayOf, prepareRun, startRun } from '../assignment/assignment-run.ts';
+import { type Delay, delayOf, prepareRun, startRun } from '../assignment/assignment-run.ts';
 import { installEmptyTarget, installResult } from '../assignment/install.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import { fallbackText } from '../model/assignors.ts';
 import { emptyGroupEntry } from '../model/empty.ts';
 import type { GroupEntry } from '../model/group.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
-import type { HeartbeatResponse } from '../state/commands.ts';
-import { heartbeatErrorResponse } from '../state/commands.ts';
+import { type HeartbeatResponse, heartbeatErrorResponse } from '../state/commands.ts';
 import type {
   DecisionContext,
   DeferredHeartbeat,
@@ -34,7 +32,7 @@ export function updateTarget(builder: DecisionBuilder, memberId: string): Target
   const { group, transient, context } = builder;
   const { configured } = transient;
   if (group.assignmentEpoch >= group.groupEpoch) {
-    return { kind: 'respond', delay: transient.delaying ? 'initialDelay' : undefined };
+    return { kind: 'respond', delay: transient.inInitialDelay ? 'initialDelay' : undefined };
   }
   const delay = delayOf(group, transient, context.settings, context.nowMs);
   const isReady = configured !== undefined && configured.problem === undefined;
@@ -52,7 +50,7 @@ export function updateTarget(builder: DecisionBuilder, memberId: string): Target
     prepareRun(builder, configured);
     return { kind: 'respond', delay };
   }
-  const shouldDefer = context.coordinator.assignorAnswerWaitMs > 0;
+  const shouldDefer = context.coordinator.assignorResponseWaitMs > 0;
   const run = startRun(builder, configured, context.settings, shouldDefer ? memberId : undefined);
   return shouldDefer ? { kind: 'defer', run } : { kind: 'respond', delay: 'runInFlight' };
 }

@@ -58,9 +58,9 @@ export function decideInitialDelayExpired(
   entry: GroupEntry | undefined,
   context: DecisionContext,
 ): GroupDecision<undefined> | undefined {
-  if (entry?.group === undefined || !entry.transient.delaying) return undefined;
+  if (entry?.group === undefined || !entry.transient.inInitialDelay) return undefined;
   const builder = new DecisionBuilder(entry, context);
-  builder.updateTransient({ delaying: false });
+  builder.updateTransient({ inInitialDelay: false });
   const { group, transient } = builder;
   const { configured } = transient;
   const isDue = group.members.size > 0 && group.assignmentEpoch < group.groupEpoch;

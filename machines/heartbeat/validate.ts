@@ -109,7 +109,7 @@ function rejectUnknownTasks(
 
 function validateJoin(request: HeartbeatRequest, behaviour: Behaviour): void {
   const { rebalanceTimeoutMs } = request;
-  const isTimeoutInvalid = behaviour.refuseNonPositiveRebalanceTimeout
+  const isTimeoutInvalid = behaviour.rejectNonPositiveRebalanceTimeout
     ? rebalanceTimeoutMs <= 0
     : rebalanceTimeoutMs === -1;
   if (isTimeoutInvalid) {
@@ -129,7 +129,7 @@ function validateTaskLists(request: HeartbeatRequest, behaviour: Behaviour): voi
   const { activeTasks, standbyTasks, warmupTasks } = request;
   const anyNull = activeTasks === null || standbyTasks === null || warmupTasks === null;
   if (!anyNull) {
-    if (behaviour.refuseOverlappingTasks) rejectOverlap(ownedTasks(request));
+    if (behaviour.rejectOverlappingTasks) rejectOverlap(ownedTasks(request));
     return;
   }
   if (activeTasks !== null || standbyTasks !== null || warmupTasks !== null) {

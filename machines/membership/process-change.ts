@@ -11,7 +11,7 @@ import { assignmentOf } from '../state/member-fields.ts';
  * because a joining member owns no tasks.
  */
 export function dropDuplicateReplicas(builder: DecisionBuilder, memberId: string): void {
-  if (!builder.context.behaviour.oneCopyAfterMove) return;
+  if (!builder.context.behaviour.dropDuplicatesOnProcessChange) return;
   const member = builder.member(memberId);
   const assigned = withoutDuplicates(builder.group, member);
   if (sameTasksByRole(assigned, member.assigned)) return;

@@ -23,7 +23,7 @@ export function removeMember(builder: DecisionBuilder, memberId: string, reason:
     });
   }
   forgetMember(builder, memberId);
-  if (isEmpty) builder.updateTransient({ shutdownBy: undefined });
+  if (isEmpty) builder.updateTransient({ shutdownRequestedBy: undefined });
   if (member.userEndpoint !== null && behaviour.mergeEndpoints) {
     builder.updateTransient({ endpointEpoch: builder.transient.endpointEpoch + 1 });
   }

@@ -2,7 +2,7 @@
 
 import { JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
-import { ownedSince, withoutEpochs } from '../model/task-list.ts';
+import { withEpoch, withoutEpochs } from '../model/task-list.ts';
 import { NO_HELD_TASKS, NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentOf, metadataOf } from '../state/member-fields.ts';
@@ -31,7 +31,7 @@ export function leaveTemporarily(builder: DecisionBuilder, member: Member): void
       memberEpoch: STATIC_LEAVE_EPOCH,
       previousMemberEpoch,
       state,
-      assigned: { ...assigned, active: ownedSince(withoutEpochs(assigned.active), 0) },
+      assigned: { ...assigned, active: withEpoch(withoutEpochs(assigned.active), 0) },
       pendingRevocation: NO_HELD_TASKS,
     },
   });

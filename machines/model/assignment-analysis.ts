@@ -70,8 +70,8 @@ export type MoveReason = {
 
 /** The reasons of one run; by partition, undefined: the task is not new to its member. Equal reasons are one object. */
 export interface MoveReasons {
-  ofActives(subtopologyId: string): (partition: number) => MoveReason | undefined;
-  ofStandbys(
+  forActives(subtopologyId: string): (partition: number) => MoveReason | undefined;
+  forStandbys(
     memberId: string,
     subtopologyId: string,
   ): (partition: number) => MoveReason | undefined;
@@ -79,7 +79,7 @@ export interface MoveReasons {
 
 /** What a run says of its result. */
 export type AssignmentAnalysis = {
-  readonly figures: QualityMetrics;
+  readonly quality: QualityMetrics;
   readonly reasons: MoveReasons;
 };
 
@@ -188,7 +188,7 @@ export type PendingExplanation = {
   readonly assignor: string;
   readonly changes: readonly TargetChange[];
   /** How many lines of its decision come before what is told of it. */
-  readonly place: number;
+  readonly lineIndex: number;
   readonly incarnation: number;
   /** With the target installed. */
   readonly group: Group;

@@ -55,7 +55,7 @@ export type AssignmentProblem = AssignmentRequest & {
  * share what changed in between.
  */
 export type GroupProblem = AssignmentRequest & {
-  readonly members: PersistentMap<AssignmentHolder>;
+  readonly members: PersistentMap<AssignableMember>;
   readonly reports: PersistentMap<TaskReports>;
   /** What is installed; no assignor looks at it, but whoever installs the result does. */
   readonly targets: PersistentMap<TasksByRole>;
@@ -69,7 +69,7 @@ export type GroupProblem = AssignmentRequest & {
 export type RunProblem = GroupProblem & { readonly group: Group };
 
 /** What a group's log knows of a member, as far as assignors look at it. */
-export type AssignmentHolder = Pick<
+export type AssignableMember = Pick<
   Member,
   'memberId' | 'instanceId' | 'rackId' | 'processId' | 'clientTags' | 'topologyEpoch'
 > & { readonly assigned: TasksByRole };
@@ -104,7 +104,7 @@ export type GroupResult = {
 const NO_REPORTS: TaskReports = { taskOffsets: [], taskEndOffsets: [] };
 
 /** The problem member by member; costs the whole group, so it is for people and files. */
-export function listProblem(problem: GroupProblem): AssignmentProblem {
+export function toAssignmentProblem(problem: GroupProblem): AssignmentProblem {
   const { members, reports, targets: _, group: __, assignToStaleMembers, ...question } = problem;
   const listed = listMembers({ ...question, members, reports, assignToStaleMembers });
   return { ...question, members: [...listed] };
@@ -122,7 +122,7 @@ export function* listMembers({
 >): Generator<AssignmentMember> {
   // By code units, as a list of texts is sorted where nothing else is said.
   for (const memberId of [...members.keys()].sort()) {
-    const member = members.get(memberId) as AssignmentHolder;
+    const member = members.get(memberId) as AssignableMember;
     const { taskOffsets, taskEndOffsets } = reports.get(memberId) ?? NO_REPORTS;
     yield {
       memberId,
@@ -142,7 +142,7 @@ export function* listMembers({
 }
 
 /** The problem in the form that runs take. Refuses two members of one id. */
-export function gatherProblem({ members, ...question }: AssignmentProblem): GroupProblem {
+export function toGroupProblem({ members, ...question }: AssignmentProblem): GroupProblem {
   const seen = new Set<string>();
   for (const { memberId } of members) {
     if (seen.has(memberId)) {

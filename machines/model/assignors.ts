@@ -8,7 +8,7 @@ export type AssignorName = (typeof ASSIGNORS)[number];
  *
  * Source: KIP-1071, task assignors; assignors 0 (default choice).
  */
-export function assignorByState(isStateful: boolean): AssignorName {
+export function defaultAssignorFor(isStateful: boolean): AssignorName {
   return isStateful ? 'highly_available' : 'sticky';
 }
 

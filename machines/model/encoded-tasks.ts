@@ -41,7 +41,7 @@ export class EncodedTargets implements TargetList {
   }
 
   /** Of the longest id of a subtopology. */
-  get idLength(): number {
+  get maxIdLength(): number {
     this.#idLength ??= longest(this.numbering.subtopologyIds);
     return this.#idLength;
   }
@@ -140,7 +140,7 @@ export class EncodedTasks implements TasksByRole {
   }
 
   /** Lets go of the lists of all the others: to be called when most of them are not kept. */
-  letGo(): void {
+  detach(): void {
     this.#of = this.#of.alone(this.#place);
     this.#place = 0;
   }
@@ -165,24 +165,24 @@ export class EncodedTasks implements TasksByRole {
  * How many tasks there are in all roles, in how many entries of their lists, and how long an id of their subtopologies can
  * be, in UTF-16 code units; found without making lists.
  */
-export function extentOf(tasks: TasksByRole): {
+export function measureTasks(tasks: TasksByRole): {
   readonly tasks: number;
   readonly entries: number;
-  readonly idLength: number;
+  readonly maxIdLength: number;
 } {
   if (tasks instanceof EncodedTasks) {
     const { of, place } = tasks;
     return {
       tasks: lengthOfRow(of.actives, place) + lengthOfRow(of.standbys, place),
       entries: entriesOfRow(of, of.actives, place) + entriesOfRow(of, of.standbys, place),
-      idLength: of.idLength,
+      maxIdLength: of.maxIdLength,
     };
   }
   const lists = ROLES.flatMap((role) => tasks[role]);
   return {
     tasks: lists.reduce((sum, { partitions }) => sum + partitions.length, 0),
     entries: lists.length,
-    idLength: longest(lists.map(({ subtopologyId }) => subtopologyId)),
+    maxIdLength: longest(lists.map(({ subtopologyId }) => subtopologyId)),
   };
 }
 

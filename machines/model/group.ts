@@ -44,7 +44,7 @@ export type Group = {
   /** The ids of those members that have other tasks than the target gives them, in any role. */
   readonly offTarget: PersistentMap<true>;
   /** How many active tasks the targets of members name. */
-  readonly targetTasks: number;
+  readonly targetTaskCount: number;
   /** How many members are in state stable at which member epoch (key: the epoch in decimal), so that the state costs the same in any group. */
   readonly stableMembersByEpoch: PersistentMap<number>;
   /** Derived after every record, never set by hand. */

@@ -8,7 +8,7 @@ export const FIRST_GROUP_EPOCH = 1;
 /** Validated topology epoch while the topology is not ready (SC-5). */
 export const NOT_VALIDATED = -1;
 /** Epochs are int32 and must not wrap (WR-12). */
-export const LAST_EPOCH = 2 ** 31 - 1;
+export const MAX_EPOCH = 2 ** 31 - 1;
 
 /** Java's `String.hashCode`: over UTF-16 code units, in 32 bits. */
 export function javaHashCode(text: string): number {

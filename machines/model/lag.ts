@@ -17,7 +17,7 @@ export function lagBetween(
 }
 
 /** Known, and no more than the acceptable lag: the bound itself counts (X13). */
-export function isWithin(lag: bigint | undefined, acceptableRecoveryLag: bigint): boolean {
+export function isLagAcceptable(lag: bigint | undefined, acceptableRecoveryLag: bigint): boolean {
   return lag !== undefined && lag <= acceptableRecoveryLag;
 }
 

@@ -46,7 +46,7 @@ export type ResolvedPatterns = {
   /** The topology with the matched topics among its sources, as of the last look at the topics. */
   readonly topology: Topology;
   /** A topic that patterns of two subtopologies match. */
-  readonly clash: string | undefined;
+  readonly conflict: string | undefined;
 };
 
 /** A group's patterns beside the log; gone after a load. */

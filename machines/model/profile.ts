@@ -22,15 +22,15 @@ export type Behaviour = {
   /** All structural checks up front (topology-and-admin V-1 to V-13, X7), else the fewest that must be. */
   readonly validateWholeTopology: boolean;
   /** Of fixed repartition topics those of a copartition group size it, else all there are in the topology do (6.5.3). */
-  readonly fixedCountsStayInTheirGroup: boolean;
+  readonly fixedCountsPerCopartitionGroup: boolean;
   /** The three owned lists must be disjoint (X8, REQ-15). */
-  readonly refuseOverlappingTasks: boolean;
+  readonly rejectOverlappingTasks: boolean;
   /** RebalanceTimeoutMs must be above 0 on a join, else only -1 is refused (X9, REQ-10). */
-  readonly refuseNonPositiveRebalanceTimeout: boolean;
+  readonly rejectNonPositiveRebalanceTimeout: boolean;
   /** Task lists are repeated until the member reported them (X11, RSP-6), else sent once (RSP-5). */
   readonly repeatTasksUntilAcknowledged: boolean;
   /** Topologies are compared with no list order counting (E-2), else only the order of subtopologies is free. */
-  readonly topologyListOrderIsFree: boolean;
+  readonly ignoreTopologyListOrder: boolean;
   /** AcceptableRecoveryLag in version 0 carries the value (X25), else 0. */
   readonly recoveryLagInVersion0: boolean;
   /** One endpoint entry per endpoint, a removal is news, names filtered (X26), else one per member. */
@@ -38,7 +38,7 @@ export type Behaviour = {
   /** Shutdown in a refused leave changes nothing (X27, LEAVE-7), else it marks the group. */
   readonly shutdownNeedsAcceptedLeave: boolean;
   /** Where nobody selected an assignor the topology decides: one for state, one without (assignors 0); else the first of the list. */
-  readonly assignorByState: boolean;
+  readonly defaultAssignorByTopology: boolean;
   /** What the join that creates a group does to the endpoint epoch counts, else it is told 0 and that is all (I-5, IQ-3). */
   readonly countEndpointsOfCreatingJoin: boolean;
   /** The selected assignor's name is part of the assignment configs, compared key by key (GE-7, SC-2). */
@@ -48,9 +48,9 @@ export type Behaviour = {
   /** A repeated join of a static member by its own member id is served in place (X23, X24). */
   readonly staticJoinInPlace: boolean;
   /** A member that joins under another process leaves behind what that process holds already (S10), else it brings all along. */
-  readonly oneCopyAfterMove: boolean;
+  readonly dropDuplicatesOnProcessChange: boolean;
   /** A new member that names no process is one of its own (REQ, end of section 1), else it has the empty process. */
-  readonly missingProcessIsOwn: boolean;
+  readonly processIdDefaultsToMemberId: boolean;
   /** Settings of brokers and groups are listed for every key (GC-7), else some only where somebody set them. */
   readonly listAllConfigs: boolean;
   /** The refiner hands out warm-ups (D5). */
@@ -76,21 +76,21 @@ export function resolveBehaviour(profile: Profile, switches: BehaviourSwitches =
     resolveSourceTopicRegex: switches.resolveSourceTopicRegex ?? kip,
     topologyUpdates: kip,
     validateWholeTopology: kip,
-    fixedCountsStayInTheirGroup: kip,
-    refuseOverlappingTasks: kip,
-    refuseNonPositiveRebalanceTimeout: kip,
+    fixedCountsPerCopartitionGroup: kip,
+    rejectOverlappingTasks: kip,
+    rejectNonPositiveRebalanceTimeout: kip,
     repeatTasksUntilAcknowledged: kip,
-    topologyListOrderIsFree: kip,
+    ignoreTopologyListOrder: kip,
     recoveryLagInVersion0: kip,
     mergeEndpoints: kip,
     shutdownNeedsAcceptedLeave: kip,
-    assignorByState: kip,
+    defaultAssignorByTopology: kip,
     countEndpointsOfCreatingJoin: kip,
     assignorNameIsConfig: kip,
     bothStateSpellings: kip,
     staticJoinInPlace: kip,
-    oneCopyAfterMove: kip,
-    missingProcessIsOwn: kip,
+    dropDuplicatesOnProcessChange: kip,
+    processIdDefaultsToMemberId: kip,
     listAllConfigs: kip,
     warmups: kip,
   };

@@ -2,7 +2,7 @@ import type { MovementIndex } from './movement-index.ts';
 import type { TasksByRole } from './tasks.ts';
 
 /** How a task is warmed up on the process it is to move to while somebody else runs it (WU-11). */
-export type Warming =
+export type WarmupStatus =
   /** Its target owner gets, or keeps, a warm-up; takes one place of the budget. */
   | 'warmup'
   /** A standby on that process warms it, free of charge. */
@@ -42,9 +42,9 @@ export type TaskMove = {
   /** How far the best copy on the owner's process is behind; undefined = unknown. */
   readonly lag: bigint | undefined;
 } & (
-  | { readonly kind: 'granted'; readonly because: Grant }
+  | { readonly kind: 'granted'; readonly reason: Grant }
   /** `runner` keeps it, or runs it meanwhile. */
-  | { readonly kind: 'staged'; readonly runner: string; readonly warming: Warming }
+  | { readonly kind: 'staged'; readonly runner: string; readonly warming: WarmupStatus }
 );
 
 /** Since when there is no progress with a copy of a task that is to move. */
@@ -84,7 +84,7 @@ export type Judged = {
   /** Wall clock, ms, from which on something else is found though nothing else is reported; infinite: never. */
   readonly untilMs: number;
   /** What becomes of a staged task that gets no place of the budget. */
-  readonly warming: Exclude<Warming, 'warmup'>;
+  readonly warming: Exclude<WarmupStatus, 'warmup'>;
   /** The standby that warms it then, or `NONE`. */
   readonly standby: number;
   /** Why it would take a place of the budget: a new warm-up, one that it has, or one that has restored something. */

@@ -23,7 +23,7 @@ export type CoordinatorSettings = {
   /** `group.streams.max.size` */
   readonly maxGroupSize: number;
   /** `assignor.answer.wait.ms`; 0: an answer never waits for its run (OFF-8). */
-  readonly assignorAnswerWaitMs: number;
+  readonly assignorResponseWaitMs: number;
   /** `handover.heartbeat.interval.ms`; 0: off (RSP-8). */
   readonly handoverHeartbeatIntervalMs: number;
   /** `warmup.wait.max.ms`; 0: without bound. */
@@ -33,5 +33,5 @@ export type CoordinatorSettings = {
   /** `offsets.retention.minutes`, in ms. */
   readonly offsetsRetentionMs: number;
   /** A gateway keeps offsets in its cluster: that a group has none here says nothing. */
-  readonly offsetsAreElsewhere?: boolean;
+  readonly offsetsStoredUpstream?: boolean;
 };

@@ -263,7 +263,7 @@ export function unionActiveTasks(a: ActiveTaskList, b: ActiveTaskList): ActiveTa
 }
 
 /** The tasks as owned since one epoch. */
-export function ownedSince(tasks: TaskList, epoch: number): ActiveTaskList {
+export function withEpoch(tasks: TaskList, epoch: number): ActiveTaskList {
   return tasks.map(({ subtopologyId, partitions }) => ({
     subtopologyId,
     partitions,

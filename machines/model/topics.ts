@@ -9,7 +9,7 @@ export type TopicMetadata = {
 };
 
 /** The topic id that says "unknown": 16 zero bytes. */
-export const UNKNOWN_TOPIC = 'A'.repeat(22);
+export const UNKNOWN_TOPIC_ID = 'A'.repeat(22);
 
 /** A consistent look at the cluster's topics; a change makes a new one. */
 export interface TopicsView {

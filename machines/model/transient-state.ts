@@ -61,9 +61,9 @@ export type GroupTransientState = {
   /** Endpoint information epoch (IQ-1). */
   readonly endpointEpoch: number;
   /** The member that first asked for the application's shutdown (SHUT-1). */
-  readonly shutdownBy: string | undefined;
+  readonly shutdownRequestedBy: string | undefined;
   /** The initial rebalance delay is running (ASG-3). */
-  readonly delaying: boolean;
+  readonly inInitialDelay: boolean;
   readonly run: RunInFlight | undefined;
   /** The number the next run gets; never falls within an incarnation. */
   readonly nextRun: number;
@@ -74,8 +74,8 @@ export type GroupTransientState = {
   /** How good the target in force is; undefined where no run of this process made it. */
   readonly targetQuality: QualityMetrics | undefined;
   /** The ids of members with reports that make a difference to what is derived, since it was. */
-  readonly reporters: PersistentMap<true>;
-  readonly derived: DerivedRefinement | undefined;
+  readonly changedReporters: PersistentMap<true>;
+  readonly cachedRefinement: DerivedRefinement | undefined;
   readonly intermediate: IntermediateAssignment | undefined;
   /** How many members are hurried (RSP-8). */
   readonly shortIntervalMembers: number;

@@ -53,10 +53,13 @@ export function foldTargets(
 
 /** Installs the result of {@link foldTargets}. Equivalent to applying each of its records. */
 export function applyTargets(entry: GroupEntry, targetState: TargetState): GroupEntry {
-  const { targets, offTarget, targetTasks } = targetState;
+  const { targets, offTarget, targetTaskCount: targetTasks } = targetState;
   const group = entry.group ?? newGroup(entry.groupId);
   if (targets === group.targets) return entry;
-  return { ...entry, group: deriveState({ ...group, targets, offTarget, targetTasks }) };
+  return {
+    ...entry,
+    group: deriveState({ ...group, targets, offTarget, targetTaskCount: targetTasks }),
+  };
 }
 
 type StreamsRecord = Exclude<GroupRecord, OffsetCommitRecord>;
@@ -120,8 +123,8 @@ function applyTarget(group: Group, record: TargetMemberRecord): Group {
   const targets =
     value === null ? group.targets.delete(memberId) : group.targets.set(memberId, value);
   if (targets === group.targets) return group;
-  const { offTarget, targetTasks } = trackTargetChanges(group, [record]);
-  return { ...group, targets, offTarget, targetTasks };
+  const { offTarget, targetTaskCount: targetTasks } = trackTargetChanges(group, [record]);
+  return { ...group, targets, offTarget, targetTaskCount: targetTasks };
 }
 
 function applyTargetMetadata(group: Group, { value }: TargetMetadataRecord): Group {
@@ -133,7 +136,7 @@ function applyTargetMetadata(group: Group, { value }: TargetMetadataRecord): Gro
 function withMember(group: Group, member: Member): Group {
   const { memberId, assigned } = member;
   const before = group.members.get(memberId);
-  const { offTarget, targetTasks } = trackAssignmentChange(
+  const { offTarget, targetTaskCount: targetTasks } = trackAssignmentChange(
     group,
     memberId,
     before?.assigned,
@@ -146,7 +149,7 @@ function withMember(group: Group, member: Member): Group {
     holders: updateHolders(group.holders, before, member),
     endpointCount: group.endpointCount - countEndpoints(before) + countEndpoints(member),
     offTarget,
-    targetTasks,
+    targetTaskCount: targetTasks,
     stableMembersByEpoch: adjustStableCount(
       adjustStableCount(group.stableMembersByEpoch, before, -1),
       member,
@@ -157,7 +160,12 @@ function withMember(group: Group, member: Member): Group {
 
 function withoutMember(group: Group, member: Member): Group {
   const { memberId, assigned } = member;
-  const { offTarget, targetTasks } = trackAssignmentChange(group, memberId, assigned, undefined);
+  const { offTarget, targetTaskCount: targetTasks } = trackAssignmentChange(
+    group,
+    memberId,
+    assigned,
+    undefined,
+  );
   return {
     ...group,
     members: group.members.delete(memberId),
@@ -165,7 +173,7 @@ function withoutMember(group: Group, member: Member): Group {
     holders: updateHolders(group.holders, member, undefined),
     endpointCount: group.endpointCount - countEndpoints(member),
     offTarget,
-    targetTasks,
+    targetTaskCount: targetTasks,
     stableMembersByEpoch: adjustStableCount(group.stableMembersByEpoch, member, -1),
   };
 }

@@ -99,8 +99,11 @@ export class DecisionBuilder {
   }
 
   /** Reserves a position in the journal entry for an explanation that needs assignment analysis. */
-  explainLater(pendingExplanation: Omit<PendingExplanation, 'place'>): void {
-    this.#pendingExplanation = { ...pendingExplanation, place: this.#journalLines?.length ?? 0 };
+  explainLater(pendingExplanation: Omit<PendingExplanation, 'lineIndex'>): void {
+    this.#pendingExplanation = {
+      ...pendingExplanation,
+      lineIndex: this.#journalLines?.length ?? 0,
+    };
   }
 
   updateTransient(transient: Partial<GroupTransientState>): void {

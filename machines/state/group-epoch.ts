@@ -1,7 +1,7 @@
 /** Bumps the group epoch and tracks the assignment configs that are stored with it. */
 
 import { ApiError } from '../model/errors.ts';
-import { byCodeUnits, LAST_EPOCH } from '../model/ids.ts';
+import { byCodeUnits, MAX_EPOCH } from '../model/ids.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { GroupSettings } from '../model/settings.ts';
 import type { KeyValue } from '../model/topology.ts';
@@ -81,7 +81,7 @@ export function bumpGroupEpoch(
   } = {},
 ): void {
   const { group } = builder;
-  if (group.groupEpoch >= LAST_EPOCH) throw new ApiError('COORDINATOR_NOT_AVAILABLE', null);
+  if (group.groupEpoch >= MAX_EPOCH) throw new ApiError('COORDINATOR_NOT_AVAILABLE', null);
   const groupEpoch = group.groupEpoch + 1;
   builder.write({
     type: 'groupMetadata',

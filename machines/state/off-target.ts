@@ -5,7 +5,7 @@ import { countTasksIn, sameTasksByRole } from '../model/task-list.ts';
 import type { HeldTasks, TasksByRole } from '../model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 
-export type OffTarget = Pick<Group, 'offTarget' | 'targetTasks'>;
+export type OffTarget = Pick<Group, 'offTarget' | 'targetTaskCount'>;
 
 /** The target of each member, with the values derived from the targets. */
 export type TargetState = Pick<Group, 'targets'> & OffTarget;
@@ -26,8 +26,8 @@ export function trackAssignmentChange(
   const isOff = after !== undefined && isOffTarget(after, target);
   return {
     offTarget: isOff ? offTarget.set(memberId, true) : offTarget.delete(memberId),
-    targetTasks:
-      group.targetTasks +
+    targetTaskCount:
+      group.targetTaskCount +
       (Number(after !== undefined) - Number(before !== undefined)) * countActiveTasks(target),
   };
 }
@@ -41,17 +41,17 @@ export function trackTargetChanges(
   changes: readonly { readonly memberId: string; readonly value: TasksByRole | null }[],
 ): OffTarget {
   const offTargetIds: string[] = [];
-  let { offTarget, targetTasks } = group;
+  let { offTarget, targetTaskCount } = group;
   for (const { memberId, value } of changes) {
     const assigned = group.members.get(memberId)?.assigned;
     if (assigned === undefined) continue;
-    targetTasks += countActiveTasks(value) - countActiveTasks(group.targets.get(memberId));
+    targetTaskCount += countActiveTasks(value) - countActiveTasks(group.targets.get(memberId));
     if (isOffTarget(assigned, value)) offTargetIds.push(memberId);
     else offTarget = offTarget.delete(memberId);
   }
   return {
     offTarget: offTarget.setAll(offTargetIds, new Array<true>(offTargetIds.length).fill(true)),
-    targetTasks,
+    targetTaskCount,
   };
 }
 

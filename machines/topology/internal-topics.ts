@@ -46,7 +46,7 @@ export function configureTopology(
   topology: Topology,
   topics: TopicsView,
   behaviour: Behaviour,
-  patterns?: Pick<ResolvedPatterns, 'fault' | 'clash'>,
+  patterns?: Pick<ResolvedPatterns, 'fault' | 'conflict'>,
 ): ConfiguredTopology {
   const ordered = topology.subtopologies.toSorted((a, b) =>
     byCodeUnits(a.subtopologyId, b.subtopologyId),
@@ -61,8 +61,8 @@ export function configureTopology(
 
   const missingSources = findMissingSources(ordered, topics, patterns?.fault);
   if (missingSources !== undefined) return notReady(missingSources);
-  if (patterns?.clash !== undefined) {
-    const detail = `Topic ${patterns.clash} is matched by the patterns of two subtopologies`;
+  if (patterns?.conflict !== undefined) {
+    const detail = `Topic ${patterns.conflict} is matched by the patterns of two subtopologies`;
     return notReady(incorrectlyPartitioned(detail));
   }
 
@@ -291,7 +291,7 @@ class SizePlan {
   #agreedCount(names: readonly string[], internal: readonly string[]): number | TopologyProblem {
     const external = names.filter((name) => !this.#repartitionTopics.has(name));
     if (external.length > 0) return this.#commonCount(external, (name) => this.#countOf(name));
-    const fixed = this.#behaviour.fixedCountsStayInTheirGroup
+    const fixed = this.#behaviour.fixedCountsPerCopartitionGroup
       ? this.#fixedCount(internal)
       : this.#fixedCountOfAll();
     if (fixed !== undefined) return fixed;

@@ -46,7 +46,7 @@ export function resolveTopology(
   topology: Topology,
   matches: readonly PatternMatch[],
   topics: TopicsView,
-): Pick<ResolvedPatterns, 'topology' | 'clash'> {
+): Pick<ResolvedPatterns, 'topology' | 'conflict'> {
   const named = new Set(mentionedTopics(topology));
   const isMatch = (name: string) =>
     !named.has(name) && !isKafkaTopic(name) && topics.topic(name) !== undefined;
@@ -54,7 +54,7 @@ export function resolveTopology(
     matches.map(({ pattern, topics: names }) => [pattern, names.filter(isMatch)]),
   );
   const subtopologies = topology.subtopologies.map((one) => resolveSubtopology(one, found));
-  return { topology: { ...topology, subtopologies }, clash: findClash(topology, found) };
+  return { topology: { ...topology, subtopologies }, conflict: findClash(topology, found) };
 }
 
 function resolveSubtopology(

@@ -95,7 +95,7 @@ export function sameTopology(a: Topology, b: Topology, behaviour: Behaviour): bo
     if (other === undefined) return false;
     // Members of one application send the same bytes, nearly always: the costly form is for the rest.
     if (JSON.stringify(asSent(one)) === JSON.stringify(asSent(other))) return true;
-    return behaviour.topologyListOrderIsFree && canonical(one) === canonical(other);
+    return behaviour.ignoreTopologyListOrder && canonical(one) === canonical(other);
   });
 }
 

@@ -1,6 +1,6 @@
 import { explainRefinement } from '../explain/explain-refinement.ts';
 import { PersistentMap } from '../lib/persistent-map.ts';
-import { isWithin, lagBetween, offsetsByTask } from '../model/lag.ts';
+import { isLagAcceptable, lagBetween, offsetsByTask } from '../model/lag.ts';
 import type { Member } from '../model/member.ts';
 import type { RefinerMember } from '../model/movement-index.ts';
 import type { Refinement, RefinerLimits, TaskMove } from '../model/refinement.ts';
@@ -50,7 +50,7 @@ export function intermediateTarget(builder: DecisionBuilder, memberId: string): 
  *
  * To be called only when nothing else raised the epoch in this heartbeat.
  */
-export function maybeStepOn(builder: DecisionBuilder, memberId: string): void {
+export function maybeAdvanceWarmups(builder: DecisionBuilder, memberId: string): void {
   const { group, context } = builder;
   if (!context.behaviour.warmups) return;
   const wasLost = group.state === 'Reconciling' && isIntermediateLost(builder);
@@ -104,7 +104,7 @@ export function isAboutToTakeOver(builder: DecisionBuilder, memberId: string): b
   const offsets = offsetsByTask(taskOffsets, isToBeOwn);
   const { acceptableRecoveryLag } = context.settings;
   for (const [task, end] of offsetsByTask(taskEndOffsets, isToBeOwn)) {
-    if (isWithin(lagBetween(offsets.get(task), end), acceptableRecoveryLag)) return true;
+    if (isLagAcceptable(lagBetween(offsets.get(task), end), acceptableRecoveryLag)) return true;
   }
   return false;
 }
@@ -147,7 +147,7 @@ function freeze(builder: DecisionBuilder, refinement: Refinement): Refinement {
  * Takes note of what a member reports, and of the version in which it does: the refinement is found anew when that can
  * make a difference, so that one task that moves does not cost the work of the group at every report of everybody (WU-2).
  */
-export function noteReport(
+export function recordReport(
   builder: DecisionBuilder,
   memberId: string,
   report: Partial<MemberTransientState>,
@@ -155,7 +155,7 @@ export function noteReport(
   const before = builder.transientOf(memberId);
   builder.updateMemberTransient(memberId, report);
   const after = builder.transientOf(memberId);
-  const { derived, reporters } = builder.transient;
+  const { cachedRefinement: derived, changedReporters: reporters } = builder.transient;
   if (derived?.basis === undefined) return;
   const { acceptableRecoveryLag } = builder.context.settings;
   const { processId, assigned } = builder.member(memberId);
@@ -173,7 +173,7 @@ export function noteReport(
   };
   const { survey } = derived.basis;
   if (!makesDifference(survey, reporter(before), reporter(after), acceptableRecoveryLag)) return;
-  builder.updateTransient({ reporters: reporters.set(memberId, true) });
+  builder.updateTransient({ changedReporters: reporters.set(memberId, true) });
 }
 
 /**
@@ -183,7 +183,9 @@ export function noteReport(
 function derive(builder: DecisionBuilder): DerivedRefinement {
   const { group, transient } = builder;
   const limits = limitsOf(builder);
-  const known = isOfNow(builder, limits, transient.derived) ? transient.derived : undefined;
+  const known = isOfNow(builder, limits, transient.cachedRefinement)
+    ? transient.cachedRefinement
+    : undefined;
   if (known !== undefined && isUnchanged(builder, known)) return known;
   const refined =
     known?.basis === undefined
@@ -200,7 +202,7 @@ function derive(builder: DecisionBuilder): DerivedRefinement {
     configured: transient.configured,
     limits,
   };
-  builder.updateTransient({ derived, reporters: PersistentMap.empty() });
+  builder.updateTransient({ cachedRefinement: derived, changedReporters: PersistentMap.empty() });
   return derived;
 }
 
@@ -240,7 +242,7 @@ function isUnchanged(
   { transient, context }: DecisionBuilder,
   { refinement }: DerivedRefinement,
 ): boolean {
-  return transient.reporters.size === 0 && context.nowMs < refinement.untilMs;
+  return transient.changedReporters.size === 0 && context.nowMs < refinement.untilMs;
 }
 
 /** Nothing is staged where warm-ups are off or the topology is not ready (WU-1). */
@@ -256,14 +258,14 @@ function refineAnew(builder: DecisionBuilder, limits: RefinerLimits): Refined | 
     subtopologies: configured.subtopologies,
     members: members.map((member) => refinerMember(builder, member)),
     isPart,
-    waits: transient.derived?.refinement.waits ?? UNREFINED.waits,
-    known: transient.derived?.basis?.survey,
+    waits: transient.cachedRefinement?.refinement.waits ?? UNREFINED.waits,
+    known: transient.cachedRefinement?.basis?.survey,
   });
 }
 
 function reportersOf(builder: DecisionBuilder): readonly RefinerMember[] {
   const { members } = builder.group;
-  return Array.from(builder.transient.reporters.keys(), (memberId) => members.get(memberId))
+  return Array.from(builder.transient.changedReporters.keys(), (memberId) => members.get(memberId))
     .filter((member) => member !== undefined)
     .map((member) => refinerMember(builder, member));
 }

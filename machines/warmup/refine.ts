@@ -241,7 +241,15 @@ function movesOf({ survey, judged, funded, runners }: RefinementBasis): readonly
       moves.push({ subtopologyId, partition, holder, owner, lag, kind: verdict, runner, warming });
     } else {
       const because = verdict;
-      moves.push({ subtopologyId, partition, holder, owner, lag, kind: 'granted', because });
+      moves.push({
+        subtopologyId,
+        partition,
+        holder,
+        owner,
+        lag,
+        kind: 'granted',
+        reason: because,
+      });
     }
   });
   return moves;

@@ -1,4 +1,4 @@
-import { isWithin, lagBetween } from '../model/lag.ts';
+import { isLagAcceptable, lagBetween } from '../model/lag.ts';
 import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
 import { moverOf } from './find-movements.ts';
 import { sumRestoringLags } from './reports.ts';
@@ -91,5 +91,5 @@ function weigh(
 ): 'caughtUp' | 'restores' | 'nothing' {
   if (report?.offset === undefined || report.end === undefined) return 'nothing';
   const lag = lagBetween(report.offset, report.end);
-  return isWithin(lag, acceptableRecoveryLag) ? 'caughtUp' : 'restores';
+  return isLagAcceptable(lag, acceptableRecoveryLag) ? 'caughtUp' : 'restores';
 }

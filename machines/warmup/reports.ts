@@ -1,4 +1,4 @@
-import { isWithin, lagBetween, NOT_STARTED, offsetsByTask } from '../model/lag.ts';
+import { isLagAcceptable, lagBetween, NOT_STARTED, offsetsByTask } from '../model/lag.ts';
 import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
 import type { Position } from '../model/refinement.ts';
 import { hasTask } from '../model/task-list.ts';
@@ -55,7 +55,7 @@ export class Reports {
 
   /** What is reported of a copy is known to be within the acceptable lag. */
   isCaughtUp(copy: number): boolean {
-    return isWithin(this.lagOf(copy), this.acceptableRecoveryLag);
+    return isLagAcceptable(this.lagOf(copy), this.acceptableRecoveryLag);
   }
 
   /** Something of a copy was restored. */
@@ -104,7 +104,7 @@ export class Reports {
     if (end === undefined) return true;
     const offset = this.#holderOffsets.get(mover);
     if (offset === undefined) return true;
-    return isWithin(lagBetween(offset, end), this.acceptableRecoveryLag);
+    return isLagAcceptable(lagBetween(offset, end), this.acceptableRecoveryLag);
   }
 
   /** How much a member has left to restore of its active tasks; until it is 0, its warm-ups stand still. */

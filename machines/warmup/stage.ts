@@ -1,5 +1,5 @@
 import { invariant } from '../model/errors.ts';
-import { isWithin } from '../model/lag.ts';
+import { isLagAcceptable } from '../model/lag.ts';
 import { type MovementIndex, NONE } from '../model/movement-index.ts';
 import type {
   Grant,
@@ -100,7 +100,7 @@ function judgeWithCopies(
   const wait = continueWait(about.before, owner.processId, now, limits.nowMs);
   const restsAtMs = restsFromMs(wait, now, limits);
   const isOver = limits.waitMaxMs > 0 && limits.nowMs - wait.sinceMs >= limits.waitMaxMs;
-  const isCaughtUp = isWithin(lag, acceptableRecoveryLag);
+  const isCaughtUp = isLagAcceptable(lag, acceptableRecoveryLag);
   if (isCaughtUp) return granted('caughtUp', lag, { wait });
   if (restsAtMs <= limits.nowMs) return granted('atRest', lag, { wait });
   const isHot = reports.isHot(mover);

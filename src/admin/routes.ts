@@ -6,7 +6,7 @@ import { readChartModel } from '../charts/chart-model.ts';
 import { renderChart } from '../charts/render-chart.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { VERSION } from '../lib/version.ts';
-import { groupPieces, joinPieces } from '../problem/write-problem-file.ts';
+import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
 import { HttpError } from './http-error.ts';
 import { namesWord } from './names-word.ts';
 import { compilePattern } from './pattern.ts';
@@ -166,7 +166,7 @@ async function answerProblem(
     throw new HttpError(409, text);
   }
   const dump = { at: new Date().toISOString(), why: 'asked', by: `headgate ${VERSION}` };
-  const body = await joinPieces(groupPieces(problem, { dump }));
+  const body = await joinChunks(serializeGroupProblem(problem, { dump }));
   return { status: 200, contentType: 'application/json; charset=utf-8', body };
 }
 

@@ -5,7 +5,7 @@ import type { AssignorFallback } from '../../machines/model/assignors.ts';
 import type { Group, GroupState } from '../../machines/model/group.ts';
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import type { Endpoint, Member, MemberState } from '../../machines/model/member.ts';
-import type { Warming } from '../../machines/model/refinement.ts';
+import type { WarmupStatus } from '../../machines/model/refinement.ts';
 import { taskKey } from '../../machines/model/task-list.ts';
 import {
   NO_TASKS_BY_ROLE,
@@ -65,7 +65,7 @@ export type StagedTask = {
   readonly runner: string;
   /** Whom the target names; null: a member that is gone. */
   readonly owner: string | null;
-  readonly warming: Warming;
+  readonly warming: WarmupStatus;
   /** int64 as text: how far the best copy at the owner is behind; null: not known. */
   readonly lag: string | null;
 };
@@ -174,12 +174,12 @@ export function stateView({ group, transient }: GroupView): GroupStateResponse {
     findMissingTags: findMissingTags(members, storedTags(group.lastAssignmentConfigs)),
     members: members.map((member) => memberView(member, group, transient, waits)),
     pending: {
-      initialDelay: transient.delaying,
+      initialDelay: transient.inInitialDelay,
       assignmentOfEpoch: transient.run?.groupEpoch ?? null,
       assignmentFailedAtMs: transient.runFailedAtMs ?? null,
       topicsChanged: transient.refreshDue,
       staged: waits.staged.map(stagedTask),
-      shutdownBy: transient.shutdownBy ?? null,
+      shutdownBy: transient.shutdownRequestedBy ?? null,
     },
     endpointEpoch: transient.endpointEpoch,
   };

@@ -84,7 +84,7 @@ export class Waits {
 /** What was derived last of this target tells newer lags than what is frozen for the epoch. */
 function refinementInForce(
   { targets, assignmentEpoch }: Group,
-  { derived, intermediate }: GroupTransientState,
+  { cachedRefinement: derived, intermediate }: GroupTransientState,
 ): Pick<Refinement, 'slices' | 'moves'> {
   if (derived?.targets === targets) return derived.refinement;
   return intermediate?.assignmentEpoch === assignmentEpoch ? intermediate.refinement : UNREFINED;

@@ -20,7 +20,7 @@ import { unlessAborted } from '../lib/unless-aborted.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { createMetrics, type Metrics } from '../observe/metrics.ts';
 import { ProblemFolder } from '../problem/problem-folder.ts';
-import { ProblemKeeper } from '../problem/problem-keeper.ts';
+import { FailureRecorder } from '../problem/problem-keeper.ts';
 import { type Authorizer, allowAll } from '../security/authorize.ts';
 import { brokerConfigResources } from '../server/broker-config-resources.ts';
 import { createDispatch, type Dispatch } from '../server/dispatch.ts';
@@ -28,7 +28,7 @@ import { groupConfigResources } from '../server/group-config-resources.ts';
 import type { ConfigResources } from '../server/ports.ts';
 import { createStandalone } from '../server/standalone.ts';
 import { type Front, gatewayFront, standaloneFront } from './deployment-mode.ts';
-import { GroupSettingsInForce } from './group-settings.ts';
+import { EffectiveGroupSettings } from './group-settings.ts';
 import { Listeners } from './listeners.ts';
 import { openStorage, type Storage } from './storage.ts';
 
@@ -98,12 +98,12 @@ async function start(
     memoryMaxBytes: config.assignor.moduleMemoryMaxBytes,
     signal,
     log,
-    onIdleEnd: metrics.moduleEndedIdle,
+    onIdleExit: metrics.moduleEndedIdle,
   });
   closers.push(() => modules.close());
   const storage = await openStorage(config, log);
   closers.push(() => storage.close());
-  const settings = new GroupSettingsInForce({
+  const settings = new EffectiveGroupSettings({
     config,
     overrides: storage.overrides,
     nodeId: storage.identity.nodeId,
@@ -195,7 +195,7 @@ function startShards(
     config: Config;
     log: Log;
     storage: Storage;
-    settings: GroupSettingsInForce;
+    settings: EffectiveGroupSettings;
     front: Front;
     modules: AssignorModules;
     assignorThread: URL | undefined;
@@ -263,14 +263,14 @@ function startAssignor(
     ...(assignorThread !== undefined && { threadFile: assignorThread }),
   });
   closers.push(() => pool.close());
-  return new ProblemKeeper({ assignor: pool, folder, clock: systemClock, log });
+  return new FailureRecorder({ assignor: pool, folder, clock: systemClock, log });
 }
 
 /** The settings of this broker and of groups, as clients see and change them. */
 function configResources(
   config: Config,
   storage: Storage,
-  settings: GroupSettingsInForce,
+  settings: EffectiveGroupSettings,
 ): { broker: ConfigResources; group: ConfigResources } {
   const { overrides, identity } = storage;
   const { nodeId } = identity;

@@ -40,7 +40,7 @@ export function standaloneFront(parts: { catalogue: Catalogue; nodeId: number; l
     topics: catalogue,
     topicCreator: new TopicCreator({
       createTopics: createInCatalogue(catalogue),
-      isThere: (name) => catalogue.view().topic(name) !== undefined,
+      exists: (name) => catalogue.view().topic(name) !== undefined,
       clock: systemClock,
       log,
       timeoutMs: CREATE_TOPICS_TIMEOUT_MS,
@@ -87,7 +87,7 @@ export function gatewayFront(parts: {
     },
     clock: systemClock,
     log: parts.log,
-    chance: () => Math.random(),
+    random: () => Math.random(),
   });
   return {
     topics: gateway.topics,

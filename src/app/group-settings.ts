@@ -15,7 +15,7 @@ const ALL_BROKERS = '';
  * The settings of groups in force: what a group overrides, else the broker's (GC-1). Groups without overrides share one
  * object, so that to ask for every heartbeat costs a look-up.
  */
-export class GroupSettingsInForce implements SettingsPort {
+export class EffectiveGroupSettings implements SettingsPort {
   readonly #config: Config;
   readonly #overrides: ConfigOverrides;
   readonly #nodeId: string;

@@ -91,7 +91,7 @@ function movesText({ assignor, moves, figures }: Found, limit: number): string {
   const whyOf = ({ to, hasLeft, reason, dropped, isUnderWay }: Move): string => {
     if (dropped !== null) return DROPPED[dropped];
     if (reason === null || to === null) return '';
-    const words = reasonText(reason, { ...shares, assignor, to, isOne: true, hasLeft });
+    const words = reasonText(reason, { ...shares, assignor, to, isSingular: true, hasLeft });
     return isUnderWay ? `on its way already: ${words}` : words;
   };
   const rows = moves.slice(0, limit).map((move) => {

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import type { AssignedRun } from '../../actors/ports.ts';
 import { truncateList } from '../../machines/lib/truncate-list.ts';
-import { gatherProblem } from '../../machines/model/assignment.ts';
+import { toGroupProblem } from '../../machines/model/assignment.ts';
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
 import { countTasks } from '../../machines/model/task-list.ts';
 import { findMissingTags, missingTagText } from '../../machines/state/client-tags.ts';
@@ -11,7 +11,7 @@ import { type AssignorModule, modulesIn } from '../config/assignor-modules.ts';
 import type { AssignorConfig } from '../config/config.ts';
 import { resolveConfig } from '../config/resolve.ts';
 import { editProblem, type ProblemEdits } from '../problem/edit-problem.ts';
-import { contestedActives, movesOf } from '../problem/moves.ts';
+import { contestedActives, findMoves } from '../problem/moves.ts';
 import { type ProblemFile, problemFromFile } from '../problem/problem-file.ts';
 import { ProblemFileError } from '../problem/shape.ts';
 import { type Answer, answersText, headText, summaryOf } from './assign-text.ts';
@@ -143,7 +143,7 @@ async function ask(
   try {
     const answers: Answer[] = [];
     for (const assignor of assignors) {
-      const problem = gatherProblem({ ...problemFromFile(cell), assignor });
+      const problem = toGroupProblem({ ...problemFromFile(cell), assignor });
       const run = pool.assign(problem, { deadlineMs: RUN_DEADLINE_MS });
       answers.push(await run.then((found) => answerOf(cell, assignor, found), failureOf(assignor)));
     }
@@ -163,10 +163,10 @@ async function answerOf(cell: ProblemFile, assignor: string, found: AssignedRun)
   if (analysis === undefined) {
     return { assignor, error: `Cannot tell what ${assignor} moves: no time was left to look back` };
   }
-  const { figures } = analysis;
+  const { quality: figures } = analysis;
   const wanted = figures.statefulTasks * (cell.configs?.numStandbyReplicas ?? 0);
   const placed = [...targets].reduce((sum, { standby }) => sum + countTasks(standby), 0);
-  const moves = movesOf(cell, found, analysis);
+  const moves = findMoves(cell, found, analysis);
   const standbys = moves.filter(({ role, to }) => role === 'standby' && to !== null);
   const standbysUnowned = standbys.filter(({ from }) => from === null).length;
   return {

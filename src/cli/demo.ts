@@ -111,10 +111,10 @@ async function keepAlive(
 
 /** One heartbeat; a member that was taken for gone, while the machine slept, joins again. Gives the ms until the next. */
 async function keepUp(member: ScriptedMember): Promise<number> {
-  let answer = await member.beat();
+  let answer = await member.heartbeat();
   if (MUST_JOIN_AGAIN.has(errorName(answer.errorCode))) answer = await member.join();
   expectAccepted(answer, `keep ${member.memberId}`);
-  if (member.given !== member.owned) member.adopt();
+  if (member.assigned !== member.owned) member.applyAssignment();
   return answer.heartbeatIntervalMs;
 }
 
@@ -169,9 +169,9 @@ async function settle(members: readonly ScriptedMember[]): Promise<void> {
     let isCalm = true;
     for (const member of members) {
       const before = member.memberEpoch;
-      expectAccepted(await member.beat(), `keep ${member.memberId}`);
-      if (member.given !== member.owned || member.memberEpoch !== before) isCalm = false;
-      if (member.given !== member.owned) member.adopt();
+      expectAccepted(await member.heartbeat(), `keep ${member.memberId}`);
+      if (member.assigned !== member.owned || member.memberEpoch !== before) isCalm = false;
+      if (member.assigned !== member.owned) member.applyAssignment();
     }
     if (isCalm) return;
   }

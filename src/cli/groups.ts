@@ -11,7 +11,7 @@ import type {
   TopicPartition,
 } from '../client/admin.ts';
 import { ClientError } from '../client/client-error.ts';
-import { title } from '../client/connection.ts';
+import { formatAddress } from '../client/connection.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { askAdmin } from './admin-http.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
@@ -66,7 +66,7 @@ export async function describeGroup(
       [
         [
           groupId,
-          `${title(coordinator)} (${coordinator.nodeId})`,
+          `${formatAddress(coordinator)} (${coordinator.nodeId})`,
           assignorName ?? '-',
           groupState,
           String(groupEpoch),

@@ -5,7 +5,7 @@ import {
   type BrokerAddress,
   ClientConnection,
   type ConnectionOptions,
-  title,
+  formatAddress,
 } from './connection.ts';
 
 export type AdminOptions = ConnectionOptions & {
@@ -338,7 +338,7 @@ export class AdminClient {
       const isOver = waitedMs + waitMs > retryForMs;
       if (isOver || !PASSING.includes(outcome.error)) {
         const reason = outcome.message ?? 'the broker gives no reason';
-        const place = outcome.asked === undefined ? '' : ` at ${title(outcome.asked)}`;
+        const place = outcome.asked === undefined ? '' : ` at ${formatAddress(outcome.asked)}`;
         throw new ClientError('refused', `Cannot ${what}${place}: ${outcome.error}: ${reason}`, {
           error: outcome.error,
         });

@@ -87,7 +87,7 @@ export class ClientConnection {
     } catch (cause) {
       connection.close();
       const reason = errorMessage(cause);
-      const message = `Cannot speak to ${title(address)} as to a Kafka broker: ${reason}`;
+      const message = `Cannot speak to ${formatAddress(address)} as to a Kafka broker: ${reason}`;
       throw new ClientError('protocol', message, { cause });
     }
   }
@@ -105,7 +105,7 @@ export class ClientConnection {
       const seen = theirs === undefined ? 'none' : `${theirs.minVersion} to ${theirs.maxVersion}`;
       throw new ClientError(
         'protocol',
-        `Cannot send ${name} to ${title(this.address)}: it knows versions ${seen}, wanted one of ${minVersion} to ${Math.min(maxVersion, cap)}`,
+        `Cannot send ${name} to ${formatAddress(this.address)}: it knows versions ${seen}, wanted one of ${minVersion} to ${Math.min(maxVersion, cap)}`,
       );
     }
     return version;
@@ -147,7 +147,7 @@ export class ClientConnection {
   ): Promise<Buffer> {
     if (this.#ended !== undefined) return Promise.reject(this.#ended);
     if (this.#pending.length >= PENDING_MAX) {
-      const message = `Cannot send ${name} to ${title(this.address)}: ${PENDING_MAX} requests wait already`;
+      const message = `Cannot send ${name} to ${formatAddress(this.address)}: ${PENDING_MAX} requests wait already`;
       return Promise.reject(new ClientError('refused', message));
     }
     const correlationId = this.#nextCorrelationId;
@@ -197,16 +197,20 @@ export class ClientConnection {
       return decodeResponse(name, answered, new Reader(frame, bodyOffset));
     } catch (cause) {
       const reason = errorMessage(cause);
-      const message = `Cannot read the answer to ${name} from ${title(this.address)}: ${reason}`;
+      const message = `Cannot read the answer to ${name} from ${formatAddress(this.address)}: ${reason}`;
       throw new ClientError('protocol', message, { cause });
     }
   }
 
   #end(failure: ClientFailure, what: string, cause?: unknown): void {
     if (this.#ended !== undefined) return;
-    this.#ended = new ClientError(failure, `The connection to ${title(this.address)} ${what}`, {
-      cause,
-    });
+    this.#ended = new ClientError(
+      failure,
+      `The connection to ${formatAddress(this.address)} ${what}`,
+      {
+        cause,
+      },
+    );
     const pending = this.#pending;
     this.#pending = [];
     for (const { settle } of pending) settle(this.#ended);
@@ -219,7 +223,7 @@ function connected(address: BrokerAddress, timeoutMs: number): Promise<Socket> {
     const socket = connect(address);
     const fail = (reason: string, cause?: unknown) => {
       socket.destroy();
-      const message = `Cannot connect to ${title(address)}: ${reason}`;
+      const message = `Cannot connect to ${formatAddress(address)}: ${reason}`;
       reject(new ClientError('unreachable', message, { cause }));
     };
     const timer = setTimeout(() => fail(`no answer within ${timeoutMs} ms`), timeoutMs);
@@ -237,6 +241,6 @@ function connected(address: BrokerAddress, timeoutMs: number): Promise<Socket> {
 }
 
 /** An address in messages. */
-export function title({ host, port }: BrokerAddress): string {
+export function formatAddress({ host, port }: BrokerAddress): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }

@@ -82,7 +82,7 @@ export class ScriptedMember {
   }
 
   /** The tasks it was given last. */
-  get given(): MemberTasks {
+  get assigned(): MemberTasks {
     return this.#given;
   }
 
@@ -100,8 +100,8 @@ export class ScriptedMember {
     });
   }
 
-  /** A heartbeat; carries the owned tasks if {@link adopt} changed them since they were last sent. */
-  beat(): Promise<HeartbeatResponse> {
+  /** A heartbeat; carries the owned tasks if {@link applyAssignment} changed them since they were last sent. */
+  heartbeat(): Promise<HeartbeatResponse> {
     return this.#send({
       memberEpoch: this.#memberEpoch,
       ...(this.#ownedIsNews ? this.#owned : {}),
@@ -109,15 +109,15 @@ export class ScriptedMember {
   }
 
   /** Starts and stops tasks until it runs what it was given; the next heartbeat says so. */
-  adopt(): void {
+  applyAssignment(): void {
     this.#owned = this.#given;
     this.#ownedIsNews = true;
   }
 
-  /** {@link adopt}, and the heartbeat that says so. */
+  /** {@link applyAssignment}, and the heartbeat that says so. */
   acknowledge(): Promise<HeartbeatResponse> {
-    this.adopt();
-    return this.beat();
+    this.applyAssignment();
+    return this.heartbeat();
   }
 
   /** Leaves for good. */

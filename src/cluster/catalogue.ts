@@ -12,9 +12,9 @@ import type {
 import { withChanges } from '../store/config-overrides.ts';
 import { type Change, type KeyValues, keysUnder } from '../store/key-values.ts';
 import { keyOf, prefixes, toJson } from '../store/layout.ts';
-import { Serial } from '../store/serial.ts';
-import { reasonOf } from '../store/store-error.ts';
-import { makeUuid, type RandomBytes } from '../store/uuid.ts';
+import { SerialQueue } from '../store/serial.ts';
+import { singleLineMessage } from '../store/store-error.ts';
+import { generateUuid, type RandomBytes } from '../store/uuid.ts';
 import type { WireErrorName } from '../wire/errors.ts';
 import { faultOfTopicConfigs } from './topic-configs.ts';
 import { faultOfTopicName } from './topic-name.ts';
@@ -48,7 +48,7 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
   readonly #keyValues: KeyValues;
   readonly #random: RandomBytes;
   readonly #defaultPartitionCount: number;
-  readonly #changes = new Serial();
+  readonly #changes = new SerialQueue();
   readonly #listeners: ((names: readonly string[]) => void)[] = [];
   #names: PersistentMap<Topic>;
   #ids: PersistentMap<Topic>;
@@ -146,7 +146,7 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
         return decided.map(({ step: _, ...outcome }) => outcome);
       });
     } catch (thrown) {
-      const message = reasonOf(thrown);
+      const message = singleLineMessage(thrown);
       return wanted.map(() => ({ error: 'UNKNOWN_SERVER_ERROR', message, topic: undefined }));
     }
   }
@@ -170,7 +170,7 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     for (const [key, value] of wanted.configs) if (value !== null) configs.set(key, value);
     const configFault = faultOfTopicConfigs(configs);
     if (configFault !== undefined) return refused('INVALID_CONFIG', configFault);
-    return put(makeTopic({ name, topicId: makeUuid(this.#random), partitionCount, configs }));
+    return put(makeTopic({ name, topicId: generateUuid(this.#random), partitionCount, configs }));
   }
 
   /** Removes a topic; its id is never used again. Refuses UNKNOWN_TOPIC_OR_PARTITION. */
@@ -223,7 +223,11 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
         return outcome;
       });
     } catch (thrown) {
-      return { error: 'UNKNOWN_SERVER_ERROR', message: reasonOf(thrown), topic: undefined };
+      return {
+        error: 'UNKNOWN_SERVER_ERROR',
+        message: singleLineMessage(thrown),
+        topic: undefined,
+      };
     }
   }
 

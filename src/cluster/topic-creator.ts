@@ -43,13 +43,13 @@ export class TopicCreator implements TopicCreatorPort {
    */
   constructor(options: {
     readonly createTopics: CreateTopics;
-    readonly isThere: (name: string) => boolean;
+    readonly exists: (name: string) => boolean;
     readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
     readonly log: Log;
     readonly timeoutMs: number;
   }) {
     this.#createTopics = options.createTopics;
-    this.#isThere = options.isThere;
+    this.#isThere = options.exists;
     this.#clock = options.clock;
     this.#log = options.log;
     this.#timeoutMs = options.timeoutMs;

@@ -49,7 +49,7 @@ export type GatewayDependencies = {
   readonly clock: Clock;
   readonly log: Log;
   /** 0 to 1, for jitter. */
-  readonly chance: () => number;
+  readonly random: () => number;
 };
 
 /** A gateway in front of a cluster: what the edge and the core need of it. */
@@ -105,12 +105,12 @@ export function createGateway(parts: GatewayDependencies): Gateway {
     log,
     pollMs: parts.metadataPollMs,
     listPollMs: parts.topicListPollMs,
-    chance: parts.chance,
+    chance: parts.random,
     namesInUse: () => namesInUse(coordinator()),
   });
   const topicCreator = new TopicCreator({
     createTopics: upstreamTopicCreator(pool, () => topics.poke()),
-    isThere: (name) => topics.view().topic(name) !== undefined,
+    exists: (name) => topics.view().topic(name) !== undefined,
     clock,
     log,
     timeoutMs: parts.createTimeoutMs,

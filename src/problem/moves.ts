@@ -7,7 +7,7 @@ import type {
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import type { TaskList } from '../../machines/model/tasks.ts';
-import { listOf, type ProblemFile } from './problem-file.ts';
+import { type ProblemFile, taskListOf } from './problem-file.ts';
 
 /** A task that a result puts elsewhere. */
 export type Move = {
@@ -44,7 +44,7 @@ export type DropReason =
  * What a result changes of what members have, in the order of tasks, an active before its copies. Copies that go and
  * copies that come are put together in the order of members' ids; who left gives last. Warm-ups are no matter of a result.
  */
-export function movesOf(
+export function findMoves(
   cell: ProblemFile,
   { memberIds, targets }: Pick<GroupResult, 'memberIds' | 'targets'>,
   analysis?: AssignmentAnalysis,
@@ -54,9 +54,11 @@ export function movesOf(
   const result = { active: placesAfter('active'), standby: placesAfter('standby') };
   const dropReasonOf = dropReasonsOf(cell, result);
   const moves = (['active', 'standby'] as const).flatMap((role) => {
-    const before = placesOf(cell.members.map((each) => [each.id, listOf(each[role])]));
-    const left = placesOf((cell.departed ?? []).map((each) => [each.id, listOf(each[role])]));
-    const planned = placesOf(cell.members.map((each) => [each.id, listOf(each.target?.[role])]));
+    const before = placesOf(cell.members.map((each) => [each.id, taskListOf(each[role])]));
+    const left = placesOf((cell.departed ?? []).map((each) => [each.id, taskListOf(each[role])]));
+    const planned = placesOf(
+      cell.members.map((each) => [each.id, taskListOf(each.target?.[role])]),
+    );
     const after = result[role];
     return [...new Map([...before, ...left, ...after]).values()].flatMap((found) => {
       const { task, subtopologyId, partition } = found;
@@ -96,7 +98,7 @@ function inOrder<T extends TaskId>(items: readonly T[]): readonly T[] {
 export function contestedActives({
   members,
 }: ProblemFile): readonly { readonly task: string; readonly memberIds: readonly string[] }[] {
-  const places = placesOf(members.map(({ id, active }) => [id, listOf(active)]));
+  const places = placesOf(members.map(({ id, active }) => [id, taskListOf(active)]));
   return inOrder([...places.values()].filter(({ at }) => at.length > 1)).map(({ task, at }) => ({
     task,
     memberIds: at,
@@ -131,7 +133,7 @@ function reasonOf(
 ): MoveReason | null {
   if (reasons === undefined || to === null) return null;
   const ofTask =
-    role === 'active' ? reasons.ofActives(subtopologyId) : reasons.ofStandbys(to, subtopologyId);
+    role === 'active' ? reasons.forActives(subtopologyId) : reasons.forStandbys(to, subtopologyId);
   return ofTask(partition) ?? null;
 }
 

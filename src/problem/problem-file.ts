@@ -110,9 +110,9 @@ export function problemFromFile(cell: ProblemFile): AssignmentProblem {
             .map(([key, value]) => ({ key, value }))
             .sort((a, b) => byCodeUnits(a.key, b.key)),
           topologyEpoch: each.stale === true ? topologyEpoch - 1 : topologyEpoch,
-          active: listOf(each.active),
-          standby: listOf(each.standby),
-          warmup: listOf(each.warmup),
+          active: taskListOf(each.active),
+          standby: taskListOf(each.standby),
+          warmup: taskListOf(each.warmup),
           taskOffsets: offsetsOf(each.offsets),
           taskEndOffsets: offsetsOf(each.endOffsets),
         }),
@@ -148,7 +148,7 @@ export function partitionsOf(list: TaskList): Partitions {
 }
 
 /** Tasks as JSON has them, as a list. */
-export function listOf(tasks: Partitions | undefined): TaskList {
+export function taskListOf(tasks: Partitions | undefined): TaskList {
   return toTaskList(
     Object.entries(tasks ?? {}).map(([subtopologyId, partitions]) => ({
       subtopologyId,

@@ -4,7 +4,7 @@ import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 import { AssignorError, type AssignorErrorName } from '../../workers/pool.ts';
 import { VERSION } from '../lib/version.ts';
 import type { ProblemFolder } from './problem-folder.ts';
-import { groupPieces } from './write-problem-file.ts';
+import { serializeGroupProblem } from './write-problem-file.ts';
 
 /** Faults of our assignors. The others say what is there to be assigned, or to be used, and no file would tell more. */
 const OUR_FAULTS: ReadonlySet<AssignorErrorName> = new Set([
@@ -46,7 +46,7 @@ const REMEMBERED_MAX = 1_000;
  * that the group's journal gets names the file. So also where one of ours stood in for an assignor of the user's own: the
  * group is well then, and only the file is told of. What was asked for is answered as before, and as soon.
  */
-export class ProblemKeeper implements AssignorPort {
+export class FailureRecorder implements AssignorPort {
   readonly #assignor: AssignorPort;
   readonly #folder: ProblemFolder | undefined;
   readonly #clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
@@ -127,7 +127,7 @@ export class ProblemKeeper implements AssignorPort {
       detail,
       by: `headgate ${VERSION}`,
     };
-    const pieces = groupPieces(problem, { dump });
+    const pieces = serializeGroupProblem(problem, { dump });
     return this.#folder?.keep(`${groupId}-${fault}`, atMs, pieces);
   }
 

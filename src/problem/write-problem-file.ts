@@ -45,7 +45,7 @@ export function* cellPieces(
 }
 
 /** As {@link cellPieces}, from a group as it is: with what is installed, and each member looked up when its turn comes. */
-export function groupPieces(
+export function serializeGroupProblem(
   problem: GroupProblem,
   { dump }: Pick<ProblemFile, 'dump'>,
 ): Generator<string> {
@@ -62,7 +62,7 @@ export function groupPieces(
 }
 
 /** All pieces together; for problems that are small, and where nothing else waits. */
-export function cellText(problem: AssignmentProblem, about?: CellAbout): string {
+export function stringifyProblem(problem: AssignmentProblem, about?: CellAbout): string {
   return [...cellPieces(problem, about)].join('');
 }
 
@@ -70,7 +70,7 @@ export function cellText(problem: AssignmentProblem, about?: CellAbout): string 
 const PART_LENGTH = 16 * 1_024;
 
 /** The pieces as one text; the event loop turns meanwhile. */
-export async function joinPieces(pieces: Iterable<string>): Promise<string> {
+export async function joinChunks(pieces: Iterable<string>): Promise<string> {
   const parts: string[] = [];
   let length = 0;
   for (const piece of pieces) {

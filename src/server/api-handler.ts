@@ -1,5 +1,11 @@
 import { errorMessage } from '../../machines/lib/error-message.ts';
-import { type ApiName, type RequestOf, type ResponseInput, apis, decodeRequest } from '../wire/apis.ts';
+import {
+  type ApiName,
+  apis,
+  decodeRequest,
+  type RequestOf,
+  type ResponseInput,
+} from '../wire/apis.ts';
 import { collectErrorCodes } from '../wire/errors-in.ts';
 import { encodeResponseFrame } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
@@ -30,7 +36,7 @@ export function decodeBody<N extends ApiName>(name: N, incoming: IncomingRequest
  */
 export function reply<N extends ApiName>(
   name: N,
-  { apiVersion, correlationId, errorCounter: tally: errorCounter }: IncomingRequest,
+  { apiVersion, correlationId, errorCounter }: IncomingRequest,
   body: ResponseInput<N>,
 ): Buffer {
   for (const code of collectErrorCodes(name, body)) errorCounter.errorAnswered(name, code);

@@ -1,5 +1,11 @@
 import type { Config, ResolvedSetting } from '../config/config.ts';
-import { type SettingName, type SettingValues, isSettingName, rows, settingNames } from '../config/definitions.ts';
+import {
+  isSettingName,
+  rows,
+  type SettingName,
+  type SettingValues,
+  settingNames,
+} from '../config/definitions.ts';
 import { nearestName } from '../config/nearest-name.ts';
 import { contradictionsIn } from '../config/relations.ts';
 import { alterOverrides } from './alter-overrides.ts';
@@ -33,7 +39,7 @@ export type BrokerConfigResources = ConfigResources & {
 export function brokerConfigResources(
   dependencies: BrokerConfigDependencies,
 ): BrokerConfigResources {
-  const { overrides, representsAllBrokers: standsForAll: representsAllBrokers } = dependencies;
+  const { overrides, representsAllBrokers } = dependencies;
   const { settings, values, behaviour } = dependencies.config;
   const thisNode = String(dependencies.nodeId);
   const resolved = new Map<string, ResolvedSetting>(
@@ -92,7 +98,7 @@ export function brokerConfigResources(
   }
 
   return {
-    synonyms: chain: synonymsOf,
+    synonyms: synonymsOf,
     describe: (resource) => {
       const name = storageName(resource);
       if (name === ALL_BROKERS)

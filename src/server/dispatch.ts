@@ -105,7 +105,7 @@ const KEY_AND_VERSION_BYTES = 4;
  * Source: wire.md 1.6.
  */
 export function createDispatch(dependencies: DispatchDependencies): Dispatch {
-  const { handlers, fallback, versions, log, errorCounter: tally: errorCounter = NOOP_ERROR_COUNTER } = dependencies;
+  const { handlers, fallback, versions, log, errorCounter = NOOP_ERROR_COUNTER } = dependencies;
 
   function close(connection: ClientConnection, reason: string): 'close' {
     const fields = { connection: connection.id, client: connection.clientHost, reason };
@@ -122,7 +122,10 @@ export function createDispatch(dependencies: DispatchDependencies): Dispatch {
     return 'close';
   }
 
-  function handle(frame: Buffer, connection: ClientConnection): HandlerResult | Promise<HandlerResult> {
+  function handle(
+    frame: Buffer,
+    connection: ClientConnection,
+  ): HandlerResult | Promise<HandlerResult> {
     if (frame.length < KEY_AND_VERSION_BYTES) {
       return close(connection, `A request of ${frame.length} bytes`);
     }
@@ -147,14 +150,16 @@ export function createDispatch(dependencies: DispatchDependencies): Dispatch {
         frame,
         bodyOffset,
         connection,
-        errorCounter: tally: errorCounter
+        errorCounter,
       };
     } catch (error) {
       return close(connection, `Header: ${String(error)}`);
     }
     try {
       const result = handler(request);
-      return result instanceof Promise ? result.catch((error) => closeOnError(request, error)) : result;
+      return result instanceof Promise
+        ? result.catch((error) => closeOnError(request, error))
+        : result;
     } catch (error) {
       return closeOnError(request, error);
     }

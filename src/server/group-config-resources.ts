@@ -1,5 +1,9 @@
 import type { BrokerGroupSettings } from '../../machines/config/group-config.ts';
-import { describeGroupConfigs, groupConfigs, validateGroupConfigs } from '../../machines/config/group-configs.ts';
+import {
+  describeGroupConfigs,
+  groupConfigs,
+  validateGroupConfigs,
+} from '../../machines/config/group-configs.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
 import { nearestName } from '../config/nearest-name.ts';
 import { alterOverrides } from './alter-overrides.ts';
@@ -30,7 +34,7 @@ export type BrokerSynonym = ConfigSynonym & {
  * Source: records-and-configs 8, GC-1 to GC-9.
  */
 export function groupConfigResources(dependencies: GroupConfigDependencies): ConfigResources {
-  const { overrides, broker, brokerSynonyms: brokerChain: brokerSynonyms, behaviour } = dependencies;
+  const { overrides, broker, brokerSynonyms, behaviour } = dependencies;
 
   function validate(
     proposed: ReadonlyMap<string, string>,

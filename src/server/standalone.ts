@@ -11,12 +11,28 @@ import { handleFindCoordinator } from './handlers/find-coordinator.ts';
 import { handleDeleteGroups, handleDescribeGroups, handleListGroups } from './handlers/groups.ts';
 import { handleHeartbeat, withNoDataNotice } from './handlers/heartbeat.ts';
 import { handleListOffsets } from './handlers/list-offsets.ts';
-import { handleDescribeCluster, handleDescribeTopicPartitions, handleMetadata } from './handlers/metadata.ts';
+import {
+  handleDescribeCluster,
+  handleDescribeTopicPartitions,
+  handleMetadata,
+} from './handlers/metadata.ts';
 import { handleOffsetCommit } from './handlers/offset-commit.ts';
 import { handleOffsetDelete } from './handlers/offset-delete.ts';
 import { handleOffsetFetch } from './handlers/offset-fetch.ts';
-import { handleClassicHeartbeat, handleJoinGroup, handleLeaveGroup, handleOtherDescribe, handleOtherHeartbeat, handleSyncGroup } from './handlers/other-groups.ts';
-import { handleCreatePartitions, handleCreateTopics, handleDeleteTopics, handleListPartitionReassignments } from './handlers/topics.ts';
+import {
+  handleClassicHeartbeat,
+  handleJoinGroup,
+  handleLeaveGroup,
+  handleOtherDescribe,
+  handleOtherHeartbeat,
+  handleSyncGroup,
+} from './handlers/other-groups.ts';
+import {
+  handleCreatePartitions,
+  handleCreateTopics,
+  handleDeleteTopics,
+  handleListPartitionReassignments,
+} from './handlers/topics.ts';
 
 /** Everything a standalone coordinator serves and says of itself. */
 export type Standalone = {
@@ -33,7 +49,9 @@ export type Standalone = {
  */
 export function createStandalone(dependencies: HandlerDependencies): Standalone {
   const heartbeatHandler = handleHeartbeat(dependencies);
-  const heartbeats = dependencies.hasUpstream ? heartbeatHandler : withNoDataNotice(dependencies.log, heartbeatHandler);
+  const heartbeats = dependencies.hasUpstream
+    ? heartbeatHandler
+    : withNoDataNotice(dependencies.log, heartbeatHandler);
   const handlers = new Map<number, Handler>([
     bindHandler('ListOffsets', handleListOffsets(dependencies)),
     bindHandler('Metadata', handleMetadata(dependencies)),
@@ -64,7 +82,7 @@ export function createStandalone(dependencies: HandlerDependencies): Standalone 
     bindHandler('ShareGroupDescribe', handleOtherDescribe(dependencies, 'share')),
     bindHandler('StreamsGroupHeartbeat', heartbeats),
     bindHandler('StreamsGroupDescribe', handleDescribe(dependencies)),
-    bindHandler('StreamsGroupTopologyDescriptionUpdate', handleTopologyDescription(dependencies))
+    bindHandler('StreamsGroupTopologyDescriptionUpdate', handleTopologyDescription(dependencies)),
   ]);
   const capabilities: Capabilities = {
     versions: new Map([...handlers.keys(), apis.ApiVersions.key].map(rangeOf)),
@@ -72,17 +90,17 @@ export function createStandalone(dependencies: HandlerDependencies): Standalone 
       {
         name: 'streams.version',
         supported: { min: 0, max: 1 },
-        level: dependencies.streamsEnabled ? 1 : 0
-      }
+        level: dependencies.streamsEnabled ? 1 : 0,
+      },
     ],
     featuresEpoch: 0n,
-    clusterId: dependencies.identity.clusterId
+    clusterId: dependencies.identity.clusterId,
   };
   handlers.set(
     apis.ApiVersions.key,
-    apiVersionsHandler(() => capabilities)
+    apiVersionsHandler(() => capabilities),
   );
-  return { handlers, capabilities: abilities: capabilities };
+  return { handlers, capabilities };
 }
 
 /** All versions that can be read and written are served. */

@@ -1,7 +1,7 @@
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import { type KeyValues, keysUnder } from './key-values.ts';
 import { keyOf, prefixes, toJson } from './layout.ts';
-import { Serial } from './serial.ts';
+import { SerialQueue } from './serial.ts';
 
 /** Kinds of resources whose settings are kept here; a topic's are kept with the topic. */
 export type OverrideKind = 'broker' | 'group';
@@ -22,7 +22,7 @@ export type Overrides = ReadonlyMap<string, string>;
  */
 export class ConfigOverrides {
   readonly #keyValues: KeyValues;
-  readonly #changes = new Serial();
+  readonly #changes = new SerialQueue();
   readonly #values: Readonly<Record<OverrideKind, Map<string, Overrides>>>;
   readonly #listeners: ((kind: OverrideKind, name: string) => void)[] = [];
 

@@ -1,7 +1,7 @@
 import type { KeyValues } from './key-values.ts';
 import { keyOf, prefixes, toJson } from './layout.ts';
 import { StoreError } from './store-error.ts';
-import { makeUuid, type RandomBytes } from './uuid.ts';
+import { generateUuid, type RandomBytes } from './uuid.ts';
 
 /** What a store is for: a coordinator on its own, or one in front of a cluster. */
 export type Mode = 'standalone' | 'gateway';
@@ -46,7 +46,7 @@ export async function keepIdentity(
     throw new StoreError('wrongMode', text);
   }
   const identity = {
-    clusterId: options.clusterId ?? kept.clusterId ?? makeUuid(options.random),
+    clusterId: options.clusterId ?? kept.clusterId ?? generateUuid(options.random),
     nodeId: options.nodeId ?? kept.nodeId ?? FIRST_NODE_ID,
     mode,
   };

@@ -4,7 +4,7 @@ import { StoreError } from './store-error.ts';
  * Runs pieces of work one after the other, in the order they were asked for. At most `waitingMax` wait; one more is
  * refused with fault `busy`. A piece that fails does not keep the next from running.
  */
-export class Serial {
+export class SerialQueue {
   readonly #waitingMax: number;
   #waiting = 0;
   #last: Promise<unknown> = Promise.resolve();

@@ -24,7 +24,7 @@ export class StoreError extends Error {
 }
 
 /** The text of whatever was thrown, on one line. */
-export function reasonOf(thrown: unknown): string {
+export function singleLineMessage(thrown: unknown): string {
   const text = errorMessage(thrown);
   return text.replaceAll(/\s*\n\s*/g, ' ');
 }

@@ -40,25 +40,25 @@ describe('Router.maxOffsets()', () => {
     const harness = await new Harness(options).start();
     harness.topics.set('in', 3);
     const commit = (groupId: string, ...offsets: readonly (readonly [number, bigint])[]) =>
-      harness.soon(harness.router.commit(commitOf(groupId, offsets)));
+      harness.settle(harness.router.commit(commitOf(groupId, offsets)));
     return { harness, log, commit, furthest: () => harness.router.maxOffsets(asked) };
   }
 
   it('looks at all groups of all shards, simple ones too', async () => {
     const { harness, commit, furthest } = await opened();
-    const { memberId, memberEpoch } = await harness.beat(joinHeartbeat('streams', 'A'));
+    const { memberId, memberEpoch } = await harness.heartbeat(joinHeartbeat('streams', 'A'));
     const byMember = { ...commitOf('streams', [[0, 40n]]), memberId, memberEpoch };
-    await harness.soon(harness.router.commit(byMember));
+    await harness.settle(harness.router.commit(byMember));
     for (const [at, offset] of [3n, 2n ** 60n, 5n, 7n, 1n, 9n].entries())
       await commit(`simple-${at}`, [1, offset], [0, offset % 10n]);
-    expect(await harness.soon(furthest())).to.deep.equal([[-1n, 40n, 2n ** 60n], [-1n]]);
+    expect(await harness.settle(furthest())).to.deep.equal([[-1n, 40n, 2n ** 60n], [-1n]]);
   });
 
   it('sees what is committed, and nothing of what was lost', async () => {
     const { harness, log, commit, furthest } = await opened();
     await commit('a', [0, 5n]);
-    log.failAppend(log.called + 1);
+    log.failAppend(log.appendCount + 1);
     await commit('a', [0, 50n]);
-    expect(await harness.soon(furthest())).to.deep.equal([[-1n, 5n, -1n], [-1n]]);
+    expect(await harness.settle(furthest())).to.deep.equal([[-1n, 5n, -1n], [-1n]]);
   });
 });

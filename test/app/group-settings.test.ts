@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { GroupSettingsInForce } from '../../src/app/group-settings.ts';
+import { EffectiveGroupSettings } from '../../src/app/group-settings.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
 import { ConfigOverrides } from '../../src/store/config-overrides.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
@@ -15,7 +15,7 @@ async function open(
   const overrides = await ConfigOverrides.open(keyValues);
   const log = new RecordingLogger();
   const { config } = resolveConfig({ flags: settings });
-  const inForce = new GroupSettingsInForce({ config, overrides, nodeId: 1, log });
+  const inForce = new EffectiveGroupSettings({ config, overrides, nodeId: 1, log });
   const set = (kind: 'broker' | 'group', name: string, key: string, value: string | null) =>
     overrides.alter(kind, name, new Map([[key, value]]), {
       judge: () => undefined,

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { CELL, ProblemOnDisk } from '../support/assignors/problem-on-disk.ts';
+import { ProblemOnDisk, SAMPLE_PROBLEM } from '../support/assignors/problem-on-disk.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { projectRoot } from '../support/oracle.ts';
 
@@ -18,7 +18,7 @@ describe('headgate assign', () => {
 
   afterEach(() => problem.close());
 
-  const keep = (cell: unknown) => problem.keep(cell);
+  const keep = (cell: unknown) => problem.write(cell);
   const assign = (...args: readonly string[]) => io.run('assign', '--problem', file, ...args);
   const lines = () => io.output.split('\n').map((line) => line.split(/ {2,}/));
 
@@ -51,11 +51,14 @@ describe('headgate assign', () => {
         '',
       ].join('\n'),
     );
-    expect(readFileSync(file, 'utf8')).to.equal(JSON.stringify(CELL));
+    expect(readFileSync(file, 'utf8')).to.equal(JSON.stringify(SAMPLE_PROBLEM));
   });
 
   it('writes control characters of names as escapes, which a terminal would obey', async () => {
-    const named = JSON.stringify(CELL).replaceAll('"c"', JSON.stringify('c\u001b[31m\nd'));
+    const named = JSON.stringify(SAMPLE_PROBLEM).replaceAll(
+      '"c"',
+      JSON.stringify('c\u001b[31m\nd'),
+    );
     keep(JSON.parse(named));
     expect(await assign()).to.equal(0);
     expect(lines()[3]?.slice(0, 4)).to.deep.equal(['0_1', 'active', 'a', 'c\\u001b[31m\\u000ad']);
@@ -64,8 +67,8 @@ describe('headgate assign', () => {
   });
 
   it('measures by the names that docs/assignors.md explains', async () => {
-    const [a, b, c] = CELL.members;
-    keep({ ...CELL, members: [a, { ...b, offsets: { '0': { '1': 5 } } }, c] });
+    const [a, b, c] = SAMPLE_PROBLEM.members;
+    keep({ ...SAMPLE_PROBLEM, members: [a, { ...b, offsets: { '0': { '1': 5 } } }, c] });
     await assign();
     const names = lines()
       .slice(lines().findIndex(([name]) => name === 'MEASURE') + 1, -1)
@@ -85,7 +88,7 @@ describe('headgate assign', () => {
       assignor: 'sticky',
       group: { id: 'orders', epoch: 7 },
       dump: null,
-      configs: CELL.configs,
+      configs: SAMPLE_PROBLEM.configs,
       subtopologies: 1,
       tasks: 3,
       members: 3,
@@ -205,13 +208,16 @@ describe('headgate assign', () => {
   });
 
   it('says what was kept, and why', async () => {
-    keep({ ...CELL, dump: { at: '2026-11-30T16:03:14.106Z', why: 'broken', detail: 'H1: twice' } });
+    keep({
+      ...SAMPLE_PROBLEM,
+      dump: { at: '2026-11-30T16:03:14.106Z', why: 'broken', detail: 'H1: twice' },
+    });
     await assign();
     expect(lines()[1]).to.deep.equal(['Kept 2026-11-30T16:03:14.106Z, broken: H1: twice']);
   });
 
   it('fails with the reason when the assignor does', async () => {
-    keep({ ...CELL, members: [] });
+    keep({ ...SAMPLE_PROBLEM, members: [] });
     expect(await assign()).to.equal(1);
     expect(io.errors).to.equal(
       'Assignor sticky failed: Cannot assign the tasks of group "orders": no process is available\n',
@@ -266,7 +272,7 @@ describe('headgate assign', () => {
   });
 
   it('refuses a problem of an assignor that is not here, unless another one is named', async () => {
-    keep({ ...CELL, assignor: 'own' });
+    keep({ ...SAMPLE_PROBLEM, assignor: 'own' });
     expect(await assign()).to.equal(2);
     expect(io.errors).to.equal(
       'Cannot assign as "own" does: it is none of sticky, balanced, highly_available: if it is one of your own, ' +
@@ -276,7 +282,7 @@ describe('headgate assign', () => {
   });
 
   it('says of an assignor that is not here that it is left out of the comparison', async () => {
-    keep({ ...CELL, assignor: 'own' });
+    keep({ ...SAMPLE_PROBLEM, assignor: 'own' });
     expect(await assign('--compare')).to.equal(0);
     expect(lines()[2]).to.deep.equal(['MEASURE', 'sticky', 'balanced', 'highly_available', 'BEST']);
     expect(lines().at(-2)).to.deep.equal([

@@ -67,9 +67,9 @@ describe("a coordinator with an assignor of one's own", () => {
     await a.join();
     await a.acknowledge();
     await b.join();
-    await a.beat();
+    await a.heartbeat();
     await a.acknowledge();
-    await b.beat();
+    await b.heartbeat();
     await b.acknowledge();
     return [a, b].map(({ owned }) => owned.activeTasks.flatMap(({ partitions }) => partitions));
   }
@@ -219,8 +219,8 @@ describe("a coordinator with an assignor of one's own", () => {
     await reached(1);
     while ((await threw()) === before) await member.acknowledge();
     const epoch = member.memberEpoch;
-    await member.beat();
-    await member.beat();
+    await member.heartbeat();
+    await member.heartbeat();
     expect([await threw(), member.memberEpoch]).to.deep.equal([before + 1, epoch]);
     await select(groupId, 'sticky');
     await reached(epoch + 1);
@@ -228,7 +228,7 @@ describe("a coordinator with an assignor of one's own", () => {
     await select(groupId, 'own');
     await reached(epoch + 2);
     expect(await threw()).to.equal(before + 2);
-    expect(member.given).to.deep.equal(member.owned);
+    expect(member.assigned).to.deep.equal(member.owned);
   });
 
   it('goes on without a word about it once it assigns again', async () => {

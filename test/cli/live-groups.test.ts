@@ -38,7 +38,7 @@ describe('headgate groups against a coordinator', () => {
     await a.acknowledge();
     // A is told to give a task up and says nothing more: B has to wait.
     await member('B', ['in'], 'orders').join();
-    await a.beat();
+    await a.heartbeat();
     await member('C', ['missing'], 'stuck').join();
     await opened.request('CreateTopics', {
       topics: [{ name: 'warming-changelog', numPartitions: 2, replicationFactor: 1 }],
@@ -154,7 +154,7 @@ describe('headgate groups against a coordinator', () => {
     await member.join();
     const setting = ['--set', 'streams.rack.aware.assignment.tags=zoen'];
     expect(await io.run('groups', 'config', 'tagged', ...setting, ...bootstrap())).to.equal(0);
-    await member.beat();
+    await member.heartbeat();
     const line = 'No member has the client tag zoen, which rack.aware.assignment.tags names\n';
     await io.run('groups', 'describe', 'tagged', ...bootstrap(), ...admin());
     expect(io.output).to.contain(`\n${line}`);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
 import { PROBLEM_BYTES_MAX } from '../../src/problem/read-problem-file.ts';
-import { CELL, ProblemOnDisk } from '../support/assignors/problem-on-disk.ts';
+import { ProblemOnDisk, SAMPLE_PROBLEM } from '../support/assignors/problem-on-disk.ts';
 import { FakeIo } from '../support/fake-io.ts';
 
 describe('headgate assign, where a problem comes from', () => {
@@ -21,13 +21,13 @@ describe('headgate assign, where a problem comes from', () => {
 
   afterEach(() => problem.close());
 
-  const keep = (cell: unknown) => problem.keep(cell);
+  const keep = (cell: unknown) => problem.write(cell);
   const assign = (...args: readonly string[]) => io.run('assign', '--problem', file, ...args);
   const lines = () => io.output.split('\n').map((line) => line.split(/ {2,}/));
 
   it('says in one line why a file cannot be used', async () => {
     const said = async (...args: readonly string[]) => [await assign(...args), io.errors];
-    keep({ ...CELL, members: [CELL.members[0], CELL.members[0]] });
+    keep({ ...SAMPLE_PROBLEM, members: [SAMPLE_PROBLEM.members[0], SAMPLE_PROBLEM.members[0]] });
     expect(await said()).to.deep.equal([
       1,
       `Cannot read ${file}: members[1].id is "a", as members[0].id: wanted each once\n`,
@@ -44,7 +44,7 @@ describe('headgate assign, where a problem comes from', () => {
     await mkdir(file);
     expect((await said())[1]).to.equal(`Cannot read ${file}: it is a folder, not a file\n`);
     await rm(file, { recursive: true });
-    keep(CELL);
+    keep(SAMPLE_PROBLEM);
     expect((await said('--write', join(folder, 'no', 'where')))[1]).to.match(
       /^Cannot write .*where: there is no such folder\n$/,
     );
@@ -54,7 +54,7 @@ describe('headgate assign, where a problem comes from', () => {
   });
 
   it('reads the problem from standard input when the file is named -', async () => {
-    keep({ ...CELL, group: { id: 'é', epoch: 7 } });
+    keep({ ...SAMPLE_PROBLEM, group: { id: 'é', epoch: 7 } });
     await assign();
     const { output } = io;
     expect(output).to.match(/^Group é at epoch 7: /);
@@ -83,14 +83,14 @@ describe('headgate assign, where a problem comes from', () => {
   });
 
   it('reads a problem that gzip packed, and no more of it than a file may have', async () => {
-    writeFileSync(file, gzipSync(JSON.stringify(CELL)));
+    writeFileSync(file, gzipSync(JSON.stringify(SAMPLE_PROBLEM)));
     expect(await assign()).to.equal(0);
     expect(lines()[0]?.[0]).to.match(/^Group orders at epoch 7: /);
     const packed = `Cannot read ${file}: It is packed by gzip and cannot be unpacked:`;
     writeFileSync(file, gzipSync(Buffer.alloc(PROBLEM_BYTES_MAX + 1, ' ')));
     expect(await assign()).to.equal(1);
     expect(io.errors).to.equal(`${packed} wanted at most ${PROBLEM_BYTES_MAX} bytes in it\n`);
-    writeFileSync(file, gzipSync(JSON.stringify(CELL)).subarray(0, 40));
+    writeFileSync(file, gzipSync(JSON.stringify(SAMPLE_PROBLEM)).subarray(0, 40));
     expect(await assign()).to.equal(1);
     expect(io.errors).to.equal(`${packed} unexpected end of file\n`);
   });

@@ -58,11 +58,11 @@ describe('ScriptedMember', () => {
     answers.push({ memberEpoch: 2, ...NO_TASKS, activeTasks: tasks });
     answers.push({ memberEpoch: 2 }, { memberEpoch: 2 }, { memberEpoch: 2 });
     await member.join();
-    expect(member.given.activeTasks).to.deep.equal(tasks);
+    expect(member.assigned.activeTasks).to.deep.equal(tasks);
     expect(member.owned).to.deep.equal(NO_TASKS);
-    await member.beat();
+    await member.heartbeat();
     await member.acknowledge();
-    await member.beat();
+    await member.heartbeat();
     expect(member.owned.activeTasks).to.deep.equal(tasks);
     expect(said()).to.deep.equal([
       { memberEpoch: 0, activeTasks: [] },
@@ -77,7 +77,7 @@ describe('ScriptedMember', () => {
     await member.join();
     expect(await member.acknowledge()).to.include({ errorCode: 14 });
     expect(member.memberEpoch).to.equal(2);
-    await member.beat();
+    await member.heartbeat();
     expect(member.memberEpoch).to.equal(3);
     expect(said().map(({ activeTasks }) => activeTasks)).to.deep.equal([[], [], []]);
   });

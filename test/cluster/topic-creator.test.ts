@@ -25,7 +25,7 @@ function setUp() {
   const requests: Request[] = [];
   const there = new Set<string>();
   const creator = new TopicCreator({
-    isThere: (name) => there.has(name),
+    exists: (name) => there.has(name),
     createTopics: (wanted) =>
       new Promise((answer, fail) => {
         requests.push({ names: wanted.map(({ name }) => name), answer, fail });
@@ -162,7 +162,7 @@ describe('TopicCreator', () => {
     });
     const creator = new TopicCreator({
       createTopics: createInCatalogue(catalogue),
-      isThere: (name) => catalogue.view().topic(name) !== undefined,
+      exists: (name) => catalogue.view().topic(name) !== undefined,
       clock,
       log: new RecordingLogger(),
       timeoutMs: TIMEOUT_MS,

@@ -32,12 +32,12 @@ describe('resolveConfig()', () => {
     expect(config.upstream).to.equal(undefined);
     expect(config.coordinator).to.deep.equal({
       maxGroupSize: 2 ** 31 - 1,
-      assignorAnswerWaitMs: 100,
+      assignorResponseWaitMs: 100,
       handoverHeartbeatIntervalMs: 300,
       warmupWaitMaxMs: 600_000,
       offsetMetadataMaxBytes: 4096,
       offsetsRetentionMs: 7 * 24 * 60 * 60 * 1000,
-      offsetsAreElsewhere: false,
+      offsetsStoredUpstream: false,
     });
     expect(config.settings.every(({ source }) => source === 'default')).to.equal(true);
   });
@@ -130,7 +130,7 @@ describe('resolveConfig()', () => {
       resolveSourceTopicRegex: false,
     });
     expect(kafka.coordinator).to.include({
-      assignorAnswerWaitMs: 10_000,
+      assignorResponseWaitMs: 10_000,
       handoverHeartbeatIntervalMs: 0,
     });
     const switched = resolveConfig({

@@ -76,20 +76,20 @@ describe("headgate serve with an assignor of one's own that hangs", () => {
       const [pid, started] = await moduleProcesses(folder, 'slow');
       const quick = await memberOf('quick');
       const quickTasks = await found('tasks of the quick group', async () => {
-        if (quick.given.activeTasks.length === 0) await quick.beat();
-        return quick.given.activeTasks[0];
+        if (quick.assigned.activeTasks.length === 0) await quick.heartbeat();
+        return quick.assigned.activeTasks[0];
       });
       // Still in its loop: nobody had to wait for its end.
-      expect([slow.given.activeTasks, quickTasks, process.kill(pid, 0)]).to.deep.equal([
+      expect([slow.assigned.activeTasks, quickTasks, process.kill(pid, 0)]).to.deep.equal([
         [],
         ALL[0],
         true,
       ]);
       await found('tasks of the slow group', async () => {
-        await slow.beat();
-        return slow.given.activeTasks[0];
+        await slow.heartbeat();
+        return slow.assigned.activeTasks[0];
       });
-      expect(slow.given.activeTasks).to.deep.equal(ALL);
+      expect(slow.assigned.activeTasks).to.deep.equal(ALL);
       const line = await headgate.line(headgate.err, /Assignor module gave no assignment/);
       expect(JSON.parse(line)).to.include({
         assignor: 'hangs',

@@ -29,7 +29,7 @@ async function settledMember(address: BrokerAddress, groupId: string): Promise<S
   const isDelayed = () => answer.status?.some((each) => each.statusCode === ASSIGNMENT_DELAYED);
   for (let beats = 0; isDelayed() && beats < 100; beats++) {
     await new Promise((resolve) => setTimeout(resolve, answer.heartbeatIntervalMs));
-    answer = await member.beat();
+    answer = await member.heartbeat();
   }
   await member.acknowledge();
   return member;
@@ -120,7 +120,7 @@ describe('headgate serve, a process of its own', () => {
           [`Cannot listen on 127.0.0.1:${port}: the port is in use (--port)`],
         ]);
         const member = await settledMember({ host: '127.0.0.1', port }, 'g');
-        expect((await member.beat()).errorCode).to.equal(0);
+        expect((await member.heartbeat()).errorCode).to.equal(0);
         member.close();
       }),
     ));
@@ -200,14 +200,14 @@ describe('headgate serve and its clients', () => {
       await hostile.closed;
       expect(hostile.frames).to.deep.equal([]);
       await headgate.line(headgate.err, /Connection closed: bad/, linesBefore);
-      expect((await member.beat()).errorCode).to.equal(0);
+      expect((await member.heartbeat()).errorCode).to.equal(0);
     }
     // It went away in the middle of a frame.
     const leaver = await WireClient.connect(address.port);
     leaver.write(Buffer.from([0, 0, 1, 0, 0, 88]));
     await leaver.flushed();
     leaver.destroy();
-    expect((await member.beat()).errorCode).to.equal(0);
+    expect((await member.heartbeat()).errorCode).to.equal(0);
     member.close();
   });
 

@@ -9,7 +9,7 @@ import { LevelLog } from '../../src/store/level/level-log.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
 import { Harness, someClient } from '../support/actors/harness.ts';
 import { assignDirectly } from '../support/assignors/assignment.ts';
-import { restlessAssignor } from '../support/assignors/restless-assignor.ts';
+import { rotatingAssignor } from '../support/assignors/restless-assignor.ts';
 import { OwnershipChecker } from '../support/machines/ownership-checker.ts';
 import { plainGroup, slowHolders, slowState } from '../support/machines/plain-group.ts';
 import { SimulatedMember } from '../support/machines/simulated-member.ts';
@@ -118,7 +118,7 @@ export class LawHistory {
         void harness.router.delete([...GROUPS]);
         return;
       case 'failAppend':
-        this.#faulty.failAppend(this.#faulty.called + 1, step.error);
+        this.#faulty.failAppend(this.#faulty.appendCount + 1, step.error);
         return;
       case 'holdLog':
         this.#faulty.hold();
@@ -223,7 +223,7 @@ export class LawHistory {
     const { profile, delayMs, intervalMs, warmups, restless } = this.#options;
     const mine: Harness = new Harness({
       recordLog: this.#faulty,
-      compute: restless ? restlessAssignor() : assignDirectly,
+      compute: restless ? rotatingAssignor() : assignDirectly,
       profile,
       clock,
       shardCount: 1,

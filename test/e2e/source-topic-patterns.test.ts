@@ -20,7 +20,7 @@ function member(connection: ClientConnection, memberId: string, ...sourceTopicRe
 }
 
 const tasks = (one: ScriptedMember) =>
-  one.given.activeTasks.flatMap(({ partitions }) => partitions).sort();
+  one.assigned.activeTasks.flatMap(({ partitions }) => partitions).sort();
 
 async function described(connection: ClientConnection) {
   const { groups } = await connection.request('StreamsGroupDescribe', { groupIds: [GROUP] });

@@ -57,7 +57,7 @@ async function gateway(folder: string, work: (world: World) => Promise<void>): P
   }
 }
 
-const tasks = ({ given }: ScriptedMember) =>
+const tasks = ({ assigned: given }: ScriptedMember) =>
   given.activeTasks.flatMap(({ subtopologyId, partitions }) =>
     partitions.map((partition) => `${subtopologyId}_${partition}`),
   );

@@ -3,7 +3,7 @@ import type { GroupEntry } from '../../machines/model/group.ts';
 import type { CurrentAssignment, MemberMetadata } from '../../machines/model/member.ts';
 import type { CoordinatorSettings } from '../../machines/model/settings.ts';
 import { NO_HELD_TASKS, NO_TASKS_BY_ROLE, type TasksByRole } from '../../machines/model/tasks.ts';
-import { UNKNOWN_TOPIC } from '../../machines/model/topics.ts';
+import { UNKNOWN_TOPIC_ID } from '../../machines/model/topics.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import { apply } from '../../machines/state/apply.ts';
 import type { GroupRecord, OffsetCommitRecord } from '../../machines/state/records.ts';
@@ -13,7 +13,7 @@ export const GROUP = 'g';
 
 export const COORDINATOR: CoordinatorSettings = {
   maxGroupSize: 100,
-  assignorAnswerWaitMs: 0,
+  assignorResponseWaitMs: 0,
   handoverHeartbeatIntervalMs: 0,
   warmupWaitMaxMs: 600_000,
   offsetMetadataMaxBytes: 4096,
@@ -107,7 +107,7 @@ export function offsetRecord(
     metadata: '',
     commitTimestampMs: 0,
     expireTimestampMs: -1,
-    topicId: UNKNOWN_TOPIC,
+    topicId: UNKNOWN_TOPIC_ID,
     ...overrides,
   };
   return { type: 'offsetCommit', groupId: GROUP, topic, partition, value };

@@ -1,21 +1,22 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import type { AssignmentProblem, AssignmentResult } from '../../machines/model/assignment.ts';
 import { emptyGroupEntry } from '../../machines/model/empty.ts';
-import type { Profile } from '../../machines/model/profile.ts';
-import { resolveBehaviour } from '../../machines/model/profile.ts';
+import { type Profile, resolveBehaviour } from '../../machines/model/profile.ts';
 import { countTasks, sameTasks, taskKey } from '../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import { apply } from '../../machines/state/apply.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
 import { keepingAssignor, listOf } from '../support/assignors/keeping-assignor.ts';
-import type { Outcome } from '../support/machines/in-memory-coordinator.ts';
-import { GROUP_ID, InMemoryCoordinator } from '../support/machines/in-memory-coordinator.ts';
+import {
+  type Outcome,
+  GROUP_ID,
+  InMemoryCoordinator,
+} from '../support/machines/in-memory-coordinator.ts';
 import { plainGroup, slowHolders, slowState } from '../support/machines/plain-group.ts';
-import type { Said } from '../support/machines/simulated-member.ts';
-import { SimulatedMember } from '../support/machines/simulated-member.ts';
+import { type Said, SimulatedMember } from '../support/machines/simulated-member.ts';
 import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
 import { times } from '../support/times.ts';
+import fc from 'fast-check';
 
 /** One stateless and one stateful subtopology. */
 const TOPOLOGY = topology(
@@ -162,7 +163,7 @@ class History {
     };
     coordinator.coordinator = {
       ...coordinator.coordinator,
-      assignorAnswerWaitMs: options.waitMs,
+      assignorResponseWaitMs: options.waitMs,
       handoverHeartbeatIntervalMs: options.handoverMs,
     };
     this.#setTopics();

@@ -97,7 +97,7 @@ describe('scenarios: epochs, fencing and lifecycle', () => {
       slowRun.coordinator.holdRuns = true;
       slowRun.coordinator.coordinator = {
         ...slowRun.coordinator.coordinator,
-        assignorAnswerWaitMs: 0,
+        assignorResponseWaitMs: 0,
       };
       const response = slowRun.join('A');
       expect(response?.memberEpoch).to.be.above(0);

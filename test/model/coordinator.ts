@@ -335,7 +335,7 @@ function fixedContext(setup: Setup, sourceExists: boolean): FixedContext {
     },
     coordinator: {
       ...COORDINATOR_SETTINGS,
-      assignorAnswerWaitMs: setup.answersWait ? 100 : 0,
+      assignorResponseWaitMs: setup.answersWait ? 100 : 0,
       handoverHeartbeatIntervalMs: setup.profile === 'kip' ? 300 : 0,
     },
     behaviour: resolveBehaviour(setup.profile),

@@ -88,7 +88,7 @@ function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
         transient.configured === undefined,
         transient.configured?.problem === undefined,
         transient.refreshDue,
-        transient.delaying,
+        transient.inInitialDelay,
         isWithin(group.assignmentTimestampMs),
         isWithin(transient.runFailedAtMs),
         transient.run === undefined,

@@ -97,7 +97,7 @@ const timersLaw: WorldLaw = (_, { coordinator }) => {
       return `${memberId} is ${state}, its rebalance timer is for ${rebalances.get(memberId)}`;
     }
   }
-  if (delayRuns !== transient.delaying) return 'the initial delay and its timer differ';
+  if (delayRuns !== transient.inInitialDelay) return 'the initial delay and its timer differ';
   return undefined;
 };
 

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import type { TaskList } from '../../machines/model/tasks.ts';
-import { movesOf } from '../../src/problem/moves.ts';
-import { listOf, type ProblemFile } from '../../src/problem/problem-file.ts';
+import { findMoves } from '../../src/problem/moves.ts';
+import { type ProblemFile, taskListOf } from '../../src/problem/problem-file.ts';
 import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
-import { cellText } from '../../src/problem/write-problem-file.ts';
+import { stringifyProblem } from '../../src/problem/write-problem-file.ts';
 import { assignDirectly, tasks } from '../support/assignors/assignment.ts';
 import { forEachState } from '../support/assignors/assignment-scenario.ts';
 
@@ -44,7 +44,7 @@ describe('movesOf()', () => {
       { active: tasks({ '2': [0] }), standby: tasks({ '10': [0] }) },
       { active: tasks({ '10': [1] }), standby: tasks({ '2': [1] }) },
     ]);
-    const moves = movesOf(cell, result);
+    const moves = findMoves(cell, result);
     expect(moves.map(({ task, role, from, to }) => [task, role, from, to])).to.deep.equal([
       ['10_1', 'active', null, 'c'],
       ['2_0', 'active', 'a', 'b'],
@@ -69,7 +69,7 @@ describe('movesOf()', () => {
       { active: tasks({ '2': [0] }), standby: tasks({ '10': [0, 1] }) },
       { active: [], standby: [] },
     ]);
-    const dropped = movesOf(cell, result).map((move) => [
+    const dropped = findMoves(cell, result).map((move) => [
       move.task,
       move.role,
       move.from,
@@ -104,7 +104,7 @@ describe('movesOf()', () => {
     const alone = { active: tasks({ '10': [0, 1] }), standby: [] };
     const none = { active: [], standby: [] };
     const dropped = (cell: ProblemFile) =>
-      movesOf(cell, resultOf([alone, none, none])).map((move) => [
+      findMoves(cell, resultOf([alone, none, none])).map((move) => [
         move.task,
         move.from,
         move.dropped,
@@ -136,7 +136,7 @@ describe('movesOf()', () => {
       { active: tasks({ '10': [1] }), standby: tasks({ '2': [0] }) },
       { active: tasks({ '10': [0], '2': [0] }), standby: [] },
     ]);
-    const underWay = movesOf(cell, result).map(({ task, to, isUnderWay }) => [
+    const underWay = findMoves(cell, result).map(({ task, to, isUnderWay }) => [
       task,
       to,
       isUnderWay,
@@ -160,7 +160,7 @@ describe('movesOf()', () => {
       { active: tasks({ '2': [0] }), standby: tasks({ '10': [0] }) },
       { active: tasks({ '2': [1] }), standby: [] },
     ]);
-    expect(movesOf(cell, result)).to.deep.equal([
+    expect(findMoves(cell, result)).to.deep.equal([
       { task: '10_0', role: 'standby', from: 'z', hasLeft: true, to: 'a', ...unsaid },
       {
         ...{ task: '10_1', role: 'standby', from: 'z', hasLeft: true, to: null },
@@ -179,16 +179,16 @@ describe('movesOf()', () => {
       forEachState(seed, 'small', (scenario) => {
         const { problem } = scenario;
         const result = assignDirectly(problem);
-        const cell = parseProblemFile(cellText(problem));
+        const cell = parseProblemFile(stringifyProblem(problem));
         const targets = result.members.map((each) => ({ ...each, warmup: [] }));
         const memberIds = problem.members.map(({ memberId }) => memberId);
         const held = new Set(
           cell.members.flatMap((each) => [
-            ...placesIn(each.id, 'active', listOf(each.active)),
-            ...placesIn(each.id, 'standby', listOf(each.standby)),
+            ...placesIn(each.id, 'active', taskListOf(each.active)),
+            ...placesIn(each.id, 'standby', taskListOf(each.standby)),
           ]),
         );
-        for (const { task, role, from, to } of movesOf(cell, { memberIds, targets })) {
+        for (const { task, role, from, to } of findMoves(cell, { memberIds, targets })) {
           if (from !== null) held.delete(`${from} ${role} ${task}`);
           if (to !== null) held.add(`${to} ${role} ${task}`);
         }

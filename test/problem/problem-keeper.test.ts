@@ -2,12 +2,12 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
-import { gatherProblem } from '../../machines/model/assignment.ts';
+import { toGroupProblem } from '../../machines/model/assignment.ts';
 import type { AssignorFallback, ModuleFaultName } from '../../machines/model/assignors.ts';
 import { newGroup } from '../../machines/model/empty.ts';
 import { problemFromFile } from '../../src/problem/problem-file.ts';
 import { ProblemFolder } from '../../src/problem/problem-folder.ts';
-import { ProblemKeeper } from '../../src/problem/problem-keeper.ts';
+import { FailureRecorder } from '../../src/problem/problem-keeper.ts';
 import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
 import { AssignorPool } from '../../workers/pool.ts';
 import {
@@ -56,7 +56,7 @@ describe('ProblemKeeper', () => {
   });
 
   const keeper = (folder: ProblemFolder | undefined) =>
-    new ProblemKeeper({ assignor: pool, folder, clock, log });
+    new FailureRecorder({ assignor: pool, folder, clock, log });
 
   const inFolder = (work: (folder: string, problems: ProblemFolder) => Promise<void>) =>
     inTemporaryFolder(async (parent) => {
@@ -68,7 +68,7 @@ describe('ProblemKeeper', () => {
     inFolder(async (folder, problems) => {
       const problem = faultyProblem(FAULT.break);
       const asked = {
-        ...gatherProblem(problem),
+        ...toGroupProblem(problem),
         group: { ...newGroup('orders'), groupEpoch: 7, assignmentEpoch: 6 },
         targets: PersistentMap.from([
           ['b', { active: tasks({ '0': [0] }), standby: [], warmup: [] }],
@@ -191,20 +191,20 @@ describe('ProblemKeeper', () => {
         fault,
         reason: 'Why',
       });
-      const result = await pool.assign(gatherProblem(faultyProblem(2)), PATIENCE);
+      const result = await pool.assign(toGroupProblem(faultyProblem(2)), PATIENCE);
       const asked = async (fault: ModuleFaultName) => {
         const assignor = {
           assign: async () => ({ ...result, fallback: standIn(fault) }),
           prepare() {},
           forget() {},
         };
-        const kept = new ProblemKeeper({
+        const kept = new FailureRecorder({
           assignor,
           folder: problems,
           clock,
           log,
         });
-        return kept.assign(gatherProblem(problem), PATIENCE);
+        return kept.assign(toGroupProblem(problem), PATIENCE);
       };
       for (const fault of ['busy', 'resting', 'load'] as const) {
         expect((await asked(fault)).fallback).to.deep.equal(standIn(fault));

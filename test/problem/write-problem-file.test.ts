@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import { problemFromFile } from '../../src/problem/problem-file.ts';
 import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
-import { cellPieces, cellText } from '../../src/problem/write-problem-file.ts';
+import { cellPieces, stringifyProblem } from '../../src/problem/write-problem-file.ts';
 import {
   assignDirectly,
   assignmentMember,
@@ -43,7 +43,7 @@ const problem = assignmentProblem({
 
 describe('cellText()', () => {
   it('says what an assignor looks at and where it is from, in one line', () => {
-    const text = cellText(problem, {
+    const text = stringifyProblem(problem, {
       epoch: 7,
       assignmentEpoch: 6,
       dump: { at: '1970-01-01T00:00:00.000Z', why: 'asked' },
@@ -111,13 +111,13 @@ describe('cellText()', () => {
               assignor: isKafka ? 'sticky' : assignor,
               placeAsKafka: isKafka,
             };
-            const text = cellText(one);
+            const text = stringifyProblem(one);
             const again = problemFromFile(parseProblemFile(text));
             const name = `${assignor}, seed ${seed}`;
             expect(assignDirectly(again), name).to.deep.equal(assignDirectly(one));
-            expect(cellText(again), name).to.equal(text);
+            expect(stringifyProblem(again), name).to.equal(text);
           }
-          scenario.settle(result);
+          scenario.apply(result);
           scenario.change();
         }
       }
@@ -146,7 +146,7 @@ describe('cellText()', () => {
             assignmentMember(`m${at}`, { ...each, processId: `p${at}`, topologyEpoch: 3 }),
           ),
         };
-        const again = problemFromFile(parseProblemFile(cellText(asked)));
+        const again = problemFromFile(parseProblemFile(stringifyProblem(asked)));
         expect(assignDirectly(again)).to.deep.equal(assignDirectly(asked));
       }),
     );

@@ -20,7 +20,7 @@ export class RefinementWatch {
   checked = 0;
 
   look({ transient }: GroupEntry): void {
-    const { derived } = transient;
+    const { cachedRefinement: derived } = transient;
     const before = this.#last;
     this.#last = derived;
     if (derived === undefined || derived === before || derived.refinement === UNREFINED) return;

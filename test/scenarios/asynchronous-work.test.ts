@@ -43,10 +43,10 @@ for (const profile of ['kip', 'kafka'] as const) {
       await harness.clock.settle();
       expect((await troupe.leave('B')).error).to.equal('NONE');
       harness.assignor.release();
-      await harness.soon(joining);
+      await harness.settle(joining);
       await troupe.settle(['A']);
       expect(troupe.activeOf('A')).to.deep.equal(ALL_FOUR);
-      const [lived] = await harness.soon(harness.router.describe(['g']));
+      const [lived] = await harness.settle(harness.router.describe(['g']));
       expect([lived?.groupState, lived?.members.map(({ memberId }) => memberId)]).to.deep.equal([
         'Stable',
         ['A'],
@@ -61,7 +61,7 @@ for (const profile of ['kip', 'kafka'] as const) {
         profile,
       }).start();
       again.topics.set('in', 4);
-      expect((await again.soon(again.router.describe(['g'])))[0]).to.deep.equal(lived);
+      expect((await again.settle(again.router.describe(['g'])))[0]).to.deep.equal(lived);
     });
 
     it('S63 A result is for the group it was computed for, not for a namesake', async () => {
@@ -71,15 +71,15 @@ for (const profile of ['kip', 'kafka'] as const) {
       harness.assignor.hold();
       const joining = troupe.joining('A');
       await harness.clock.pass(WAIT_MS);
-      expect((await harness.soon(joining)).error).to.equal('NONE');
+      expect((await harness.settle(joining)).error).to.equal('NONE');
       await troupe.leave('A');
-      const [deleted] = await harness.soon(harness.router.delete(['g']));
+      const [deleted] = await harness.settle(harness.router.delete(['g']));
       expect(deleted?.error).to.equal('NONE');
       const again = troupe.joining('Z');
       await harness.clock.settle();
       expect(harness.assignor.waiting, 'the old job keeps nothing from starting').to.equal(2);
       harness.assignor.release();
-      expect((await harness.soon(again)).error).to.equal('NONE');
+      expect((await harness.settle(again)).error).to.equal('NONE');
       await troupe.settle(['Z']);
       expect(troupe.activeOf('Z')).to.deep.equal(ALL_FOUR);
       expect([...(harness.router.view('g')?.group.targets.keys() ?? [])]).to.deep.equal(['Z']);
@@ -117,20 +117,20 @@ for (const profile of ['kip', 'kafka'] as const) {
       const { harness } = troupe;
       const { router } = harness;
       const small = Array.from({ length: 20 }, (_, at) => `small-${at}`);
-      const epochs = await harness.soon(
+      const epochs = await harness.settle(
         Promise.all(
           small.map((groupId) => router.heartbeat(joinHeartbeat(groupId, 'A'), someClient)),
         ),
       );
       const large = Array.from({ length: 300 }, (_, at) => joinHeartbeat('large', `m${at}`));
-      const joined = await harness.soon(
+      const joined = await harness.settle(
         Promise.all(large.map((join) => router.heartbeat(join, someClient))),
       );
       harness.assignor.hold();
       const waiting = router.heartbeat(joinHeartbeat('large', 'one-more'), someClient);
       await harness.clock.settle();
       expect(harness.assignor.waiting).to.equal(1);
-      const beats = await harness.soon(
+      const beats = await harness.settle(
         Promise.all(
           small.map((groupId, at) =>
             router.heartbeat(idleHeartbeat(groupId, 'A', epochs[at]?.memberEpoch ?? 0), someClient),
@@ -139,10 +139,10 @@ for (const profile of ['kip', 'kafka'] as const) {
       );
       expect(beats.map(({ error }) => error)).to.deep.equal(small.map(() => 'NONE'));
       const other = idleHeartbeat('large', 'm7', joined[7]?.memberEpoch ?? 0);
-      const others = await harness.beat(other);
+      const others = await harness.heartbeat(other);
       expect(others.error, 'nor do the others of the large group').to.equal('NONE');
       harness.assignor.release();
-      expect((await harness.soon(waiting)).error).to.equal('NONE');
+      expect((await harness.settle(waiting)).error).to.equal('NONE');
     });
   });
 }
@@ -163,14 +163,14 @@ describe('what members and groups leave behind', () => {
           ids.map((id) => router.heartbeat(idleHeartbeat(id, 'A', memberEpoch), someClient)),
         );
       const joins = ids.map((id) => router.heartbeat(joinHeartbeat(id, 'A'), someClient));
-      const [joined] = await harness.soon(Promise.all(joins));
+      const [joined] = await harness.settle(Promise.all(joins));
       for (let beats = 0; beats < 5; beats++) {
-        await harness.soon(beat(joined?.memberEpoch ?? 0));
+        await harness.settle(beat(joined?.memberEpoch ?? 0));
         await harness.clock.pass(50);
       }
-      const left = await harness.soon(beat(-1));
+      const left = await harness.settle(beat(-1));
       expect(new Set(left.map(({ error }) => error))).to.deep.equal(new Set(['NONE']));
-      const deleted = await harness.soon(router.delete(ids));
+      const deleted = await harness.settle(router.delete(ids));
       expect(new Set(deleted.map(({ error }) => error))).to.deep.equal(new Set(['NONE']));
       await harness.clock.pass(60_000);
       harness.journal.length = 0;

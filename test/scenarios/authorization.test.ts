@@ -40,7 +40,7 @@ describe('authorization', () => {
         withheld.add('CREATE CLUSTER kafka-cluster');
 
         const member = new ScriptedMember(connection, { groupId: 'g', memberId: 'A', topology });
-        const answers = [await member.join(), await member.beat(), await member.beat()];
+        const answers = [await member.join(), await member.heartbeat(), await member.heartbeat()];
         for (const { errorCode, status } of answers) {
           expect(errorCode).to.equal(0);
           expect(status).to.deep.equal([

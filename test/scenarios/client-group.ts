@@ -50,7 +50,7 @@ export class ClientGroup {
   }
 
   join(name: string, extra: Extra & { readonly processId?: string } = {}) {
-    return this.harness.soon(this.joining(name, extra));
+    return this.harness.settle(this.joining(name, extra));
   }
 
   /** A join whose answer may wait; the member reads it when it comes. */
@@ -62,11 +62,11 @@ export class ClientGroup {
   }
 
   beat(name: string, said: Said = 'silent', extra: Extra = {}): Promise<HeartbeatResponse> {
-    return this.harness.soon(this.#send(name, this.member(name).request(said), extra));
+    return this.harness.settle(this.#send(name, this.member(name).request(said), extra));
   }
 
   leave(name: string, extra: Extra = {}): Promise<HeartbeatResponse> {
-    return this.harness.soon(this.#send(name, this.member(name).leave(), extra));
+    return this.harness.settle(this.#send(name, this.member(name).leave(), extra));
   }
 
   /** Everybody named beats and does as told, until three rounds change nothing. `each` sees every answer. */

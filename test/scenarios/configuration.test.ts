@@ -143,7 +143,7 @@ describe('configuration', () => {
       expect(first.map(({ errorCode }) => errorCode)).to.deep.equal([0, 0]);
       for (let beats = 0; beats < 20; beats++) {
         for (const member of members) {
-          const { status } = await member.beat();
+          const { status } = await member.heartbeat();
           expect(status?.map(({ statusCode }) => statusCode)).to.deep.equal([3]);
           expect(status?.[0]?.statusDetail).to.contain('app-store-changelog');
           expect(status?.[0]?.statusDetail).to.contain('replication factor 5, wanted 1');
@@ -154,7 +154,7 @@ describe('configuration', () => {
 
       await createTopics(connection, { 'app-store-changelog': 2 });
       await rounds(members);
-      expect((await members[0]?.beat())?.status ?? []).to.deep.equal([]);
+      expect((await members[0]?.heartbeat())?.status ?? []).to.deep.equal([]);
       expect(members.map(({ owned }) => owned.activeTasks.length)).to.deep.equal([1, 1]);
       await coordinator.close();
     }));

@@ -145,7 +145,7 @@ describe('groups of other types', () => {
           beatOfNobody: 25,
           describeNoId: [24],
         });
-        expect((await member.beat()).errorCode, 'the member goes on').to.equal(0);
+        expect((await member.heartbeat()).errorCode, 'the member goes on').to.equal(0);
         expect(await listed(connection)).to.deep.equal(['g streams Stable']);
       }));
   }

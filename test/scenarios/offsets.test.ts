@@ -113,8 +113,8 @@ for (const mode of ['standalone', 'gateway'] as const) {
         await a.acknowledge();
         const before = { memberId: 'A', epoch: a.memberEpoch };
         expect((await b.join()).errorCode).to.equal(0);
-        await a.beat();
-        expect(a.given.activeTasks).to.deep.equal([{ subtopologyId: '0', partitions: [0] }]);
+        await a.heartbeat();
+        expect(a.assigned.activeTasks).to.deep.equal([{ subtopologyId: '0', partitions: [0] }]);
 
         expect(await offsets.commit(before, 1, 11n), 'still to be given up').to.equal(0);
         await a.acknowledge();
@@ -180,7 +180,7 @@ for (const mode of ['standalone', 'gateway'] as const) {
           deleteGroup: 68,
         });
         expect(await offsets.fetch(null, -1), 'nothing was touched').to.deep.equal([0, 10n, 11n]);
-        expect((await member.beat()).errorCode).to.equal(0);
+        expect((await member.heartbeat()).errorCode).to.equal(0);
 
         await member.leave();
         await until(() => (cluster?.group('g').members.length ?? 0) === 0);

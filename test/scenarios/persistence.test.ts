@@ -44,7 +44,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       await troupe.join('A');
       await troupe.settle(['A']);
       const described = async () =>
-        (await troupe.harness.soon(troupe.harness.router.describe(['g'])))[0];
+        (await troupe.harness.settle(troupe.harness.router.describe(['g'])))[0];
       return { troupe, log, memory, described };
     }
 
@@ -53,7 +53,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       const { harness } = troupe;
       const before = await described();
       const endpointEpoch = (await troupe.beat('A')).endpointInformationEpoch;
-      log.failAppend(log.called + 1);
+      log.failAppend(log.appendCount + 1);
       const withEndpoint = { userEndpoint: { host: 'b', port: 1 } };
       expect(RETRIABLE).to.include((await troupe.join('B', { with: withEndpoint })).error);
       expect(await described()).to.deep.equal(before);
@@ -70,7 +70,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       const lived = await described();
       expect(lived?.members.map(({ memberId }) => memberId)).to.deep.equal(['A', 'B']);
       const again = await restarted(memory, profile);
-      const [replayed] = await again.soon(again.router.describe(['g']));
+      const [replayed] = await again.settle(again.router.describe(['g']));
       expect(replayed).to.deep.equal(lived);
     });
 
@@ -82,8 +82,8 @@ for (const profile of ['kip', 'kafka'] as const) {
         await troupe.settle(['A', 'B']);
         const before = await described();
         const { epoch } = troupe.member('A');
-        log.failAppend(log.called + 1);
-        const refused = await troupe.harness.beat({
+        log.failAppend(log.appendCount + 1);
+        const refused = await troupe.harness.heartbeat({
           ...idleHeartbeat('g', 'A', -1),
           shutdownApplication,
         });
@@ -96,7 +96,7 @@ for (const profile of ['kip', 'kafka'] as const) {
           ['A', 'B'].map(() => ({ error: 'NONE', statuses: [], memberEpoch: epoch })),
         );
         const again = await restarted(memory, profile);
-        expect((await again.soon(again.router.describe(['g'])))[0]).to.deep.equal(before);
+        expect((await again.settle(again.router.describe(['g'])))[0]).to.deep.equal(before);
       });
     }
 
@@ -108,17 +108,17 @@ for (const profile of ['kip', 'kafka'] as const) {
       const loading = harness.start();
       const { router } = harness;
       const errors = [
-        (await harness.beat(joinHeartbeat('g', 'new'))).error,
-        (await harness.beat(idleHeartbeat('g', 'A', 2))).error,
-        (await harness.soon(router.describe(['g'])))[0]?.error,
-        (await harness.soon(router.list({ states: [], types: [] }))).error,
-        (await harness.soon(router.fetchOffsets(noOffsets, { stable: false }))).error,
-        (await harness.soon(router.delete(['g'])))[0]?.error,
+        (await harness.heartbeat(joinHeartbeat('g', 'new'))).error,
+        (await harness.heartbeat(idleHeartbeat('g', 'A', 2))).error,
+        (await harness.settle(router.describe(['g'])))[0]?.error,
+        (await harness.settle(router.list({ states: [], types: [] }))).error,
+        (await harness.settle(router.fetchOffsets(noOffsets, { stable: false }))).error,
+        (await harness.settle(router.delete(['g'])))[0]?.error,
       ];
       expect(errors).to.deep.equal(errors.map(() => 'COORDINATOR_LOAD_IN_PROGRESS'));
       log.open();
       await loading;
-      expect((await harness.soon(router.describe(['g'])))[0]).to.deep.equal(await described());
+      expect((await harness.settle(router.describe(['g'])))[0]).to.deep.equal(await described());
     });
 
     it('S36 A shard answers only while it is ours: what waits is told, nothing of the old life acts or is written (REQ-5, LOAD-4)', async () => {
@@ -128,12 +128,12 @@ for (const profile of ['kip', 'kafka'] as const) {
       const joining = troupe.joining('B');
       await harness.clock.settle();
       for (const shard of harness.shards.all) shard.close();
-      expect((await harness.soon(joining)).error).to.equal('NOT_COORDINATOR');
+      expect((await harness.settle(joining)).error).to.equal('NOT_COORDINATOR');
       expect((await troupe.beat('A')).error).to.equal('NOT_COORDINATOR');
-      const { called } = log;
+      const { appendCount: called } = log;
       harness.assignor.release();
       await harness.clock.pass(120_000);
-      expect(log.called).to.equal(called);
+      expect(log.appendCount).to.equal(called);
     });
 
     it('S55 A join that could not be written leaves no group to be counted (MT-1)', async () => {
@@ -148,11 +148,11 @@ for (const profile of ['kip', 'kafka'] as const) {
         };
       };
       const before = counts();
-      log.failAppend(log.called + 1);
+      log.failAppend(log.appendCount + 1);
       const refused = await troupe.join('Z', { groupId: 'ghost' });
       expect(RETRIABLE).to.include(refused.error);
       expect(counts()).to.deep.equal(before);
-      const { groups } = await troupe.harness.soon(router.list({ states: [], types: [] }));
+      const { groups } = await troupe.harness.settle(router.list({ states: [], types: [] }));
       expect(groups.map(({ groupId }) => groupId)).to.deep.equal(['g']);
       expect((await troupe.join('Z', { groupId: 'ghost' })).error).to.equal('NONE');
       expect(counts()).to.deep.equal({
@@ -169,10 +169,10 @@ for (const profile of ['kip', 'kafka'] as const) {
       void troupe.joining('B');
       await harness.clock.settle();
       const stable = harness.router.fetchOffsets(noOffsets, { stable: true });
-      const plain = await harness.soon(harness.router.fetchOffsets(noOffsets, { stable: false }));
+      const plain = await harness.settle(harness.router.fetchOffsets(noOffsets, { stable: false }));
       expect(plain.error).to.equal('NONE');
       await harness.clock.pass(5_100);
-      expect((await harness.soon(stable)).error).to.equal('NOT_COORDINATOR');
+      expect((await harness.settle(stable)).error).to.equal('NOT_COORDINATOR');
       log.release();
       await harness.clock.settle();
     });
@@ -194,7 +194,7 @@ describe('COORDINATOR_LOAD_IN_PROGRESS', () => {
     log.open();
     await loading;
     const late = groups.map((id) => harness.router.heartbeat(joinHeartbeat(id, 'A'), someClient));
-    const answers = await harness.soon(Promise.all(late));
+    const answers = await harness.settle(Promise.all(late));
     expect(new Set(answers.map(({ error }) => error))).to.deep.equal(new Set(['NONE']));
   });
 });

@@ -111,12 +111,12 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect((await troupe.beat('B', 'silent', { groupId: 'nowhere' })).error).to.equal(
         'GROUP_ID_NOT_FOUND',
       );
-      const described = await harness.soon(harness.router.describe(['', 'nowhere']));
+      const described = await harness.settle(harness.router.describe(['', 'nowhere']));
       expect(described.map(({ error }) => error)).to.deep.equal([
         'INVALID_GROUP_ID',
         'GROUP_ID_NOT_FOUND',
       ]);
-      const listed = await harness.soon(harness.router.list({ states: [], types: [] }));
+      const listed = await harness.settle(harness.router.list({ states: [], types: [] }));
       expect(listed.groups.map(({ groupId }) => groupId)).to.deep.equal(['g']);
     });
   });

@@ -206,7 +206,7 @@ describe('createStandalone()', () => {
         return IDLE_RESPONSE;
       },
     });
-    const { handlers, capabilities: abilities: capabilities } = createStandalone(dependencies);
+    const { handlers, capabilities } = createStandalone(dependencies);
     const secondServer = await openServer((log) =>
       createDispatch({ handlers, versions: () => capabilities.versions, log }),
     );
@@ -228,7 +228,7 @@ describe('createStandalone()', () => {
 
   it('hands requests of all kinds to the coordinator in the order they came', async () => {
     const dependencies = await standaloneDependencies(STABLE_GROUP, { topics: { in: 1 } });
-    const { handlers, capabilities: abilities: capabilities } = createStandalone(dependencies);
+    const { handlers, capabilities } = createStandalone(dependencies);
     const secondServer = await openServer((log) =>
       createDispatch({ handlers, versions: () => capabilities.versions, log }),
     );

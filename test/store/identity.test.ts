@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { keepIdentity, keepUpstream } from '../../src/store/identity.ts';
 import { keyOf, prefixes } from '../../src/store/layout.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
-import { makeUuid } from '../../src/store/uuid.ts';
+import { generateUuid } from '../../src/store/uuid.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 const zeros = (count: number) => new Uint8Array(count);
@@ -85,7 +85,7 @@ describe('makeUuid()', () => {
     const random = fc.uint8Array({ minLength: 16, maxLength: 16 });
     fc.assert(
       fc.property(random, (bytes) => {
-        const uuid = makeUuid(() => bytes);
+        const uuid = generateUuid(() => bytes);
         expect(uuid).to.match(/^[A-Za-z0-9_][A-Za-z0-9_-]{21}$/);
         expect(Buffer.from(uuid, 'base64url').toString('base64url')).to.equal(uuid);
       }),

@@ -177,7 +177,7 @@ describe('FaultyLog', () => {
     log.hold();
     const appends = [1, 2].map((epoch) => log.append([batchOf(1, epochRecord('g', epoch))]));
     await Promise.resolve();
-    expect([inner.batches.length, log.waiting, log.called]).to.deep.equal([0, 2, 2]);
+    expect([inner.batches.length, log.waiting, log.appendCount]).to.deep.equal([0, 2, 2]);
     log.release();
     expect(await outcomes(appends)).to.deep.equal(['kept', 'kept']);
     expect(inner.batches).to.have.length(2);

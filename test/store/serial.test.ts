@@ -1,11 +1,11 @@
 import { expect } from 'chai';
-import { Serial } from '../../src/store/serial.ts';
+import { SerialQueue } from '../../src/store/serial.ts';
 import { StoreError } from '../../src/store/store-error.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 describe('Serial', () => {
   it('runs one piece of work at a time, in order, past one that fails', async () => {
-    const serial = new Serial();
+    const serial = new SerialQueue();
     const events: string[] = [];
     const work = (name: string) => async () => {
       events.push(`${name} begins`);
@@ -23,7 +23,7 @@ describe('Serial', () => {
   });
 
   it('refuses more than may wait, and takes more when it is done', async () => {
-    const serial = new Serial(2);
+    const serial = new SerialQueue(2);
     const waiting = [serial.run(async () => 1), serial.run(async () => 2)];
     const refusal = await rejectionOf(serial.run(async () => 3));
     expect(refusal).to.be.instanceOf(StoreError).with.property('fault', 'busy');

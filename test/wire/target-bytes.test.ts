@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { EncodedTargets, extentOf } from '../../machines/model/encoded-tasks.ts';
+import { EncodedTargets, measureTasks } from '../../machines/model/encoded-tasks.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { TargetMemberRecord } from '../../machines/state/records.ts';
 import { encodeRecord } from '../../src/wire/records/group-record.ts';
@@ -53,8 +53,12 @@ describe('targetBytesMax()', () => {
       ],
       warmup: [],
     };
-    expect(extentOf(value)).to.deep.equal({ tasks: 4, entries: 3, idLength: 'long-id'.length });
-    expect(extentOf(plain)).to.deep.equal(extentOf(value));
+    expect(measureTasks(value)).to.deep.equal({
+      tasks: 4,
+      entries: 3,
+      maxIdLength: 'long-id'.length,
+    });
+    expect(measureTasks(plain)).to.deep.equal(measureTasks(value));
     expect(targetBytesMax(recordOf('g', 'm', value))).to.equal(
       targetBytesMax(recordOf('g', 'm', plain)),
     );

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { gatherProblem } from '../../machines/model/assignment.ts';
+import { toGroupProblem } from '../../machines/model/assignment.ts';
 import { AssignorError, AssignorPool } from '../../workers/pool.ts';
 import {
   assign,
@@ -42,7 +42,7 @@ describe('AssignorPool', () => {
     const pool = start({ threads: 2, queueMax: 100 });
     const problems = Array.from({ length: 50 }, (_, seed) => {
       const scenario = new AssignmentScenario(seed, 'small');
-      scenario.settle(assignDirectly(scenario.problem));
+      scenario.apply(assignDirectly(scenario.problem));
       scenario.change();
       return scenario.problem;
     });
@@ -125,9 +125,9 @@ describe('AssignorPool', () => {
 
   it('looks back on a run after its result, and says nothing once it is closed', async () => {
     const pool = start();
-    const { analysis } = await pool.assign(gatherProblem(taskProblem(2)), PATIENCE);
-    expect((await analysis)?.figures).to.deep.include({ tasks: 2, sharers: 1, moved: 0 });
-    const late = await pool.assign(gatherProblem(taskProblem(2)), PATIENCE);
+    const { analysis } = await pool.assign(toGroupProblem(taskProblem(2)), PATIENCE);
+    expect((await analysis)?.quality).to.deep.include({ tasks: 2, sharers: 1, moved: 0 });
+    const late = await pool.assign(toGroupProblem(taskProblem(2)), PATIENCE);
     await pool.close();
     expect(await late.analysis).to.equal(undefined);
     expect(warnings).to.deep.equal([]);

@@ -30,14 +30,14 @@ export class EncodedReasons implements MoveReasons {
     this.#decode = codes.isByModule ? decodeCustomAssignorReason : decodeReason;
   }
 
-  ofActives(subtopologyId: string): ReasonLookup {
+  forActives(subtopologyId: string): ReasonLookup {
     const { activeCodes } = this.#codes;
     const firstTask = this.#firstTaskOf(subtopologyId);
     if (firstTask === undefined) return noReason;
     return (partition) => this.#decode(activeCodes[firstTask + partition] ?? 0);
   }
 
-  ofStandbys(memberId: string, subtopologyId: string): ReasonLookup {
+  forStandbys(memberId: string, subtopologyId: string): ReasonLookup {
     const { memberIds, standbys, standbyCodes } = this.#codes;
     this.#members ??= new Map(memberIds.map((id, m) => [id, m]));
     const member = this.#members.get(memberId);

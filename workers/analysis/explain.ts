@@ -24,7 +24,7 @@ export function explainMoves(workspace: InputAndResult, tally: Tally): void {
 }
 
 function explainActives(workspace: InputAndResult, tally: Tally, shareReasons: ShareReasons): void {
-  const { size, base: subtopologyStart, active, prevActive, candStart, activeReason } = workspace;
+  const { size, subtopologyStart, active, prevActive, candStart, activeReason } = workspace;
   activeReason.fill(0);
   const counts = new SubtopologyCounts(workspace, tally);
   for (let s = 0; s < size.subtopologies; s++) {
@@ -173,7 +173,7 @@ class SubtopologyCounts {
   /** Whether the member, or its process, had more than its share of the subtopology. */
   isAboveShare(s: number, member: number): boolean {
     if (this.#cachedSubtopology !== s) this.#count(s);
-    const { base: subtopologyStart, procOf } = this.#dense;
+    const { subtopologyStart, procOf } = this.#dense;
     const { participants, procParticipants } = this.#tally;
     const process = at(procOf, member);
     const taskCount = at(subtopologyStart, s + 1) - at(subtopologyStart, s);
@@ -187,7 +187,7 @@ class SubtopologyCounts {
   }
 
   #count(s: number): void {
-    const { base: subtopologyStart, prevActive, procOf } = this.#dense;
+    const { subtopologyStart, prevActive, procOf } = this.#dense;
     this.#byMember.fill(0);
     this.#byProcess.fill(0);
     for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
@@ -208,7 +208,7 @@ class ProcessCoverage {
   readonly #eligibleCount: number;
 
   constructor(workspace: InputAndResult) {
-    const { size, frozen: isStale, procOf } = workspace;
+    const { size, isStale, procOf } = workspace;
     this.#dense = workspace;
     this.#isEligible = new Uint8Array(size.processes);
     for (let m = 0; m < size.members; m++) {

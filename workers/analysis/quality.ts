@@ -97,16 +97,8 @@ function minimumMoves(held: Int32Array, taskCount: number): number {
 
 /** Copies built, held and kept, and states found on disk. Processes are marked with the task at hand. */
 function countReplicas(workspace: InputAndResult): void {
-  const {
-    quality,
-    size,
-    base: subtopologyStart,
-    stateful,
-    active,
-    standby,
-    procOf,
-    prevActive,
-  } = workspace;
+  const { quality, size, subtopologyStart, stateful, active, standby, procOf, prevActive } =
+    workspace;
   const { candStart, candDisk, candMember } = workspace;
   const held = new Int32Array(size.processes).fill(-1);
   const seenReplica = new Int32Array(size.processes).fill(-1);
@@ -173,7 +165,7 @@ function countReplicas(workspace: InputAndResult): void {
 
 /** Q10 of every tag; NaN where it has no meaning. */
 function computeTagDiversity(workspace: InputAndResult, statefulTasks: number): void {
-  const { quality, size, base: subtopologyStart, stateful } = workspace;
+  const { quality, size, subtopologyStart, stateful } = workspace;
   for (let k = 0; k < size.tagKeys; k++) {
     const valueCount = countValues(workspace, k);
     if (valueCount < 2 || statefulTasks === 0) {

@@ -18,7 +18,7 @@ export type ShareReasons = {
 };
 
 export function computeShareReasons(workspace: InputAndResult, tally: Tally): ShareReasons {
-  const { size, frozen: isStale, procOf, activeStart, standbyStart } = workspace;
+  const { size, isStale, procOf, activeStart, standbyStart } = workspace;
   const {
     heldActive,
     heldStateful,

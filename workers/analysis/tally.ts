@@ -22,7 +22,7 @@ export type Tally = {
 
 /** Counts what the passes that look back on a run compare. */
 export function tallyRun(workspace: InputAndResult): Tally {
-  const { size, base: subtopologyStart, active, prevActive, frozen: isStale, procOf } = workspace;
+  const { size, subtopologyStart, active, prevActive, isStale, procOf } = workspace;
   const heldActive = new Int32Array(size.members);
   const heldStateful = new Int32Array(size.members);
   const assignedActive = new Int32Array(size.members);

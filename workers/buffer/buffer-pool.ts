@@ -22,8 +22,8 @@ export class BufferPool {
   }
 
   /** A buffer of at least this many bytes, with anything in it. */
-  take(bytes: number): SharedArrayBuffer {
-    const classBytes = this.classOf(bytes);
+  acquire(bytes: number): SharedArrayBuffer {
+    const classBytes = this.sizeClass(bytes);
     const pooled = this.#free.get(classBytes)?.pop();
     if (pooled === undefined) return new SharedArrayBuffer(classBytes);
     this.#bytes -= classBytes;
@@ -31,11 +31,11 @@ export class BufferPool {
   }
 
   /** The size of the buffers that are handed out for so many bytes. */
-  classOf(bytes: number): number {
+  sizeClass(bytes: number): number {
     return Math.max(MIN_BUFFER_BYTES, 2 ** Math.ceil(Math.log2(bytes)));
   }
 
-  give(buffer: SharedArrayBuffer): void {
+  release(buffer: SharedArrayBuffer): void {
     const freeList = this.#free.get(buffer.byteLength) ?? [];
     if (freeList.length >= this.#maxPerClass || this.#bytes + buffer.byteLength > this.#maxBytes)
       return;

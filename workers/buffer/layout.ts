@@ -2,7 +2,7 @@ import { QUALITY_METRICS } from '../../machines/model/assignment-analysis.ts';
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
 
 /** Numbers of a problem that fix the length of every array. */
-export type DenseSizes = {
+export type ProblemSizes = {
   readonly subtopologies: number;
   readonly tasks: number;
   readonly members: number;
@@ -21,7 +21,7 @@ export type DenseSizes = {
 export const ALGORITHMS = [...ASSIGNORS, 'kafka_sticky'] as const;
 
 /** Numbers of a problem that fix no length. */
-export type DenseFacts = {
+export type ProblemStats = {
   /** What is to run, by its place in {@link ALGORITHMS}. */
   readonly algorithm: number;
   /** Tasks that somebody has as active. */
@@ -37,22 +37,22 @@ export const CANDIDATE = { standby: 0, warmup: 1, disk: 2, secondActive: 3 } as 
 
 /** The encoded assignment problem. Only the encoder writes to it. */
 export type WorkspaceInput = {
-  readonly size: DenseSizes;
-  readonly facts: DenseFacts;
+  readonly size: ProblemSizes;
+  readonly stats: ProblemStats;
 
   /** The first task of each subtopology, followed by the number of tasks. */
-  readonly base: Int32Array;
+  readonly subtopologyStart: Int32Array;
   /** Per subtopology: 1 if it has a changelog topic. */
   readonly stateful: Uint8Array;
   /** Per task: its subtopology. */
   readonly subtopologyOf: Int32Array;
 
   /** Per member: 1 if its topology is stale, so that it may keep tasks but receives no new ones. */
-  readonly frozen: Uint8Array;
+  readonly isStale: Uint8Array;
   /** Per member: its process. */
   readonly procOf: Int32Array;
   /** Per member: its index among the members of its process. */
-  readonly placeInProcess: Int32Array;
+  readonly indexInProcess: Int32Array;
   /** The members of each process (CSR with `procMember`). */
   readonly procStart: Int32Array;
   readonly procMember: Int32Array;
@@ -81,7 +81,7 @@ export type WorkspaceInput = {
   /** Per candidate: 1 if its lag is within `acceptable.recovery.lag`. */
   readonly candCaughtUp: Uint8Array;
   /** The tasks of which each member holds a replica, ascending (CSR with `candTask`). */
-  readonly copyStart: Int32Array;
+  readonly replicaStart: Int32Array;
   /** The tasks that each member has only on disk, ascending (CSR with the rest of `candTask`). */
   readonly diskStart: Int32Array;
   readonly candTask: Int32Array;
@@ -193,11 +193,11 @@ export type WorkspaceScratch = {
 export type InputAndResult = WorkspaceInput & WorkspaceResult;
 
 /** All arrays of one assignor run, as views into one shared buffer. */
-export type Dense = InputAndResult & WorkspaceScratch & { readonly buffer: SharedArrayBuffer };
+export type Workspace = InputAndResult & WorkspaceScratch & { readonly buffer: SharedArrayBuffer };
 
 const MAGIC = 0x48474131;
 // The header holds MAGIC, then the fields of these two objects in declaration order.
-const EMPTY_SIZES: DenseSizes = {
+const EMPTY_SIZES: ProblemSizes = {
   subtopologies: 0,
   tasks: 0,
   members: 0,
@@ -208,9 +208,9 @@ const EMPTY_SIZES: DenseSizes = {
   tagGroups: 0,
   candidates: 0,
 };
-const EMPTY_STATS: DenseFacts = { algorithm: 0, held: 0, copies: 0, stale: 0 };
-const SIZE_FIELDS = Object.keys(EMPTY_SIZES) as (keyof DenseSizes)[];
-const STAT_FIELDS = Object.keys(EMPTY_STATS) as (keyof DenseFacts)[];
+const EMPTY_STATS: ProblemStats = { algorithm: 0, held: 0, copies: 0, stale: 0 };
+const SIZE_FIELDS = Object.keys(EMPTY_SIZES) as (keyof ProblemSizes)[];
+const STAT_FIELDS = Object.keys(EMPTY_STATS) as (keyof ProblemStats)[];
 /** Int32 words; an even number, so that what lies behind it is aligned. */
 const HEADER_WORDS = 16;
 
@@ -258,7 +258,7 @@ const NO_BYTES = new Uint8Array(0);
  * Tasks are numbered by (subtopology id, partition), members and processes by id, all in code-unit order.
  * `xStart` and `x` together are lists by row: row i is `x[xStart[i]]` up to `x[xStart[i + 1]]`.
  */
-function layOut(size: DenseSizes, stats: DenseFacts, arena: Arena): Dense {
+function layOut(size: ProblemSizes, stats: ProblemStats, arena: Arena): Workspace {
   const {
     subtopologies: S,
     tasks: T,
@@ -272,16 +272,16 @@ function layOut(size: DenseSizes, stats: DenseFacts, arena: Arena): Dense {
   // each time, and no code could be compiled for it.
   return {
     size,
-    facts: stats,
+    stats,
     buffer: arena.buffer,
 
     // Input
-    base: arena.i32(S + 1),
+    subtopologyStart: arena.i32(S + 1),
     stateful: arena.u8(S),
     subtopologyOf: arena.i32(T),
-    frozen: arena.u8(M),
+    isStale: arena.u8(M),
     procOf: arena.i32(M),
-    placeInProcess: arena.i32(M),
+    indexInProcess: arena.i32(M),
     procStart: arena.i32(P + 1),
     procMember: arena.i32(M),
     procCapacity: arena.i32(P),
@@ -296,7 +296,7 @@ function layOut(size: DenseSizes, stats: DenseFacts, arena: Arena): Dense {
     candDisk: arena.i32(T),
     candRole: arena.u8(C),
     candCaughtUp: arena.u8(C),
-    copyStart: arena.i32(M + 1),
+    replicaStart: arena.i32(M + 1),
     diskStart: arena.i32(M + 1),
     candTask: arena.i32(C),
 
@@ -359,25 +359,29 @@ function layOut(size: DenseSizes, stats: DenseFacts, arena: Arena): Dense {
 }
 
 /** Bytes a problem of this size needs. */
-export function denseBytes(size: DenseSizes): number {
+export function workspaceBytes(size: ProblemSizes): number {
   const arena = new Arena();
   layOut(size, EMPTY_STATS, arena);
   return arena.bytes;
 }
 
 /** Makes a buffer hold a problem of this size; the arrays still contain whatever was there. */
-export function createDense(buffer: SharedArrayBuffer, size: DenseSizes, stats: DenseFacts): Dense {
+export function createWorkspace(
+  buffer: SharedArrayBuffer,
+  size: ProblemSizes,
+  stats: ProblemStats,
+): Workspace {
   const header = new Int32Array(buffer, 0, HEADER_WORDS);
   header.set([
     MAGIC,
     ...SIZE_FIELDS.map((name) => size[name]),
     ...STAT_FIELDS.map((name) => stats[name]),
   ]);
-  return openDense(buffer);
+  return openWorkspace(buffer);
 }
 
-/** Opens a buffer that {@link createDense} made, in any thread. Refuses one that it did not make. */
-export function openDense(buffer: SharedArrayBuffer): Dense {
+/** Opens a buffer that {@link createWorkspace} made, in any thread. Refuses one that it did not make. */
+export function openWorkspace(buffer: SharedArrayBuffer): Workspace {
   const [magic, ...words] = new Int32Array(buffer, 0, HEADER_WORDS);
   if (magic !== MAGIC)
     throw new Error(`Cannot open assignment buffer: magic ${magic}, wanted ${MAGIC}`);

@@ -1,4 +1,4 @@
-import { at, type Dense, type InputAndResult, isSet, type WorkspaceInput } from './layout.ts';
+import { at, type InputAndResult, isSet, type Workspace, type WorkspaceInput } from './layout.ts';
 
 /** Which tasks a pass is about. */
 export type TaskKind = 'stateful' | 'stateless';
@@ -25,7 +25,7 @@ export function hasMoved({ active, prevActive }: InputAndResult, task: number): 
 }
 
 export function countTasks(workspace: WorkspaceInput, kind: TaskKind): number {
-  const { size, base: subtopologyStart } = workspace;
+  const { size, subtopologyStart } = workspace;
   let tasks = 0;
   for (let s = 0; s < size.subtopologies; s++) {
     if (isOfKind(workspace, s, kind))
@@ -40,7 +40,7 @@ export function forEachTask(
   kind: TaskKind,
   visit: (task: number) => void,
 ): void {
-  const { size, base: subtopologyStart } = workspace;
+  const { size, subtopologyStart } = workspace;
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isOfKind(workspace, s, kind)) continue;
     for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++)
@@ -49,8 +49,8 @@ export function forEachTask(
 }
 
 /** Lists in `rest` the tasks of a kind that have no owner yet, ascending; returns how many there are. */
-export function listUnplaced(workspace: Dense, kind: TaskKind): number {
-  const { size, base: subtopologyStart, active, unplaced } = workspace;
+export function listUnplaced(workspace: Workspace, kind: TaskKind): number {
+  const { size, subtopologyStart, active, unplaced } = workspace;
   let length = 0;
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isOfKind(workspace, s, kind)) continue;
@@ -63,7 +63,7 @@ export function listUnplaced(workspace: Dense, kind: TaskKind): number {
 }
 
 /** Takes those out of `rest` that have an owner by now; returns how many are left. */
-export function dropPlaced({ unplaced, active }: Dense, unplacedCount: number): number {
+export function dropPlaced({ unplaced, active }: Workspace, unplacedCount: number): number {
   let length = 0;
   for (let i = 0; i < unplacedCount; i++) {
     const task = unplaced[i] as number;
@@ -81,7 +81,7 @@ export function dropPlaced({ unplaced, active }: Dense, unplacedCount: number): 
  * Source: assignors 9.1.
  */
 export function orderTasks(workspace: WorkspaceInput, kind: TaskKind, into: Int32Array): number {
-  const { size, base: subtopologyStart } = workspace;
+  const { size, subtopologyStart } = workspace;
   // The first tasks of the subtopologies that have the partition, and how many tasks those have.
   const first = new Int32Array(size.subtopologies);
   const length = new Int32Array(size.subtopologies);
@@ -120,7 +120,11 @@ const INT32_MAX = 2 ** 31 - 1;
  *
  * @returns how many there are then.
  */
-export function selectTask({ selected, unplaced }: Dense, task: number, length: number): number {
+export function selectTask(
+  { selected, unplaced }: Workspace,
+  task: number,
+  length: number,
+): number {
   const index = unplaced[task] as number;
   if (index >= 0 && index < length && selected[index] === task) return length;
   unplaced[task] = length;
@@ -133,8 +137,8 @@ export function selectTask({ selected, unplaced }: Dense, task: number, length: 
  *
  * @returns the list, in scratch that the next call uses.
  */
-export function sortSelected(workspace: Dense, length: number, kind: TaskKind): Int32Array {
-  const { base: subtopologyStart, selected, sorted, buckets } = workspace;
+export function sortSelected(workspace: Workspace, length: number, kind: TaskKind): Int32Array {
+  const { subtopologyStart, selected, sorted, buckets } = workspace;
   if (length < 2) return selected;
   if (length === countTasks(workspace, kind)) {
     orderTasks(workspace, kind, sorted);
@@ -177,7 +181,7 @@ function isAscending(list: Int32Array, length: number): boolean {
 
 /** Brings the tasks of each subtopology in `few` together, subtopologies ascending. */
 function groupBySubtopology(
-  { size, subtopologyOf, selected, sorted, buckets }: Dense,
+  { size, subtopologyOf, selected, sorted, buckets }: Workspace,
   length: number,
 ): void {
   buckets.fill(0, 0, size.subtopologies + 1);
@@ -198,7 +202,7 @@ function groupBySubtopology(
 
 /** How many tasks the largest subtopology of a kind has. */
 function maxPartitionCount(workspace: WorkspaceInput, kind: TaskKind): number {
-  const { size, base: subtopologyStart } = workspace;
+  const { size, subtopologyStart } = workspace;
   let partitionCount = 0;
   for (let s = 0; s < size.subtopologies; s++) {
     if (isOfKind(workspace, s, kind))

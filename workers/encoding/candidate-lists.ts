@@ -1,8 +1,8 @@
-import { at, type Dense } from '../buffer/layout.ts';
+import { at, type Workspace } from '../buffer/layout.ts';
 
-/** Lists by task, as {@link Dense} has them, with room for more at their ends. */
+/** Lists by task, as {@link Workspace} has them, with room for more at their ends. */
 export type Candidates = Pick<
-  Dense,
+  Workspace,
   'candStart' | 'candDisk' | 'candMember' | 'candRole' | 'candCaughtUp'
 > & {
   /** Offset sum, rounded above 2^53: -1 unknown, Infinity not started. The order of the list is the exact one. */

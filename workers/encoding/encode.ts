@@ -4,7 +4,7 @@ import {
   type AssignmentResult,
   type GroupProblem,
   type GroupResult,
-  gatherProblem,
+  toGroupProblem,
 } from '../../machines/model/assignment.ts';
 import type { AssignmentAnalysis } from '../../machines/model/assignment-analysis.ts';
 import {
@@ -69,7 +69,7 @@ export function writeProblem(
 
 /** A problem that nothing is kept of. Refuses two members of one id. */
 export function encodeProblem(problem: AssignmentProblem, buffers: BufferPool): EncodedProblem {
-  const gathered = gatherProblem(problem);
+  const gathered = toGroupProblem(problem);
   const group = new EncodedGroup(viewOf(problem));
   group.follow(gathered);
   group.read();
@@ -104,7 +104,7 @@ export function readAnalysis(
   isByModule: boolean,
 ): AssignmentAnalysis {
   return {
-    figures: readQualityMetrics(dense, tags),
+    quality: readQualityMetrics(dense, tags),
     reasons: new EncodedReasons({
       numbering,
       memberIds,

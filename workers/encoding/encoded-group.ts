@@ -1,6 +1,6 @@
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type {
-  AssignmentHolder,
+  AssignableMember,
   AssignmentRequest,
   GroupProblem,
   TaskReports,
@@ -8,7 +8,7 @@ import type {
 import { invariant } from '../../machines/model/errors.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { BufferPool } from '../buffer/buffer-pool.ts';
-import { at, type Dense, isSet } from '../buffer/layout.ts';
+import { at, isSet, type Workspace } from '../buffer/layout.ts';
 import { KeptBuffer, type WrittenProblem } from './kept-buffer.ts';
 import type { Entry, Process } from './member-entry.ts';
 import { type MemberChange, MemberReader, type MemberTasks } from './member-tasks.ts';
@@ -42,7 +42,7 @@ export class EncodedGroup {
   #numbers = new TaskNumbers([]);
   #reader = new MemberReader(this.#numbers);
   #acceptableRecoveryLag = 0n;
-  #members: PersistentMap<AssignmentHolder> = PersistentMap.empty();
+  #members: PersistentMap<AssignableMember> = PersistentMap.empty();
   #reports: PersistentMap<TaskReports> = PersistentMap.empty();
   #targets: PersistentMap<TasksByRole> = PersistentMap.empty();
   readonly #entries = new Map<string, Entry>();
@@ -190,7 +190,7 @@ export class EncodedGroup {
       buffers,
     );
     const { dense } = written;
-    dense.frozen.fill(0);
+    dense.isStale.fill(0);
     if (stale > 0) writeFrozen(dense, members, question.topologyEpoch);
     dense.tagValue.set(tags.values);
     if (tags.groups === undefined) dense.tagGroup.fill(0);
@@ -206,8 +206,8 @@ export class EncodedGroup {
 
   #noteMember(
     memberId: string,
-    before: AssignmentHolder | undefined,
-    after: AssignmentHolder | undefined,
+    before: AssignableMember | undefined,
+    after: AssignableMember | undefined,
     { reports, targets }: GroupProblem,
   ): void {
     const entry = this.#entries.get(memberId);
@@ -341,7 +341,11 @@ function tasksOf({ tasks }: Entry): MemberTasks {
 }
 
 /** Marks the members of another topology epoch, who get nothing new. */
-function writeFrozen({ frozen }: Dense, members: readonly Entry[], topologyEpoch: number): void {
+function writeFrozen(
+  { isStale: frozen }: Workspace,
+  members: readonly Entry[],
+  topologyEpoch: number,
+): void {
   for (let m = 0; m < members.length; m++) {
     if ((members[m] as Entry).member.topologyEpoch !== topologyEpoch) frozen[m] = 1;
   }

@@ -1,10 +1,10 @@
 import type { BufferPool } from '../buffer/buffer-pool.ts';
 import {
-  createDense,
-  type Dense,
-  type DenseFacts,
-  type DenseSizes,
-  denseBytes,
+  createWorkspace,
+  type ProblemSizes,
+  type ProblemStats,
+  type Workspace,
+  workspaceBytes,
 } from '../buffer/layout.ts';
 import type { StateByTask } from './state-by-task.ts';
 import type { TaskNumbers } from './task-numbers.ts';
@@ -12,7 +12,7 @@ import type { TaskNumbers } from './task-numbers.ts';
 /** What is written down in a buffer, as far as it may still be right the next time. */
 type Written = {
   readonly buffer: SharedArrayBuffer;
-  readonly size: DenseSizes;
+  readonly size: ProblemSizes;
   readonly numbers: TaskNumbers;
   /** See {@link StateByTask}. */
   readonly activesVersion: number;
@@ -21,15 +21,15 @@ type Written = {
 
 /** What a problem is written from. */
 export type WhatToWrite = {
-  readonly size: DenseSizes;
-  readonly facts: DenseFacts;
+  readonly size: ProblemSizes;
+  readonly facts: ProblemStats;
   readonly numbers: TaskNumbers;
   readonly state: StateByTask;
 };
 
 /** A problem in a buffer of its own. */
 export type WrittenProblem = {
-  readonly dense: Dense;
+  readonly dense: Workspace;
   /**
    * Nobody touches the buffer any more, and what was written into it is as it was. To be called once; a buffer that
    * a lost thread may still write to is simply not given back.
@@ -52,15 +52,15 @@ export class KeptBuffer {
 
   /** Writes tasks and who has which of them. All other arrays contain whatever was there. */
   write({ size, facts, numbers, state }: WhatToWrite, buffers: BufferPool): WrittenProblem {
-    const last = this.#take(denseBytes(size), buffers);
-    const buffer = last?.buffer ?? buffers.take(denseBytes(size));
+    const last = this.#take(workspaceBytes(size), buffers);
+    const buffer = last?.buffer ?? buffers.acquire(workspaceBytes(size));
     const { activesVersion, candidatesVersion } = state;
     const written = { buffer, size, numbers, activesVersion, candidatesVersion };
     this.#bytes = buffer.byteLength;
-    const dense = createDense(buffer, size, facts);
+    const dense = createWorkspace(buffer, size, facts);
     const isSameTopology = last?.numbers === numbers && last.size.tagKeys === size.tagKeys;
     if (!isSameTopology) {
-      dense.base.set(numbers.base);
+      dense.subtopologyStart.set(numbers.base);
       dense.subtopologyOf.set(numbers.subtopologyOf);
     }
     dense.stateful.set(numbers.stateful);
@@ -81,17 +81,17 @@ export class KeptBuffer {
   #take(bytes: number, buffers: BufferPool): Written | undefined {
     const idle = this.#idle;
     this.#idle = undefined;
-    if (idle === undefined || idle.buffer.byteLength === buffers.classOf(bytes)) return idle;
-    buffers.give(idle.buffer);
+    if (idle === undefined || idle.buffer.byteLength === buffers.sizeClass(bytes)) return idle;
+    buffers.release(idle.buffer);
     return undefined;
   }
 
   #giveBack(written: Written, buffers: BufferPool): void {
     if (this.#idle === undefined) this.#idle = written;
-    else buffers.give(written.buffer);
+    else buffers.release(written.buffer);
   }
 }
 
-function isSameSize(a: DenseSizes, b: DenseSizes): boolean {
-  return (Object.keys(a) as (keyof DenseSizes)[]).every((name) => a[name] === b[name]);
+function isSameSize(a: ProblemSizes, b: ProblemSizes): boolean {
+  return (Object.keys(a) as (keyof ProblemSizes)[]).every((name) => a[name] === b[name]);
 }

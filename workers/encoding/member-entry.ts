@@ -1,11 +1,11 @@
-import type { AssignmentHolder, TaskReports } from '../../machines/model/assignment.ts';
+import type { AssignableMember, TaskReports } from '../../machines/model/assignment.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { MemberTasks } from './member-tasks.ts';
 
 /** A member with what was read of it, which no run that finds it as the last one did reads again. */
 export type Entry = {
   readonly id: string;
-  member: AssignmentHolder;
+  member: AssignableMember;
   reports: TaskReports;
   /** Undefined: to be read. */
   tasks: MemberTasks | undefined;

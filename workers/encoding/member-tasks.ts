@@ -1,5 +1,5 @@
-import type { AssignmentHolder, TaskReports } from '../../machines/model/assignment.ts';
-import { isWithin, lagBetween, NOT_STARTED } from '../../machines/model/lag.ts';
+import type { AssignableMember, TaskReports } from '../../machines/model/assignment.ts';
+import { isLagAcceptable, lagBetween, NOT_STARTED } from '../../machines/model/lag.ts';
 import type { TaskOffset } from '../../machines/model/tasks.ts';
 import { at, CANDIDATE } from '../buffer/layout.ts';
 import type { TaskNumbers } from './task-numbers.ts';
@@ -62,7 +62,7 @@ export class MemberReader {
    * of one it has as active.
    */
   read(
-    { assigned }: AssignmentHolder,
+    { assigned }: AssignableMember,
     { taskOffsets, taskEndOffsets }: TaskReports,
     acceptableRecoveryLag: bigint,
   ): MemberTasks {
@@ -96,7 +96,7 @@ export class MemberReader {
    * As Kafka's sticky reads it: candidate is who has a standby, and whoever reports an offset, also of a task it runs
    * itself; a warm-up counts only by its offset.
    */
-  readAsKafka({ assigned }: AssignmentHolder, { taskOffsets }: TaskReports): MemberTasks {
+  readAsKafka({ assigned }: AssignableMember, { taskOffsets }: TaskReports): MemberTasks {
     const list = newCandidates();
     const actives: number[] = [];
     const offsets = new Map<number, bigint>();
@@ -177,7 +177,7 @@ function pushCandidate(
     list.exact ??= new Map();
     list.exact.set(task, offset);
   }
-  list.caughtUp.push(isWithin(lagBetween(offset, end), acceptableRecoveryLag) ? 1 : 0);
+  list.caughtUp.push(isLagAcceptable(lagBetween(offset, end), acceptableRecoveryLag) ? 1 : 0);
 }
 
 const INT64_MIN = -(2n ** 63n);

@@ -1,4 +1,4 @@
-import type { AssignmentHolder, TaskReports } from '../../machines/model/assignment.ts';
+import type { AssignableMember, TaskReports } from '../../machines/model/assignment.ts';
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import { computeIfAbsentOrder, hashMapOrder } from '../assignors/kafka-sticky/java-collections.ts';
 import type { MemberReader, MemberTasks } from './member-tasks.ts';
@@ -23,7 +23,7 @@ export type ProblemView = {
   readonly orderProcesses?: <T extends Identified>(ofMembers: readonly T[]) => readonly T[];
   read(
     reader: MemberReader,
-    member: AssignmentHolder,
+    member: AssignableMember,
     reports: TaskReports,
     acceptableRecoveryLag: bigint,
   ): MemberTasks;

@@ -1,4 +1,4 @@
-import { at, type Dense } from '../buffer/layout.ts';
+import { at, type Workspace } from '../buffer/layout.ts';
 import { type Candidates, renumber } from './candidate-lists.ts';
 import type { MemberChange, MemberTasks } from './member-tasks.ts';
 import { RankedCandidates } from './ranked-candidates.ts';
@@ -122,7 +122,7 @@ export class StateByTask {
     }
   }
 
-  copyActives({ prevActive, heldTask }: Dense): void {
+  copyActives({ prevActive, heldTask }: Workspace): void {
     // Filling is several times faster than copying into shared memory.
     if (this.#held === 0) prevActive.fill(-1);
     else prevActive.set(this.#prevActive);
@@ -131,19 +131,26 @@ export class StateByTask {
   }
 
   /** Where each member's list of actives is. */
-  copyHeldLists({ heldStart, heldStateful }: Dense): void {
+  copyHeldLists({ heldStart, heldStateful }: Workspace): void {
     heldStart.set(this.#activesOf.start);
     heldStateful.set(this.#activesOf.stateful);
   }
 
   /** Where each task's list of candidates is. */
-  copyLists({ candStart, candDisk }: Dense): void {
+  copyLists({ candStart, candDisk }: Workspace): void {
     candStart.set(this.#candidates.lists.candStart);
     candDisk.set(this.#candidates.lists.candDisk);
   }
 
-  copyCandidates(dense: Dense): void {
-    const { candMember, candRole, candCaughtUp, copyStart, diskStart, candTask } = dense;
+  copyCandidates(dense: Workspace): void {
+    const {
+      candMember,
+      candRole,
+      candCaughtUp,
+      replicaStart: copyStart,
+      diskStart,
+      candTask,
+    } = dense;
     const copies = this.#copiesOf.tasks.length;
     copyStart.set(this.#copiesOf.start);
     for (let m = 0; m < diskStart.length; m++) {

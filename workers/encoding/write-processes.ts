@@ -1,11 +1,11 @@
 import type { KeyValue } from '../../machines/model/topology.ts';
-import { at, type Dense } from '../buffer/layout.ts';
+import { at, type Workspace } from '../buffer/layout.ts';
 import type { Entry, Process } from './member-entry.ts';
 import type { ProblemView } from './problem-view.ts';
 
 /** Writes which process each member is of, and the members of each process; gives processes their numbers. */
 export function writeProcesses(
-  { procOf, procStart, procMember, procCapacity, placeInProcess }: Dense,
+  { procOf, procStart, procMember, procCapacity, indexInProcess: placeInProcess }: Workspace,
   members: readonly Entry[],
   processes: readonly Process[],
   { orderWithin }: ProblemView,

@@ -12,7 +12,7 @@ export type AssignorModulesOptions = {
   /** For one assignment. */
   readonly timeoutMs: number;
   /** So long a group waits for its turn; `timeoutMs` when left out. */
-  readonly turnMs?: number;
+  readonly queueTimeoutMs?: number;
   /** So many groups wait for their turn with one module; 1,000 when left out. */
   readonly waitingMax?: number;
   readonly memoryMaxBytes: number;
@@ -20,7 +20,7 @@ export type AssignorModulesOptions = {
   readonly signal?: AbortSignal | undefined;
   readonly log: Pick<Log, 'warn' | 'info'>;
   /** Told of each process of a module that ends by itself while nothing is asked of it. */
-  readonly onIdleEnd?: (assignor: string, fault: ModuleFaultName) => void;
+  readonly onIdleExit?: (assignor: string, fault: ModuleFaultName) => void;
   /** A clock that never runs backwards, ms. */
   readonly monotonicMs?: () => number;
   /** The clock on the wall, ms since 1970: by it people are told until when a module rests. */
@@ -134,7 +134,7 @@ class OwnAssignor {
   /** Groups with which it has failed since it last assigned for them; the one heard of last comes last. */
   readonly #trouble = new Map<string, Trouble>();
   readonly #loading = new ModuleConduct();
-  readonly #onIdleEnd: NonNullable<AssignorModulesOptions['onIdleEnd']>;
+  readonly #onIdleEnd: NonNullable<AssignorModulesOptions['onIdleExit']>;
   #isAsked = false;
   #idleEndsUntold = 0;
   #idleEndsToldAtMs = Number.NEGATIVE_INFINITY;
@@ -149,8 +149,8 @@ class OwnAssignor {
       memoryMaxBytes,
       onIdleEnd: (fault) => this.#endedIdle(fault),
     });
-    this.#onIdleEnd = options.onIdleEnd ?? (() => {});
-    this.#turnMs = options.turnMs ?? timeoutMs;
+    this.#onIdleEnd = options.onIdleExit ?? (() => {});
+    this.#turnMs = options.queueTimeoutMs ?? timeoutMs;
     this.#waitingMax = options.waitingMax ?? WAITING_MAX;
     this.#log = log;
     this.#monotonicMs = options.monotonicMs ?? (() => performance.now());

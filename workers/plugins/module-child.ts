@@ -7,7 +7,7 @@ import { threadOptions } from '../threads/thread-options.ts';
 import { lowerPriority } from '../threads/thread-priority.ts';
 import { FrameReader, frameOf } from './frames.ts';
 import { moduleErrorText } from './module-error-text.ts';
-import { type ModuleAnswer, writeAnswer } from './module-frames.ts';
+import { encodeModuleResponse, type ModuleResponse } from './module-frames.ts';
 import type { GuardOrders } from './module-guard.ts';
 import { readAssignment, readQuestion } from './module-problem.ts';
 import { parseQuestion } from './module-request.ts';
@@ -30,12 +30,15 @@ async function main(memoryMaxBytes: number): Promise<void> {
   const { execArgv } = threadOptions;
   new Worker(new URL('./module-guard.js', import.meta.url), { workerData, execArgv }).unref();
   const answers = new Socket({ fd: ANSWERS_FD });
-  const say = (answer: ModuleAnswer) => answers.write(frameOf(...writeAnswer(answer)));
+  const say = (answer: ModuleResponse) => answers.write(frameOf(...encodeModuleResponse(answer)));
 
   // What a module throws while nobody waits for it: it has lost its way, and begins anew.
   process.on('uncaughtException', (error) => {
     const text = `An error was left to itself: ${moduleErrorText(error, href)}`;
-    writeSync(ANSWERS_FD, frameOf(...writeAnswer({ kind: 'fault', fault: 'ended', text })));
+    writeSync(
+      ANSWERS_FD,
+      frameOf(...encodeModuleResponse({ kind: 'fault', fault: 'ended', text })),
+    );
     process.exit(1);
   });
 
@@ -62,7 +65,7 @@ function standBack(): void {
 }
 
 /** @returns undefined where there is none; its parent was told why. */
-async function load(say: (answer: ModuleAnswer) => void): Promise<OwnAssign | undefined> {
+async function load(say: (answer: ModuleResponse) => void): Promise<OwnAssign | undefined> {
   let found: unknown;
   try {
     found = ((await import(href)) as { readonly default?: unknown }).default;
@@ -78,7 +81,7 @@ async function load(say: (answer: ModuleAnswer) => void): Promise<OwnAssign | un
   return undefined;
 }
 
-async function answer(assign: OwnAssign, frame: Buffer): Promise<ModuleAnswer> {
+async function answer(assign: OwnAssign, frame: Buffer): Promise<ModuleResponse> {
   const question = readQuestion(parseQuestion(frame));
   let returned: unknown;
   try {

@@ -2,7 +2,7 @@ import { MODULE_FAULTS, type ModuleFaultName } from '../../machines/model/assign
 import type { Placement } from '../validation/placement.ts';
 
 /** What the process of a module says. */
-export type ModuleAnswer =
+export type ModuleResponse =
   | { readonly kind: 'ready' }
   | { readonly kind: 'placed'; readonly placement: Placement }
   | { readonly kind: 'fault'; readonly fault: ModuleFaultName; readonly text: string };
@@ -20,7 +20,7 @@ export function answerBytes(tasks: number, slots: number): number {
 }
 
 /** The answer as the parts of a frame. */
-export function writeAnswer(answer: ModuleAnswer): readonly Uint8Array[] {
+export function encodeModuleResponse(answer: ModuleResponse): readonly Uint8Array[] {
   const head = Uint8Array.of(KINDS[answer.kind]);
   if (answer.kind === 'ready') return [head];
   if (answer.kind === 'placed') {
@@ -32,7 +32,7 @@ export function writeAnswer(answer: ModuleAnswer): readonly Uint8Array[] {
 }
 
 /** @param tasks of the problem that was asked. @returns undefined for what no process of ours says. */
-export function readAnswer(frame: Buffer, tasks: number): ModuleAnswer | undefined {
+export function decodeModuleResponse(frame: Buffer, tasks: number): ModuleResponse | undefined {
   const [kind, name] = frame;
   if (kind === KINDS.ready && frame.byteLength === 1) return { kind: 'ready' };
   if (kind === KINDS.placed && frame.byteLength % 4 === 1 && frame.byteLength >= 1 + tasks * 4) {

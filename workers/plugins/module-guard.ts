@@ -1,7 +1,7 @@
 import { writeSync } from 'node:fs';
 import { workerData } from 'node:worker_threads';
 import { frameOf } from './frames.ts';
-import { writeAnswer } from './module-frames.ts';
+import { encodeModuleResponse } from './module-frames.ts';
 import { endProcessGroup } from './process-group.ts';
 
 /** What the guard is told. */
@@ -27,7 +27,10 @@ setInterval(() => {
   if (taken <= memoryMaxBytes && process.ppid === parentPid) return;
   try {
     const text = `It took ${taken} bytes of memory, allowed are ${memoryMaxBytes}`;
-    writeSync(answersFd, frameOf(...writeAnswer({ kind: 'fault', fault: 'memory', text })));
+    writeSync(
+      answersFd,
+      frameOf(...encodeModuleResponse({ kind: 'fault', fault: 'memory', text })),
+    );
   } catch {
     // Whoever listened is gone, or full.
   }

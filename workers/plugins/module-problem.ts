@@ -1,6 +1,6 @@
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import type { Copy, Member, MemberTasks, Problem, Process, Task } from '../assignor-api.d.ts';
-import { at, CANDIDATE, type Dense, isSet, openDense } from '../buffer/layout.ts';
+import { at, CANDIDATE, isSet, openWorkspace, type Workspace } from '../buffer/layout.ts';
 import type { Placement } from '../validation/placement.ts';
 import type { MemberNames, ModuleQuestion } from './module-request.ts';
 
@@ -16,7 +16,7 @@ const ROLES = Object.fromEntries(
 /** A question in the words of the API, and what it takes to read the answer in numbers. */
 export type ModuleProblem = {
   readonly problem: Problem;
-  readonly dense: Dense;
+  readonly dense: Workspace;
   /** By dense number; kept apart from the problem, which its author may have put in another order by now. */
   readonly memberIds: readonly string[];
   /** Of each member. */
@@ -28,7 +28,7 @@ export type ModuleProblem = {
 export function readQuestion(question: ModuleQuestion): ModuleProblem {
   const buffer = new SharedArrayBuffer(question.dense.byteLength);
   new Uint8Array(buffer).set(question.dense);
-  const dense = openDense(buffer);
+  const dense = openWorkspace(buffer);
   const tasks = tasksOf(question, dense);
   const { size } = dense;
   return {
@@ -47,9 +47,9 @@ export function readQuestion(question: ModuleQuestion): ModuleProblem {
   };
 }
 
-function tasksOf(question: ModuleQuestion, dense: Dense): readonly Task[] {
+function tasksOf(question: ModuleQuestion, dense: Workspace): readonly Task[] {
   const { subtopologyIds, members } = question;
-  const { size, base, subtopologyOf, stateful, prevActive } = dense;
+  const { size, subtopologyStart: base, subtopologyOf, stateful, prevActive } = dense;
   return Array.from({ length: size.tasks }, (_, t) => {
     const s = at(subtopologyOf, t);
     const subtopologyId = subtopologyIds[s] ?? '';
@@ -67,7 +67,7 @@ function tasksOf(question: ModuleQuestion, dense: Dense): readonly Task[] {
 
 function copiesOf(
   { members, candOffset }: ModuleQuestion,
-  dense: Dense,
+  dense: Workspace,
   t: number,
 ): readonly Copy[] {
   const { candStart, candMember, candRole, candCaughtUp } = dense;
@@ -91,7 +91,7 @@ function copiesOf(
 
 function membersOf(
   { members }: ModuleQuestion,
-  dense: Dense,
+  dense: Workspace,
   tasks: readonly Task[],
 ): readonly Member[] {
   const held = new Map(
@@ -107,7 +107,7 @@ function membersOf(
     .map(({ clientTags, ...member }, m) => ({
       ...member,
       clientTags: Object.fromEntries(clientTags.map(({ key, value }) => [key, value])),
-      takesNewTasks: !isSet(dense.frozen, m),
+      takesNewTasks: !isSet(dense.isStale, m),
       active: held.get(member.memberId)?.active ?? [],
       standby: held.get(member.memberId)?.standby ?? [],
     }))
@@ -185,7 +185,7 @@ const LISTS: ReadonlySet<string> = new Set(['active', 'standby'] satisfies (keyo
 /** Refuses tasks that are nowhere, twice on a process, or short of standbys. */
 function refuseIncomplete({ active, standby }: Placement, question: ModuleProblem): void {
   const { dense, memberIds, processIds, taskIds } = question;
-  const { size, frozen, procOf, stateful, subtopologyOf } = dense;
+  const { size, isStale: frozen, procOf, stateful, subtopologyOf } = dense;
   const anyFresh = frozen.includes(0);
   const allFresh = !frozen.includes(1);
   for (const [t, taskId] of taskIds.entries()) {

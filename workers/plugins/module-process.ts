@@ -5,7 +5,12 @@ import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 import type { Placement } from '../validation/placement.ts';
 import { ModuleFault } from './circuit-breaker.ts';
 import { FrameReader, frameHead } from './frames.ts';
-import { answerBytes, type ModuleAnswer, PLAIN_ANSWER_BYTES, readAnswer } from './module-frames.ts';
+import {
+  answerBytes,
+  decodeModuleResponse,
+  type ModuleResponse,
+  PLAIN_ANSWER_BYTES,
+} from './module-frames.ts';
 import { endProcessGroup } from './process-group.ts';
 
 export type ModuleProcessOptions = {
@@ -99,8 +104,8 @@ export class ModuleProcess {
   async #within(
     running: Running,
     limitMs: number,
-    answer: Promise<ModuleAnswer>,
-  ): Promise<ModuleAnswer> {
+    answer: Promise<ModuleResponse>,
+  ): Promise<ModuleResponse> {
     try {
       return await settledWithin(limitMs, answer);
     } catch (error) {
@@ -118,13 +123,13 @@ export class ModuleProcess {
 /** One life of the process. */
 class Running {
   /** What it says when its module is loaded, or is not. */
-  readonly firstAnswer: Promise<ModuleAnswer>;
+  readonly firstAnswer: Promise<ModuleResponse>;
   readonly #child: ChildProcess;
   readonly #reader = new FrameReader(PLAIN_ANSWER_BYTES);
   readonly #gone: Promise<void>;
   readonly #onIdleEnd: ModuleProcessOptions['onIdleEnd'];
   #waiting:
-    | { tasks: number; resolve(answer: ModuleAnswer): void; reject(error: Error): void }
+    | { tasks: number; resolve(answer: ModuleResponse): void; reject(error: Error): void }
     | undefined;
   isAlive = true;
 
@@ -161,7 +166,7 @@ class Running {
   exchange(
     question: Uint8Array,
     { tasks, bytesMax }: { readonly tasks: number; readonly bytesMax: number },
-  ): Promise<ModuleAnswer> {
+  ): Promise<ModuleResponse> {
     this.#reader.allow(bytesMax);
     const answer = this.#answer(tasks);
     // A question can be large: it is not copied to be made a frame.
@@ -187,7 +192,7 @@ class Running {
     if (pid !== undefined) endProcessGroup(pid);
   }
 
-  #answer(tasks: number): Promise<ModuleAnswer> {
+  #answer(tasks: number): Promise<ModuleResponse> {
     return new Promise((resolve, reject) => {
       this.#waiting = { tasks, resolve, reject };
     });
@@ -204,7 +209,7 @@ class Running {
 
   #take(frame: Buffer): void {
     const waiting = this.#waiting;
-    const answer = readAnswer(frame, waiting?.tasks ?? 0);
+    const answer = decodeModuleResponse(frame, waiting?.tasks ?? 0);
     if (answer?.kind === 'fault' && LAST_WORDS.has(answer.fault)) {
       this.#end(new ModuleFault(answer.fault, answer.text));
       return;

@@ -1,8 +1,8 @@
 import { deserialize, serialize } from 'node:v8';
-import type { AssignmentHolder, GroupProblem } from '../../machines/model/assignment.ts';
+import type { AssignableMember, GroupProblem } from '../../machines/model/assignment.ts';
 import { invariant } from '../../machines/model/errors.ts';
 import type { KeyValue } from '../../machines/model/topology.ts';
-import { denseBytes } from '../buffer/layout.ts';
+import { workspaceBytes } from '../buffer/layout.ts';
 import type { EncodedProblem } from '../encoding/encode.ts';
 
 /** What the process of an assignor module is asked: a problem in numbers, and the names they stand for. */
@@ -20,7 +20,7 @@ export type ModuleQuestion = {
 };
 
 export type MemberNames = Pick<
-  AssignmentHolder,
+  AssignableMember,
   'memberId' | 'processId' | 'instanceId' | 'rackId' | 'clientTags'
 >;
 
@@ -55,7 +55,7 @@ export function writeQuestion(problem: GroupProblem, encoded: EncodedProblem): B
     tagCounts[m] = member.clientTags.length * 2;
   });
   const written: Written = {
-    dense: new Uint8Array(buffer, 0, denseBytes(size)).slice(),
+    dense: new Uint8Array(buffer, 0, workspaceBytes(size)).slice(),
     candOffset,
     groupId: problem.groupId,
     subtopologyIds: encoded.numbering.subtopologyIds,
@@ -93,7 +93,7 @@ export function parseQuestion(bytes: Uint8Array): ModuleQuestion {
   };
 }
 
-function memberOf({ members }: GroupProblem, memberId: string): AssignmentHolder {
+function memberOf({ members }: GroupProblem, memberId: string): AssignableMember {
   const member = members.get(memberId);
   if (member === undefined) throw new Error(`Cannot ask assignor module: no member "${memberId}"`);
   return member;

@@ -33,7 +33,7 @@ export function describeViolation(
 
 /** H1: no task twice; H2; stale members keep only. */
 function readActives(workspace: InputAndResult, owner: Int32Array): string | undefined {
-  const { size, activeStart, activeTask, prevActive, frozen: isStale } = workspace;
+  const { size, activeStart, activeTask, prevActive, isStale } = workspace;
   if (at(activeStart, 0) !== 0) return 'H2: list of actives does not begin at 0';
   for (let m = 0; m < size.members; m++) {
     const to = at(activeStart, m + 1);
@@ -57,15 +57,7 @@ function readStandbys(
   owner: Int32Array,
   standbyProcesses: Int32Array,
 ): string | undefined {
-  const {
-    size,
-    standbyStart,
-    standbyTask,
-    procOf,
-    stateful,
-    subtopologyOf,
-    frozen: isStale,
-  } = workspace;
+  const { size, standbyStart, standbyTask, procOf, stateful, subtopologyOf, isStale } = workspace;
   if (at(standbyStart, 0) !== 0) return 'H2: list of standbys does not begin at 0';
   for (let m = 0; m < size.members; m++) {
     const to = at(standbyStart, m + 1);
@@ -99,7 +91,7 @@ function readStandbys(
 
 /** H1: every task has an owner as long as someone may take new tasks; and the two forms of the result agree. */
 function checkOwners(workspace: InputAndResult, owner: Int32Array): string | undefined {
-  const anyEligible = workspace.frozen.includes(0);
+  const anyEligible = workspace.isStale.includes(0);
   for (let t = 0; t < workspace.size.tasks; t++) {
     if (at(owner, t) !== at(workspace.active, t)) return `H1: task ${t} has two different owners`;
     if (at(owner, t) === -1 && anyEligible) return `H1: task ${t} is active nowhere`;
@@ -113,7 +105,7 @@ function checkStandbyCounts(
   owner: Int32Array,
   standbyProcesses: Int32Array,
 ): string | undefined {
-  const { size, procOf, frozen: isStale, stateful, subtopologyOf } = workspace;
+  const { size, procOf, isStale, stateful, subtopologyOf } = workspace;
   if (size.slots === 0) return undefined;
   const procEligible = new Uint8Array(size.processes);
   for (let m = 0; m < size.members; m++) if (!isSet(isStale, m)) procEligible[at(procOf, m)] = 1;
@@ -159,15 +151,8 @@ function countStaleHolders(
 
 /** H7, which sticky promises; stale members make it impossible. */
 function checkQuotas(workspace: InputAndResult): string | undefined {
-  const {
-    size,
-    activeStart,
-    activeTask,
-    subtopologyOf,
-    stateful,
-    base: subtopologyStart,
-  } = workspace;
-  if (workspace.facts.stale > 0) return undefined;
+  const { size, activeStart, activeTask, subtopologyOf, stateful, subtopologyStart } = workspace;
+  if (workspace.stats.stale > 0) return undefined;
   let statefulTasks = 0;
   for (let s = 0; s < size.subtopologies; s++) {
     if (isSet(stateful, s)) statefulTasks += at(subtopologyStart, s + 1) - at(subtopologyStart, s);

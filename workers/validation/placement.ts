@@ -17,7 +17,7 @@ export type Placement = {
  *
  * Source: assignors 2 (H2, H4).
  */
-export function takePlacement(
+export function applyPlacement(
   workspace: InputAndResult,
   { active, standby }: Placement,
 ): string | undefined {

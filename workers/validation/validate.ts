@@ -1,4 +1,4 @@
-import { ALGORITHMS, at, type Dense, type InputAndResult, isSet } from '../buffer/layout.ts';
+import { ALGORITHMS, at, type InputAndResult, isSet, type Workspace } from '../buffer/layout.ts';
 import { countTasks } from '../buffer/task-order.ts';
 import { describeViolation } from './describe-violation.ts';
 
@@ -12,10 +12,10 @@ import { describeViolation } from './describe-violation.ts';
  * Source: assignors 2 (H1 to H7), 2.1; coordination ASG-11. H8 is a matter of two runs.
  */
 export function findViolation(
-  workspace: Dense,
-  { promisesQuotas = ALGORITHMS[workspace.facts.algorithm] === 'sticky' } = {},
+  workspace: Workspace,
+  { promisesQuotas = ALGORITHMS[workspace.stats.algorithm] === 'sticky' } = {},
 ): string | undefined {
-  if (workspace.facts.stale > 0) return describeViolation(workspace, promisesQuotas);
+  if (workspace.stats.stale > 0) return describeViolation(workspace, promisesQuotas);
   if (isValid(workspace) && (!promisesQuotas || isWithinQuotas(workspace))) return undefined;
   return (
     describeViolation(workspace, promisesQuotas) ?? 'H2: lists of the result differ from its places'
@@ -23,8 +23,8 @@ export function findViolation(
 }
 
 /** H1 to H5. */
-function isValid(workspace: Dense): boolean {
-  const { size, base: subtopologyStart, stateful, standbyStart, standbyCursor } = workspace;
+function isValid(workspace: Workspace): boolean {
+  const { size, subtopologyStart, stateful, standbyStart, standbyCursor } = workspace;
   const standbys = countTasks(workspace, 'stateful') * size.slots;
   if (
     !areOffsetsValid(workspace.activeStart, size.tasks) ||
@@ -78,7 +78,7 @@ function areActivesValid({ size, active, activeStart, activeTask }: InputAndResu
  * member, and no list has anything else. And the processes of a task are different.
  */
 function areStandbysValid(
-  { size, active, standby, standbyTask, procOf, standbyCursor }: Dense,
+  { size, active, standby, standbyTask, procOf, standbyCursor }: Workspace,
   from: number,
   to: number,
 ): boolean {
@@ -102,15 +102,8 @@ function areStandbysValid(
 }
 
 /** H7. */
-function isWithinQuotas(workspace: Dense): boolean {
-  const {
-    size,
-    base: subtopologyStart,
-    stateful,
-    active,
-    activeStart,
-    statefulActiveCount,
-  } = workspace;
+function isWithinQuotas(workspace: Workspace): boolean {
+  const { size, subtopologyStart, stateful, active, activeStart, statefulActiveCount } = workspace;
   const { members } = size;
   const maxActives = Math.ceil(size.tasks / members);
   const maxStateful = Math.ceil(countTasks(workspace, 'stateful') / members);

@@ -1,7 +1,7 @@
 import type { Clock, JournalEntry, JournalPort, Log } from '../../../actors/ports.ts';
 import { type Change, type Entry, type KeyValues, keysUnder } from '../key-values.ts';
 import { keyOf, prefixes, toJson, uint16Key, uint64Key } from '../layout.ts';
-import { reasonOf } from '../store-error.ts';
+import { singleLineMessage } from '../store-error.ts';
 
 /** Bounds of a journal. */
 export type JournalBounds = {
@@ -161,7 +161,7 @@ export class LevelJournal implements JournalPort, JournalReader {
       if (this.#dropped > 0) this.#log.info({ dropped: this.#dropped }, 'Journal is kept again');
       this.#dropped = 0;
     } catch (thrown) {
-      this.#drop(this.#pending.length, reasonOf(thrown));
+      this.#drop(this.#pending.length, singleLineMessage(thrown));
       this.#pending = [];
     }
   }

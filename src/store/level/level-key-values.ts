@@ -9,8 +9,8 @@ import {
   sizeOf,
 } from '../key-values.ts';
 import { FORMAT_VERSION, keyOf, prefixes, toJson } from '../layout.ts';
-import { Serial } from '../serial.ts';
-import { reasonOf, StoreError } from '../store-error.ts';
+import { SerialQueue } from '../serial.ts';
+import { StoreError, singleLineMessage } from '../store-error.ts';
 import { makeFolder } from './make-folder.ts';
 import { Portion } from './portion.ts';
 
@@ -50,7 +50,7 @@ export type LevelOptions = {
 export class LevelKeyValues implements KeyValues {
   readonly #folder: string;
   readonly #clock: Pick<Clock, 'soon'> | undefined;
-  readonly #writes = new Serial();
+  readonly #writes = new SerialQueue();
   #level: Level;
   #closed = false;
   /** A failed write; undefined when there is nothing to repair. */
@@ -208,7 +208,7 @@ export class LevelKeyValues implements KeyValues {
 
   #failed(action: string): (thrown: unknown) => never {
     return (thrown) => {
-      const text = `${action} the store in ${this.#folder}: ${reasonOf(thrown)}`;
+      const text = `${action} the store in ${this.#folder}: ${singleLineMessage(thrown)}`;
       throw new StoreError('failed', text, { cause: thrown });
     };
   }
@@ -233,7 +233,7 @@ type CheckedOptions = Pick<LevelOptions, 'folder' | 'shardCount'>;
 /** A folder that is ours and for this number of shards. */
 async function openChecked({ folder, shardCount }: CheckedOptions): Promise<Level> {
   await makeFolder(folder).catch((cause) => {
-    throw new StoreError('unreadable', `Open the store in ${folder}: ${reasonOf(cause)}`, {
+    throw new StoreError('unreadable', `Open the store in ${folder}: ${singleLineMessage(cause)}`, {
       cause,
     });
   });
@@ -264,7 +264,7 @@ async function openLevel(
         { cause },
       );
     }
-    throw new StoreError('unreadable', `Open the store in ${folder}: ${reasonOf(cause)}`, {
+    throw new StoreError('unreadable', `Open the store in ${folder}: ${singleLineMessage(cause)}`, {
       cause,
     });
   }

@@ -5,7 +5,7 @@ import { decodeRecord, encodeRecord, type ForeignRecord } from '../../wire/recor
 import { targetBytesMax } from '../../wire/records/target-bytes.ts';
 import { type Change, type KeyValues, keysUnder, sizeOf } from '../key-values.ts';
 import { keyOf, prefixes, uint16Key } from '../layout.ts';
-import { reasonOf } from '../store-error.ts';
+import { singleLineMessage } from '../store-error.ts';
 import { Portion } from './portion.ts';
 
 /** Bounds of a {@link LevelLog}, in bytes of keys and values. */
@@ -310,7 +310,7 @@ function toChange(shard: number, record: GroupRecord): Change {
     const { key, value } = encodeRecord(record, prefixOf(shard));
     return value === null ? { type: 'del', key } : { type: 'put', key, value };
   } catch (thrown) {
-    const text = `Encode records of shard ${shard}: ${reasonOf(thrown)}`;
+    const text = `Encode records of shard ${shard}: ${singleLineMessage(thrown)}`;
     throw new LogError('UNKNOWN_SERVER_ERROR', text, { cause: thrown });
   }
 }
@@ -321,5 +321,7 @@ function foreignText({ groupId, groupType }: ForeignRecord): string {
 }
 
 function storageError(action: string, thrown: unknown): LogError {
-  return new LogError('KAFKA_STORAGE_ERROR', `${action}: ${reasonOf(thrown)}`, { cause: thrown });
+  return new LogError('KAFKA_STORAGE_ERROR', `${action}: ${singleLineMessage(thrown)}`, {
+    cause: thrown,
+  });
 }

@@ -1,4 +1,4 @@
-import { extentOf } from '../../../machines/model/encoded-tasks.ts';
+import { measureTasks } from '../../../machines/model/encoded-tasks.ts';
 import type { TargetMemberRecord } from '../../../machines/state/records.ts';
 
 /** UTF-8 of one UTF-16 code unit. */
@@ -14,7 +14,7 @@ const RECORD_BYTES_MAX = 2 + 2 + 2 * 5 + 3 * 5 + 2;
 export function targetBytesMax({ groupId, memberId, value }: TargetMemberRecord): number {
   const idBytes = CHARACTER_BYTES_MAX * (groupId.length + memberId.length);
   if (value === null) return RECORD_BYTES_MAX + idBytes;
-  const { tasks, entries, idLength } = extentOf(value);
+  const { tasks, entries, maxIdLength: idLength } = measureTasks(value);
   const entryBytes = ENTRY_BYTES_MAX + CHARACTER_BYTES_MAX * idLength;
   return RECORD_BYTES_MAX + idBytes + entries * entryBytes + tasks * TASK_BYTES;
 }

@@ -13,35 +13,35 @@ describe('ShardActor: answers that wait for a run', () => {
       apiVersion: 1,
     });
     await made.clock.pass(120);
-    const answer = await made.soon(pending);
+    const answer = await made.settle(pending);
     expect(answer.statuses.map((each) => each.status)).to.deep.equal(['ASSIGNMENT_DELAYED']);
     expect(answer.activeTasks).to.deep.equal([]);
     made.assignor.release();
     await made.clock.settle();
-    const next = await made.beat(idleHeartbeat('g', 'A', answer.memberEpoch));
+    const next = await made.heartbeat(idleHeartbeat('g', 'A', answer.memberEpoch));
     expect(next.activeTasks).to.deep.equal(allFour);
   });
 
   it('a run that fails leaves the old target and is tried again at a later heartbeat (OFF-6)', async () => {
     const { made } = await harnessOnFaultyLog({ settings: { assignmentIntervalMs: 1000 } });
     made.assignor.failNext(new Error('the thread ended'));
-    const answer = await made.beat(joinHeartbeat('g', 'A'));
+    const answer = await made.heartbeat(joinHeartbeat('g', 'A'));
     expect([answer.error, answer.statuses.map((each) => each.status)]).to.deep.equal([
       'NONE',
       ['ASSIGNMENT_DELAYED'],
     ]);
-    const tooSoon = await made.beat(idleHeartbeat('g', 'A', answer.memberEpoch));
+    const tooSoon = await made.heartbeat(idleHeartbeat('g', 'A', answer.memberEpoch));
     expect(tooSoon.statuses.map((each) => each.status)).to.deep.equal(['ASSIGNMENT_DELAYED']);
     expect(made.assignor.runs).to.equal(1);
     await made.clock.pass(1100);
-    const later = await made.beat(idleHeartbeat('g', 'A', tooSoon.memberEpoch));
+    const later = await made.heartbeat(idleHeartbeat('g', 'A', tooSoon.memberEpoch));
     expect(later.activeTasks).to.deep.equal(allFour);
   });
 
   it('a target that the log would not take is a failed run: its group is told, and there is another (OFF-6)', async () => {
     const { made, log } = await harnessOnFaultyLog({ settings: { assignmentIntervalMs: 1000 } });
     log.refuseNextTarget();
-    const answer = await made.beat(joinHeartbeat('g', 'A'));
+    const answer = await made.heartbeat(joinHeartbeat('g', 'A'));
     expect([answer.error, answer.statuses.map((each) => each.status)]).to.deep.equal([
       'NONE',
       ['ASSIGNMENT_DELAYED'],
@@ -50,7 +50,7 @@ describe('ShardActor: answers that wait for a run', () => {
       'Computing the target of epoch 2 failed: A batch of 9 bytes, at most 8',
     );
     await made.clock.pass(1100);
-    const later = await made.beat(idleHeartbeat('g', 'A', answer.memberEpoch));
+    const later = await made.heartbeat(idleHeartbeat('g', 'A', answer.memberEpoch));
     expect(later.activeTasks).to.deep.equal(allFour);
   });
 
@@ -63,27 +63,27 @@ describe('ShardActor: answers that wait for a run', () => {
     const second = made.router.heartbeat(joinHeartbeat('g', 'A'), client);
     await made.clock.settle();
     made.assignor.release();
-    const [one, two] = await made.soon(Promise.all([first, second]));
+    const [one, two] = await made.settle(Promise.all([first, second]));
     expect(two.activeTasks).to.deep.equal(allFour);
     expect(one).to.deep.equal(two);
   });
 
   it('a member that leaves while its answer waits is told so (OFF-8)', async () => {
     const { made } = await harnessOnFaultyLog();
-    await made.beat(joinHeartbeat('g', 'A'));
+    await made.heartbeat(joinHeartbeat('g', 'A'));
     made.assignor.hold();
     const client = { clientId: 'c', clientHost: '/1', apiVersion: 1 };
     const joining = made.router.heartbeat(joinHeartbeat('g', 'B'), client);
     await made.clock.settle();
-    const left = await made.beat(idleHeartbeat('g', 'B', -1));
+    const left = await made.heartbeat(idleHeartbeat('g', 'B', -1));
     expect([left.error, left.memberEpoch]).to.deep.equal(['NONE', -1]);
-    expect((await made.soon(joining)).error).to.equal('UNKNOWN_MEMBER_ID');
+    expect((await made.settle(joining)).error).to.equal('UNKNOWN_MEMBER_ID');
     made.assignor.release();
     await made.clock.settle();
   });
 
   it('answers who waited for an older run when another run is waited for (OFF-8)', async () => {
-    const { made } = await harnessOnFaultyLog({ coordinator: { assignorAnswerWaitMs: 10_000 } });
+    const { made } = await harnessOnFaultyLog({ coordinator: { assignorResponseWaitMs: 10_000 } });
     made.assignor.hold();
     const answered: string[] = [];
     const ask = async (memberId: string) => {
@@ -107,13 +107,13 @@ describe('ShardActor: answers that wait for a run', () => {
     made.assignor.hold();
     const earlier = made.router.heartbeat(joinHeartbeat('g', 'A'), someClient);
     await made.clock.settle();
-    await made.beat(idleHeartbeat('g', 'A', -1));
+    await made.heartbeat(idleHeartbeat('g', 'A', -1));
     expect((await earlier).error).to.equal('UNKNOWN_MEMBER_ID');
-    await made.soon(made.router.delete(['g']));
+    await made.settle(made.router.delete(['g']));
     const answer = made.router.heartbeat(joinHeartbeat('g', 'Z'), someClient);
     await made.clock.settle();
     made.assignor.release();
-    const { statuses, activeTasks } = await made.soon(answer);
+    const { statuses, activeTasks } = await made.settle(answer);
     expect([statuses, activeTasks]).to.deep.equal([[], allFour]);
   });
 });

@@ -16,11 +16,11 @@ import { ManualClock } from '../../support/manual-clock.ts';
 describe('ShardActor, when the log fails', () => {
   it('a lost append takes back records and memory, and answers with an error to retry (BA-3, ORD-2)', async () => {
     const { made, log } = await harnessOnFaultyLog();
-    const first = await made.beat(joinHeartbeat('g', 'A'));
-    await made.beat(acknowledge('g', 'A', first));
+    const first = await made.heartbeat(joinHeartbeat('g', 'A'));
+    await made.heartbeat(acknowledge('g', 'A', first));
     const before = made.router.view('g');
-    log.failAppend(log.called + 1, 'KAFKA_STORAGE_ERROR');
-    const refused = await made.beat(joinHeartbeat('g', 'B'));
+    log.failAppend(log.appendCount + 1, 'KAFKA_STORAGE_ERROR');
+    const refused = await made.heartbeat(joinHeartbeat('g', 'B'));
     expect(refused.error).to.equal('NOT_COORDINATOR');
     const after = made.router.view('g');
     expect(after?.group).to.equal(before?.group);
@@ -30,32 +30,34 @@ describe('ShardActor, when the log fails', () => {
     expect(incarnation).to.be.above(before?.transient.incarnation ?? 0);
     expect(refreshDue).to.equal(true);
     // The same join is taken up as if nothing had been.
-    const again = await made.beat(joinHeartbeat('g', 'B'));
+    const again = await made.heartbeat(joinHeartbeat('g', 'B'));
     expect([again.error, again.memberEpoch]).to.deep.equal(['NONE', 3]);
   });
 
   it('a run whose end was lost with an append is not waited for (BA-3, OFF-1)', async () => {
     const { made, log } = await harnessOnFaultyLog({ settings: { initialRebalanceDelayMs: 3000 } });
-    const { memberEpoch } = await made.beat(joinHeartbeat('g', 'A'));
-    log.failAppend(log.called + 1);
+    const { memberEpoch } = await made.heartbeat(joinHeartbeat('g', 'A'));
+    log.failAppend(log.appendCount + 1);
     await made.clock.pass(3000);
-    const next = await made.beat(idleHeartbeat('g', 'A', memberEpoch));
+    const next = await made.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
     expect([next.error, next.activeTasks]).to.deep.equal(['NONE', allFour]);
   });
 
   it('a run that was started in a lost append is not taken for a later one (BA-3, OFF-5)', async () => {
     const { made, log } = await harnessOnFaultyLog();
-    const { memberEpoch } = await made.beat(joinHeartbeat('g', 'A'));
+    const { memberEpoch } = await made.heartbeat(joinHeartbeat('g', 'A'));
     made.assignor.hold();
-    log.failAppend(log.called + 1);
+    log.failAppend(log.appendCount + 1);
     // Both joins raise the epoch by one and start a run, of which only the second counts.
-    expect((await made.beat(joinHeartbeat('g', 'B'))).error).to.equal('COORDINATOR_NOT_AVAILABLE');
+    expect((await made.heartbeat(joinHeartbeat('g', 'B'))).error).to.equal(
+      'COORDINATOR_NOT_AVAILABLE',
+    );
     const joining = made.router.heartbeat(joinHeartbeat('g', 'C'), someClient);
     await made.clock.settle();
     expect(made.assignor.runs).to.equal(3);
     made.assignor.release();
-    await made.soon(joining);
-    await made.beat(idleHeartbeat('g', 'A', memberEpoch));
+    await made.settle(joining);
+    await made.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
     const targets = made.router.view('g')?.group.targets;
     expect([...(targets?.keys() ?? [])].sort()).to.deep.equal(['A', 'C']);
     expect(targets?.get('C')?.active).to.deep.equal([{ subtopologyId: '0', partitions: [2, 3] }]);
@@ -68,7 +70,7 @@ describe('ShardActor, when the log fails', () => {
       log.failAppend(nth);
       const told = new Map<string, HeartbeatResponse>();
       const beat = async (request: ReturnType<typeof idleHeartbeat>) => {
-        const answer = await made.beat(request);
+        const answer = await made.heartbeat(request);
         if (answer.error !== 'NONE') return undefined;
         if (request.memberEpoch < 0) told.delete(request.memberId);
         else told.set(request.memberId, answer);
@@ -82,7 +84,7 @@ describe('ShardActor, when the log fails', () => {
       if (a2 !== undefined) await beat(acknowledge('g', 'A', a2));
       await beat(joinHeartbeat('g', 'C'));
       if (told.has('B')) await beat(idleHeartbeat('g', 'B', -1));
-      const met = log.called >= nth;
+      const met = log.appendCount >= nth;
       if (met) faults++;
 
       const again = await new Harness({ recordLog: memory, compute: assignDirectly }).start();
@@ -101,8 +103,8 @@ describe('ShardActor, when the log fails', () => {
 
   it('a removal that was not written is tried again a session later (TMR-2)', async () => {
     const { made, log } = await harnessOnFaultyLog();
-    await made.beat(joinHeartbeat('g', 'A'));
-    log.failAppend(log.called + 1);
+    await made.heartbeat(joinHeartbeat('g', 'A'));
+    log.failAppend(log.appendCount + 1);
     await made.clock.pass(46_000);
     expect(made.router.view('g')?.group.state).to.equal('Stable');
     await made.clock.pass(46_000);
@@ -111,25 +113,25 @@ describe('ShardActor, when the log fails', () => {
 
   it('a first target that was not written is computed by the next heartbeat (TMR-2, ASG-5)', async () => {
     const { made, log } = await harnessOnFaultyLog({ settings: { initialRebalanceDelayMs: 3000 } });
-    const { memberEpoch } = await made.beat(joinHeartbeat('g', 'A'));
-    log.failAppend(log.called + 1);
+    const { memberEpoch } = await made.heartbeat(joinHeartbeat('g', 'A'));
+    log.failAppend(log.appendCount + 1);
     await made.clock.pass(6100);
     expect(made.router.view('g')?.group.state).to.equal('Assigning');
-    const answer = await made.beat(idleHeartbeat('g', 'A', memberEpoch));
+    const answer = await made.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
     expect(answer.activeTasks).to.deep.equal(allFour);
   });
 
   it('an initial delay that a lost deletion cancelled runs on (BA-3, TMR-2)', async () => {
     const { made, log } = await harnessOnFaultyLog({ settings: { initialRebalanceDelayMs: 3000 } });
-    await made.beat(joinHeartbeat('g', 'A'));
-    await made.beat(idleHeartbeat('g', 'A', -1));
-    log.failAppend(log.called + 1);
-    const [deleted] = await made.soon(made.router.delete(['g']));
+    await made.heartbeat(joinHeartbeat('g', 'A'));
+    await made.heartbeat(idleHeartbeat('g', 'A', -1));
+    log.failAppend(log.appendCount + 1);
+    const [deleted] = await made.settle(made.router.delete(['g']));
     expect(deleted?.error).to.equal('COORDINATOR_NOT_AVAILABLE');
-    const { memberEpoch, activeTasks } = await made.beat(joinHeartbeat('g', 'B'));
+    const { memberEpoch, activeTasks } = await made.heartbeat(joinHeartbeat('g', 'B'));
     expect(activeTasks).to.deep.equal([]);
     await made.clock.pass(3000);
-    const answer = await made.beat(idleHeartbeat('g', 'B', memberEpoch));
+    const answer = await made.heartbeat(idleHeartbeat('g', 'B', memberEpoch));
     expect(answer.activeTasks).to.deep.equal(allFour);
   });
 
@@ -138,8 +140,8 @@ describe('ShardActor, when the log fails', () => {
     const stateful = topology(
       subtopology('0', { sourceTopics: ['in'], stateChangelogTopics: [info('app-c')] }),
     );
-    log.failAppend(log.called + 1);
-    const lost = await made.beat(joinHeartbeat('g', 'A', stateful));
+    log.failAppend(log.appendCount + 1);
+    const lost = await made.heartbeat(joinHeartbeat('g', 'A', stateful));
     expect([lost.error, made.created]).to.deep.equal(['COORDINATOR_NOT_AVAILABLE', []]);
 
     log.hold();
@@ -149,7 +151,7 @@ describe('ShardActor, when the log fails', () => {
     await made.clock.settle();
     expect(made.created).to.deep.equal([]);
     log.release();
-    expect(await made.soon(createdByThen)).to.deep.equal(['NONE', ['app-c']]);
+    expect(await made.settle(createdByThen)).to.deep.equal(['NONE', ['app-c']]);
   });
 
   it('records that are not written in time are answered with 15, and may still come (BA-9)', async () => {
@@ -161,7 +163,7 @@ describe('ShardActor, when the log fails', () => {
       apiVersion: 1,
     });
     await made.clock.pass(5100);
-    expect((await made.soon(pending)).error).to.equal('COORDINATOR_NOT_AVAILABLE');
+    expect((await made.settle(pending)).error).to.equal('COORDINATOR_NOT_AVAILABLE');
     log.release();
     await made.clock.settle();
     expect(made.router.view('g')?.group.members.has('A')).to.equal(true);
@@ -186,7 +188,7 @@ describe('ShardActor, when the log fails', () => {
       made.router.heartbeat(joinHeartbeat('g', 'A'), someClient),
       made.router.heartbeat(huge, someClient),
     ];
-    const answers = await made.soon(Promise.all([one, two]));
+    const answers = await made.settle(Promise.all([one, two]));
     expect(answers.map(({ error }) => error)).to.deep.equal(['NONE', 'COORDINATOR_NOT_AVAILABLE']);
     expect(made.router.view('big')).to.equal(undefined);
   });

@@ -31,7 +31,7 @@ async function joined() {
   let { memberEpoch } = await join(made, 'A');
   await clock.pass(10_000);
   const beat = async () => {
-    const answer = await made.beat(idleHeartbeat('g', 'A', memberEpoch));
+    const answer = await made.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
     memberEpoch = answer.memberEpoch;
     return answer;
   };
@@ -40,7 +40,7 @@ async function joined() {
 }
 
 async function join(made: Harness, memberId: string) {
-  return made.beat(await requestOf(made, memberId));
+  return made.heartbeat(await requestOf(made, memberId));
 }
 
 /** A join as the edge hands it over. */
@@ -87,7 +87,7 @@ describe('ShardActor with source topic patterns', () => {
     made.patterns.hold();
     topics.set('in-b', 2);
     await clock.settle();
-    log.failAppend(log.called + 1, 'KAFKA_STORAGE_ERROR');
+    log.failAppend(log.appendCount + 1, 'KAFKA_STORAGE_ERROR');
     expect((await join(made, 'B')).error).to.equal('NOT_COORDINATOR');
     made.patterns.release();
     await clock.settle();
@@ -106,14 +106,14 @@ describe('ShardActor with source topic patterns', () => {
     await clock.settle();
     await beat();
     log.hold();
-    log.failAppend(log.called + 1, 'KAFKA_STORAGE_ERROR');
+    log.failAppend(log.appendCount + 1, 'KAFKA_STORAGE_ERROR');
     const lost = made.router.heartbeat(await requestOf(made, 'B'), someClient);
     await clock.settle();
     // Too soon after the search before: the next heartbeat is to make up for it.
     topics.set('in-c', 2);
     await clock.settle();
     log.release();
-    expect((await made.soon(lost)).error).to.equal('NOT_COORDINATOR');
+    expect((await made.settle(lost)).error).to.equal('NOT_COORDINATOR');
     await clock.pass(10_000);
     await beat();
     await clock.settle();
@@ -126,11 +126,11 @@ describe('ShardActor with source topic patterns', () => {
     const { memory, topics } = await joined();
     const log = new FaultyLog(memory);
     const again = await new Harness({ recordLog: log, compute: assignDirectly, topics }).start();
-    const beat = () => again.beat(idleHeartbeat('g', 'A', 2));
+    const beat = () => again.heartbeat(idleHeartbeat('g', 'A', 2));
     expect((await beat()).error).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
     await again.clock.settle();
     expect((await beat()).error).to.equal('NONE');
-    expect([log.called, again.patterns.searches.length]).to.deep.equal([0, 1]);
+    expect([log.appendCount, again.patterns.searches.length]).to.deep.equal([0, 1]);
     expect(again.router.view('g')?.group.state).to.equal('Stable');
   });
 
@@ -142,7 +142,7 @@ describe('ShardActor with source topic patterns', () => {
       topics,
     }).start();
     again.patterns.hold();
-    const beat = async () => (await again.beat(idleHeartbeat('g', 'A', 2))).error;
+    const beat = async () => (await again.heartbeat(idleHeartbeat('g', 'A', 2))).error;
     for (let told = 0; told < 6; told++) {
       expect(await beat()).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
       await again.clock.pass(10_000);
@@ -156,10 +156,10 @@ describe('ShardActor with source topic patterns', () => {
 
   it('searches for no group without patterns, whatever changes', async () => {
     const { made, topics, clock } = await joined();
-    await made.beat(joinHeartbeat('other', 'A'));
+    await made.heartbeat(joinHeartbeat('other', 'A'));
     const before = made.patterns.searches.length;
     await clock.pass(60_000);
-    await made.beat(idleHeartbeat('other', 'A', 2));
+    await made.heartbeat(idleHeartbeat('other', 'A', 2));
     topics.set('new', 1);
     await clock.settle();
     // The group with the pattern is another; its member is gone by now.

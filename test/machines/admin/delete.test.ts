@@ -32,7 +32,10 @@ describe('decideDelete()', () => {
       offsetRecord('in', 0),
       offsetRecord('a', 0),
     ]);
-    const left = { ...slot, transient: { ...slot.transient, incarnation: 4, delaying: true } };
+    const left = {
+      ...slot,
+      transient: { ...slot.transient, incarnation: 4, inInitialDelay: true },
+    };
     const decision = decideDelete(left);
     expect(decision).to.deep.equal({
       records: [

@@ -7,7 +7,7 @@ describe('decideExpiry() where offsets are kept upstream', () => {
 
   it('lets an empty group stay: that it has no offsets here says nothing (4.10, EX-4)', () => {
     expect(empty.group?.state).to.equal('Empty');
-    const coordinator = { ...COORDINATOR, offsetsAreElsewhere: true };
+    const coordinator = { ...COORDINATOR, offsetsStoredUpstream: true };
     expect(decideExpiry(empty, { nowMs: 1, coordinator })).to.equal(undefined);
   });
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { decideCommit } from '../../../machines/admin/offsets.ts';
 import type { GroupEntry } from '../../../machines/model/group.ts';
-import { UNKNOWN_TOPIC } from '../../../machines/model/topics.ts';
+import { UNKNOWN_TOPIC_ID } from '../../../machines/model/topics.ts';
 import type { CommitRequest } from '../../../machines/state/commands.ts';
 import { decodeRecord, encodeRecord } from '../../../src/wire/records/group-record.ts';
 import { topicIdOf } from '../../support/machines/topology-samples.ts';
@@ -117,7 +117,7 @@ describe('validateCommit() and decideCommit()', () => {
       topics: [
         {
           name: 'in',
-          topicId: UNKNOWN_TOPIC,
+          topicId: UNKNOWN_TOPIC_ID,
           partitions: metadatas.map((metadata, partition) => ({
             partition,
             offset: 1n,

@@ -10,7 +10,7 @@ import {
 import { emptyGroupEntry } from '../../../machines/model/empty.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
 import type { GroupEntry } from '../../../machines/model/group.ts';
-import { UNKNOWN_TOPIC } from '../../../machines/model/topics.ts';
+import { UNKNOWN_TOPIC_ID } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import type { GroupDecision } from '../../../machines/state/decision.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
@@ -68,7 +68,7 @@ function decide(
         instanceId: null,
         transactional: false,
         apiVersion: 9,
-        topics: [{ name: step.topic, topicId: UNKNOWN_TOPIC, partitions: [committed] }],
+        topics: [{ name: step.topic, topicId: UNKNOWN_TOPIC_ID, partitions: [committed] }],
       };
       return decideCommit(slot, request, { nowMs, topics: TOPICS, coordinator: COORDINATOR });
     }

@@ -6,7 +6,7 @@ import {
   validateOffsetDelete,
 } from '../../../machines/admin/offsets.ts';
 import type { GroupEntry } from '../../../machines/model/group.ts';
-import { UNKNOWN_TOPIC } from '../../../machines/model/topics.ts';
+import { UNKNOWN_TOPIC_ID } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { REPARTITIONED, topicIdOf } from '../../support/machines/topology-samples.ts';
 import {
@@ -145,11 +145,11 @@ describe('decideExpiry()', () => {
   });
 
   it('ends an empty group that never had offsets at once, and its delay (EX-5)', () => {
-    const delaying = { ...EMPTY, transient: { ...EMPTY.transient, delaying: true } };
+    const delaying = { ...EMPTY, transient: { ...EMPTY.transient, inInitialDelay: true } };
     const decision = decideExpiry(delaying, at(0));
     expect(decision?.effects).to.deep.equal([{ type: 'cancelInitialDelay' }]);
     expect(decision?.reply).to.deep.equal({ kind: 'answer', value: 0 });
-    expect(decision?.transient.delaying).to.equal(false);
+    expect(decision?.transient.inInitialDelay).to.equal(false);
     expect((decision?.records ?? []).reduce(apply, delaying).group).to.equal(undefined);
     expect(decideExpiry(slotOf([]), at(0))).to.equal(undefined);
   });
@@ -159,7 +159,7 @@ describe('decideTopicsDeleted()', () => {
   it('drops offsets of the deleted topic, not of a namesake (EX-7)', () => {
     const slot = slotOf([
       offsetRecord('in', 1, { topicId: topicIdOf('in') }),
-      offsetRecord('in', 0, { topicId: UNKNOWN_TOPIC }),
+      offsetRecord('in', 0, { topicId: UNKNOWN_TOPIC_ID }),
       offsetRecord('in', 2, { topicId: topicIdOf('another') }),
       offsetRecord('other', 0),
     ]);
@@ -170,6 +170,8 @@ describe('decideTopicsDeleted()', () => {
       effects: [],
       because: ['Offsets dropped with their topics: 2'],
     });
-    expect(decideTopicsDeleted(slot, [{ name: 'x', topicId: UNKNOWN_TOPIC }])).to.equal(undefined);
+    expect(decideTopicsDeleted(slot, [{ name: 'x', topicId: UNKNOWN_TOPIC_ID }])).to.equal(
+      undefined,
+    );
   });
 });

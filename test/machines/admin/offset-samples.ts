@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { decideCommit, validateCommit } from '../../../machines/admin/offsets.ts';
 import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { GroupEntry } from '../../../machines/model/group.ts';
-import { UNKNOWN_TOPIC } from '../../../machines/model/topics.ts';
+import { UNKNOWN_TOPIC_ID } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import type { CommitRequest } from '../../../machines/state/commands.ts';
 import { REPARTITIONED, topicsOf } from '../../support/machines/topology-samples.ts';
@@ -27,7 +27,7 @@ export function commitOf(
     apiVersion: 9,
     topics: Object.entries(offsets).map(([name, partitions]) => ({
       name,
-      topicId: UNKNOWN_TOPIC,
+      topicId: UNKNOWN_TOPIC_ID,
       partitions: partitions.map((partition) => ({
         partition,
         offset: 5n,

@@ -1,11 +1,9 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { installResult } from '../../../machines/assignment/install.ts';
 import { prepareTarget } from '../../../machines/assignment/prepare-target.ts';
 import type { RunProblem } from '../../../machines/model/assignment.ts';
 import { emptyGroupEntry, newMember } from '../../../machines/model/empty.ts';
 import type { Group, GroupEntry } from '../../../machines/model/group.ts';
-import { ownedSince } from '../../../machines/model/task-list.ts';
 import type { TasksByRole } from '../../../machines/model/tasks.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import type { DecisionContext } from '../../../machines/state/decision.ts';
@@ -14,6 +12,8 @@ import { assignmentOf } from '../../../machines/state/member-fields.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { toEnd } from '../../support/machines/to-end.ts';
 import { readRoles, writeRoles } from '../../support/warmup/refiner.ts';
+import { withEpoch } from '../../../machines/model/task-list.ts';
+import fc from 'fast-check';
 
 const GROUP = { groupId: 'G' } as const;
 
@@ -49,7 +49,7 @@ function recordsOf({
   }
   const { memberId: _, ...value } = { ...newMember(memberId), instanceId };
   const { active, standby, warmup } = readRoles(assignedTasks);
-  const assigned = { active: ownedSince(active, 1), standby, warmup };
+  const assigned = { active: withEpoch(active, 1), standby, warmup };
   return [
     { ...GROUP, type: 'memberMetadata', memberId, value },
     {

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { reconcile } from '../../../machines/assignment/reconcile.ts';
 import { newGroup, newMember } from '../../../machines/model/empty.ts';
 import type { Member } from '../../../machines/model/member.ts';
-import { ownedSince } from '../../../machines/model/task-list.ts';
+import { withEpoch } from '../../../machines/model/task-list.ts';
 import type { HeldTasks, TasksByRole } from '../../../machines/model/tasks.ts';
 import { updateHolders } from '../../../machines/state/holders.ts';
 import { readTasks, writeTasks } from '../../support/machines/task-notation.ts';
@@ -14,7 +14,7 @@ function roles(text: string): TasksByRole {
 }
 function held(text: string, epoch: number): HeldTasks {
   const { active, standby, warmup } = roles(text);
-  return { active: ownedSince(active, epoch), standby, warmup };
+  return { active: withEpoch(active, epoch), standby, warmup };
 }
 
 type Scenario = {

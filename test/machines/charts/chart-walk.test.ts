@@ -199,14 +199,14 @@ async function walkShards(): Promise<ReadonlySet<string>> {
     if (shard === undefined) throw new Error('There is no shard');
     let loading = Promise.resolve();
     for (const event of life) {
-      const before = shard.life;
+      const before = shard.state;
       if (event === 'LOAD') loading = shard.load();
       else if (event === 'CLOSE') shard.close();
       else {
         recordLog.endLoad(event === 'LOAD_FAILED');
         await loading;
       }
-      walked.add(edgeTo(chartNamed('shard'), before, event, shard.life));
+      walked.add(edgeTo(chartNamed('shard'), before, event, shard.state));
     }
     recordLog.endLoad(false);
     await loading;

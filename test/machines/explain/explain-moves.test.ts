@@ -10,7 +10,7 @@ import {
 } from '../../../machines/model/assignment-analysis.ts';
 import { newGroup, newMember } from '../../../machines/model/empty.ts';
 import type { Member } from '../../../machines/model/member.ts';
-import { ownedSince } from '../../../machines/model/task-list.ts';
+import { withEpoch } from '../../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE, type TasksByRole } from '../../../machines/model/tasks.ts';
 import { toEnd } from '../../support/machines/to-end.ts';
 
@@ -114,16 +114,16 @@ describe('tellMoves() of a run that tells why', () => {
   } as unknown as QualityMetrics;
 
   function runOf(reasons: MoveReasons): ToldRun {
-    return { assignor: 'sticky', analysis: { figures, reasons } };
+    return { assignor: 'sticky', analysis: { quality: figures, reasons } };
   }
 
   const toShare: MoveReason = { leaving: 'aboveStatefulShare', landing: 'belowShare' };
   const toDisk: MoveReason = { leaving: 'aboveStatefulShare', landing: 'onDisk' };
   const copy: MoveReason = { leaving: 'tooFewCopies', landing: 'assignor' };
   const run = runOf({
-    ofActives: () => (partition) =>
+    forActives: () => (partition) =>
       partition === 4 ? toDisk : partition === 0 ? undefined : toShare,
-    ofStandbys: (memberId) => () => (memberId === 'B' ? copy : undefined),
+    forStandbys: (memberId) => () => (memberId === 'B' ? copy : undefined),
   });
 
   it('has a line for each way and reason, with numbers where they say more', () => {
@@ -184,7 +184,7 @@ describe('tellMoves() of a run that tells why', () => {
     const changes = [change('A', active(0), none), change('B', none, active(0))];
     const holder = {
       ...newMember('B'),
-      assigned: { ...none, active: ownedSince(active(0).active, 2) },
+      assigned: { ...none, active: withEpoch(active(0).active, 2) },
     };
     expect(tell(changes, run, holder).lines).to.deep.equal([
       '0_0 moves from A to B: B has it already',

@@ -69,10 +69,10 @@ describe('explainRefinement()', () => {
   it('says nothing that the target does not say: who gets a task that nobody had, or within a process', () => {
     const granted = { subtopologyId: '0', owner: 'B', lag: undefined, kind: 'granted' } as const;
     const moves: readonly TaskMove[] = [
-      { ...granted, partition: 0, holder: undefined, because: 'cold' },
-      { ...granted, partition: 1, holder: 'A', because: 'sameProcess' },
-      { ...granted, partition: 2, holder: undefined, because: 'onDisk' },
-      { ...granted, partition: 3, holder: 'A', because: 'cold' },
+      { ...granted, partition: 0, holder: undefined, reason: 'cold' },
+      { ...granted, partition: 1, holder: 'A', reason: 'sameProcess' },
+      { ...granted, partition: 2, holder: undefined, reason: 'onDisk' },
+      { ...granted, partition: 3, holder: 'A', reason: 'cold' },
     ];
     expect(said(moves)).to.deep.equal([
       'Warm-ups of epoch 7: 0_2 goes to B: the process of B has state of it on disk',

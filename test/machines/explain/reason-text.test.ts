@@ -9,16 +9,25 @@ describe('reasonText()', () => {
   const context = { to: 'B', assignor: 'sticky', statefulShare: 10.4, activeShare: 20 };
   const leftWords = (isOne: boolean) =>
     DEPARTURE_REASONS.map((leaving) =>
-      reasonText({ leaving, landing: 'assignor' }, { ...context, isOne }).replace(/;.*$/, ''),
+      reasonText({ leaving, landing: 'assignor' }, { ...context, isSingular: isOne }).replace(
+        /;.*$/,
+        '',
+      ),
     );
   const landedWords = (isOne: boolean) =>
     PLACEMENT_REASONS.map((landing) =>
-      reasonText({ leaving: 'unowned', landing }, { ...context, isOne }).replace(/^[^;]+; /, ''),
+      reasonText({ leaving: 'unowned', landing }, { ...context, isSingular: isOne }).replace(
+        /^[^;]+; /,
+        '',
+      ),
     );
 
   it('says that the owner left where that is known', () => {
     const words = (leaving: (typeof DEPARTURE_REASONS)[number]) =>
-      reasonText({ leaving, landing: 'belowShare' }, { ...context, isOne: true, hasLeft: true });
+      reasonText(
+        { leaving, landing: 'belowShare' },
+        { ...context, isSingular: true, hasLeft: true },
+      );
     expect([words('unowned'), words('unheard')]).to.deep.equal([
       'its owner left; B needs it for an even share',
       'its owner left, and no member reports state of it; B needs it for an even share',

@@ -9,13 +9,13 @@ import {
 } from '../../../machines/heartbeat/timeouts.ts';
 import { REPORTED_OFFSETS_MAX } from '../../../machines/heartbeat/validate.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
-import { LAST_EPOCH } from '../../../machines/model/ids.ts';
 import type { Profile } from '../../../machines/model/profile.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
 import type { DeferredHeartbeat } from '../../../machines/state/decision.ts';
 import { topicsChanged } from '../../../machines/topology/topics-changed.ts';
 import { runAssignor } from '../../support/assignors/run-assignor.ts';
 import { errorOf, GroupFixture, statusesOf } from '../../support/machines/group-fixture.ts';
+import { MAX_EPOCH } from '../../../machines/model/ids.ts';
 
 const CLIENT = { clientId: 'client-A', clientHost: '/127.0.0.1', apiVersion: 1 };
 
@@ -50,7 +50,7 @@ describe('decideHeartbeat()', () => {
     const fixture = stableGroup();
     const { group } = fixture.coordinator.slot;
     if (group === undefined) throw new Error('no group');
-    const last = { ...group, groupEpoch: LAST_EPOCH, assignmentEpoch: LAST_EPOCH };
+    const last = { ...group, groupEpoch: MAX_EPOCH, assignmentEpoch: MAX_EPOCH };
     fixture.coordinator.slot = { ...fixture.coordinator.slot, group: last };
     expect(errorOf(fixture.join('B'))).to.equal('COORDINATOR_NOT_AVAILABLE');
     expect(fixture.coordinator.slot.group).to.equal(last);

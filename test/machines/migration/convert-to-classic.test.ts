@@ -20,7 +20,10 @@ describe('decideConvertToClassic()', () => {
   it('deletes an empty streams group and keeps its offsets (O-3, EX-10)', () => {
     const offset = offsetRecord('in', 0);
     const entry = slotOf([...groupRecords(), offset]);
-    const left = { ...entry, transient: { ...entry.transient, incarnation: 4, delaying: true } };
+    const left = {
+      ...entry,
+      transient: { ...entry.transient, incarnation: 4, inInitialDelay: true },
+    };
     const decision = decideConvertToClassic(left);
     expect(decision).to.deep.equal({
       records: [

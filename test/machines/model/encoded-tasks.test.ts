@@ -60,7 +60,7 @@ describe('EncodedTasks', () => {
           Array(2).fill(active.length),
         );
         const { active: first } = tasks;
-        tasks.letGo();
+        tasks.detach();
         expect(tasks.active).to.equal(first);
         expect(tasks.standby).to.deep.equal(wanted.standby);
       }),

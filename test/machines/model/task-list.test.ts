@@ -8,7 +8,6 @@ import {
   intersectTasks,
   isSubset,
   nameTasks,
-  ownedSince,
   sameActiveTasks,
   sameTasks,
   subtractTasks,
@@ -16,6 +15,7 @@ import {
   toTaskList,
   unionActiveTasks,
   unionTasks,
+  withEpoch,
   withoutEpochs,
 } from '../../../machines/model/task-list.ts';
 import type { ActiveTaskList, TaskIds, TaskList } from '../../../machines/model/tasks.ts';
@@ -92,8 +92,8 @@ describe('task lists', () => {
     };
     fc.assert(
       fc.property(sent, sent, (one, other) => {
-        const old = ownedSince(toTaskList(one), 3);
-        const added = ownedSince(subtractTasks(toTaskList(other), old), 7);
+        const old = withEpoch(toTaskList(one), 3);
+        const added = withEpoch(subtractTasks(toTaskList(other), old), 7);
         const all = unionActiveTasks(old, added);
         const expected = new Map([...epochsOf(old), ...epochsOf(added)]);
         expect(epochsOf(all)).to.deep.equal(expected);
@@ -107,7 +107,7 @@ describe('task lists', () => {
 
   it('tell apart the same tasks since other epochs', () => {
     const tasks = toTaskList([{ subtopologyId: '0', partitions: [1] }]);
-    expect(sameActiveTasks(ownedSince(tasks, 1), ownedSince(tasks, 2))).to.equal(false);
+    expect(sameActiveTasks(withEpoch(tasks, 1), withEpoch(tasks, 2))).to.equal(false);
   });
 
   it('nameTasks() names some and counts the rest', () => {

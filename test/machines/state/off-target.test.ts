@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { emptyGroupEntry, newMember } from '../../../machines/model/empty.ts';
 import type { Group } from '../../../machines/model/group.ts';
-import { countTasks, ownedSince } from '../../../machines/model/task-list.ts';
+import { countTasks, withEpoch } from '../../../machines/model/task-list.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { assignmentOf } from '../../../machines/state/member-fields.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
@@ -28,7 +28,7 @@ function recordsOf({ memberId, assignedTasks, target }: Step): readonly GroupRec
   const { active, standby, warmup } = readRoles(assignedTasks);
   const member = {
     ...newMember(memberId),
-    assigned: { active: ownedSince(active, 1), standby, warmup },
+    assigned: { active: withEpoch(active, 1), standby, warmup },
   };
   const targetRecord: GroupRecord = {
     type: 'targetMember',
@@ -76,7 +76,7 @@ describe('members off target', () => {
           const { group } = entry;
           if (group === undefined) continue;
           expect([...group.offTarget.keys()].sort()).to.deep.equal([...offTargetOf(group)].sort());
-          expect(group.targetTasks).to.equal(targetTasksOf(group));
+          expect(group.targetTaskCount).to.equal(targetTasksOf(group));
         }
       }),
     );

@@ -269,7 +269,7 @@ describe('resolveTopology()', () => {
     const of = (...subtopologies: readonly Subtopology[]) =>
       resolveTopology(topology(...subtopologies), two, topicsOf({ ab: 1 }));
     const one = of(subtopology('0', { sourceTopicRegex: ['a.*', '.*b'] }));
-    expect([one.clash, one.topology.subtopologies[0]?.sourceTopics]).to.deep.equal([
+    expect([one.conflict, one.topology.subtopologies[0]?.sourceTopics]).to.deep.equal([
       undefined,
       ['ab'],
     ]);
@@ -277,7 +277,7 @@ describe('resolveTopology()', () => {
       subtopology('0', { sourceTopicRegex: ['a.*'] }),
       subtopology('1', { sourceTopicRegex: ['.*b'] }),
     );
-    expect(both.clash).to.equal('ab');
+    expect(both.conflict).to.equal('ab');
   });
 
   it('keeps copartition groups together: each means its topics and what its patterns match (V-5)', () => {

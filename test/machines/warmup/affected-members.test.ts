@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { emptyGroupEntry, newMember } from '../../../machines/model/empty.ts';
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
-import { ownedSince } from '../../../machines/model/task-list.ts';
+import { withEpoch } from '../../../machines/model/task-list.ts';
 import { NO_HELD_TASKS } from '../../../machines/model/tasks.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { assignmentOf, metadataOf } from '../../../machines/state/member-fields.ts';
@@ -92,7 +92,7 @@ function sketchesOf(tasks: readonly Task[]): Readonly<Record<string, Sketch>> {
 function mattersIn(members: readonly RefinerMember[]): WhoMatters {
   const records = members.flatMap(({ memberId, processId, assigned, target }): GroupRecord[] => {
     const { active, standby, warmup } = assigned;
-    const held = { active: ownedSince(active, 1), standby, warmup };
+    const held = { active: withEpoch(active, 1), standby, warmup };
     const member = { ...newMember(memberId), processId, assigned: held };
     return [
       { type: 'memberMetadata', groupId: 'G', memberId, value: metadataOf(member) },

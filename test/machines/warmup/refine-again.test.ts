@@ -89,7 +89,7 @@ describe('refineAgain()', () => {
           kept = hear(kept, each);
           if (each.isAskedFor) kept = ask(kept);
           for (const move of kept.refined.refinement.moves) {
-            seen.add(move.kind === 'staged' ? move.warming : move.because);
+            seen.add(move.kind === 'staged' ? move.warming : move.reason);
           }
         }
       }),

@@ -52,7 +52,7 @@ describe('a report in a group where one task moves', () => {
     stage.settle('A');
     stage.join('B');
     stage.settle('A', 'B');
-    const derived = () => coordinator.slot.transient.derived;
+    const derived = () => coordinator.slot.transient.cachedRefinement;
     const isKeptAfter = (memberId: string, said: Partial<HeartbeatRequest>) => {
       stage.beat('A');
       const before = derived();

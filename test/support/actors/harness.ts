@@ -225,7 +225,7 @@ export class Harness {
       behaviour: resolveBehaviour(profile),
       coordinator: {
         maxGroupSize: 1000,
-        assignorAnswerWaitMs: profile === 'kip' ? 100 : 10_000,
+        assignorResponseWaitMs: profile === 'kip' ? 100 : 10_000,
         handoverHeartbeatIntervalMs: profile === 'kip' ? 300 : 0,
         warmupWaitMaxMs: 600_000,
         offsetMetadataMaxBytes: 4096,
@@ -265,7 +265,7 @@ export class Harness {
   }
 
   /** Waits for something that needs turns to end; time stands still. */
-  async soon<T>(pending: Promise<T>): Promise<T> {
+  async settle<T>(pending: Promise<T>): Promise<T> {
     const gone = Symbol('gone');
     await this.clock.settle();
     const first = await Promise.race([pending, Promise.resolve(gone)]);
@@ -273,8 +273,8 @@ export class Harness {
     return first as T;
   }
 
-  beat(request: HeartbeatRequest, client = someClient): Promise<HeartbeatResponse> {
-    return this.soon(this.router.heartbeat(request, client));
+  heartbeat(request: HeartbeatRequest, client = someClient): Promise<HeartbeatResponse> {
+    return this.settle(this.router.heartbeat(request, client));
   }
 }
 

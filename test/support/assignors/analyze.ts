@@ -33,10 +33,10 @@ export function assignAndAnalyze(problem: AssignmentProblem): AnalyzedAssignment
   const encoded = encodeProblem(problem, buffers);
   const outcome = runAssignment({ buffer: encoded.dense.buffer });
   if (outcome.status !== 'assigned') throw new Error(JSON.stringify(outcome));
-  runAssignment({ buffer: encoded.dense.buffer, hasPendingAnalysis: true });
+  runAssignment({ buffer: encoded.dense.buffer, analyzeOnly: true });
   const read = readResult(encoded);
   const analysis = readAnalysis(encoded, false);
-  buffers.give(encoded.dense.buffer);
+  buffers.release(encoded.dense.buffer);
   const { memberIds, targets } = read;
   const moves = memberIds.flatMap((to, index) => {
     const { active = [], standby = [] } = targets.at(index) ?? {};
@@ -56,14 +56,14 @@ export function assignAndAnalyze(problem: AssignmentProblem): AnalyzedAssignment
       });
     const { reasons } = analysis;
     return [
-      ...explain('active', active, (subtopologyId) => reasons.ofActives(subtopologyId)),
-      ...explain('standby', standby, (subtopologyId) => reasons.ofStandbys(to, subtopologyId)),
+      ...explain('active', active, (subtopologyId) => reasons.forActives(subtopologyId)),
+      ...explain('standby', standby, (subtopologyId) => reasons.forStandbys(to, subtopologyId)),
     ];
   });
   const key = ({ task, role, to }: ExplainedMove): string => `${task} ${role} ${to}`;
   return {
     result: listResult(problem, read),
-    figures: analysis.figures,
+    figures: analysis.quality,
     moves: moves.sort((a, b) => (key(a) < key(b) ? -1 : 1)),
   };
 }

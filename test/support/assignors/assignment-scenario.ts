@@ -8,7 +8,7 @@ import type { KeyValue } from '../../../machines/model/topology.ts';
 import { applyResult, assignmentMember, assignmentProblem, tasks } from './assignment.ts';
 
 /** Numbers from a seed, the same each time. */
-export class Chance {
+export class SeededRandom {
   #state: number;
 
   constructor(seed: number) {
@@ -56,7 +56,7 @@ const NOT_STARTED = 2n ** 63n - 1n;
  * `settle` takes its answer as what members hold; `change` lets something happen and says what.
  */
 export class AssignmentScenario {
-  readonly random: Chance;
+  readonly random: SeededRandom;
   readonly history: string[] = [];
   problem: AssignmentProblem;
   #nextId = 0;
@@ -65,7 +65,7 @@ export class AssignmentScenario {
   readonly #shape: ScenarioShape;
 
   constructor(seed: number, shape: ScenarioShape) {
-    const random = new Chance(seed);
+    const random = new SeededRandom(seed);
     this.random = random;
     this.#shape = shape;
     const isSmall = shape === 'small';
@@ -93,7 +93,7 @@ export class AssignmentScenario {
     this.history.push(`${shape} seed ${seed}`);
   }
 
-  settle(result: AssignmentResult): void {
+  apply(result: AssignmentResult): void {
     this.problem = applyResult(this.problem, result);
   }
 
@@ -293,10 +293,10 @@ export function forEachState(
 ): void {
   const scenario = new AssignmentScenario(seed, shape);
   try {
-    scenario.settle(visit(scenario));
+    scenario.apply(visit(scenario));
     for (let left = scenario.random.between(1, 8); left > 0; left--) {
       scenario.change();
-      scenario.settle(visit(scenario));
+      scenario.apply(visit(scenario));
     }
   } catch (error) {
     if (error instanceof Error) error.message += ` (after ${scenario.history.join(', ')})`;

@@ -3,7 +3,7 @@ import {
   type AssignmentMember,
   type AssignmentProblem,
   type AssignmentResult,
-  gatherProblem,
+  toGroupProblem,
 } from '../../../machines/model/assignment.ts';
 import { subtractTasks } from '../../../machines/model/task-list.ts';
 import type { TaskList } from '../../../machines/model/tasks.ts';
@@ -66,7 +66,7 @@ export function assignDirectly(problem: AssignmentProblem): AssignmentResult {
     if (outcome.status !== 'assigned') throw new Error(JSON.stringify(outcome));
     return listResult(problem, readResult(encoded));
   } finally {
-    buffers.give(buffer);
+    buffers.release(buffer);
   }
 }
 
@@ -76,7 +76,7 @@ export async function assign(
   problem: AssignmentProblem,
   options: { readonly deadlineMs: number },
 ): Promise<AssignmentResult> {
-  return listResult(problem, await port.assign(gatherProblem(problem), options));
+  return listResult(problem, await port.assign(toGroupProblem(problem), options));
 }
 
 /** The problem after its result took effect: what was assigned is what is held. */

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { AssignedRun } from '../../../actors/ports.ts';
-import { type AssignmentProblem, gatherProblem } from '../../../machines/model/assignment.ts';
+import { type AssignmentProblem, toGroupProblem } from '../../../machines/model/assignment.ts';
 import type { ModuleFaultName } from '../../../machines/model/assignors.ts';
 import {
   AssignorModules,
@@ -17,12 +17,15 @@ const MEGABYTE = 1_024 * 1_024;
 const MEMORY_MAX_BYTES = 128 * MEGABYTE;
 
 /** Of a pool and its module. */
-type Limits = Pick<AssignorModulesOptions, 'timeoutMs' | 'turnMs' | 'waitingMax' | 'signal'> & {
+type Limits = Pick<
+  AssignorModulesOptions,
+  'timeoutMs' | 'queueTimeoutMs' | 'waitingMax' | 'signal'
+> & {
   readonly queueMax?: number;
 };
 
 /** Two processes, two tasks with a standby each. */
-export function ownProblem(groupId: string): AssignmentProblem {
+export function customAssignorProblem(groupId: string): AssignmentProblem {
   return assignmentProblem({
     groupId,
     assignor: 'mine',
@@ -35,15 +38,15 @@ export function ownProblem(groupId: string): AssignmentProblem {
 /** Pools with an assignor of the user's own, all that they start and say; to be closed. */
 export class CustomAssignorFixture {
   /** What was logged, the text first. */
-  readonly said: [string, object][] = [];
+  readonly logs: [string, object][] = [];
   /** Of which modules a process ended while idle, with the fault. */
   readonly idleEnds: (readonly [string, ModuleFaultName])[] = [];
   /** What the pools' clocks show. */
   nowMs = 0;
   readonly #closers: (() => Promise<void>)[] = [];
   readonly #log = {
-    warn: (fields: object, text: string) => void this.said.push([text, fields]),
-    info: (fields: object, text: string) => void this.said.push([text, fields]),
+    warn: (fields: object, text: string) => void this.logs.push([text, fields]),
+    info: (fields: object, text: string) => void this.logs.push([text, fields]),
   };
 
   /** Opens modules; one that cannot be used makes it fail. */
@@ -56,7 +59,7 @@ export class CustomAssignorFixture {
       ...limits,
       memoryMaxBytes: MEMORY_MAX_BYTES,
       log: this.#log,
-      onIdleEnd: (assignor, fault) => void this.idleEnds.push([assignor, fault]),
+      onIdleExit: (assignor, fault) => void this.idleEnds.push([assignor, fault]),
       monotonicMs: () => this.nowMs,
       wallMs: () => this.nowMs,
     });
@@ -64,7 +67,7 @@ export class CustomAssignorFixture {
     return modules;
   }
 
-  /** A pool that has this text as `mine`, and assigns {@link ownProblem}. */
+  /** A pool that has this text as `mine`, and assigns {@link customAssignorProblem}. */
   async start(
     folder: string,
     text: string,
@@ -76,12 +79,15 @@ export class CustomAssignorFixture {
     const pool = new AssignorPool({ threads: 1, queueMax, log: this.#log, modules });
     this.#closers.push(() => pool.close());
     return (groupId, overrides) =>
-      pool.assign(gatherProblem({ ...ownProblem(groupId), ...overrides }), ASSIGN_OPTIONS);
+      pool.assign(
+        toGroupProblem({ ...customAssignorProblem(groupId), ...overrides }),
+        ASSIGN_OPTIONS,
+      );
   }
 
   async close(): Promise<void> {
     for (const close of this.#closers.splice(0).reverse()) await close();
-    this.said.length = 0;
+    this.logs.length = 0;
     this.idleEnds.length = 0;
     this.nowMs = 0;
   }

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
 import { describeResult, type ProblemFile } from '../../../src/problem/problem-file.ts';
-import { cellText } from '../../../src/problem/write-problem-file.ts';
+import { stringifyProblem } from '../../../src/problem/write-problem-file.ts';
 import { projectRoot } from '../oracle.ts';
 
 /** What the grader makes of an answer; measures without a meaning are null. */
@@ -18,5 +18,6 @@ export async function openGrader(): Promise<
   (problem: AssignmentProblem, result: AssignmentResult) => Grade
 > {
   const { grade } = (await import(join(projectRoot, 'test/oracle/cells.mjs'))) as Grader;
-  return (problem, result) => grade(JSON.parse(cellText(problem)), describeResult(problem, result));
+  return (problem, result) =>
+    grade(JSON.parse(stringifyProblem(problem)), describeResult(problem, result));
 }

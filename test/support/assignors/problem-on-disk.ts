@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { ProblemFile } from '../../../src/problem/problem-file.ts';
 
 /** Three members; a has one stateful task too many, b and c a copy each. */
-export const CELL: ProblemFile = {
+export const SAMPLE_PROBLEM: ProblemFile = {
   cell: 'orders',
   assignor: 'sticky',
   group: { id: 'orders', epoch: 7 },
@@ -28,15 +28,15 @@ export class ProblemOnDisk {
     this.file = join(folder, 'problem.json');
   }
 
-  /** With {@link CELL} in it. */
+  /** With {@link SAMPLE_PROBLEM} in it. */
   static async open(): Promise<ProblemOnDisk> {
     const problem = new ProblemOnDisk(await mkdtemp(join(tmpdir(), 'headgate-')));
-    problem.keep(CELL);
+    problem.write(SAMPLE_PROBLEM);
     return problem;
   }
 
   /** Puts another problem in the place of the one that is there. */
-  keep(problemFile: unknown): void {
+  write(problemFile: unknown): void {
     writeFileSync(this.file, JSON.stringify(problemFile));
   }
 

@@ -2,7 +2,7 @@ import type { AssignmentProblem, AssignmentResult } from '../../../machines/mode
 import { listOf } from './keeping-assignor.ts';
 
 /** An assignor that gives every task to another member than last time. */
-export function restlessAssignor(): (problem: AssignmentProblem) => AssignmentResult {
+export function rotatingAssignor(): (problem: AssignmentProblem) => AssignmentResult {
   let runs = 0;
   return ({ members, subtopologies }) => {
     runs++;

@@ -3,7 +3,7 @@ import {
   type AssignmentResult,
   type GroupProblem,
   type GroupResult,
-  listProblem,
+  toAssignmentProblem,
 } from '../../../machines/model/assignment.ts';
 import { NO_TASKS } from '../../../machines/model/tasks.ts';
 
@@ -12,7 +12,7 @@ export function runAssignor(
   assignor: (problem: AssignmentProblem) => AssignmentResult,
   problem: GroupProblem,
 ): GroupResult {
-  const listed = listProblem(problem);
+  const listed = toAssignmentProblem(problem);
   const { members, unassigned } = assignor(listed);
   return {
     memberIds: listed.members.map(({ memberId }) => memberId),

@@ -202,7 +202,7 @@ export async function openGateway(
     openListener: ({ nodeId, host, port }) => listen(nodeId, host ?? '127.0.0.1', port),
     clock,
     log,
-    chance: () => 0.5,
+    random: () => 0.5,
     ...options,
   });
   const open = new OpenGateway(gateway, groups, log, clock);

@@ -154,7 +154,7 @@ export class ToolsFixture {
         groupIds: ['shop'],
       });
       const isStable = groups[0]?.groupState === 'Stable';
-      if (isStable && members.every(({ owned, given }) => owned === given)) return;
+      if (isStable && members.every(({ owned, assigned: given }) => owned === given)) return;
     }
     throw new Error(`The group did not settle in ${ROUNDS_MAX} rounds`);
   }

@@ -63,7 +63,7 @@ export const GROUP_SETTINGS: GroupSettings = {
 
 export const COORDINATOR_SETTINGS: CoordinatorSettings = {
   maxGroupSize: 2 ** 31 - 1,
-  assignorAnswerWaitMs: 100,
+  assignorResponseWaitMs: 100,
   handoverHeartbeatIntervalMs: 0,
   warmupWaitMaxMs: 600_000,
   offsetMetadataMaxBytes: 4096,

@@ -1,7 +1,7 @@
 import {
   type TopicMetadata,
   type TopicsView,
-  UNKNOWN_TOPIC,
+  UNKNOWN_TOPIC_ID,
 } from '../../../machines/model/topics.ts';
 import type {
   CopartitionGroup,
@@ -59,7 +59,10 @@ export function topicsOf(counts: Readonly<Record<string, number>>): TopicsView {
 }
 
 export function topicIdOf(name: string): string {
-  return (name.replaceAll(/[^A-Za-z0-9]/g, '_') + UNKNOWN_TOPIC).slice(0, UNKNOWN_TOPIC.length);
+  return (name.replaceAll(/[^A-Za-z0-9]/g, '_') + UNKNOWN_TOPIC_ID).slice(
+    0,
+    UNKNOWN_TOPIC_ID.length,
+  );
 }
 
 /** One subtopology reads `in`, no state. */

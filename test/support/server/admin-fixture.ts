@@ -2,7 +2,7 @@ import { request as httpRequest } from 'node:http';
 import { expect } from 'chai';
 import type { GroupView, ShardStatus } from '../../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../../actors/ports.ts';
-import { type GroupProblem, gatherProblem } from '../../../machines/model/assignment.ts';
+import { type GroupProblem, toGroupProblem } from '../../../machines/model/assignment.ts';
 import { newGroup, newMember, newTransientState } from '../../../machines/model/empty.ts';
 import type { Member } from '../../../machines/model/member.ts';
 import { UNREFINED } from '../../../machines/model/refinement.ts';
@@ -95,7 +95,7 @@ function orders(): GroupView {
           ...UNREFINED,
           moves: [
             { ...toB(1), kind: 'staged', runner: 'A', warming: 'warmup', lag: 2n ** 60n },
-            { ...toB(2), kind: 'granted', because: 'onDisk', lag: undefined },
+            { ...toB(2), kind: 'granted', reason: 'onDisk', lag: undefined },
             {
               ...toB(3),
               owner: undefined,
@@ -225,5 +225,5 @@ function problemOfOrders(): GroupProblem {
     ],
   });
   const { group } = orders();
-  return { ...gatherProblem(request), targets: group.targets, group };
+  return { ...toGroupProblem(request), targets: group.targets, group };
 }

@@ -1,6 +1,6 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import { type Profile, resolveBehaviour } from '../../../machines/model/profile.ts';
-import { GroupSettingsInForce } from '../../../src/app/group-settings.ts';
+import { EffectiveGroupSettings } from '../../../src/app/group-settings.ts';
 import { Catalogue } from '../../../src/cluster/catalogue.ts';
 import { TopicConfigResources } from '../../../src/cluster/topic-config-resources.ts';
 import { resolveConfig } from '../../../src/config/resolve.ts';
@@ -34,9 +34,9 @@ export async function standaloneDependencies(
     readonly representsAllBrokers?: boolean;
     /** Of an earlier call, for a start with what was kept then. */
     readonly keyValues?: MemoryKeyValues;
-  } = {}
+  } = {},
 ): Promise<TestDependencies> {
-  const { topics = {}, settings = {}, profile = 'kip', representsAllBrokers: standsForAll: representsAllBrokers = false } = options;
+  const { topics = {}, settings = {}, profile = 'kip', representsAllBrokers = false } = options;
   const { keyValues = new MemoryKeyValues() } = options;
   let ids = 0;
   const random = (count: number) => {
@@ -54,11 +54,11 @@ export async function standaloneDependencies(
     overrides,
     config,
     nodeId: 1,
-    representsAllBrokers: standsForAll: representsAllBrokers
+    representsAllBrokers,
   });
   const behaviour = resolveBehaviour(profile);
   const log = new RecordingLogger();
-  const groupSettings = new GroupSettingsInForce({ config, overrides, nodeId: 1, log });
+  const groupSettings = new EffectiveGroupSettings({ config, overrides, nodeId: 1, log });
   const { coordinator, calls } = fakeGroupCoordinator(stubs);
   return {
     coordinator,
@@ -74,13 +74,13 @@ export async function standaloneDependencies(
         overrides,
         broker: () => groupSettings.broker(),
         brokerSynonyms: broker.synonyms,
-        behaviour
-      })
+        behaviour,
+      }),
     },
     identity: { clusterId: 'cluster-1', nodeId: 1 },
     authorizer: allowAll,
     behaviour,
     streamsEnabled: true,
-    log
+    log,
   };
 }

@@ -27,7 +27,7 @@ export class FaultyLog implements RecordLog {
   }
 
   /** How often `append` was called. */
-  get called(): number {
+  get appendCount(): number {
     return this.#called;
   }
 

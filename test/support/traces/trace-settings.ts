@@ -22,7 +22,7 @@ export const TRACE_SETTINGS: Readonly<
     on.coordinator = { ...on.coordinator, warmupWaitMaxMs: Number(value) };
   },
   wait: (on, value) => {
-    on.coordinator = { ...on.coordinator, assignorAnswerWaitMs: Number(value) };
+    on.coordinator = { ...on.coordinator, assignorResponseWaitMs: Number(value) };
   },
   handover: (on, value) => {
     on.coordinator = { ...on.coordinator, handoverHeartbeatIntervalMs: Number(value) };

@@ -112,7 +112,7 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
     hold(standbys.length <= standbysWanted.length + 1, () => `H18: standbys of ${key}`);
     const move = moves.get(key);
     if (move?.kind === 'staged' && move.warming === 'noRoom') isOneParked = true;
-    if (move?.kind === 'granted' && move.because === 'caughtUp') {
+    if (move?.kind === 'granted' && move.reason === 'caughtUp') {
       const isReady = holders.some(
         ({ member, role }) =>
           role !== 'active' &&

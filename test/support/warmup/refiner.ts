@@ -92,7 +92,7 @@ export function movesOf({ moves }: Refinement): readonly string[] {
 }
 
 function wordsOf(move: TaskMove): string {
-  if (move.kind === 'granted') return `to ${move.owner}, ${move.because}`;
+  if (move.kind === 'granted') return `to ${move.owner}, ${move.reason}`;
   const verb = move.runner === move.holder ? 'stays' : 'runs on';
   return `${verb} ${move.runner}, ${move.warming}`;
 }

@@ -13,7 +13,7 @@ function assignIn(problem: AssignmentProblem, byte: number) {
   const buffers = new BufferPool();
   const { buffer } = encodeProblem(problem, buffers).dense;
   new Uint8Array(buffer).fill(byte);
-  buffers.give(buffer);
+  buffers.release(buffer);
   const encoded = encodeProblem(problem, buffers);
   expect(encoded.dense.buffer).to.equal(buffer);
   expect(runAssignment({ buffer }).status).to.equal('assigned');

@@ -9,7 +9,7 @@ import {
   tasks,
   withoutDuplicateClaims,
 } from '../../support/assignors/assignment.ts';
-import { Chance } from '../../support/assignors/assignment-scenario.ts';
+import { SeededRandom } from '../../support/assignors/assignment-scenario.ts';
 import { referenceHighlyAvailable } from '../../support/reference/highly-available.ts';
 import { referenceSticky } from '../../support/reference/sticky.ts';
 import { seeds } from '../../support/seeds.ts';
@@ -45,7 +45,7 @@ function offsets(byName: Readonly<Record<string, bigint>>): TaskOffset[] {
 
 /** A small group with much on disk, of which some members may be stale. */
 function diskScenario(seed: number): AssignmentProblem {
-  const random = new Chance(seed);
+  const random = new SeededRandom(seed);
   const partitions = Array.from({ length: random.between(2, 9) }, (_, p) => p);
   const some = (share: number): number[] => partitions.filter(() => random.isTrue(share));
   const [current, stale] = [random.pick([0.1, 0.3]), random.pick([0, 0.2])];

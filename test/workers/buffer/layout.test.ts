@@ -1,15 +1,15 @@
 import { setFlagsFromString } from 'node:v8';
 import { expect } from 'chai';
 import {
-  createDense,
-  type Dense,
-  type DenseFacts,
-  type DenseSizes,
-  denseBytes,
-  openDense,
+  createWorkspace,
+  openWorkspace,
+  type ProblemSizes,
+  type ProblemStats,
+  type Workspace,
+  workspaceBytes,
 } from '../../../workers/buffer/layout.ts';
 
-const SIZE: DenseSizes = {
+const SIZE: ProblemSizes = {
   subtopologies: 3,
   tasks: 50,
   members: 10,
@@ -20,7 +20,7 @@ const SIZE: DenseSizes = {
   tagGroups: 1,
   candidates: 20,
 };
-const STATS: DenseFacts = { algorithm: 0, held: 5, copies: 2, stale: 0 };
+const STATS: ProblemStats = { algorithm: 0, held: 5, copies: 2, stale: 0 };
 
 /** Whether code that was compiled for one value is good for the other. */
 function haveSameShape(): (a: object, b: object) => boolean {
@@ -30,19 +30,19 @@ function haveSameShape(): (a: object, b: object) => boolean {
 
 describe('openDense()', () => {
   it('gives values of one shape, run after run, so that an assignor is compiled once', () => {
-    const buffer = new SharedArrayBuffer(denseBytes(SIZE));
-    const created: Dense = createDense(buffer, SIZE, STATS);
+    const buffer = new SharedArrayBuffer(workspaceBytes(SIZE));
+    const created: Workspace = createWorkspace(buffer, SIZE, STATS);
     const same = haveSameShape();
-    const all = Array.from({ length: 40 }, () => openDense(buffer));
+    const all = Array.from({ length: 40 }, () => openWorkspace(buffer));
     expect(all.filter((opened) => same(opened, created)).length).to.equal(40);
   });
 
   it('gives what was created, and refuses a buffer with something else', () => {
-    const buffer = new SharedArrayBuffer(denseBytes(SIZE));
-    const created = createDense(buffer, SIZE, STATS);
+    const buffer = new SharedArrayBuffer(workspaceBytes(SIZE));
+    const created = createWorkspace(buffer, SIZE, STATS);
     created.prevActive.fill(7);
-    expect(openDense(buffer)).to.deep.equal(created);
-    expect(() => openDense(new SharedArrayBuffer(64))).to.throw(
+    expect(openWorkspace(buffer)).to.deep.equal(created);
+    expect(() => openWorkspace(new SharedArrayBuffer(64))).to.throw(
       'Cannot open assignment buffer: magic 0, wanted 1212629297',
     );
   });

@@ -4,7 +4,7 @@ import { PersistentMap } from '../../../machines/lib/persistent-map.ts';
 import {
   type AssignmentProblem,
   type GroupProblem,
-  gatherProblem,
+  toGroupProblem,
 } from '../../../machines/model/assignment.ts';
 import { ASSIGNORS } from '../../../machines/model/assignors.ts';
 import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
@@ -23,22 +23,22 @@ import {
   assignmentProblem,
 } from '../../support/assignors/assignment.ts';
 import { range } from '../../support/assignors/assignment-measures.ts';
-import { AssignmentScenario, Chance } from '../../support/assignors/assignment-scenario.ts';
+import { AssignmentScenario, SeededRandom } from '../../support/assignors/assignment-scenario.ts';
 import { listOf } from '../../support/assignors/keeping-assignor.ts';
 
 /** What a thread reads of a problem. */
 const INPUTS = [
-  'base',
+  'subtopologyStart',
   'stateful',
   'subtopologyOf',
   'procOf',
   'procStart',
   'procMember',
-  'placeInProcess',
+  'indexInProcess',
   'procCapacity',
   'tagValue',
   'tagGroup',
-  'frozen',
+  'isStale',
   'prevActive',
   'heldStart',
   'heldTask',
@@ -48,13 +48,13 @@ const INPUTS = [
   'candMember',
   'candCaughtUp',
   'candRole',
-  'copyStart',
+  'replicaStart',
   'diskStart',
   'candTask',
 ] as const;
 
 function inputsOf({ dense, memberIds, numbering, candOffset }: EncodedProblem): object {
-  const { size, facts } = dense;
+  const { size, stats: facts } = dense;
   const arrays = INPUTS.map((name) => [name, Array.from(dense[name])]);
   return {
     size,
@@ -68,13 +68,12 @@ function inputsOf({ dense, memberIds, numbering, candOffset }: EncodedProblem): 
 
 /** Has a thread's work done in a problem's buffer, which is not to touch the problem itself. */
 function runIn({ dense: { buffer } }: EncodedProblem): void {
-  if (runAssignment({ buffer }).status === 'assigned')
-    runAssignment({ buffer, hasPendingAnalysis: true });
+  if (runAssignment({ buffer }).status === 'assigned') runAssignment({ buffer, analyzeOnly: true });
 }
 
 /** The next problem as a group's maps have it: who did not change is the same value as before. */
 function follow(before: GroupProblem, next: AssignmentProblem): GroupProblem {
-  const made = gatherProblem(next);
+  const made = toGroupProblem(next);
   return {
     ...made,
     members: shared(before.members, made.members),
@@ -111,7 +110,7 @@ describe('EncodedGroup', () => {
         const scenario = new AssignmentScenario(seed, 'small');
         const assignor = placeAsKafka ? 'sticky' : (ASSIGNORS[seed % ASSIGNORS.length] ?? 'sticky');
         const question = { assignor, placeAsKafka };
-        let problem = gatherProblem({ ...scenario.problem, ...question });
+        let problem = toGroupProblem({ ...scenario.problem, ...question });
         const group = new EncodedGroup(viewOf(problem));
         const buffers = new BufferPool();
         for (let round = 0; round < 6; round++) {
@@ -125,8 +124,8 @@ describe('EncodedGroup', () => {
           expect(inputsOf(kept)).to.deep.equal(inputsOf(made), `seed ${seed}, after ${round}`);
           // A buffer that is not given back is lost with its thread.
           if (seed % 3 > 0 || round % 3 > 0) kept.release();
-          buffers.give(made.dense.buffer);
-          if (round % 2 === 0) scenario.settle(assignDirectly(scenario.problem));
+          buffers.release(made.dense.buffer);
+          if (round % 2 === 0) scenario.apply(assignDirectly(scenario.problem));
           scenario.change();
           problem = follow(problem, { ...scenario.problem, ...question });
         }
@@ -139,7 +138,7 @@ describe('EncodedGroup', () => {
       const scenario = new AssignmentScenario(seed, 'small');
       for (let round = 0; round < 4; round++) {
         const { dense } = encodeProblem(scenario.problem, new BufferPool());
-        const { size, facts, prevActive, candStart, candDisk, candMember } = dense;
+        const { size, stats: facts, prevActive, candStart, candDisk, candMember } = dense;
         const tasks = range(0, size.tasks - 1);
         const members = range(0, size.members - 1);
         const isCandidate = (m: number, from: number | undefined, to: number | undefined) =>
@@ -157,14 +156,14 @@ describe('EncodedGroup', () => {
               ).length,
           ),
         );
-        expect(rows(dense.copyStart, dense.candTask)).to.deep.equal(
+        expect(rows(dense.replicaStart, dense.candTask)).to.deep.equal(
           members.map((m) => tasks.filter((t) => isCandidate(m, candStart[t], candDisk[t]))),
         );
         expect(rows(dense.diskStart, dense.candTask)).to.deep.equal(
           members.map((m) => tasks.filter((t) => isCandidate(m, candDisk[t], candStart[t + 1]))),
         );
-        expect(dense.copyStart[size.members]).to.equal(facts.copies);
-        scenario.settle(assignDirectly(scenario.problem));
+        expect(dense.replicaStart[size.members]).to.equal(facts.copies);
+        scenario.apply(assignDirectly(scenario.problem));
         scenario.change();
       }
     }
@@ -172,7 +171,7 @@ describe('EncodedGroup', () => {
 
   it('puts one change after another into what is there (S12: claims, copies and state on disk)', () => {
     for (let seed = 0; seed < 40; seed++) {
-      const chance = new Chance(seed);
+      const chance = new SeededRandom(seed);
       const partition = () => chance.between(0, 59);
       const tasks = (most: number) =>
         listOf(
@@ -201,7 +200,7 @@ describe('EncodedGroup', () => {
         stateful: subtopologyId !== '2',
       }));
       let members = Array.from({ length: 12 }, (_, i) => member(`m${10 + i}`));
-      let problem = gatherProblem(assignmentProblem({ subtopologies, members }));
+      let problem = toGroupProblem(assignmentProblem({ subtopologies, members }));
       const group = new EncodedGroup(viewOf(problem));
       for (let step = 0; step < 40; step++) {
         const next = assignmentProblem({ subtopologies, members });
@@ -222,7 +221,7 @@ describe('EncodedGroup', () => {
     const members = ['a', 'b', 'c'].map((memberId) =>
       assignmentMember(memberId, { active: [{ subtopologyId: '0', partitions: [0] }] }),
     );
-    const problem = gatherProblem(
+    const problem = toGroupProblem(
       assignmentProblem({
         subtopologies: [{ subtopologyId: '0', taskCount: 3, stateful: true }],
         members,
@@ -293,7 +292,7 @@ describe('a member that reports a great many sums', () => {
 
 describe('GroupCache', () => {
   const problemOf = (groupId: string, taskCount: number, members = 1) =>
-    gatherProblem(
+    toGroupProblem(
       assignmentProblem({
         groupId,
         subtopologies: [{ subtopologyId: '0', taskCount, stateful: false }],

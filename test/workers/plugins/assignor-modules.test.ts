@@ -8,7 +8,7 @@ import { AssignorModuleError } from '../../../workers/plugins/assignor-modules.t
 import { assignmentMember, tasks } from '../../support/assignors/assignment.ts';
 import {
   CustomAssignorFixture,
-  ownProblem,
+  customAssignorProblem,
 } from '../../support/assignors/custom-assignor-fixture.ts';
 import { found, gone } from '../../support/found.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
@@ -74,7 +74,7 @@ describe("assignors of one's own", function () {
       };
     };
     const told = () =>
-      stage.said.map(([text, fields]) => {
+      stage.logs.map(([text, fields]) => {
         const { groupId, fault } = fields as Record<string, unknown>;
         return [text, groupId, fault];
       });
@@ -123,7 +123,10 @@ describe("assignors of one's own", function () {
 
   it('keep nobody waiting: groups with ours go on, others wait for their turn in bounds', () =>
     inTemporaryFolder(async (folder) => {
-      const assign = await stage.start(folder, GOOD_AND_HANGING, { timeoutMs: 1_200, turnMs: 600 });
+      const assign = await stage.start(folder, GOOD_AND_HANGING, {
+        timeoutMs: 1_200,
+        queueTimeoutMs: 600,
+      });
       const order: string[] = [];
       const note = async (groupId: string) => {
         const { fallback: standIn } = await assign(groupId);
@@ -184,7 +187,10 @@ describe("assignors of one's own", function () {
         ];
         const { analysis } = await assign(groupId, { members });
         const reasons = (await analysis)?.reasons;
-        const [active, standbyOfA] = [reasons?.ofActives('0')(0), reasons?.ofStandbys('a', '0')(0)];
+        const [active, standbyOfA] = [
+          reasons?.forActives('0')(0),
+          reasons?.forStandbys('a', '0')(0),
+        ];
         return [active, standbyOfA];
       };
       const standbyPlaced = { leaving: 'tooFewCopies', landing: 'assignor' };
@@ -231,7 +237,7 @@ describe("assignors of one's own", function () {
       expect((await assign('good')).fallback).to.equal(undefined);
       expect(stage.idleEnds).to.deep.equal(Array(3).fill(['mine', 'ended']));
       const ENDED = 'Process of assignor module ended while nothing was asked of it';
-      const told = stage.said.map(([text, fields]) => [
+      const told = stage.logs.map(([text, fields]) => [
         text,
         { ...fields, reason: (fields as { reason: string }).reason.replace(/ \(at .*\)$/, '') },
       ]);
@@ -263,7 +269,10 @@ describe("assignors of one's own", function () {
         'export default () => { throw new Error("asked"); }',
       );
       const { fallback: standIn, ...result } = await assign('empty', { subtopologies: [] });
-      const { unassigned } = listResult({ ...ownProblem('empty'), subtopologies: [] }, result);
+      const { unassigned } = listResult(
+        { ...customAssignorProblem('empty'), subtopologies: [] },
+        result,
+      );
       expect([standIn, unassigned]).to.deep.equal([undefined, []]);
     }));
 

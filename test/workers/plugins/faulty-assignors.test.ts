@@ -5,7 +5,7 @@ import { frameOf } from '../../../workers/plugins/frames.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
 import {
   CustomAssignorFixture,
-  ownProblem,
+  customAssignorProblem,
 } from '../../support/assignors/custom-assignor-fixture.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
 
@@ -130,7 +130,7 @@ export default async function bad({ groupId, tasks, members, standbysPerTask }) 
 
 /** What one of our assignors makes of it. */
 function standInResult(groupId: string) {
-  return assignDirectly({ ...ownProblem(groupId), assignor: 'highly_available' });
+  return assignDirectly({ ...customAssignorProblem(groupId), assignor: 'highly_available' });
 }
 
 const ALL = [{ subtopologyId: '0', partitions: [0, 1] }];
@@ -163,14 +163,14 @@ describe("what assignors of one's own do wrong", () => {
           fault,
         } satisfies Partial<AssignorFallback>);
         expect(standIn?.reason, groupId).to.match(reason);
-        expect(listResult(ownProblem(groupId), result), groupId).to.deep.equal(
+        expect(listResult(customAssignorProblem(groupId), result), groupId).to.deep.equal(
           standInResult(groupId),
         );
         const { fallback: none, ...good } = await assign('good');
-        expect([none, listResult(ownProblem('good'), good)], `after ${groupId}`).to.deep.equal([
-          undefined,
-          ALL_TO_FIRST,
-        ]);
+        expect(
+          [none, listResult(customAssignorProblem('good'), good)],
+          `after ${groupId}`,
+        ).to.deep.equal([undefined, ALL_TO_FIRST]);
       }
     })).timeout(60_000);
 });

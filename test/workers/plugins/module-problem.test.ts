@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { type AssignmentProblem, gatherProblem } from '../../../machines/model/assignment.ts';
+import { type AssignmentProblem, toGroupProblem } from '../../../machines/model/assignment.ts';
 import type {
   Assignment,
   Assignor,
@@ -29,7 +29,7 @@ const buffers = new BufferPool();
 /** The way of a problem to a module and back, without the process in between. */
 function ask(problem: AssignmentProblem) {
   const encoded = encodeProblem(problem, buffers);
-  const question = readQuestion(parseQuestion(writeQuestion(gatherProblem(problem), encoded)));
+  const question = readQuestion(parseQuestion(writeQuestion(toGroupProblem(problem), encoded)));
   return {
     problem: question.problem,
     /** What the checker says to an author's answer; the result, if nothing. */
@@ -208,7 +208,7 @@ describe('an assignor module', () => {
   it('is held to the hard invariants (H5, ASG-11)', () => {
     const broken = (assignment: Assignment) => {
       const outcome = ask(GROUP).answer(assignment) as AssignmentOutcome;
-      return outcome.status === 'broken' ? outcome.breach.split(':')[0] : outcome.status;
+      return outcome.status === 'broken' ? outcome.violation.split(':')[0] : outcome.status;
     };
     const all = ['0_0', '0_1', 'out_1_0'];
     expect(broken({ a: { active: all } })).to.equal('H5');
@@ -359,7 +359,7 @@ function randomProblems(count: number): AssignmentProblem[] {
   return Array.from({ length: count }, (_, seed) => {
     const scenario = new AssignmentScenario(seed, 'small');
     for (let change = 0; change < 3; change++) {
-      scenario.settle(assignDirectly(scenario.problem));
+      scenario.apply(assignDirectly(scenario.problem));
       scenario.change();
     }
     return scenario.problem;

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import { expect } from 'chai';
-import { gatherProblem } from '../../../machines/model/assignment.ts';
+import { toGroupProblem } from '../../../machines/model/assignment.ts';
 import { AssignorPool } from '../../../workers/pool.ts';
 import { THREAD_NICENESS } from '../../../workers/threads/thread-priority.ts';
 import { assignmentMember, assignmentProblem } from '../../support/assignors/assignment.ts';
@@ -28,7 +28,7 @@ describe('lowerThreadPriority()', () => {
         subtopologies: [{ subtopologyId: '0', taskCount: 1, stateful: false }],
         members: [assignmentMember('a')],
       });
-      await pool.assign(gatherProblem(problem), { deadlineMs: 15_000 });
+      await pool.assign(toGroupProblem(problem), { deadlineMs: 15_000 });
       const lowered = [...nicenessOfThreads()].filter(
         ([id, nice]) => nice !== (before.get(id) ?? getPriority()),
       );

@@ -4,11 +4,11 @@ import { MODULE_FAULTS } from '../../../machines/model/assignors.ts';
 import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import { encodeProblem } from '../../../workers/encoding/encode.ts';
 import {
-  type ModuleAnswer,
-  readAnswer,
-  writeAnswer,
+  decodeModuleResponse,
+  encodeModuleResponse,
+  type ModuleResponse,
 } from '../../../workers/plugins/module-frames.ts';
-import { takePlacement } from '../../../workers/validation/placement.ts';
+import { applyPlacement } from '../../../workers/validation/placement.ts';
 import { findViolation } from '../../../workers/validation/validate.ts';
 import { assignmentMember, assignmentProblem } from '../../support/assignors/assignment.ts';
 
@@ -49,7 +49,7 @@ describe('takePlacement()', () => {
         ([active, standby]) => {
           const placement = { active: Int32Array.from(active), standby: Int32Array.from(standby) };
           const violation =
-            takePlacement(workspace, placement) ??
+            applyPlacement(workspace, placement) ??
             findViolation(workspace, { promisesQuotas: false });
           expect(violation === undefined, violation).to.equal(isValid(active, standby));
           if (violation === undefined) validCount++;
@@ -64,7 +64,7 @@ describe('takePlacement()', () => {
 describe('readAnswer()', () => {
   it('reads what was written', () => {
     const ints = fc.int32Array({ minLength: TASKS, maxLength: TASKS });
-    const responses: fc.Arbitrary<ModuleAnswer> = fc.oneof(
+    const responses: fc.Arbitrary<ModuleResponse> = fc.oneof(
       fc.constant({ kind: 'ready' as const }),
       fc.record({
         kind: fc.constant('placed' as const),
@@ -78,7 +78,9 @@ describe('readAnswer()', () => {
     );
     fc.assert(
       fc.property(responses, (response) => {
-        expect(readAnswer(Buffer.concat(writeAnswer(response)), TASKS)).to.deep.equal(response);
+        expect(
+          decodeModuleResponse(Buffer.concat(encodeModuleResponse(response)), TASKS),
+        ).to.deep.equal(response);
       }),
     );
   });
@@ -87,13 +89,13 @@ describe('readAnswer()', () => {
     const frames = fc.tuple(fc.nat({ max: 3 }), fc.uint8Array({ maxLength: 40 }));
     fc.assert(
       fc.property(frames, fc.nat({ max: 9 }), ([kind, bytes], tasks) => {
-        const response = readAnswer(Buffer.from([kind, ...bytes]), tasks);
+        const response = decodeModuleResponse(Buffer.from([kind, ...bytes]), tasks);
         const kinds = [undefined, 'ready', 'placed', 'fault'];
         expect(kinds).to.include(response?.kind);
         if (response?.kind === 'placed') expect(response.placement.active).to.have.length(tasks);
       }),
       { numRuns: 1_000 },
     );
-    expect(readAnswer(Buffer.alloc(0), 0)).to.equal(undefined);
+    expect(decodeModuleResponse(Buffer.alloc(0), 0)).to.equal(undefined);
   });
 });

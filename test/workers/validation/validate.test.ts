@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { assignSticky } from '../../../workers/assignors/sticky/sticky.ts';
 import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
-import type { Dense } from '../../../workers/buffer/layout.ts';
+import type { Workspace } from '../../../workers/buffer/layout.ts';
 import { encodeProblem } from '../../../workers/encoding/encode.ts';
 import { findViolation } from '../../../workers/validation/validate.ts';
 import { assignmentMember, assignmentProblem, tasks } from '../../support/assignors/assignment.ts';
@@ -11,7 +11,7 @@ import { assignmentMember, assignmentProblem, tasks } from '../../support/assign
  * standby the stateful task of the member two on. `break_` then breaks it.
  */
 function violationAfter(
-  corrupt: (workspace: Dense) => void,
+  corrupt: (workspace: Workspace) => void,
   staleMember?: number,
 ): string | undefined {
   const members = ['a', 'b', 'c', 'd', 'e', 'f'].map((memberId, m) =>
@@ -34,7 +34,7 @@ function violationAfter(
 }
 
 /** Writes per-member lists as they are handed out, and the owners to match. */
-function setActives(workspace: Dense, lists: readonly (readonly number[])[]): void {
+function setActives(workspace: Workspace, lists: readonly (readonly number[])[]): void {
   workspace.activeTask.set(lists.flat());
   workspace.active.fill(-1);
   lists.forEach((list, m) => {
@@ -44,7 +44,7 @@ function setActives(workspace: Dense, lists: readonly (readonly number[])[]): vo
 }
 
 /** As {@link setActives}; a list that does not fit the places is written all the same. */
-function setStandbys(workspace: Dense, lists: readonly (readonly number[])[]): void {
+function setStandbys(workspace: Workspace, lists: readonly (readonly number[])[]): void {
   workspace.standbyTask.set(lists.flat());
   workspace.standby.fill(-1);
   lists.forEach((list, m) => {
@@ -214,7 +214,7 @@ const RESULT = [
 ] as const;
 
 /** Places for standbys of stateless tasks are no part of the result, nor is the room of the lists behind their end. */
-function isUnused(workspace: Dense, name: (typeof RESULT)[number], i: number): boolean {
+function isUnused(workspace: Workspace, name: (typeof RESULT)[number], i: number): boolean {
   if (name === 'standby') return i < 6;
   return name === 'standbyTask' && i >= (workspace.standbyStart[6] as number);
 }

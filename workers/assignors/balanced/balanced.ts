@@ -1,4 +1,4 @@
-import { at, type Dense } from '../../buffer/layout.ts';
+import { at, type Workspace } from '../../buffer/layout.ts';
 import { forEachTask, type TaskKind } from '../../buffer/task-order.ts';
 import { leastLoadedBy, type RunContext, startRun } from '../common/context.ts';
 import { fanOutActives, fanOutStandbys } from '../common/fan-out.ts';
@@ -18,7 +18,7 @@ import { levelStandbys } from './level-standbys.ts';
  *
  * Source: assignors 6.2, 2.1.
  */
-export function assignBalanced(workspace: Dense): void {
+export function assignBalanced(workspace: Workspace): void {
   const run = startRun(workspace);
   workspace.taskProc.fill(-1);
   workspace.procActive.set(workspace.procCount);
@@ -52,7 +52,7 @@ function distributeActives(run: RunContext, kind: TaskKind): void {
 /** What stale members keep, then what racks ask for, then the least load of all tasks. */
 function placeStandbys(run: RunContext): void {
   const { workspace, members } = run;
-  const { size, facts: stats, procCount, groupLimit, standbyCount } = workspace;
+  const { size, stats, procCount, groupLimit, standbyCount } = workspace;
   if (stats.stale > 0) keepStaleStandbys(run);
   if (size.tagKeys > 0) {
     groupLimit.fill(NO_LIMIT);
@@ -93,7 +93,7 @@ function placeStandbys(run: RunContext): void {
 /** Above every count, also that of a stale member. */
 const NO_LIMIT = 2 ** 30;
 
-function placeStandbyOnProcess(workspace: Dense, task: number, process: number): void {
+function placeStandbyOnProcess(workspace: Workspace, task: number, process: number): void {
   const { size, standby, standbyCount, marks, procCount } = workspace;
   const placed = at(standbyCount, task);
   standby[task * size.slots + placed] = encodeProcess(process);

@@ -1,4 +1,9 @@
-import { at, type Dense, type InputAndResult, type WorkspaceInput } from '../../buffer/layout.ts';
+import {
+  at,
+  type InputAndResult,
+  type Workspace,
+  type WorkspaceInput,
+} from '../../buffer/layout.ts';
 import { type RunContext, STALE_OFFSET } from '../common/context.ts';
 import { listStandbysByProcess } from '../common/fan-out.ts';
 import { decodeProcess, encodeProcess } from '../common/replicas.ts';
@@ -60,7 +65,7 @@ function filterProcesses(
 }
 
 /** Gives what one process may give to another one; returns whether that is anything. */
-function moveStandbys(workspace: Dense, donor: number, receiver: number): boolean {
+function moveStandbys(workspace: Workspace, donor: number, receiver: number): boolean {
   const { size, standby, entry, entryStart, procCount, tagGroup } = workspace;
   if (at(tagGroup, donor) !== at(tagGroup, receiver)) return false;
   let moved = false;
@@ -80,7 +85,7 @@ function moveStandbys(workspace: Dense, donor: number, receiver: number): boolea
 
 /** Whether a process has as much to do without one task as another with one more. */
 function improvesBalance(
-  { procCount, procCapacity }: Dense,
+  { procCount, procCapacity }: Workspace,
   donor: number,
   receiver: number,
 ): boolean {

@@ -1,4 +1,4 @@
-import { at, type Dense, type WorkspaceInput } from '../../buffer/layout.ts';
+import { at, type Workspace, type WorkspaceInput } from '../../buffer/layout.ts';
 import { countTasks, orderTasks, sortSelected, type TaskKind } from '../../buffer/task-order.ts';
 import { lowestLimit, placeActive, quotaFor, type RunContext, updateQuotas } from './context.ts';
 import type { Quota } from './quota.ts';
@@ -10,10 +10,7 @@ export type CandidateKind = 'replica' | 'disk';
 export const CANDIDATE_KINDS: readonly CandidateKind[] = ['replica', 'disk'];
 
 /** Whether a problem has candidates of a kind at all. */
-export function hasCandidates(
-  { size, facts: stats }: WorkspaceInput,
-  kind: CandidateKind,
-): boolean {
+export function hasCandidates({ size, stats }: WorkspaceInput, kind: CandidateKind): boolean {
   return kind === 'replica' ? stats.copies > 0 : size.candidates > stats.copies;
 }
 
@@ -36,7 +33,7 @@ export function candidatesEnd(
 
 /** As {@link candidatesStart} and {@link candidatesEnd} for many tasks: by task. */
 export function candidateBounds(
-  { facts: stats, candStart, candDisk }: WorkspaceInput,
+  { stats, candStart, candDisk }: WorkspaceInput,
   kind: CandidateKind,
 ): { readonly start: Int32Array; readonly stop: Int32Array } {
   if (kind === 'replica') return { start: candStart, stop: candDisk };
@@ -45,7 +42,11 @@ export function candidateBounds(
 }
 
 /** Whether a process has less to do than another, by their members. */
-export function isLessLoaded({ procCount, procCapacity }: Dense, a: number, b: number): boolean {
+export function isLessLoaded(
+  { procCount, procCapacity }: Workspace,
+  a: number,
+  b: number,
+): boolean {
   return at(procCount, a) * at(procCapacity, b) < at(procCount, b) * at(procCapacity, a);
 }
 
@@ -181,7 +182,7 @@ function placeOnMembers(
 
 /** Gathers in `few` the tasks of `rest` that have candidates of a kind; returns how many. */
 function selectWithCandidates(
-  workspace: Dense,
+  workspace: Workspace,
   candidateKind: CandidateKind,
   unplacedCount: number,
 ): number {

@@ -1,4 +1,4 @@
-import { at, type Dense, type InputAndResult, isSet } from '../../buffer/layout.ts';
+import { at, type InputAndResult, isSet, type Workspace } from '../../buffer/layout.ts';
 import { countTasks, orderTasks, type TaskKind } from '../../buffer/task-order.ts';
 import { LeastLoaded, type LeastLoadedItems, type LeastLoadedScratch } from './least-loaded.ts';
 import { UNMARKED } from './load-queue.ts';
@@ -12,7 +12,7 @@ import { Quota } from './quota.ts';
  * limit, so that nobody has to ask whether a member may take a task besides whether it has room.
  */
 export type RunContext = {
-  readonly workspace: Dense;
+  readonly workspace: Workspace;
   readonly members: ProcessMembers;
   readonly statefulCount: number;
   readonly statefulQuota: Quota;
@@ -39,8 +39,8 @@ export const COUNT_MASK = STALE_OFFSET - 1;
  *
  * Source: assignors 2.1, 6.1.
  */
-export function startRun(workspace: Dense, { keepCurrent = false } = {}): RunContext {
-  const { size, facts: stats } = workspace;
+export function startRun(workspace: Workspace, { keepCurrent = false } = {}): RunContext {
+  const { size, stats } = workspace;
   const copyCurrent = keepCurrent && stats.held > 0;
   if (copyCurrent && stats.stale === 0) workspace.active.set(workspace.prevActive);
   else workspace.active.fill(-1);
@@ -61,7 +61,7 @@ export function startRun(workspace: Dense, { keepCurrent = false } = {}): RunCon
     staleStateful = keepStaleActives(workspace, 'stateful', share(statefulCount));
     staleStateless = keepStaleActives(workspace, 'stateless', share(size.tasks));
     for (let m = 0; m < size.members; m++) {
-      if (isSet(workspace.frozen, m)) workspace.count[m] = STALE_OFFSET + at(workspace.count, m);
+      if (isSet(workspace.isStale, m)) workspace.count[m] = STALE_OFFSET + at(workspace.count, m);
     }
     if (copyCurrent) keepEligibleActives(workspace);
   }
@@ -144,7 +144,7 @@ export function leastLoadedBy(
   return new LeastLoaded({ ...items, count: load, tie: zeros, order: zeros }, scratch);
 }
 
-function queueScratch(workspace: Dense): LeastLoadedScratch {
+function queueScratch(workspace: Workspace): LeastLoadedScratch {
   return {
     item: workspace.queueItem,
     window: workspace.queueWindow,
@@ -162,16 +162,8 @@ function processesByLoad(
   kind: TaskKind,
   group?: Int32Array,
 ): LeastLoadedItems {
-  const {
-    size,
-    facts: stats,
-    count,
-    procCount,
-    procStateless,
-    procCapacity,
-    procGroup,
-    procOrder,
-  } = workspace;
+  const { size, stats, count, procCount, procStateless, procCapacity, procGroup, procOrder } =
+    workspace;
   if (stats.stale > 0) {
     for (let p = 0; p < size.processes; p++) {
       const isEligible = at(count, members.leastLoaded(p)) < STALE_OFFSET;
@@ -193,14 +185,14 @@ function processesByLoad(
   };
 }
 
-function keepEligibleActives({ active, prevActive, frozen: isStale }: InputAndResult): void {
+function keepEligibleActives({ active, prevActive, isStale }: InputAndResult): void {
   for (let task = 0; task < active.length; task++) {
     const holder = at(prevActive, task);
     if (holder !== -1 && !isSet(isStale, holder)) active[task] = holder;
   }
 }
 
-function countStaleHolders({ prevActive, frozen: isStale, count, size }: Dense): number {
+function countStaleHolders({ prevActive, isStale, count, size }: Workspace): number {
   let holders = 0;
   for (let task = 0; task < size.tasks; task++) {
     const member = at(prevActive, task);
@@ -212,17 +204,9 @@ function countStaleHolders({ prevActive, frozen: isStale, count, size }: Dense):
   return holders;
 }
 
-function keepStaleActives(workspace: Dense, kind: TaskKind, limit: number): number {
-  const {
-    worklist,
-    prevActive,
-    frozen: isStale,
-    active,
-    count,
-    procOf,
-    procCount,
-    procStateless,
-  } = workspace;
+function keepStaleActives(workspace: Workspace, kind: TaskKind, limit: number): number {
+  const { worklist, prevActive, isStale, active, count, procOf, procCount, procStateless } =
+    workspace;
   const taskCount = orderTasks(workspace, kind, worklist);
   let retained = 0;
   for (let i = 0; i < taskCount; i++) {

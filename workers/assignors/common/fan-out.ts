@@ -1,4 +1,4 @@
-import { at, type Dense, type InputAndResult } from '../../buffer/layout.ts';
+import { at, type InputAndResult, type Workspace } from '../../buffer/layout.ts';
 import { forEachTask, type TaskKind } from '../../buffer/task-order.ts';
 import { type RunContext, STALE_OFFSET } from './context.ts';
 import { decodeProcess } from './replicas.ts';
@@ -45,7 +45,7 @@ export function fanOutStandbys({ workspace }: RunContext): void {
 }
 
 /** Fills `entry` and `entryStart` with the places in `dense.standby` that are marked with a process. */
-export function listStandbysByProcess(workspace: Dense): void {
+export function listStandbysByProcess(workspace: Workspace): void {
   const { standby } = workspace;
   listByProcess(workspace, (visit) => {
     for (let slot = 0; slot < standby.length; slot++) {
@@ -55,14 +55,14 @@ export function listStandbysByProcess(workspace: Dense): void {
   });
 }
 
-function distributeAll(workspace: Dense, spec: FanOutSpec): void {
+function distributeAll(workspace: Workspace, spec: FanOutSpec): void {
   const fanOut = new FanOut(workspace, spec);
   for (let p = 0; p < workspace.size.processes; p++) fanOut.distribute(p);
 }
 
 /** Fills `entry` and `entryStart`. @param forEachEntry calls what it is given for each entry, ascending; called twice. */
 export function listByProcess(
-  { size, entry, entryStart }: Dense,
+  { size, entry, entryStart }: Workspace,
   forEachEntry: (visit: (entry: number, process: number) => void) => void,
 ): void {
   entryStart.fill(0);
@@ -101,7 +101,7 @@ const MAX_TABLE_SIZE = 1 << 22;
  * Source: assignors 6.2, step 4; section 3 (Q3).
  */
 class FanOut {
-  readonly #dense: Dense;
+  readonly #dense: Workspace;
   readonly #spec: FanOutSpec;
   /** The members of the process at hand lie from `#first` up to `#end` in `procMember`. */
   #membersStart = 0;
@@ -113,7 +113,7 @@ class FanOut {
   /** Tasks that a member got in this round, by subtopology; undefined where that does not count. */
   #table: Int32Array | undefined;
 
-  constructor(workspace: Dense, spec: FanOutSpec) {
+  constructor(workspace: Workspace, spec: FanOutSpec) {
     this.#dense = workspace;
     this.#spec = spec;
   }
@@ -250,14 +250,14 @@ class FanOut {
   }
 
   #indexOf(member: number): number {
-    const m = at(this.#dense.placeInProcess, member) + this.#membersStart;
+    const m = at(this.#dense.indexInProcess, member) + this.#membersStart;
     return m < this.#membersEnd && at(this.#dense.procMember, m) === member ? m : -1;
   }
 }
 
 /** By subtopology: the even share of a fresh member, rounded up, of the tasks that stale members do not keep. */
 function computeSubtopologyLimits(workspace: InputAndResult, kind: TaskKind): Int32Array {
-  const { size, facts: stats, active, subtopologyOf } = workspace;
+  const { size, stats, active, subtopologyOf } = workspace;
   const shares = new Int32Array(size.subtopologies);
   forEachTask(workspace, kind, (task) => {
     const s = at(subtopologyOf, task);

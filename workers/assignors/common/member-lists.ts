@@ -30,15 +30,8 @@ export function listActives(workspace: InputAndResult, count: Int32Array, mask: 
  * @param count how many tasks each member has in both roles; only the bits of `mask` count.
  */
 export function listStandbys(workspace: InputAndResult, count: Int32Array, mask: number): void {
-  const {
-    size,
-    base: subtopologyStart,
-    stateful,
-    standby,
-    activeStart,
-    standbyStart,
-    standbyTask,
-  } = workspace;
+  const { size, subtopologyStart, stateful, standby, activeStart, standbyStart, standbyTask } =
+    workspace;
   const { members, slots: standbysPerTask } = size;
   let end = 0;
   for (let m = 0; m < members; m++) {

@@ -1,4 +1,4 @@
-import { at, type Dense } from '../../buffer/layout.ts';
+import { at, type Workspace } from '../../buffer/layout.ts';
 
 /**
  * Finds the member of a process that has the fewest tasks, of equals the first. Water fills each process level by level:
@@ -22,7 +22,7 @@ export class ProcessMembers {
   readonly #outsideMin: Int32Array;
 
   /** Counts of `dense` may rise at any time, and never fall while this is used. */
-  constructor(workspace: Dense) {
+  constructor(workspace: Workspace) {
     this.#count = workspace.count;
     this.#member = workspace.procMember;
     this.#start = workspace.procStart;

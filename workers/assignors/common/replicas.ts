@@ -1,4 +1,4 @@
-import { at, CANDIDATE, type Dense, isSet } from '../../buffer/layout.ts';
+import { at, CANDIDATE, isSet, type Workspace } from '../../buffer/layout.ts';
 import { forEachTask } from '../../buffer/task-order.ts';
 import type { RunContext } from './context.ts';
 
@@ -13,7 +13,7 @@ export function decodeProcess(slotValue: number): number {
 }
 
 /** Lists the processes that hold the task so far in `holders`; returns how many they are. */
-export function listHolders(workspace: Dense, task: number): number {
+export function listHolders(workspace: Workspace, task: number): number {
   const { size, active, procOf, holders, standby, standbyCount } = workspace;
   let holderCount = 0;
   const owner = at(active, task);
@@ -27,7 +27,7 @@ export function listHolders(workspace: Dense, task: number): number {
 }
 
 /** Marks those processes with the task. */
-export function markHolders(workspace: Dense, task: number): void {
+export function markHolders(workspace: Workspace, task: number): void {
   const holderCount = listHolders(workspace, task);
   for (let i = 0; i < holderCount; i++) workspace.marks[at(workspace.holders, i)] = task;
 }
@@ -41,16 +41,7 @@ export function markHolders(workspace: Dense, task: number): void {
  */
 export function keepStaleStandbys(run: RunContext): number {
   const { workspace } = run;
-  const {
-    size,
-    candStart,
-    candDisk,
-    candMember,
-    candRole,
-    frozen: isStale,
-    procOf,
-    marks,
-  } = workspace;
+  const { size, candStart, candDisk, candMember, candRole, isStale, procOf, marks } = workspace;
   let retained = 0;
   forEachTask(workspace, 'stateful', (task) => {
     markHolders(workspace, task);

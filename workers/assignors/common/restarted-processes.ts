@@ -1,4 +1,4 @@
-import { at, type Dense, isSet } from '../../buffer/layout.ts';
+import { at, isSet, type Workspace } from '../../buffer/layout.ts';
 import { selectTask } from '../../buffer/task-order.ts';
 import { hasCandidates } from './candidates.ts';
 import type { RunContext } from './context.ts';
@@ -13,7 +13,7 @@ import type { RunContext } from './context.ts';
  */
 export function findRestartedProcesses(run: RunContext, held: Int32Array): void {
   const { workspace } = run;
-  const { size, facts: stats, procOf, procRestarted, frozen: isStale } = workspace;
+  const { size, stats, procOf, procRestarted, isStale } = workspace;
   run.hasRestartedProcess = false;
   if (!hasCandidates(workspace, 'disk')) return;
   let restartedCount = 0;
@@ -29,7 +29,7 @@ export function findRestartedProcesses(run: RunContext, held: Int32Array): void 
 }
 
 /** Whether a marked process has anything on disk. */
-function hasStateOnRestartedDisk({ procOf, procRestarted, diskStart }: Dense): boolean {
+function hasStateOnRestartedDisk({ procOf, procRestarted, diskStart }: Workspace): boolean {
   for (let m = 0; m < procOf.length; m++) {
     if (procRestarted[procOf[m] as number] !== 1) continue;
     if ((diskStart[m + 1] as number) > (diskStart[m] as number)) return true;
@@ -38,7 +38,7 @@ function hasStateOnRestartedDisk({ procOf, procRestarted, diskStart }: Dense): b
 }
 
 /** Gathers in `few`, in no order, the tasks that lie on the disk of a process that has come back; returns how many. */
-export function selectTasksOnRestartedDisks(workspace: Dense): number {
+export function selectTasksOnRestartedDisks(workspace: Workspace): number {
   const { procOf, procRestarted, diskStart, candTask } = workspace;
   let length = 0;
   for (let m = 0; m < procOf.length; m++) {

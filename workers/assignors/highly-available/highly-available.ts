@@ -1,4 +1,4 @@
-import { at, type Dense, type WorkspaceInput } from '../../buffer/layout.ts';
+import { at, type Workspace, type WorkspaceInput } from '../../buffer/layout.ts';
 import { forEachTask, isOfKind, sortSelected, type TaskKind } from '../../buffer/task-order.ts';
 import {
   CANDIDATE_KINDS,
@@ -24,7 +24,7 @@ import { Spread } from './spread.ts';
  *
  * Source: assignors 6.3, 2.1.
  */
-export function assignHighlyAvailable(workspace: Dense): void {
+export function assignHighlyAvailable(workspace: Workspace): void {
   const run = startRun(workspace);
   const shares = computeShares(workspace);
   workspace.taskProc.fill(-1);
@@ -96,15 +96,7 @@ function keepOnHolders(
   deficit: Int32Array,
 ): void {
   const { workspace } = run;
-  const {
-    size,
-    facts: stats,
-    base: subtopologyStart,
-    active,
-    prevActive,
-    procOf,
-    taskProc,
-  } = workspace;
+  const { size, stats, subtopologyStart, active, prevActive, procOf, taskProc } = workspace;
   if (stats.held === 0) return;
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isOfKind(workspace, s, kind)) continue;
@@ -136,7 +128,7 @@ function hasStateOnReceiver(workspace: WorkspaceInput, task: number, deficit: In
 /** Tasks that are nowhere, or on a process above its share, go to processes below it that have their state. */
 function moveToLocalState({ run, kind, spread }: PlacementPass, spare: SpareCapacity): void {
   const { workspace } = run;
-  const { size, base: subtopologyStart, active, candMember, procOf, taskProc } = workspace;
+  const { size, subtopologyStart, active, candMember, procOf, taskProc } = workspace;
   for (const candidateKind of CANDIDATE_KINDS) {
     if (!hasCandidates(workspace, candidateKind)) continue;
     for (let s = 0; s < size.subtopologies; s++) {
@@ -192,7 +184,7 @@ function placeRemaining(
   spare: SpareCapacity,
 ): void {
   const { workspace } = run;
-  const { size, base: subtopologyStart, active, taskProc, marks, procActive } = workspace;
+  const { size, subtopologyStart, active, taskProc, marks, procActive } = workspace;
   for (let p = 0; p < size.processes; p++) procActive[p] = at(target, p) - at(spare, p);
   const processes = leastLoadedBy(run, procActive);
   for (let p = 0; p < size.processes; p++) if (at(spare, p) <= 0) processes.drop(p);

@@ -7,12 +7,7 @@ export type Shares = {
   readonly memberCount: number;
 };
 
-export function computeShares({
-  size,
-  procOf,
-  frozen: isStale,
-  facts: stats,
-}: WorkspaceInput): Shares {
+export function computeShares({ size, procOf, isStale, stats }: WorkspaceInput): Shares {
   const members = new Int32Array(size.processes);
   for (let m = 0; m < size.members; m++) {
     const process = at(procOf, m);

@@ -1,4 +1,4 @@
-import { at, type Dense } from '../../buffer/layout.ts';
+import { at, type Workspace } from '../../buffer/layout.ts';
 import type { Shares } from './shares.ts';
 
 /**
@@ -8,7 +8,7 @@ import type { Shares } from './shares.ts';
  * Source: assignors 6.3 (step 2), section 3 (Q3).
  */
 export class Spread {
-  readonly #dense: Dense;
+  readonly #dense: Workspace;
   readonly #shares: Shares;
   /** Tasks of the subtopology on each process. */
   readonly #count: Int32Array;
@@ -18,7 +18,7 @@ export class Spread {
   /** How many processes may yet go above the whole part. */
   #extrasLeft = 0;
 
-  constructor(workspace: Dense, shares: Shares) {
+  constructor(workspace: Workspace, shares: Shares) {
     this.#dense = workspace;
     this.#shares = shares;
     this.#count = new Int32Array(workspace.size.processes);
@@ -28,7 +28,7 @@ export class Spread {
 
   /** Turns to a subtopology; `dense.taskProc` says where its tasks are. */
   start(subtopology: number): void {
-    const { size, base: subtopologyStart, taskProc, active } = this.#dense;
+    const { size, subtopologyStart, taskProc, active } = this.#dense;
     const { members, memberCount } = this.#shares;
     const from = at(subtopologyStart, subtopology);
     const to = at(subtopologyStart, subtopology + 1);

@@ -1,4 +1,4 @@
-import { at, type Dense, isSet } from '../../buffer/layout.ts';
+import { at, isSet, type Workspace } from '../../buffer/layout.ts';
 import { includes } from '../common/includes.ts';
 import { listAll } from '../common/member-lists.ts';
 import { Quota } from '../common/quota.ts';
@@ -7,7 +7,7 @@ import { PriorityHeap } from './java-collections.ts';
 
 /** What the passes of one run share. */
 type KafkaRun = {
-  readonly workspace: Dense;
+  readonly workspace: Workspace;
   /** All tasks by (partition, subtopology). */
   readonly order: readonly number[];
   readonly activeQuota: Quota;
@@ -24,13 +24,13 @@ type KafkaRun = {
  *
  * Source: assignors 6.1; recorded and differential histories.
  */
-export function assignAsKafka(workspace: Dense): void {
+export function assignAsKafka(workspace: Workspace): void {
   const { size } = workspace;
   for (const result of [workspace.active, workspace.standby]) result.fill(-1);
   for (const counter of [workspace.standbyCount, workspace.count, workspace.procCount])
     counter.fill(0);
   const partitionOf = (task: number) =>
-    task - at(workspace.base, at(workspace.subtopologyOf, task));
+    task - at(workspace.subtopologyStart, at(workspace.subtopologyOf, task));
   const order = Array.from({ length: size.tasks }, (_, task) => task);
   order.sort((a, b) => partitionOf(a) - partitionOf(b) || a - b);
   const stateful = order.filter((task) =>
@@ -143,7 +143,7 @@ function placeStandby({ workspace, totalQuota }: KafkaRun, task: number, member:
  *
  * @param holderCount the first so many of `holders` are processes that hold the task already; their members do not count.
  */
-function findBestCandidate(workspace: Dense, task: number, holderCount: number): number {
+function findBestCandidate(workspace: Workspace, task: number, holderCount: number): number {
   const { candStart, candMember, holders, procOf, procCount, procCapacity, count } = workspace;
   let best = -1;
   for (let c = at(candStart, task); c < at(candStart, task + 1); c++) {
@@ -164,7 +164,7 @@ function findBestCandidate(workspace: Dense, task: number, holderCount: number):
 }
 
 /** Puts one more task on a member's account, whatever the role; returns how many it has. */
-function countTask({ procOf, count, procCount }: Dense, member: number): number {
+function countTask({ procOf, count, procCount }: Workspace, member: number): number {
   const process = at(procOf, member);
   const load = at(count, member) + 1;
   count[member] = load;
@@ -172,7 +172,7 @@ function countTask({ procOf, count, procCount }: Dense, member: number): number 
   return load;
 }
 
-function processesByLoad({ size, procCount, procCapacity }: Dense): PriorityHeap {
+function processesByLoad({ size, procCount, procCapacity }: Workspace): PriorityHeap {
   const heap = new PriorityHeap((process) => at(procCount, process) / at(procCapacity, process));
   for (let process = 0; process < size.processes; process++) heap.add(process);
   return heap;

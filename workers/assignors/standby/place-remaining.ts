@@ -1,4 +1,4 @@
-import { at, type Dense, isSet } from '../../buffer/layout.ts';
+import { at, isSet, type Workspace } from '../../buffer/layout.ts';
 import { leastLoadedProcesses, type RunContext } from '../common/context.ts';
 
 /**
@@ -10,17 +10,8 @@ import { leastLoadedProcesses, type RunContext } from '../common/context.ts';
  */
 export function placeRemaining(run: RunContext): void {
   const { workspace, members } = run;
-  const {
-    size,
-    base: subtopologyStart,
-    active,
-    procOf,
-    standby,
-    standbyCount,
-    marks,
-    count,
-    procCount,
-  } = workspace;
+  const { size, subtopologyStart, active, procOf, standby, standbyCount, marks, count, procCount } =
+    workspace;
   const { slots: standbysPerTask } = size;
   const leastLoaded = leastLoadedProcesses(run, 'stateful');
   const processes = leastLoaded.singleQueue ?? leastLoaded;
@@ -52,8 +43,8 @@ export function placeRemaining(run: RunContext): void {
 }
 
 /** The first fresh member with a copy of the task whose process does not hold it yet, or else the one given. */
-function findReplicaHolder(workspace: Dense, task: number, fallback: number): number {
-  const { candStart, candDisk, candMember, frozen: isStale, procOf, marks } = workspace;
+function findReplicaHolder(workspace: Workspace, task: number, fallback: number): number {
+  const { candStart, candDisk, candMember, isStale, procOf, marks } = workspace;
   for (let c = at(candStart, task); c < at(candDisk, task); c++) {
     const member = at(candMember, c);
     if (!isSet(isStale, member) && at(marks, at(procOf, member)) !== task) return member;

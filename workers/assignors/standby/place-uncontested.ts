@@ -1,4 +1,4 @@
-import { at, type Dense, isSet } from '../../buffer/layout.ts';
+import { at, isSet, type Workspace } from '../../buffer/layout.ts';
 import { type CandidateKind, candidateBounds } from '../common/candidates.ts';
 import type { RunContext } from '../common/context.ts';
 import { guaranteedShare } from '../common/quota.ts';
@@ -15,16 +15,8 @@ import { guaranteedShare } from '../common/quota.ts';
  *
  * Source: assignors 6.1 (standby pass).
  */
-export function planUncontested(workspace: Dense, kind: CandidateKind): number {
-  const {
-    size,
-    base: subtopologyStart,
-    stateful,
-    worklist,
-    active,
-    procOf,
-    candMember,
-  } = workspace;
+export function planUncontested(workspace: Workspace, kind: CandidateKind): number {
+  const { size, subtopologyStart, stateful, worklist, active, procOf, candMember } = workspace;
   const { standby, standbyCount, tentativeStandbys } = workspace;
   const { slots: standbysPerTask } = size;
   const { start, stop } = candidateBounds(workspace, kind);
@@ -70,7 +62,7 @@ export function planUncontested(workspace: Dense, kind: CandidateKind): number {
 }
 
 /** Strikes one standby out that is only written down; the others stay in their order. */
-export function removeTentative(workspace: Dense, task: number, member: number): void {
+export function removeTentative(workspace: Workspace, task: number, member: number): void {
   const { size, standby, standbyCount, tentativeStandbys } = workspace;
   const last = task * size.slots + at(standbyCount, task) - 1;
   let slot = task * size.slots;
@@ -83,7 +75,7 @@ export function removeTentative(workspace: Dense, task: number, member: number):
 
 /** Takes back the standbys of a task that are only written down. */
 export function revertTentative(
-  { size, standby, standbyCount, finalStandbyCount, tentativeStandbys }: Dense,
+  { size, standby, standbyCount, finalStandbyCount, tentativeStandbys }: Workspace,
   task: number,
 ): void {
   const from = task * size.slots + at(finalStandbyCount, task);
@@ -126,7 +118,7 @@ export function confirmTentative(run: RunContext, kind: CandidateKind, length: n
 
 /** Negates what is tentativeStandbys for members that are not sure to get all of it; says whether there are any. */
 function markOverQuota(
-  { count, tentativeStandbys, isOverQuota }: Dense,
+  { count, tentativeStandbys, isOverQuota }: Workspace,
   guaranteed: number,
 ): boolean {
   let anyOverQuota = false;
@@ -141,9 +133,9 @@ function markOverQuota(
 }
 
 /** Takes back the standbys of tasks of which a member above its share was to get one. */
-function revertContested(workspace: Dense, kind: CandidateKind, length: number): number {
+function revertContested(workspace: Workspace, kind: CandidateKind, length: number): number {
   const { isOverQuota, candTask, worklist } = workspace;
-  const start = kind === 'replica' ? workspace.copyStart : workspace.diskStart;
+  const start = kind === 'replica' ? workspace.replicaStart : workspace.diskStart;
   let contested = length;
   for (let m = 0; m < isOverQuota.length; m++) {
     if (isOverQuota[m] === 0) continue;
@@ -160,7 +152,7 @@ function revertContested(workspace: Dense, kind: CandidateKind, length: number):
 
 /** Whether a standby that is only written down is a member's for whom that would be too much. */
 function isContested(
-  { size, standby, standbyCount, finalStandbyCount, isOverQuota }: Dense,
+  { size, standby, standbyCount, finalStandbyCount, isOverQuota }: Workspace,
   task: number,
 ): boolean {
   const end = task * size.slots + (standbyCount[task] as number);

@@ -1,8 +1,8 @@
 import {
   at,
-  type Dense,
   type InputAndResult,
   isSet,
+  type Workspace,
   type WorkspaceInput,
 } from '../../buffer/layout.ts';
 import { isOfKind } from '../../buffer/task-order.ts';
@@ -16,7 +16,7 @@ import { isOfKind } from '../../buffer/task-order.ts';
  *
  * Source: assignors 5, section 3 (Q10 goes before evenness).
  */
-export function computeRackLimits(workspace: Dense): void {
+export function computeRackLimits(workspace: Workspace): void {
   const { size, tagGroup, tagValue, groupLimit, procCount } = workspace;
   groupLimit.fill(0);
   const actives = countStatefulActives(workspace);
@@ -46,7 +46,7 @@ export function computeRackLimits(workspace: Dense): void {
 }
 
 function countStatefulActives(workspace: InputAndResult): Int32Array {
-  const { size, base: subtopologyStart, active, procOf } = workspace;
+  const { size, subtopologyStart, active, procOf } = workspace;
   const counts = new Int32Array(size.processes);
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isOfKind(workspace, s, 'stateful')) continue;
@@ -60,7 +60,7 @@ function countStatefulActives(workspace: InputAndResult): Int32Array {
   return counts;
 }
 
-function countEligibleMembers({ size, procOf, frozen: isStale }: WorkspaceInput): Int32Array {
+function countEligibleMembers({ size, procOf, isStale }: WorkspaceInput): Int32Array {
   const counts = new Int32Array(size.processes);
   for (let m = 0; m < size.members; m++) {
     const process = at(procOf, m);

@@ -1,10 +1,10 @@
-import { at, type Dense } from '../../buffer/layout.ts';
+import { at, type Workspace } from '../../buffer/layout.ts';
 import type { LeastLoaded } from '../common/least-loaded.ts';
 import type { ProcessMembers } from '../common/process-members.ts';
 
 /** What the rack rule needs to know of the pass it serves. */
 export type RackPass = {
-  readonly workspace: Dense;
+  readonly workspace: Workspace;
   readonly task: number;
   /** The first `held` entries of `dense.holders` are the processes that hold the task; they are marked with it. */
   readonly holderCount: number;

@@ -1,5 +1,5 @@
 import { invariant } from '../../../machines/model/errors.ts';
-import { at, type Dense } from '../../buffer/layout.ts';
+import { at, type Workspace } from '../../buffer/layout.ts';
 import { type RunContext, STALE_OFFSET } from '../common/context.ts';
 import { includes } from '../common/includes.ts';
 import { listHolders, placeStandby } from '../common/replicas.ts';
@@ -27,7 +27,7 @@ export function reuseLocalState(run: RunContext, movedCount: number): number {
 
 /** How many tasks each process has above its share, with the copies that are tentativeStandbys to stay; below zero it lacks some. */
 function computeSurplus(
-  { count, tentativeStandbys, procOf, procSurplus }: Dense,
+  { count, tentativeStandbys, procOf, procSurplus }: Workspace,
   floor: number,
 ): void {
   procSurplus.fill(0);
@@ -40,7 +40,7 @@ function computeSurplus(
 }
 
 /** Counts in `procPull` how many of the moved tasks in `few` may stay with each process as standbys. */
-function countMovedTasks(workspace: Dense, taskCount: number): void {
+function countMovedTasks(workspace: Workspace, taskCount: number): void {
   const { selected, procMovedTasks, procOf, candStart, candDisk, candMember, prevActive } =
     workspace;
   procMovedTasks.fill(0);
@@ -80,7 +80,7 @@ function fillRestartedProcesses(run: RunContext): number {
  * Sees to it that a task lacks a standby for a process that does not hold it: if need be somebody who can gives up a copy
  * that is only written down.
  */
-function tryFreeSlot(workspace: Dense, task: number, process: number): boolean {
+function tryFreeSlot(workspace: Workspace, task: number, process: number): boolean {
   const {
     size,
     active,
@@ -113,14 +113,7 @@ function tryFreeSlot(workspace: Dense, task: number, process: number): boolean {
 
 /** A member has lost a tentativeStandbys copy; its process may land a task on it again. What a stale one has is nobody's account. */
 function recordLoss(
-  {
-    count,
-    procOf,
-    procSurplus,
-    procMemberCursor,
-    procStart,
-    placeInProcess: indexInProcess,
-  }: Dense,
+  { count, procOf, procSurplus, procMemberCursor, procStart, indexInProcess }: Workspace,
   member: number,
 ): void {
   if (at(count, member) >= STALE_OFFSET) return;
@@ -151,7 +144,7 @@ function distributeMovedTasks(run: RunContext, movedCount: number): number {
 }
 
 /** Of those that ran a task or have a copy, and whose process does not hold it yet, the furthest below its share; or -1. */
-function findHolderWithLargestDeficit(workspace: Dense, task: number): number {
+function findHolderWithLargestDeficit(workspace: Workspace, task: number): number {
   const { prevActive, candStart, candDisk, candMember, holders, procOf, procSurplus } = workspace;
   const holderCount = listHolders(workspace, task);
   const end = candDisk[task] as number;
@@ -170,12 +163,12 @@ function findHolderWithLargestDeficit(workspace: Dense, task: number): number {
 }
 
 /** From where on a member of each process is looked for that is below the share; {@link recordLoss} steps back. */
-function resetMemberCursors({ size, procMemberCursor, procStart }: Dense): void {
+function resetMemberCursors({ size, procMemberCursor, procStart }: Workspace): void {
   procMemberCursor.set(procStart.subarray(0, size.processes));
 }
 
 /** The member, or the first of its process that is below the floor; a process that lacks tasks has one. */
-function findReceiverInProcess(workspace: Dense, member: number, floor: number): number {
+function findReceiverInProcess(workspace: Workspace, member: number, floor: number): number {
   const { procOf, procMember, procMemberCursor, procStart } = workspace;
   if (isBelowFloor(workspace, member, floor)) return member;
   const process = at(procOf, member);
@@ -187,6 +180,10 @@ function findReceiverInProcess(workspace: Dense, member: number, floor: number):
   return at(procMember, i);
 }
 
-function isBelowFloor({ count, tentativeStandbys }: Dense, member: number, floor: number): boolean {
+function isBelowFloor(
+  { count, tentativeStandbys }: Workspace,
+  member: number,
+  floor: number,
+): boolean {
   return at(count, member) + at(tentativeStandbys, member) < floor;
 }

@@ -1,4 +1,4 @@
-import { at, type Dense, isSet } from '../../buffer/layout.ts';
+import { at, isSet, type Workspace } from '../../buffer/layout.ts';
 import { hasMoved, orderTasks, sortSelected } from '../../buffer/task-order.ts';
 import {
   CANDIDATE_KINDS,
@@ -25,7 +25,7 @@ import { TagIndex } from './tag-index.ts';
  */
 export function placeStandbys(run: RunContext): void {
   const { workspace } = run;
-  const { size, facts: stats, standbyCount } = workspace;
+  const { size, stats, standbyCount } = workspace;
   if (stats.stale > 0) run.missingStandbys -= keepStaleStandbys(run);
   if (size.tagKeys > 0) run.missingStandbys -= placeForRacks(run);
   for (const kind of CANDIDATE_KINDS) {
@@ -58,7 +58,7 @@ function placeForRacks(run: RunContext): number {
   );
   let placed = 0;
   for (const holderPolicy of ['only', 'first'] as const) {
-    if (holderPolicy === 'only' && workspace.facts.held + size.candidates === 0) continue;
+    if (holderPolicy === 'only' && workspace.stats.held + size.candidates === 0) continue;
     for (let i = run.statefulCount - 1; i >= 0; i--) {
       const task = at(worklist, i);
       markHolders(workspace, task);
@@ -91,7 +91,7 @@ function placeForMovedActives(run: RunContext): number {
   const { size, selected, standbyCount, prevActive, count, procOf, marks } = workspace;
   const movedCount = selectMovedTasks(workspace);
   for (let i = 0; i < movedCount; i++) revertTentative(workspace, at(selected, i));
-  const canReuseState = workspace.facts.copies > 0 && run.hasRestartedProcess;
+  const canReuseState = workspace.stats.copies > 0 && run.hasRestartedProcess;
   let placed = canReuseState ? reuseLocalState(run, movedCount) : 0;
   let taskCount = 0;
   for (let i = 0; i < movedCount; i++) {
@@ -114,8 +114,8 @@ function placeForMovedActives(run: RunContext): number {
 }
 
 /** Gathers in `few`, ascending, the tasks whose active has moved and that may yet get standbys; returns how many. */
-function selectMovedTasks(workspace: Dense): number {
-  const { size, base: subtopologyStart, stateful, finalStandbyCount, selected } = workspace;
+function selectMovedTasks(workspace: Workspace): number {
+  const { size, subtopologyStart, stateful, finalStandbyCount, selected } = workspace;
   const { slots: standbysPerTask } = size;
   let length = 0;
   for (let s = 0; s < size.subtopologies; s++) {

@@ -1,4 +1,4 @@
-import { at, type Dense } from '../../buffer/layout.ts';
+import { at, type Workspace } from '../../buffer/layout.ts';
 import { type RunContext, STALE_OFFSET } from '../common/context.ts';
 import type { LeastLoaded, LeastLoadedScratch } from '../common/least-loaded.ts';
 import { hasCapacity, isNewValue, type RackPass } from './rack-pass.ts';
@@ -162,7 +162,7 @@ export class TagIndex {
   }
 
   /** Fills in the part of each process: by all keys that make no more than {@link TAG_INDEX_LIMITS} allows. Returns how many there are. */
-  #assignBuckets({ size, tagValue }: Dense, bucket: Int32Array): number {
+  #assignBuckets({ size, tagValue }: Workspace, bucket: Int32Array): number {
     let bucketCount = 1;
     for (let key = 0; key < size.tagKeys; key++) {
       const ids = new Map<string, number>();
@@ -185,7 +185,7 @@ export class TagIndex {
 const NO_MATCH = -2;
 
 /** Bins of groups lie in that of the problem at the same time. */
-function allocateScratch({ size, marks, buckets }: Dense): LeastLoadedScratch {
+function allocateScratch({ size, marks, buckets }: Workspace): LeastLoadedScratch {
   const perProcess = (): Int32Array => new Int32Array(size.processes);
   return {
     item: perProcess(),

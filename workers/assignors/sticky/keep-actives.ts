@@ -1,4 +1,4 @@
-import { type Dense, isSet } from '../../buffer/layout.ts';
+import { isSet, type Workspace } from '../../buffer/layout.ts';
 import {
   isTaskOfKind,
   listUnplaced,
@@ -20,7 +20,7 @@ import { shedActives } from './shed-actives.ts';
  */
 export function keepActives(run: RunContext, kind: TaskKind): number {
   const { workspace } = run;
-  const { facts: stats } = workspace;
+  const { stats } = workspace;
   countTentativeActives(workspace, kind);
   let hasTentative = stats.held > 0 && confirmGuaranteed(run, kind);
   if (kind === 'stateful' && shedActives(run)) hasTentative = confirmGuaranteed(run, kind);
@@ -30,7 +30,7 @@ export function keepActives(run: RunContext, kind: TaskKind): number {
 
 /** Plans that members keep what they have; stale ones have kept what they may. */
 function countTentativeActives(
-  { tentativeActives, frozen: isStale, facts: stats, heldStart, heldStateful }: Dense,
+  { tentativeActives, isStale, stats, heldStart, heldStateful }: Workspace,
   kind: TaskKind,
 ): void {
   if (kind === 'stateful') tentativeActives.set(heldStateful);
@@ -105,7 +105,7 @@ function keepWithinQuota(run: RunContext, kind: TaskKind): void {
 
 /** The tasks that members with too many hold, in (partition, subtopology) order, and with them others where they are many. */
 function sortTentativeActives(
-  workspace: Dense,
+  workspace: Workspace,
   kind: TaskKind,
 ): { readonly tasks: Int32Array; readonly taskCount: number } {
   const { tentativeActives, heldStart, heldTask, selected } = workspace;

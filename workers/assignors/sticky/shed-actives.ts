@@ -1,4 +1,4 @@
-import { at, type Dense, isSet } from '../../buffer/layout.ts';
+import { at, isSet, type Workspace } from '../../buffer/layout.ts';
 import { isTaskOfKind, selectTask, sortSelected } from '../../buffer/task-order.ts';
 import {
   CANDIDATE_KINDS,
@@ -29,7 +29,7 @@ import {
  */
 export function shedActives(run: RunContext): boolean {
   const { workspace, statefulQuota } = run;
-  const { size, facts: stats } = workspace;
+  const { size, stats } = workspace;
   if (stats.held + stats.copies > 0) detectRestarts(run);
   if (stats.held === 0 || size.candidates === 0 || stats.stale === size.members) return false;
   const { floor } = statefulQuota;
@@ -53,7 +53,7 @@ export function shedActives(run: RunContext): boolean {
   return state.hasShed;
 }
 
-function countDonors({ tentativeActives }: Dense, floor: number): number {
+function countDonors({ tentativeActives }: Workspace, floor: number): number {
   let donors = 0;
   for (let m = 0; m < tentativeActives.length; m++)
     if ((tentativeActives[m] as number) > floor) donors++;
@@ -61,7 +61,7 @@ function countDonors({ tentativeActives }: Dense, floor: number): number {
 }
 
 /** Marks in `procLacks` the processes that have a member below the floor; says whether there are any. */
-function markProcessesBelowFloor(workspace: Dense, floor: number): boolean {
+function markProcessesBelowFloor(workspace: Workspace, floor: number): boolean {
   const { size, procOf, procBelowFloor } = workspace;
   let anyBelowFloor = false;
   procBelowFloor.fill(0);
@@ -75,7 +75,7 @@ function markProcessesBelowFloor(workspace: Dense, floor: number): boolean {
 
 /** Sums up what the members of each process hold, to find those that have come back. */
 function detectRestarts(run: RunContext): void {
-  const { facts: stats, procOf, heldStateful, procHeld } = run.workspace;
+  const { stats, procOf, heldStateful, procHeld } = run.workspace;
   procHeld.fill(0);
   for (let m = 0; stats.held > 0 && m < procOf.length; m++) {
     const process = procOf[m] as number;
@@ -175,12 +175,12 @@ function recordShed(state: ShedState, member: number): void {
 }
 
 /** How many stateful actives a member has, on its account and not; {@link STALE_OFFSET} and above if it is stale. */
-function currentLoad({ tentativeActives, count }: Dense, member: number): number {
+function currentLoad({ tentativeActives, count }: Workspace, member: number): number {
   return at(count, member) + at(tentativeActives, member);
 }
 
 /** Lists by process, in `entry`, the tasks that its members have now and that lie on the disk of one that has come back. */
-function listRestartedTasksByOwner(workspace: Dense): void {
+function listRestartedTasksByOwner(workspace: Workspace): void {
   const { prevActive, count, selected, procOf } = workspace;
   const length = selectTasksOnRestartedDisks(workspace);
   selected.subarray(0, length).sort();
@@ -194,7 +194,7 @@ function listRestartedTasksByOwner(workspace: Dense): void {
 }
 
 /** Gathers in `few` the tasks of members above the floor; returns how many. */
-function selectDonorTasks(workspace: Dense, floor: number): number {
+function selectDonorTasks(workspace: Workspace, floor: number): number {
   const { tentativeActives, heldStart, heldTask, active, selected } = workspace;
   let length = 0;
   for (let m = 0; m < tentativeActives.length; m++) {
@@ -209,9 +209,9 @@ function selectDonorTasks(workspace: Dense, floor: number): number {
 }
 
 /** Gathers in `few` the tasks of givers that processes with a member below the floor are candidates of; returns how many. */
-function selectSheddableTasks(workspace: Dense, floor: number, kind: CandidateKind): number {
+function selectSheddableTasks(workspace: Workspace, floor: number, kind: CandidateKind): number {
   const { procOf, procBelowFloor, candTask } = workspace;
-  const start = kind === 'replica' ? workspace.copyStart : workspace.diskStart;
+  const start = kind === 'replica' ? workspace.replicaStart : workspace.diskStart;
   let length = 0;
   for (let m = 0; m < procOf.length; m++) {
     if (procBelowFloor[procOf[m] as number] === 0) continue;
@@ -227,7 +227,7 @@ function selectSheddableTasks(workspace: Dense, floor: number, kind: CandidateKi
 }
 
 /** Whether a task is still with somebody who has more than the floor. */
-function isOnDonor(workspace: Dense, task: number, floor: number): boolean {
+function isOnDonor(workspace: Workspace, task: number, floor: number): boolean {
   const holder = workspace.prevActive[task] as number;
   if (holder === -1 || workspace.active[task] !== holder) return false;
   return (
@@ -236,7 +236,12 @@ function isOnDonor(workspace: Dense, task: number, floor: number): boolean {
 }
 
 /** The first candidate that is below the floor, or whose process has a member that is. */
-function findReceiver(workspace: Dense, task: number, kind: CandidateKind, floor: number): number {
+function findReceiver(
+  workspace: Workspace,
+  task: number,
+  kind: CandidateKind,
+  floor: number,
+): number {
   const { candMember } = workspace;
   const end = candidatesEnd(workspace, task, kind);
   for (let c = candidatesStart(workspace, task, kind); c < end; c++) {
@@ -247,7 +252,7 @@ function findReceiver(workspace: Dense, task: number, kind: CandidateKind, floor
 }
 
 /** The member if it is below the floor, else the first of its process that is, or -1. */
-function findReceiverInProcess(workspace: Dense, member: number, floor: number): number {
+function findReceiverInProcess(workspace: Workspace, member: number, floor: number): number {
   const { procOf, procStart, procMember, procMemberCursor } = workspace;
   const process = procOf[member] as number;
   const end = procStart[process + 1] as number;
@@ -259,7 +264,7 @@ function findReceiverInProcess(workspace: Dense, member: number, floor: number):
 }
 
 /** As {@link findReceiver}, of processes that have come back and have the task on disk. */
-function findRestartedReceiver(workspace: Dense, task: number, floor: number): number {
+function findRestartedReceiver(workspace: Workspace, task: number, floor: number): number {
   const { candMember, procOf, procRestarted } = workspace;
   const end = candidatesEnd(workspace, task, 'disk');
   for (let c = candidatesStart(workspace, task, 'disk'); c < end; c++) {
@@ -272,6 +277,10 @@ function findRestartedReceiver(workspace: Dense, task: number, floor: number): n
 }
 
 /** Who is above the share has none of its tasks on its account yet, but will not get below the floor. */
-function isBelowFloor({ tentativeActives, count }: Dense, member: number, floor: number): boolean {
+function isBelowFloor(
+  { tentativeActives, count }: Workspace,
+  member: number,
+  floor: number,
+): boolean {
   return tentativeActives[member] === 0 && (count[member] as number) < floor;
 }

@@ -1,4 +1,4 @@
-import type { Dense } from '../../buffer/layout.ts';
+import type { Workspace } from '../../buffer/layout.ts';
 import { dropPlaced, type TaskKind } from '../../buffer/task-order.ts';
 import { CANDIDATE_KINDS, hasCandidates, placeActivesOnCandidates } from '../common/candidates.ts';
 import {
@@ -25,7 +25,7 @@ import { keepActives } from './keep-actives.ts';
  *
  * Source: assignors 6.1, 2.1, section 3 (second weakness).
  */
-export function assignSticky(workspace: Dense): void {
+export function assignSticky(workspace: Workspace): void {
   const run = startRun(workspace, { keepCurrent: true });
   for (const kind of ['stateful', 'stateless'] as const) {
     let unplacedCount = keepActives(run, kind);

@@ -9,7 +9,7 @@ import {
   withoutDuplicateClaims,
 } from '../../../support/assignors/assignment.ts';
 import { range } from '../../../support/assignors/assignment-measures.ts';
-import { Chance } from '../../../support/assignors/assignment-scenario.ts';
+import { SeededRandom } from '../../../support/assignors/assignment-scenario.ts';
 import { referenceSticky } from '../../../support/reference/sticky.ts';
 import { isReplay, seeds } from '../../../support/seeds.ts';
 
@@ -19,7 +19,7 @@ const SEEDS = isReplay ? seeds(1) : [...seeds(600), 3627];
 describe('assignSticky() where half of the processes have rack tags and sizes are uneven', () => {
   it('comes to rest after at most 3 runs, and agrees with the reference (P4, P9)', () => {
     for (const seed of SEEDS) {
-      let problem = withoutDuplicateClaims(halfTagged(new Chance(seed)));
+      let problem = withoutDuplicateClaims(halfTagged(new SeededRandom(seed)));
       const seen: string[] = [];
       for (let run = 1; run <= 4; run++) {
         const result = assignDirectly(problem);
@@ -35,7 +35,7 @@ describe('assignSticky() where half of the processes have rack tags and sizes ar
 });
 
 /** A group with what its members held before, in no order, and state on disk. */
-function halfTagged(random: Chance): AssignmentProblem {
+function halfTagged(random: SeededRandom): AssignmentProblem {
   const subtopologies = range(0, random.between(0, 3)).map((s) => ({
     subtopologyId: String(s),
     taskCount: random.between(1, random.isTrue(0.2) ? 40 : 9),
@@ -75,7 +75,7 @@ function halfTagged(random: Chance): AssignmentProblem {
   });
 }
 
-function offsets({ subtopologyId, partitions }: TaskList[number], random: Chance) {
+function offsets({ subtopologyId, partitions }: TaskList[number], random: SeededRandom) {
   return partitions.map((partition) => ({
     subtopologyId,
     partition,
