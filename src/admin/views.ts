@@ -103,7 +103,7 @@ export type GroupStateResponse = Omit<GroupSummary, 'members'> & {
   readonly targetFigures: QualityMetrics | null;
   readonly topology: TopologyView | null;
   /** Rack-aware assignment tags that not every member has, and who lacks them. */
-  readonly findMissingTags: readonly MissingTag[];
+  readonly lackedTags: readonly MissingTag[];
   readonly members: readonly MemberView[];
   /** Why members may not run what they could. */
   readonly pending: {
@@ -171,7 +171,7 @@ export function stateView({ group, transient }: GroupView): GroupStateResponse {
     standIn: transient.fallback ?? null,
     targetFigures: transient.targetQuality ?? null,
     topology: topologyView(group, transient),
-    findMissingTags: findMissingTags(members, storedTags(group.lastAssignmentConfigs)),
+    lackedTags: findMissingTags(members, storedTags(group.lastAssignmentConfigs)),
     members: members.map((member) => memberView(member, group, transient, waits)),
     pending: {
       initialDelay: transient.inInitialDelay,

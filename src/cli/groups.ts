@@ -106,7 +106,7 @@ function pendingText(live: GroupStateResponse): string {
       `The assignment of epoch ${pending.assignmentOfEpoch} is being computed`,
     pending.assignmentFailedAtMs !== null && 'The last assignment failed; the log tells why',
     standIn !== null && fallbackText(standIn),
-    ...live.findMissingTags.map((lacked) => missingTagText(lacked, members)),
+    ...live.lackedTags.map((lacked) => missingTagText(lacked, members)),
     ...stagedLines(pending.staged),
     pending.shutdownBy !== null && `${pending.shutdownBy} asked the application to shut down`,
     ...members.map(

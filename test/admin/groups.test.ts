@@ -87,7 +87,7 @@ describe('groups on the admin server', () => {
           },
         ],
       },
-      findMissingTags: [
+      lackedTags: [
         { tag: 'zone', memberIds: ['B'] },
         { tag: 'rack', memberIds: ['A', 'B'] },
       ],
