@@ -54,7 +54,14 @@ export class DecisionExecutor {
     analysis?: PendingAnalysis,
   ): GroupEntry | undefined {
     const { groupId, cause, memberId } = about;
-    const { records, folded, transient, effects, because, pendingExplanation } = decision;
+    const {
+      records,
+      nextEntry: folded,
+      transient,
+      effects,
+      because,
+      pendingExplanation,
+    } = decision;
     const before = this.#log.get(groupId);
     if (records.length > 0 || before?.transient !== transient) {
       // What the log would never take must not join a turn: it would take the others of the turn with it.

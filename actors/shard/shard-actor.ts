@@ -241,7 +241,7 @@ export class ShardActor implements Schedulable {
       if (decision === undefined) return;
       const entry = this.#carrier.execute(command, decision);
       const { reply } = decision;
-      if (reply.kind === 'held') this.#held.hold(groupId, reply.held, command.reply);
+      if (reply.kind === 'held') this.#held.hold(groupId, reply.deferred, command.reply);
       else this.#carrier.answer(groupId, command, reply.value);
       this.#held.endWaitOfTheGone(groupId, entry);
     } catch (cause) {

@@ -35,11 +35,11 @@ import {
 } from '../state/member-fields.ts';
 import { awaitPatterns, settlePatterns } from '../topology/patterns.ts';
 import { adoptTopology, refreshTopology, validatedEpoch } from '../topology/topology-refresh.ts';
+import { maybeAdvanceWarmups, recordReport } from '../warmup/intermediate.ts';
 import { concludeHeartbeat } from './conclude.ts';
 import { decideLeave, recordShutdownRequest } from './leave.ts';
 import { updateTarget } from './target.ts';
 import { validateHeartbeat, validateOwnedTasks, validateTaskOffsets } from './validate.ts';
-import { maybeAdvanceWarmups, recordReport } from '../warmup/intermediate.ts';
 
 /**
  * Decides a StreamsGroupHeartbeat: a join (epoch 0), a leave (-1 or -2) or a regular heartbeat.
@@ -201,7 +201,7 @@ function processHeartbeat(
     if (resumed) writeResumedMember(builder, memberId);
     builder.addEffect({ type: 'armSession', memberId, delayMs: context.settings.sessionTimeoutMs });
     const deferred = { run: target.run, request, client, joined, created, endpointEpochRaised };
-    return builder.build({ kind: 'held', held: deferred });
+    return builder.build({ kind: 'held', deferred });
   }
   // The fields are listed because extending a spread gives each object a new shape in V8, which
   // deoptimizes the code that reads it.

@@ -118,7 +118,7 @@ export class DecisionBuilder {
   build<T>(reply: Reply<T>): GroupDecision<T> {
     return {
       records: this.#records ?? NO_RECORDS,
-      folded: this.#entry,
+      nextEntry: this.#entry,
       transient: this.#transient,
       reply,
       effects: this.#effects ?? NO_EFFECTS,

@@ -33,7 +33,7 @@ export type Decision<TRecord, TTransient, TReply, TEffect> = {
 /** Either a response, or a heartbeat that is deferred until its assignor run finishes. */
 export type Reply<T> =
   | { readonly kind: 'answer'; readonly value: T }
-  | { readonly kind: 'held'; readonly held: DeferredHeartbeat };
+  | { readonly kind: 'held'; readonly deferred: DeferredHeartbeat };
 
 /** The data needed to complete a heartbeat after waiting for an assignor run. */
 export type DeferredHeartbeat = {
@@ -120,6 +120,6 @@ export type RunOutcome =
 
 export type GroupDecision<TReply> = Decision<GroupRecord, GroupTransientState, TReply, Effect> & {
   /** The entry with the records already applied. If absent, the caller applies them. */
-  readonly folded?: GroupEntry;
+  readonly nextEntry?: GroupEntry;
 };
 export type HeartbeatDecision = GroupDecision<HeartbeatResponse>;

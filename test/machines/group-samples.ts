@@ -24,7 +24,7 @@ type SampleMember = Partial<MemberMetadata> &
   Partial<CurrentAssignment> & { readonly target?: TasksByRole };
 
 /** Applies records to an empty group entry. */
-export function slotOf(records: readonly GroupRecord[], groupId: string = GROUP): GroupEntry {
+export function entryOf(records: readonly GroupRecord[], groupId: string = GROUP): GroupEntry {
   return records.reduce(apply, emptyGroupEntry(groupId));
 }
 

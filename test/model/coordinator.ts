@@ -85,7 +85,7 @@ export class Play {
       this.#execute(decision);
       const { reply } = decision;
       if (reply.kind === 'answer') this.#send(memberId, reply.value, 'asker');
-      else this.#park(reply.held);
+      else this.#park(reply.deferred);
       this.#endWaitOfTheGone();
     } catch (cause) {
       if (!(cause instanceof ApiError)) throw cause;

@@ -5,7 +5,7 @@ import { emptyGroupEntry } from '../../../machines/model/empty.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
 import type { GroupEntry } from '../../../machines/model/group.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import { GROUP, groupRecords, offsetRecord, offsetTombstone, slotOf } from '../group-samples.ts';
+import { entryOf, GROUP, groupRecords, offsetRecord, offsetTombstone } from '../group-samples.ts';
 
 function apiErrorOf(slot: GroupEntry | undefined) {
   try {
@@ -19,14 +19,14 @@ function apiErrorOf(slot: GroupEntry | undefined) {
 
 describe('decideDelete()', () => {
   it('S41 Deleting a live streams group is refused and touches nothing (13, GS-4)', () => {
-    const live = slotOf([...groupRecords({ A: {} }), offsetRecord('in', 0)]);
+    const live = entryOf([...groupRecords({ A: {} }), offsetRecord('in', 0)]);
     expect(apiErrorOf(live)).to.deep.equal({ error: 'NON_EMPTY_GROUP', text: null });
-    const notReady = slotOf(groupRecords({ A: {} }, { isReady: false }));
+    const notReady = entryOf(groupRecords({ A: {} }, { isReady: false }));
     expect(apiErrorOf(notReady)).to.deep.equal({ error: 'NON_EMPTY_GROUP', text: null });
   });
 
   it('S41 An emptied group goes with its offsets, and is then not found (EX-8, RP-1)', () => {
-    const slot = slotOf([
+    const slot = entryOf([
       ...groupRecords(),
       offsetRecord('in', 1),
       offsetRecord('in', 0),
@@ -58,13 +58,13 @@ describe('decideDelete()', () => {
   });
 
   it('deletes the offsets that a simple group consists of (EX-8)', () => {
-    const decision = decideDelete(slotOf([offsetRecord('in', 0)]));
+    const decision = decideDelete(entryOf([offsetRecord('in', 0)]));
     expect(decision.records).to.deep.equal([offsetTombstone('in', 0)]);
     expect(decision.effects).to.deep.equal([]);
   });
 
   it('finds nothing where nothing is (13)', () => {
-    for (const slot of [undefined, slotOf([])]) {
+    for (const slot of [undefined, entryOf([])]) {
       expect(apiErrorOf(slot)).to.deep.equal({ error: 'GROUP_ID_NOT_FOUND', text: null });
     }
   });
@@ -81,10 +81,10 @@ describe('decideDelete()', () => {
           ...(hasGroup ? groupRecords() : []),
           ...committed.map(({ topic, partition }) => offsetRecord(topic, partition)),
         ];
-        const { records } = decideDelete(slotOf(before));
-        expect(slotOf([...before, ...records])).to.deep.equal(emptyGroupEntry(GROUP));
+        const { records } = decideDelete(entryOf(before));
+        expect(entryOf([...before, ...records])).to.deep.equal(emptyGroupEntry(GROUP));
         // A compacted log may have lost the values and kept the tombstones (RP-5).
-        expect(slotOf(records)).to.deep.equal(emptyGroupEntry(GROUP));
+        expect(entryOf(records)).to.deep.equal(emptyGroupEntry(GROUP));
       }),
     );
   });

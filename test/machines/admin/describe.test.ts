@@ -19,7 +19,7 @@ import {
   topicsOf,
   topology,
 } from '../../support/machines/topology-samples.ts';
-import { groupRecords, offsetRecord, slotOf } from '../group-samples.ts';
+import { entryOf, groupRecords, offsetRecord } from '../group-samples.ts';
 
 const kip = resolveBehaviour('kip');
 const kafka = resolveBehaviour('kafka');
@@ -72,7 +72,7 @@ const ALL_TOPICS = topicsOf({ in: 4, 'app-r-repartition': 4, 'app-agg-changelog'
 describe('describeGroup()', () => {
   it('S40 A described group always shows its topology (12.4)', () => {
     const members = { A: {} };
-    const notReady = slotOf(groupRecords(members, { topology: REPARTITIONED, isReady: false }));
+    const notReady = entryOf(groupRecords(members, { topology: REPARTITIONED, isReady: false }));
     const missing = configuredWith(notReady, REPARTITIONED, topicsOf({}));
     const incomplete = configuredWith(notReady, REPARTITIONED, topicsOf({ in: 4 }));
     for (const slot of [notReady, missing, incomplete]) {
@@ -82,10 +82,10 @@ describe('describeGroup()', () => {
         topology: asSent,
       });
     }
-    const ready = slotOf(groupRecords(members, { topology: REPARTITIONED }));
+    const ready = entryOf(groupRecords(members, { topology: REPARTITIONED }));
     const stable = describeAs(configuredWith(ready, REPARTITIONED, ALL_TOPICS), kip);
     expect(stable).to.deep.include({ error: 'NONE', groupState: 'Stable', topology: decided });
-    const left = slotOf(groupRecords({}, { topology: REPARTITIONED }));
+    const left = entryOf(groupRecords({}, { topology: REPARTITIONED }));
     expect(describeAs(configuredWith(left, REPARTITIONED, ALL_TOPICS), kip)).to.deep.include({
       groupState: 'Empty',
       topology: decided,
@@ -96,7 +96,7 @@ describe('describeGroup()', () => {
 
   it('shows decided counts at once in profile kafka too (12.4)', () => {
     const slot = configuredWith(
-      slotOf(groupRecords({ A: {} }, { topology: REPARTITIONED })),
+      entryOf(groupRecords({ A: {} }, { topology: REPARTITIONED })),
       REPARTITIONED,
       ALL_TOPICS,
     );
@@ -104,14 +104,14 @@ describe('describeGroup()', () => {
   });
 
   it('shows the stored topology while another one is configured (12.4)', () => {
-    const slot = slotOf(groupRecords({ A: {} }, { topology: { ...REPARTITIONED, epoch: 1 } }));
+    const slot = entryOf(groupRecords({ A: {} }, { topology: { ...REPARTITIONED, epoch: 1 } }));
     const behind = configuredWith(slot, REPARTITIONED, ALL_TOPICS);
     expect(describeAs(behind, kip).topology).to.deep.equal({ ...asSent, epoch: 1 });
   });
 
   it('answers a group without a topology with an empty one (12.6)', () => {
     const records = groupRecords().filter((record) => record.type !== 'topology');
-    expect(describeAs(slotOf(records), kip).topology).to.deep.equal({
+    expect(describeAs(entryOf(records), kip).topology).to.deep.equal({
       epoch: 0,
       subtopologies: [],
     });
@@ -126,7 +126,7 @@ describe('describeGroup()', () => {
       }),
       subtopology('10', { sourceTopics: ['in'] }),
     );
-    const slot = slotOf(groupRecords({}, { topology: one, isReady: false }));
+    const slot = entryOf(groupRecords({}, { topology: one, isReady: false }));
     const expected = (sourceTopics: readonly string[]) => [
       {
         subtopologyId: '10',
@@ -150,7 +150,7 @@ describe('describeGroup()', () => {
   });
 
   it('shows members with what they have, are to have and have reported (12.4, 12.5)', () => {
-    const slot = slotOf(
+    const slot = entryOf(
       groupRecords({
         B: { memberEpoch: 2 },
         A: {
@@ -259,7 +259,7 @@ describe('describeMissing()', () => {
 
 describe('listGroup()', () => {
   it('lists a streams group with its state (13)', () => {
-    expect(listGroup(slotOf(groupRecords({ A: {} })))).to.deep.equal({
+    expect(listGroup(entryOf(groupRecords({ A: {} })))).to.deep.equal({
       groupId: 'g',
       protocolType: 'streams',
       groupState: 'Stable',
@@ -268,13 +268,13 @@ describe('listGroup()', () => {
   });
 
   it('lists offsets without a group as an empty classic group, and nothing as nothing (13)', () => {
-    expect(listGroup(slotOf([offsetRecord('in', 0)]))).to.deep.equal({
+    expect(listGroup(entryOf([offsetRecord('in', 0)]))).to.deep.equal({
       groupId: 'g',
       protocolType: '',
       groupState: 'Empty',
       groupType: 'classic',
     });
-    expect(listGroup(slotOf([]))).to.equal(undefined);
+    expect(listGroup(entryOf([]))).to.equal(undefined);
   });
 });
 

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { decideExpiry } from '../../../machines/admin/offsets.ts';
-import { COORDINATOR, groupRecords, slotOf } from '../group-samples.ts';
+import { COORDINATOR, entryOf, groupRecords } from '../group-samples.ts';
 
 describe('decideExpiry() where offsets are kept upstream', () => {
-  const empty = slotOf(groupRecords({}));
+  const empty = entryOf(groupRecords({}));
 
   it('lets an empty group stay: that it has no offsets here says nothing (4.10, EX-4)', () => {
     expect(empty.group?.state).to.equal('Empty');

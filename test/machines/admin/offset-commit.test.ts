@@ -5,7 +5,7 @@ import { UNKNOWN_TOPIC_ID } from '../../../machines/model/topics.ts';
 import type { CommitRequest } from '../../../machines/state/commands.ts';
 import { decodeRecord, encodeRecord } from '../../../src/wire/records/group-record.ts';
 import { topicIdOf } from '../../support/machines/topology-samples.ts';
-import { GROUP, groupRecords, offsetRecord, slotOf } from '../group-samples.ts';
+import { entryOf, GROUP, groupRecords, offsetRecord } from '../group-samples.ts';
 import { byA, CONTEXT, commitOf, EMPTY, errorsOf, LIVE, SIMPLE } from './offset-samples.ts';
 
 describe('validateCommit() and decideCommit()', () => {
@@ -94,7 +94,7 @@ describe('validateCommit() and decideCommit()', () => {
   });
 
   it('lets late commits of any epoch pass after a static rejoin (OFF-C6)', () => {
-    const rejoined = slotOf(
+    const rejoined = entryOf(
       groupRecords({
         A: {
           instanceId: 'i',
@@ -135,7 +135,7 @@ describe('validateCommit() and decideCommit()', () => {
   });
 
   it('judges a commit to an unknown group by its version (13.2)', () => {
-    for (const slot of [undefined, slotOf([])]) {
+    for (const slot of [undefined, entryOf([])]) {
       expect(errorsOf(slot, commitOf({ in: [0] }, byA(4)))).to.deep.equal(['GROUP_ID_NOT_FOUND']);
       expect(errorsOf(slot, commitOf({ in: [0] }, byA(4, { apiVersion: 8 })))).to.deep.equal([
         'ILLEGAL_GENERATION',

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { fetchOffsets, validateFetch } from '../../../machines/admin/offsets.ts';
 import type { OffsetFetchRequest } from '../../../machines/state/commands.ts';
-import { GROUP, offsetRecord, slotOf } from '../group-samples.ts';
+import { entryOf, GROUP, offsetRecord } from '../group-samples.ts';
 import { LIVE, SIMPLE } from './offset-samples.ts';
 
 describe('validateFetch() and fetchOffsets()', () => {
@@ -48,7 +48,7 @@ describe('validateFetch() and fetchOffsets()', () => {
   const none = { offset: -1n, leaderEpoch: -1, metadata: '', error: 'NONE' };
 
   it('gives what is asked in its order, -1 where there is nothing', () => {
-    const slot = slotOf([
+    const slot = entryOf([
       offsetRecord('in', 1, { offset: 9n, leaderEpoch: 2, metadata: 'm' }),
       offsetRecord('a', 0),
     ]);
@@ -76,7 +76,7 @@ describe('validateFetch() and fetchOffsets()', () => {
   });
 
   it('gives everything, sorted, when nothing is named', () => {
-    const slot = slotOf([offsetRecord('in', 10), offsetRecord('in', 2), offsetRecord('a', 0)]);
+    const slot = entryOf([offsetRecord('in', 10), offsetRecord('in', 2), offsetRecord('a', 0)]);
     const seven = { offset: 7n, leaderEpoch: -1, metadata: '', error: 'NONE' };
     expect(fetchOffsets(slot, fetchOf({ topics: null }))).to.deep.equal({
       error: 'NONE',

@@ -16,7 +16,7 @@ import type { GroupDecision } from '../../../machines/state/decision.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { topicIdOf, topicsOf } from '../../support/machines/topology-samples.ts';
 import { compacted } from '../../support/store/group-records.ts';
-import { COORDINATOR, GROUP, groupRecords, slotOf } from '../group-samples.ts';
+import { COORDINATOR, entryOf, GROUP, groupRecords } from '../group-samples.ts';
 
 const TOPICS = topicsOf({ in: 3, other: 2 });
 
@@ -160,8 +160,8 @@ describe('offsets, deletion and expiry over any history of a group without membe
             hasGroup: model.hasGroup,
             offsets: Object.fromEntries(model.offsets),
           });
-          expect(seen(slotOf(log))).to.deep.equal(seen(slot));
-          expect(seen(slotOf(compacted(log)))).to.deep.equal(seen(slot));
+          expect(seen(entryOf(log))).to.deep.equal(seen(slot));
+          expect(seen(entryOf(compacted(log)))).to.deep.equal(seen(slot));
         }
       }),
       { numRuns: 200 },

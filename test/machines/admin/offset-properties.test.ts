@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { decideCommit, decideExpiry, validateCommit } from '../../../machines/admin/offsets.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import { COORDINATOR, offsetRecord, slotOf } from '../group-samples.ts';
+import { COORDINATOR, entryOf, offsetRecord } from '../group-samples.ts';
 import { CONTEXT, commitOf, EMPTY, LIVE, SIMPLE, TOPICS, withOffsets } from './offset-samples.ts';
 
 describe('offsets of any group', () => {
@@ -25,7 +25,7 @@ describe('offsets of any group', () => {
         const decision = decideCommit(slot, request, CONTEXT);
         const answer = validateCommit(slot, request, TOPICS, COORDINATOR);
         expect(decision.reply).to.deep.equal({ kind: 'answer', value: answer });
-        const after = decision.records.reduce(apply, slot ?? slotOf([]));
+        const after = decision.records.reduce(apply, slot ?? entryOf([]));
         const accepted = answer.topics.flatMap(({ name, partitions }) =>
           partitions.flatMap(({ partition, error }) =>
             error === 'NONE' ? [[name, partition] as const] : [],
@@ -65,7 +65,7 @@ describe('offsets of any group', () => {
   it('expiry leaves nothing to expire, and keeps what is young or read by members (EX-2 to EX-4)', () => {
     fc.assert(
       fc.property(
-        fc.constantFrom(EMPTY, LIVE, slotOf([])),
+        fc.constantFrom(EMPTY, LIVE, entryOf([])),
         offsets,
         fc.nat({ max: 5_000 }),
         (base, committed, nowMs) => {

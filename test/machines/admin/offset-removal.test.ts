@@ -11,11 +11,11 @@ import { apply } from '../../../machines/state/apply.ts';
 import { REPARTITIONED, topicIdOf } from '../../support/machines/topology-samples.ts';
 import {
   COORDINATOR,
+  entryOf,
   GROUP,
   groupRecords,
   offsetRecord,
   offsetTombstone,
-  slotOf,
 } from '../group-samples.ts';
 import { CONTEXT, EMPTY, LIVE, SIMPLE, TOPICS, withOffsets } from './offset-samples.ts';
 
@@ -51,7 +51,7 @@ describe('validateOffsetDelete() and decideOffsetDelete()', () => {
       effects: [],
       because: ['Offsets deleted on request: 2'],
     });
-    const left = withOffsets(slotOf(groupRecords({}, { topology: REPARTITIONED })));
+    const left = withOffsets(entryOf(groupRecords({}, { topology: REPARTITIONED })));
     expect(errors(left).filter((text) => text.endsWith(' NONE'))).to.have.length(5);
     expect(decideOffsetDelete(left, request, CONTEXT).records).to.deep.equal([
       offsetTombstone('in', 0),
@@ -110,12 +110,12 @@ describe('decideExpiry()', () => {
   it('S46 While there are members, offsets of the topics they read do not expire, stable or not (EX-3)', () => {
     const members = { A: { memberEpoch: 2 } };
     const states = {
-      Reconciling: withOffsets(slotOf(groupRecords(members, { topology: REPARTITIONED }))),
+      Reconciling: withOffsets(entryOf(groupRecords(members, { topology: REPARTITIONED }))),
       NotReady: withOffsets(
-        slotOf(groupRecords(members, { topology: REPARTITIONED, isReady: false })),
+        entryOf(groupRecords(members, { topology: REPARTITIONED, isReady: false })),
       ),
       Assigning: withOffsets(
-        slotOf([
+        entryOf([
           ...groupRecords(members, { topology: REPARTITIONED }),
           {
             type: 'targetMetadata',
@@ -135,7 +135,7 @@ describe('decideExpiry()', () => {
   });
 
   it('goes by the time the record names, where it names one (EX-2)', () => {
-    const slot = slotOf([
+    const slot = entryOf([
       offsetRecord('in', 0, { expireTimestampMs: 400 }),
       offsetRecord('in', 1, { expireTimestampMs: 4_000 }),
     ]);
@@ -151,13 +151,13 @@ describe('decideExpiry()', () => {
     expect(decision?.reply).to.deep.equal({ kind: 'answer', value: 0 });
     expect(decision?.transient.inInitialDelay).to.equal(false);
     expect((decision?.records ?? []).reduce(apply, delaying).group).to.equal(undefined);
-    expect(decideExpiry(slotOf([]), at(0))).to.equal(undefined);
+    expect(decideExpiry(entryOf([]), at(0))).to.equal(undefined);
   });
 });
 
 describe('decideTopicsDeleted()', () => {
   it('drops offsets of the deleted topic, not of a namesake (EX-7)', () => {
-    const slot = slotOf([
+    const slot = entryOf([
       offsetRecord('in', 1, { topicId: topicIdOf('in') }),
       offsetRecord('in', 0, { topicId: UNKNOWN_TOPIC_ID }),
       offsetRecord('in', 2, { topicId: topicIdOf('another') }),

@@ -6,7 +6,7 @@ import { UNKNOWN_TOPIC_ID } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import type { CommitRequest } from '../../../machines/state/commands.ts';
 import { REPARTITIONED, topicsOf } from '../../support/machines/topology-samples.ts';
-import { COORDINATOR, GROUP, groupRecords, offsetRecord, slotOf } from '../group-samples.ts';
+import { COORDINATOR, entryOf, GROUP, groupRecords, offsetRecord } from '../group-samples.ts';
 
 export const TOPICS = topicsOf({ in: 4, other: 1, 'app-r-repartition': 4, 'app-agg-changelog': 4 });
 export const CONTEXT = { nowMs: 5_000, topics: TOPICS, coordinator: COORDINATOR };
@@ -53,7 +53,7 @@ export function errorsOf(
 }
 
 /** A has 0_0 since epoch 2, 0_1 since 4, is to give up 0_2, has repartition task 1_3 since 1; epoch 5. */
-export const LIVE = slotOf(
+export const LIVE = entryOf(
   groupRecords(
     {
       A: {
@@ -76,8 +76,8 @@ export const LIVE = slotOf(
     { topology: REPARTITIONED },
   ),
 );
-export const EMPTY = slotOf(groupRecords());
-export const SIMPLE = slotOf([offsetRecord('in', 0)]);
+export const EMPTY = entryOf(groupRecords());
+export const SIMPLE = entryOf([offsetRecord('in', 0)]);
 export const byA = (memberEpoch: number, overrides: Partial<CommitRequest> = {}) => ({
   memberId: 'A',
   memberEpoch,

@@ -1,9 +1,11 @@
 import { expect } from 'chai';
+import fc from 'fast-check';
 import { installResult } from '../../../machines/assignment/install.ts';
 import { prepareTarget } from '../../../machines/assignment/prepare-target.ts';
 import type { RunProblem } from '../../../machines/model/assignment.ts';
 import { emptyGroupEntry, newMember } from '../../../machines/model/empty.ts';
 import type { Group, GroupEntry } from '../../../machines/model/group.ts';
+import { withEpoch } from '../../../machines/model/task-list.ts';
 import type { TasksByRole } from '../../../machines/model/tasks.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import type { DecisionContext } from '../../../machines/state/decision.ts';
@@ -12,8 +14,6 @@ import { assignmentOf } from '../../../machines/state/member-fields.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { toEnd } from '../../support/machines/to-end.ts';
 import { readRoles, writeRoles } from '../../support/warmup/refiner.ts';
-import { withEpoch } from '../../../machines/model/task-list.ts';
-import fc from 'fast-check';
 
 const GROUP = { groupId: 'G' } as const;
 
@@ -152,7 +152,9 @@ describe('installResult()', () => {
     const computed = new Map(
       ['S1', 'T', 'gone'].map((memberId, index) => [memberId, readRoles(`0:[${index}]|[]|[]`)]),
     );
-    const { folded } = installIn(current, existing(original), computed, { isPrepared: true });
+    const { nextEntry: folded } = installIn(current, existing(original), computed, {
+      isPrepared: true,
+    });
     const installed = [...existing(folded ?? current).targets].map(([memberId, target]) => [
       memberId,
       writeRoles(target),
@@ -181,7 +183,9 @@ describe('installResult()', () => {
           const computed = new Map(
             [...original.members.keys()].map((id, index) => [id, readRoles(results[index])]),
           );
-          const { records, folded } = installIn(current, original, computed, { isPrepared });
+          const { records, nextEntry: folded } = installIn(current, original, computed, {
+            isPrepared,
+          });
 
           const after = existing(folded ?? current);
           expect(folded).to.deep.equal(records.reduce(apply, current));

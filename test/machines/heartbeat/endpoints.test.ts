@@ -16,7 +16,7 @@ import {
   topicsOf,
   topology,
 } from '../../support/machines/topology-samples.ts';
-import { groupRecords, slotOf } from '../group-samples.ts';
+import { entryOf, groupRecords } from '../group-samples.ts';
 
 const kip = resolveBehaviour('kip');
 const kafka = resolveBehaviour('kafka');
@@ -24,7 +24,7 @@ const kafka = resolveBehaviour('kafka');
 type Members = Parameters<typeof groupRecords>[0];
 
 function configuredEntry(members: Members, sample: Topology, topics: TopicsView): GroupEntry {
-  const entry = slotOf(groupRecords(members, { topology: sample }));
+  const entry = entryOf(groupRecords(members, { topology: sample }));
   return {
     ...entry,
     transient: { ...entry.transient, configured: configureTopology(sample, topics, kip) },

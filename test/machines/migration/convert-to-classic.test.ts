@@ -4,7 +4,7 @@ import { emptyGroupEntry } from '../../../machines/model/empty.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
 import type { GroupEntry } from '../../../machines/model/group.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import { GROUP, groupRecords, offsetRecord, slotOf } from '../group-samples.ts';
+import { entryOf, GROUP, groupRecords, offsetRecord } from '../group-samples.ts';
 
 function errorOf(entry: GroupEntry | undefined): string | undefined {
   try {
@@ -19,7 +19,7 @@ function errorOf(entry: GroupEntry | undefined): string | undefined {
 describe('decideConvertToClassic()', () => {
   it('deletes an empty streams group and keeps its offsets (O-3, EX-10)', () => {
     const offset = offsetRecord('in', 0);
-    const entry = slotOf([...groupRecords(), offset]);
+    const entry = entryOf([...groupRecords(), offset]);
     const left = {
       ...entry,
       transient: { ...entry.transient, incarnation: 4, inInitialDelay: true },
@@ -37,17 +37,17 @@ describe('decideConvertToClassic()', () => {
       because: ['Converted to a classic group: the topology was deleted and the offsets were kept'],
     });
     const after = decision.records.reduce(apply, entry);
-    expect({ ...after, transient: decision.transient }).to.deep.equal(slotOf([offset]));
+    expect({ ...after, transient: decision.transient }).to.deep.equal(entryOf([offset]));
   });
 
   it('rejects a group with members (MEM-2)', () => {
-    expect(errorOf(slotOf(groupRecords({ A: {} })))).to.equal('INCONSISTENT_GROUP_PROTOCOL');
-    const notReady = slotOf(groupRecords({ A: {} }, { isReady: false }));
+    expect(errorOf(entryOf(groupRecords({ A: {} })))).to.equal('INCONSISTENT_GROUP_PROTOCOL');
+    const notReady = entryOf(groupRecords({ A: {} }, { isReady: false }));
     expect(errorOf(notReady)).to.equal('INCONSISTENT_GROUP_PROTOCOL');
   });
 
   it('returns GROUP_ID_NOT_FOUND if there is no streams group', () => {
-    for (const entry of [undefined, slotOf([]), slotOf([offsetRecord('in', 0)])]) {
+    for (const entry of [undefined, entryOf([]), entryOf([offsetRecord('in', 0)])]) {
       expect(errorOf(entry)).to.equal('GROUP_ID_NOT_FOUND');
     }
   });

@@ -272,7 +272,7 @@ export class InMemoryCoordinator {
   }
 
   #execute(decision: GroupDecision<HeartbeatResponse | undefined>): void {
-    const { records, folded, transient, reply, effects, because } = decision;
+    const { records, nextEntry: folded, transient, reply, effects, because } = decision;
     const after = records.reduce(apply, this.slot);
     // What a decision folded itself is what its records give to whoever replays them.
     if (folded !== undefined && records.length > 0) {
@@ -284,7 +284,7 @@ export class InMemoryCoordinator {
     this.log.push(...records);
     this.#outcome.records.push(...records);
     this.#outcome.because.push(...because);
-    if (reply.kind === 'held') this.#parked.set(reply.held.run, reply.held);
+    if (reply.kind === 'held') this.#parked.set(reply.deferred.run, reply.deferred);
     else if (reply.value !== undefined) this.#outcome.answer = reply.value;
     for (const effect of effects) this.#perform(effect);
   }
