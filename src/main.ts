@@ -5,13 +5,13 @@ import { runCommand } from './cli/run-command.ts';
 import { systemClock } from './lib/clock.ts';
 import { createLogger } from './observe/logger.ts';
 
-// While members join, much of what a request makes lives on for a while. V8 would learn from it to make the same things
-// old from the start, and from then on every heartbeat would leave garbage that only a full collection finds.
+// Many objects allocated during joins are long-lived, so V8 would start allocating them directly in
+// the old generation. Every later heartbeat would then leave garbage that needs a full collection.
 setFlagsFromString('--no-allocation-site-pretenuring');
 
 const LINGER_MS = 2_000;
 
-// A reader that has seen enough closes the pipe: no failure, and no reason for a stack.
+// Exit quietly when a reader such as `head` closes the pipe.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error;
   process.exit();
@@ -37,5 +37,5 @@ const code = await runCommand(process.argv.slice(2), {
   exit: (exitCode) => process.exit(exitCode),
 });
 process.exitCode = code;
-// A call of the system that does not return would keep a process that is done with its work.
+// Force the exit if a hung system call keeps the process alive after the command has finished.
 setTimeout(() => process.exit(), LINGER_MS).unref();

@@ -1,4 +1,4 @@
-/** What a request is answered with when it cannot be served; the message is for the asker. */
+/** An error whose status and message are sent to the HTTP client. */
 export class HttpError extends Error {
   override readonly name = 'HttpError';
   readonly status: number;

@@ -1,4 +1,4 @@
-/** Whether a text names this very word: 0_2 is in "0_2 moves", neither in "10_2" nor in "0_21". */
+/** Tests for a whole word: "0_2" matches "0_2 moves", but not "10_2" or "0_21". */
 export function namesWord(text: string, word: string): boolean {
   if (word === '') return true;
   for (let at = text.indexOf(word); at >= 0; at = text.indexOf(word, at + 1)) {

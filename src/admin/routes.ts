@@ -20,23 +20,22 @@ import {
   summaryView,
 } from './views.ts';
 
-/** The history of decisions, newest `limit` of a group, oldest first. */
+/** Reads a group's most recent `limit` journal entries, oldest first. */
 export interface JournalReader {
   read(groupId: string, options: { readonly limit: number }): Promise<readonly JournalEntry[]>;
 }
 
-/** Where answers come from. */
+/** The components from which the admin API reads its data. */
 export type AdminSources = {
   readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'problem' | 'shards'>;
   readonly journal: JournalReader;
   readonly metrics: { readonly contentType: string; text(): Promise<string> };
-  /** A gateway has reached its cluster once; always true for a standalone coordinator. */
+  /** Whether the gateway has ever reached its cluster. Always true in standalone mode. */
   readonly upstreamReached: () => boolean;
-  /** Where clients reach this coordinator, as it advertises itself: first the address to begin at. */
+  /** The advertised addresses, starting with the bootstrap address. */
   readonly addresses: () => readonly HostPort[];
 };
 
-/** An answer's status and body, before it is written. */
 export type HttpResponse = {
   readonly status: number;
   readonly contentType: string;
@@ -45,7 +44,7 @@ export type HttpResponse = {
 
 type Asked = { readonly path: readonly string[]; readonly query: URLSearchParams };
 type Route = {
-  /** Segments of the path; `*` stands for any one. */
+  /** Path segments. `*` matches any single segment. */
   readonly path: readonly string[];
   readonly about: string;
   readonly answer: (asked: Asked, sources: AdminSources) => HttpResponse | Promise<HttpResponse>;
@@ -55,29 +54,33 @@ const GROUPS_LIMIT = 1_000;
 const GROUPS_LIMIT_MAX = 10_000;
 const JOURNAL_LIMIT = 100;
 const JOURNAL_LIMIT_MAX = 1_000;
-/** How far back a pattern looks. */
+/** The number of recent entries that a journal search examines. */
 const JOURNAL_SEARCHED_MAX = 10_000;
 
 const routes: readonly Route[] = [
-  { path: ['metrics'], about: 'numbers, for Prometheus', answer: answerMetrics },
-  { path: ['health', 'live'], about: 'the process runs', answer: () => json({ live: true }) },
-  { path: ['health', 'ready'], about: 'clients can be served', answer: answerReady },
-  { path: ['status'], about: 'where clients reach this coordinator', answer: answerStatus },
-  { path: ['groups'], about: 'streams groups: ?match=&after=&limit=', answer: answerGroups },
-  { path: ['groups', '*', 'state'], about: 'a group as it is now', answer: answerState },
+  { path: ['metrics'], about: 'Prometheus metrics', answer: answerMetrics },
+  { path: ['health', 'live'], about: 'liveness check', answer: () => json({ live: true }) },
+  { path: ['health', 'ready'], about: 'readiness check', answer: answerReady },
+  { path: ['status'], about: 'version and advertised addresses', answer: answerStatus },
+  {
+    path: ['groups'],
+    about: 'list of streams groups (parameters: match, after, limit)',
+    answer: answerGroups,
+  },
+  { path: ['groups', '*', 'state'], about: 'current state of a group', answer: answerState },
   {
     path: ['groups', '*', 'problem'],
-    about: 'what an assignor would be asked about a group now, as a problem file',
+    about: 'current assignor input of a group, as a problem file',
     answer: answerProblem,
   },
   {
     path: ['groups', '*', 'journal'],
-    about: 'what was decided and why: ?word=&match=&limit=',
+    about: 'decisions about a group and their reasons (parameters: word, match, limit)',
     answer: answerJournal,
   },
   {
     path: ['charts', '*'],
-    about: `state charts, {${charts.map(({ name }) => name).join(',')}}.{svg,json}: ?group=`,
+    about: `state machine diagram: {${charts.map(({ name }) => name).join(',')}}.{svg,json} (parameter: group)`,
     answer: answerChart,
   },
   { path: [], about: 'this list', answer: () => json({ paths: index() }) },
@@ -88,10 +91,10 @@ function index(): Readonly<Record<string, string>> {
 }
 
 /**
- * Answers one request of the admin server.
+ * Routes an admin API request to its handler.
  *
- * @param url path and query, as they came.
- * @throws {HttpError} 400 for a query that makes no sense, 404 for what is not there.
+ * @param url The raw path and query.
+ * @throws {HttpError} If the request is invalid or the resource is unavailable.
  */
 export async function answerAdmin(url: string, sources: AdminSources): Promise<HttpResponse> {
   const { path, query } = parseUrl(url);
@@ -100,7 +103,8 @@ export async function answerAdmin(url: string, sources: AdminSources): Promise<H
       candidate.path.length === path.length &&
       candidate.path.every((segment, at) => segment === '*' || segment === path[at]),
   );
-  if (route === undefined) throw new HttpError(404, `Cannot find ${url}: GET / lists what is here`);
+  if (route === undefined)
+    throw new HttpError(404, `Unknown path ${url}. GET / lists the available paths.`);
   return route.answer({ path, query }, sources);
 }
 
@@ -112,7 +116,7 @@ function parseUrl(url: string): Asked {
       query: new URLSearchParams(query.join('?')),
     };
   } catch (cause) {
-    throw new HttpError(400, `Cannot read the path ${path}: wanted percent escapes of UTF-8`, {
+    throw new HttpError(400, `Invalid path ${path}: expected percent-encoded UTF-8`, {
       cause,
     });
   }
@@ -153,7 +157,7 @@ function answerState({ path }: Asked, sources: AdminSources): HttpResponse {
   return json(stateView(viewOf(path[1] ?? '', sources)));
 }
 
-/** Made piece by piece: nobody else waits for the whole of a large group. */
+/** Serializes the problem in chunks, so that a large group does not block the event loop. */
 async function answerProblem(
   { path }: Asked,
   { coordinator }: AdminSources,
@@ -162,7 +166,7 @@ async function answerProblem(
   viewOf(groupId, { coordinator });
   const problem = coordinator.problem(groupId);
   if (problem === undefined) {
-    const text = `Cannot give the problem of group "${groupId}": its topology is not ready`;
+    const text = `Cannot export the problem of group "${groupId}": its topology is not ready`;
     throw new HttpError(409, text);
   }
   const dump = { at: new Date().toISOString(), why: 'asked', by: `headgate ${VERSION}` };
@@ -170,7 +174,7 @@ async function answerProblem(
   return { status: 200, contentType: 'application/json; charset=utf-8', body };
 }
 
-/** Also of a group that is gone: its history is kept longer than itself. */
+/** Also serves deleted groups, because journal entries outlive their group. */
 async function answerJournal({ path, query }: Asked, sources: AdminSources): Promise<HttpResponse> {
   const groupId = path[1] ?? '';
   const limit = limitOf(query, { usual: JOURNAL_LIMIT, max: JOURNAL_LIMIT_MAX });
@@ -183,13 +187,13 @@ async function answerJournal({ path, query }: Asked, sources: AdminSources): Pro
     textsOf(entry).some((text) => namesWord(text, word) && matches(text)),
   );
   if (entries.length === 0 && sources.coordinator.view(groupId) === undefined) {
-    throw new HttpError(404, `Cannot find group "${groupId}": neither it nor its history is here`);
+    throw new HttpError(404, `Cannot find group "${groupId}" or any journal entries for it`);
   }
   const answer: JournalResponse = { groupId, entries: found.slice(-limit) };
   return json(answer);
 }
 
-/** What is searched. Lines name a part of the tasks that move, the moves one by one name more. */
+/** Includes the report's moves, because the explanation may mention only some of the tasks. */
 function textsOf({ cause, memberId, because, report }: JournalEntry): readonly string[] {
   const moves = report?.moves.flatMap(({ said, tasks }) => [said, ...tasks]) ?? [];
   return [cause, memberId ?? '', ...because, ...moves];
@@ -200,7 +204,10 @@ async function answerChart({ path, query }: Asked, sources: AdminSources): Promi
   const chart = charts.find((candidate) => candidate.name === name);
   if (chart === undefined) {
     const names = charts.map((candidate) => candidate.name).join(', ');
-    throw new HttpError(404, `Cannot find chart ${path[1]}: there are ${names}, as svg or json`);
+    throw new HttpError(
+      404,
+      `Unknown chart "${path[1]}": expected one of ${names}, followed by .svg or .json`,
+    );
   }
   const groupId = query.get('group');
   const model = readChartModel(chart, groupId === null ? {} : marksOf(chart, groupId, sources));
@@ -230,7 +237,7 @@ function limitOf(
   if (text === null) return usual;
   const limit = /^\d{1,9}$/.test(text) ? Number(text) : 0;
   if (limit < 1 || limit > max) {
-    throw new HttpError(400, `Cannot use limit=${text}: wanted a whole number from 1 to ${max}`);
+    throw new HttpError(400, `Invalid limit "${text}": expected an integer from 1 to ${max}`);
   }
   return limit;
 }

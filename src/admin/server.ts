@@ -6,23 +6,21 @@ import { HttpError } from './http-error.ts';
 import { type AdminSources, answerAdmin, type HttpResponse } from './routes.ts';
 import type { ErrorResponse } from './views.ts';
 
-/** What an admin server stands on. */
 export type AdminOptions = AdminSources & {
-  /** Port 0: any that is free. */
+  /** Port 0 selects a free port. */
   readonly listen: HostPort;
   readonly log: Log;
-  /** A request that takes longer is answered with 503. */
+  /** A request that takes longer receives a 503 response. */
   readonly answerTimeoutMs?: number;
 };
 
-/** An admin server that listens. */
 export interface AdminServer {
   readonly address: HostPort;
-  /** Stops listening, lets answers under way out for a moment, then cuts off what is left. */
+  /** Stops listening, gives in-flight requests a short grace period, then closes connections. */
   close(): Promise<void>;
 }
 
-/** It could not listen; the message is one clear line. */
+/** The admin server could not bind its address. */
 export class AdminListenError extends Error {
   override readonly name = 'AdminListenError';
 }
@@ -35,10 +33,10 @@ const CONNECTIONS_MAX = 100;
 const CLOSE_GRACE_MS = 1_000;
 
 /**
- * Opens the HTTP server for operators: metrics, health, live states, the journal, charts. It only answers GET and reads no
- * body; everything it says is read-only.
+ * Starts the read-only HTTP server for metrics, health checks, group state, the journal and charts.
+ * It accepts only GET requests without a body.
  *
- * @throws {AdminListenError} when the address cannot be had.
+ * @throws {AdminListenError} If the address cannot be bound.
  */
 export async function openAdminServer(options: AdminOptions): Promise<AdminServer> {
   const server = createServer(
@@ -46,7 +44,8 @@ export async function openAdminServer(options: AdminOptions): Promise<AdminServe
       maxHeaderSize: HEADER_BYTES_MAX,
       headersTimeout: HEADERS_TIMEOUT_MS,
       requestTimeout: HEADERS_TIMEOUT_MS,
-      // Node looks at these limits twice a minute by default; half requests would hold every place meanwhile.
+      // Node checks these timeouts every 30 s by default, which would let incomplete requests
+      // occupy every connection for that long.
       connectionsCheckingInterval: 1_000,
       keepAliveTimeout: KEEP_ALIVE_MS,
     },
@@ -85,7 +84,7 @@ function close(server: Server): Promise<void> {
   });
 }
 
-/** Never rejects: whatever goes wrong is an answer. */
+/** Never rejects: every failure becomes an error response. */
 async function answer(request: IncomingMessage, options: AdminOptions): Promise<HttpResponse> {
   try {
     refuseUnlessPlainGet(request);
@@ -94,14 +93,14 @@ async function answer(request: IncomingMessage, options: AdminOptions): Promise<
   } catch (error) {
     if (error instanceof HttpError) return errorAnswer(error.status, error.message);
     options.log.error({ error, url: request.url }, 'Admin request failed');
-    return errorAnswer(500, 'Cannot answer: an unexpected failure, which the log tells');
+    return errorAnswer(500, 'Internal error; see the coordinator log');
   }
 }
 
 function refuseUnlessPlainGet({ method, headers }: IncomingMessage): void {
-  if (method !== 'GET') throw new HttpError(405, `Cannot ${method}: only GET is answered here`);
+  if (method !== 'GET') throw new HttpError(405, `Method ${method} is not allowed; use GET`);
   if (headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0) {
-    throw new HttpError(400, 'Cannot take a body: GET has none here');
+    throw new HttpError(400, 'A GET request must not have a body');
   }
 }
 
@@ -131,7 +130,7 @@ function write(
   response: ServerResponse,
   { status, contentType, body }: HttpResponse,
 ): void {
-  // A body that nobody reads would be taken for the next request: end the connection with the answer.
+  // A rejected request may have an unread body, so its connection must not be reused.
   const refused = status === 400 || status === 405;
   response.writeHead(status, {
     'content-type': contentType,

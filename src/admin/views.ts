@@ -1,3 +1,8 @@
+/**
+ * The JSON responses of the admin API and the functions that build them. All field names are public
+ * and must not change. int64 values are written as decimal strings.
+ */
+
 import type { GroupView, ShardStatus } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
 import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts';
@@ -18,7 +23,7 @@ import type { GroupTransientState } from '../../machines/model/transient-state.t
 import { findMissingTags, type MissingTag, storedTags } from '../../machines/state/client-tags.ts';
 import { eachTask, type WaitingFor, Waits } from './waiting-for.ts';
 
-/** One line of `/groups`. */
+/** One entry of `/groups`. */
 export type GroupSummary = {
   readonly groupId: string;
   readonly state: GroupState;
@@ -27,10 +32,10 @@ export type GroupSummary = {
   readonly members: number;
 };
 
-/** The answer of `/groups`; `total` counts what matches, `groups` begins behind `after` and is cut at `limit`. */
+/** The response of `/groups`. `total` counts all matches, regardless of `after` and `limit`. */
 export type GroupsResponse = { readonly total: number; readonly groups: readonly GroupSummary[] };
 
-/** Tasks as people write them, `0_2`: subtopology and partition, in order. */
+/** Sorted task ids, such as `0_2`, by role. */
 export type TaskNames = Readonly<Record<Role, readonly string[]>>;
 
 export type MemberView = {
@@ -51,33 +56,33 @@ export type MemberView = {
   readonly pendingRevocation: TaskNames;
   readonly target: TaskNames;
   readonly waitingFor: readonly WaitingFor[];
-  /** int64 as text, by task. */
+  /** Reported offsets by task id. */
   readonly taskOffsets: Readonly<Record<string, string>>;
   readonly taskEndOffsets: Readonly<Record<string, string>>;
-  /** It was last told the hand-over interval (RSP-8). */
+  /** Whether the member's last response carried `handover.heartbeat.interval.ms`. */
   readonly hurried: boolean;
 };
 
-/** A task with state that does not go to the member of its target yet, as it was last looked at (coordination 8). */
+/** A stateful task whose move is waiting for a warm-up, as of the latest refinement. */
 export type StagedTask = {
   readonly task: string;
-  /** Who runs it meanwhile. */
+  /** The member that runs the task until it moves. */
   readonly runner: string;
-  /** Whom the target names; null: a member that is gone. */
+  /** The target owner, or null if that member has left. */
   readonly owner: string | null;
   readonly warming: WarmupStatus;
-  /** int64 as text: how far the best copy at the owner is behind; null: not known. */
+  /** The lag of the target owner's most up-to-date replica, or null if unknown. */
   readonly lag: string | null;
 };
 
-/** The topology as it stands against the cluster's topics; undefined parts are unknown until a member's heartbeat. */
+/** The topology resolved against the cluster's topics. Resolving it requires a heartbeat. */
 export type TopologyView = {
   readonly epoch: number;
   readonly ready: boolean;
   readonly problem: TopologyProblem | null;
   readonly subtopologies: readonly {
     readonly subtopologyId: string;
-    /** Null: not decided. */
+    /** Null until the task count is resolved. */
     readonly tasks: number | null;
     readonly stateful: boolean;
     readonly sourceTopics: readonly string[];
@@ -86,75 +91,71 @@ export type TopologyView = {
   }[];
 };
 
-/** The answer of `/groups/{id}/state`: a group as of its last commit, with what is known beside the log. */
+/** The response of `/groups/{id}/state`: the group's committed state and its transient state. */
 export type GroupStateResponse = Omit<GroupSummary, 'members'> & {
   readonly validatedTopologyEpoch: number;
-  /** int64 as text. */
   readonly metadataHash: string;
-  /** Wall clock, ms. */
+  /** Unix time. */
   readonly assignmentTimestampMs: number;
   readonly lastAssignmentConfigs: Readonly<Record<string, string>>;
-  /** The target is of one of Headgate's assignors, in place of a user's own that failed. */
+  /** Set if a fallback assignor computed the target assignment instead of a custom assignor. */
   readonly standIn: AssignorFallback | null;
   /**
-   * How good the target is; null where no run since the start made it, and for a moment after one did: it is found by
-   * comparing with what was before, which only the journal keeps (`/groups/{id}/journal`).
+   * The quality metrics of the target assignment. Null until its analysis finishes, and after a
+   * restart, when only the journal still has them.
    */
   readonly targetFigures: QualityMetrics | null;
   readonly topology: TopologyView | null;
-  /** Rack-aware assignment tags that not every member has, and who lacks them. */
+  /** The rack-aware assignment tags that some members lack, with those members. */
   readonly lackedTags: readonly MissingTag[];
   readonly members: readonly MemberView[];
-  /** Why members may not run what they could. */
+  /** Conditions that can keep tasks from being assigned. */
   readonly pending: {
-    /** The first assignment waits for more members. */
+    /** Whether the initial rebalance delay is running. */
     readonly initialDelay: boolean;
-    /** The epoch that an assignment is being computed for. */
+    /** The group epoch for which an assignment is being computed. */
     readonly assignmentOfEpoch: number | null;
-    /** Wall clock, ms, of the last assignment that failed. */
+    /** The Unix time of the last failed assignment. */
     readonly assignmentFailedAtMs: number | null;
-    /** Topics changed since the topology was last held against them. */
+    /** Whether topics have changed since the topology was last resolved. */
     readonly topicsChanged: boolean;
-    /** Tasks that wait for a copy of them at their new owner. */
     readonly staged: readonly StagedTask[];
-    /** The member that asked the application to shut down. */
+    /** The member that requested an application shutdown. */
     readonly shutdownBy: string | null;
   };
   readonly endpointEpoch: number;
 };
 
-/** The answer of `/groups/{id}/journal`: oldest first. */
+/** The response of `/groups/{id}/journal`, oldest entry first. */
 export type JournalResponse = {
   readonly groupId: string;
   readonly entries: readonly JournalEntry[];
 };
 
-/** The answer of `/health/ready`. */
+/** The response of `/health/ready`. */
 export type ReadyResponse = {
   readonly ready: boolean;
-  /** Shards by state. */
+  /** The number of shards in each state. */
   readonly shards: Readonly<Record<string, number>>;
-  /** The upstream cluster was reached once; true when there is none. */
+  /** Whether the upstream cluster has ever been reached. Always true in standalone mode. */
   readonly upstreamReached: boolean;
 };
 
-/** The answer of `/status`. */
+/** The response of `/status`. */
 export type StatusResponse = {
   readonly version: string;
-  /** `host:port` as clients are told them: first where they connect, then a gateway's that stand for upstream nodes. */
+  /** Advertised `host:port` pairs: the bootstrap address, then one per upstream node. */
   readonly addresses: readonly string[];
 };
 
-/** What goes wrong is told like this, with a status of 400 and above. */
+/** The body of an error response. */
 export type ErrorResponse = { readonly error: string };
 
-/** A group in one line. */
 export function summaryView({ group }: GroupView): GroupSummary {
   const { groupId, state, groupEpoch, assignmentEpoch, members } = group;
   return { groupId, state, groupEpoch, assignmentEpoch, members: members.size };
 }
 
-/** All there is to know about a group. */
 export function stateView({ group, transient }: GroupView): GroupStateResponse {
   const { groupId, state, groupEpoch, assignmentEpoch } = group;
   const members = [...group.members.values()].sort((a, b) => byCodeUnits(a.memberId, b.memberId));
@@ -249,7 +250,7 @@ function topologyView(
   };
 }
 
-/** Whether clients can be served: every shard is active, and the upstream was reached. */
+/** The coordinator is ready when every shard is active and the upstream has been reached. */
 export function readyView(
   shards: readonly ShardStatus[],
   { upstreamReached }: { readonly upstreamReached: boolean },
@@ -260,7 +261,7 @@ export function readyView(
   return { ready, shards: byState, upstreamReached };
 }
 
-/** Notes for the states that a group, its members, its shard and its description are in, by chart. */
+/** Returns the states to highlight in a chart for a live group, each with its label. */
 export function chartMarks(
   chart: 'group' | 'member' | 'shard' | 'description',
   { group }: GroupView,
@@ -278,7 +279,7 @@ export function chartMarks(
   }
 }
 
-/** A single member by its id, several by their number: ids of hundreds would fill the picture. */
+/** Labels a state with its only member's id, or with a count to keep the diagram readable. */
 function memberMarks({ members }: Group): Readonly<Record<string, string>> {
   const byState = new Map<string, Member[]>();
   for (const member of members.values()) {
@@ -292,7 +293,7 @@ function memberMarks({ members }: Group): Readonly<Record<string, string>> {
   );
 }
 
-/** What the sentinels of the group's record stand for (SC-3). */
+/** Derives the topology description state (KIP-1331) from the epochs in the group record. */
 function descriptionState(group: Group): 'none' | 'uncertain' | 'stored' | 'refused' {
   const { storedDescriptionTopologyEpoch: stored, failedDescriptionTopologyEpoch: failed } = group;
   if (stored === -2) return 'uncertain';

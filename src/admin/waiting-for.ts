@@ -12,11 +12,12 @@ import {
 import type { GroupTransientState } from '../../machines/model/transient-state.ts';
 
 /**
- * A task that a member's target has and the member has not, and what it waits for.
+ * A task that is in a member's target but not yet assigned to it. `until` gives the reason:
  *
- * `staged` until the copy of an active task has caught up: its own, or, of a standby, that of whoever is to run it;
- * `held` until all of `heldBy` gave up what they have of it, the member itself what it was told to; `heartbeat` for
- * nobody: it comes with the member's next heartbeat.
+ * - `staged`: the active task cannot move until the replica on its new owner has caught up. A
+ *   standby of that task can be waiting for the same move.
+ * - `held`: the members in `heldBy` must revoke the task first. They can include this member.
+ * - `heartbeat`: nothing blocks the task, and the member's next heartbeat will assign it.
  */
 export type WaitingFor = {
   readonly task: string;
@@ -27,10 +28,13 @@ export type WaitingFor = {
 
 type StagedMove = Extract<TaskMove, { readonly kind: 'staged' }>;
 
-/** Who holds a task, in which role; also what they were told to give up and have not confirmed. */
+/** A member's ownership of a task, which lasts until the member confirms the revocation. */
 type Holding = { readonly member: Member; readonly role: Role; readonly isGivenUp: boolean };
 
-/** What members of one group wait for. Made once per answer: a search for every waiting task would take tasks times members. */
+/**
+ * Explains which tasks each member is waiting for. It indexes the task owners once, because
+ * scanning the members for each task would take O(tasks * members) time.
+ */
 export class Waits {
   readonly #group: Group;
   readonly #refinement: Pick<Refinement, 'slices' | 'moves'>;
@@ -42,12 +46,12 @@ export class Waits {
     this.#holdings = holdingsByTask(group.members.values());
   }
 
-  /** The tasks that wait for a copy of them. */
+  /** The task moves that are waiting for a warm-up. */
   get staged(): readonly StagedMove[] {
     return this.#refinement.moves.filter((move) => move.kind === 'staged');
   }
 
-  /** Of one member, in the order of roles and tasks (coordination, sections 7 and 8). */
+  /** Returns the member's pending tasks, ordered by role and then by task. */
   of(member: Member): readonly WaitingFor[] {
     const { memberId, assigned } = member;
     const target = this.#group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
@@ -65,11 +69,11 @@ export class Waits {
     });
   }
 
-  /** As `isBlocked` has it, with names. */
+  /** Applies the rule of `isBlocked`, but returns the blocking members. */
   #blockersOf(task: string, { memberId, processId }: Member, role: Role): WaitingFor['heldBy'] {
     const blockers = (this.#holdings.get(task) ?? []).filter(
       ({ member, role: held, isGivenUp }) => {
-        // What it has in another role it changes in place.
+        // A member can change the role of its own task without revoking it.
         if (member.memberId === memberId) return isGivenUp;
         return member.processId === processId || (role === 'active' && held === 'active');
       },
@@ -81,7 +85,7 @@ export class Waits {
   }
 }
 
-/** What was derived last of this target tells newer lags than what is frozen for the epoch. */
+/** Prefers the latest refinement, whose lags are newer than the intermediate assignment's. */
 function refinementInForce(
   { targets, assignmentEpoch }: Group,
   { cachedRefinement: derived, intermediate }: GroupTransientState,
@@ -109,7 +113,7 @@ function holdingsByTask(members: Iterable<Member>): ReadonlyMap<string, readonly
   return holdings;
 }
 
-/** `0_2`: the task's names, in the order of the list. */
+/** Flattens a task list into ids such as `0_2`, preserving the order. */
 export function eachTask(list: TaskList): readonly string[] {
   return list.flatMap(({ subtopologyId, partitions }) =>
     partitions.map((partition) => taskKey(subtopologyId, partition)),

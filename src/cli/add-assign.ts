@@ -53,72 +53,81 @@ const NOT_WITH_CELLS: (keyof Flags)[] = [
 const ONLY_WITH_CELLS = ['once', 'assignment', 'warm', 'measure'] as const;
 const EXAMPLES = `
 Examples:
-  headgate assign --group orders                                 what a rebalance would move now
-  headgate assign --group orders --add-member --compare          and with one member more, by every assignor
-  headgate assign --group orders --remove-process P --standbys 2
-  headgate assign --group orders --add-member c@p3,zone=a        a new process, with its tags
-  headgate assign --group orders --module mine=./mine.mjs        by an assignor of your own
-  headgate assign --problem headgate-data/problems/FILE.json     a problem at which an assignor failed, again`;
+  Show what a rebalance would move now:
+    headgate assign --group orders
+  Add a member and compare all assignors:
+    headgate assign --group orders --add-member --compare
+  Remove a process and use two standby replicas:
+    headgate assign --group orders --remove-process p1 --standbys 2
+  Add member c in a new process p3 with a client tag:
+    headgate assign --group orders --add-member c@p3,zone=a
+  Run a custom assignor:
+    headgate assign --group orders --module mine=./mine.mjs
+  Replay a problem that was saved after an assignor failure:
+    headgate assign --problem headgate-data/problems/FILE.json`;
 
-/** The command `assign`, with all its flags. */
+/** Registers `headgate assign` and its options. */
 export function addAssign(program: Command, io: CommandIo): void {
   const command = program
     .command('assign')
-    .description('what would move: assigns the tasks of a group without touching it')
+    .description('simulate an assignment and show which tasks would move')
     .option(
       '--problem <file>',
-      'the group as a problem file has it (docs/problem-files.md), packed by gzip or not; - is standard input',
+      'read a problem file (JSON, optionally gzipped), or - for standard input',
     )
-    .option('--group <id>', 'the group as it runs now; asks the admin server')
+    .option('--group <id>', 'read a live group from the admin API')
     .addOption(adminOption())
-    .addOption(collecting('--assignor <name>', 'by this one; may be given many times'))
-    .addOption(repeated('--module <name=path>', 'by an assignor of your own', readModules))
-    .option('--compare', 'by all assignors, or those named, side by side')
-    .option('--json', 'for programs')
+    .addOption(collecting('--assignor <name>', 'run this assignor (repeatable)'))
+    .addOption(repeated('--module <name=path>', 'load a custom assignor', readModules))
+    .option('--compare', 'compare all assignors, or those given with --assignor')
+    .option('--json', 'print JSON instead of tables')
     .option(
       '--limit <number>',
-      'how many moves are shown; --json has them all',
+      'maximum number of moves to show; --json shows all',
       wholeNumber,
       MOVES_LIMIT,
     )
-    .option('--write <file>', 'write the problem, as changed, to a file');
+    .option('--write <file>', 'save the problem, including simulated changes');
   addEdits(command);
   addCells(command);
   command.addHelpText('after', EXAMPLES).action((flags: Flags) => {
     if (flags.cells === true) return runCells(flags);
     const misplaced = ONLY_WITH_CELLS.find((flag) => flags[flag] !== undefined);
     if (misplaced !== undefined) {
-      return command.error(`error: option '--${misplaced}' is only for --cells`);
+      return command.error(`error: option '--${misplaced}' requires --cells`);
     }
     if (flags.problem !== undefined && flags.group !== undefined) {
-      return command.error('error: wanted only one of --problem and --group');
+      return command.error('error: --problem and --group cannot be used together');
     }
-    if (flags.group === '') return command.error('error: wanted the id of a group with --group');
-    if (flags.write === '-') return command.error('error: wanted the path of a file with --write');
+    if (flags.group === '') return command.error('error: --group requires a group id');
+    if (flags.write === '-') return command.error('error: --write requires a file path');
     if (flags.problem === undefined && flags.group === undefined) {
-      return command.error('error: wanted one of --problem, --group and --cells');
+      return command.error('error: one of --problem, --group or --cells is required');
     }
     return run(flags, io);
   });
 }
 
-/** Changes of the problem, in the order in which they are carried out. */
+/** Adds the options that modify the problem, in the order in which they are applied. */
 function addEdits(command: Command): void {
   command
+    .optionsGroup('Simulated changes:')
     .option(
       '--standbys <number>',
-      'what if: standbys of each task with state',
+      'set the number of standby replicas per stateful task',
       digitsUpTo(PROBLEM_STANDBYS_MAX),
     )
-    .option('--tags <tag,..>', 'what if: the rack-aware assignment tags', readTags)
-    .option('--lag <number>', 'what if: the acceptable recovery lag', digitsUpTo(INT64_MAX))
-    .addOption(repeated('--tasks <subtopology=number>', 'what if: its tasks', readTasks))
-    .addOption(collecting('--remove-process <id>', 'what if: it is gone; repeatable'))
-    .addOption(collecting('--remove-member <id>', 'what if: it is gone; repeatable'))
+    .option('--tags <tag,..>', 'set the rack-aware assignment tags', readTags)
+    .option('--lag <number>', 'set the acceptable recovery lag', digitsUpTo(INT64_MAX))
+    .addOption(
+      repeated('--tasks <subtopology=number>', 'set the task count of a subtopology', readTasks),
+    )
+    .addOption(collecting('--remove-process <id>', 'remove a process and its members (repeatable)'))
+    .addOption(collecting('--remove-member <id>', 'remove a member (repeatable)'))
     .addOption(
       repeated(
         '--add-member [id@process,tag=value,..]',
-        'what if: one more; all may be left out',
+        'add a member; the id, process and tags are optional',
         readNewMember,
       ).preset(''),
     );
@@ -129,21 +138,22 @@ function repeated<T>(
   about: string,
   read: (text: string, before: T | undefined) => T,
 ): RepeatableOption {
-  return new RepeatableOption(flags, `${about}; repeatable`).argParser(read);
+  return new RepeatableOption(flags, `${about} (repeatable)`).argParser(read);
 }
 
 function addCells(command: Command): void {
   command
+    .optionsGroup('Batch timing:')
     .addOption(
       new Option(
         '--cells',
-        'answer cells, JSON lines on standard input; only with what follows:',
+        'read one JSON problem per line from standard input and print timings',
       ).conflicts(NOT_WITH_CELLS),
     )
-    .option('--once', 'answer each cell with its assignment, without timing')
-    .option('--assignment', 'the assignment beside the times')
-    .option('--warm <seconds>', 'CPU time to warm up for, before each measurement')
-    .option('--measure <seconds>', 'CPU time to measure for');
+    .option('--once', 'with --cells, print each assignment without timing it')
+    .option('--assignment', 'with --cells, print the assignment as well as the timings')
+    .option('--warm <seconds>', 'with --cells, CPU time to warm up before each measurement')
+    .option('--measure <seconds>', 'with --cells, CPU time for each measurement');
 }
 
 function run(flags: Flags, io: CommandIo): Promise<void> {
@@ -186,7 +196,7 @@ function readTags(text: string): readonly string[] {
   const tags = text.split(',').map((tag) => tag.trim());
   if (tags.includes('') || tags.length > TAG_KEYS_MAX || hasRepeats(tags)) {
     throw new InvalidArgumentError(
-      `Wanted at most ${TAG_KEYS_MAX} names, none of them empty and none twice, separated by commas.`,
+      `Expected a comma-separated list of at most ${TAG_KEYS_MAX} unique, non-empty names.`,
     );
   }
   return tags;
@@ -201,7 +211,7 @@ function readTasks(
   before: NonNullable<ProblemEdits['tasks']> = [],
 ): NonNullable<ProblemEdits['tasks']> {
   const [, id, tasks] = /^(.+)=(\d{1,9})$/s.exec(text) ?? [];
-  if (id === undefined) throw new InvalidArgumentError('Wanted SUBTOPOLOGY=NUMBER.');
+  if (id === undefined) throw new InvalidArgumentError('Expected SUBTOPOLOGY=NUMBER.');
   return [...before, { id, tasks: Number(tasks) }];
 }
 
@@ -211,16 +221,16 @@ function readNewMember(text: string, before: readonly NewMember[] = []): readonl
   const at = name.lastIndexOf('@');
   const isProcessMissing = at !== -1 && at === name.length - 1;
   if (isProcessMissing || tags.some((parts) => parts.length === 0)) {
-    throw new InvalidArgumentError('Wanted [ID][@PROCESS][,TAG=VALUE,..].');
+    throw new InvalidArgumentError('Expected [ID][@PROCESS][,TAG=VALUE,..].');
   }
   const [, tagLike] = /^(?:.*@)?(.*=.*)$/s.exec(name) ?? [];
   if (tagLike !== undefined) {
     throw new InvalidArgumentError(
-      `Wanted [ID][@PROCESS][,TAG=VALUE,..]: a tag stands behind a comma, as in NAME,${tagLike}.`,
+      `Expected [ID][@PROCESS][,TAG=VALUE,..]. Put a comma before each tag, as in NAME,${tagLike}.`,
     );
   }
   if (hasRepeats(tags.map(([tag = '']) => tag))) {
-    throw new InvalidArgumentError('Wanted each tag once.');
+    throw new InvalidArgumentError('Each tag may be given only once.');
   }
   const [id, process] = at === -1 ? [name, ''] : [name.slice(0, at), name.slice(at + 1)];
   const added = {
@@ -237,6 +247,6 @@ function readModules(
 ): readonly AssignorModule[] {
   const entries = [...before.map(({ name, file }) => `${name}=${file}`), text];
   const { modules, fault } = modulesOf(entries);
-  if (fault !== undefined) throw new InvalidArgumentError(`Wrong: ${fault}.`);
+  if (fault !== undefined) throw new InvalidArgumentError(`${fault}.`);
   return modules;
 }

@@ -9,17 +9,18 @@ const TIMEOUT_MS = 15_000;
 type HttpResponse = { readonly status: number; readonly body: string };
 
 /**
- * Asks an admin server.
+ * Sends a GET request to the admin API and returns the JSON body, without validating its type.
  *
- * @param path with its query; segments and values already escaped.
- * @returns the answer's JSON; the caller says which answer that path gives.
- * @throws {CommandError} in one line that names the server: nobody there, no answer in time, or what it said.
+ * @param path The path and query, already percent-encoded.
+ * @throws {CommandError} If the server is unreachable, times out or returns an error.
  */
 export async function askAdmin<T>(admin: HostPort, path: string): Promise<T> {
   const { status, body: json } = await getWithin(admin, path);
   const body = parsed(json);
   if (status === 200 && body !== undefined) return body as T;
-  const reason = isErrorAnswer(body) ? body.error : `status ${status} and no reason`;
+  const reason = isErrorAnswer(body)
+    ? body.error
+    : `Unexpected response with HTTP status ${status}`;
   throw new CommandError(`${reason} (--admin ${formatHostPort(admin)})`);
 }
 
@@ -28,13 +29,13 @@ async function getWithin(admin: HostPort, path: string): Promise<HttpResponse> {
   try {
     return await get(admin, path, signal);
   } catch (error) {
-    const reason = signal.aborted ? `no answer within ${TIMEOUT_MS} ms` : reasonOf(error);
+    const reason = signal.aborted ? `no response within ${TIMEOUT_MS} ms` : reasonOf(error);
     const place = formatHostPort(admin);
     throw new CommandError(`Cannot reach the admin server at ${place}: ${reason} (--admin)`);
   }
 }
 
-/** By a plain request: `fetch` refuses ports that browsers keep away from, and a server may listen on any. */
+/** Uses `node:http` because `fetch` rejects the ports that browsers block, such as 10080. */
 async function get(
   { host, port }: HostPort,
   path: string,
@@ -44,7 +45,7 @@ async function get(
     request({ host, port, path, signal, agent: false }, resolve).once('error', reject).end();
   });
   const body = await text(answer).catch((cause: unknown) => {
-    throw new Error('the connection ended within the answer', { cause });
+    throw new Error('the connection closed before the response was complete', { cause });
   });
   return { status: answer.statusCode ?? 0, body };
 }
@@ -57,16 +58,16 @@ function parsed(json: string): unknown {
   }
 }
 
-/** What the codes of a request's failure mean; what is missing has a message of its own. */
+/** Descriptions of socket error codes. Other errors use their own message. */
 const REASONS: Readonly<Record<string, string>> = {
-  ECONNREFUSED: 'nobody listens there',
-  ECONNRESET: 'what listens there speaks no HTTP',
+  ECONNREFUSED: 'connection refused',
+  ECONNRESET: 'the server did not send an HTTP response',
 };
 
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = 'code' in error ? String(error.code) : '';
-  if (code.startsWith('HPE_')) return 'what listens there speaks no HTTP';
+  if (code.startsWith('HPE_')) return 'the server did not send an HTTP response';
   return REASONS[code] ?? error.message;
 }
 

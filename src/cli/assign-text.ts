@@ -1,3 +1,5 @@
+/** The result types of `headgate assign` and their text output. */
+
 import { reasonText } from '../../machines/explain/reason-text.ts';
 import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts';
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
@@ -7,24 +9,24 @@ import { plainEntry } from './plain-text.ts';
 import { countOf } from './quality-text.ts';
 import { table } from './table.ts';
 
-/** What one assignor makes of a problem. */
+/** The result of one assignor. The field names are public keys of `assign --json`. */
 export type Found = {
   readonly assignor: string;
   readonly moves: readonly Move[];
   readonly figures: QualityMetrics;
-  /** Actives that no present member had. */
+  /** Active tasks that no current member owned. */
   readonly activesUnowned: number;
-  /** Standbys that go to another member. */
+  /** Standby tasks that move to another member. */
   readonly standbysMoved: number;
-  /** Standbys that come in nobody's place. */
+  /** Standby tasks without a previous owner. */
   readonly standbysUnowned: number;
-  /** Standbys that tasks with state are to have and do not get, for want of processes. */
+  /** Standby tasks that could not be placed because there are too few processes. */
   readonly standbysMissing: number;
 };
 
 export type Answer = Found | { readonly assignor: string; readonly error: string };
 
-/** What the problem is about, without its members. */
+/** Builds the `problem` object of `assign --json`. The public key `cell` is the problem's name. */
 export function summaryOf({
   cell,
   assignor,
@@ -47,26 +49,28 @@ export function summaryOf({
   };
 }
 
-/** Where the problem is from, and how large it is. */
+/** Formats the problem's name and size, and the failure that caused it to be saved, if any. */
 export function headText(cell: ProblemFile): string {
   const { group, dump, configs, tasks, members, processes } = summaryOf(cell);
-  const name = group === null ? `Cell ${cell.cell}` : `Group ${group.id}`;
+  const name = group === null ? `Problem ${cell.cell}` : `Group ${group.id}`;
   const epoch = group?.epoch === undefined ? '' : ` at epoch ${group.epoch}`;
   const standbys = configs.numStandbyReplicas ?? 0;
   const sizes = [
     countOf(tasks, 'task'),
-    `standbys ${standbys}`,
+    countOf(standbys, 'standby replica'),
     `${countOf(members, 'member')} in ${countOf(processes, 'process', 'processes')}`,
   ].join(', ');
   const detail = dump?.detail === undefined ? '' : `: ${dump.detail}`;
   const isKept = dump !== null && dump.why !== 'asked';
-  const why = isKept ? `${plainEntry(`Kept ${dump.at}, ${dump.why}${detail}`)}\n` : '';
+  const why = isKept
+    ? `${plainEntry(`${plainEntry(`Saved at ${dump.at} after an assignor failure (${dump.why})${detail}`)}\n`)}\n`
+    : '';
   return `${plainEntry(name)}${epoch}: ${sizes}\n${why}`;
 }
 
 /**
- * What one assignor moves, and how good that is; of several, how good they are, and which of them failed. Nothing where
- * one alone was asked and failed.
+ * Formats the moves and quality metrics of one assignor, or a comparison of several followed by
+ * their failures. If the only assignor failed, the text is empty and the caller reports the error.
  */
 export function answersText(answers: readonly Answer[], limit: number): string {
   const found = answers.filter((answer) => 'figures' in answer);
@@ -83,7 +87,7 @@ export function answersText(answers: readonly Answer[], limit: number): string {
 }
 
 function movesText({ assignor, moves, figures }: Found, limit: number): string {
-  if (moves.length === 0) return 'Nothing moves\n';
+  if (moves.length === 0) return 'No tasks would move\n';
   const shares = {
     statefulShare: figures.statefulTasks / figures.sharers,
     activeShare: figures.tasks / figures.sharers,
@@ -92,40 +96,37 @@ function movesText({ assignor, moves, figures }: Found, limit: number): string {
     if (dropped !== null) return DROPPED[dropped];
     if (reason === null || to === null) return '';
     const words = reasonText(reason, { ...shares, assignor, to, isSingular: true, hasLeft });
-    return isUnderWay ? `on its way already: ${words}` : words;
+    return isUnderWay ? `already in progress: ${words}` : words;
   };
   const rows = moves.slice(0, limit).map((move) => {
     const { task, role, from, hasLeft, to } = move;
     return [task, role, `${from ?? '-'}${hasLeft ? ' (left)' : ''}`, to ?? '-', whyOf(move)];
   });
   const more = moves.length - rows.length;
-  const rest = more > 0 ? `and ${more} more (--limit, --json)\n` : '';
-  return table(['TASK', 'ROLE', 'FROM', 'TO', 'WHY'], rows) + rest;
+  const rest = more > 0 ? `and ${more} more (use --limit or --json to see them)\n` : '';
+  return table(['TASK', 'ROLE', 'FROM', 'TO', 'REASON'], rows) + rest;
 }
 
 const DROPPED: Readonly<Record<DropReason, string>> = {
-  heldTwice: 'several members have it as active: it goes on with one',
-  runsThere: 'its process has the task anyway',
-  stateless: 'a task without state has no standby',
-  enoughCopies: 'no more standbys are asked for',
+  heldTwice: 'the task is active on several members and only one keeps it',
+  runsThere: 'its process has another replica of the task',
+  stateless: 'stateless tasks have no standbys',
+  enoughCopies: 'the task has enough standbys',
   tooFewProcesses: 'there are too few processes for another standby',
 };
 
-/**
- * A row for each measure, a column for each assignor, and what would be best; a measure that means nothing for the group has
- * no row.
- */
+/** Formats a table with one column per assignor and one row per metric that applies. */
 function comparison(found: readonly Found[]): string {
   const rows = MEASURES.filter(({ isAbout = always }) => found.some(isAbout)).map(
     ({ name, best, tell }) => [name, ...found.map(tell), best],
   );
   const tags = found[0]?.figures.tagDiversity ?? [];
   const diversity = tags.map(({ tag }, at) => [
-    `diversity of copies by ${tag} (Q10)`,
+    `replica diversity by ${tag} (Q10)`,
     ...found.map(({ figures }) => share(figures.tagDiversity[at]?.diversity ?? null)),
     '1',
   ]);
-  const headings = ['MEASURE', ...found.map(({ assignor }) => assignor), 'BEST'];
+  const headings = ['METRIC', ...found.map(({ assignor }) => assignor), 'BEST'];
   return table(headings, [...rows, ...diversity]);
 }
 
@@ -133,7 +134,7 @@ type Measure = {
   readonly name: string;
   readonly best: string;
   readonly tell: (answer: Found) => string;
-  /** Whether it means something; left out: always. */
+  /** If omitted, the metric always applies. */
   readonly isAbout?: (answer: Found) => boolean;
 };
 
@@ -144,88 +145,88 @@ const hadOwnersOfState = ({ figures }: Found) => figures.statefulHeld > 0;
 
 const MEASURES: readonly Measure[] = [
   {
-    name: 'actives that move to another member',
-    best: 'as few as evenness allows',
+    name: 'active tasks moved',
+    best: 'the minimum',
     tell: ({ figures: { moved, held } }) => `${moved} of ${held}`,
     isAbout: hadOwners,
   },
   {
-    name: '  least for evenness',
+    name: '  minimum for balance',
     best: '',
     tell: ({ figures }) => String(figures.leastMoved),
     isAbout: hadOwners,
   },
   {
-    name: 'actives with state that move',
-    best: 'as few as evenness allows',
+    name: 'stateful active tasks moved',
+    best: 'the minimum',
     tell: ({ figures: { statefulMoved, statefulHeld } }) => `${statefulMoved} of ${statefulHeld}`,
     isAbout: hadOwnersOfState,
   },
   {
-    name: '  least for evenness',
+    name: '  minimum for balance',
     best: '',
     tell: ({ figures }) => String(figures.leastStatefulMoved),
     isAbout: hadOwnersOfState,
   },
   {
-    name: 'actives that had no owner before',
+    name: 'active tasks without a previous owner',
     best: '',
     tell: ({ activesUnowned }) => String(activesUnowned),
   },
   {
-    name: 'standbys that move to another member',
-    best: 'few',
+    name: 'standby tasks moved',
+    best: 'low',
     tell: ({ standbysMoved }) => String(standbysMoved),
     isAbout: hasState,
   },
   {
-    name: 'standbys that had no owner before',
+    name: 'standby tasks without a previous owner',
     best: '',
     tell: ({ standbysUnowned }) => String(standbysUnowned),
     isAbout: hasState,
   },
   {
-    name: 'standbys that are missing',
+    name: 'standby tasks missing',
     best: '0',
     tell: ({ standbysMissing }) => String(standbysMissing),
     isAbout: hasState,
   },
   {
-    name: 'copies of state to build',
-    best: 'few',
+    name: 'replicas to build',
+    best: 'low',
     tell: ({ figures }) => String(figures.copiesBuilt),
     isAbout: hasState,
   },
   {
-    name: 'copies that stay (Q8)',
+    name: 'replicas kept (Q8)',
     best: 'all',
     tell: ({ figures: { copiesKept, copiesHeld } }) => `${copiesKept} of ${copiesHeld}`,
     isAbout: ({ figures }) => figures.copiesHeld > 0,
   },
   {
-    name: 'states on disk that are used (Q9)',
+    name: 'on-disk states reused (Q9)',
     best: 'all',
     tell: ({ figures: { statesReused, statesOnDisk } }) => `${statesReused} of ${statesOnDisk}`,
     isAbout: ({ figures }) => figures.statesOnDisk > 0,
   },
   {
-    name: 'spread of actives with state (Q1)',
+    name: 'stateful active task spread (Q1)',
     best: '0 or 1',
     tell: ({ figures }) => String(figures.statefulSpread),
     isAbout: hasState,
   },
   {
-    name: 'spread of actives (Q2)',
+    name: 'active task spread (Q2)',
     best: '0 or 1',
     tell: ({ figures }) => String(figures.activeSpread),
   },
   {
-    name: 'spread of load of processes (Q4b)',
-    best: 'small',
+    name: 'process load spread (Q4b)',
+    best: 'low',
     tell: ({ figures }) => share(figures.loadSpread),
   },
   {
-    name: 'tasks that nobody may take',
+    name: 'unassigned tasks',
     best: '0',
     tell: ({ figures }) => String(figures.unassigned),
   },

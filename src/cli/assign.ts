@@ -24,22 +24,24 @@ import { jsonText } from './table.ts';
 export type AssignOptions = {
   readonly from: ProblemSource;
   readonly edits: ProblemEdits;
-  /** Left out: the modules given, else the one of the problem. */
+  /** Defaults to `modules`, or to the problem's assignor if there are none. */
   readonly assignors?: readonly string[];
-  /** Assignors of the user's own, by name beside ours; paths count from where the process was started. */
+  /** Custom assignors. Paths are relative to the working directory. */
   readonly modules: readonly AssignorModule[];
-  /** Several assignors side by side; all of them unless some are named. */
+  /** Runs all assignors, unless `assignors` is given. */
   readonly compare: boolean;
-  /** Where to write the problem with its changes. */
+  /** The file in which to save the edited problem. */
   readonly write?: string | undefined;
-  /** Moves that are shown. */
+  /** The maximum number of moves to show. */
   readonly limit: number;
   readonly json: boolean;
 };
 
 const RUN_DEADLINE_MS = 60_000;
 
-/** `assign`: what would move, as one assignor or several would have it. Nothing but the file to be written is touched. */
+/**
+ * Runs `headgate assign`, which prints what each assignor would move without changing the group.
+ */
 export async function assign(options: AssignOptions, io: CommandIo): Promise<void> {
   const { config } = resolveConfig({});
   const modules = modulesIn('.', options.modules);
@@ -59,7 +61,7 @@ export async function assign(options: AssignOptions, io: CommandIo): Promise<voi
       },
   );
   for (const { name } of modules.filter((module) => !asked.includes(module.name))) {
-    io.err(`Module "${name}" is not asked: --assignor names others\n`);
+    io.err(`Skipping module "${name}": it is not selected by --assignor\n`);
   }
   warnOfLackedTags(cell, options.edits, io);
   warnOfContested(cell, io);
@@ -75,8 +77,8 @@ export async function assign(options: AssignOptions, io: CommandIo): Promise<voi
 }
 
 /**
- * Whom to ask: those that are named; to compare, all there are and the problem's own; else the modules that were given, or
- * the problem's own. One that is not here comes only with others.
+ * Selects the assignors to run. A comparison includes the problem's assignor even if it is not
+ * loaded, so that the output can explain why it has no result.
  */
 function assignorsFor(
   { assignors, compare, modules }: AssignOptions,
@@ -87,20 +89,20 @@ function assignorsFor(
   if (compare) return [...new Set([...known, assignor])];
   if (modules.length > 0) return modules.map(({ name }) => name);
   if (known.includes(assignor)) return [assignor];
-  throw new CommandError(plainEntry(`Cannot assign as "${assignor}" does: ${notHere(assignor)}`), {
+  throw new CommandError(plainEntry(`Cannot run assignor "${assignor}": ${notHere(assignor)}`), {
     exitCode: WRONGLY_ASKED,
   });
 }
 
 function notHere(assignor: string): string {
-  return `it is none of ${ASSIGNORS.join(', ')}: if it is one of your own, add --module ${assignor}=PATH, or name another one with --assignor`;
+  return `not a built-in assignor (${ASSIGNORS.join(', ')}). Load it with --module ${assignor}=PATH, or select another with --assignor.`;
 }
 
 function refuseUnknown(assignors: readonly string[], known: readonly string[]): void {
   const unknown = assignors.find((name) => !known.includes(name));
   if (unknown === undefined) return;
   throw new CommandError(
-    `Cannot use assignor "${unknown}": wanted one of ${known.join(', ')}, or --module ${unknown}=PATH`,
+    `Unknown assignor "${unknown}". Use one of ${known.join(', ')}, or load it with --module ${unknown}=PATH.`,
     { exitCode: WRONGLY_ASKED },
   );
 }
@@ -125,13 +127,13 @@ function writeFile(file: string, cell: ProblemFile): void {
   }
 }
 
-/** Through a pool and its checker, as a coordinator asks. */
+/** Uses the worker pool, so that results are validated exactly as they are in a coordinator. */
 async function ask(
   cell: ProblemFile,
   assignors: readonly string[],
   config: AssignorConfig,
 ): Promise<readonly Answer[]> {
-  // What goes wrong is told as the answer of the assignor; what is lacking, in its figures.
+  // Discard the log: failures and missing standbys already appear in the results.
   const log = { warn() {}, info() {} };
   const modules = await AssignorModules.open({
     modules: config.modules.filter(({ name }) => assignors.includes(name)),
@@ -155,13 +157,13 @@ async function ask(
 }
 
 async function answerOf(cell: ProblemFile, assignor: string, found: AssignedRun): Promise<Answer> {
-  const { fallback: standIn, targets } = found;
-  if (standIn !== undefined) {
-    return { assignor, error: standIn.reason };
+  const { fallback, targets } = found;
+  if (fallback !== undefined) {
+    return { assignor, error: fallback.reason };
   }
   const analysis = await found.analysis;
   if (analysis === undefined) {
-    return { assignor, error: `Cannot tell what ${assignor} moves: no time was left to look back` };
+    return { assignor, error: `The analysis of the assignment by ${assignor} timed out` };
   }
   const { quality: figures } = analysis;
   const wanted = figures.statefulTasks * (cell.configs?.numStandbyReplicas ?? 0);
@@ -187,19 +189,22 @@ function failureOf(assignor: string): (error: unknown) => Answer {
   };
 }
 
-/** Members that all say that they run a task are no fault of the file: a group with a member that hangs is kept so. */
+/**
+ * Warns about tasks that are active on several members. This is not an error, because a problem
+ * saved from a group with an unresponsive member can contain such tasks.
+ */
 function warnOfContested(cell: ProblemFile, io: CommandIo): void {
   const contested = contestedActives(cell);
   if (contested.length === 0) return;
   const named = contested.map(({ task, memberIds }) => `${task} (${truncateList(memberIds)})`);
   const what = contested.length === 1 ? '1 task is' : `${contested.length} tasks are`;
   const isAsKafka = cell.configs?.placeAsKafka === true;
-  const counts = `the first by id counts as the owner${isAsKafka ? ', to sticky as Kafka has it the last in its order' : ''}`;
-  const line = `${what} active on several members, of whom ${counts}: ${truncateList(named)}`;
+  const counts = `the first by id counts as the owner${isAsKafka ? `The member with the lowest id counts as the owner${isAsKafka ? " (Kafka-compatible sticky uses the last in Kafka's order)" : ''}.` : ''}`;
+  const line = `${what} active on several members: ${truncateList(named)}. ${counts}`;
   io.err(`${plainEntry(line)}\n`);
 }
 
-/** Whoever is without the tags that copies are spread by is nowhere, to an assignor. */
+/** Warns about members without a rack-aware tag, since assignors cannot tell where they run. */
 function warnOfLackedTags(
   cell: ProblemFile,
   { addMembers = [] }: ProblemEdits,
@@ -213,7 +218,7 @@ function warnOfLackedTags(
   }));
   const lacked = findMissingTags(members, cell.configs?.rackAwareAssignmentTags ?? []);
   for (const each of lacked) io.err(`${plainEntry(missingTagText(each, members))}\n`);
-  // What nobody has is misspelt, if anything: more of it is no advice.
+  // A tag that no member has is probably misspelled, so do not suggest adding it.
   const had = lacked.filter(({ memberIds }) => memberIds.length < members.length);
   for (const { id } of addMembers.length === 0 ? [] : cell.members.slice(-addMembers.length)) {
     const missing = had.filter(({ memberIds }) => memberIds.includes(id)).map(({ tag }) => tag);

@@ -3,37 +3,37 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { CommandError, WRONGLY_ASKED } from './command-io.ts';
 
-/** The benchmarks that can be started by name, and what each measures. */
+/** The help text of each benchmark, by name. */
 export const BENCHMARKS: Readonly<Record<string, string>> = {
-  assign:
-    "assignors on grids of cells, also beside the one in Kafka's jar (--grid, --against-kafka)",
-  churn: 'heartbeats of members at rest, while other groups get new assignments all at once',
-  heartbeats: 'heartbeats of members at rest, against a server in a process of its own',
-  refine: 'heartbeats that find out which tasks wait for a warm-up, in large groups',
+  assign: 'assignor speed, optionally compared with Apache Kafka',
+  churn: 'heartbeat latency in stable groups while other groups rebalance',
+  heartbeats: 'heartbeat throughput and latency in stable groups',
+  refine: 'cost of planning warm-up tasks in large groups',
 };
 
-/** Runs a benchmark as a process of its own, so that it measures nothing of this one. */
+/** Runs a benchmark in a child process, so that the CLI does not affect the measurement. */
 export async function runBenchmark(name: string, args: readonly string[]): Promise<void> {
   await runProgram(name, args);
 }
 
-/** Answers assignor cells, JSON lines from standard input to standard output, as a process of its own. */
+/** Runs `assign --cells` in a child process that shares standard input and output. */
 export async function runAssignCells(args: readonly string[]): Promise<void> {
   await runProgram('assign-cells', args);
 }
 
 async function runProgram(name: string, args: readonly string[]): Promise<void> {
   const program = fileURLToPath(new URL(`../../bench/${name}.js`, import.meta.url));
-  if (!existsSync(program)) throw new CommandError(`Cannot start ${program}: it is not built`);
+  if (!existsSync(program))
+    throw new CommandError(`Cannot find ${program}. Run "npm run build" first.`);
   const child = spawn(process.execPath, [program, ...args], { stdio: 'inherit' });
   const outcome = await new Promise<string | number | null>((resolve, reject) => {
     child.once('error', reject);
     child.once('exit', (code, signal) => resolve(code ?? signal));
   });
   if (outcome === WRONGLY_ASKED) {
-    throw new CommandError(`Cannot start ${name}: --help lists what it takes`, {
+    throw new CommandError(`Invalid arguments for ${name}. Use --help to list the options.`, {
       exitCode: WRONGLY_ASKED,
     });
   }
-  if (outcome !== 0) throw new CommandError(`The program ${name} ended with ${outcome}`);
+  if (outcome !== 0) throw new CommandError(`Benchmark ${name} failed (exit status ${outcome})`);
 }

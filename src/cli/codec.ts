@@ -45,7 +45,7 @@ import type { AnyMessage } from '../wire/schema.ts';
 import { WireError } from '../wire/wire-error.ts';
 import { Writer } from '../wire/writer.ts';
 
-/** The API keys whose requests and responses {@link runCodec} reads and writes, ascending. */
+/** Returns the API keys that {@link runCodec} supports, in ascending order. */
 export function codecKeys(): number[] {
   return Object.values(apis)
     .filter((api) => api.request !== undefined)
@@ -54,10 +54,8 @@ export function codecKeys(): number[] {
 }
 
 /**
- * Answers JSON lines, one by one and in order, until the input ends: messages, headers, frames, records and
- * batches to bytes and back, and hashes. A line that fails is answered with `{error: {class, message}}`.
- *
- * The questions are those of `test/vectors/README.md`.
+ * Runs `headgate codec`, which encodes, decodes and hashes Kafka data. Each input line is a JSON
+ * query, as described in `test/vectors/README.md`, and produces one line of output.
  */
 export async function runCodec(input: Readable, output: Writable): Promise<void> {
   for await (const line of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY })) {
@@ -66,11 +64,11 @@ export async function runCodec(input: Readable, output: Writable): Promise<void>
   }
 }
 
-/** The answer to one line; never throws. */
+/** Evaluates one query. A failure is returned as `{error: {class, message}}` and never thrown. */
 export function answerLine(line: string): JsonObject {
   try {
     const question: Json = JSON.parse(line);
-    if (!isObject(question)) throw new WireError('Not a JSON object', 0);
+    if (!isObject(question)) throw new WireError('Expected a JSON object', 0);
     const answer = answerTo(question);
     return question['id'] === undefined ? answer : { id: question['id'], ...answer };
   } catch (error) {
@@ -191,10 +189,10 @@ function decodeRequestFrame(stream: Buffer): JsonObject {
   const reader = new Reader(frame);
   const header = readRequestHeader(reader);
   const api = apiByKey(header.apiKey);
-  if (api === undefined) throw new WireError(`API key ${header.apiKey} is not known here`, 0);
+  if (api === undefined) throw new WireError(`Unknown API key ${header.apiKey}`, 0);
   const about = { api: api.name, version: header.apiVersion, header: headerJson(header) };
   const isKnown = header.apiVersion >= api.minVersion && header.apiVersion <= api.maxVersion;
-  // A broker answers this one anyway, without a look at the body.
+  // A broker responds to an unsupported ApiVersions version without reading the body.
   if (api.name === 'ApiVersions' && !isKnown) return { ...about, unsupportedVersion: true };
   const value = decodeRequest(api.name, header.apiVersion, reader);
   return { ...about, ...shown(api.request, header.apiVersion, value, reader) };
@@ -279,7 +277,7 @@ function idsOf(header: JsonObject): Pick<RequestHeader, 'correlationId' | 'clien
   return { correlationId: whole(header, 'correlationId'), clientId };
 }
 
-/** What a loader makes of a record: an unknown type is to be told from one that is broken (LG-6). */
+/** Decodes a record as the shard loader does, distinguishing unknown types from corrupt data. */
 function record(question: JsonObject): JsonObject {
   const { type, record: name, json } = decodeKey(new Reader(bytes(question, 'key')));
   const about = { type, record: name, key: json } as JsonObject;
@@ -300,17 +298,17 @@ class UnknownRecordType extends Error {
 function decodeKey(reader: Reader): JsonObject {
   const type = peekRecordType(reader.buffer);
   const recordType = recordTypeOf(type);
-  if (recordType === undefined) throw new UnknownRecordType(`Record type ${type} is not known`);
+  if (recordType === undefined) throw new UnknownRecordType(`Unknown record type ${type}`);
   const { name, key } = recordType;
   return { type, record: name, ...shown(key, 0, decodeRecordKey(name, reader), reader) };
 }
 
-/** An API by name, by its name in capitals or by key. */
+/** Resolves an API given by name (`ApiVersions` or `API_VERSIONS`) or by numeric key. */
 function apiNameOf(json: Json | undefined): ApiName {
   const wanted = typeof json === 'number' ? apiByKey(json)?.name : json;
   const plain = String(wanted).replaceAll('_', '').toLowerCase();
   const api = Object.values(apis).find(({ name }) => name.toLowerCase() === plain);
-  if (api === undefined) throw new WireError(`API ${JSON.stringify(json)} is not known here`, 0);
+  if (api === undefined) throw new WireError(`Unknown API ${JSON.stringify(json)}`, 0);
   return api.name;
 }
 
@@ -320,7 +318,7 @@ function recordTypeNamed(json: Json | undefined): RecordType {
       ? recordTypeOf(json)
       : Object.values(recordTypes).find(({ name }) => name === json);
   if (found === undefined)
-    throw new UnknownRecordType(`Record ${JSON.stringify(json)} is not known`);
+    throw new UnknownRecordType(`Unknown record type ${JSON.stringify(json)}`);
   return found;
 }
 
@@ -336,29 +334,31 @@ function topicOf(json: Json | undefined): TopicMetadata {
 }
 
 function objectOf(json: Json | undefined): JsonObject {
-  if (!isObject(json)) throw new WireError(`Not an object: ${JSON.stringify(json)}`, 0);
+  if (!isObject(json)) throw new WireError(`Expected an object, found ${JSON.stringify(json)}`, 0);
   return json;
 }
 
 function listOf(json: Json | undefined): readonly Json[] {
-  if (!Array.isArray(json)) throw new WireError(`Not a list: ${JSON.stringify(json)}`, 0);
+  if (!Array.isArray(json))
+    throw new WireError(`Expected an array, found ${JSON.stringify(json)}`, 0);
   return json;
 }
 
 function text(of: JsonObject, name: string): string {
   const value = of[name] ?? '';
-  if (typeof value !== 'string') throw new WireError('Not a string', 0).prependPath(name);
+  if (typeof value !== 'string') throw new WireError('Expected a string', 0).prependPath(name);
   return value;
 }
 
 function whole(of: JsonObject, name: string, absent = 0): number {
   const value = of[name] ?? absent;
-  if (!Number.isSafeInteger(value)) throw new WireError('Not a whole number', 0).prependPath(name);
+  if (!Number.isSafeInteger(value)) throw new WireError('Expected an integer', 0).prependPath(name);
   return Number(value);
 }
 
 function bytes(of: JsonObject, name: string): Buffer {
   const hex = text(of, name);
-  if (!/^([0-9a-f]{2})*$/i.test(hex)) throw new WireError('Not hexadecimal', 0).prependPath(name);
+  if (!/^([0-9a-f]{2})*$/i.test(hex))
+    throw new WireError('Expected hexadecimal bytes', 0).prependPath(name);
   return Buffer.from(hex, 'hex');
 }

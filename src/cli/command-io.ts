@@ -2,45 +2,44 @@ import type { Clock, Log } from '../../actors/ports.ts';
 import type { Config, LogConfig } from '../config/config.ts';
 import type { HostPort } from '../config/host-port.ts';
 
-/** A coordinator that was started. */
+/** The part of a running coordinator that commands use. */
 export type Started = {
   readonly address: HostPort;
   /** Undefined when the admin server is off. */
   readonly adminAddress: HostPort | undefined;
-  /** A gateway's addresses that stand for upstream nodes, by node id; empty without an upstream. */
+  /** The gateway's address for each upstream node id. Empty in standalone mode. */
   readonly nodeAddresses: ReadonlyMap<number, HostPort>;
   stop(): Promise<void>;
 };
 
-/** The world as commands see it: everything they touch beside the network and files. */
+/** The process facilities that commands use, injected so that tests can replace them. */
 export type CommandIo = {
-  /** Standard input, for who reads it; to ask for it may keep the process until it ends. */
+  /** Opens standard input, which may then keep the process alive until the input ends. */
   readonly input: () => AsyncIterable<Uint8Array>;
-  /** Writes to standard output: what was asked for. */
+  /** Writes results to standard output. */
   readonly out: (text: string) => void;
-  /** Writes to standard error: what is said about it. */
+  /** Writes diagnostics to standard error. */
   readonly err: (text: string) => void;
-  /** Standard error is a terminal. */
+  /** Whether standard error is a terminal. */
   readonly isTerminal: boolean;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly createLogger: (
     config: LogConfig,
     options: { readonly isTerminal: boolean },
   ) => { readonly log: Log; flush(): void };
-  /** Rejects with the signal's reason when that is aborted before clients can be served; nothing is left open then. */
+  /** If the signal aborts during startup, closes everything and rejects with its reason. */
   readonly startCoordinator: (
     config: Config,
     parts: { readonly log: Log; readonly signal?: AbortSignal },
   ) => Promise<Started>;
-  /** Calls back at every request to stop: a signal from a terminal or a supervisor. */
+  /** Registers a listener for SIGINT and SIGTERM. */
   readonly onStop: (listener: () => void) => void;
-  /** Calls back once, after so many ms; the result cancels it. */
   readonly after: Clock['after'];
-  /** Ends the process at once. */
+  /** Exits the process immediately. */
   readonly exit: (code: number) => void;
 };
 
-/** A command that cannot do what it was asked; the message is one clear line. */
+/** An expected command failure. Its message is printed without a stack trace. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
   readonly exitCode: number;
@@ -50,5 +49,5 @@ export class CommandError extends Error {
   }
 }
 
-/** Exit codes: 0 done, 1 it failed, 2 it was asked for in the wrong way. */
+/** The exit code for invalid arguments or settings. */
 export const WRONGLY_ASKED = 2;

@@ -14,14 +14,14 @@ const CLIENT_ID = 'headgate-demo';
 const GROUP = 'orders';
 const SOURCE = 'clicks';
 const PARTITIONS = 6;
-/** A round is one heartbeat of everybody; a rebalance of this size takes four or five. */
+/** A round is one heartbeat from each member. A rebalance of this size takes four or five. */
 const ROUNDS_MAX = 50;
 const JOURNAL_LIMIT = 1_000;
 
-/** What a member hears that was taken for gone; it owns nothing any more. */
+/** Errors after which a member has lost its tasks and must rejoin. */
 const MUST_JOIN_AGAIN: ReadonlySet<string> = new Set(['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH']);
 
-/** Waits that make sense for real members are no part of a demonstration. */
+/** Uses free ports and disables the rebalance delays, so that the demo finishes quickly. */
 const SETTINGS = {
   store: 'memory',
   port: '0',
@@ -38,11 +38,10 @@ type Places = { readonly address: HostPort; readonly adminAddress: HostPort };
 export type DemoFlags = { readonly keep?: true };
 
 /**
- * Starts a coordinator of its own and lets three members without any work to do join it over the Kafka protocol, one
- * after the other, and one leave; then prints what was decided and why. With `keep` coordinator and members live on
- * until the process is told to stop, and it prints commands to try on them.
+ * Runs `headgate demo`: starts a coordinator, lets three scripted members join and one leave, and
+ * prints the journal. With `keep`, the group stays running until the process is stopped.
  *
- * @throws {ClientError} when a member is refused for good.
+ * @throws {ClientError} If a member receives a fatal error.
  */
 export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
   const { config } = resolveConfig({ flags: SETTINGS });
@@ -50,7 +49,7 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
   const started = await io.startCoordinator(config, { log });
   try {
     const { address, adminAddress } = started;
-    if (adminAddress === undefined) throw new CommandError('Cannot show why: no admin server');
+    if (adminAddress === undefined) throw new CommandError('The demo requires the admin server');
     const connection = await ClientConnection.open(address, { clientId: CLIENT_ID });
     try {
       const played = await play(connection, { address, adminAddress }, io);
@@ -67,36 +66,36 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
   }
 }
 
-/** Tells the whole story while it happens; gives the members that are left, and a task that came to one from another. */
+/** Runs and prints the scenario. Returns the remaining members and a task that moved. */
 async function play(
   connection: ClientConnection,
   { address, adminAddress }: Places,
   io: CommandIo,
 ): Promise<{ readonly members: readonly ScriptedMember[]; readonly moved: string }> {
-  io.out(`A coordinator runs on ${formatHostPort(address)}, with its groups in memory.\n`);
+  io.out(`Started an in-memory coordinator on ${formatHostPort(address)}.\n`);
   await createSource(address);
   io.out(
-    `Topic "${SOURCE}" has ${PARTITIONS} partitions. Group "${GROUP}" reads it and keeps no state.\n`,
+    `Topic "${SOURCE}" has ${PARTITIONS} partitions. Group "${GROUP}" reads it with a stateless topology.\n`,
   );
   const members: ScriptedMember[] = [];
   for (const memberId of ['alpha', 'beta', 'gamma']) {
     const member = newMember(connection, memberId);
-    expectAccepted(await member.join(), `let ${memberId} join`);
+    expectAccepted(await member.join(), `join the group as ${memberId}`);
     members.push(member);
     await settle(members);
     io.out(`\n${memberId} joined:\n${tasksTable(members)}`);
   }
   const [moved = ''] = tasksOf(members.at(-1));
   const [first, ...others] = members;
-  if (first !== undefined) expectAccepted(await first.leave(), 'let the first member leave');
+  if (first !== undefined) expectAccepted(await first.leave(), 'leave the group');
   await settle(others);
   io.out(`\nalpha left:\n${tasksTable(others)}`);
   const { entries } = await askWhy(GROUP, { admin: adminAddress, limit: JOURNAL_LIMIT });
-  io.out(`\nWhat was decided, and why (headgate groups why ${GROUP}):\n\n${whyText(entries)}`);
+  io.out(`\nJournal (headgate groups why ${GROUP}):\n\n${whyText(entries)}`);
   return { members: others, moved };
 }
 
-/** Sends everybody's heartbeats, as often as members are told to, until the signal is aborted. */
+/** Sends heartbeats at the coordinator's interval until the signal aborts. */
 async function keepAlive(
   members: readonly ScriptedMember[],
   signal: AbortSignal,
@@ -109,16 +108,19 @@ async function keepAlive(
   }
 }
 
-/** One heartbeat; a member that was taken for gone, while the machine slept, joins again. Gives the ms until the next. */
+/**
+ * Sends one heartbeat and returns the heartbeat interval in milliseconds. Rejoins if the member was
+ * removed, for example while the machine was suspended.
+ */
 async function keepUp(member: ScriptedMember): Promise<number> {
   let answer = await member.heartbeat();
   if (MUST_JOIN_AGAIN.has(errorName(answer.errorCode))) answer = await member.join();
-  expectAccepted(answer, `keep ${member.memberId}`);
+  expectAccepted(answer, `send a heartbeat for ${member.memberId}`);
   if (member.assigned !== member.owned) member.applyAssignment();
   return answer.heartbeatIntervalMs;
 }
 
-/** Resolves after so many ms, or when the signal is aborted. */
+/** Resolves after the delay, or earlier if the signal aborts. */
 function pause(ms: number, signal: AbortSignal, { after }: CommandIo): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) return resolve();
@@ -132,12 +134,12 @@ function pause(ms: number, signal: AbortSignal, { after }: CommandIo): Promise<v
   });
 }
 
-/** @param task one that came to where it is from another member. */
+/** @param task A task that moved between members, so that its journal is worth reading. */
 function whatToTry({ address, adminAddress }: Places, task: string): string {
   const admin = `--admin ${formatHostPort(adminAddress)}`;
   const lines = [
     '',
-    'The group lives on until Ctrl-C. Try, in another terminal:',
+    'The group keeps running until you press Ctrl-C. Try these in another terminal:',
     `  headgate groups members ${GROUP} --bootstrap ${formatHostPort(address)} ${admin}`,
     `  headgate groups why ${GROUP} --task ${task} ${admin}`,
     `  headgate assign --group ${GROUP} --add-member ${admin}`,
@@ -163,19 +165,19 @@ function newMember(connection: ClientConnection, memberId: string): ScriptedMemb
   });
 }
 
-/** Lets everybody send heartbeats and do as told, until nobody is told anything new. */
+/** Sends heartbeats and applies the responses until no assignment or member epoch changes. */
 async function settle(members: readonly ScriptedMember[]): Promise<void> {
   for (let round = 0; round < ROUNDS_MAX; round++) {
     let isCalm = true;
     for (const member of members) {
       const before = member.memberEpoch;
-      expectAccepted(await member.heartbeat(), `keep ${member.memberId}`);
+      expectAccepted(await member.heartbeat(), `send a heartbeat for ${member.memberId}`);
       if (member.assigned !== member.owned || member.memberEpoch !== before) isCalm = false;
       if (member.assigned !== member.owned) member.applyAssignment();
     }
     if (isCalm) return;
   }
-  throw new CommandError(`The members did not come to rest in ${ROUNDS_MAX} rounds`);
+  throw new CommandError(`The group did not stabilize within ${ROUNDS_MAX} heartbeat rounds`);
 }
 
 function tasksTable(members: readonly ScriptedMember[]): string {
@@ -187,7 +189,7 @@ function tasksTable(members: readonly ScriptedMember[]): string {
   return table(['  MEMBER', 'EPOCH', 'TASKS'], rows);
 }
 
-/** The active tasks a member runs, as `0_3`. */
+/** Returns the ids of a member's active tasks, such as `0_3`. */
 function tasksOf(member: ScriptedMember | undefined): readonly string[] {
   return (member?.owned.activeTasks ?? []).flatMap(({ subtopologyId, partitions }) =>
     partitions.map((partition) => taskKey(subtopologyId, partition)),

@@ -1,18 +1,19 @@
+/** Short descriptions of common file system errors. Other errors use their own message. */
+
 const READING: Readonly<Record<string, string>> = {
-  ENOENT: 'there is no such file',
-  ENOTDIR: 'there is no such file',
-  EISDIR: 'it is a folder, not a file',
-  EACCES: 'this user may not read it',
+  ENOENT: 'no such file',
+  ENOTDIR: 'no such file',
+  EISDIR: 'it is a directory',
+  EACCES: 'permission denied',
 };
 const WRITING: Readonly<Record<string, string>> = {
-  ENOENT: 'there is no such folder',
-  ENOTDIR: 'there is no such folder',
-  EISDIR: 'it is a folder, not a file',
-  EACCES: 'this user may not write it',
-  ENOSPC: 'there is no room left',
+  ENOENT: 'no such directory',
+  ENOTDIR: 'no such directory',
+  EISDIR: 'it is a directory',
+  EACCES: 'permission denied',
+  ENOSPC: 'no space left on device',
 };
 
-/** Why a file cannot be read, or written, in plain words where there are some for the error; it may be any other, too. */
 export function whyUnreadable(error: unknown): string {
   return reasonOf(error, READING);
 }

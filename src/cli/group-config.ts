@@ -5,29 +5,36 @@ import { CommandError } from './command-io.ts';
 import type { Printing } from './groups.ts';
 import { jsonText, table } from './table.ts';
 
-/** Settings of other types of groups live on the same resource (GC-6). */
+/** The GROUP config resource also holds the settings of other group types, which are not shown. */
 const OURS = 'streams.';
 
 const ASSIGNOR_NAME = 'streams.assignor.name';
-const DEFAULT = 'default';
 
-/** Where a value is from, by Kafka's numbers, in the words of `headgate config`. */
-const PLACES: ReadonlyMap<number, string> = new Map([
-  [8, 'group'],
-  [2, 'broker, set while it runs'],
-  [3, 'all brokers, set while they run'],
-  [4, 'broker'],
-  [5, DEFAULT],
+/** The source of a value. `json` is public output and must not change; tables show `label`. */
+type Source = { readonly json: string; readonly label: string };
+
+/** Sources by the `ConfigSource` code of DescribeConfigs. */
+const SOURCES: ReadonlyMap<number, Source> = new Map([
+  [8, { json: 'group', label: 'group' }],
+  [2, { json: 'broker, set while it runs', label: 'broker (dynamic)' }],
+  [3, { json: 'all brokers, set while they run', label: 'all brokers (dynamic)' }],
+  [4, { json: 'broker', label: 'broker' }],
+  [5, { json: 'default', label: 'default' }],
 ]);
 
+const TOPOLOGY_DEFAULT: Source = {
+  json: 'default, by topology',
+  label: 'default for this topology',
+};
+
 export type GroupConfigFlags = {
-  /** `key=value`, as it was typed. */
+  /** Unparsed `key=value` arguments. */
   readonly set: readonly string[];
-  /** Names whose values are taken away. */
+  /** The names of the overrides to remove. */
   readonly unset: readonly string[];
 };
 
-/** `groups config`: changes settings of a group, if asked to, and shows all of them with where they come from. */
+/** Runs `groups config`: applies any changes, then prints each setting with its source. */
 export async function configureGroup(
   client: AdminClient,
   groupId: string,
@@ -41,19 +48,19 @@ export async function configureGroup(
     .map(({ name, value, source }) => ({
       name,
       value,
-      source: PLACES.get(source) ?? String(source),
+      source: SOURCES.get(source) ?? { json: String(source), label: String(source) },
     }));
   const shown = withAssignorInUse(configs, await assignorInUse(client, groupId));
-  if (json) io.out(jsonText(shown));
+  if (json) io.out(jsonText(shown.map((entry) => ({ ...entry, source: entry.source.json }))));
   else {
-    const lines = shown.map(({ name, value, source }) => [name, value || '-', source]);
-    io.out(table(['SETTING', 'VALUE', 'FROM'], lines));
+    const lines = shown.map(({ name, value, source }) => [name, value || '-', source.label]);
+    io.out(table(['SETTING', 'VALUE', 'SOURCE'], lines));
   }
 }
 
-type Shown = { readonly name: string; readonly value: string | null; readonly source: string };
+type Shown = { readonly name: string; readonly value: string | null; readonly source: Source };
 
-/** The assignor of the group's next assignment; null where there is no such streams group. */
+/** Returns the assignor of the group's next assignment, or null if it cannot be described. */
 async function assignorInUse(client: AdminClient, groupId: string): Promise<string | null> {
   try {
     return (await client.describe(groupId)).group.assignorName;
@@ -63,23 +70,32 @@ async function assignorInUse(client: AdminClient, groupId: string): Promise<stri
   }
 }
 
-/** Without a selection the topology may decide otherwise than the setting's default, and what was selected may be missing. */
+/**
+ * Annotates `streams.assignor.name` if the group uses a different assignor. That happens when the
+ * topology determines the default, or when the selected assignor is not loaded.
+ */
 function withAssignorInUse(configs: readonly Shown[], inUse: string | null): readonly Shown[] {
   return configs.map((config) => {
     const { name, value, source } = config;
     if (name !== ASSIGNOR_NAME || inUse === null || inUse === value) return config;
-    if (source === DEFAULT) return { name, value: inUse, source: `${DEFAULT}, by topology` };
-    return { ...config, source: `${source}; it is missing, ${inUse} stands in` };
+    if (source.json === 'default') return { name, value: inUse, source: TOPOLOGY_DEFAULT };
+    return {
+      ...config,
+      source: {
+        json: `${source.json}; it is missing, ${inUse} stands in`,
+        label: `${source.label} (not available; using ${inUse} instead)`,
+      },
+    };
   });
 }
 
-/** To take away what does not exist is no error to Kafka, but a typing error to a person. */
+/** Kafka accepts the deletion of an unknown key, which would hide a typing error. */
 function refuseUnknown(names: readonly string[], known: ReadonlySet<string>): void {
   const unknown = names.find((name) => !known.has(name));
   if (unknown === undefined) return;
   const nearest = nearestName(unknown, [...known]);
-  const hint = nearest === undefined ? '' : `; did you mean ${nearest}?`;
-  throw new CommandError(`Cannot take ${unknown} away: groups have no such setting${hint}`);
+  const hint = nearest === undefined ? '' : `. Did you mean ${nearest}?`;
+  throw new CommandError(`Cannot unset ${unknown}: unknown group setting${hint}`);
 }
 
 function changesOf(
@@ -89,13 +105,13 @@ function changesOf(
   const changes = new Map<string, string | null>();
   for (const text of set) {
     const at = text.indexOf('=');
-    if (at < 1) throw new CommandError(`Cannot use --set ${text}: wanted key=value`);
+    if (at < 1) throw new CommandError(`Invalid --set "${text}": expected key=value`);
     const name = text.slice(0, at).trim();
-    if (changes.has(name)) throw new CommandError(`Cannot set ${name} twice at once`);
+    if (changes.has(name)) throw new CommandError(`Cannot set ${name} more than once`);
     changes.set(name, text.slice(at + 1));
   }
   for (const name of unset) {
-    if (changes.has(name)) throw new CommandError(`Cannot set ${name} and take it away at once`);
+    if (changes.has(name)) throw new CommandError(`Cannot both set and unset ${name}`);
     changes.set(name, null);
   }
   return changes;

@@ -1,3 +1,5 @@
+/** The `groups list`, `describe`, `members`, `offsets` and `delete` commands. */
+
 import { fallbackText } from '../../machines/model/assignors.ts';
 import { unreachable } from '../../machines/model/errors.ts';
 import { missingTagText } from '../../machines/state/client-tags.ts';
@@ -18,15 +20,14 @@ import { CommandError, type CommandIo } from './command-io.ts';
 import { qualityLine } from './quality-text.ts';
 import { jsonText, table } from './table.ts';
 
-/** How the answers of `groups` are written. */
 export type Printing = { readonly io: CommandIo; readonly json: boolean };
 
-/** An admin server to ask for what the Kafka protocol cannot carry; undefined: that is left out. */
+/** If `admin` is set, the output includes live state that the Kafka protocol does not expose. */
 export type LiveFrom = { readonly admin: HostPort | undefined };
 
 type TaskLists = DescribedGroup['members'][number]['assignment'];
 
-/** `groups list`: all streams groups, or with `all` groups of every type. */
+/** Lists streams groups, or groups of every type if `all` is set. */
 export async function listGroups(
   client: AdminClient,
   { all, json, io }: Printing & { readonly all: boolean },
@@ -47,7 +48,7 @@ export async function listGroups(
   }
 }
 
-/** `groups describe`: state, epochs and topology; live, also how good its target is and what it waits for. */
+/** Prints state, epochs and topology. With `admin`, adds quality metrics and pending work. */
 export async function describeGroup(
   client: AdminClient,
   groupId: string,
@@ -62,7 +63,16 @@ export async function describeGroup(
   const { groupState, groupEpoch, assignmentEpoch, members, assignorName, topology } = group;
   io.out(
     table(
-      ['GROUP', 'COORDINATOR', 'ASSIGNOR', 'STATE', 'EPOCH', 'TARGET-EPOCH', 'MEMBERS', 'TOPOLOGY'],
+      [
+        'GROUP',
+        'COORDINATOR',
+        'ASSIGNOR',
+        'STATE',
+        'EPOCH',
+        'ASSIGNMENT-EPOCH',
+        'MEMBERS',
+        'TOPOLOGY',
+      ],
       [
         [
           groupId,
@@ -96,45 +106,46 @@ export async function describeGroup(
   );
 }
 
-/** What keeps a group from going on, or as it should, a line each; nothing when nothing does. */
+/** Formats one line for each condition that delays or degrades the group's assignment. */
 function pendingText(live: GroupStateResponse): string {
   const { topology, pending, standIn, members } = live;
   const lines = [
     topology?.problem && `${topology.problem.status}: ${topology.problem.detail}`,
-    pending.initialDelay && 'The first assignment waits for more members',
+    pending.initialDelay && 'Waiting for the initial rebalance delay before the first assignment',
     pending.assignmentOfEpoch !== null &&
-      `The assignment of epoch ${pending.assignmentOfEpoch} is being computed`,
-    pending.assignmentFailedAtMs !== null && 'The last assignment failed; the log tells why',
+      `Computing the target assignment for epoch ${pending.assignmentOfEpoch}`,
+    pending.assignmentFailedAtMs !== null && 'The last assignment failed; see the coordinator log',
     standIn !== null && fallbackText(standIn),
     ...live.lackedTags.map((lacked) => missingTagText(lacked, members)),
     ...stagedLines(pending.staged),
-    pending.shutdownBy !== null && `${pending.shutdownBy} asked the application to shut down`,
+    pending.shutdownBy !== null && `${pending.shutdownBy} requested an application shutdown`,
     ...members.map(
       (member) =>
-        member.waitingFor.length > 0 && `${member.memberId} waits for ${waitText(member)}`,
+        member.waitingFor.length > 0 && `${member.memberId} is waiting for ${waitText(member)}`,
     ),
   ];
   const told = lines.filter((line) => typeof line === 'string');
   return told.length === 0 ? '' : `\n${told.join('\n')}\n`;
 }
 
-/** Tasks told one by one; a count stands for the rest. */
 const STAGED_TOLD = 20;
 
 function stagedLines(staged: readonly StagedTask[]): readonly string[] {
   const lines = staged.slice(0, STAGED_TOLD).map(({ task, runner, owner, warming, lag }) => {
-    const copy = lag === null ? 'not heard of yet' : `${lag} behind`;
+    const copy = lag === null ? 'has not reported its lag yet' : `has a lag of ${lag}`;
     const why = {
-      warmup: `the warm-up for ${owner} is ${copy}`,
-      standby: `the standby at ${owner} is ${copy}`,
-      noRoom: `no warm-up is free for ${owner}`,
-      unheard: `${owner} was not heard yet`,
-      ownerGone: 'the member that was to have it is gone',
+      warmup: `the warm-up task on ${owner} ${copy}`,
+      standby: `the standby task on the process of ${owner} ${copy}`,
+      noRoom: `no warm-up slot is available for ${owner}`,
+      unheard: `${owner} has not sent a heartbeat since the group was loaded`,
+      ownerGone: 'its target owner has left the group',
     }[warming];
-    return `${task} runs on ${runner}: ${why}`;
+    return `${task} is still running on ${runner}: ${why}`;
   });
   const more = staged.length - lines.length;
-  return more === 0 ? lines : [...lines, `${more} more tasks wait for a copy`];
+  return more === 0
+    ? lines
+    : [...lines, `Tasks not shown that are also waiting for a warm-up: ${more}`];
 }
 
 function waitText({ memberId, waitingFor }: MemberView): string {
@@ -148,15 +159,15 @@ function waitText({ memberId, waitingFor }: MemberView): string {
 function untilText({ task, role, until, heldBy }: WaitingFor, memberId: string): string {
   switch (until) {
     case 'staged':
-      return role === 'active' ? 'until a copy has caught up' : `until ${task} has moved`;
+      return role === 'active' ? 'until a replica has caught up' : `until ${task} has moved`;
     case 'held': {
       const names = heldBy.map((each) =>
-        each.memberId === memberId ? 'it itself' : each.memberId,
+        each.memberId === memberId ? 'this member' : each.memberId,
       );
-      return `until ${names.join(' and ')} ${names.length === 1 ? 'gives' : 'give'} it up`;
+      return `until revoked by ${names.join(' and ')}`;
     }
     case 'heartbeat':
-      return 'with its next heartbeat';
+      return 'until its next heartbeat';
     default:
       return unreachable(until);
   }
@@ -166,7 +177,7 @@ function askState(admin: HostPort, groupId: string): Promise<GroupStateResponse>
   return askAdmin<GroupStateResponse>(admin, `/groups/${encodeURIComponent(groupId)}/state`);
 }
 
-/** `groups members`: who has which tasks, and what is still to come; live, also each one's state and what it waits for. */
+/** Prints each member's tasks and target. With `admin`, prints its reconciliation progress. */
 export async function showMembers(
   client: AdminClient,
   groupId: string,
@@ -192,14 +203,14 @@ export async function showMembers(
     String(member.memberEpoch),
     tasksText(member.assignment),
     sameTasks(member.assignment, member.targetAssignment)
-      ? 'as given'
+      ? '(same)'
       : tasksText(member.targetAssignment),
   ]);
   io.out(table(['MEMBER', 'CLIENT', 'PROCESS', 'EPOCH', 'TASKS', 'TARGET'], rows));
 }
 
 function noMembersText(groupId: string, state: string): string {
-  return `Group "${groupId}" has no members: it is ${state}\n`;
+  return `Group "${groupId}" has no members (state: ${state})\n`;
 }
 
 function showLiveMembers(
@@ -230,11 +241,11 @@ function showLiveMembers(
     names(member.pendingRevocation),
     member.waitingFor.length === 0 ? '-' : waitText(member),
   ]);
-  const headings = ['MEMBER', 'CLIENT', 'PROCESS', 'STATE', 'EPOCH', 'TASKS', 'MUST-GIVE-UP'];
-  io.out(table([...headings, 'WAITS-FOR'], rows));
+  const headings = ['MEMBER', 'CLIENT', 'PROCESS', 'STATE', 'EPOCH', 'TASKS', 'REVOKING'];
+  io.out(table([...headings, 'WAITING-FOR'], rows));
 }
 
-/** `groups offsets`: how far the group is in its topics; of a streams group every source partition is shown. */
+/** Prints committed offsets and lag, including source partitions that have no commit yet. */
 export async function showOffsets(
   client: AdminClient,
   groupId: string,
@@ -260,7 +271,10 @@ export async function showOffsets(
   }
 }
 
-/** Of a streams group; none of a group of another kind, which its committed offsets speak for. */
+/**
+ * Returns the source partitions of a streams group. If the group has committed offsets but cannot
+ * be described, it is assumed to be of another type and the result is empty.
+ */
 async function sourcePartitions(
   client: AdminClient,
   groupId: string,
@@ -283,7 +297,7 @@ async function sourcePartitions(
 
 type MaybeCommitted = TopicPartition & Partial<CommittedOffset>;
 
-/** Each partition once, by topic and number. */
+/** Merges both lists without duplicates, sorted by topic and partition. */
 function inOrder(
   committed: readonly CommittedOffset[],
   sources: readonly TopicPartition[],
@@ -297,13 +311,13 @@ function inOrder(
 
 function offsetLine({ topic, partition, offset, metadata }: MaybeCommitted, bounds?: LogBounds) {
   const end = bounds?.end;
-  // Without a log of its own a coordinator only knows offsets that were committed: none lags behind itself.
+  // A standalone coordinator has no log, so its end offset can be below the committed offset.
   const isBehind = end !== undefined && offset !== undefined && end >= offset;
   const lag = isBehind ? end - offset : undefined;
   return { topic, partition, offset, end, lag, metadata };
 }
 
-/** `groups delete`: each group by itself; fails when one of them could not be deleted. */
+/** Deletes each group independently, and fails afterwards if any deletion failed. */
 export async function deleteGroups(
   client: AdminClient,
   groupIds: readonly string[],
@@ -319,12 +333,14 @@ export async function deleteGroups(
     io.out(table(['GROUP', 'RESULT'], rows));
   }
   const failed = results.filter(({ error }) => error !== 'NONE').length;
-  if (failed > 0) throw new CommandError(`Cannot delete ${failed} of ${results.length} groups`);
+  if (failed > 0) throw new CommandError(`Failed to delete ${failed} of ${results.length} groups`);
 }
 
 function reasonOf(error: string): string {
-  if (error === 'NON_EMPTY_GROUP') return 'it has members';
-  return error === 'GROUP_ID_NOT_FOUND' ? 'there is no such group' : 'the broker gives no reason';
+  if (error === 'NON_EMPTY_GROUP') return 'the group still has members';
+  return error === 'GROUP_ID_NOT_FOUND'
+    ? 'the group does not exist'
+    : 'no error message from the broker';
 }
 
 function tasksText({ activeTasks, standbyTasks, warmupTasks }: TaskLists): string {

@@ -4,7 +4,7 @@ import { ConfigError, type ConfigFault, resolveConfig } from '../config/resolve.
 import type { CommandIo } from './command-io.ts';
 import { whyUnreadable } from './file-reason.ts';
 
-/** The flags of `serve` and `config` that are settings, as they were given. */
+/** The unparsed configuration flags of `serve` and `config`. */
 export type ConfigFlags = {
   readonly config?: string;
   readonly set?: readonly string[];
@@ -17,9 +17,10 @@ export type ConfigFlags = {
 };
 
 /**
- * Makes the configuration from flags, environment and file. A flag of its own counts more than `--set`.
+ * Loads the configuration from flags, the environment and the properties file. A dedicated flag
+ * such as `--port` overrides `--set`.
  *
- * @throws {ConfigError} with all faults, a file that cannot be read among them.
+ * @throws {ConfigError} With every error found, including an unreadable file.
  */
 export function loadConfig(
   flags: ConfigFlags,

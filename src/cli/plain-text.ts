@@ -1,12 +1,12 @@
 /**
- * Text whose control characters are written as escapes, as JSON has them: names come from clients and files, and a terminal
- * obeys what is in them. Lines and tabs stay.
+ * Escapes control characters other than newlines and tabs. Names come from clients and files, so
+ * they could otherwise inject terminal escape sequences.
  */
 export function plainText(text: string): string {
   return text.replace(/(?![\n\t])\p{Cc}/gu, escaped);
 }
 
-/** As {@link plainText}, in one line. */
+/** Escapes all control characters, so that the text stays on one line. */
 export function plainEntry(text: string): string {
   return text.replace(/\p{Cc}/gu, escaped);
 }

@@ -9,7 +9,7 @@ export type PrintConfigFlags = ConfigFlags & {
   readonly json?: boolean;
 };
 
-/** Prints every setting with its value and where that comes from; or the table of settings as Markdown. */
+/** Runs `headgate config`: prints each setting's value and source, or the Markdown reference. */
 export function printConfig(flags: PrintConfigFlags, io: CommandIo): void {
   if (flags.markdown === true) {
     io.out(settingsMarkdown());
@@ -25,13 +25,13 @@ export function printConfig(flags: PrintConfigFlags, io: CommandIo): void {
     io.out(jsonText(settings));
     return;
   }
-  // The words that faults are told in.
+  // Name the sources as configuration errors do.
   const places = { flag: 'command line', file: flags.config ?? 'file' } as const;
   const lines = config.settings.map(({ name, text, source }) => [
     name,
     text ?? '-',
     source === 'flag' || source === 'file' ? places[source] : source,
   ]);
-  io.out(table(['SETTING', 'VALUE', 'FROM'], lines));
-  io.err('\nWhat each one means: headgate config --markdown\n');
+  io.out(table(['SETTING', 'VALUE', 'SOURCE'], lines));
+  io.err('\nRun "headgate config --markdown" for a description of each setting.\n');
 }

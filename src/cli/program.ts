@@ -32,15 +32,17 @@ import { askWhy, whyText } from './why.ts';
 
 const WHY_LIMIT = 100;
 
-/** The command line, as a value: parse it with `parseAsync`. Errors of use and of work are thrown. */
+/** Builds the command tree. Its `parseAsync` rejects on any error instead of exiting. */
 export function buildProgram(io: CommandIo): Command {
   const program = new Command('headgate')
-    .description('A Kafka Streams group coordinator: on its own, or in front of a Kafka cluster.')
-    .version(VERSION, '--version', 'print the version of this build')
+    .description(
+      'A Kafka Streams group coordinator (KIP-1071) that runs standalone or as a gateway to a Kafka cluster.',
+    )
+    .version(VERSION, '--version', 'print the version')
     .configureOutput({ writeOut: io.out, writeErr: io.err })
     .exitOverride()
     .enablePositionalOptions()
-    .showHelpAfterError('(--help lists what can be asked)');
+    .showHelpAfterError('(use --help for usage)');
   addServe(program, io);
   addConfig(program, io);
   addGroups(program, io);
@@ -49,13 +51,13 @@ export function buildProgram(io: CommandIo): Command {
   addAssign(program, io);
   program
     .command('demo')
-    .description('three members join a coordinator, one leaves, and the journal tells why')
-    .option('--keep', 'the group lives on until Ctrl-C; tells what to try on it')
+    .description('run a scripted rebalance and explain each step')
+    .option('--keep', 'keep the group running until Ctrl-C and suggest commands to try')
     .action((flags: DemoFlags) => demo(flags, io));
   program
     .command('codec')
-    .description('read and write messages: JSON lines from standard input to standard output')
-    .option('--keys', 'print the API keys whose messages are known')
+    .description('convert Kafka messages between bytes and JSON lines (reads standard input)')
+    .option('--keys', 'print the supported API keys')
     .action(async ({ keys }: { keys?: true }) => {
       if (keys === true) io.out(`${JSON.stringify(codecKeys())}\n`);
       else await runCodec(process.stdin, process.stdout);
@@ -64,35 +66,38 @@ export function buildProgram(io: CommandIo): Command {
   return program;
 }
 
-/** Flags of settings that are typed often; their words are those of the table. */
+/** Adds flags for common settings, with help text from the setting definitions. */
 function withConfigFlags(command: Command): Command {
   const setting = (flags: string, name: SettingName) => {
     const { about, unit } = rows[name];
     const text = defaultText(rows[name]).replaceAll('`', '');
-    command.option(flags, `${about} (${name}${unit === undefined ? '' : `, ${unit}`}: ${text})`);
+    command.option(
+      flags,
+      `${about} (setting: ${name}${unit === undefined ? '' : `, in ${unit}`}, default: ${text})`,
+    );
   };
-  command.option('--config <file>', 'A properties file.');
-  command.addOption(collecting('--set <key=value>', 'One setting; may be given many times.'));
+  command.option('--config <file>', 'Read settings from a properties file.');
+  command.addOption(collecting('--set <key=value>', 'Override a setting (repeatable).'));
   setting('--host <host>', 'host');
   setting('--port <number>', 'port');
   setting('--admin-port <number|off>', 'admin.port');
-  setting('--data-dir <folder>', 'data.dir');
+  setting('--data-dir <directory>', 'data.dir');
   setting('--upstream <host:port,..>', 'upstream.bootstrap.servers');
   setting('--fail-fast', 'upstream.fail.fast');
-  return command.addHelpText('after', '\nAll settings: headgate config --markdown');
+  return command.addHelpText('after', '\nRun "headgate config --markdown" to list all settings.');
 }
 
 function addServe(program: Command, io: CommandIo): void {
   withConfigFlags(program.command('serve'))
-    .description('run a coordinator')
+    .description('run the coordinator')
     .action((flags: ConfigFlags) => serve(flags, io));
 }
 
 function addConfig(program: Command, io: CommandIo): void {
   withConfigFlags(program.command('config'))
-    .description('check the settings and print them with where they come from')
-    .option('--markdown', 'the table of all settings, as docs/settings.md')
-    .option('--json', 'for programs')
+    .description('validate the settings and print each value with its source')
+    .option('--markdown', 'Print the settings reference as Markdown.')
+    .option('--json', 'Print JSON instead of a table.')
     .action((flags: PrintConfigFlags) => printConfig(flags, io));
 }
 
@@ -100,14 +105,14 @@ type GroupsFlags = Places & { readonly json?: true };
 type Asked = Printing & LiveFrom & { readonly client: AdminClient };
 
 function addGroups(program: Command, io: CommandIo): void {
-  const groups = program.command('groups').description('look at groups, and delete them');
+  const groups = program.command('groups').description('inspect, configure and delete groups');
   const ask = (line: string, about: string) =>
     groups
       .command(line)
       .description(about)
       .addOption(bootstrapOption())
       .addOption(liveOption())
-      .option('--json', 'for programs');
+      .option('--json', 'print JSON instead of a table');
   const asked = async (flags: GroupsFlags, work: (parts: Asked) => Promise<void>) => {
     const client = await connectTo(flags);
     try {
@@ -116,31 +121,32 @@ function addGroups(program: Command, io: CommandIo): void {
       client.close();
     }
   };
-  ask('list', 'streams groups with their states')
-    .option('--all', 'groups of all types')
+  ask('list', 'list streams groups')
+    .option('--all', 'include other group types')
     .action((flags: GroupsFlags & { all?: true }) =>
       asked(flags, ({ client, ...print }) =>
         listGroups(client, { ...print, all: flags.all === true }),
       ),
     );
-  ask('describe <group>', 'state, epochs and topology').action(
+  ask('describe <group>', "show a group's state, epochs and topology").action(
     (group: string, flags: GroupsFlags) =>
       asked(flags, ({ client, ...print }) => describeGroup(client, group, print)),
   );
-  ask('members <group>', 'members with their tasks').action((group: string, flags: GroupsFlags) =>
-    asked(flags, ({ client, ...print }) => showMembers(client, group, print)),
+  ask('members <group>', 'show members and their tasks').action(
+    (group: string, flags: GroupsFlags) =>
+      asked(flags, ({ client, ...print }) => showMembers(client, group, print)),
   );
-  ask('offsets <group>', 'committed offsets and how far they lag').action(
+  ask('offsets <group>', 'show committed offsets and lag').action(
     (group: string, flags: GroupsFlags) =>
       asked(flags, ({ client, ...print }) => showOffsets(client, group, print)),
   );
-  ask('delete <group...>', 'delete groups without members').action(
+  ask('delete <group...>', 'delete empty groups and their offsets').action(
     (ids: string[], flags: GroupsFlags) =>
       asked(flags, ({ client, ...print }) => deleteGroups(client, ids, print)),
   );
-  ask('config <group>', 'settings of a group with where they come from; changes them first')
-    .addOption(collecting('--set <key=value>', 'one setting; may be given many times'))
-    .addOption(collecting('--unset <key>', "back to the broker's value; may be given many times"))
+  ask('config <group>', "show or change a group's configuration")
+    .addOption(collecting('--set <key=value>', 'override a setting for this group (repeatable)'))
+    .addOption(collecting('--unset <key>', 'remove an override (repeatable)'))
     .action((group: string, flags: GroupsFlags & Partial<GroupConfigFlags>) =>
       asked(flags, ({ client, ...print }) => {
         const { set = [], unset = [] } = flags;
@@ -161,12 +167,12 @@ type WhyFlags = {
 function addWhy(groups: Command, io: CommandIo): void {
   groups
     .command('why <group>')
-    .description('what was decided about a group, and why')
+    .description('show the journal of decisions and their reasons')
     .addOption(adminOption())
-    .option('--task <task>', 'only about this task, as 0_2', readTask)
-    .option('--member <member>', 'only about this member')
-    .option('--limit <number>', 'how many decisions, the newest', wholeNumber, WHY_LIMIT)
-    .option('--json', 'for programs')
+    .option('--task <task>', 'show only entries about this task, such as 0_2', readTask)
+    .option('--member <member>', 'show only entries about this member id')
+    .option('--limit <number>', 'number of most recent entries to show', wholeNumber, WHY_LIMIT)
+    .option('--json', 'print JSON instead of text')
     .action(async (group: string, { json, ...options }: WhyFlags) => {
       const answer = await askWhy(group, options);
       if (json === true) io.out(jsonText(answer));
@@ -176,10 +182,10 @@ function addWhy(groups: Command, io: CommandIo): void {
     });
 }
 
-/** A subtopology may have any name. */
+/** A subtopology id can be any string, so only the partition suffix is checked. */
 function readTask(text: string): string {
   if (!/^.+_\d+$/s.test(text))
-    throw new InvalidArgumentError('Wanted SUBTOPOLOGY_PARTITION, as 0_2.');
+    throw new InvalidArgumentError('Expected SUBTOPOLOGY_PARTITION, such as 0_2.');
   return text;
 }
 
@@ -190,7 +196,7 @@ function nothingKnown(group: string, { task, member }: Pick<WhyFlags, 'task' | '
   ].join(' and ');
   return about === ''
     ? `The journal of group "${group}" has no entries`
-    : `Nothing is known about ${about} in the journal of group "${group}"`;
+    : `The journal of group "${group}" has no entries about ${about}`;
 }
 
 type VisualizeFlags = {
@@ -204,11 +210,13 @@ function addVisualize(program: Command, io: CommandIo): void {
   const names = charts.map(({ name }) => name);
   program
     .command('visualize')
-    .description('draw a state chart that runs')
+    .description("draw one of the coordinator's state machines")
     .argument('[chart]', `one of ${names.join(', ')}`, 'group')
-    .addOption(new Option('--format <format>', 'how').choices(CHART_FORMATS).default('svg'))
-    .option('--out <file>', 'write there instead of to standard output')
-    .option('--group <id>', 'mark the states that this live group is in')
+    .addOption(
+      new Option('--format <format>', 'output format').choices(CHART_FORMATS).default('svg'),
+    )
+    .option('--out <file>', 'write to a file instead of standard output')
+    .option('--group <id>', 'highlight the current state of a live group')
     .addOption(adminOption())
     .action((name: string, flags: VisualizeFlags) => visualize(name, flags, io));
 }
@@ -218,9 +226,9 @@ function addBench(program: Command): void {
   const about = Object.entries(BENCHMARKS).map(([name, text]) => `  ${name.padEnd(12)}${text}`);
   program
     .command('bench')
-    .description('measure, in a process of its own')
+    .description('run a benchmark')
     .argument('<benchmark>', `one of ${names.join(', ')}`, oneOf(names))
-    .argument('[args...]', 'what that program takes')
+    .argument('[args...]', 'benchmark options; see "headgate bench <benchmark> --help"')
     .allowUnknownOption()
     .passThroughOptions()
     .addHelpText('after', `\nBenchmarks:\n${about.join('\n')}`)
@@ -229,12 +237,12 @@ function addBench(program: Command): void {
 
 function liveOption(): Option {
   const about =
-    "the coordinator's admin server: finds the coordinator; describe and members also tell what it knows";
+    'find the coordinator through its admin API; describe and members then show more detail';
   return new Option('--admin <host:port>', about).argParser(readHostPort);
 }
 
 function bootstrapOption(): Option {
-  const about = `where to connect (default: the coordinator of --admin, else ${BOOTSTRAP_TEXT})`;
+  const about = `Kafka address of the coordinator (default: found through --admin, or ${BOOTSTRAP_TEXT})`;
   return new Option('--bootstrap <host:port,..>', about).argParser((text: string) =>
     text.split(',').map(readHostPort),
   );
@@ -242,7 +250,8 @@ function bootstrapOption(): Option {
 
 function oneOf(words: readonly string[]): (text: string) => string {
   return (text) => {
-    if (!words.includes(text)) throw new InvalidArgumentError(`Wanted ${words.join(' or ')}.`);
+    if (!words.includes(text))
+      throw new InvalidArgumentError(`Expected one of ${words.join(', ')}.`);
     return text;
   };
 }

@@ -1,7 +1,7 @@
 import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts';
 import type { GroupStateResponse } from '../admin/views.ts';
 
-/** How good the target of a group is, in a line of its own; nothing where there is no target to speak of. */
+/** Formats the quality line of `groups describe`. Empty if the group has no current target. */
 export function qualityLine({
   groupId,
   state,
@@ -9,29 +9,28 @@ export function qualityLine({
 }: Pick<GroupStateResponse, 'groupId' | 'state' | 'targetFigures'>): string {
   if (targetFigures !== null) return `\nQuality: ${qualityText(targetFigures)}\n`;
   if (state !== 'Stable' && state !== 'Reconciling') return '';
-  // What moved is told of by comparing with what was there before, which nothing keeps but the journal.
-  return `\nQuality: not known, the target was made before the start; "headgate groups why ${groupId}" may tell\n`;
+  // Quality metrics are transient state, so after a restart only the journal has them.
+  return `\nQuality: not available for a target assignment computed before the last restart. Try "headgate groups why ${groupId}".\n`;
 }
 
-/** How good an assignment is, in one line; what has no meaning for it is left out. */
+/** Summarizes the quality metrics of an assignment in one line, omitting any that do not apply. */
 export function qualityText(figures: QualityMetrics): string {
   const parts = [movesText(figures), copiesText(figures), spreadText(figures)];
-  if (figures.unassigned > 0)
-    parts.push(`${countOf(figures.unassigned, 'task')} that nobody may take`);
+  if (figures.unassigned > 0) parts.push(`${countOf(figures.unassigned, 'task')} unassigned`);
   return parts.filter((part) => part !== '').join('; ');
 }
 
 function movesText(figures: QualityMetrics): string {
   const { tasks, held, moved, leastMoved, statefulHeld, statefulMoved, leastStatefulMoved } =
     figures;
-  if (held === 0) return `${countOf(tasks, 'active task')} had no owner before`;
+  if (held === 0) return `${countOf(tasks, 'active task')} without a previous owner`;
   const parts = [
-    `${moved} of ${countOf(held, 'active task')} moved (${leastMoved} at least for evenness)`,
+    `${moved} of ${countOf(held, 'active task')} moved (minimum for balance: ${leastMoved})`,
   ];
   if (statefulHeld > 0 && statefulHeld < held) {
-    parts.push(`${statefulMoved} of ${statefulHeld} with state (${leastStatefulMoved} at least)`);
+    parts.push(`${statefulMoved} of ${statefulHeld} stateful (minimum: ${leastStatefulMoved})`);
   }
-  if (tasks > held) parts.push(`${tasks - held} had no owner before`);
+  if (tasks > held) parts.push(`${tasks - held} without a previous owner`);
   return parts.join(', ');
 }
 
@@ -39,25 +38,26 @@ function copiesText(figures: QualityMetrics): string {
   const { statefulTasks, copiesBuilt, copiesHeld, copiesKept, statesOnDisk, statesReused } =
     figures;
   if (statefulTasks === 0) return '';
-  const parts = [`${countOf(copiesBuilt, 'copy', 'copies')} to build`];
+  const parts = [`${countOf(copiesBuilt, 'replica')} to build`];
   if (copiesHeld > 0) parts.push(`${copiesKept} of ${copiesHeld} kept`);
   if (statesOnDisk > 0)
-    parts.push(`${statesReused} of ${countOf(statesOnDisk, 'state')} on disk used`);
+    parts.push(`${statesReused} of ${countOf(statesOnDisk, 'on-disk state')} reused`);
   return parts.join(', ');
 }
 
 function spreadText(figures: QualityMetrics): string {
   const { statefulTasks, activeSpread, statefulSpread, loadSpread, tagDiversity } = figures;
-  const parts = [`actives ${activeSpread}`];
-  if (statefulTasks > 0) parts.push(`with state ${statefulSpread}`, `load ${decimals(loadSpread)}`);
+  const parts = [`active tasks ${activeSpread}`];
+  if (statefulTasks > 0)
+    parts.push(`stateful ${statefulSpread}`, `process load ${decimals(loadSpread)}`);
   const tags = tagDiversity.flatMap(({ tag, diversity }) =>
     diversity === null ? [] : [`${tag} ${decimals(diversity)}`],
   );
-  const spread = `spread of ${parts.join(', ')}`;
-  return tags.length === 0 ? spread : `${spread}; diversity of ${tags.join(', ')}`;
+  const spread = `spread: ${parts.join(', ')}`;
+  return tags.length === 0 ? spread : `${spread}; replica diversity: ${tags.join(', ')}`;
 }
 
-/** A number with its noun. */
+/** Formats a count with its noun, such as "1 task" or "2 tasks". */
 export function countOf(number: number, one: string, many = `${one}s`): string {
   return `${number} ${number === 1 ? one : many}`;
 }

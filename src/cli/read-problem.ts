@@ -13,15 +13,18 @@ import { askAdmin } from './admin-http.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
 import { whyUnreadable } from './file-reason.ts';
 
-/** A problem file, `-` for standard input; or else the live group to ask the admin server for. */
+/** A problem file (`-` for standard input), or a live group to fetch from the admin API. */
 export type ProblemSource =
   | { readonly file: string }
   | { readonly group: string; readonly admin: HostPort };
 
-/** The file that is standard input. */
 const STANDARD_INPUT = '-';
 
-/** @throws {CommandError} in one line, that says what is wrong with it, or with getting it. */
+/**
+ * Reads and validates the input of `headgate assign`.
+ *
+ * @throws {CommandError} If the problem is unreadable or invalid.
+ */
 export async function readProblem(from: ProblemSource, io: CommandIo): Promise<ProblemFile> {
   if (!('file' in from)) return askFor(from);
   const { file } = from;
@@ -35,18 +38,19 @@ export async function readProblem(from: ProblemSource, io: CommandIo): Promise<P
   }
 }
 
-/** The file as text; one that gzip packed is unpacked. */
 function readFile(file: string): string {
   const { size } = statSync(file);
   if (size > PROBLEM_BYTES_MAX) {
-    throw new ProblemFileError(`It is ${size} bytes long: wanted at most ${PROBLEM_BYTES_MAX}`);
+    throw new ProblemFileError(
+      `the file size of ${size} bytes exceeds the limit of ${PROBLEM_BYTES_MAX} bytes`,
+    );
   }
   return unpacked(readBounded(file));
 }
 
 const PART_BYTES = 1 << 20;
 
-/** What is no regular file does not tell its size, and may have no end. */
+/** Enforces the size limit while reading, because pipes and devices do not report a size. */
 function readBounded(file: string): Buffer {
   const parts: Buffer[] = [];
   const descriptor = openSync(file, 'r');
@@ -65,20 +69,22 @@ function readBounded(file: string): Buffer {
 }
 
 function tooLong(): ProblemFileError {
-  return new ProblemFileError(`It is longer than ${PROBLEM_BYTES_MAX} bytes: wanted at most that`);
+  return new ProblemFileError(`the input exceeds the limit of ${PROBLEM_BYTES_MAX} bytes`);
 }
 
 const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
 
-/** No packed text makes more of itself than an unpacked one may be. */
+/** Decodes UTF-8 text that may be gzipped. The size limit also applies after decompression. */
 function unpacked(bytes: Buffer): string {
   if (!bytes.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC)) return bytes.toString('utf8');
   try {
     return gunzipSync(bytes, { maxOutputLength: PROBLEM_BYTES_MAX }).toString('utf8');
   } catch (cause) {
     const isTooLong = cause instanceof RangeError;
-    const reason = isTooLong ? `wanted at most ${PROBLEM_BYTES_MAX} bytes in it` : reasonOf(cause);
-    throw new ProblemFileError(`It is packed by gzip and cannot be unpacked: ${reason}`);
+    const reason = isTooLong
+      ? `the content exceeds the limit of ${PROBLEM_BYTES_MAX} bytes`
+      : reasonOf(cause);
+    throw new ProblemFileError(`gzip decompression failed: ${reason}`);
   }
 }
 

@@ -4,7 +4,7 @@ import { CommandError, type CommandIo, WRONGLY_ASKED } from './command-io.ts';
 import { plainText } from './plain-text.ts';
 import { buildProgram } from './program.ts';
 
-/** Failures whose message is one clear line and all there is to say: the world is not as it should be. */
+/** Errors caused by the environment and not by a bug. They are printed without a stack trace. */
 const PLAIN_FAILURES: ReadonlySet<string> = new Set([
   'ClientError',
   'StoreError',
@@ -15,10 +15,10 @@ const PLAIN_FAILURES: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Carries out a command line and says what went wrong. Never rejects.
+ * Runs a command line and prints any error. Never rejects.
  *
- * @param args without the program's own name.
- * @returns the exit code: 0 done, 1 it failed, 2 it was asked for in the wrong way.
+ * @param args The arguments after the program name.
+ * @returns The exit code: 0 on success, 1 on failure, 2 for invalid arguments or settings.
  */
 export async function runCommand(args: readonly string[], world: CommandIo): Promise<number> {
   const io: CommandIo = {
@@ -36,12 +36,12 @@ export async function runCommand(args: readonly string[], world: CommandIo): Pro
 
 function report(error: unknown, io: CommandIo): number {
   if (error instanceof CommanderError) {
-    // It has said so itself; help that was asked for is no failure.
+    // Commander has already printed its message. It also throws for --help and --version.
     return error.exitCode === 0 ? 0 : WRONGLY_ASKED;
   }
   if (error instanceof ConfigError) {
     const count = error.faults.length;
-    io.err(`Cannot use the settings, ${count === 1 ? '1 fault' : `${count} faults`}:\n`);
+    io.err(`Invalid configuration (${count === 1 ? '1 error' : `${count} errors`}):\n`);
     for (const line of error.message.split('\n')) io.err(`  ${line}\n`);
     return WRONGLY_ASKED;
   }
@@ -53,7 +53,7 @@ function report(error: unknown, io: CommandIo): number {
     io.err(`${error.message}\n`);
     return 1;
   }
-  // What nobody foresaw is a fault of ours: everything that helps to find it.
+  // Any other error is a bug, so print the stack trace.
   io.err(`${error instanceof Error ? (error.stack ?? error.message) : String(error)}\n`);
   return 1;
 }

@@ -8,21 +8,20 @@ import { CommandError, WRONGLY_ASKED } from './command-io.ts';
 const CLIENT_ID = 'headgate-cli';
 const BOOTSTRAP: HostPort = { host: '127.0.0.1', port: 9_092 };
 
-/** Where to connect, when nothing else is said. */
 export const BOOTSTRAP_TEXT = formatHostPort(BOOTSTRAP);
 
 export type Places = {
-  /** Where to connect; left out: where the admin server's coordinator is, and without one the usual place. */
+  /** Defaults to the addresses that `admin` reports, or else to {@link DEFAULT_BOOTSTRAP}. */
   readonly bootstrap?: readonly HostPort[];
   readonly admin?: HostPort;
 };
 
 /**
- * Connects to the coordinator that is meant. Where an admin server is named, it is that server's: answers of two
- * coordinators do not go together.
+ * Connects to the coordinator given by `--bootstrap` or `--admin`. If both are given, they must
+ * refer to the same coordinator, because commands combine their responses.
  *
- * @throws {CommandError} the admin server cannot be asked, or the brokers at `bootstrap` are none of its coordinator.
- * @throws {ClientError} nobody answers.
+ * @throws {CommandError} If the admin request fails or the coordinators differ.
+ * @throws {ClientError} If no broker is reachable.
  */
 export async function connectTo({ bootstrap, admin }: Places): Promise<AdminClient> {
   if (admin === undefined) return connected(bootstrap ?? [BOOTSTRAP], '--bootstrap');
@@ -64,9 +63,9 @@ function differText(seen: {
   readonly brokers: readonly string[];
 }): string {
   const asked = seen.bootstrap.map(formatHostPort).join();
-  const hint = 'name one of them, or those of one coordinator';
+  const hint = 'Correct or omit one of the options.';
   return (
-    `Cannot use --bootstrap ${asked} together with --admin ${formatHostPort(seen.admin)}: ` +
-    `the one leads to ${seen.brokers.join() || 'no broker'}, the other is of ${seen.addresses.join()}: ${hint}`
+    `--bootstrap ${asked} and --admin ${formatHostPort(seen.admin)} refer to different coordinators: ` +
+    `the first advertises ${seen.brokers.join() || 'no broker'} and the second ${seen.addresses.join()}. ${hint}`
   );
 }

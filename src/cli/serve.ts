@@ -5,14 +5,15 @@ import type { CommandIo, Started } from './command-io.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
 import { aborted, stopSignal } from './stop-signal.ts';
 
-/** What is cut off after `stop.timeout.ms` has this long to close; then the process ends, whatever it hangs in. */
+/** The time allowed for closing resources after `stop.timeout.ms`, before a forced exit. */
 const CLOSING_MS = 5_000;
 
 /**
- * Runs a coordinator until it is told to stop. Says on standard output, in one line, when clients can connect; the first
- * request to stop finishes what was taken, also while it still starts, the second ends at once, and so does
- * a stop that hangs: `stop.timeout.ms` and 5 s after the first the process ends with 1. Whatever happens, what was started is
- * stopped.
+ * Runs a coordinator until the process receives a stop signal. Prints one line on standard output
+ * when clients can connect; scripts depend on its wording.
+ *
+ * The first signal starts a graceful shutdown, even during startup, and a second exits immediately.
+ * A shutdown that exceeds its deadline exits with code 1.
  */
 export async function serve(flags: ConfigFlags, io: CommandIo): Promise<void> {
   const { config, warnings } = loadConfig(flags, io);
@@ -21,11 +22,14 @@ export async function serve(flags: ConfigFlags, io: CommandIo): Promise<void> {
   const signal = stopSignal(io);
   let disarm = () => {};
   signal.addEventListener('abort', () => {
-    log.info({ timeoutMs: config.stopTimeoutMs }, 'Stopping: once more ends at once');
+    log.info(
+      { timeoutMs: config.stopTimeoutMs },
+      'Shutting down; send the signal again to exit immediately',
+    );
     const limitMs = config.stopTimeoutMs + CLOSING_MS;
     disarm = io.after(limitMs, () => {
       flush();
-      io.err(`Cannot stop within ${limitMs} ms: ended without it\n`);
+      io.err(`Shutdown did not finish within ${limitMs} ms; forcing exit\n`);
       io.exit(1);
     });
   });
@@ -67,20 +71,22 @@ function placesOf(
 
 function whatNext(config: Config, { address, adminAddress }: Started): string {
   const kept =
-    config.store.kind === 'memory' ? 'in memory, gone at the end' : `in ${config.store.dataDir}`;
+    config.store.kind === 'memory' ? 'in memory (lost on exit)' : `in ${config.store.dataDir}`;
   const place = formatHostPort(address);
   const lines = [
     '',
     `  Kafka clients   bootstrap.servers=${place}`,
-    `  groups          ${kept}`,
+    `  Group state     ${kept}`,
     ...(adminAddress === undefined
       ? []
-      : [`  metrics, state  http://${formatHostPort(adminAddress)}/`]),
+      : [`  Admin API       http://${formatHostPort(adminAddress)}/`]),
     ...(config.upstream === undefined
-      ? ['  data            none here: --upstream HOST:PORT puts Headgate in front of a cluster']
+      ? [
+          '  Mode            standalone (no topic data); Kafka Streams applications need --upstream HOST:PORT',
+        ]
       : []),
     '',
-    '  Try next, in another terminal:',
+    '  Try these in another terminal:',
     `    headgate groups list --bootstrap ${place}`,
     '    headgate demo',
     '    headgate visualize group --out group.svg',

@@ -1,9 +1,9 @@
 import type { CommandIo } from './command-io.ts';
 
-/** What a second request to stop ends the process with. */
+/** The conventional exit code after SIGINT: 128 plus the signal number. */
 const CUT_OFF = 130;
 
-/** Is aborted at the first request to stop; the second ends the process at once. */
+/** Returns a signal that aborts on the first SIGINT or SIGTERM. A second one exits the process. */
 export function stopSignal({ onStop, exit }: Pick<CommandIo, 'onStop' | 'exit'>): AbortSignal {
   const stopping = new AbortController();
   onStop(() => {
@@ -13,7 +13,6 @@ export function stopSignal({ onStop, exit }: Pick<CommandIo, 'onStop' | 'exit'>)
   return stopping.signal;
 }
 
-/** Resolves when the signal is aborted. */
 export function aborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve();

@@ -1,6 +1,6 @@
 import { plainEntry } from './plain-text.ts';
 
-/** Rows below a line of headings, columns as wide as their widest entry; no blank stands at the end of a line. */
+/** Formats a left-aligned table without trailing spaces. Control characters in rows are escaped. */
 export function table(
   headings: readonly string[],
   entries: readonly (readonly string[])[],
@@ -20,7 +20,7 @@ export function table(
     .join('');
 }
 
-/** A value for other programs; int64 as text. */
+/** Formats `--json` output, writing bigints as strings. */
 export function jsonText(value: unknown): string {
   const plain = (_: string, inner: unknown) => (typeof inner === 'bigint' ? String(inner) : inner);
   return `${JSON.stringify(value, plain, 2)}\n`;

@@ -9,14 +9,14 @@ import { CommandError, type CommandIo, WRONGLY_ASKED } from './command-io.ts';
 
 export type VisualizeOptions = {
   readonly format: ChartFormat;
-  /** Undefined: standard output. */
+  /** The output file. Defaults to standard output. */
   readonly out?: string | undefined;
-  /** A live group whose states are marked. */
+  /** A live group whose current states are highlighted. */
   readonly group?: string | undefined;
   readonly admin: HostPort;
 };
 
-/** Draws one of the charts that run. */
+/** Runs `headgate visualize`, which draws one of the coordinator's state machines. */
 export async function visualize(
   name: string,
   { format, out, group, admin }: VisualizeOptions,
@@ -25,7 +25,7 @@ export async function visualize(
   const chart = charts.find((candidate) => candidate.name === name);
   if (chart === undefined) {
     const known = charts.map((candidate) => candidate.name).join(', ');
-    throw new CommandError(`Cannot draw "${name}": wanted one of ${known}`, {
+    throw new CommandError(`Unknown chart "${name}": expected one of ${known}`, {
       exitCode: WRONGLY_ASKED,
     });
   }
@@ -40,7 +40,7 @@ export async function visualize(
   } catch (error) {
     throw new CommandError(`Cannot write ${out}: ${errorMessage(error)}`);
   }
-  io.err(`${chart.title}: ${out}\n`);
+  io.err(`Wrote the ${chart.name} chart to ${out}\n`);
 }
 
 async function marksOf({ name }: Chart, group: string, admin: HostPort) {

@@ -1,3 +1,5 @@
+/** Fetches, filters and formats the journal for `headgate groups why`. */
+
 import type { MovedTasks } from '../../machines/model/assignment-analysis.ts';
 import { namesWord } from '../admin/names-word.ts';
 import type { JournalResponse } from '../admin/views.ts';
@@ -9,20 +11,20 @@ type JournalEntry = JournalResponse['entries'][number];
 
 export type WhyOptions = {
   readonly admin: HostPort;
-  /** Only what names this task, as `0_2`. */
+  /** Keeps only the lines that mention this task, such as `0_2`. */
   readonly task?: string | undefined;
-  /** Only what this member did or what names it. */
+  /** Keeps only the entries that this member caused or is mentioned in. */
   readonly member?: string | undefined;
   readonly limit: number;
 };
 
-/** Asks for the history of a group, oldest first, of what matters to a task or a member if one is named. */
+/** Fetches a group's matching journal entries, oldest first. */
 export async function askWhy(
   groupId: string,
   { admin, task, member, limit }: WhyOptions,
 ): Promise<JournalResponse> {
   const query = new URLSearchParams({ limit: String(limit) });
-  // One word at a time: the server narrows down by the rarer one, the rest happens here.
+  // The server filters by one word only. Send the more selective one and apply the other here.
   const word = task ?? member;
   if (word !== undefined) query.set('word', word);
   const path = `/groups/${encodeURIComponent(groupId)}/journal?${query}`;
@@ -30,7 +32,7 @@ export async function askWhy(
   return { ...answer, entries: answer.entries.flatMap((entry) => narrowed(entry, task, member)) };
 }
 
-/** An entry with the lines that name the task; none when it has nothing to do with task or member. */
+/** Returns the entry reduced to the lines about `task`, or nothing if it fails either filter. */
 function narrowed(
   entry: JournalEntry,
   task: string | undefined,
@@ -47,7 +49,10 @@ function narrowed(
   return narrow.because.length > 0 ? [narrow] : [];
 }
 
-/** Lines name a part of the tasks that move: a move that none of them names has a line made for it. */
+/**
+ * Reduces an entry to one task. The explanation of a large assignment is truncated, so a line is
+ * generated from the report for any move that the explanation omits.
+ */
 function aboutTask(entry: JournalEntry, task: string): JournalEntry {
   const because = entry.because.filter((line) => namesWord(line, task));
   const { report } = entry;
@@ -61,14 +66,14 @@ function aboutTask(entry: JournalEntry, task: string): JournalEntry {
   return { ...entry, because: [...because, ...lines], report: { ...report, moves } };
 }
 
-/** Which role a line of a target is about; undefined: it is no such line. */
+/** Returns the role that a target assignment line describes, or undefined for any other line. */
 function roleOf(line: string): MovedTasks['role'] | undefined {
   const [, words] = /^Target of epoch \d+: (.*)/s.exec(line) ?? [];
   if (words === undefined) return undefined;
   return /^standbys? of /.test(words) ? 'standby' : 'active';
 }
 
-/** The history in plain words; how good targets are only when all of it is told. */
+/** Formats each entry as a heading followed by its indented explanation. */
 export function whyText(
   entries: readonly JournalEntry[],
   { whole = true }: { readonly whole?: boolean } = {},
@@ -76,21 +81,21 @@ export function whyText(
   return entries.map((entry) => entryText(entry, whole)).join('');
 }
 
-/** What happened, and to whom. The end of a run is no doing of the member whose heartbeat asked for it. */
+/** Describes the event that caused an entry. */
 function causeText(cause: string, memberId: string | null): string {
   if (memberId === null) return cause;
-  if (cause === 'target ready') return `target ready (asked for by ${memberId})`;
-  if (cause === 'session expired') return `session of ${memberId} expired`;
-  if (cause === 'rebalance timed out') return `rebalance of ${memberId} timed out`;
-  return `${cause} of ${memberId}`;
+  if (cause === 'target ready') return `target assignment ready (triggered by ${memberId})`;
+  if (cause === 'session expired') return `session timeout of ${memberId}`;
+  if (cause === 'rebalance timed out') return `rebalance timeout of ${memberId}`;
+  if (cause === 'join' || cause === 'leave') return `${cause} request from ${memberId}`;
+  return `${cause} from ${memberId}`;
 }
 
 function entryText(entry: JournalEntry, whole: boolean): string {
   const { atMs, cause, memberId, state, groupEpoch, assignmentEpoch, because, report } = entry;
   const time = new Date(atMs).toISOString().replace('T', ' ').replace('Z', '');
-  const target =
-    assignmentEpoch === groupEpoch ? '' : `, its target still of epoch ${assignmentEpoch}`;
-  const head = `${time}  ${causeText(cause, memberId)}: group ${state}, epoch ${groupEpoch}${target}\n`;
+  const target = assignmentEpoch === groupEpoch ? '' : `, assignment epoch ${assignmentEpoch}`;
+  const head = `${time}  ${causeText(cause, memberId)}: state ${state}, group epoch ${groupEpoch}${target}\n`;
   const quality = whole && report !== undefined ? [`Quality: ${qualityText(report.figures)}`] : [];
   return head + [...because, ...quality].map((line) => `    ${line}\n`).join('');
 }

@@ -1,36 +1,33 @@
+/** Parses the custom assignors given by `assignors.modules` and `assign --module`. */
+
 import { resolve } from 'node:path';
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
 import { splitList } from './setting.ts';
 
-/** A user's own assignor: the name that groups select it by, and where it is. */
+/** A custom assignor. Groups select it by `name`. */
 export type AssignorModule = {
   readonly name: string;
-  /** Path of an ES module; absolute once the configuration is made. */
+  /** The path of an ES module. Absolute in a resolved configuration. */
   readonly file: string;
 };
 
-/** Each has a process of its own. */
+/** Each module runs in a separate child process. */
 const MODULES_MAX = 16;
 
-/** What `assignors.modules` allows, in words. */
-export const ALLOWED_MODULES = `name=path, between commas, each name once and none of ${ASSIGNORS.join(', ')}, at most ${MODULES_MAX}`;
+export const ALLOWED_MODULES = `a comma-separated list of up to ${MODULES_MAX} name=path entries with unique names other than ${ASSIGNORS.join(', ')}`;
 
-/** Reads `name=path` between commas. Undefined: not allowed; {@link faultInModules} says why. */
+/** Returns undefined if the list is invalid. {@link findModulesError} gives the reason. */
 export function readAssignorModules(text: string): readonly AssignorModule[] | undefined {
   const { modules, fault } = modulesOf(splitList(text));
   return fault === undefined ? modules : undefined;
 }
 
-/** Which part of a text is wrong, and why; undefined: none is. */
+/** Describes the first invalid entry, if any. */
 export function faultInModules(text: string): string | undefined {
   return modulesOf(splitList(text)).fault;
 }
 
-/**
- * Reads entries of `name=path` up to the first that is wrong.
- *
- * @returns `fault` names that one, and what is wrong with it.
- */
+/** Parses `name=path` entries. Stops at the first invalid one and describes it in `error`. */
 export function modulesOf(entries: readonly string[]): {
   readonly modules: readonly AssignorModule[];
   readonly fault?: string;
@@ -43,26 +40,25 @@ export function modulesOf(entries: readonly string[]): {
       return refused(`"${entry}" is not of the form name=path`);
     }
     if (!/^[\w.-]{1,64}$/.test(name)) {
-      return refused(`"${name}" is not a name of 1 to 64 letters, digits, dots, - and _`);
+      return refused(`"${name}" is not a valid name (1 to 64 letters, digits, ".", "-" or "_")`);
     }
     if ((ASSIGNORS as readonly string[]).includes(name)) {
-      return refused(`"${name}" is the name of an assignor of Headgate's`);
+      return refused(`"${name}" is the name of a built-in assignor`);
     }
-    if (modules.some((each) => each.name === name)) return refused(`"${name}" is there twice`);
+    if (modules.some((each) => each.name === name))
+      return refused(`"${name}" appears more than once`);
     if (modules.length === MODULES_MAX) {
-      return refused(`"${name}" is one too many: wanted at most ${MODULES_MAX}`);
+      return refused(`"${name}" exceeds the limit of ${MODULES_MAX} modules`);
     }
     modules.push({ name, file: file.trim() });
   }
   return { modules };
 }
 
-/** The text that {@link readAssignorModules} reads as these. */
 export function writeAssignorModules(modules: readonly AssignorModule[]): string {
   return modules.map(({ name, file }) => `${name}=${file}`).join(',');
 }
 
-/** The same modules with their paths as seen from a folder. */
 export function modulesIn(
   folder: string,
   modules: readonly AssignorModule[] = [],

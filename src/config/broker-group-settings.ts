@@ -2,9 +2,10 @@ import type { BrokerGroupSettings } from '../../machines/config/group-config.ts'
 import type { SettingValues } from './definitions.ts';
 
 /**
- * The broker's values of what a group may override, with their bounds.
+ * Extracts the broker-level defaults and bounds of the settings that a group can override.
  *
- * @param assignorsExplicit the assignors were set by somebody rather than by default (BC-3, SC-2).
+ * @param assignorsExplicit Whether `group.streams.assignors` was set. If so, its first entry is the
+ *   default assignor for every topology.
  */
 export function brokerGroupSettings(
   values: SettingValues,

@@ -9,53 +9,52 @@ import { rows, type SettingName, type SettingValues, settingNames } from './defi
 import type { GatewayAddresses } from './headgate-settings.ts';
 import type { HostPort } from './host-port.ts';
 
-/** Where a setting's value comes from, the strongest first (BC-8). */
+/** The source of a setting's value, from highest to lowest precedence. */
 export type ConfigSource = 'flag' | 'environment' | 'file' | 'default';
 
-/** A setting as it was resolved, for people and for DescribeConfigs. */
+/** A setting's value and source, as shown by `headgate config` and DescribeConfigs. */
 export type ResolvedSetting = {
   readonly name: SettingName;
-  /** Null: nothing is set. */
+  /** Null if the setting has no value. */
   readonly text: string | null;
   readonly source: ConfigSource;
 };
 
-/** Everything the process is told at its start: complete, checked, plain. Times in ms. */
+/** The complete, validated startup configuration. */
 export type Config = {
   readonly behaviour: Behaviour;
-  /** Port 0: any that is free. */
+  /** Port 0 selects a free port. */
   readonly listen: HostPort;
-  /** What clients are told; undefined: as bound. */
+  /** Each undefined field defaults to that of the bound address. */
   readonly advertised: {
     readonly host: string | undefined;
     readonly port: number | undefined;
   };
-  /** Undefined: no admin server. */
+  /** Undefined if the admin server is disabled. */
   readonly admin: HostPort | undefined;
-  /** The folder as an absolute path: so it is told of. */
+  /** `dataDir` is absolute, so that messages name it unambiguously. */
   readonly store: { readonly kind: 'level' | 'memory'; readonly dataDir: string };
-  /** Who a standalone coordinator is; a cluster id left out is made once and kept. */
+  /** Used in standalone mode. An undefined cluster id is generated once and stored. */
   readonly identity: { readonly clusterId: string | undefined; readonly nodeId: number };
-  /** Undefined: standalone. */
+  /** Undefined in standalone mode. */
   readonly upstream: UpstreamConfig | undefined;
   readonly server: ServerConfig;
   readonly shards: ShardsConfig;
   readonly assignor: AssignorConfig;
-  /** What groups have unless they override it. */
+  /** The defaults and bounds of group settings. */
   readonly group: BrokerGroupSettings;
   readonly coordinator: CoordinatorSettings;
   readonly handoverMembersMax: number;
-  /** A source topic pattern may match so many topics. */
+  /** The maximum number of topics that a source topic pattern may match. */
   readonly patternTopicsMax: number;
-  /** The streams protocol is among the group protocols served (FF-2). */
+  /** Whether `group.coordinator.rebalance.protocols` includes `streams`. */
   readonly streamsEnabled: boolean;
   readonly journal: { readonly retentionMs: number; readonly bytesMax: number };
   readonly log: LogConfig;
-  /** How long a graceful stop may take. */
+  /** The time limit for a graceful shutdown. */
   readonly stopTimeoutMs: number;
-  /** All settings by name, typed. */
   readonly values: SettingValues;
-  /** All settings in the order of the table. */
+  /** All settings in definition order. */
   readonly settings: readonly ResolvedSetting[];
 };
 
@@ -64,20 +63,20 @@ export type UpstreamConfig = {
   readonly metadataPollMs: number;
   readonly topicListPollMs: number;
   readonly failFast: boolean;
-  /** Upstream node ids whose address was chosen by hand. */
+  /** The addresses configured explicitly in `gateway.addresses`. */
   readonly gatewayAddresses: GatewayAddresses;
 };
 
 export type AssignorConfig = {
   readonly threads: number;
   readonly runTimeoutMs: number;
-  /** Assignors of the user's own, their paths absolute. */
+  /** Custom assignors, with absolute paths. */
   readonly modules: readonly AssignorModule[];
   readonly moduleTimeoutMs: number;
   readonly moduleMemoryMaxBytes: number;
 };
 
-/** Bounds of the server towards its clients. */
+/** Limits on client connections and requests. */
 export type ServerConfig = {
   readonly connectionsMax: number;
   readonly connectionIdleMs: number;
@@ -94,15 +93,14 @@ export type ShardsConfig = {
 
 export type LogConfig = {
   readonly level: SettingValues['log.level'];
-  /** `auto`: when standard error is a terminal. */
+  /** `auto` enables pretty printing if standard error is a terminal. */
   readonly pretty: SettingValues['log.pretty'];
 };
 
 /**
- * Puts resolved values into the shape that the rooms take.
+ * Groups validated values by the component that uses them.
  *
- * @param origin.sourceOf where each value came from.
- * @param origin.file the properties file, if there is one: paths in it count from its folder.
+ * @param origin.file The properties file, if any. Module paths in it are relative to its directory.
  */
 export function buildConfig(
   values: SettingValues,

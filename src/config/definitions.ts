@@ -2,23 +2,23 @@ import { headgateSettings } from './headgate-settings.ts';
 import { brokerSettings, streamsSettings } from './kafka-settings.ts';
 import type { Setting } from './setting.ts';
 
-/** A part of the table of settings. */
+/** A section of the settings reference. */
 export type SettingSection = {
   readonly title: string;
   readonly settings: Readonly<Record<string, Setting<unknown>>>;
 };
 
-/** The one table of settings: validation, help, docs and DescribeConfigs are made from it. */
+/** All settings. Validation, help, the docs and DescribeConfigs are derived from this table. */
 export const definitions = { ...headgateSettings, ...streamsSettings, ...brokerSettings } as const;
 
 export type SettingName = keyof typeof definitions;
 
-/** Every setting's value, typed by its row. */
+/** The parsed value of every setting. */
 export type SettingValues = {
   readonly [Name in SettingName]: (typeof definitions)[Name] extends Setting<infer T> ? T : never;
 };
 
-/** The rows without their types, for code that treats all alike. */
+/** {@link definitions} with the value types erased, for code that handles any setting. */
 export const rows: Readonly<Record<SettingName, Setting<unknown>>> = definitions;
 
 export const settingNames = Object.keys(definitions) as readonly SettingName[];
@@ -27,9 +27,9 @@ export function isSettingName(name: string): name is SettingName {
   return Object.hasOwn(definitions, name);
 }
 
-/** The table in the order of the docs. */
+/** The sections in the order of `docs/settings.md`. */
 export const sections: readonly SettingSection[] = [
-  { title: "Headgate's own", settings: headgateSettings },
+  { title: 'Headgate', settings: headgateSettings },
   { title: 'Streams groups', settings: streamsSettings },
   { title: 'Broker', settings: brokerSettings },
 ];

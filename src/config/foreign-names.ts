@@ -1,6 +1,6 @@
 /**
- * Broker settings of Apache Kafka 4.4.0 and 3.9.2 that mean nothing here: they may stand in a file that is shared with a
- * broker (BC-8). Names only, as the brokers themselves list them.
+ * The broker settings of Apache Kafka 4.4.0 and 3.9.2 that Headgate ignores. They are accepted so
+ * that Headgate can share a properties file with a broker.
  */
 const NAMES = `
 add.partitions.to.txn.retry.backoff.max.ms add.partitions.to.txn.retry.backoff.ms advertised.listeners
@@ -127,14 +127,13 @@ zookeeper.ssl.keystore.type zookeeper.ssl.ocsp.enable zookeeper.ssl.protocol zoo
 zookeeper.ssl.truststore.password zookeeper.ssl.truststore.type
 `;
 
-/** Every such name, sorted. */
 export const foreignNames: readonly string[] = NAMES.trim().split(/\s+/).sort();
 
 const known = new Set(foreignNames);
 
 /**
- * Whether Kafka's broker takes this key; also settings of one listener, `listener.name.<name>.<setting>`, and of one
- * provider of secrets, `config.providers.<name>.<setting>`.
+ * Tests for a Kafka broker setting that Headgate ignores, including the prefixed forms
+ * `listener.name.<name>.<setting>` and `config.providers.<name>.<setting>`.
  */
 export function isForeignName(key: string): boolean {
   return known.has(key) || /^(listener\.name|config\.providers)\.[^.]+\..+/.test(key);

@@ -13,14 +13,14 @@ const msOrZero = { unit: 'ms', min: 0 };
 const port = { min: 0, max: 65_535 };
 
 const host = {
-  allowed: 'a host name or an address',
+  allowed: 'a host name or IP address',
   read: (text: string) => (/^[^\s,=/]+$/.test(text) ? text : undefined),
 };
 
 function wholeNumber(min: number, max: number) {
   return {
     type: 'int',
-    allowed: `a whole number from ${min} to ${max}`,
+    allowed: `an integer from ${min} to ${max}`,
     read: (text: string) => {
       const value = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN;
       return value >= min && value <= max ? value : undefined;
@@ -28,7 +28,7 @@ function wholeNumber(min: number, max: number) {
   } as const;
 }
 
-/** Where the admin server listens; `off` closes it. */
+/** `off` disables the admin server. */
 export type AdminPort = number | 'off';
 
 function readAdminPort(text: string): AdminPort | undefined {
@@ -42,7 +42,7 @@ function readHostPorts(text: string): readonly HostPort[] | undefined {
     : undefined;
 }
 
-/** Node id of an upstream broker to the address that stands for it. */
+/** The gateway's address for each upstream node id. */
 export type GatewayAddresses = ReadonlyMap<number, HostPort>;
 
 function readGatewayAddresses(text: string): GatewayAddresses | undefined {
@@ -60,43 +60,43 @@ function readGatewayAddresses(text: string): GatewayAddresses | undefined {
   return addresses;
 }
 
-/** Settings of our own (records-and-configs 7.2). */
+/** The settings that are specific to Headgate. */
 export const headgateSettings = {
   'protocol.profile': choice(
     ['kip', 'kafka'],
     'kip',
     {},
-    'What counts where the KIP and Apache Kafka differ: kip does what the KIP promises, kafka answers as Apache Kafka 4.4.0, save for plain defects of it.',
+    'The behaviour to use where KIP-1071 and Apache Kafka differ: "kip" follows the KIP, and "kafka" matches Apache Kafka 4.4.0 except for clear bugs.',
   ),
   'fence.removes.member': flag(
     { kip: true, kafka: false },
     {},
-    'A member that is fenced for its epoch also leaves its group.',
+    'Whether a member that is fenced for an invalid member epoch is also removed from its group.',
   ),
   'join.with.stale.topology': flag(
     { kip: false, kafka: true },
     {},
-    'A member may join with an older topology than the group has.',
+    "Whether a member may join with a topology epoch lower than the group's.",
   ),
   'source.topic.regex': flag(
     { kip: true, kafka: false },
     {},
-    'Source topics given as patterns are looked up, rather than refused.',
+    'Whether source topic patterns are supported. If false, topologies that use them are rejected.',
   ),
   'source.topic.regex.topics.max': int(
     1_000,
     { min: 1, max: 100_000 },
-    'How many topics a source topic pattern may match; one that matches more is taken for missing.',
+    'The maximum number of topics that a source topic pattern may match. A pattern that matches more is treated as a missing source topic.',
   ),
   'assignor.answer.wait.ms': int(
     { kip: 100, kafka: 10_000 },
     msOrZero,
-    "How long a heartbeat's answer waits for the assignment it caused.",
+    'The maximum time that a heartbeat response waits for the assignment that the heartbeat triggered.',
   ),
-  'assignor.run.timeout.ms': int(30_000, ms, 'An assignment that takes longer is given up.'),
+  'assignor.run.timeout.ms': int(30_000, ms, 'The time limit for computing an assignment.'),
   'assignor.threads': optional(
     wholeNumber(1, 1_024),
-    'Threads that compute assignments; without it, one fewer than the machine has cores.',
+    'The number of worker threads that compute assignments. Defaults to the number of CPU cores minus one, and at least one.',
   ),
   'assignors.modules': optional(
     {
@@ -106,135 +106,147 @@ export const headgateSettings = {
       write: writeAssignorModules,
       wrongPart: faultInModules,
     },
-    'Assignors of your own, as ES modules; paths count from the folder of the properties file, or from where the process was started. Groups may select them by name (docs/own-assignor.md).',
+    'The custom assignors to load, as ES modules (see docs/custom-assignors.md). Paths in the properties file are relative to that file; others are relative to the working directory.',
   ),
   'assignor.module.timeout.ms': int(
     3_000,
     ms,
-    'An assignor of your own that takes longer is ended, and one of ours assigns in its place.',
+    'The time limit for a custom assignor run. If it is exceeded, the assignor is terminated and a built-in assignor runs instead.',
   ),
   'assignor.module.memory.max.bytes': long(
     512 * 1_024 * 1_024,
     { unit: 'bytes', min: 128 * 1_024 * 1_024 },
-    'The process of an assignor of your own that takes more memory is ended.',
+    "The memory limit for a custom assignor's process. A process that exceeds it is terminated.",
   ),
   'handover.heartbeat.interval.ms': int(
     { kip: 300, kafka: 0 },
     msOrZero,
-    'Heartbeat interval of members between which tasks are handed over; 0 leaves it as it is.',
+    'The shorter heartbeat interval for members that are handing over tasks. Set to 0 to always use the normal interval.',
   ),
   'handover.members.max': int(
     1_000,
     { min: 0 },
-    'How many members may have the hand-over interval at a time.',
+    'The maximum number of members that can use the handover heartbeat interval at the same time.',
   ),
   'warmup.wait.max.ms': int(
     600_000,
     msOrZero,
-    'How long a task stays where it is while its copy on its new owner gets no closer to being caught up; 0 sets no bound.',
+    'The maximum time to wait for a warm-up that makes no progress, after which the task moves anyway. Set to 0 to wait indefinitely.',
   ),
-  host: required('127.0.0.1', host, 'Address to listen on for clients.'),
-  port: int(9_092, port, 'Port to listen on for clients; 0 takes any that is free.'),
-  'advertised.host': optional(host, 'Host that clients are told; without it, the one listened on.'),
+  host: required('127.0.0.1', host, 'The address to listen on for Kafka clients.'),
+  port: int(
+    9_092,
+    port,
+    'The port to listen on for Kafka clients. Set to 0 to select a free port.',
+  ),
+  'advertised.host': optional(
+    host,
+    'The host advertised to clients. Defaults to the listening address.',
+  ),
   'advertised.port': optional(
     wholeNumber(1, port.max),
-    'Port that clients are told; without it, the one listened on.',
+    'The port advertised to clients. Defaults to the listening port.',
   ),
   'upstream.bootstrap.servers': optional(
     {
       type: 'list',
-      allowed: 'host:port, between commas',
+      allowed: 'a comma-separated list of host:port pairs',
       read: readHostPorts,
       write: (places) => places.map(formatHostPort).join(','),
     },
-    'Brokers of the cluster to stand in front of; with it Headgate is a gateway, without it standalone.',
+    'The bootstrap servers of the upstream Kafka cluster. If set, Headgate runs as a gateway; otherwise it runs standalone.',
   ),
   'upstream.fail.fast': flag(
     false,
     {},
-    'An upstream that cannot be reached at the start ends the process, rather than being tried again.',
+    'Exit instead of retrying if the upstream cluster is unreachable at startup.',
   ),
   'upstream.metadata.poll.ms': int(
     5_000,
     { ...ms, min: 10 },
-    "How often the upstream cluster's topics are looked at.",
+    'The interval at which topic metadata is refreshed from the upstream cluster.',
   ),
   'upstream.topic.list.poll.ms': int(
     30_000,
     { ...ms, min: 10 },
-    'How often all topics of the upstream cluster are listed, while there are groups with source topic patterns.',
+    'The interval at which all upstream topics are listed while any group uses source topic patterns.',
   ),
   'gateway.addresses': optional(
     {
       type: 'list',
-      allowed: 'node=host:port, between commas, each node and each address once',
+      allowed:
+        'a comma-separated list of node=host:port entries with unique node ids and addresses',
       read: readGatewayAddresses,
       write: (addresses) =>
         [...addresses].map(([id, place]) => `${id}=${formatHostPort(place)}`).join(','),
     },
-    'Address that stands for each upstream node id; the others get the ports behind the client port, in the order in which they were first seen.',
+    'The gateway address for each upstream node id. Unlisted nodes use the ports after the client port, in order of discovery.',
   ),
-  'admin.host': required('127.0.0.1', host, 'Address to listen on for the admin server.'),
+  'admin.host': required('127.0.0.1', host, 'The address to listen on for the admin API.'),
   'admin.port': required<AdminPort>(
     10_093,
-    { type: 'int', allowed: 'a whole number from 0 to 65535, or off', read: readAdminPort },
-    'Port of the admin server: metrics, health, live states and the journal; off closes it.',
+    { type: 'int', allowed: 'an integer from 0 to 65535, or off', read: readAdminPort },
+    'The port of the admin API, which serves metrics, health checks, group state and the journal. Set to "off" to disable it.',
   ),
   store: choice(
     ['level', 'memory'],
     'level',
     {},
-    'Where groups are kept: level on this disk, memory nowhere.',
+    'The storage backend: "level" uses LevelDB in data.dir, and "memory" loses all state on exit.',
   ),
   'data.dir': required(
     './headgate-data',
-    { allowed: 'a folder', read: (text) => (text.includes('\0') ? undefined : text) },
-    'Folder of the store; a relative one counts from where the process was started, wherever it is set.',
+    { allowed: 'a directory path', read: (text) => (text.includes('\0') ? undefined : text) },
+    'The directory of the store. A relative path is always resolved against the working directory.',
   ),
   'cluster.id': optional(
     {
       allowed: 'letters, digits, "_" and "-"',
       read: (text) => (/^[\w-]{1,255}$/.test(text) ? text : undefined),
     },
-    'The cluster id that clients of a standalone coordinator are told; without it, one that is made once and kept.',
+    'The cluster id in standalone mode. If unset, an id is generated on the first start and stored.',
   ),
-  'connections.max': int(20_000, { min: 1 }, 'How many client connections are open at a time.'),
-  'connection.idle.ms': int(600_000, ms, 'A client connection without traffic is closed after it.'),
+  'connections.max': int(20_000, { min: 1 }, 'The maximum number of open client connections.'),
+  'connection.idle.ms': int(
+    600_000,
+    ms,
+    'The time after which an idle client connection is closed.',
+  ),
   'requests.in.flight.max': int(
     100,
     { min: 1 },
-    'Requests of one connection that are worked on at a time; the rest waits in its socket.',
+    'The maximum number of in-flight requests per connection. At the limit, Headgate stops reading from the socket.',
   ),
   'mailbox.max': int(
     100_000,
     { min: 1, unit: 'messages' },
-    'How much a shard lets wait; more is answered with an error that clients retry.',
+    'The maximum number of queued messages per shard. Further requests receive a retriable error.',
   ),
   'stop.timeout.ms': int(
     10_000,
     { ...msOrZero },
-    'How long a stop waits for what is under way before it closes; 5 s later the process ends in any case.',
+    'The maximum time that shutdown waits for in-flight work. The process is forced to exit 5 seconds later.',
   ),
   'journal.retention.ms': long(
     7 * 24 * 60 * 60 * 1_000,
     msOrZero,
-    'How long the history of decisions is kept.',
+    'The retention time of journal entries.',
   ),
   'journal.max.bytes': long(
     256 * 1_024 * 1_024,
     { unit: 'bytes', min: 0 },
-    'How much room the history of decisions takes; the oldest goes first.',
+    'The maximum size of the journal. The oldest entries are deleted first.',
   ),
   'log.level': choice(
     ['debug', 'info', 'warn', 'error', 'silent'],
     'info',
     {},
-    'The least urgent events that are logged.',
+    'The minimum severity to log.',
   ),
   'log.pretty': choice(
     ['auto', 'true', 'false'],
     'auto',
     {},
-    'Logs for people rather than JSON lines; auto: on a terminal.',
+    'Whether to log readable text instead of JSON lines. "auto" does so if standard error is a terminal.',
   ),
 } as const satisfies Record<string, Setting<unknown>>;

@@ -1,10 +1,6 @@
-/** A place to connect to. */
 export type HostPort = { readonly host: string; readonly port: number };
 
-/**
- * Reads `host:port`; an IPv6 address stands in brackets. Undefined when it is anything else, or the port is outside 0
- * to 65535.
- */
+/** Parses `host:port` or `[ipv6]:port`. Returns undefined if the syntax or port is invalid. */
 export function parseHostPort(text: string): HostPort | undefined {
   const match = /^(?:\[([0-9a-fA-F:.%]+)\]|([^\s:[\]/,=]+)):(\d{1,5})$/.exec(text);
   const host = match?.[1] ?? match?.[2];
@@ -12,7 +8,7 @@ export function parseHostPort(text: string): HostPort | undefined {
   return host === undefined || port > 65_535 ? undefined : { host, port };
 }
 
-/** The text that {@link parseHostPort} reads. */
+/** The inverse of {@link parseHostPort}. */
 export function formatHostPort({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }

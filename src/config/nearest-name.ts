@@ -1,12 +1,12 @@
 /**
- * The name that looks most like a misspelt one, or undefined when none is close: at most a third of its letters may
- * differ, whether they are small or capital. Of equally close names the first.
+ * Suggests the closest name to a misspelled one, ignoring case and preferring the first on a tie.
+ * Returns undefined if every edit distance exceeds a third of the input's length.
  */
 export function nearestName(misspelt: string, names: readonly string[]): string | undefined {
   let best: string | undefined;
   let bestDistance = Math.floor(misspelt.length / 3) + 1;
   for (const name of names) {
-    // The difference in length is a lower bound of the distance: most names are out at once.
+    // The length difference is a lower bound on the distance and rules out most names cheaply.
     if (Math.abs(name.length - misspelt.length) >= bestDistance) continue;
     const distance = editDistance(misspelt.toLowerCase(), name.toLowerCase());
     if (distance < bestDistance) {
@@ -17,7 +17,7 @@ export function nearestName(misspelt: string, names: readonly string[]): string 
   return best;
 }
 
-/** Letters to insert, delete, replace, or swap with the next one, to get from one word to the other. */
+/** Counts insertions, deletions, substitutions and adjacent swaps (optimal string alignment). */
 export function editDistance(from: string, to: string): number {
   let beforeLast: number[] = [];
   let last = Array.from({ length: to.length + 1 }, (_, at) => at);

@@ -1,4 +1,4 @@
-/** A properties file that cannot be read; `line` counts from 1. */
+/** A syntax error in a properties file. Line numbers start at 1. */
 export class PropertiesError extends Error {
   override readonly name = 'PropertiesError';
   readonly line: number;
@@ -9,11 +9,11 @@ export class PropertiesError extends Error {
 }
 
 /**
- * Reads the text of a Java properties file: `#` and `!` comments, `=`, `:` or blanks behind the key, a line that ends
- * in a backslash goes on in the next, escapes `\t \n \r \f \uXXXX`, any other escaped character is itself. Of two lines
- * with one key the later counts. Blanks at the end of a value belong to it, as in Java.
+ * Parses the format of `java.util.Properties`, including comments, line continuations and escapes.
+ * As in Java, the last of several equal keys wins and values keep their trailing whitespace.
  *
- * @throws {PropertiesError} for `\u` without four hexadecimal digits; nothing else is wrong in such a file.
+ * @throws {PropertiesError} If `\u` is not followed by four hexadecimal digits, which is the only
+ *   possible syntax error.
  */
 export function parseProperties(text: string): ReadonlyMap<string, string> {
   const entries = new Map<string, string>();
@@ -28,7 +28,7 @@ export function parseProperties(text: string): ReadonlyMap<string, string> {
 
 type LogicalLine = { readonly line: number; readonly content: string };
 
-/** Lines without comments and blank ones, continuations joined; each with the number of its first natural line. */
+/** Joins continued lines and skips comments and blank lines. `line` is where each one starts. */
 function* logicalLines(text: string): Iterable<LogicalLine> {
   const lines = text.split(/\r\n|\r|\n/);
   for (let at = 0; at < lines.length; at++) {
@@ -47,7 +47,7 @@ function withoutIndent(line: string | undefined): string {
   return line?.replace(/^[ \t\f]+/, '') ?? '';
 }
 
-/** An odd number of backslashes at the end: the last one escapes the line's end. */
+/** An odd number of trailing backslashes escapes the line break. */
 function endsOpen(content: string): boolean {
   const backslashes = /\\*$/.exec(content)?.[0].length ?? 0;
   return backslashes % 2 === 1;
@@ -68,7 +68,10 @@ function unescaped(text: string, line: number): string {
   return text.replace(/\\(u([0-9a-fA-F]{4})?|.)/gs, (whole, escaped: string, digits?: string) => {
     if (digits !== undefined) return String.fromCharCode(Number.parseInt(digits, 16));
     if (escaped === 'u') {
-      throw new PropertiesError(line, `Cannot read "${whole}": wanted four hexadecimal digits`);
+      throw new PropertiesError(
+        line,
+        `Escape "${whole}" must be followed by four hexadecimal digits`,
+      );
     }
     return ESCAPES[escaped] ?? escaped;
   });

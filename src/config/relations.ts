@@ -1,14 +1,14 @@
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
 import { rows, type SettingName, type SettingValues } from './definitions.ts';
 
-/** A rule between settings (BC-1): checked when each of them is fine by itself. */
+/** A constraint between settings that are each valid on their own. */
 type Relation = {
-  /** The first is the one to blame. */
+  /** A violation is reported against the first key. */
   readonly keys: readonly [SettingName, ...SettingName[]];
   readonly holds: (values: SettingValues) => boolean;
-  /** Completes "wanted …". */
+  /** Completes the phrase "expected ...". */
   readonly wanted: string;
-  /** Where only a part of the value is wrong: that part, and what is the matter with it. */
+  /** Identifies the invalid part of the value. */
   readonly wrongPart?: (values: SettingValues) => string | undefined;
 };
 
@@ -20,7 +20,7 @@ function atMost(key: NumberName, limit: NumberName): Relation {
   return {
     keys: [key, limit],
     holds: (values) => values[key] <= values[limit],
-    wanted: `no more than ${limit}`,
+    wanted: `at most ${limit}`,
   };
 }
 
@@ -28,7 +28,7 @@ function atLeast(key: NumberName, limit: NumberName): Relation {
   return {
     keys: [key, limit],
     holds: (values) => values[key] >= values[limit],
-    wanted: `no less than ${limit}`,
+    wanted: `at least ${limit}`,
   };
 }
 
@@ -36,22 +36,21 @@ function between(key: NumberName, min: NumberName, max: NumberName): readonly Re
   return [atMost(min, max), atLeast(key, min), atMost(key, max)];
 }
 
-/** Addresses to listen on that stand for all of a machine's: no client can connect to them. */
+/** These addresses bind all interfaces, but clients cannot connect to them. */
 const WILDCARDS: readonly string[] = ['0.0.0.0', '::'];
 
-/** The first name that is neither one of Headgate's assignors nor one of the user's own. */
+/** Returns the first listed assignor that is neither built in nor in `assignors.modules`. */
 function unknownAssignor(values: SettingValues): string | undefined {
   const own = values['assignors.modules']?.map(({ name }) => name) ?? [];
   const known: readonly string[] = [...ASSIGNORS, ...own];
   return values['group.streams.assignors'].find((name) => !known.includes(name));
 }
 
-/** All rules between settings. */
 const relations: readonly Relation[] = [
   {
     keys: ['host', 'advertised.host'],
     holds: (values) => values['advertised.host'] !== undefined || !WILDCARDS.includes(values.host),
-    wanted: 'an address that clients can be told, or another one for them in advertised.host',
+    wanted: 'a non-wildcard address, or a value for advertised.host',
   },
   {
     keys: ['admin.port', 'port'],
@@ -59,7 +58,7 @@ const relations: readonly Relation[] = [
       values.port === 0 ||
       values['admin.port'] !== values.port ||
       values['admin.host'] !== values.host,
-    wanted: 'another port than the one for clients',
+    wanted: 'a port other than the client port',
   },
   ...between(
     'group.streams.session.timeout.ms',
@@ -89,23 +88,23 @@ const relations: readonly Relation[] = [
     keys: ['group.streams.assignors', 'assignors.modules'],
     holds: (values) => unknownAssignor(values) === undefined,
     wanted: rows['group.streams.assignors'].allowed,
-    wrongPart: (values) => `there is no "${unknownAssignor(values)}"`,
+    wrongPart: (values) => `unknown assignor "${unknownAssignor(values)}"`,
   },
 ];
 
-/** Settings that are fine one by one and contradict each other. */
+/** A violated constraint between settings. */
 export type Contradiction = {
-  /** The first is the one to blame. */
+  /** The conflict is reported against the first key. */
   readonly keys: Relation['keys'];
-  /** Its value as text; null where nothing is set. */
+  /** The formatted value of the first key, or null if it is unset. */
   readonly seen: string | null;
-  /** Completes "wanted …", with the values of the others. */
+  /** Completes the phrase "expected ..." and includes the values of the other keys. */
   readonly wanted: string;
-  /** Where only a part of the value is wrong: that part, and what is the matter with it. */
+  /** Identifies the invalid part of the value. */
   readonly wrongPart: string | undefined;
 };
 
-/** All rules that the values break (BC-1). */
+/** Checks the constraints between settings and returns every violation. */
 export function contradictionsIn(values: SettingValues): readonly Contradiction[] {
   return relations
     .filter(({ holds }) => !holds(values))

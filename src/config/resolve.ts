@@ -13,41 +13,37 @@ import { nearestName } from './nearest-name.ts';
 import { PropertiesError, parseProperties } from './properties.ts';
 import { contradictionsIn } from './relations.ts';
 
-/** Everything a configuration is made from. */
 export type ConfigInput = {
-  /**
-   * From the command line, `--set` and the flags of their own, under the names of the settings. Of one that is given
-   * twice the later counts.
-   */
+  /** Command-line values by setting name. If a name is repeated, the last value wins. */
   readonly flags?: Readonly<Record<string, string>> | readonly (readonly [string, string])[];
-  /** The process's environment; only `HEADGATE_…` counts. */
+  /** Only variables that start with `HEADGATE_` are read. */
   readonly environment?: Readonly<Record<string, string | undefined>>;
-  /** A properties file's text; `file` is what messages call it. */
+  /** The contents of a properties file, and its path. */
   readonly properties?: { readonly file: string; readonly text: string };
 };
 
-/** One thing that is wrong. */
+/** One error in the configuration. */
 export type ConfigFault = {
-  /** The setting, as it was written. */
+  /** The setting's name as the user wrote it. */
   readonly key: string;
-  /** Where it was written: `command line`, `environment`, the file's name, or `default`. */
+  /** `command line`, `environment`, `default` or the path of the properties file. */
   readonly where: string;
-  /** Null for what has no value. */
+  /** Null if the error does not concern a value. */
   readonly seen: string | null;
 } & (
   | {
-      /** What would be right, as a sentence's end. */
+      /** Completes the phrase "expected ...". */
       readonly wanted: string;
-      /** Where only a part of the value is wrong: that part, and what is the matter with it. */
+      /** Identifies the invalid part of the value. */
       readonly wrongPart?: string | undefined;
     }
   | {
-      /** What is the matter, where no other value is to be named. */
+      /** Describes an error that a different value would not fix. */
       readonly reason: string;
     }
 );
 
-/** A configuration that cannot be used, with all that is wrong in it. */
+/** An invalid configuration. The message has one line per issue. */
 export class ConfigError extends Error {
   override readonly name = 'ConfigError';
   readonly faults: readonly ConfigFault[];
@@ -57,7 +53,6 @@ export class ConfigError extends Error {
   }
 }
 
-/** A fault in one line: the key, the value seen, the values allowed. */
 export function faultText(fault: ConfigFault): string {
   const { key, where, seen } = fault;
   const value = seen === null ? '' : ` = ${JSON.stringify(seen)}`;
@@ -68,16 +63,15 @@ function wantedText({
   wanted,
   wrongPart,
 }: Pick<Extract<ConfigFault, { wanted: string }>, 'wanted' | 'wrongPart'>): string {
-  return wrongPart === undefined ? `wanted ${wanted}` : `${wrongPart}; wanted ${wanted}`;
+  return wrongPart === undefined ? `expected ${wanted}` : `${wrongPart}; expected ${wanted}`;
 }
 
 /**
- * Makes the one configuration from all places it can come from: command line, then environment, then file, then
- * default (BC-8).
+ * Resolves and validates the configuration. The order of precedence is command line, environment,
+ * properties file, default.
  *
- * @returns the configuration, and warnings for the log: keys of Kafka's that mean nothing here.
- * @throws {ConfigError} with every fault: unknown keys with the nearest known one, values that are not allowed,
- *   settings that contradict each other (BC-1).
+ * @returns The configuration, and a warning that lists any ignored Kafka settings.
+ * @throws {ConfigError} With all unknown keys, invalid values and conflicts between settings.
  */
 export function resolveConfig(input: ConfigInput): {
   readonly config: Config;
@@ -86,8 +80,8 @@ export function resolveConfig(input: ConfigInput): {
   const faults: ConfigFault[] = [];
   const foreign = new Set<string>();
   const found = new Map<SettingName, Entry>();
-  // The strongest place comes last and overwrites, but every place is checked: a fault that another place hides
-  // today is a surprise later.
+  // Later sources override earlier ones. Overridden values are validated too, so that removing an
+  // override cannot reveal an error.
   for (const entry of [
     ...fileEntries(input.properties, faults),
     ...environmentEntries(input.environment ?? {}),
@@ -105,18 +99,21 @@ export function resolveConfig(input: ConfigInput): {
       sourceOf: (name) => found.get(name)?.source ?? 'default',
       file: input.properties?.file,
     }),
-    warnings: foreign.size === 0 ? [] : [`Settings without effect here: ${sorted(foreign)}`],
+    warnings:
+      foreign.size === 0
+        ? []
+        : [`Ignoring Kafka settings that do not apply to Headgate: ${sorted(foreign)}`],
   };
 }
 
-/** A setting as it was written somewhere. */
+/** One occurrence of a setting. `name` is its canonical name and `key` is the user's spelling. */
 type Entry = {
   readonly name: string;
   readonly key: string;
   readonly text: string;
   readonly source: ConfigSource;
   readonly where: string;
-  /** Undefined until checked, and for a text that is not allowed. */
+  /** Undefined before parsing, and if the text is invalid. */
   readonly parsed?: { readonly value: unknown } | undefined;
 };
 
@@ -133,7 +130,7 @@ function* fileEntries(
   } catch (error) {
     if (!(error instanceof PropertiesError)) throw error;
     const where = `${file}, line ${error.line}`;
-    faults.push({ key: error.message, where, seen: null, wanted: 'a Java properties file' });
+    faults.push({ key: 'Syntax error', where, seen: null, reason: error.message });
   }
 }
 
@@ -177,7 +174,7 @@ function checked(entry: Entry, name: SettingName, faults: ConfigFault[]): Entry 
   return { ...entry, parsed };
 }
 
-/** The beginnings that names have in common, as `group.streams.`. */
+/** Two-segment prefixes that several settings share, such as `group.streams.`. */
 const families: readonly string[] = [
   ...new Set(settingNames.flatMap((name) => /^.+?\..+?\./.exec(name) ?? [])),
 ].filter((family) => settingNames.filter((name) => name.startsWith(family)).length > 1);
@@ -186,8 +183,8 @@ function unknownFault({ key, name, where, text, source }: Entry): ConfigFault {
   const ofGroups = groupConfigs.get(name);
   if (ofGroups !== undefined) {
     const { brokerConfig } = ofGroups;
-    const forAll = isSettingName(brokerConfig) ? `, and for all groups ${brokerConfig}` : '';
-    const reason = `it is a setting of a group, wanted headgate groups config GROUP --set${forAll}`;
+    const forAll = isSettingName(brokerConfig) ? `, or set ${brokerConfig} for all groups` : '';
+    const reason = `this is a per-group setting. Use "headgate groups config GROUP --set"${forAll}.`;
     return { key, where, seen: text, reason };
   }
   const written = source === 'environment' ? environmentKey : (known: string) => known;
@@ -195,28 +192,30 @@ function unknownFault({ key, name, where, text, source }: Entry): ConfigFault {
   const family = nearestName(/^.+?\..+?\./.exec(name)?.[0] ?? '', families);
   const hint =
     nearest !== undefined
-      ? `; the nearest is ${written(nearest)}`
+      ? `. Did you mean ${written(nearest)}?`
       : family !== undefined
-        ? `; names like it begin with ${written(family)}`
+        ? `. Did you mean a name that starts with "${written(family)}"?`
         : '';
-  return { key, where, seen: text, wanted: `a setting that exists${hint}` };
+  return { key, where, seen: text, reason: `unknown setting${hint}` };
 }
 
-/** The default stands in for what could not be parsed, so that the profile is known whatever else is wrong. */
+/**
+ * Uses the default for unset and invalid values, so that validation can continue after an error.
+ */
 function valuesFrom(found: ReadonlyMap<SettingName, Entry>): SettingValues {
   const profile = (found.get('protocol.profile')?.parsed?.value ?? 'kip') as Profile;
   const values = settingNames.map((name) => {
     const parsed = found.get(name)?.parsed;
     return [name, parsed === undefined ? rows[name].defaultFor(profile) : parsed.value];
   });
-  // Each value was made by its own row, which is what the type says.
+  // The cast is safe because each value comes from the definition of its own setting.
   const resolved = Object.fromEntries(values) as SettingValues;
   return found.has(ASSIGNORS_KEY) ? resolved : withOwnAssignors(resolved);
 }
 
 const ASSIGNORS_KEY = 'group.streams.assignors';
 
-/** Where nobody said which assignors there are, one's own are among them. */
+/** Adds the custom assignors to the default value of `group.streams.assignors`. */
 function withOwnAssignors(values: SettingValues): SettingValues {
   const own = values['assignors.modules']?.map(({ name }) => name) ?? [];
   return { ...values, [ASSIGNORS_KEY]: [...values[ASSIGNORS_KEY], ...own] };

@@ -1,37 +1,35 @@
+/** The `Setting` type and a factory for each kind of value. */
+
 import type { Profile } from '../../machines/model/profile.ts';
 
-/** The types as Kafka's DescribeConfigs names them. */
+/** The config types of Kafka's DescribeConfigs. */
 export type SettingType = 'boolean' | 'int' | 'long' | 'string' | 'list' | 'class';
 
-/**
- * One row of the table of settings: everything that validation, help and docs need to know about it. `T` is the
- * value inside the program.
- */
+/** The definition of a setting whose parsed value has type `T`. */
 export type Setting<T> = {
   readonly type: SettingType;
-  /** Undefined: the text is not an allowed value. */
+  /** Returns undefined if the text is invalid. */
   readonly parse: (text: string) => { readonly value: T } | undefined;
-  /** Of a text that is not allowed: which part is wrong, and why; undefined where `allowed` says enough. */
+  /** Identifies the invalid part of a rejected text, where `allowed` is not specific enough. */
   readonly wrongPart: ((text: string) => string | undefined) | undefined;
-  /** The text that parses to this value; null where nothing is set. */
+  /** The inverse of `parse`. Returns null for an unset value. */
   format(value: T): string | null;
-  /** What may be written, in words: completes "wanted …". */
+  /** Describes the valid values. Completes the phrase "expected ...". */
   readonly allowed: string;
   readonly defaultFor: (profile: Profile) => T;
   readonly unit: string | undefined;
-  /** It may be changed while the process runs, with IncrementalAlterConfigs on the broker. */
+  /** Whether IncrementalAlterConfigs can change the setting at run time. */
   readonly dynamic: boolean;
-  /** Known and checked because Kafka has it, without any effect here. */
+  /** Whether the setting is accepted only for compatibility with Kafka and has no effect. */
   readonly inert: boolean;
-  /** Checked, kept and told; but what it steers is not built yet. */
+  /** Whether the setting controls an unimplemented feature. A public key of `config --json`. */
   readonly notYet: boolean;
-  /** Apache Kafka 4.4.0 lists it only where somebody set it. */
+  /** Whether Apache Kafka 4.4.0 omits the setting from DescribeConfigs unless it is set. */
   readonly listedOnlyWhenSet: boolean;
-  /** One sentence. */
+  /** The description, in complete sentences. A public key of `config --json`. */
   readonly about: string;
 };
 
-/** What a row may say beside its default, its bound and its sentence. */
 type Extras = {
   readonly unit?: string;
   readonly dynamic?: boolean;
@@ -86,7 +84,7 @@ function wholeNumber(
         return value >= min && value <= max ? { value } : undefined;
       },
       format: String,
-      allowed: `a whole number from ${min} to ${max}`,
+      allowed: `an integer from ${min} to ${max}`,
       about,
     },
     fallback,
@@ -94,7 +92,7 @@ function wholeNumber(
   );
 }
 
-/** A 32-bit number with its bounds, both inclusive. */
+/** Defines a 32-bit integer setting with inclusive bounds. */
 export function int(
   fallback: number | ByProfile<number>,
   bounds: Bounds,
@@ -103,12 +101,12 @@ export function int(
   return wholeNumber('int', fallback, bounds, about);
 }
 
-/** Kafka's long, as far as JavaScript's numbers are exact. */
+/** Defines a setting of Kafka's `long` type, limited to JavaScript's safe integers. */
 export function long(fallback: number, bounds: Bounds, about: string): Setting<number> {
   return wholeNumber('long', fallback, bounds, about);
 }
 
-/** A whole 64-bit number, 0 or more: where it travels on the wire as int64. */
+/** Defines a non-negative `bigint` setting, for values that are sent as int64. */
 export function int64(fallback: bigint, extras: Extras, about: string): Setting<bigint> {
   return row<bigint>(
     {
@@ -119,7 +117,7 @@ export function int64(fallback: bigint, extras: Extras, about: string): Setting<
         return value <= LONG_MAX ? { value } : undefined;
       },
       format: String,
-      allowed: `a whole number from 0 to ${LONG_MAX}`,
+      allowed: `an integer from 0 to ${LONG_MAX}`,
       about,
     },
     fallback,
@@ -127,7 +125,7 @@ export function int64(fallback: bigint, extras: Extras, about: string): Setting<
   );
 }
 
-/** `true` or `false`, in any case, as Kafka reads it. */
+/** Defines a boolean setting. As in Kafka, the value is case-insensitive. */
 export function flag(
   fallback: boolean | ByProfile<boolean>,
   extras: Extras,
@@ -149,7 +147,7 @@ export function flag(
   );
 }
 
-/** One of a few words, written in any case. */
+/** Defines a case-insensitive enum setting. */
 export function choice<const W extends string>(
   words: readonly W[],
   fallback: NoInfer<W> | ByProfile<NoInfer<W>>,
@@ -173,29 +171,25 @@ export function choice<const W extends string>(
 }
 
 type ListRules<W> = Extras & {
-  /** The only entries there can be; any when left out. */
+  /** The valid entries. If omitted, any entry is valid. */
   readonly words?: readonly W[];
-  /** What the entries are, in words; left out: the words there are, or `names`. */
+  /** A plural noun phrase that describes the entries in messages. */
   readonly entries?: string;
   readonly notEmpty?: boolean;
 };
 
-/** What stands in a list more than once. */
 function twiceIn(text: string): string | undefined {
   const entries = splitList(text);
   const twice = entries.find((entry, at) => entry !== '' && entries.indexOf(entry) !== at);
-  return twice === undefined ? undefined : `"${twice}" is there twice`;
+  return twice === undefined ? undefined : `"${twice}" appears more than once`;
 }
 
-/**
- * Words between commas, blanks around them trimmed. A word given twice is refused: looked for in the text itself, since
- * a parser that drops duplicates would hide it (BC-2).
- */
+/** Defines a comma-separated list setting. Entries are trimmed and must be unique and non-empty. */
 export function list<const W extends string>(
   fallback: readonly W[] | ByProfile<readonly W[]>,
   {
     words,
-    entries = words === undefined ? 'names' : `${orList(words)},`,
+    entries = words === undefined ? `values (${orList(words)})` : `${orList(words)},`,
     notEmpty = false,
     ...extras
   }: ListRules<W>,
@@ -214,7 +208,7 @@ export function list<const W extends string>(
       },
       wrongPart: twiceIn,
       format: (value) => value.join(','),
-      allowed: `${entries} between commas, each once${notEmpty ? ', at least one' : ''}`,
+      allowed: `a ${notEmpty ? 'non-empty, ' : ''}comma-separated list of unique ${entries}`,
       about,
     },
     fallback,
@@ -223,7 +217,7 @@ export function list<const W extends string>(
 }
 
 type TextRules<T> = Extras & {
-  /** Undefined: not allowed. The text is never empty. */
+  /** Returns undefined if the text is invalid. The text is never empty. */
   readonly read: (text: string) => T | undefined;
   readonly write?: (value: T) => string;
   readonly wrongPart?: Setting<T>['wrongPart'];
@@ -231,7 +225,7 @@ type TextRules<T> = Extras & {
   readonly type?: SettingType;
 };
 
-/** A setting that may be left out: empty text, or none, is undefined. */
+/** Defines a setting with a custom parser. Its value is undefined if it is unset or empty. */
 export function optional<T>(
   { read, write = String, wrongPart, allowed, type = 'string', ...extras }: TextRules<T>,
   about: string,
@@ -246,7 +240,7 @@ export function optional<T>(
       },
       wrongPart,
       format: (value) => (value === undefined ? null : write(value)),
-      allowed: `${allowed}, or nothing`,
+      allowed: `${allowed}, or empty`,
       about,
     },
     undefined,
@@ -254,7 +248,7 @@ export function optional<T>(
   );
 }
 
-/** As {@link optional}, with a default and not to be left empty. */
+/** Defines a setting with a custom parser and a default. An empty value is invalid. */
 export function required<T>(
   fallback: T,
   { read, write = String, wrongPart, allowed, type = 'string', ...extras }: TextRules<T>,
@@ -277,12 +271,12 @@ export function required<T>(
   );
 }
 
-/** The entries between commas, trimmed; none for blank text. */
+/** Splits at commas and trims each entry. Blank text gives an empty list. */
 export function splitList(text: string): readonly string[] {
   return text.trim() === '' ? [] : text.split(',').map((word) => word.trim());
 }
 
-/** `a, b or c`. */
+/** Formats a list as `a, b or c`. */
 export function orList(words: readonly string[]): string {
   if (words.length < 2) return words.join();
   return `${words.slice(0, -1).join(', ')} or ${words.at(-1)}`;

@@ -5,14 +5,14 @@ import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
 import { needRe2 } from '../support/re2.ts';
 import { AdminFixture } from '../support/server/admin-fixture.ts';
 
-describe('groups on the admin server', () => {
+describe('admin API group routes', () => {
   let stage: AdminFixture;
   beforeEach(async () => {
     stage = await new AdminFixture().open();
   });
   afterEach(() => stage.close());
 
-  it('GET /groups lists and pages', async () => {
+  it('GET /groups paginates and validates the limit', async () => {
     const line = {
       groupId: 'orders',
       state: 'Reconciling',
@@ -29,7 +29,7 @@ describe('groups on the admin server', () => {
     }
   });
 
-  it('GET /groups matches a pattern', async function () {
+  it('GET /groups filters by a pattern', async function () {
     await needRe2(this);
     const { body } = await stage.request('/groups?match=^or');
     const { total, groups } = JSON.parse(body);
@@ -39,7 +39,7 @@ describe('groups on the admin server', () => {
     ]);
   });
 
-  it('refuses a pattern that RE2 cannot run, and one that is too long', async function () {
+  it('rejects invalid, unsupported and overlong patterns', async function () {
     await needRe2(this);
     expect((await stage.request(`/groups?match=${encodeURIComponent('(a')}`)).status).to.equal(400);
     expect((await stage.request(`/groups?match=${encodeURIComponent('(?=a)')}`)).status).to.equal(
@@ -48,7 +48,7 @@ describe('groups on the admin server', () => {
     expect((await stage.request(`/groups?match=${'a'.repeat(257)}`)).status).to.equal(400);
   });
 
-  it('GET /groups/{id}/state tells who has what and who waits for whom', async () => {
+  it('GET /groups/{id}/state returns assignments and pending tasks', async () => {
     const { status, body } = await stage.requestJson('/groups/orders/state');
     expect(status).to.equal(200);
     const none = { active: [], standby: [], warmup: [] };
@@ -156,7 +156,7 @@ describe('groups on the admin server', () => {
     });
   });
 
-  it('takes any group id in the path, escaped', async () => {
+  it('accepts any percent-encoded group id', async () => {
     const { body } = await stage.requestJson(`/groups/${encodeURIComponent('a/b?')}/state`);
     expect(body).to.include({ groupId: 'a/b?', state: 'Empty' });
     expect((await stage.request('/groups/%ff/state')).status).to.equal(400);
@@ -166,7 +166,7 @@ describe('groups on the admin server', () => {
     });
   });
 
-  it('GET /groups/{id}/problem gives what an assignor would be asked, as a problem file', async () => {
+  it('GET /groups/{id}/problem returns the assignor input as a problem file', async () => {
     const { status, body } = await stage.request('/groups/orders/problem');
     expect(status).to.equal(200);
     const { dump, members, ...question } = parseProblemFile(body);
@@ -188,14 +188,14 @@ describe('groups on the admin server', () => {
     expect(b).to.deep.include({ id: 'B', process: 'P2', target: { active: { '0': [1, 2] } } });
   });
 
-  it('GET /groups/{id}/problem says when there is none', async () => {
+  it('GET /groups/{id}/problem fails for a group that does not exist or is not ready', async () => {
     expect(await stage.requestJson('/groups/nobody/problem')).to.deep.equal({
       status: 404,
       body: { error: 'Cannot find streams group "nobody"' },
     });
     expect(await stage.requestJson(`/groups/${encodeURIComponent('a/b?')}/problem`)).to.deep.equal({
       status: 409,
-      body: { error: 'Cannot give the problem of group "a/b?": its topology is not ready' },
+      body: { error: 'Cannot export the problem of group "a/b?": its topology is not ready' },
     });
   });
 });

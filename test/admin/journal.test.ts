@@ -3,14 +3,14 @@ import type { JournalEntry } from '../../actors/ports.ts';
 import { needRe2 } from '../support/re2.ts';
 import { AdminFixture, entry } from '../support/server/admin-fixture.ts';
 
-describe('the journal on the admin server', () => {
+describe('admin API journal route', () => {
   let stage: AdminFixture;
   beforeEach(async () => {
     stage = await new AdminFixture().open();
   });
   afterEach(() => stage.close());
 
-  it('GET /groups/{id}/journal gives the newest, oldest first', async () => {
+  it('GET /groups/{id}/journal returns the most recent entries in chronological order', async () => {
     stage.journal = [1, 2, 3].map((atMs) => entry({ atMs, because: [`Task 0_${atMs} moves`] }));
     const timesOf = async (query: string) => {
       const { body } = await stage.request(`/groups/orders/journal${query}`);
@@ -20,7 +20,7 @@ describe('the journal on the admin server', () => {
     expect(await timesOf('?limit=2')).to.deep.equal([2, 3]);
   });
 
-  it('GET /groups/{id}/journal finds a word, and not what only contains it', async () => {
+  it('GET /groups/{id}/journal filters by a whole word', async () => {
     stage.journal = ['0_1 moves', '10_1 moves', '0_1', '0_12', 'of 0_1, 0_2'].map((text, at) =>
       entry({ atMs: at, because: [text] }),
     );
@@ -29,7 +29,7 @@ describe('the journal on the admin server', () => {
     expect(times).to.deep.equal([0, 2, 4]);
   });
 
-  it('GET /groups/{id}/journal searches', async function () {
+  it('GET /groups/{id}/journal filters by a pattern', async function () {
     await needRe2(this);
     stage.journal = [1, 2, 3].map((atMs) => entry({ atMs, because: [`Task 0_${atMs} moves`] }));
     const timesOf = async (query: string) => {
@@ -41,7 +41,7 @@ describe('the journal on the admin server', () => {
     expect(await timesOf('?match=0_&limit=1')).to.deep.equal([3]);
   });
 
-  it('keeps the journal of a group that is gone, and knows none of one that never was', async () => {
+  it('serves the journal of a deleted group and returns 404 for an unknown group', async () => {
     stage.journal = [entry({ groupId: 'gone' })];
     expect((await stage.request('/groups/gone/journal')).status).to.equal(200);
     expect((await stage.request('/groups/orders/journal')).status).to.equal(200);

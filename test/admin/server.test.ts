@@ -12,7 +12,7 @@ describe('the admin server', () => {
   });
   afterEach(() => stage.close());
 
-  it('GET /metrics gives the text of the metrics', async () => {
+  it('GET /metrics returns the metrics text', async () => {
     expect(await stage.request('/metrics')).to.deep.equal({
       status: 200,
       type: 'text/plain',
@@ -25,7 +25,7 @@ describe('the admin server', () => {
     expect(Object.keys(JSON.parse(body).paths)).to.include('/groups/*/journal');
   });
 
-  it('GET /health/live is always well', async () => {
+  it('GET /health/live always returns 200', async () => {
     stage.shards = [];
     expect(await stage.requestJson('/health/live')).to.deep.equal({
       status: 200,
@@ -33,7 +33,7 @@ describe('the admin server', () => {
     });
   });
 
-  it('GET /health/ready wants every shard active and the upstream reached', async () => {
+  it('GET /health/ready returns 200 only if all shards are active and the upstream was reached', async () => {
     expect(await stage.requestJson('/health/ready')).to.deep.equal({
       status: 200,
       body: { ready: true, shards: { active: 4 }, upstreamReached: true },
@@ -51,7 +51,7 @@ describe('the admin server', () => {
     expect((await stage.request('/health/ready')).status).to.equal(503);
   });
 
-  it('GET /status tells where clients reach the coordinator', async () => {
+  it('GET /status returns the version and advertised addresses', async () => {
     stage.addresses = [
       { host: 'gate', port: 9_092 },
       { host: '::1', port: 9_192 },
@@ -62,7 +62,7 @@ describe('the admin server', () => {
     });
   });
 
-  it('GET /charts marks the state that a group and its members are in', async () => {
+  it('GET /charts highlights the current states of a group and its members', async () => {
     const marks = async (name: string) =>
       JSON.parse((await stage.request(`/charts/${name}.json?group=orders`)).body).marks;
     expect(await marks('group')).to.deep.equal({ Reconciling: 'orders' });
@@ -78,13 +78,13 @@ describe('the admin server', () => {
     expect((await stage.request('/charts/group.svg?group=nobody')).status).to.equal(404);
   });
 
-  it('answers only GET, and no body', async () => {
+  it('rejects methods other than GET, request bodies and unknown paths', async () => {
     expect(await stage.request('/groups', { method: 'DELETE' })).to.include({ status: 405 });
     expect(await stage.request('/groups', { body: 'x' })).to.include({ status: 400 });
     expect(await stage.request('/nothing')).to.include({ status: 404 });
   });
 
-  it('says nothing of a failure inside, and logs it', async () => {
+  it('logs an internal error without exposing it to the client', async () => {
     stage.failure = new Error('secret path');
     const { status, body } = await stage.request('/groups/orders/journal');
     expect(status).to.equal(500);
@@ -92,7 +92,7 @@ describe('the admin server', () => {
     expect(stage.logged).to.deep.equal(['Admin request failed']);
   });
 
-  it('answers 503 when an answer takes too long', async () => {
+  it('returns 503 if a request times out', async () => {
     const never = { read: () => new Promise<never>(() => {}) };
     const slow = await new AdminFixture().open({ journal: never, answerTimeoutMs: 1 });
     const { status } = await slow.request('/groups/orders/journal');
@@ -100,12 +100,12 @@ describe('the admin server', () => {
     expect(status).to.equal(503);
   });
 
-  it('refuses headers that are too long', async () => {
+  it('rejects oversized headers', async () => {
     const { status } = await stage.request(`/${'x'.repeat(9_000)}`);
     expect(status).to.equal(431);
   });
 
-  it('says in one line that its port is taken', async () => {
+  it('reports a port conflict in one line', async () => {
     const { address } = stage.server;
     const failed = await new AdminFixture()
       .open({ listen: address })
@@ -118,7 +118,7 @@ describe('the admin server', () => {
       );
   });
 
-  it('close() ends although a client keeps its connection', async () => {
+  it('close() resolves even if a client keeps its connection open', async () => {
     const socket = connect(stage.server.address);
     const closed = new Promise((resolve) => socket.on('close', resolve));
     await new Promise((resolve) => socket.on('connect', resolve));

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { Waits } from '../../src/admin/waiting-for.ts';
 import { GroupFixture } from '../support/machines/group-fixture.ts';
 
-/** Two members of a process each, four tasks with state and one standby each; so many warm-ups. */
+/** Creates a group of two single-member processes and four stateful tasks with one standby each. */
 function stageWith(warmups: number): GroupFixture {
   const stage = new GroupFixture({ in: 4, topology: 'T' });
   const { coordinator } = stage;
@@ -17,7 +17,7 @@ function stageWith(warmups: number): GroupFixture {
   return stage;
 }
 
-/** In short: what each member waits for, and until when. */
+/** Summarizes each member's pending tasks as "role task reason blockers". */
 function waitsIn({ coordinator }: GroupFixture): Readonly<Record<string, readonly string[]>> {
   const { group, transient } = coordinator.slot;
   if (group === undefined) throw new Error('There is no group');
@@ -32,8 +32,8 @@ function waitsIn({ coordinator }: GroupFixture): Readonly<Record<string, readonl
   return Object.fromEntries(found);
 }
 
-describe('Waits', () => {
-  it('says that a member waits for copies, and standbys for the tasks that wait for these', () => {
+describe('PendingTasks', () => {
+  it('reports active tasks and their standbys as staged during a warm-up', () => {
     const stage = stageWith(1);
     stage.settle('A', 'B');
     expect(waitsIn(stage)).to.deep.equal({
@@ -42,7 +42,7 @@ describe('Waits', () => {
     });
   });
 
-  it('says that a member waits for another to give a task up, and does not for its own copies', () => {
+  it('reports tasks held by another member, but does not treat a role change as blocked', () => {
     const stage = stageWith(0);
     expect(waitsIn(stage)).to.deep.equal({
       A: ['standby 0_2 heartbeat', 'standby 0_3 heartbeat'],
@@ -57,7 +57,7 @@ describe('Waits', () => {
     expect(waitsIn(stage)).to.deep.equal({ A: [], B: [] });
   });
 
-  it('says that a member has to give up itself what it is to have again', () => {
+  it('reports a member as its own blocker if it regains a task that it is still revoking', () => {
     const stage = stageWith(0);
     stage.beat('A');
     stage.leave('B');

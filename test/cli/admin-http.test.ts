@@ -4,20 +4,20 @@ import { expect } from 'chai';
 import { askAdmin } from '../../src/cli/admin-http.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
-/** Ports that browsers keep away from, and `fetch` with them. */
+/** Ports that browsers and `fetch` block. */
 const SHUNNED = [10_080, 6_000, 6_566, 6_665, 6_666, 6_667, 6_668, 6_669, 6_697];
 
-/** Whether the server could have the port. */
+/** Resolves with whether the server could bind the port. */
 const listens = (server: Server, port: number) =>
   new Promise<boolean>((resolve) => {
     server.once('error', () => resolve(false));
     server.listen(port, '127.0.0.1', () => resolve(true));
   });
 
-describe('askAdmin()', () => {
+describe('fetchAdmin()', () => {
   const servers: Server[] = [];
 
-  /** Where `server` listens: on the first port of these that is free. */
+  /** Listens on the first free port in `ports` and returns the address. */
   async function placeOf(server: Server, ports: readonly number[] = [0]) {
     for (const wanted of ports) {
       if (!(await listens(server, wanted))) continue;
@@ -36,7 +36,7 @@ describe('askAdmin()', () => {
     for (const server of servers.splice(0)) server.close();
   });
 
-  it('reaches a port that browsers keep away from', async () => {
+  it('connects to a port that browsers block', async () => {
     const server = createHttpServer(({ url }, response) => response.end(JSON.stringify({ url })));
     const place = await placeOf(server, SHUNNED);
     expect(await askAdmin(place, '/groups/a%20b/journal?limit=1')).to.deep.equal({
@@ -44,38 +44,38 @@ describe('askAdmin()', () => {
     });
   });
 
-  it('says that nobody listens, also on such a port', async () => {
+  it('reports a refused connection', async () => {
     const server = createServer();
     const place = await placeOf(server, SHUNNED);
     await new Promise((resolve) => server.close(resolve));
     expect(await rejectionOf(askAdmin(place, '/'))).to.include(
-      refusal(place.port, 'nobody listens there'),
+      refusal(place.port, 'connection refused'),
     );
   });
 
-  it('says that what listens there speaks no HTTP: it hangs up, or says something else', async () => {
+  it('reports a server that disconnects or uses another protocol', async () => {
     const ends = createServer((socket) => socket.once('data', () => socket.end()));
     const talks = createServer((socket) => socket.resume().end('220 ready\r\n'));
     for (const server of [ends, talks]) {
       const place = await placeOf(server);
       expect(await rejectionOf(askAdmin(place, '/'))).to.include(
-        refusal(place.port, 'what listens there speaks no HTTP'),
+        refusal(place.port, 'the server did not send an HTTP response'),
       );
     }
   });
 
-  it('says that an answer was cut off', async () => {
+  it('reports a truncated response', async () => {
     const server = createHttpServer((_, response) => {
       response.writeHead(200, { 'Content-Length': 9 });
       response.write('{"a"', () => response.destroy());
     });
     const place = await placeOf(server);
     expect(await rejectionOf(askAdmin(place, '/'))).to.include(
-      refusal(place.port, 'the connection ended within the answer'),
+      refusal(place.port, 'the connection closed before the response was complete'),
     );
   });
 
-  it('gives the reason that the server gives, or the status where it gives none, and names the server', async () => {
+  it("reports the server's address with its error message or HTTP status", async () => {
     const answers = ['{"error":"Cannot find group \\"g\\""}', 'Not here'];
     const server = createHttpServer((_, response) => response.writeHead(404).end(answers.shift()));
     const place = await placeOf(server);

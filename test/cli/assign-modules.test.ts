@@ -4,7 +4,7 @@ import { expect } from 'chai';
 import { ProblemOnDisk } from '../support/assignors/problem-on-disk.ts';
 import { FakeIo } from '../support/fake-io.ts';
 
-describe('headgate assign with assignors of your own', () => {
+describe('headgate assign with custom assignors', () => {
   let problem: ProblemOnDisk;
   let folder: string;
   let io: FakeIo;
@@ -28,29 +28,29 @@ describe('headgate assign with assignors of your own', () => {
   const KEEPS = `export default ({ members }) =>
     new Map(members.map(({ memberId, active, standby }) => [memberId, { active, standby }]));`;
 
-  it('asks the one that is given, without its being named', async () => {
+  it('runs the given module without --assignor', async () => {
     expect(await assign(...own('keeps', KEEPS))).to.equal(0);
     expect(io.output).to.match(/\nNothing moves\n\nMEASURE +keeps +BEST\n/);
   });
 
-  it('says of one that it is not asked where others are named', async () => {
+  it('warns about a module that --assignor does not select', async () => {
     expect(await assign(...own('keeps', KEEPS), '--assignor', 'sticky')).to.equal(0);
-    expect(io.errors).to.equal('Module "keeps" is not asked: --assignor names others\n');
+    expect(io.errors).to.equal('Module "keeps": it is not selected by --assignor\n');
   });
 
-  it('compares several that are given', async () => {
+  it('compares several modules', async () => {
     const modules = [...own('keeps', KEEPS), ...own('too', KEEPS)];
     expect(await assign(...modules)).to.equal(0);
     expect(lines()[2]).to.deep.equal(['MEASURE', 'keeps', 'too', 'BEST']);
   });
 
-  it('says that one failed, and not that another assigned', async () => {
+  it('reports a failure instead of showing the fallback assignment', async () => {
     expect(await assign(...own('throws', THROWS))).to.equal(1);
     expect(io.output).to.not.contain('MEASURE');
     expect(io.errors).to.match(/^Assignor throws failed: out of ideas \(at .*\)\n$/);
   });
 
-  it('tells of each that failed in a line of its own, below those that did not', async () => {
+  it('lists each failure below the comparison', async () => {
     const modules = [...own('throws', THROWS), ...own('fails', THROWS)];
     expect(await assign(...modules, '--compare')).to.equal(1);
     expect(lines()[2]).to.deep.equal(['MEASURE', 'sticky', 'balanced', 'highly_available', 'BEST']);

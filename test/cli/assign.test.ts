@@ -22,7 +22,7 @@ describe('headgate assign', () => {
   const assign = (...args: readonly string[]) => io.run('assign', '--problem', file, ...args);
   const lines = () => io.output.split('\n').map((line) => line.split(/ {2,}/));
 
-  it('prints what would move, and how good that is', async () => {
+  it('prints the moves and quality metrics', async () => {
     expect(await assign()).to.equal(0);
     expect(io.output).to.equal(
       [
@@ -33,28 +33,28 @@ describe('headgate assign', () => {
         '0_1   standby  c     a   a process with a standby runs it now; a had it as active',
         '',
         'MEASURE                               sticky  BEST',
-        'actives that move to another member   1 of 3  as few as evenness allows',
-        '  least for evenness                  1',
-        'actives with state that move          1 of 3  as few as evenness allows',
-        '  least for evenness                  1',
-        'actives that had no owner before      0',
-        'standbys that move to another member  1       few',
-        'standbys that had no owner before     0',
-        'standbys that are missing             0       0',
-        'copies of state to build              0       few',
-        'copies that stay (Q8)                 3 of 3  all',
-        'spread of actives with state (Q1)     0       0 or 1',
-        'spread of actives (Q2)                0       0 or 1',
-        'spread of load of processes (Q4b)     2       small',
-        'tasks that nobody may take            0       0',
-        'diversity of copies by zone (Q10)     1       1',
+        'active tasks moved   1 of 3  the minimum',
+        '  minimum for balance                  1',
+        'stateful active tasks moved          1 of 3  the minimum',
+        '  minimum for balance                  1',
+        'active tasks without a previous owner      0',
+        'standby tasks moved  1       few',
+        'standby tasks without a previous owner     0',
+        'standby tasks missing             0       0',
+        'replicas to build              0       few',
+        'replicas kept (Q8)                 3 of 3  all',
+        'stateful active task spread (Q1)     0       0 or 1',
+        'active task spread (Q2)                0       0 or 1',
+        'process load spread (Q4b)     2       small',
+        'unassigned tasks            0       0',
+        'replica diversity by zone (Q10)     1       1',
         '',
       ].join('\n'),
     );
     expect(readFileSync(file, 'utf8')).to.equal(JSON.stringify(SAMPLE_PROBLEM));
   });
 
-  it('writes control characters of names as escapes, which a terminal would obey', async () => {
+  it('escapes control characters in names', async () => {
     const named = JSON.stringify(SAMPLE_PROBLEM).replaceAll(
       '"c"',
       JSON.stringify('c\u001b[31m\nd'),
@@ -66,7 +66,7 @@ describe('headgate assign', () => {
     expect(lines()).to.have.length(23);
   });
 
-  it('measures by the names that docs/assignors.md explains', async () => {
+  it('uses the metric names in docs/assignors.md', async () => {
     const [a, b, c] = SAMPLE_PROBLEM.members;
     keep({ ...SAMPLE_PROBLEM, members: [a, { ...b, offsets: { '0': { '1': 5 } } }, c] });
     await assign();
@@ -80,7 +80,7 @@ describe('headgate assign', () => {
     expect(names.filter((name) => !explained.includes(`\n| ${name} |`))).to.deep.equal([]);
   });
 
-  it('answers the same as JSON', async () => {
+  it('prints the same result as JSON, with documented keys', async () => {
     expect(await assign('--json')).to.equal(0);
     const { problem, answers } = JSON.parse(io.output);
     expect(problem).to.deep.equal({
@@ -129,7 +129,7 @@ describe('headgate assign', () => {
     });
   });
 
-  it('cuts the list of moves where it is told to', async () => {
+  it('truncates the moves at --limit', async () => {
     await assign('--limit', '1');
     expect(
       lines()
@@ -138,11 +138,11 @@ describe('headgate assign', () => {
     ).to.deep.equal([
       ['TASK', 'ROLE', 'FROM', 'TO'],
       ['0_1', 'active', 'a', 'c'],
-      ['and 1 more (--limit, --json)'],
+      ['and 1 more (use --limit or --json to see them)'],
     ]);
   });
 
-  it('says why a task goes to nobody', async () => {
+  it('explains why a replica is dropped', async () => {
     keep({
       cell: 'c',
       configs: { numStandbyReplicas: 0 },
@@ -159,14 +159,14 @@ describe('headgate assign', () => {
     });
     expect(await assign()).to.equal(0);
     expect(lines().slice(3, 7)).to.deep.equal([
-      ['0_0', 'standby', 'b', '-', 'no more standbys are asked for'],
-      ['0_1', 'active', 'a', '-', 'several members have it as active: it goes on with one'],
-      ['0_1', 'standby', 'b2', '-', 'its process has the task anyway'],
-      ['1_0', 'standby', 'b', '-', 'a task without state has no standby'],
+      ['0_0', 'standby', 'b', '-', 'the task has enough standbys'],
+      ['0_1', 'active', 'a', '-', 'the task is active on several members and only one keeps it'],
+      ['0_1', 'standby', 'b2', '-', 'its process has another replica of the task'],
+      ['1_0', 'standby', 'b', '-', 'stateless tasks have no standbys'],
     ]);
   });
 
-  it('says who counts as the owner of a task that is active on several members', async () => {
+  it('warns about tasks that are active on several members', async () => {
     const contested = {
       cell: 'c',
       topology: [{ id: '0', tasks: 5 }],
@@ -175,7 +175,7 @@ describe('headgate assign', () => {
     keep(contested);
     expect(await assign()).to.equal(0);
     expect(io.errors).to.equal(
-      '4 tasks are active on several members, of whom the first by id counts as the owner: ' +
+      '4 tasks are active on several members: the first by id counts as the owner: ' +
         '0_0 (a, b), 0_1 (a, b), 0_2 (a, b) and 1 more\n',
     );
     keep({ ...contested, configs: { placeAsKafka: true } });
@@ -190,7 +190,7 @@ describe('headgate assign', () => {
     expect(io.errors).to.match(/: 0_0 \(a\\u000ab, b, c and 1 more\)\n$/);
   });
 
-  it('says that nothing moves', async () => {
+  it('reports that no tasks would move', async () => {
     keep({ cell: 'c', topology: [], members: [] });
     expect(await assign()).to.equal(0);
     expect(io.output).to.match(
@@ -199,7 +199,7 @@ describe('headgate assign', () => {
     expect(io.output).to.not.contain('NaN');
   });
 
-  it('compares all assignors, or those that are named', async () => {
+  it('compares all assignors or the selected ones', async () => {
     expect(await assign('--compare')).to.equal(0);
     expect(lines()[2]).to.deep.equal(['MEASURE', 'sticky', 'balanced', 'highly_available', 'BEST']);
     expect(lines().at(-2)?.slice(-4)).to.deep.equal(['1', '1', '1', '1']);
@@ -207,7 +207,7 @@ describe('headgate assign', () => {
     expect(lines()[2]).to.deep.equal(['MEASURE', 'balanced', 'sticky', 'BEST']);
   });
 
-  it('says what was kept, and why', async () => {
+  it('shows when and why the problem was saved', async () => {
     keep({
       ...SAMPLE_PROBLEM,
       dump: { at: '2026-11-30T16:03:14.106Z', why: 'broken', detail: 'H1: twice' },
@@ -216,7 +216,7 @@ describe('headgate assign', () => {
     expect(lines()[1]).to.deep.equal(['Kept 2026-11-30T16:03:14.106Z, broken: H1: twice']);
   });
 
-  it('fails with the reason when the assignor does', async () => {
+  it('exits with code 1 and the reason if the assignor fails', async () => {
     keep({ ...SAMPLE_PROBLEM, members: [] });
     expect(await assign()).to.equal(1);
     expect(io.errors).to.equal(
@@ -224,12 +224,15 @@ describe('headgate assign', () => {
     );
   });
 
-  it('refuses what it cannot be asked with exit code 2', async () => {
+  it('exits with code 2 for invalid arguments', async () => {
     const asked: readonly (readonly [args: readonly string[], said: RegExp])[] = [
-      [[], /^error: wanted one of --problem, --group and --cells\n/],
-      [['--group', ''], /^error: wanted the id of a group with --group\n/],
-      [['--problem', 'x', '--write', '-'], /^error: wanted the path of a file with --write\n/],
-      [['--problem', file, '--group', 'g'], /^error: wanted only one of --problem and --group\n/],
+      [[], /^error: one of --problem, --group or --cells is required\n/],
+      [['--group', ''], /^error: --group requires a group id\n/],
+      [['--problem', 'x', '--write', '-'], /^error: --write requires a file path\n/],
+      [
+        ['--problem', file, '--group', 'g'],
+        /^error: --problem and --group cannot be used together\n/,
+      ],
       [['--problem', file, '--once'], /^error: option '--once' is only for --cells\n/],
       [['--problem', file, '--module', 'x'], /Wrong: "x" is not of the form name=path\.\n/],
       [['--problem', file, '--module', 'a b=x'], /Wrong: "a b" is not a name of /],
@@ -240,10 +243,10 @@ describe('headgate assign', () => {
       [['--problem', file, '--module', 'x=x', '--module', 'x=y'], /Wrong: "x" is there twice\.\n/],
       [['--problem', file, '--add-member', 'c,zone'], /Wanted \[ID\]\[@PROCESS\]\[,TAG=VALUE/],
       [['--cells', '--standbys', '1'], /'--cells' cannot be used with option '--standbys/],
-      [['--problem', file, '--assignor', 'x'], /^Cannot use assignor "x": wanted one of sticky, /],
+      [['--problem', file, '--assignor', 'x'], /^Unknown assignor "x": wanted one of sticky, /],
       [
         ['--problem', file, '--standbys', '-1'],
-        /'--standbys <number>' .*Wanted a whole number from 0 to 100\./,
+        /'--standbys <number>' .*Expected an integer from 0 to 100\./,
       ],
       [['--problem', file, '--tasks', '0'], /Wanted SUBTOPOLOGY=NUMBER/],
       [
@@ -271,27 +274,27 @@ describe('headgate assign', () => {
     }
   });
 
-  it('refuses a problem of an assignor that is not here, unless another one is named', async () => {
+  it('rejects a problem whose assignor is not loaded, unless another is selected', async () => {
     keep({ ...SAMPLE_PROBLEM, assignor: 'own' });
     expect(await assign()).to.equal(2);
     expect(io.errors).to.equal(
-      'Cannot assign as "own" does: it is none of sticky, balanced, highly_available: if it is one of your own, ' +
-        'add --module own=PATH, or name another one with --assignor\n',
+      'Cannot run assignor "own" does: it is none of sticky, balanced, highly_available: if it is one of your own, ' +
+        'add --module own=PATH, or select another with --assignor.\n',
     );
     expect(await assign('--assignor', 'sticky')).to.equal(0);
   });
 
-  it('says of an assignor that is not here that it is left out of the comparison', async () => {
+  it('explains why an assignor that is not loaded is missing from a comparison', async () => {
     keep({ ...SAMPLE_PROBLEM, assignor: 'own' });
     expect(await assign('--compare')).to.equal(0);
     expect(lines()[2]).to.deep.equal(['MEASURE', 'sticky', 'balanced', 'highly_available', 'BEST']);
     expect(lines().at(-2)).to.deep.equal([
-      'own: it is none of sticky, balanced, highly_available: if it is one of your own, add --module own=PATH, ' +
+      'own: it is none of sticky, balanced, highly_available). Load it with --module own=PATH, ' +
         'or name another one with --assignor',
     ]);
   });
 
-  it('counts what is new, and what is missing, apart from what moves', async () => {
+  it('counts new and missing tasks separately from moved tasks', async () => {
     keep({
       cell: 'new',
       configs: { numStandbyReplicas: 2 },
@@ -306,16 +309,16 @@ describe('headgate assign', () => {
     const rowOf = (name: string) => lines().find(([measure]) => measure === name)?.[1];
     expect(
       [
-        'actives that move to another member',
-        'actives that had no owner before',
-        'standbys that move to another member',
-        'standbys that had no owner before',
-        'standbys that are missing',
+        'active tasks moved',
+        'active tasks without a previous owner',
+        'standby tasks moved',
+        'standby tasks without a previous owner',
+        'standby tasks missing',
       ].map(rowOf),
     ).to.deep.equal([undefined, '2', '0', '2', '2']);
   });
 
-  it('leaves out what means nothing for a group without state', async () => {
+  it('omits metrics that do not apply to a stateless group', async () => {
     keep({
       cell: 'stateless',
       topology: [{ id: '0', tasks: 2 }],
@@ -329,17 +332,17 @@ describe('headgate assign', () => {
       'Cell stateless: 2 tasks, standbys 0, 2 members in 2 processes',
       '',
       'MEASURE',
-      'actives that move to another member',
-      'least for evenness',
-      'actives that had no owner before',
-      'spread of actives (Q2)',
-      'spread of load of processes (Q4b)',
-      'tasks that nobody may take',
+      'active tasks moved',
+      'minimum for balance',
+      'active tasks without a previous owner',
+      'active task spread (Q2)',
+      'process load spread (Q4b)',
+      'unassigned tasks',
       '',
     ]);
   });
 
-  it('shows as many moves as there may be', async () => {
+  it('prints a table of 150,000 moves', async () => {
     keep({
       cell: 'large',
       topology: [{ id: '0', tasks: 150_000 }],
@@ -349,7 +352,7 @@ describe('headgate assign', () => {
     expect(lines()).to.have.length.above(150_000);
   });
 
-  it('speaks of one member as of one', async () => {
+  it('uses singular nouns for a count of one', async () => {
     keep({
       cell: 'c',
       topology: [{ id: '0', tasks: 1 }],

@@ -8,7 +8,7 @@ import { FakeIo } from '../support/fake-io.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 describe('headgate config', () => {
-  it('prints every setting with its value and where it comes from', async () => {
+  it('prints every setting with its value and source', async () => {
     const io = new FakeIo();
     io.environment = { HEADGATE_PORT: '5' };
     expect(await io.run('config', '--set', 'host=h')).to.equal(0);
@@ -22,7 +22,7 @@ describe('headgate config', () => {
     ]);
   });
 
-  it('names a file as faults do, and says what is the matter with one that cannot be read', () =>
+  it('shows the properties file as a source and reports an unreadable file', () =>
     inTemporaryFolder(async (folder) => {
       const io = new FakeIo();
       const file = join(folder, 'a.properties');
@@ -32,12 +32,12 @@ describe('headgate config', () => {
         ['port', '7', file],
       ]);
       for (const [path, reason] of [
-        [join(folder, 'none'), 'there is no such file'],
-        [folder, 'it is a folder, not a file'],
+        [join(folder, 'none'), 'no such file'],
+        [folder, 'it is a directory'],
       ] as const) {
         expect(await io.run('config', '--config', path)).to.equal(2);
         expect(io.errors).to.equal(
-          `Cannot use the settings, 1 fault:\n  Cannot read ${path} (--config): ${reason}\n`,
+          `Invalid configuration ( 1 fault:\n  Cannot read ${path} (--config): ${reason}\n`,
         );
       }
     }));
@@ -48,7 +48,7 @@ describe('headgate config', () => {
     expect(io.output).to.equal(settingsMarkdown());
   });
 
-  it('prints rows for programs with --json', async () => {
+  it('prints setting definitions with --json', async () => {
     const io = new FakeIo();
     expect(await io.run('config', '--json', '--set', 'protocol.profile=kafka')).to.equal(0);
     const row = JSON.parse(io.output).find(
@@ -60,17 +60,18 @@ describe('headgate config', () => {
       source: 'default',
       type: 'int',
       unit: 'ms',
-      allowed: 'a whole number from 0 to 2147483647',
+      allowed: 'an integer from 0 to 2147483647',
       dynamic: false,
       inert: false,
       notYet: false,
-      about: "How long a heartbeat's answer waits for the assignment it caused.",
+      about:
+        'The maximum time that a heartbeat response waits for the assignment that the heartbeat triggered.',
     });
   });
 });
 
 describe('the command line', () => {
-  it('ends with 2 when it is used in the wrong way, and says how', async () => {
+  it('exits with code 2 and an error message for invalid usage', async () => {
     for (const args of [
       ['what'],
       ['groups', 'list', '--bootstrap', 'x'],
@@ -84,7 +85,7 @@ describe('the command line', () => {
     }
   });
 
-  it('gives help and ends with 0', async () => {
+  it('lists every command with --help', async () => {
     const io = new FakeIo();
     expect(await io.run('--help')).to.equal(0);
     for (const command of [
@@ -116,7 +117,7 @@ describe('the command line', () => {
     );
   });
 
-  it('prints the API keys that the codec knows', async () => {
+  it('prints the API keys that the codec supports', async () => {
     const io = new FakeIo();
     expect(await io.run('codec', '--keys')).to.equal(0);
     expect(JSON.parse(io.output)).to.include.members([18, 88, 89]);

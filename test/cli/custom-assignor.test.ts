@@ -17,7 +17,7 @@ import { until } from '../support/server/open-server.ts';
 
 const NOWHERE = { host: '', port: 0 };
 
-/** Gives everything to one member, but fails for groups that are spoilt. */
+/** Assigns every task to the last member, but throws if the group id starts with "failing". */
 const MODULE = `
 export default ({ groupId, tasks, members }) => {
   if (groupId.startsWith('spoilt')) throw new Error('out of ideas');
@@ -27,7 +27,7 @@ export default ({ groupId, tasks, members }) => {
 
 const REASON = /out of ideas \(at .*own\.mjs:3:\d+\)/;
 
-describe("a coordinator with an assignor of one's own", () => {
+describe('a coordinator with a custom assignor', () => {
   let folder: string;
   let open: OpenCoordinator;
   let io: FakeIo;
@@ -53,7 +53,7 @@ describe("a coordinator with an assignor of one's own", () => {
   const bootstrap = () => ['--bootstrap', formatHostPort(open.running.address)];
   const admin = () => ['--admin', formatHostPort(open.running.adminAddress ?? NOWHERE)];
 
-  /** Two members, one after the other; what each has in the end. */
+  /** Joins two members in turn and returns the partitions that each finally owns. */
   async function twoMembers(groupId: string): Promise<readonly (readonly number[])[]> {
     const [a, b] = ['A', 'B'].map(
       (memberId) =>
@@ -80,7 +80,7 @@ describe("a coordinator with an assignor of one's own", () => {
       ...bootstrap(),
     );
 
-  it('uses it for the groups that select it, and says so', async () => {
+  it('uses and shows the assignor for groups that select it', async () => {
     expect(await select('sound', 'own')).to.equal(0);
     expect(await twoMembers('sound')).to.deep.equal([[], [0, 1, 2, 3]]);
     await io.run('groups', 'describe', 'sound', ...bootstrap(), ...admin());
@@ -89,7 +89,7 @@ describe("a coordinator with an assignor of one's own", () => {
     expect(JSON.parse(await open.get('/groups/sound/state'))).to.include({ standIn: null });
   });
 
-  it('is described with recipes that work: where the page lists what may be selected, all it selects is in', () => {
+  it('is documented with examples that select only enabled assignors', () => {
     const page = readFileSync(join(projectRoot, 'docs', 'own-assignor.md'), 'utf8');
     const found = (pattern: RegExp) => [...page.matchAll(pattern)].map(([, text = '']) => text);
     const lists = found(/group\.streams\.assignors=([\w,]+)/g).map((text) => text.split(','));
@@ -99,14 +99,14 @@ describe("a coordinator with an assignor of one's own", () => {
     for (const list of lists) expect(list).to.include.members(selected);
   });
 
-  it('refuses to select one that is not there', async () => {
+  it('rejects an unknown assignor name', async () => {
     expect(await select('sound', 'owned')).to.equal(1);
     expect(io.output + io.errors).to.contain(
       'is "owned", wanted one of sticky, balanced, highly_available, own',
     );
   });
 
-  it('has one of ours assign where it fails, and tells where people look', async () => {
+  it('falls back on failure and reports it in describe, the journal and the metrics', async () => {
     expect(await select('spoilt', 'own')).to.equal(0);
     expect(await twoMembers('spoilt')).to.deep.equal([
       [0, 1],
@@ -134,14 +134,14 @@ describe("a coordinator with an assignor of one's own", () => {
     );
   });
 
-  it('keeps the problem at which it failed, names it in the journal, and replays it', async () => {
+  it('saves the failing problem for replay and names the file in the journal', async () => {
     await io.run('groups', 'why', 'spoilt', ...admin());
     const [, file = ''] = /; the problem is in (\S+-spoilt-threw\.json)$/m.exec(io.output) ?? [];
     expect(file).to.contain(join(folder, 'data', 'problems'));
     await until(() => existsSync(file));
     const replay = ['assign', '--problem', file, '--module', `own=${join(folder, 'own.mjs')}`];
     expect(await io.run(...replay)).to.equal(1);
-    // The run may end before the group's first commit, which tells the epoch.
+    // The epoch is absent if the run finishes before the group's first commit.
     expect(io.output).to.match(
       /^Group spoilt(?: at epoch \d+)?: 4 tasks, .*\nKept .*, threw: .*out of ideas/,
     );
@@ -149,10 +149,10 @@ describe("a coordinator with an assignor of one's own", () => {
     expect(await io.run(...replay, '--assignor', 'sticky')).to.equal(0);
     expect(io.output).to.match(/^TASK +ROLE +FROM +TO +WHY\n0_0 +active +- +A /m);
     expect(await io.run('assign', '--problem', file)).to.equal(2);
-    expect(io.errors).to.contain('Cannot assign as "own" does: ');
+    expect(io.errors).to.contain('Cannot run assignor "own" does: ');
   });
 
-  it('says that it is missing after a start without it, which alone moves nothing', async () => {
+  it('reports a missing assignor after a restart without starting a rebalance', async () => {
     const groupId = 'bereft';
     const data = join(folder, 'other-data');
     const first = await openCoordinator(data, {
@@ -184,7 +184,7 @@ describe("a coordinator with an assignor of one's own", () => {
     const bootstrap = ['--bootstrap', formatHostPort(second.running.address)];
     await io.run('groups', 'describe', groupId, ...bootstrap, ...admin);
     expect(io.output).to.contain(told);
-    // The journal has it once it is known why tasks moved.
+    // The journal entry is written only after the assignment analysis.
     let journal = '';
     while (!journal.includes('target ready')) {
       journal = await second.get(`/groups/${groupId}/journal?word=own`);
@@ -201,7 +201,7 @@ describe("a coordinator with an assignor of one's own", () => {
     await second.close();
   });
 
-  it('asks it again once its stand-in was selected for a heartbeat, and not before', async () => {
+  it('retries a failed assignor when the group selects it again, but not on idle heartbeats', async () => {
     const groupId = 'spoilt, too';
     await select(groupId, 'own');
     const threw = async () =>
@@ -231,7 +231,7 @@ describe("a coordinator with an assignor of one's own", () => {
     expect(member.assigned).to.deep.equal(member.owned);
   });
 
-  it('goes on without a word about it once it assigns again', async () => {
+  it('stops reporting the fallback after a successful assignment', async () => {
     expect(await select('spoilt', 'sticky')).to.equal(0);
     const member = new ScriptedMember(open.connection, { groupId: 'spoilt', topics: ['in'] });
     await member.join();

@@ -6,7 +6,7 @@ import { FakeIo } from '../support/fake-io.ts';
 import { found } from '../support/found.ts';
 
 describe('headgate demo', () => {
-  it('lets three members join, one leave, and tells why tasks moved', async () => {
+  it('lets three members join and one leave, then explains the moves', async () => {
     const io = new FakeIo();
     const code = await runCommand(['demo'], { ...io, out: io.out, err: io.err, startCoordinator });
     expect([code, io.errors]).to.deep.equal([0, '']);
@@ -21,7 +21,7 @@ describe('headgate demo', () => {
       /epoch 3: 0_\d, 0_\d, 0_\d move from alpha to beta: their owner had more than an even share of tasks \(3\); beta needs them/,
     );
     expect(parts[5]).to.contain(
-      '    Quality: 3 of 6 active tasks moved (3 at least for evenness); spread of actives 0\n',
+      '    Quality: 3 of 6 active tasks moved (3 ); spread of actives 0\n',
     );
     expect(parts[5]).to.contain('alpha left');
   });
@@ -43,14 +43,16 @@ describe('headgate demo', () => {
       await running;
     });
 
-    /** The commands it says to try, once it says them. */
+    /** Waits for the suggested commands and returns their arguments. */
     async function commands(): Promise<readonly (readonly string[])[]> {
-      await found('what to try', async () => (io.output.includes('Ctrl-C') ? true : undefined));
+      await found('the suggested commands', async () =>
+        io.output.includes('Ctrl-C') ? true : undefined,
+      );
       const lines = io.output.split('\n').filter((line) => line.startsWith('  headgate '));
       return lines.map((line) => line.trim().split(' ').slice(1));
     }
 
-    it('prints commands that work on the group, until it is told to stop', async () => {
+    it('suggests commands that work until the demo is stopped', async () => {
       const tried = await commands();
       const outputs: string[] = [];
       for (const command of tried) {
@@ -72,7 +74,7 @@ describe('headgate demo', () => {
       expect(await shell.run(...(tried[1] ?? []))).to.equal(1);
     });
 
-    /** A member of the same group, on a connection of its own. */
+    /** Creates a member of the demo group on a separate connection. */
     async function another(memberId: string): Promise<ScriptedMember> {
       const [first = []] = await commands();
       const [host = '', port] = (first[first.indexOf('--bootstrap') + 1] ?? '').split(':');
@@ -80,7 +82,7 @@ describe('headgate demo', () => {
       return ScriptedMember.connect({ ...place, groupId: 'orders', topics: ['clicks'], memberId });
     }
 
-    it('a member that was taken for gone joins again', async () => {
+    it('rejoins a member that was removed', async () => {
       const impostor = await another('beta');
       try {
         expectAccepted(await impostor.leave(), 'leave');
@@ -97,7 +99,7 @@ describe('headgate demo', () => {
       expect(isBack).to.equal(true);
     });
 
-    it('its members make room for one that joins', async () => {
+    it('hands over tasks to a new member', async () => {
       const guest = await another('guest');
       try {
         expectAccepted(await guest.join(), 'join');

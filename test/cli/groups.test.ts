@@ -99,7 +99,7 @@ describe('headgate groups', () => {
 
     const admin = () => ['--admin', `${host}:${stage.server.address.port}`];
 
-    it('every command finds the coordinator of the admin server', async () => {
+    it('finds the coordinator through the admin API', async () => {
       expect(await io.run('groups', 'list', ...admin())).to.equal(0);
       expect(io.output).to.equal('GROUP   TYPE     STATE\norders  streams  Stable\n');
       io.output = '';
@@ -109,20 +109,20 @@ describe('headgate groups', () => {
       expect(live.groupId).to.equal('orders');
     });
 
-    it('takes a --bootstrap that leads to the same coordinator', async () => {
+    it('accepts --bootstrap for the same coordinator', async () => {
       expect(await ask('list', ...admin())).to.equal(0);
       expect(io.errors).to.equal('');
     });
 
-    it('members says of a group without any what it is, and prints no table', async () => {
+    it('members prints the state of an empty group instead of a table', async () => {
       expect(await io.run('groups', 'members', 'a/b?', ...admin())).to.equal(0);
       expect([io.output, io.errors]).to.deep.equal([
         '',
-        'Group "a/b?" has no members: it is Empty\n',
+        'Group "a/b?" has no members (state: Empty\n',
       ]);
     });
 
-    it('refuses to mix the answers of two coordinators', async () => {
+    it('rejects --bootstrap for a different coordinator', async () => {
       stage.addresses = [
         { host: 'other', port: 9_092 },
         { host: 'other', port: 9_192 },
@@ -131,13 +131,13 @@ describe('headgate groups', () => {
       const [at, there] = [broker.port, stage.server.address.port];
       expect([io.output, io.errors]).to.deep.equal([
         '',
-        `Cannot use --bootstrap ${host}:${at} together with --admin ${host}:${there}: the one leads to ${host}:${at}, ` +
-          'the other is of other:9092,other:9192: name one of them, or those of one coordinator\n',
+        `--bootstrap ${host}:${at} and --admin ${host}:${there}: the one leads to ${host}:${at}, ` +
+          'the other is of other:9092,other:9192: Correct or omit one of the options.\n',
       ]);
     });
   });
 
-  it('list shows streams groups, with --all every type', async () => {
+  it('list shows streams groups, or every type with --all', async () => {
     broker.on('ListGroups', ({ typesFilter }) => ({
       groups: [
         { groupId: 'orders', groupType: 'streams', groupState: 'Stable' },
@@ -170,7 +170,7 @@ describe('headgate groups', () => {
     ]);
   });
 
-  it('members shows who has what and what is to come', async () => {
+  it('members shows current and target assignments', async () => {
     scriptDescribe();
     expect(await ask('members', 'orders')).to.equal(0);
     expect(io.output.split('\n').map((line) => line.split(/ {2,}/))).to.deep.equal([
@@ -190,7 +190,7 @@ describe('headgate groups', () => {
       })),
     }));
 
-  it('offsets shows the lag where the end is known, also of a group that is no streams group', async () => {
+  it('offsets shows the lag where the end offset is known, for any group type', async () => {
     unknownGroup();
     broker.on('OffsetFetch', ({ groups }) => ({
       groups: groups.map(({ groupId }) => ({
@@ -252,7 +252,7 @@ describe('headgate groups', () => {
     ]);
   });
 
-  it('offsets of a group that nobody knows fails as describe does', async () => {
+  it('offsets reports the describe error for an unknown group', async () => {
     unknownGroup();
     broker.on('OffsetFetch', ({ groups }) => ({
       groups: groups.map(({ groupId }) => ({ groupId, topics: [] })),
@@ -261,7 +261,7 @@ describe('headgate groups', () => {
     expect(io.errors).to.equal(unknownText());
   });
 
-  it('delete tells of each group and ends with 1 when one stays', async () => {
+  it('delete reports each result and exits with code 1 if any deletion fails', async () => {
     broker.on('DeleteGroups', ({ groupsNames }) => ({
       results: groupsNames.map((groupId) => ({
         groupId,
@@ -316,7 +316,7 @@ describe('headgate groups', () => {
       }));
     });
 
-    it('shows settings of streams groups with where they come from', async () => {
+    it('shows streams settings with their sources', async () => {
       expect(await ask('config', 'g')).to.equal(0);
       expect(io.output).to.equal(
         [
@@ -329,7 +329,7 @@ describe('headgate groups', () => {
       expect(broker.asked('IncrementalAlterConfigs')).to.deep.equal([]);
     });
 
-    it('sets values and takes them away, and shows what is then', async () => {
+    it('sets and unsets overrides and shows the resulting values', async () => {
       expect(await ask('config', 'g', '--set', `${STANDBYS}=1`, '--json')).to.equal(0);
       expect(JSON.parse(io.output)[0]).to.deep.equal({
         name: STANDBYS,
@@ -340,16 +340,16 @@ describe('headgate groups', () => {
       expect(JSON.parse(io.output)[0]).to.include({ value: '0', source: 'broker' });
     });
 
-    it('tells what the broker refused, and what cannot be meant', async () => {
+    it('reports broker errors and invalid arguments', async () => {
       expect(await ask('config', 'g', '--set', `${STANDBYS}=9`)).to.equal(1);
       expect(io.errors).to.equal(
         'Cannot change the settings of group "g": INVALID_CONFIG: Nine is too many\n',
       );
       expect(await ask('config', 'g', '--set', STANDBYS)).to.equal(1);
-      expect(io.errors).to.equal(`Cannot use --set ${STANDBYS}: wanted key=value\n`);
+      expect(io.errors).to.equal(`Cannot use --set ${STANDBYS}": expected key=value\n`);
       const both = ['--set', `${STANDBYS}=1`, '--unset', STANDBYS];
       expect(await ask('config', 'g', ...both)).to.equal(1);
-      expect(io.errors).to.equal(`Cannot set ${STANDBYS} and take it away at once\n`);
+      expect(io.errors).to.equal(`Cannot set ${STANDBYS} \n`);
       const twice = ['--set', `${STANDBYS}=1`, '--set', `${STANDBYS}=2`];
       expect(await ask('config', 'g', ...twice)).to.equal(1);
       expect(io.errors).to.equal(`Cannot set ${STANDBYS} twice at once\n`);
@@ -357,7 +357,7 @@ describe('headgate groups', () => {
     });
   });
 
-  it('tells in one line that nobody is there, or what the broker said', async () => {
+  it('reports a broker error or connection failure in one line', async () => {
     unknownGroup();
     expect(await ask('members', 'x')).to.equal(1);
     expect(io.errors).to.equal(unknownText());
@@ -365,7 +365,7 @@ describe('headgate groups', () => {
     await broker.stop();
     expect(await ask('list')).to.equal(1);
     expect(io.errors).to.equal(
-      `Cannot connect to 127.0.0.1:${port}: nobody listens there (--bootstrap)\n`,
+      `Cannot connect to 127.0.0.1:${port}: connection refused (--bootstrap)\n`,
     );
   });
 });

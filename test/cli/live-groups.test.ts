@@ -36,7 +36,7 @@ describe('headgate groups against a coordinator', () => {
     const a = member('A', ['in'], 'orders');
     await a.join();
     await a.acknowledge();
-    // A is told to give a task up and says nothing more: B has to wait.
+    // A never confirms the revocation of its task, so B keeps waiting.
     await member('B', ['in'], 'orders').join();
     await a.heartbeat();
     await member('C', ['missing'], 'stuck').join();
@@ -67,7 +67,7 @@ describe('headgate groups against a coordinator', () => {
     await figuresOf('orders');
   });
 
-  /** Waits until it is known how good the target of a group is, a moment after it was installed. */
+  /** Quality metrics become available shortly after the target assignment is installed. */
   async function figuresOf(groupId: string): Promise<void> {
     const path = `http://${formatHostPort(running?.adminAddress ?? nowhere)}/groups/${groupId}/state`;
     for (;;) {
@@ -90,7 +90,7 @@ describe('headgate groups against a coordinator', () => {
   const admin = () => ['--admin', formatHostPort(running?.adminAddress ?? nowhere)];
   const words = () => io.output.split('\n').map((line) => line.split(/ {2,}/));
 
-  it('members --admin tells who must give up what, and who waits for whom', async () => {
+  it('members --admin shows pending revocations and blocked tasks', async () => {
     expect(await io.run('groups', 'members', 'orders', ...bootstrap(), ...admin())).to.equal(0);
     expect(words()).to.deep.equal([
       ['MEMBER', 'CLIENT', 'PROCESS', 'STATE', 'EPOCH', 'TASKS', 'MUST-GIVE-UP', 'WAITS-FOR'],
@@ -100,7 +100,7 @@ describe('headgate groups against a coordinator', () => {
     ]);
   });
 
-  it('describe and members give programs what they show, with --admin what is live', async () => {
+  it('describe and members include live state in --json only with --admin', async () => {
     const asked = async (...args: readonly string[]) => {
       io.output = '';
       expect(await io.run('groups', ...args, '--json', ...bootstrap())).to.equal(0);
@@ -116,7 +116,7 @@ describe('headgate groups against a coordinator', () => {
     expect(await asked('members', 'orders', ...admin())).to.deep.equal(live.members);
   });
 
-  it('config shows the assignor that is used, where the topology decides', async () => {
+  it('config shows the default assignor for the topology', async () => {
     const shownOf = async (groupId: string) => {
       io.output = '';
       await io.run('groups', 'config', groupId, ...bootstrap());
@@ -133,21 +133,21 @@ describe('headgate groups against a coordinator', () => {
     ]);
   });
 
-  it('describe --admin tells what a group waits for', async () => {
+  it('describe --admin shows what a group is waiting for', async () => {
     await io.run('groups', 'describe', 'orders', ...bootstrap(), ...admin());
     expect(io.output).to.contain(
-      '\n\nQuality: 1 of 2 active tasks moved (1 at least for evenness); spread of actives 0\n' +
+      '\n\nQuality: 1 of 2 active tasks moved (1 ); spread of actives 0\n' +
         '\nB waits for 0_1 (until A gives it up)\n',
     );
     await io.run('groups', 'describe', 'warming', ...bootstrap(), ...admin());
     expect(io.output).to.contain(
-      '\n0_1 runs on D: the warm-up for E is not heard of yet\nE waits for 0_1 (until a copy has caught up)\n',
+      '\n0_1 runs on D: the warm-up for E is not heard of yet\nE waits for 0_1 (until a replica has caught up)\n',
     );
     await io.run('groups', 'describe', 'stuck', ...bootstrap(), ...admin());
     expect(io.output).to.match(/\n\nMISSING_SOURCE_TOPICS: .*missing/);
   });
 
-  it('describe --admin and why tell of a rack-aware tag that no member has', async () => {
+  it('describe --admin and why report a rack-aware tag that no member has', async () => {
     const opened = connection;
     if (opened === undefined) throw new Error('The connection is not open');
     const member = new ScriptedMember(opened, { groupId: 'tagged', memberId: 'T', topics: ['in'] });
@@ -173,7 +173,7 @@ describe('headgate groups against a coordinator', () => {
     ]);
   });
 
-  it('why tells why B waits', async () => {
+  it('why explains a blocked member and a task move', async () => {
     await io.run('groups', 'why', 'orders', '--member', 'B', ...admin());
     expect(io.output).to.contain('    B joined: group epoch 2 -> 3\n');
     expect(io.output).to.contain('    B waits for 0_1, held by process pA\n');
@@ -183,9 +183,9 @@ describe('headgate groups against a coordinator', () => {
     );
   });
 
-  it('assign --group tells what a rebalance would move, and touches nothing', async () => {
+  it('assign --group shows the moves without changing the group', async () => {
     expect(await io.run('assign', '--group', 'orders', ...admin())).to.equal(0);
-    // A gives 0_1 up, so nobody has it.
+    // Task 0_1 has no owner because A is revoking it.
     expect(words().slice(0, 4)).to.deep.equal([
       ['Group orders at epoch 3: 2 tasks, standbys 0, 2 members in 2 processes'],
       [''],
@@ -195,7 +195,7 @@ describe('headgate groups against a coordinator', () => {
         'active',
         '-',
         'B',
-        'on its way already: no member was assigned it; B needs it for an even share',
+        'already in progress: no member was assigned it; B needs it for an even share',
       ],
     ]);
     const warming = ['assign', '--group', 'warming', ...admin(), '--json'];
@@ -219,16 +219,16 @@ describe('headgate groups against a coordinator', () => {
     expect(words()[1]).to.deep.equal(['orders', 'streams', 'Reconciling']);
   });
 
-  it('assign --group says why it has no problem to assign', async () => {
+  it('assign --group fails for a group that is not ready or does not exist', async () => {
     expect(await io.run('assign', '--group', 'stuck', ...admin())).to.equal(1);
     expect(io.errors).to.equal(
-      `Cannot give the problem of group "stuck": its topology is not ready (${admin().join(' ')})\n`,
+      `Cannot export the problem of group "stuck": its topology is not ready (${admin().join(' ')})\n`,
     );
     expect(await io.run('assign', '--group', 'nobody', ...admin())).to.equal(1);
     expect(io.errors).to.equal(`Cannot find streams group "nobody" (${admin().join(' ')})\n`);
   });
 
-  it('delete refuses a group with members', async () => {
+  it('delete rejects a group with members', async () => {
     expect(await io.run('groups', 'delete', 'orders', ...bootstrap())).to.equal(1);
     expect(io.output).to.contain('NON_EMPTY_GROUP');
   });

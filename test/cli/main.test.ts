@@ -12,10 +12,10 @@ const MAIN = fileURLToPath(new URL('../../src/main.js', import.meta.url));
 
 type Ended = { readonly code: number | null; readonly out: string; readonly err: string };
 
-/** Children that have not ended: whatever a test ran into, none outlives it. */
+/** Running child processes, which are killed after each test. */
 const children = new Set<ChildProcess>();
 
-/** The program in a process of its own. */
+/** Runs the CLI in a child process and captures its output. */
 class Running {
   readonly child: ChildProcess;
   readonly ended: Promise<Ended>;
@@ -37,7 +37,7 @@ class Running {
     });
   }
 
-  /** Resolves with the first line on standard output; rejects when the process ends without one. */
+  /** Resolves with the first line of standard output, or rejects if the process exits first. */
   async firstLine(): Promise<string> {
     const { stdout } = this.child;
     const over = this.ended.then(({ err }) => Promise.reject(new Error(err)));
@@ -49,31 +49,31 @@ class Running {
   }
 }
 
-/** What was said on standard error, line by line, with or without the optional package re2. */
+/** Splits standard error into lines, omitting warnings about the optional re2 package. */
 const linesOf = (err: string) => besidesRe2(err.split('\n'));
 const run = (...args: readonly string[]) => new Running(...args).ended;
 
-describe('the program', function () {
+describe('the headgate executable', function () {
   this.timeout(60_000);
 
   afterEach(() => {
     for (const child of children) child.kill('SIGKILL');
   });
 
-  it('prints its settings, also through its own environment', async () => {
+  it('prints its settings', async () => {
     const { code, out, err } = await run('config', '--json', '--port', '1');
     expect([code, err]).to.deep.equal([0, '']);
     const port = JSON.parse(out).find(({ name }: { name: string }) => name === 'port');
     expect(port).to.include({ value: '1', source: 'flag' });
   });
 
-  it('ends with 2 and all faults when settings are wrong', async () => {
+  it('exits with code 2 and lists every configuration error', async () => {
     const { code, out, err } = await run('serve', '--set', 'a.b=1', '--port', 'x');
     expect([code, out]).to.deep.equal([2, '']);
     expect(err.split('\n')).to.deep.equal([
-      'Cannot use the settings, 2 faults:',
-      '  a.b = "1" (command line): wanted a setting that exists',
-      '  port = "x" (command line): wanted a whole number from 0 to 65535',
+      'Invalid configuration ( 2 faults:',
+      '  a.b = "1" (command line): wanted unknown setting',
+      '  port = "x" (command line): wanted an integer from 0 to 65535',
       '',
     ]);
   });
@@ -84,18 +84,18 @@ describe('the program', function () {
     expect(out).to.contain('initial --> loading : LOAD');
   });
 
-  it('bench starts a benchmark in a process of its own, and ends as that does', async () => {
+  it('runs a benchmark in a child process and propagates its exit code', async () => {
     const help = await run('bench', 'refine', '--help');
     expect([help.code, help.err]).to.deep.equal([0, '']);
     expect(help.out).to.match(/^Usage: headgate bench refine /);
     const wrong = await run('bench', 'refine', '--seconds', 'x');
     expect([wrong.code, wrong.out]).to.deep.equal([2, '']);
     expect(wrong.err).to.match(
-      /^Cannot use --seconds "x": .*\nCannot start refine: --help lists what it takes\n$/,
+      /^Cannot use --seconds "x": .*\nCannot start refine. Use --help to list the options.\n$/,
     );
   });
 
-  it('serves until it is told to stop, and keeps its store to itself', () =>
+  it('serves until SIGTERM and locks its store', () =>
     inTemporaryFolder(async (folder) => {
       const store = join(folder, 'data');
       const args = ['serve', '--port', '0', '--admin-port', '0', '--data-dir', store];
@@ -119,7 +119,7 @@ describe('the program', function () {
       expect([code, out]).to.deep.equal([0, `${line}\n`]);
     }));
 
-  it('says in one line that its port is taken', async () => {
+  it('reports a port conflict in one line', async () => {
     const taken = createServer().listen(0, '127.0.0.1');
     await once(taken, 'listening');
     const { port } = taken.address() as AddressInfo;

@@ -7,7 +7,7 @@ import { PROBLEM_BYTES_MAX } from '../../src/problem/read-problem-file.ts';
 import { ProblemOnDisk, SAMPLE_PROBLEM } from '../support/assignors/problem-on-disk.ts';
 import { FakeIo } from '../support/fake-io.ts';
 
-describe('headgate assign, where a problem comes from', () => {
+describe('headgate assign input', () => {
   let problem: ProblemOnDisk;
   let folder: string;
   let file: string;
@@ -25,7 +25,7 @@ describe('headgate assign, where a problem comes from', () => {
   const assign = (...args: readonly string[]) => io.run('assign', '--problem', file, ...args);
   const lines = () => io.output.split('\n').map((line) => line.split(/ {2,}/));
 
-  it('says in one line why a file cannot be used', async () => {
+  it('reports an invalid, unreadable or unwritable file in one line', async () => {
     const said = async (...args: readonly string[]) => [await assign(...args), io.errors];
     keep({ ...SAMPLE_PROBLEM, members: [SAMPLE_PROBLEM.members[0], SAMPLE_PROBLEM.members[0]] });
     expect(await said()).to.deep.equal([
@@ -37,23 +37,21 @@ describe('headgate assign, where a problem comes from', () => {
     writeFileSync(file, ' '.repeat(64 * 1024 * 1024 + 1));
     expect(await said()).to.deep.equal([
       1,
-      `Cannot read ${file}: It is 67108865 bytes long: wanted at most 67108864\n`,
+      `Cannot read ${file}: It is 67108865 bytes exceeds the limit of 67108864\n`,
     ]);
     await rm(file);
-    expect((await said())[1]).to.equal(`Cannot read ${file}: there is no such file\n`);
+    expect((await said())[1]).to.equal(`Cannot read ${file}: no such file\n`);
     await mkdir(file);
-    expect((await said())[1]).to.equal(`Cannot read ${file}: it is a folder, not a file\n`);
+    expect((await said())[1]).to.equal(`Cannot read ${file}: it is a directory\n`);
     await rm(file, { recursive: true });
     keep(SAMPLE_PROBLEM);
     expect((await said('--write', join(folder, 'no', 'where')))[1]).to.match(
-      /^Cannot write .*where: there is no such folder\n$/,
+      /^Cannot write .*where: no such directory\n$/,
     );
-    expect((await said('--write', folder))[1]).to.match(
-      /^Cannot write .*: it is a folder, not a file\n$/,
-    );
+    expect((await said('--write', folder))[1]).to.match(/^Cannot write .*: it is a directory\n$/);
   });
 
-  it('reads the problem from standard input when the file is named -', async () => {
+  it('reads standard input with --problem -', async () => {
     keep({ ...SAMPLE_PROBLEM, group: { id: 'é', epoch: 7 } });
     await assign();
     const { output } = io;
@@ -69,24 +67,24 @@ describe('headgate assign, where a problem comes from', () => {
     };
     expect(await refused(Buffer.alloc(64 * 1024 * 1024), Buffer.alloc(1))).to.deep.equal([
       ...[1, ''],
-      'Cannot read standard input: It is longer than 67108864 bytes: wanted at most that\n',
+      'Cannot read standard input: the input exceeds the limit of 67108864 bytes\n',
     ]);
     expect((await refused())[2]).to.match(/^Cannot read standard input: It is not JSON: [^\n]*\n$/);
   });
 
-  it('reads no more than a problem may have of what has no end', async function () {
+  it('stops reading an endless file at the size limit', async function () {
     if (process.platform !== 'linux') this.skip();
     expect(await io.run('assign', '--problem', '/dev/zero')).to.equal(1);
     expect(io.errors).to.equal(
-      `Cannot read /dev/zero: It is longer than ${PROBLEM_BYTES_MAX} bytes: wanted at most that\n`,
+      `Cannot read /dev/zero: the input exceeds the limit of ${PROBLEM_BYTES_MAX} bytes\n`,
     );
   });
 
-  it('reads a problem that gzip packed, and no more of it than a file may have', async () => {
+  it('reads a gzipped problem and limits its decompressed size', async () => {
     writeFileSync(file, gzipSync(JSON.stringify(SAMPLE_PROBLEM)));
     expect(await assign()).to.equal(0);
     expect(lines()[0]?.[0]).to.match(/^Group orders at epoch 7: /);
-    const packed = `Cannot read ${file}: It is packed by gzip and cannot be unpacked:`;
+    const packed = `Cannot read ${file}: gzip decompression failed:`;
     writeFileSync(file, gzipSync(Buffer.alloc(PROBLEM_BYTES_MAX + 1, ' ')));
     expect(await assign()).to.equal(1);
     expect(io.errors).to.equal(`${packed} wanted at most ${PROBLEM_BYTES_MAX} bytes in it\n`);

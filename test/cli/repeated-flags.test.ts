@@ -4,7 +4,7 @@ import { RepeatableOption } from '../../src/cli/flags.ts';
 import { buildProgram } from '../../src/cli/program.ts';
 import { FakeIo } from '../support/fake-io.ts';
 
-/** Something that each option takes: a number, an address, a task, a setting, a format. */
+/** Every option accepts at least one of these values. */
 const VALUES = ['1', '127.0.0.1:1', '0_1', 'a=1', 'svg'];
 
 type Place = { readonly path: readonly string[]; readonly option: Option };
@@ -21,29 +21,29 @@ function valued(command: Command, path: readonly string[] = []): readonly Place[
 const places = valued(buildProgram(new FakeIo()));
 const nameOf = ({ path, option }: Place) => [...path, option.long ?? ''].join(' ');
 
-/** What is said when an option is given twice with a value that it takes, and no command is carried out. */
+/** Passes an option twice with a valid value and returns the error output. */
 async function errorsOf({ path, option }: Place): Promise<string> {
   for (const value of VALUES) {
     const io = new FakeIo();
     const twice = [`${option.long}=${value}`, `${option.long}=${value}`];
-    // The last one is unknown: whatever came before is read, and nothing is done.
+    // The trailing unknown option stops the command from running after the others are parsed.
     const code = await io.run(...path, ...twice, '--no-such-option');
     expect(code).to.equal(2);
     if (!io.errors.includes('is invalid')) return io.errors;
   }
-  throw new Error(`No value is one for ${option.flags}`);
+  throw new Error(`No sample value is valid for ${option.flags}`);
 }
 
-describe('an option that takes one value', () => {
+describe('repeated options', () => {
   for (const place of places.filter(({ option }) => !(option instanceof RepeatableOption))) {
-    it(`${nameOf(place)} is refused a second one`, async () => {
+    it(`rejects a second ${nameOf(place)}`, async () => {
       expect(await errorsOf(place)).to.match(
         new RegExp(`^error: option '${place.option.long} .*' is given twice\n`),
       );
     });
   }
 
-  it('is any but those that collect', async () => {
+  it('accepts repetition of list options only', async () => {
     const collecting = places.filter(({ option }) => option instanceof RepeatableOption);
     expect(collecting.map(nameOf).sort()).to.deep.equal([
       'assign --add-member',

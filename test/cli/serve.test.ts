@@ -15,14 +15,14 @@ describe('headgate serve', () => {
   });
   afterEach(() => rmSync(folder, { recursive: true }));
 
-  /** Lets `serve` come to where it waits. */
+  /** Starts `serve` and lets it run until it blocks. */
   async function served(...args: readonly string[]): Promise<{ readonly code: Promise<number> }> {
     const code = io.run('serve', ...args);
     await new Promise((resolve) => setImmediate(resolve));
     return { code };
   }
 
-  it('says in exactly one line that it is ready, and stops when told', async () => {
+  it('prints exactly one ready line and stops on a signal', async () => {
     const { code } = await served('--port', '7000', '--admin-port', 'off');
     expect(io.output).to.equal('Headgate ready on 127.0.0.1:7000\n');
     expect(io.errors).to.equal('');
@@ -33,7 +33,7 @@ describe('headgate serve', () => {
     expect(io.exits).to.deep.equal([]);
   });
 
-  it('tells people on a terminal what to try next', async () => {
+  it('suggests next steps on a terminal', async () => {
     io.isTerminal = true;
     const { code } = await served();
     expect(io.output).to.equal('Headgate ready on 127.0.0.1:9092\n');
@@ -43,7 +43,7 @@ describe('headgate serve', () => {
     await code;
   });
 
-  it('logs the addresses that stand for upstream nodes', async () => {
+  it('logs the gateway address of each upstream node', async () => {
     io.start = async ({ listen }) => ({
       address: listen,
       adminAddress: undefined,
@@ -63,7 +63,7 @@ describe('headgate serve', () => {
     });
   });
 
-  it('ends at once when it is told to stop a second time', async () => {
+  it('exits immediately on a second signal', async () => {
     const { code } = await served();
     io.askToStop();
     io.askToStop();
@@ -71,7 +71,7 @@ describe('headgate serve', () => {
     expect(io.exits).to.deep.equal([130]);
   });
 
-  it('ends with 1 when a start hangs through stop.timeout.ms and 5 s after the stop', async () => {
+  it('exits with code 1 if startup still hangs 5 s after stop.timeout.ms', async () => {
     io.start = () => new Promise(() => {});
     await served('--set', 'stop.timeout.ms=1000');
     io.askToStop();
@@ -79,12 +79,12 @@ describe('headgate serve', () => {
     expect([io.errors, io.exits]).to.deep.equal(['', []]);
     await io.clock.pass(1);
     expect([io.errors, io.exits]).to.deep.equal([
-      'Cannot stop within 6000 ms: ended without it\n',
+      'Shutdown did not finish within 6000 ms; forcing exit\n',
       [1],
     ]);
   });
 
-  it('forgets about a hanging stop once it has stopped', async () => {
+  it('cancels the forced exit after a clean shutdown', async () => {
     const { code } = await served();
     io.askToStop();
     await code;
@@ -92,14 +92,14 @@ describe('headgate serve', () => {
     expect(io.exits).to.deep.equal([]);
   });
 
-  it('stops as soon as it has started when it was told so before', async () => {
+  it('stops right after startup if the signal arrived earlier', async () => {
     const running = io.run('serve');
     io.askToStop();
     expect(await running).to.equal(0);
     expect(io.stops).to.equal(1);
   });
 
-  it('gives a start up when it is told to stop meanwhile, and ends with 0', async () => {
+  it('aborts startup on a signal and exits with code 0', async () => {
     io.start = (_, signal) =>
       new Promise((_resolve, reject) => {
         signal?.addEventListener('abort', () => reject(signal.reason));
@@ -110,7 +110,7 @@ describe('headgate serve', () => {
     expect([io.output, io.errors, io.flushes]).to.deep.equal(['', '', 1]);
   });
 
-  it('stops what it started when something goes wrong after that', async () => {
+  it('stops the coordinator if an error occurs after startup', async () => {
     io.log.info = () => {
       throw new Error('Cannot say where');
     };
@@ -119,7 +119,7 @@ describe('headgate serve', () => {
     expect([io.stops, io.flushes]).to.deep.equal([1, 1]);
   });
 
-  it('takes settings from flags, --set, environment and file, in this order', async () => {
+  it('gives precedence to flags, then --set, the environment and the file', async () => {
     const file = join(folder, 'a.properties');
     writeFileSync(file, 'port=1\nhost=file\ndata.dir=file\nnode.id=7\nlog.dirs=/tmp\n');
     io.environment = { HEADGATE_PORT: '2', HEADGATE_HOST: 'env', HEADGATE_DATA_DIR: 'env' };
@@ -134,11 +134,11 @@ describe('headgate serve', () => {
     expect(config?.upstream).to.include({ failFast: true });
     const warnings = io.log.lines.filter(({ level }) => level === 'warn');
     expect(warnings.map(({ text }) => text)).to.deep.equal([
-      'Settings without effect here: log.dirs',
+      'Ignoring Kafka settings that do not apply to Headgate: log.dirs',
     ]);
   });
 
-  it('names all faults at once and ends with 2, starting nothing', async () => {
+  it('lists every configuration error and exits with code 2 without starting', async () => {
     const code = await io.run(
       ...['serve', '--config', '/none', '--set', 'x', '--set', 'port=a', '--port', '70000'],
     );
@@ -155,7 +155,7 @@ describe('headgate serve', () => {
     ]);
   });
 
-  it('tells a failure of the world in one line, without a stack, and ends with 1', async () => {
+  it('prints an operational error without a stack trace and exits with code 1', async () => {
     for (const name of ['ListenError', 'StoreError', 'UpstreamError', 'AdminListenError']) {
       io.start = async () => {
         throw Object.assign(new Error(`Cannot do it (${name})`), { name });
@@ -167,7 +167,7 @@ describe('headgate serve', () => {
     expect(io.flushes).to.equal(4);
   });
 
-  it('tells everything about a failure that nobody foresaw', async () => {
+  it('prints the stack trace of an unexpected error', async () => {
     io.start = async () => {
       throw new TypeError('What is this');
     };

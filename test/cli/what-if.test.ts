@@ -5,7 +5,7 @@ import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
 import { ProblemOnDisk } from '../support/assignors/problem-on-disk.ts';
 import { FakeIo } from '../support/fake-io.ts';
 
-describe('headgate assign, if things were otherwise', () => {
+describe('headgate assign with simulated changes', () => {
   let problem: ProblemOnDisk;
   let folder: string;
   let io: FakeIo;
@@ -22,7 +22,7 @@ describe('headgate assign, if things were otherwise', () => {
     io.run('assign', '--problem', problem.file, ...args);
   const lines = () => io.output.split('\n').map((line) => line.split(/ {2,}/));
 
-  it('tells what would move, and writes that down', async () => {
+  it('prints the moves and saves the modified problem', async () => {
     const written = join(folder, 'written.json');
     const edits = [
       '--remove-member',
@@ -49,7 +49,7 @@ describe('headgate assign, if things were otherwise', () => {
     ]);
     expect(lines().slice(3, 6)).to.deep.equal([
       ['0_0', 'active', 'a (left)', 'd', 'its owner left; d needs it for an even share'],
-      ['0_0', 'standby', 'b', '-', 'no more standbys are asked for'],
+      ['0_0', 'standby', 'b', '-', 'the task has enough standbys'],
       ['0_1', 'active', 'a (left)', 'b', 'its owner left; b needs it for an even share'],
     ]);
     const { assignor, configs, topology, members } = parseProblemFile(
@@ -75,7 +75,7 @@ describe('headgate assign, if things were otherwise', () => {
     expect(io.output).to.equal(before);
   });
 
-  it('warns of a member that has no tags to spread copies by', async () => {
+  it('warns about an added member without the rack-aware tags', async () => {
     expect(await assign('--add-member', 'd')).to.equal(0);
     expect(io.errors).to.equal(
       '1 of 4 members lack the client tag zone, which rack.aware.assignment.tags names: d (process process-of-d)\n' +
@@ -86,14 +86,14 @@ describe('headgate assign, if things were otherwise', () => {
     expect(io.errors).to.equal('');
   });
 
-  it('tells a tag that no member has, which is misspelt', async () => {
+  it('warns about a tag that no member has without suggesting to add it', async () => {
     expect(await assign('--tags', 'zoen,zone', '--add-member', 'd,zone=x')).to.equal(0);
     expect(io.errors).to.equal(
       'No member has the client tag zoen, which rack.aware.assignment.tags names\n',
     );
   });
 
-  it('refuses a member that is named like a tag: a comma was forgotten', async () => {
+  it('rejects a tag that is not preceded by a comma', async () => {
     for (const text of ['zone=a', 'd@zone=a', 'zone=a,rack=b']) {
       io.errors = '';
       expect(await assign('--add-member', text), text).to.equal(2);

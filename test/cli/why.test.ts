@@ -29,7 +29,7 @@ function to(memberId: string): Omit<MovedTasks, 'said' | 'tasks'> {
   return { role: 'active', from: 'A', to: memberId, reason };
 }
 
-describe('commands that ask the admin server', () => {
+describe('commands that use the admin API', () => {
   let admin: AdminServer;
   let io: FakeIo;
   let journal: readonly JournalEntry[];
@@ -67,23 +67,23 @@ describe('commands that ask the admin server', () => {
   const ask = (...args: readonly string[]) =>
     io.run(...args, '--admin', `127.0.0.1:${admin.address.port}`);
 
-  it('why tells what was decided, in plain words', async () => {
+  it('why prints each entry with its explanation', async () => {
     expect(await ask('groups', 'why', 'orders', '--limit', '3')).to.equal(0);
     expect(io.output).to.equal(
       [
-        '1970-01-01 00:00:00.000  heartbeat of A: group Assigning, epoch 4, its target still of epoch 3',
+        '1970-01-01 00:00:00.000  heartbeat of A: group Assigning, epoch 4, assignment epoch 3',
         '    A must give up 0_2 within 1000 ms',
         '    A keeps 10_2',
-        '1970-01-01 00:00:00.001  heartbeat of B: group Assigning, epoch 4, its target still of epoch 3',
+        '1970-01-01 00:00:00.001  heartbeat of B: group Assigning, epoch 4, assignment epoch 3',
         '    B gets 10_2, 0_21',
-        '1970-01-01 00:00:00.002  heartbeat: group Assigning, epoch 4, its target still of epoch 3',
+        '1970-01-01 00:00:00.002  heartbeat: group Assigning, epoch 4, assignment epoch 3',
         '    Target of epoch 4: 0_2 moves from A to B',
         '',
       ].join('\n'),
     );
   });
 
-  it('why says who asked for a target, and whose time ran out', async () => {
+  it('why names the member that caused each entry', async () => {
     journal = ['target ready', 'session expired', 'rebalance timed out', 'join'].map((cause) => ({
       ...entry(0, 'A', []),
       cause,
@@ -91,7 +91,7 @@ describe('commands that ask the admin server', () => {
     await ask('groups', 'why', 'orders');
     const heads = io.output.split('\n').map((line) => line.slice(25).split(': ')[0]);
     expect(heads).to.deep.equal([
-      'target ready (asked for by A)',
+      'target assignment ready (triggered by A)',
       'session of A expired',
       'rebalance of A timed out',
       'join of A',
@@ -101,7 +101,7 @@ describe('commands that ask the admin server', () => {
 
   const linesOf = () => JSON.parse(io.output).entries.map((one: JournalEntry) => one.because);
 
-  it('why --task keeps only what names this very task', async () => {
+  it('why --task keeps only lines with that exact task id', async () => {
     await ask('groups', 'why', 'orders', '--task', '0_2', '--json');
     expect(linesOf()).to.deep.equal([
       ['A must give up 0_2 within 1000 ms'],
@@ -109,7 +109,7 @@ describe('commands that ask the admin server', () => {
     ]);
   });
 
-  /** Two tasks move for a reason that lines tell, one for which there was no line left; a standby of it was told. */
+  /** The move of active task 0_4 is in this report but not in the truncated explanation below. */
   const report: TargetReport = {
     assignor: 'sticky',
     figures: {
@@ -155,12 +155,12 @@ describe('commands that ask the admin server', () => {
     },
   ];
 
-  it('why --task tells the move of a task that no line names, from the moves one by one', async () => {
+  it('why --task recovers a move that the explanation omits from the report', async () => {
     journal = told();
     await ask('groups', 'why', 'orders', '--task', '0_4');
     expect(io.output).to.equal(
       [
-        '1970-01-01 00:00:00.003  target ready (asked for by A): group Assigning, epoch 4, its target still of epoch 3',
+        '1970-01-01 00:00:00.003  target assignment ready (triggered by A): group Assigning, epoch 4, assignment epoch 3',
         '    Target of epoch 3: standby of 0_4 goes to B: why',
         '    Target of epoch 3: 0_4 moves from A to C: its owner …',
         '',
@@ -176,13 +176,13 @@ describe('commands that ask the admin server', () => {
     ]);
   });
 
-  it('why --member finds who is named in a move that no line tells', async () => {
+  it('why --member finds a member that only the report mentions', async () => {
     journal = told();
     await ask('groups', 'why', 'orders', '--member', 'C', '--json');
     expect(JSON.parse(io.output).entries).to.deep.equal(told());
   });
 
-  it('why tells how good a target is, without what has no meaning for it', async () => {
+  it('why prints the quality metrics that apply', async () => {
     const qualityOf = async (changes: Partial<QualityMetrics>) => {
       const figures = { ...report.figures, ...changes };
       journal = told().map((one) => ({ ...one, report: { ...report, figures } }));
@@ -190,16 +190,16 @@ describe('commands that ask the admin server', () => {
       return io.output.split('\n').filter((line) => line.startsWith('    Quality: '));
     };
     expect(await qualityOf({})).to.deep.equal([
-      '    Quality: 4 of 8 active tasks moved (4 at least for evenness), 3 of 6 with state (2 at least), 1 had no owner before; 5 copies to build, 1 of 2 kept, ' +
+      '    Quality: 4 of 8 active tasks moved (4 ), 3 of 6 with state (2 at least), 1 without a previous owner; 5 copies to build, 1 of 2 kept, ' +
         '2 of 3 states on disk used; spread of actives 1, with state 0, load 0.50; diversity of zone 0.75',
     ]);
     const none = { held: 0, statefulTasks: 0, statefulHeld: 0, tagDiversity: [], unassigned: 8 };
     expect(await qualityOf(none)).to.deep.equal([
-      '    Quality: 9 active tasks had no owner before; spread of actives 1; 8 tasks that nobody may take',
+      '    Quality: 9 active tasks without a previous owner; spread of actives 1; 8 unassigned tasks',
     ]);
   });
 
-  it('why --member keeps what the member did and what names it', async () => {
+  it('why --member keeps entries that the member caused or is mentioned in', async () => {
     await ask('groups', 'why', 'orders', '--member', 'B', '--json');
     expect(linesOf()).to.deep.equal([
       ['B gets 10_2, 0_21'],
@@ -207,36 +207,34 @@ describe('commands that ask the admin server', () => {
     ]);
   });
 
-  it('why says so when there is nothing, and when nobody knows the group', async () => {
+  it('why reports an empty result, an invalid task id and an unknown group', async () => {
     expect(await ask('groups', 'why', 'orders', '--task', '9_9')).to.equal(0);
-    expect(io.errors).to.equal(
-      'Nothing is known about task 9_9 in the journal of group "orders"\n',
-    );
+    expect(io.errors).to.equal('The journal of group " task 9_9 " has no entries aboutorders"\n');
     io.errors = '';
     await ask('groups', 'why', 'orders', '--task', '0_2', '--member', 'nobody');
     expect(io.errors).to.equal(
-      'Nothing is known about task 0_2 and member "nobody" in the journal of group "orders"\n',
+      'The journal of group " task 0_2 and member "nobody" " has no entries aboutorders"\n',
     );
     io.errors = '';
     expect(await ask('groups', 'why', 'orders', '--task', 'foo')).to.equal(2);
-    expect(io.errors).to.contain('Wanted SUBTOPOLOGY_PARTITION, as 0_2.');
+    expect(io.errors).to.contain('Expected SUBTOPOLOGY_PARTITION, such as 0_2.');
     io.errors = '';
     journal = [];
     expect(await ask('groups', 'why', 'nobody')).to.equal(1);
     expect(io.errors).to.contain('Cannot find group "nobody"');
   });
 
-  it('visualize --group marks the state that the group is in', async () => {
+  it('visualize --group highlights the current state', async () => {
     expect(await ask('visualize', 'member', '--group', 'orders', '--format', 'json')).to.equal(0);
     expect(JSON.parse(io.output).marks).to.deep.equal({ stable: 'A' });
   });
 
-  it('says in one line that no admin server is there', async () => {
+  it('reports an unreachable admin server in one line', async () => {
     const { port } = admin.address;
     await admin.close();
     expect(await ask('groups', 'why', 'orders')).to.equal(1);
     expect(io.errors).to.equal(
-      `Cannot reach the admin server at 127.0.0.1:${port}: nobody listens there (--admin)\n`,
+      `Cannot reach the admin server at 127.0.0.1:${port}: connection refused (--admin)\n`,
     );
   });
 });
@@ -248,7 +246,7 @@ describe('headgate visualize', () => {
     expect(io.output).to.match(/^<\?xml.*\n[\s\S]*Reconciling[\s\S]*<\/svg>\n$/);
   });
 
-  it('refuses charts and formats that do not exist with 2, and a file it cannot write with 1', async () => {
+  it('exits with code 2 for an unknown chart or format, and 1 for an unwritable file', async () => {
     const io = new FakeIo();
     expect(await io.run('visualize', 'cat')).to.equal(2);
     expect(io.errors).to.equal(

@@ -15,11 +15,11 @@ const SET = 0;
 
 type Row = {
   readonly type: 'int' | 'long' | 'boolean' | 'list' | 'string' | 'class';
-  /** As text; null: nothing is set. */
+  /** Null if the setting has no default. */
   readonly fallback: string | null;
-  /** Accepted one by one: at the bounds, or every kind there is. */
+  /** Boundary or representative values that are valid on their own. */
   readonly good: readonly string[];
-  /** Refused: below, above, of another type. */
+  /** Values that are out of range or of the wrong type. */
   readonly bad: readonly string[];
   readonly dynamic?: boolean;
 };
@@ -38,7 +38,7 @@ const int = (fallback: number, min: string, max = INT_MAX) => number('int', fall
 const lowest = '-2147483648';
 const dynamic = { dynamic: true };
 
-/** Kafka's settings as its own tables have them (records-and-configs 7 and 7.1), written down a second time. */
+/** An independent copy of Kafka's setting definitions to compare ours with. */
 const wanted: Readonly<Record<string, Row>> = {
   'group.streams.session.timeout.ms': int(45_000, '1'),
   'group.streams.min.session.timeout.ms': int(45_000, '1'),
@@ -116,14 +116,14 @@ const wanted: Readonly<Record<string, Row>> = {
   'node.id': int(1, '0'),
 };
 
-/** What a value is refused with where a process starts; nothing when it can be taken by itself. */
+/** Returns the startup errors about the value of one setting. */
 function faultsOf(name: string, input: ConfigInput): readonly string[] {
   try {
     resolveConfig(input);
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     return error.faults.flatMap((fault) => {
-      // What contradicts other settings is not looked at here.
+      // Ignore conflicts with other settings.
       const isByItself =
         'wanted' in fault && isSettingName(name) && fault.wanted.startsWith(rows[name].allowed);
       return isByItself ? [`${fault.key} ${fault.seen}`] : [];
@@ -152,13 +152,13 @@ async function alter(name: string, value: string): Promise<string> {
 }
 
 describe("Kafka's settings", () => {
-  it('are all in this table', () => {
+  it('are all covered by this test', () => {
     const ours = sections.slice(1).flatMap(({ settings }) => Object.keys(settings));
     expect(ours.sort()).to.deep.equal(Object.keys(wanted).sort());
   });
 
   for (const [name, row] of Object.entries(wanted)) {
-    it(`${name}: values at the bounds are taken, others refused with what is allowed, from every place`, () => {
+    it(`${name}: accepts valid values and rejects invalid ones from every source`, () => {
       for (const text of row.good) {
         for (const [place, [, input]] of Object.entries(places(name, text))) {
           expect(faultsOf(name, input), `${place} ${text}`).to.deep.equal([]);
@@ -171,7 +171,7 @@ describe("Kafka's settings", () => {
       }
     });
 
-    it(`${name}: IncrementalAlterConfigs ${row.dynamic ? 'takes it' : 'says that it takes a restart'}`, async () => {
+    it(`${name}: IncrementalAlterConfigs ${row.dynamic ? 'accepts valid changes' : 'reports that a restart is required'}`, async () => {
       const restart = `INVALID_REQUEST Cannot alter configs: ${name} takes effect at the start alone`;
       const allowed = isSettingName(name) ? rows[name].allowed : '';
       for (const text of row.good.slice(0, 1)) {
@@ -184,7 +184,7 @@ describe("Kafka's settings", () => {
     });
   }
 
-  it('are described with type, default and whether they can be changed', async () => {
+  it('appear in DescribeConfigs with their type, default and read-only flag', async () => {
     const request = {
       resources: [{ resourceType: BROKER, resourceName: '1', configurationKeys: null }],
       includeSynonyms: true,
@@ -208,7 +208,7 @@ describe("Kafka's settings", () => {
     }
   });
 
-  it('are printed by headgate config with value and place', async () => {
+  it('are printed by headgate config with their value and source', async () => {
     const io = new FakeIo();
     expect(await io.run('config', '--json', '--set', 'group.streams.max.size=7')).to.equal(0);
     const printed: { name: string }[] = JSON.parse(io.output);

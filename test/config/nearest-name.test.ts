@@ -9,14 +9,14 @@ describe('nearestName()', () => {
     }
   });
 
-  it('finds a name in other letters, small or capital', () => {
+  it('ignores case', () => {
     expect(nearestName('DATA.DIR', ['port', 'data.dir', 'store'])).to.equal('data.dir');
     expect(nearestName('zookeeper.clientcnxn', ['zookeeper.clientCnxn'])).to.equal(
       'zookeeper.clientCnxn',
     );
   });
 
-  it('finds nothing when nothing is close', () => {
+  it('returns undefined if no name is close', () => {
     expect(nearestName('colour', ['port', 'data.dir', 'store'])).to.equal(undefined);
   });
 });
@@ -24,7 +24,7 @@ describe('nearestName()', () => {
 describe('editDistance()', () => {
   const word = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength: 6 });
 
-  it('is nothing for the same word and symmetric', () => {
+  it('is symmetric, and zero only for equal strings', () => {
     fc.assert(
       fc.property(word, word, (one, other) => {
         expect(editDistance(one, other) === 0).to.equal(one === other);
@@ -33,7 +33,7 @@ describe('editDistance()', () => {
     );
   });
 
-  it('grows by no more than one with one letter', () => {
+  it('changes by at most one when a character is appended', () => {
     fc.assert(
       fc.property(word, word, (one, other) => {
         const step = editDistance(one, `${other}a`) - editDistance(one, other);

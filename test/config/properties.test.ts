@@ -4,7 +4,7 @@ import { PropertiesError, parseProperties } from '../../src/config/properties.ts
 
 const read = (text: string) => Object.fromEntries(parseProperties(text));
 
-/** Writes an entry so that every special character is escaped: slow and obvious. */
+/** Formats an entry with every character as a Unicode escape. */
 function written(key: string, value: string): string {
   const escaped = (text: string) =>
     [...Array(text.length).keys()]
@@ -14,7 +14,7 @@ function written(key: string, value: string): string {
 }
 
 describe('parseProperties()', () => {
-  it('reads the three ways to end a key', () => {
+  it('accepts "=", ":" and whitespace as separators', () => {
     expect(read('a=1\nb : 2\nc 3\nd\n  e\t=  4')).to.deep.equal({
       a: '1',
       b: '2',
@@ -28,7 +28,7 @@ describe('parseProperties()', () => {
     expect(read('# a=1\n  ! b=2\n\n   \nc=#3')).to.deep.equal({ c: '#3' });
   });
 
-  it('joins lines at a backslash, and only at an odd number of them', () => {
+  it('continues a line only after an odd number of backslashes', () => {
     expect(read('a=1,\\\n    2,\\\r\n\t3\nb=c:\\\\\nd=4')).to.deep.equal({
       a: '1,2,3',
       b: 'c:\\',
@@ -36,7 +36,7 @@ describe('parseProperties()', () => {
     });
   });
 
-  it('does not take a joined line for a comment, nor a comment for an open line', () => {
+  it('does not continue a comment or start one on a continuation line', () => {
     expect(read('# comment \\\na=1\\\n#2')).to.deep.equal({ a: '1#2' });
   });
 
@@ -44,21 +44,21 @@ describe('parseProperties()', () => {
     expect(read('a\\ b\\=c=\\t\\u0041\\q\\\\')).to.deep.equal({ 'a b=c': '\tAq\\' });
   });
 
-  it('keeps the later of two lines with one key, and blanks at the end of a value', () => {
+  it('keeps the last duplicate key and trailing whitespace', () => {
     expect(read('a=1\na=2 ')).to.deep.equal({ a: '2 ' });
   });
 
-  it('ends well at a backslash that nothing follows', () => {
+  it('ignores a backslash at the end of the file', () => {
     expect(read('a=1\\')).to.deep.equal({ a: '1' });
   });
 
-  it('names the line of a broken escape', () => {
+  it('reports the line of an invalid escape', () => {
     expect(() => parseProperties('a=1\nb=\\u00g1'))
-      .to.throw(PropertiesError, 'Cannot read "\\u": wanted four hexadecimal digits')
+      .to.throw(PropertiesError, 'Cannot read "\\u" must be followed by four hexadecimal digits')
       .with.property('line', 2);
   });
 
-  it('gives back what was written, whatever the characters', () => {
+  it('round-trips arbitrary escaped keys and values', () => {
     const text = fc.string({ unit: 'binary', maxLength: 8 });
     fc.assert(
       fc.property(fc.dictionary(text, text, { maxKeys: 6, noNullPrototype: true }), (entries) => {
@@ -70,7 +70,7 @@ describe('parseProperties()', () => {
     );
   });
 
-  it('reads any text or says what is wrong with it', () => {
+  it('throws only PropertiesError for arbitrary input', () => {
     const piece = fc.constantFrom('\\', 'u', '0', ' ', '=', ':', '\n', '\r', '#', 'a', '\t');
     fc.assert(
       fc.property(fc.array(piece, { maxLength: 20 }), (pieces) => {

@@ -24,7 +24,7 @@ function faultsOf(input: ConfigInput): readonly string[] {
 const file = (text: string) => ({ file: 'a.properties', text });
 
 describe('resolveConfig()', () => {
-  it('gives a whole configuration from nothing', () => {
+  it('returns the defaults for empty input', () => {
     const { config, warnings } = resolveConfig({});
     expect(warnings).to.deep.equal([]);
     expect(config.listen).to.deep.equal({ host: '127.0.0.1', port: 9092 });
@@ -42,7 +42,7 @@ describe('resolveConfig()', () => {
     expect(config.settings.every(({ source }) => source === 'default')).to.equal(true);
   });
 
-  it('takes the flag before the environment before the file before the default (BC-8)', () => {
+  it('gives precedence to flags, then the environment, the file and the default (BC-8)', () => {
     const places = {
       properties: file('port=1\nhost=file\ndata.dir=file\nnode.id=4'),
       environment: { HEADGATE_PORT: '2', HEADGATE_HOST: 'environment', PATH: '/bin' },
@@ -60,68 +60,68 @@ describe('resolveConfig()', () => {
     });
   });
 
-  it('names every fault at once: key, value seen, values allowed', () => {
+  it('reports every error with its key, value and valid values', () => {
     const faults = faultsOf({
       properties: file('group.streams.max.size=many\nport=70000\nnot.a.setting.at.all=1'),
       environment: { HEADGATE_STORE: 'disk' },
       flags: { 'group.streams.sesion.timeout.ms': '1', 'protocol.profile': 'kip2' },
     });
     expect(faults).to.deep.equal([
-      'group.streams.max.size = "many" (a.properties): wanted a whole number from 1 to 2147483647',
-      'port = "70000" (a.properties): wanted a whole number from 0 to 65535',
-      'not.a.setting.at.all = "1" (a.properties): wanted a setting that exists',
+      'group.streams.max.size = "many" (a.properties)": expected an integer from 1 to 2147483647',
+      'port = "70000" (a.properties): wanted an integer from 0 to 65535',
+      'not.a.setting.at.all = "1" (a.properties): wanted unknown setting',
       'HEADGATE_STORE = "disk" (environment): wanted level or memory',
-      'group.streams.sesion.timeout.ms = "1" (command line): wanted a setting that exists; ' +
+      'group.streams.sesion.timeout.ms = "1" (command line): wanted unknown setting; ' +
         'the nearest is group.streams.session.timeout.ms',
       'protocol.profile = "kip2" (command line): wanted kip or kafka',
     ]);
   });
 
-  it('tells a setting of a group from one of the server', () => {
+  it('explains how to set a per-group setting', () => {
     const flags = { 'streams.assignor.name': 'sticky', 'consumer.session.timeout.ms': '1' };
     expect(faultsOf({ flags })).to.deep.equal([
       'streams.assignor.name = "sticky" (command line): it is a setting of a group, ' +
-        'wanted headgate groups config GROUP --set, and for all groups group.streams.assignors',
-      'consumer.session.timeout.ms = "1" (command line): it is a setting of a group, wanted headgate groups config GROUP --set',
+        'wanted headgate groups config GROUP --set, or set group.streams.assignors',
+      'consumer.session.timeout.ms = "1" (command line): this is a per-group setting. Use "headgate groups config GROUP --set"',
     ]);
   });
 
-  it('names the nearest variable for a misspelt one', () => {
+  it('suggests the closest name for a misspelled environment variable', () => {
     expect(faultsOf({ environment: { HEADGATE_DATA_DIT: 'x' } })).to.deep.equal([
-      'HEADGATE_DATA_DIT = "x" (environment): wanted a setting that exists; the nearest is HEADGATE_DATA_DIR',
+      'HEADGATE_DATA_DIT = "x" (environment): wanted unknown setting; the nearest is HEADGATE_DATA_DIR',
     ]);
   });
 
-  it('names the beginning that is near where no whole name is', () => {
+  it('suggests a prefix if no full name is close', () => {
     const environment = { HEADGATE_GROUP_STREAM_X: '1' };
     expect(faultsOf({ environment, flags: { 'grop.streams.x': '1' } })).to.deep.equal([
-      'HEADGATE_GROUP_STREAM_X = "1" (environment): wanted a setting that exists; names like it begin with HEADGATE_GROUP_STREAMS_',
-      'grop.streams.x = "1" (command line): wanted a setting that exists; names like it begin with group.streams.',
+      'HEADGATE_GROUP_STREAM_X = "1" (environment): wanted unknown setting. Did you mean a name that starts with " HEADGATE_GROUP_STREAMS_',
+      'grop.streams.x = "1" (command line): wanted unknown setting. Did you mean a name that starts with " group.streams.',
     ]);
   });
 
-  it('reports a faulty value even where a stronger place has a good one', () => {
+  it('reports an invalid value even if it is overridden', () => {
     expect(faultsOf({ properties: file('port=x'), flags: { port: '1' } })).to.have.length(1);
   });
 
-  it('names the line of a file that cannot be read, beside the other faults', () => {
+  it('reports the line of a syntax error along with other errors', () => {
     expect(faultsOf({ properties: file('a=1\nb=\\uzzzz'), flags: { port: 'x' } })).to.deep.equal([
-      'Cannot read "\\u": wanted four hexadecimal digits (a.properties, line 2): wanted a Java properties file',
-      'port = "x" (command line): wanted a whole number from 0 to 65535',
+      'Cannot read "\\u" must be followed by four hexadecimal digits (a.properties, line 2): wanted a Java properties file',
+      'port = "x" (command line): wanted an integer from 0 to 65535',
     ]);
   });
 
-  it('accepts settings of Kafka that mean nothing here, with one warning (BC-8)', () => {
+  it('ignores unused Kafka settings with one warning (BC-8)', () => {
     const { warnings } = resolveConfig({
       properties: file('log.dirs=/tmp\nzookeeper.connect=\nlistener.name.ssl.ssl.key.password=x'),
       environment: { HEADGATE_PROCESS_ROLES: 'broker' },
     });
     expect(warnings).to.deep.equal([
-      'Settings without effect here: HEADGATE_PROCESS_ROLES, listener.name.ssl.ssl.key.password, log.dirs, zookeeper.connect',
+      'Ignoring Kafka settings that do not apply to Headgate: HEADGATE_PROCESS_ROLES, listener.name.ssl.ssl.key.password, log.dirs, zookeeper.connect',
     ]);
   });
 
-  it('lets the profile choose the defaults of the sub-switches, and a sub-switch win', () => {
+  it('takes defaults from the profile and lets individual settings override them', () => {
     const kafka = resolveConfig({ flags: { 'protocol.profile': 'kafka' } }).config;
     expect(kafka.behaviour).to.include({
       profile: 'kafka',
@@ -139,7 +139,7 @@ describe('resolveConfig()', () => {
     expect(switched.behaviour.fenceRemovesMember).to.equal(true);
   });
 
-  describe('relations (BC-1)', () => {
+  describe('constraints between settings (BC-1)', () => {
     const prefix = 'group.streams.';
     const cases: readonly (readonly [string, Record<string, string>, readonly string[]])[] = [
       [
@@ -195,7 +195,7 @@ describe('resolveConfig()', () => {
       ],
     ];
     for (const [title, settings, wanted] of cases) {
-      it(`refuses ${title}`, () => {
+      it(`rejects ${title}`, () => {
         const flags = Object.fromEntries(
           Object.entries(settings).map(([key, value]) => [prefix + key, value]),
         );
@@ -208,23 +208,23 @@ describe('resolveConfig()', () => {
       });
     }
 
-    it('refuses to tell clients an address that stands for all', () => {
+    it('rejects a wildcard host without advertised.host', () => {
       expect(faultsOf({ flags: { host: '0.0.0.0' } })).to.deep.equal([
-        'host = "0.0.0.0" (command line): wanted an address that clients can be told, or another one for them in advertised.host (not set)',
+        'host = "0.0.0.0" (command line): wanted a non-wildcard address, or a value for advertised.host (not set)',
       ]);
       expect(faultsOf({ flags: { host: '::', 'advertised.host': 'me' } })).to.deep.equal([]);
     });
 
-    it('refuses one port for clients and the admin server', () => {
+    it('rejects the same address for clients and the admin server', () => {
       expect(faultsOf({ flags: { port: '10093' } })).to.deep.equal([
-        'admin.port = "10093" (default): wanted another port than the one for clients (10093)',
+        'admin.port = "10093" (default): wanted a port other than the client port (10093)',
       ]);
       const apart = { port: '10093', 'admin.host': '::1' };
       expect(faultsOf({ flags: apart })).to.deep.equal([]);
       expect(faultsOf({ flags: { port: '0', 'admin.port': '0' } })).to.deep.equal([]);
     });
 
-    it('is not checked against a value that is wrong by itself', () => {
+    it('skips a constraint if one of its values is invalid', () => {
       const flags = {
         'group.streams.session.timeout.ms': '10000',
         'group.streams.min.session.timeout.ms': 'x',
@@ -233,19 +233,19 @@ describe('resolveConfig()', () => {
     });
   });
 
-  it('looks for duplicates in the text of a list (BC-2)', () => {
+  it('trims list entries and rejects duplicate or empty ones (BC-2)', () => {
     const tags = 'group.streams.rack.aware.assignment.tags';
     expect(valuesOf({ flags: { [tags]: ' zone , cluster' } })[tags]).to.deep.equal([
       'zone',
       'cluster',
     ]);
     expect(faultsOf({ flags: { [tags]: 'a, b,a' } })).to.deep.equal([
-      `${tags} = "a, b,a" (command line): "a" is there twice; wanted names between commas, each once`,
+      `${tags} = "a, b,a" (command line): "a" is there twice; wanted names comma-separated list of unique`,
     ]);
     expect(faultsOf({ flags: { [tags]: 'a,,b' } })).to.have.length(1);
   });
 
-  it('reads addresses, and refuses what is none', () => {
+  it('parses address lists and rejects invalid ones', () => {
     const read = (text: string) => valuesOf({ flags: { 'gateway.addresses': text } });
     expect([...(read('1=a:1, 2=[::1]:2')['gateway.addresses'] ?? [])]).to.deep.equal([
       [1, { host: 'a', port: 1 }],
@@ -270,14 +270,14 @@ describe('resolveConfig()', () => {
     }
   });
 
-  it('tells whether the assignors were chosen by somebody (BC-3)', () => {
+  it('records whether the assignors were set explicitly (BC-3)', () => {
     const group = (flags: Record<string, string>) => resolveConfig({ flags }).config.group;
     expect(group({})).to.include({ assignorsExplicit: false, sessionTimeoutMs: 45_000 });
     expect(group({ 'group.streams.assignors': 'sticky' })).to.include({ assignorsExplicit: true });
     expect(faultsOf({ flags: { 'group.streams.assignors': '' } })).to.have.length(1);
   });
 
-  it("reads assignors of one's own, with paths from the folder of the file they stand in", () => {
+  it('validates custom assignors and resolves their paths according to the source', () => {
     const text = 'assignors.modules=mine=lib/mine.mjs, other=/opt/other.mjs';
     const inFile = resolveConfig({ properties: { file: '/etc/headgate/a.properties', text } });
     expect(inFile.config.assignor.modules).to.deep.equal([
@@ -296,11 +296,11 @@ describe('resolveConfig()', () => {
       expect(faultsOf({ flags: { 'assignors.modules': wrong } }), wrong).to.have.length(1);
     }
     expect(faultsOf({ flags: { 'assignors.modules': 'mine=a.mjs,a b=c.mjs' } })[0]).to.match(
-      /: "a b" is not a name of 1 to 64 letters, digits, dots, - and _; wanted name=path, between/,
+      /: "a b" is not a valid name (1 to 64 letters, digits, ".", "-" or "_"); wanted name=path, between/,
     );
   });
 
-  it("lets groups select assignors of one's own, all of them or those that are named", () => {
+  it('enables all custom assignors unless group.streams.assignors is set', () => {
     const own = { 'assignors.modules': 'mine=a.mjs,other=b.mjs' };
     const group = (flags: Record<string, string>) => {
       const { assignors, assignorsExplicit } = resolveConfig({ flags }).config.group;
@@ -316,19 +316,19 @@ describe('resolveConfig()', () => {
     });
     expect(faultsOf({ flags: { ...own, 'group.streams.assignors': 'mine,theirs' } })).to.deep.equal(
       [
-        'group.streams.assignors = "mine,theirs" (command line): there is no "theirs"; wanted sticky, balanced or highly_available, or names of assignors.modules, between commas, each once, at least one (mine=a.mjs,other=b.mjs)',
+        'group.streams.assignors = "mine,theirs" (command line): there is no "theirs"; wanted sticky, balanced or highly_availableor a name from assignors.modules) comma-separated list of unique, at least one (mine=a.mjs,other=b.mjs)',
       ],
     );
   });
 
-  it('closes the admin server with "off"', () => {
+  it('disables the admin server with "off"', () => {
     expect(resolveConfig({ flags: { 'admin.port': 'off' } }).config.admin).to.equal(undefined);
     expect(faultsOf({ flags: { 'admin.port': 'on' } })).to.deep.equal([
-      'admin.port = "on" (command line): wanted a whole number from 0 to 65535, or off',
+      'admin.port = "on" (command line): wanted an integer from 0 to 65535, or off',
     ]);
   });
 
-  it('never fails in another way, whatever the texts', () => {
+  it('throws only ConfigError for arbitrary values', () => {
     const text = fc.oneof(
       fc.string({ maxLength: 6 }),
       fc.constantFrom('0', '-1', '1', '45000', 'true', 'off', 'a:1', '99999999999999999999', ''),
@@ -345,9 +345,9 @@ describe('resolveConfig()', () => {
   });
 });
 
-describe('the table of settings', () => {
+describe('setting definitions', () => {
   for (const profile of ['kip', 'kafka'] as const) {
-    it(`has defaults that it accepts itself (${profile})`, () => {
+    it(`accept their own defaults (${profile})`, () => {
       for (const name of settingNames) {
         const row = rows[name];
         const value = row.defaultFor(profile);
@@ -357,7 +357,7 @@ describe('the table of settings', () => {
     });
   }
 
-  it('says one sentence about each setting', () => {
+  it('each have a description that ends with a period', () => {
     for (const name of settingNames) expect(rows[name].about, name).to.match(/^\S.*\.$/);
   });
 });

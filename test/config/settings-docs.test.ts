@@ -4,15 +4,15 @@ import { streamsGroupConfigs } from '../../machines/config/streams-group-configs
 import { settingNames } from '../../src/config/definitions.ts';
 import { settingsMarkdown } from '../../src/config/settings-docs.ts';
 
-describe('settingsMarkdown()', () => {
-  it('is what docs/settings.md holds', () => {
+describe('renderSettingsDocs()', () => {
+  it('matches docs/settings.md', () => {
     const written = readFileSync('docs/settings.md', 'utf8');
     expect(written, 'run: headgate config --markdown > docs/settings.md').to.equal(
       settingsMarkdown(),
     );
   });
 
-  it('marks what has no effect, and what is not built yet', () => {
+  it('labels settings that have no effect or are not implemented', () => {
     const marked = (mark: string) =>
       settingsMarkdown()
         .split('\n')
@@ -21,16 +21,16 @@ describe('settingsMarkdown()', () => {
     expect(marked('not yet')).to.deep.equal([]);
   });
 
-  it('has a line for every setting of a group', () => {
+  it('has a row for every per-group setting', () => {
     const lines = settingsMarkdown().split('\n');
     for (const { name } of streamsGroupConfigs) {
       const line = lines.find((each) => each.startsWith(`| \`${name}\` |`));
-      // What is allowed is never nothing.
+      // The "Valid values" column must not be empty.
       expect(line, name).to.match(/ \| \w[^|]+ \|$/);
     }
   });
 
-  it('has a line for every setting', () => {
+  it('has a row for every setting', () => {
     const lines = settingsMarkdown().split('\n');
     for (const name of settingNames) {
       expect(
