@@ -16,9 +16,9 @@ type ServerNumbers = {
   connectionClosed(): void;
   connectionRefused(): void;
   /** Ms from the whole request taken to its answer ready. */
-  requestAnswered(apiKey: number, ms: number): void;
+  requestCompleted(apiKey: number, ms: number): void;
   /** An answer made here carries this error code; once for each code of an answer. */
-  errorAnswered(api: ApiName, code: number): void;
+  recordError(api: ApiName, code: number): void;
 };
 
 /** The numbers of one process and their text. */
@@ -291,7 +291,7 @@ function serverNumbers(registry: Registry): ServerNumbers {
       open--;
     },
     connectionRefused: () => refused(),
-    requestAnswered: (apiKey, ms) => seriesOf(apiKey).observeMs(ms),
-    errorAnswered: (api, code) => errors.inc({ api, error: errorName(code) }),
+    requestCompleted: (apiKey, ms) => seriesOf(apiKey).observeMs(ms),
+    recordError: (api, code) => errors.inc({ api, error: errorName(code) }),
   };
 }

@@ -17,7 +17,7 @@ export async function alterOverrides(
   { kind, name, changes, validateOnly, validate }: OverrideChange,
 ): Promise<Outcome> {
   try {
-    const rejection = await overrides.alter(kind, name, changes, { judge: validate, validateOnly });
+    const rejection = await overrides.alter(kind, name, changes, { validate, validateOnly });
     return rejection ?? { error: 'NONE', message: null };
   } catch (error) {
     const reason = errorMessage(error);

@@ -39,7 +39,7 @@ export function reply<N extends ApiName>(
   { apiVersion, correlationId, errorCounter }: IncomingRequest,
   body: ResponseInput<N>,
 ): Buffer {
-  for (const code of collectErrorCodes(name, body)) errorCounter.errorAnswered(name, code);
+  for (const code of collectErrorCodes(name, body)) errorCounter.recordError(name, code);
   return encodeResponseFrame(name, apiVersion, correlationId, body);
 }
 

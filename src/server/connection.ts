@@ -295,7 +295,7 @@ export class Connection implements ClientConnection {
 
   private recordLatency(apiKey: number, receivedMs: number): void {
     if (this.metrics === undefined) return;
-    this.metrics.requestAnswered(apiKey, this.clock.monotonicMs() - receivedMs);
+    this.metrics.requestCompleted(apiKey, this.clock.monotonicMs() - receivedMs);
   }
 
   private clearPendingFrames(): void {

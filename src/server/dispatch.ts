@@ -54,7 +54,7 @@ export type IncomingRequest = {
 /** Counts the errors of answers that are made here. */
 export interface ErrorCounter {
   /** An answer carries this code; called once for each code of an answer. Cheap, never throws. */
-  errorAnswered(api: ApiName, code: number): void;
+  recordError(api: ApiName, code: number): void;
 }
 
 /**
@@ -91,7 +91,7 @@ export class MalformedRequest extends Error {
   override readonly name = 'MalformedRequest';
 }
 
-const NOOP_ERROR_COUNTER: ErrorCounter = { errorAnswered: () => undefined };
+const NOOP_ERROR_COUNTER: ErrorCounter = { recordError: () => undefined };
 const API_VERSIONS_KEY = 18;
 const KEY_AND_VERSION_BYTES = 4;
 

@@ -121,7 +121,7 @@ export interface OverrideStore {
     name: string,
     changes: ReadonlyMap<string, string | null>,
     options: {
-      readonly judge: (proposed: ReadonlyMap<string, string>) => TRejection | undefined;
+      readonly validate: (proposed: ReadonlyMap<string, string>) => TRejection | undefined;
       readonly validateOnly: boolean;
     },
   ): Promise<TRejection | undefined>;
@@ -144,5 +144,5 @@ export interface ServerMetrics {
   connectionClosed(): void;
   connectionRefused(): void;
   /** Ms from the whole request taken to its answer ready. */
-  requestAnswered(apiKey: number, ms: number): void;
+  requestCompleted(apiKey: number, ms: number): void;
 }

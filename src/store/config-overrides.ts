@@ -62,13 +62,13 @@ export class ConfigOverrides {
     name: string,
     changes: ReadonlyMap<string, string | null>,
     options: {
-      readonly judge: (wanted: Overrides) => TRefusal | undefined;
+      readonly validate: (wanted: Overrides) => TRefusal | undefined;
       readonly validateOnly: boolean;
     },
   ): Promise<TRefusal | undefined> {
     return this.#changes.run(async () => {
       const wanted = withChanges(this.of(kind, name), changes);
-      const refusal = options.judge(wanted);
+      const refusal = options.validate(wanted);
       if (refusal !== undefined || options.validateOnly) return refusal;
       await this.#keep(kind, name, wanted);
       for (const listener of this.#listeners) listener(kind, name);

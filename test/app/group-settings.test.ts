@@ -18,7 +18,7 @@ async function open(
   const inForce = new EffectiveGroupSettings({ config, overrides, nodeId: 1, log });
   const set = (kind: 'broker' | 'group', name: string, key: string, value: string | null) =>
     overrides.alter(kind, name, new Map([[key, value]]), {
-      judge: () => undefined,
+      validate: () => undefined,
       validateOnly: false,
     });
   const warnings = () => log.lines.filter(({ level }) => level === 'warn').map(({ text }) => text);

@@ -192,7 +192,7 @@ describe('createMetrics()', () => {
 
   it('names requests by API, and keeps keys nobody knows in one series', async () => {
     const metrics = createMetrics();
-    for (const key of [88, 88, 3, 999, -5]) metrics.server.requestAnswered(key, 1);
+    for (const key of [88, 88, 3, 999, -5]) metrics.server.requestCompleted(key, 1);
     const lines = await linesOf(metrics.text(), 'request_time_seconds_count');
     expect(lines).to.deep.equal([
       'request_time_seconds_count{api="StreamsGroupHeartbeat"} 2',
@@ -216,8 +216,8 @@ describe('createMetrics()', () => {
 
   it('counts errors by API and name; codes that nobody knows share one', async () => {
     const metrics = createMetrics();
-    for (const code of [25, 25, 113]) metrics.server.errorAnswered('OffsetCommit', code);
-    for (const code of [25, 9_999, -1]) metrics.server.errorAnswered('StreamsGroupHeartbeat', code);
+    for (const code of [25, 25, 113]) metrics.server.recordError('OffsetCommit', code);
+    for (const code of [25, 9_999, -1]) metrics.server.recordError('StreamsGroupHeartbeat', code);
     expect(await linesOf(metrics.text(), 'request_error_count')).to.deep.equal([
       'request_error_count{api="OffsetCommit",error="UNKNOWN_MEMBER_ID"} 2',
       'request_error_count{api="OffsetCommit",error="STALE_MEMBER_EPOCH"} 1',

@@ -64,7 +64,7 @@ describe('openListener()', () => {
         connectionOpened: () => events.push('opened'),
         connectionClosed: () => events.push('closed'),
         connectionRefused: () => events.push('refused'),
-        requestAnswered: (apiKey, ms) => events.push(`answered ${apiKey} after ${ms} ms`),
+        requestCompleted: (apiKey, ms) => events.push(`answered ${apiKey} after ${ms} ms`),
       },
     });
     const client = await WireClient.connect(listener.port);

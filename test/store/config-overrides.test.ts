@@ -5,7 +5,7 @@ import { StoreError } from '../../src/store/store-error.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { ScriptedKeyValues } from '../support/store/scripted-key-values.ts';
 
-const welcome = { judge: () => undefined, validateOnly: false };
+const welcome = { validate: () => undefined, validateOnly: false };
 const set = (...pairs: [string, string | null][]) => new Map(pairs);
 
 async function everything(keyValues: KeyValues) {
@@ -55,7 +55,7 @@ describe('ConfigOverrides', () => {
     await overrides.alter('group', 'g', set(['a', '1']), welcome);
     const seen: unknown[] = [];
     const refusal = await overrides.alter('group', 'g', set(['b', '2']), {
-      judge: (wanted) => {
+      validate: (wanted) => {
         seen.push([...wanted]);
         return 'too many';
       },
@@ -74,7 +74,7 @@ describe('ConfigOverrides', () => {
   it('alter() with validateOnly judges and stores nothing (GC-4)', async () => {
     const keyValues = new ScriptedKeyValues();
     const overrides = await ConfigOverrides.open(keyValues);
-    const options = { judge: () => undefined, validateOnly: true };
+    const options = { validate: () => undefined, validateOnly: true };
     expect(await overrides.alter('group', 'g', set(['a', '1']), options)).to.equal(undefined);
     expect(overrides.names('group')).to.deep.equal([]);
     expect(keyValues.writes).to.have.length(0);
@@ -86,7 +86,7 @@ describe('ConfigOverrides', () => {
     await Promise.all(
       ['a', 'b', 'c'].map((name) =>
         overrides.alter('group', 'g', set([name, 'x']), {
-          judge: (wanted) => {
+          validate: (wanted) => {
             sizes.push(wanted.size);
             return undefined;
           },

@@ -40,6 +40,6 @@ export function incoming(
     frame: Buffer.alloc(0),
     bodyOffset: 0,
     connection,
-    errorCounter: { errorAnswered: () => undefined },
+    errorCounter: { recordError: () => undefined },
   };
 }
