@@ -7,22 +7,22 @@ import {
   type TargetChange,
   type TargetReport,
 } from '../model/assignment-analysis.ts';
-import { countTasks, hasTask, nameTasks, taskKeys } from '../model/task-list.ts';
+import { countTasks, hasTask, taskKeys, formatTasks } from '../model/task-list.ts';
 import { NO_TASKS, type TaskList } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
-import { findMoves, type Way, type WhyIn } from './moves.ts';
+import { findMoves, type MoveGroup, type ReasonLookup } from './moves.ts';
 import { reasonText } from './reason-text.ts';
 
 /** Lines of one target in the journal; a count stands for the rest. */
 export const LINES_MAX = 20;
 /** Tasks named in one line; a count stands for the rest. */
-const TASKS_NAMED = 20;
+const TASKS_PER_LINE = 20;
 
 /** What a run that a target comes from says of it, and whose it was. */
-export type ToldRun = { readonly assignor: string; readonly analysis: AssignmentAnalysis };
+export type AnalyzedRun = { readonly assignor: string; readonly analysis: AssignmentAnalysis };
 
 /** What the journal is told of a target. */
-export type ToldTarget = {
+export type TargetExplanation = {
   readonly because: readonly string[];
   readonly report: TargetReport | undefined;
 };
@@ -31,10 +31,10 @@ export type ToldTarget = {
 export function* explainTarget(
   { assignor, changes, group }: PendingExplanation,
   analysis: AssignmentAnalysis | undefined,
-): Generator<void, ToldTarget> {
+): Generator<void, TargetExplanation> {
   const because: string[] = [];
-  const teller = { group, explain: (words: string) => void because.push(words) };
-  const report = yield* tellMoves(teller, changes, analysis && { assignor, analysis });
+  const collector = { group, explain: (line: string) => void because.push(line) };
+  const report = yield* explainMoves(collector, changes, analysis && { assignor, analysis });
   return { because, report };
 }
 
@@ -43,7 +43,7 @@ export function explainTargetChanges(
   builder: DecisionBuilder,
   changes: readonly TargetChange[],
 ): void {
-  runToCompletion(tellMoves(builder, changes, undefined));
+  runToCompletion(explainMoves(builder, changes, undefined));
 }
 
 /**
@@ -51,49 +51,56 @@ export function explainTargetChanges(
  * that go the same way for the same reason. Of a told run the figures, and the moves one by one, come
  * back for the journal.
  */
-export function* tellMoves(
+export function* explainMoves(
   builder: Pick<DecisionBuilder, 'group' | 'explain'>,
   changes: readonly TargetChange[],
-  run: ToldRun | undefined,
+  run: AnalyzedRun | undefined,
 ): Generator<void, TargetReport | undefined> {
-  const head = `Target of epoch ${builder.group.assignmentEpoch}`;
-  const enough = { ways: LINES_MAX, tasks: MOVED_TASKS_MAX };
-  const { ways, taskCount } = yield* findMoves(changes, whyOfRun(builder, run), enough);
-  const moves = ways.map(
-    (way): Move => ({ tasks: way.tasks, words: (isOne) => wayWords(way, isOne, run) }),
+  const prefix = `Target of epoch ${builder.group.assignmentEpoch}`;
+  const limits = { groups: LINES_MAX, tasks: MOVED_TASKS_MAX };
+  const { groups, taskCount } = yield* findMoves(changes, reasonLookupFor(builder, run), limits);
+  const lines = groups.map(
+    (moveGroup): JournalLine => ({
+      tasks: moveGroup.tasks,
+      phrase: (isSingular) => movePhrase(moveGroup, isSingular, run),
+    }),
   );
-  if (taskCount === 0) builder.explain(`${head}: nothing moves`);
-  sayLines(builder, head, moves, taskCount - countAll(moves));
-  return run && reportOf(run, ways, taskCount);
+  if (taskCount === 0) builder.explain(`${prefix}: nothing moves`);
+  writeLines(builder, prefix, lines, taskCount - countLineTasks(lines));
+  return run && buildReport(run, groups, taskCount);
 }
 
 /**
  * Says one line for each way, at most {@link LINES_MAX}; a count stands for the rest.
  *
- * @param more how many tasks there are beside those of `moves`.
+ * @param unlistedTasks how many tasks there are beside those of `moves`.
  */
-export function sayLines(
+export function writeLines(
   builder: Pick<DecisionBuilder, 'explain'>,
-  head: string,
-  moves: readonly Move[],
-  more = 0,
+  prefix: string,
+  lines: readonly JournalLine[],
+  unlistedTasks = 0,
 ): void {
-  for (const { tasks, words } of moves.slice(0, LINES_MAX)) {
-    const [before, after] = words(countTasks(tasks) === 1);
-    builder.explain(`${head}: ${before}${nameTasks(tasks, TASKS_NAMED)} ${after}`);
+  for (const { tasks, phrase } of lines.slice(0, LINES_MAX)) {
+    const [before, after] = phrase(countTasks(tasks) === 1);
+    builder.explain(`${prefix}: ${before}${formatTasks(tasks, TASKS_PER_LINE)} ${after}`);
   }
-  const unsaid = countAll(moves.slice(LINES_MAX)) + more;
-  if (unsaid > 0) builder.explain(`${head}: and ${unsaid} more ${unsaid === 1 ? 'move' : 'moves'}`);
+  const omitted = countLineTasks(lines.slice(LINES_MAX)) + unlistedTasks;
+  if (omitted > 0)
+    builder.explain(`${prefix}: and ${omitted} more ${omitted === 1 ? 'move' : 'moves'}`);
 }
 
 /** Tasks that go the same way, and the words before and after them. */
-export type Move = {
+export type JournalLine = {
   readonly tasks: TaskList;
-  readonly words: (isOne: boolean) => readonly [string, string];
+  readonly phrase: (isSingular: boolean) => readonly [string, string];
 };
 
 /** What the run says of a task that is new to its member; where it is not new, whether the member has it. */
-function whyOfRun({ group }: Pick<DecisionBuilder, 'group'>, run: ToldRun | undefined): WhyIn {
+function reasonLookupFor(
+  { group }: Pick<DecisionBuilder, 'group'>,
+  run: AnalyzedRun | undefined,
+): ReasonLookup {
   if (run === undefined) return () => () => undefined;
   const { reasons } = run.analysis;
   return (memberId, role, subtopologyId) => {
@@ -108,43 +115,56 @@ function whyOfRun({ group }: Pick<DecisionBuilder, 'group'>, run: ToldRun | unde
 }
 
 /** The words before and after the names of the tasks. */
-function wayWords(way: Way, isOne: boolean, run: ToldRun | undefined): readonly [string, string] {
-  const { role, from, to } = way;
-  const why = whyWords(way, isOne, run);
-  const what = role === 'active' ? '' : isOne ? 'standby of ' : 'standbys of ';
-  if (to === undefined) return [what, `${isOne ? 'is' : 'are'} taken from ${from}${why}`];
-  if (from === undefined) return [what, `${isOne ? 'goes' : 'go'} to ${to}${why}`];
-  return [what, `${isOne ? 'moves' : 'move'} from ${from} to ${to}${why}`];
+function movePhrase(
+  moveGroup: MoveGroup,
+  isSingular: boolean,
+  run: AnalyzedRun | undefined,
+): readonly [string, string] {
+  const { role, from, to } = moveGroup;
+  const suffix = reasonSuffix(moveGroup, isSingular, run);
+  const rolePrefix = role === 'active' ? '' : isSingular ? 'standby of ' : 'standbys of ';
+  if (to === undefined)
+    return [rolePrefix, `${isSingular ? 'is' : 'are'} taken from ${from}${suffix}`];
+  if (from === undefined) return [rolePrefix, `${isSingular ? 'goes' : 'go'} to ${to}${suffix}`];
+  return [rolePrefix, `${isSingular ? 'moves' : 'move'} from ${from} to ${to}${suffix}`];
 }
 
-function whyWords({ role, to, why }: Way, isOne: boolean, run: ToldRun | undefined): string {
+function reasonSuffix(
+  { role, to, reason }: MoveGroup,
+  isSingular: boolean,
+  run: AnalyzedRun | undefined,
+): string {
   if (to === undefined) return role === 'standby' ? ': there are to be fewer' : '';
-  if (why === undefined || run === undefined) return '';
-  if (why === 'held') return `: ${to} has ${isOne ? 'it' : 'them'} already`;
+  if (reason === undefined || run === undefined) return '';
+  if (reason === 'held') return `: ${to} has ${isSingular ? 'it' : 'them'} already`;
   const { tasks, statefulTasks, sharers } = run.analysis.quality;
   const shares = { statefulShare: statefulTasks / sharers, activeShare: tasks / sharers };
-  return `: ${reasonText(why, { assignor: run.assignor, to, isSingular: isOne, ...shares })}`;
+  return `: ${reasonText(reason, { assignor: run.assignor, to, isSingular, ...shares })}`;
 }
 
-function reportOf(run: ToldRun, ways: readonly Way[], taskCount: number): TargetReport {
+function buildReport(
+  run: AnalyzedRun,
+  groups: readonly MoveGroup[],
+  taskCount: number,
+): TargetReport {
   const moves: MovedTasks[] = [];
-  let room = MOVED_TASKS_MAX;
-  for (const way of ways) {
-    if (room === 0) break;
-    const { role, from = null, to = null, why } = way;
-    const tasks = taskKeys(way.tasks, room);
-    room -= tasks.length;
+  let remaining = MOVED_TASKS_MAX;
+  for (const moveGroup of groups) {
+    if (remaining === 0) break;
+    const { role, from = null, to = null, reason: why } = moveGroup;
+    const tasks = taskKeys(moveGroup.tasks, remaining);
+    remaining -= tasks.length;
     const reason = why === undefined || why === 'held' ? null : why;
-    moves.push({ role, from, to, reason, said: wayWords(way, true, run)[1], tasks });
+    moves.push({ role, from, to, reason, said: movePhrase(moveGroup, true, run)[1], tasks });
   }
   return {
     assignor: run.assignor,
     figures: run.analysis.quality,
     moves,
-    movesLeftOut: taskCount - (MOVED_TASKS_MAX - room),
+    movesLeftOut: taskCount - (MOVED_TASKS_MAX - remaining),
   };
 }
 
-function countAll(moves: readonly Move[]): number {
-  return moves.reduce((sum, { tasks }) => sum + countTasks(tasks), 0);
+function countLineTasks(lines: readonly JournalLine[]): number {
+  return lines.reduce((sum, { tasks }) => sum + countTasks(tasks), 0);
 }

@@ -1,7 +1,13 @@
 import type { Holders } from '../model/group.ts';
 import { byCodeUnits, JOIN_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
-import { forEachTask, nameTasks, subtractTasks, taskKey, unionTasks } from '../model/task-list.ts';
+import {
+  forEachTask,
+  formatTasks,
+  subtractTasks,
+  taskKey,
+  unionTasks,
+} from '../model/task-list.ts';
 import type { TaskList, TasksByRole } from '../model/tasks.ts';
 import { ROLES } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
@@ -15,43 +21,45 @@ export function explainReconciliation(
 ): void {
   const { memberId } = after;
   // Of a large group most members only take note of an epoch: a line for each would bury what moved.
-  const isSettledAsBefore =
+  const remainsStable =
     before.memberEpoch !== JOIN_EPOCH && before.state === 'stable' && after.state === 'stable';
-  if (isSettledAsBefore && after.assigned === before.assigned) return;
+  if (remainsStable && after.assigned === before.assigned) return;
   for (const role of ROLES) {
     const gained = subtractTasks<TaskList[number]>(after.assigned[role], before.assigned[role]);
     if (gained.length > 0) {
-      builder.explain(`${memberId} gets ${ROLE_WORDS[role]}${nameTasks(gained)}`);
+      builder.explain(`${memberId} gets ${ROLE_PREFIX[role]}${formatTasks(gained)}`);
     }
   }
   if (after.state === 'unrevokedTasks') {
-    const owed = all(after.pendingRevocation);
+    const pending = allTasks(after.pendingRevocation);
     builder.explain(
-      `${memberId} must give up ${nameTasks(owed)} within ${after.rebalanceTimeoutMs} ms`,
+      `${memberId} must give up ${formatTasks(pending)} within ${after.rebalanceTimeoutMs} ms`,
     );
     return;
   }
   if (before.state === 'unrevokedTasks') {
-    builder.explain(`${memberId} gave up ${nameTasks(all(before.pendingRevocation))}`);
+    builder.explain(`${memberId} gave up ${formatTasks(allTasks(before.pendingRevocation))}`);
   }
-  const isNews = before.state !== after.state || before.memberEpoch !== after.memberEpoch;
-  if (!isNews) return;
+  const hasChanged = before.state !== after.state || before.memberEpoch !== after.memberEpoch;
+  if (!hasChanged) return;
   if (after.state === 'stable') {
     builder.explain(`${memberId} is settled at epoch ${after.memberEpoch}`);
     return;
   }
-  const held = processesHolding(builder.group.holders, after, waitingFor);
-  builder.explain(`${memberId} waits for ${nameTasks(all(waitingFor))}, held by ${held}`);
+  const blockers = blockingProcessesText(builder.group.holders, after, waitingFor);
+  builder.explain(
+    `${memberId} waits for ${formatTasks(allTasks(waitingFor))}, held by ${blockers}`,
+  );
 }
 
-const ROLE_WORDS = { active: '', standby: 'standby of ', warmup: 'warm-up of ' } as const;
+const ROLE_PREFIX = { active: '', standby: 'standby of ', warmup: 'warm-up of ' } as const;
 
-function all(tasks: TasksByRole): TaskList {
+function allTasks(tasks: TasksByRole): TaskList {
   return unionTasks(unionTasks(tasks.active, tasks.standby), tasks.warmup);
 }
 
 /** A copy is only ever held up by the member's own process. */
-function processesHolding(holders: Holders, member: Member, waitingFor: TasksByRole): string {
+function blockingProcessesText(holders: Holders, member: Member, waitingFor: TasksByRole): string {
   const processes = new Set<string>();
   forEachTask(waitingFor.active, (subtopologyId, partition) => {
     processes.add(holders.active.get(taskKey(subtopologyId, partition)) ?? member.processId);

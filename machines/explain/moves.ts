@@ -1,33 +1,38 @@
 import type { MoveReason, TargetChange } from '../model/assignment-analysis.ts';
-import { appendTask, countTasksIn, forEachTaskIn, type OpenTaskList } from '../model/task-list.ts';
+import {
+  appendTask,
+  countTasksIn,
+  forEachTaskIn,
+  type MutableTaskList,
+} from '../model/task-list.ts';
 import type { TaskList, TasksByRole } from '../model/tasks.ts';
 
 /** Why a task goes its way: `held` it is with that member already; undefined: nothing is known. */
-export type Why = MoveReason | 'held' | undefined;
+export type GroupReason = MoveReason | 'held' | undefined;
 
 /** Tasks that go the same way from one target to the next, for the same reason. */
-export type Way = {
+export type MoveGroup = {
   readonly role: 'active' | 'standby';
   /** Who was to have it, or the standby in whose place this one comes. */
   readonly from: string | undefined;
   /** Undefined: nobody is to have it any more. */
   readonly to: string | undefined;
-  readonly why: Why;
+  readonly reason: GroupReason;
   readonly tasks: TaskList;
 };
 
 /** Why a member is to have a task of a subtopology in a role. */
-export type WhyIn = (
+export type ReasonLookup = (
   memberId: string,
-  role: Way['role'],
+  role: MoveGroup['role'],
   subtopologyId: string,
-) => (partition: number) => Why;
+) => (partition: number) => GroupReason;
 
 /** How many ways and tasks are enough to tell; the last member's are told to the end. */
-export type Enough = { readonly ways: number; readonly tasks: number };
+export type MoveLimits = { readonly groups: number; readonly tasks: number };
 
 /** Changes looked at in one go. */
-const CHANGES_AT_ONCE = 100;
+const CHANGES_PER_YIELD = 100;
 
 /**
  * Finds what moves from one target to the next: active tasks that get another owner, then those that lose theirs, then new
@@ -40,84 +45,90 @@ const CHANGES_AT_ONCE = 100;
  */
 export function* findMoves(
   changes: readonly TargetChange[],
-  whyIn: WhyIn,
-  enough: Enough,
-): Generator<void, { readonly ways: readonly Way[]; readonly taskCount: number }> {
-  const found = new FoundWays(enough);
-  const owners = yield* ownersBefore(changes);
-  yield* findNewOwners(found, changes, owners, whyIn);
-  yield* findLost(found, changes, owners);
-  const taken = new TakenStandbys();
-  yield* taken.find(changes);
-  yield* findNewStandbys(found, changes, taken, whyIn);
-  yield* findLostStandbys(found, changes, taken);
-  return { ways: found.ways, taskCount: found.taskCount };
+  reasonLookup: ReasonLookup,
+  limits: MoveLimits,
+): Generator<void, { readonly groups: readonly MoveGroup[]; readonly taskCount: number }> {
+  const collector = new MoveCollector(limits);
+  const owners = yield* indexPreviousOwners(changes);
+  yield* findNewOwners(collector, changes, owners, reasonLookup);
+  yield* findRemovedActives(collector, changes, owners);
+  const revoked = new RevokedStandbys();
+  yield* revoked.collect(changes);
+  yield* findNewStandbys(collector, changes, revoked, reasonLookup);
+  yield* findRemovedStandbys(collector, changes, revoked);
+  return { groups: collector.groups, taskCount: collector.taskCount };
 }
 
-/** A walk through the tasks that the changes have on one side in one role; see {@link eachTask}. */
-type Walk = {
+/** A walk through the tasks that the changes have on one side in one role; see {@link traverseTasks}. */
+type Traversal = {
   readonly side: 'before' | 'after';
-  readonly role: Way['role'];
+  readonly role: MoveGroup['role'];
   /** From the last change to the first; left out: the other way. */
   readonly isBackward?: boolean;
   /** Comes before the tasks of each change. */
-  readonly start?: (change: TargetChange, place: number) => void;
-  readonly look: (subtopologyId: string, partition: number, place: number) => void;
+  readonly start?: (change: TargetChange, changeIndex: number) => void;
+  readonly visit: (subtopologyId: string, partition: number, changeIndex: number) => void;
 };
 
 /** Looks at each task, change by change; `place` is that of the change. */
-function* eachTask(changes: readonly TargetChange[], walk: Walk): Generator<void, void> {
-  const { side, role, isBackward = false, start, look } = walk;
-  let place = 0;
-  const each = (subtopologyId: string, partition: number) => look(subtopologyId, partition, place);
-  for (let nth = 0; nth < changes.length; nth++) {
-    place = isBackward ? changes.length - 1 - nth : nth;
-    const change = changes[place] as TargetChange;
-    start?.(change, place);
-    forEachTaskIn(change[side], role, each);
-    if (nth % CHANGES_AT_ONCE === CHANGES_AT_ONCE - 1) yield;
+function* traverseTasks(
+  changes: readonly TargetChange[],
+  traversal: Traversal,
+): Generator<void, void> {
+  const { side, role, isBackward = false, start, visit } = traversal;
+  let changeIndex = 0;
+  const visitTask = (subtopologyId: string, partition: number) =>
+    visit(subtopologyId, partition, changeIndex);
+  for (let i = 0; i < changes.length; i++) {
+    changeIndex = isBackward ? changes.length - 1 - i : i;
+    const change = changes[changeIndex] as TargetChange;
+    start?.(change, changeIndex);
+    forEachTaskIn(change[side], role, visitTask);
+    if (i % CHANGES_PER_YIELD === CHANGES_PER_YIELD - 1) yield;
   }
 }
 
 /** The place of a change for each task, if there is one; looked up mostly for tasks of one subtopology in a row. */
-class PlaceByTask {
+class ChangeIndexByTask {
   readonly #bySubtopology = new Map<string, (number | undefined)[]>();
   #lastId: string | undefined;
   #last: (number | undefined)[] = [];
   #marked = 0;
 
   /** By partition. */
-  in(subtopologyId: string): (number | undefined)[] {
+  partitionsOf(subtopologyId: string): (number | undefined)[] {
     if (subtopologyId === this.#lastId) return this.#last;
-    let places = this.#bySubtopology.get(subtopologyId);
-    if (places === undefined) {
-      places = [];
-      this.#bySubtopology.set(subtopologyId, places);
+    let changeIndexes = this.#bySubtopology.get(subtopologyId);
+    if (changeIndexes === undefined) {
+      changeIndexes = [];
+      this.#bySubtopology.set(subtopologyId, changeIndexes);
     }
     this.#lastId = subtopologyId;
-    this.#last = places;
-    return places;
+    this.#last = changeIndexes;
+    return changeIndexes;
   }
 
   /** Gives all tasks of a role a place. */
-  mark(tasks: TasksByRole, role: Way['role'], place: number): void {
-    this.#marked = place;
+  mark(tasks: TasksByRole, role: MoveGroup['role'], changeIndex: number): void {
+    this.#marked = changeIndex;
     forEachTaskIn(tasks, role, this.#mark);
   }
 
   readonly #mark = (subtopologyId: string, partition: number): void => {
-    this.in(subtopologyId)[partition] = this.#marked;
+    this.partitionsOf(subtopologyId)[partition] = this.#marked;
   };
 }
 
 /** By task the place of the change whose member was to have it. */
-function* ownersBefore(changes: readonly TargetChange[]): Generator<void, PlaceByTask> {
-  const owners = new PlaceByTask();
-  yield* eachTask(changes, {
+function* indexPreviousOwners(
+  changes: readonly TargetChange[],
+): Generator<void, ChangeIndexByTask> {
+  const owners = new ChangeIndexByTask();
+  yield* traverseTasks(changes, {
     side: 'before',
     role: 'active',
-    look: (subtopologyId, partition, place) => {
-      owners.in(subtopologyId)[partition] = place;
+    visit: (subtopologyId, partition, changeIndex) => {
+      owners.partitionsOf(subtopologyId)[partition] = changeIndex;
     },
   });
   return owners;
@@ -127,117 +138,126 @@ function* ownersBefore(changes: readonly TargetChange[]): Generator<void, PlaceB
 const OWNED = -1;
 
 function* findNewOwners(
-  found: FoundWays,
+  collector: MoveCollector,
   changes: readonly TargetChange[],
-  owners: PlaceByTask,
-  whyIn: WhyIn,
+  owners: ChangeIndexByTask,
+  reasonLookup: ReasonLookup,
 ): Generator<void, void> {
-  yield* eachTask(changes, {
+  yield* traverseTasks(changes, {
     side: 'after',
     role: 'active',
-    start: ({ memberId }) => found.startMember(memberId, 'active', whyIn),
-    look: (subtopologyId, partition, place) => {
-      const owner = owners.in(subtopologyId);
-      const was = owner[partition];
-      if (was !== undefined) owner[partition] = OWNED;
-      if (was === place) return;
-      found.comes(subtopologyId, partition, was === undefined ? undefined : changes[was]?.memberId);
+    start: ({ memberId }) => collector.startMember(memberId, 'active', reasonLookup),
+    visit: (subtopologyId, partition, changeIndex) => {
+      const owner = owners.partitionsOf(subtopologyId);
+      const previous = owner[partition];
+      if (previous !== undefined) owner[partition] = OWNED;
+      if (previous === changeIndex) return;
+      collector.addArrival(
+        subtopologyId,
+        partition,
+        previous === undefined ? undefined : changes[previous]?.memberId,
+      );
     },
   });
 }
 
-function* findLost(
-  found: FoundWays,
+function* findRemovedActives(
+  collector: MoveCollector,
   changes: readonly TargetChange[],
-  owners: PlaceByTask,
+  owners: ChangeIndexByTask,
 ): Generator<void, void> {
-  yield* eachTask(changes, {
+  yield* traverseTasks(changes, {
     side: 'before',
     role: 'active',
-    start: ({ memberId }) => found.startMember(memberId, 'active'),
-    look: (subtopologyId, partition, place) => {
-      if (owners.in(subtopologyId)[partition] === place) found.goes(subtopologyId, partition);
+    start: ({ memberId }) => collector.startMember(memberId, 'active'),
+    visit: (subtopologyId, partition, changeIndex) => {
+      if (owners.partitionsOf(subtopologyId)[partition] === changeIndex)
+        collector.addRemoval(subtopologyId, partition);
     },
   });
 }
 
 /** Standbys that members are to have no more, by task: a list of places of changes, in their order. */
-class TakenStandbys {
-  readonly #heads = new PlaceByTask();
-  readonly #places: number[] = [];
-  readonly #nexts: (number | undefined)[] = [];
+class RevokedStandbys {
+  readonly #heads = new ChangeIndexByTask();
+  readonly #changeIndexes: number[] = [];
+  readonly #next: (number | undefined)[] = [];
 
-  *find(changes: readonly TargetChange[]): Generator<void, void> {
-    const stays = new PlaceByTask();
-    yield* eachTask(changes, {
+  *collect(changes: readonly TargetChange[]): Generator<void, void> {
+    const retained = new ChangeIndexByTask();
+    yield* traverseTasks(changes, {
       side: 'before',
       role: 'standby',
       // So that the first change of a task comes to stand at the head.
       isBackward: true,
-      start: ({ before, after }, place) => {
-        if (hasStandbys(before)) stays.mark(after, 'standby', place);
+      start: ({ before, after }, changeIndex) => {
+        if (hasStandbys(before)) retained.mark(after, 'standby', changeIndex);
       },
-      look: (subtopologyId, partition, place) => {
-        if (stays.in(subtopologyId)[partition] === place) return;
-        const heads = this.#heads.in(subtopologyId);
-        this.#nexts.push(heads[partition]);
-        heads[partition] = this.#places.push(place) - 1;
+      visit: (subtopologyId, partition, changeIndex) => {
+        if (retained.partitionsOf(subtopologyId)[partition] === changeIndex) return;
+        const heads = this.#heads.partitionsOf(subtopologyId);
+        this.#next.push(heads[partition]);
+        heads[partition] = this.#changeIndexes.push(changeIndex) - 1;
       },
     });
   }
 
   /** The first one left of a task, which is taken off. */
   take(subtopologyId: string, partition: number): number | undefined {
-    const heads = this.#heads.in(subtopologyId);
+    const heads = this.#heads.partitionsOf(subtopologyId);
     const head = heads[partition];
     if (head === undefined) return undefined;
-    heads[partition] = this.#nexts[head];
-    return this.#places[head];
+    heads[partition] = this.#next[head];
+    return this.#changeIndexes[head];
   }
 
   /** Whether that of this change comes next. */
-  isNext(subtopologyId: string, partition: number, place: number): boolean {
-    const head = this.#heads.in(subtopologyId)[partition];
-    return head !== undefined && this.#places[head] === place;
+  isNext(subtopologyId: string, partition: number, changeIndex: number): boolean {
+    const head = this.#heads.partitionsOf(subtopologyId)[partition];
+    return head !== undefined && this.#changeIndexes[head] === changeIndex;
   }
 }
 
 function* findNewStandbys(
-  found: FoundWays,
+  collector: MoveCollector,
   changes: readonly TargetChange[],
-  taken: TakenStandbys,
-  whyIn: WhyIn,
+  revoked: RevokedStandbys,
+  reasonLookup: ReasonLookup,
 ): Generator<void, void> {
-  const holders = new PlaceByTask();
-  yield* eachTask(changes, {
+  const holders = new ChangeIndexByTask();
+  yield* traverseTasks(changes, {
     side: 'after',
     role: 'standby',
-    start: ({ memberId, before, after }, place) => {
-      if (hasStandbys(after)) holders.mark(before, 'standby', place);
-      found.startMember(memberId, 'standby', whyIn);
+    start: ({ memberId, before, after }, changeIndex) => {
+      if (hasStandbys(after)) holders.mark(before, 'standby', changeIndex);
+      collector.startMember(memberId, 'standby', reasonLookup);
     },
-    look: (subtopologyId, partition, place) => {
-      if (holders.in(subtopologyId)[partition] === place) return;
-      const was = taken.take(subtopologyId, partition);
-      found.comes(subtopologyId, partition, was === undefined ? undefined : changes[was]?.memberId);
+    visit: (subtopologyId, partition, changeIndex) => {
+      if (holders.partitionsOf(subtopologyId)[partition] === changeIndex) return;
+      const previous = revoked.take(subtopologyId, partition);
+      collector.addArrival(
+        subtopologyId,
+        partition,
+        previous === undefined ? undefined : changes[previous]?.memberId,
+      );
     },
   });
 }
 
 /** What is left when every new standby has taken the place of one: there are fewer than before. */
-function* findLostStandbys(
-  found: FoundWays,
+function* findRemovedStandbys(
+  collector: MoveCollector,
   changes: readonly TargetChange[],
-  taken: TakenStandbys,
+  revoked: RevokedStandbys,
 ): Generator<void, void> {
-  yield* eachTask(changes, {
+  yield* traverseTasks(changes, {
     side: 'before',
     role: 'standby',
-    start: ({ memberId }) => found.startMember(memberId, 'standby'),
-    look: (subtopologyId, partition, place) => {
-      if (!taken.isNext(subtopologyId, partition, place)) return;
-      taken.take(subtopologyId, partition);
-      found.goes(subtopologyId, partition);
+    start: ({ memberId }) => collector.startMember(memberId, 'standby'),
+    visit: (subtopologyId, partition, changeIndex) => {
+      if (!revoked.isNext(subtopologyId, partition, changeIndex)) return;
+      revoked.take(subtopologyId, partition);
+      collector.addRemoval(subtopologyId, partition);
     },
   });
 }
@@ -246,76 +266,79 @@ function hasStandbys(tasks: TasksByRole): boolean {
   return countTasksIn(tasks, 'standby') > 0;
 }
 
-type OpenWay = Way & { readonly tasks: OpenTaskList };
+type MutableMoveGroup = MoveGroup & { readonly tasks: MutableTaskList };
 
 /** The ways found so far; those of a member in a role are found together. */
-class FoundWays {
-  readonly ways: OpenWay[] = [];
+class MoveCollector {
+  readonly groups: MutableMoveGroup[] = [];
   taskCount = 0;
-  readonly #enough: Enough;
+  readonly #limits: MoveLimits;
   #memberId = '';
-  #role: Way['role'] = 'active';
-  #isTold = false;
+  #role: MoveGroup['role'] = 'active';
+  #isCollecting = false;
   /** Where the ways of the member at hand begin. */
   #first = 0;
   /** The way that a task was put on last. */
-  #last: OpenWay | undefined;
-  #whyIn: WhyIn | undefined;
+  #last: MutableMoveGroup | undefined;
+  #reasonLookup: ReasonLookup | undefined;
   /** Why the member is to have tasks of the subtopology of the task told last. */
-  #whyOf: { readonly subtopologyId: string; readonly find: (partition: number) => Why } | undefined;
+  #cachedLookup:
+    | { readonly subtopologyId: string; readonly find: (partition: number) => GroupReason }
+    | undefined;
 
-  constructor(enough: Enough) {
-    this.#enough = enough;
+  constructor(limits: MoveLimits) {
+    this.#limits = limits;
   }
 
-  /** Begins with the next member, or with its other role. @param whyIn left out where tasks go to nobody. */
-  startMember(memberId: string, role: Way['role'], whyIn?: WhyIn): void {
+  /** Begins with the next member, or with its other role. @param reasonLookup left out where tasks go to nobody. */
+  startMember(memberId: string, role: MoveGroup['role'], reasonLookup?: ReasonLookup): void {
     this.#memberId = memberId;
     this.#role = role;
-    this.#whyIn = whyIn;
-    this.#whyOf = undefined;
-    this.#first = this.ways.length;
+    this.#reasonLookup = reasonLookup;
+    this.#cachedLookup = undefined;
+    this.#first = this.groups.length;
     this.#last = undefined;
-    this.#isTold = this.ways.length < this.#enough.ways || this.taskCount < this.#enough.tasks;
+    this.#isCollecting =
+      this.groups.length < this.#limits.groups || this.taskCount < this.#limits.tasks;
   }
 
   /** A task comes to the member. */
-  comes(subtopologyId: string, partition: number, from: string | undefined): void {
+  addArrival(subtopologyId: string, partition: number, from: string | undefined): void {
     this.taskCount++;
-    if (!this.#isTold) return;
-    if (this.#whyOf?.subtopologyId !== subtopologyId) {
-      const find = this.#whyIn?.(this.#memberId, this.#role, subtopologyId) ?? unknown;
-      this.#whyOf = { subtopologyId, find };
+    if (!this.#isCollecting) return;
+    if (this.#cachedLookup?.subtopologyId !== subtopologyId) {
+      const find = this.#reasonLookup?.(this.#memberId, this.#role, subtopologyId) ?? noReason;
+      this.#cachedLookup = { subtopologyId, find };
     }
-    const why = this.#whyOf.find(partition);
-    const tasks = this.#tasksOf({ role: this.#role, from, to: this.#memberId, why });
+    const reason = this.#cachedLookup.find(partition);
+    const tasks = this.#tasksOf({ role: this.#role, from, to: this.#memberId, reason });
     appendTask(tasks, subtopologyId, partition);
   }
 
   /** A task of the member goes to nobody. */
-  goes(subtopologyId: string, partition: number): void {
+  addRemoval(subtopologyId: string, partition: number): void {
     this.taskCount++;
-    if (!this.#isTold) return;
-    const way = { role: this.#role, from: this.#memberId, to: undefined, why: undefined };
-    appendTask(this.#tasksOf(way), subtopologyId, partition);
+    if (!this.#isCollecting) return;
+    const group = { role: this.#role, from: this.#memberId, to: undefined, reason: undefined };
+    appendTask(this.#tasksOf(group), subtopologyId, partition);
   }
 
   /** The tasks that go this way so far. */
-  #tasksOf(way: Omit<Way, 'tasks'>): OpenTaskList {
-    if (this.#last !== undefined && isSameWay(this.#last, way)) return this.#last.tasks;
-    let known = this.ways.slice(this.#first).find((each) => isSameWay(each, way));
-    if (known === undefined) {
-      known = { tasks: [], ...way };
-      this.ways.push(known);
+  #tasksOf(group: Omit<MoveGroup, 'tasks'>): MutableTaskList {
+    if (this.#last !== undefined && isSameGroup(this.#last, group)) return this.#last.tasks;
+    let match = this.groups.slice(this.#first).find((candidate) => isSameGroup(candidate, group));
+    if (match === undefined) {
+      match = { tasks: [], ...group };
+      this.groups.push(match);
     }
-    this.#last = known;
-    return known.tasks;
+    this.#last = match;
+    return match.tasks;
   }
 }
 
-const unknown = (): Why => undefined;
+const noReason = (): GroupReason => undefined;
 
 /** Of one member and one role; equal reasons are one object. */
-function isSameWay(one: Omit<Way, 'tasks'>, other: Omit<Way, 'tasks'>): boolean {
-  return one.from === other.from && one.why === other.why;
+function isSameGroup(a: Omit<MoveGroup, 'tasks'>, b: Omit<MoveGroup, 'tasks'>): boolean {
+  return a.from === b.from && a.reason === b.reason;
 }

@@ -105,9 +105,9 @@ const NO_REPORTS: TaskReports = { taskOffsets: [], taskEndOffsets: [] };
 
 /** The problem member by member; costs the whole group, so it is for people and files. */
 export function toAssignmentProblem(problem: GroupProblem): AssignmentProblem {
-  const { members, reports, targets: _, group: __, assignToStaleMembers, ...question } = problem;
-  const listed = listMembers({ ...question, members, reports, assignToStaleMembers });
-  return { ...question, members: [...listed] };
+  const { members, reports, targets: _, group: __, assignToStaleMembers, ...request } = problem;
+  const memberList = listMembers({ ...request, members, reports, assignToStaleMembers });
+  return { ...request, members: [...memberList] };
 }
 
 /** The members of a problem by id, each made when it is asked for. */
@@ -142,7 +142,7 @@ export function* listMembers({
 }
 
 /** The problem in the form that runs take. Refuses two members of one id. */
-export function toGroupProblem({ members, ...question }: AssignmentProblem): GroupProblem {
+export function toGroupProblem({ members, ...request }: AssignmentProblem): GroupProblem {
   const seen = new Set<string>();
   for (const { memberId } of members) {
     if (seen.has(memberId)) {
@@ -151,7 +151,7 @@ export function toGroupProblem({ members, ...question }: AssignmentProblem): Gro
     seen.add(memberId);
   }
   return {
-    ...question,
+    ...request,
     members: PersistentMap.from(
       members.map(({ active, standby, warmup, ...member }) => [
         member.memberId,

@@ -48,13 +48,13 @@ export type AssignorFallback = {
 
 /** As people are told. One that was not asked did nothing wrong, this time. */
 export function fallbackText({ assignor, insteadOf, fault, reason }: AssignorFallback): string {
-  return `Assigned by ${assignor}, because ${WHAT_IS_WRONG[fault](insteadOf)}: ${reason}`;
+  return `Assigned by ${assignor}, because ${FAULT_TEXT[fault](insteadOf)}: ${reason}`;
 }
 
 const failed = (name: string) => `the own assignor ${name} failed`;
-const notAsked = (name: string) => `the own assignor ${name} was not asked`;
+const skipped = (name: string) => `the own assignor ${name} was not asked`;
 
-const WHAT_IS_WRONG: Readonly<Record<ModuleFaultName, (name: string) => string>> = {
+const FAULT_TEXT: Readonly<Record<ModuleFaultName, (name: string) => string>> = {
   load: failed,
   threw: failed,
   timeout: failed,
@@ -62,7 +62,7 @@ const WHAT_IS_WRONG: Readonly<Record<ModuleFaultName, (name: string) => string>>
   memory: failed,
   invalid: failed,
   broken: failed,
-  busy: notAsked,
-  resting: notAsked,
+  busy: skipped,
+  resting: skipped,
   missing: (name) => `the assignor ${name} that the group selects is missing`,
 };

@@ -1,5 +1,11 @@
-import type { Role, TaskIds, TaskList, TasksByRole } from './tasks.ts';
-import { NO_TASKS, ROLES } from './tasks.ts';
+import {
+  type Role,
+  type TaskIds,
+  type TaskList,
+  type TasksByRole,
+  NO_TASKS,
+  ROLES,
+} from './tasks.ts';
 
 /** The numbers of a topology's tasks: by (subtopology, partition), from 0. */
 export type TaskNumbering = {
@@ -16,7 +22,7 @@ export type EncodedLists = { readonly start: Int32Array; readonly tasks: Int32Ar
 /** The targets of members by their places. An array is one, too. */
 export type TargetList = Iterable<TasksByRole> & {
   readonly length: number;
-  at(place: number): TasksByRole | undefined;
+  at(row: number): TasksByRole | undefined;
 };
 
 /**
@@ -27,7 +33,7 @@ export class EncodedTargets implements TargetList {
   readonly numbering: TaskNumbering;
   readonly actives: EncodedLists;
   readonly standbys: EncodedLists;
-  #idLength: number | undefined;
+  #maxIdLength: number | undefined;
 
   /** @param actives, standbys by the same members; they must not change any more. */
   constructor(numbering: TaskNumbering, actives: EncodedLists, standbys: EncodedLists) {
@@ -42,16 +48,16 @@ export class EncodedTargets implements TargetList {
 
   /** Of the longest id of a subtopology. */
   get maxIdLength(): number {
-    this.#idLength ??= longest(this.numbering.subtopologyIds);
-    return this.#idLength;
+    this.#maxIdLength ??= maxLength(this.numbering.subtopologyIds);
+    return this.#maxIdLength;
   }
 
-  at(place: number): EncodedTasks | undefined {
-    return place < this.length ? new EncodedTasks(this, place) : undefined;
+  at(row: number): EncodedTasks | undefined {
+    return row < this.length ? new EncodedTasks(this, row) : undefined;
   }
 
   *[Symbol.iterator](): Generator<EncodedTasks> {
-    for (let place = 0; place < this.length; place++) yield new EncodedTasks(this, place);
+    for (let row = 0; row < this.length; row++) yield new EncodedTasks(this, row);
   }
 
   /** Undefined: no assignment has tasks in this role, which comes with a refinement only. */
@@ -61,26 +67,26 @@ export class EncodedTargets implements TargetList {
   }
 
   /** Whether the member at a place has the very tasks of another target. */
-  isSame(place: number, other: TasksByRole): boolean {
-    if (other instanceof EncodedTasks && other.of.numbering === this.numbering) {
+  isSame(row: number, other: TasksByRole): boolean {
+    if (other instanceof EncodedTasks && other.targets.numbering === this.numbering) {
       return (
-        sameRow(this.actives, place, other.of.actives, other.place) &&
-        sameRow(this.standbys, place, other.of.standbys, other.place)
+        sameRow(this.actives, row, other.targets.actives, other.row) &&
+        sameRow(this.standbys, row, other.targets.standbys, other.row)
       );
     }
     return (
-      isRowOf(this.numbering, this.actives, place, other.active) &&
-      isRowOf(this.numbering, this.standbys, place, other.standby) &&
+      rowEquals(this.numbering, this.actives, row, other.active) &&
+      rowEquals(this.numbering, this.standbys, row, other.standby) &&
       other.warmup.length === 0
     );
   }
 
   /** The target of one member alone. */
-  alone(place: number): EncodedTargets {
+  copyRow(row: number): EncodedTargets {
     return new EncodedTargets(
       this.numbering,
-      onlyRow(this.actives, place),
-      onlyRow(this.standbys, place),
+      sliceRow(this.actives, row),
+      sliceRow(this.standbys, row),
     );
   }
 }
@@ -94,55 +100,55 @@ export class EncodedTasks implements TasksByRole {
   declare readonly active: TaskList;
   declare readonly standby: TaskList;
   declare readonly warmup: TaskList;
-  #of: EncodedTargets;
-  #place: number;
+  #targets: EncodedTargets;
+  #row: number;
   #active: TaskList | undefined;
   #standby: TaskList | undefined;
 
-  constructor(of: EncodedTargets, place: number) {
-    this.#of = of;
-    this.#place = place;
+  constructor(targets: EncodedTargets, row: number) {
+    this.#targets = targets;
+    this.#row = row;
   }
 
   /** Whether it holds the same tasks as another value, found without making lists; undefined = not to be found so. */
   static same(a: TasksByRole, b: TasksByRole): boolean | undefined {
-    if (a instanceof EncodedTasks) return a.of.isSame(a.place, b);
-    return b instanceof EncodedTasks ? b.of.isSame(b.place, a) : undefined;
+    if (a instanceof EncodedTasks) return a.targets.isSame(a.row, b);
+    return b instanceof EncodedTasks ? b.targets.isSame(b.row, a) : undefined;
   }
 
   /** How many tasks it has in a role, found without making lists. */
   countIn(role: Role): number {
-    const lists = this.#of.listsOf(role);
-    return lists === undefined ? 0 : lengthOfRow(lists, this.#place);
+    const lists = this.#targets.listsOf(role);
+    return lists === undefined ? 0 : rowLength(lists, this.#row);
   }
 
   /** Calls back for each task of a role in order, without making lists. */
-  forEachIn(role: Role, each: (subtopologyId: string, partition: number) => void): void {
-    const lists = this.#of.listsOf(role);
+  forEachIn(role: Role, visit: (subtopologyId: string, partition: number) => void): void {
+    const lists = this.#targets.listsOf(role);
     if (lists === undefined) return;
     const { start, tasks } = lists;
-    const { subtopologyIds, base, subtopologyOf } = this.#of.numbering;
-    const to = start[this.#place + 1] as number;
-    for (let i = start[this.#place] as number; i < to; i++) {
+    const { subtopologyIds, base, subtopologyOf } = this.#targets.numbering;
+    const to = start[this.#row + 1] as number;
+    for (let i = start[this.#row] as number; i < to; i++) {
       const task = tasks[i] as number;
-      const s = subtopologyOf[task] as number;
-      each(subtopologyIds[s] as string, task - (base[s] as number));
+      const subtopology = subtopologyOf[task] as number;
+      visit(subtopologyIds[subtopology] as string, task - (base[subtopology] as number));
     }
   }
 
   /** The targets that it is one of, and which. */
-  get of(): EncodedTargets {
-    return this.#of;
+  get targets(): EncodedTargets {
+    return this.#targets;
   }
 
-  get place(): number {
-    return this.#place;
+  get row(): number {
+    return this.#row;
   }
 
   /** Lets go of the lists of all the others: to be called when most of them are not kept. */
   detach(): void {
-    this.#of = this.#of.alone(this.#place);
-    this.#place = 0;
+    this.#targets = this.#targets.copyRow(this.#row);
+    this.#row = 0;
   }
 
   toJSON(): TasksByRole {
@@ -152,11 +158,11 @@ export class EncodedTasks implements TasksByRole {
   /** The list of a role, made at the first need. */
   listOf(role: Role): TaskList {
     if (role === 'active') {
-      this.#active ??= listRow(this.#of.numbering, this.#of.actives, this.#place);
+      this.#active ??= listRow(this.#targets.numbering, this.#targets.actives, this.#row);
       return this.#active;
     }
     if (role === 'warmup') return NO_TASKS;
-    this.#standby ??= listRow(this.#of.numbering, this.#of.standbys, this.#place);
+    this.#standby ??= listRow(this.#targets.numbering, this.#targets.standbys, this.#row);
     return this.#standby;
   }
 }
@@ -171,43 +177,45 @@ export function measureTasks(tasks: TasksByRole): {
   readonly maxIdLength: number;
 } {
   if (tasks instanceof EncodedTasks) {
-    const { of, place } = tasks;
+    const { targets, row } = tasks;
     return {
-      tasks: lengthOfRow(of.actives, place) + lengthOfRow(of.standbys, place),
-      entries: entriesOfRow(of, of.actives, place) + entriesOfRow(of, of.standbys, place),
-      maxIdLength: of.maxIdLength,
+      tasks: rowLength(targets.actives, row) + rowLength(targets.standbys, row),
+      entries:
+        countSubtopologies(targets, targets.actives, row) +
+        countSubtopologies(targets, targets.standbys, row),
+      maxIdLength: targets.maxIdLength,
     };
   }
   const lists = ROLES.flatMap((role) => tasks[role]);
   return {
     tasks: lists.reduce((sum, { partitions }) => sum + partitions.length, 0),
     entries: lists.length,
-    maxIdLength: longest(lists.map(({ subtopologyId }) => subtopologyId)),
+    maxIdLength: maxLength(lists.map(({ subtopologyId }) => subtopologyId)),
   };
 }
 
-function lengthOfRow({ start }: EncodedLists, at: number): number {
-  return (start[at + 1] as number) - (start[at] as number);
+function rowLength({ start }: EncodedLists, row: number): number {
+  return (start[row + 1] as number) - (start[row] as number);
 }
 
 /** Tasks of a subtopology follow one another. */
-function entriesOfRow(
+function countSubtopologies(
   { numbering: { subtopologyOf } }: EncodedTargets,
   { start, tasks }: EncodedLists,
-  at: number,
+  row: number,
 ): number {
   let entries = 0;
-  let before = -1;
-  for (let i = start[at] as number; i < (start[at + 1] as number); i++) {
+  let previous = -1;
+  for (let i = start[row] as number; i < (start[row + 1] as number); i++) {
     const subtopology = subtopologyOf[tasks[i] as number] as number;
-    if (subtopology !== before) entries++;
-    before = subtopology;
+    if (subtopology !== previous) entries++;
+    previous = subtopology;
   }
   return entries;
 }
 
-function longest(ids: readonly string[]): number {
-  return ids.reduce((most, { length }) => Math.max(most, length), 0);
+function maxLength(ids: readonly string[]): number {
+  return ids.reduce((max, { length }) => Math.max(max, length), 0);
 }
 
 // Visible to whoever looks through the fields of a value, as fields of a class are not.
@@ -230,21 +238,21 @@ function sameRow(a: EncodedLists, i: number, b: EncodedLists, j: number): boolea
 }
 
 /** Whether a row holds the tasks of a list. */
-function isRowOf(
+function rowEquals(
   { subtopologyIds, base, subtopologyOf }: TaskNumbering,
   { start, tasks }: EncodedLists,
-  at: number,
+  row: number,
   list: TaskList,
 ): boolean {
-  let i = start[at] as number;
-  const to = start[at + 1] as number;
+  let i = start[row] as number;
+  const to = start[row + 1] as number;
   for (const { subtopologyId, partitions } of list) {
     if (i + partitions.length > to) return false;
-    const s = subtopologyOf[tasks[i] as number] as number;
-    if (subtopologyIds[s] !== subtopologyId) return false;
-    const first = base[s] as number;
+    const subtopology = subtopologyOf[tasks[i] as number] as number;
+    if (subtopologyIds[subtopology] !== subtopologyId) return false;
+    const first = base[subtopology] as number;
     for (const partition of partitions) {
-      if (first + partition !== tasks[i] || first + partition >= (base[s + 1] as number))
+      if (first + partition !== tasks[i] || first + partition >= (base[subtopology + 1] as number))
         return false;
       i++;
     }
@@ -252,13 +260,13 @@ function isRowOf(
   return i === to;
 }
 
-function onlyRow({ start, tasks }: EncodedLists, at: number): EncodedLists {
-  const own = tasks.slice(start[at], start[at + 1]);
-  return { start: Int32Array.of(0, own.length), tasks: own };
+function sliceRow({ start, tasks }: EncodedLists, row: number): EncodedLists {
+  const rowTasks = tasks.slice(start[row], start[row + 1]);
+  return { start: Int32Array.of(0, rowTasks.length), tasks: rowTasks };
 }
 
-function listRow(numbering: TaskNumbering, { start, tasks }: EncodedLists, at: number): TaskList {
-  return listTasks(numbering, tasks, start[at] as number, start[at + 1] as number);
+function listRow(numbering: TaskNumbering, { start, tasks }: EncodedLists, row: number): TaskList {
+  return listTasks(numbering, tasks, start[row] as number, start[row + 1] as number);
 }
 
 /** Ascending task numbers as a list by subtopology. */
@@ -271,15 +279,15 @@ export function listTasks(
   if (from === to) return NO_TASKS;
   const list: TaskIds[] = [];
   for (let i = from; i < to; ) {
-    const s = subtopologyOf[tasks[i] as number] as number;
-    const first = base[s] as number;
-    const end = base[s + 1] as number;
+    const subtopology = subtopologyOf[tasks[i] as number] as number;
+    const first = base[subtopology] as number;
+    const end = base[subtopology + 1] as number;
     let count = 1;
     while (i + count < to && (tasks[i + count] as number) < end) count++;
     // Kept for long, and often one task alone: no longer than it has to be.
     const partitions = new Array<number>(count);
-    for (let nth = 0; nth < count; nth++) partitions[nth] = (tasks[i++] as number) - first;
-    list.push({ subtopologyId: subtopologyIds[s] as string, partitions });
+    for (let j = 0; j < count; j++) partitions[j] = (tasks[i++] as number) - first;
+    list.push({ subtopologyId: subtopologyIds[subtopology] as string, partitions });
   }
   return list;
 }

@@ -54,8 +54,8 @@ export class ApiError extends Error {
 }
 
 /** Says "this cannot happen". If it does, the batch at hand is rolled back and answered with a retriable error. */
-export function invariant(holds: boolean, rule: string): asserts holds {
-  if (!holds) throw new Error(`Invariant broken: ${rule}`);
+export function invariant(condition: boolean, rule: string): asserts condition {
+  if (!condition) throw new Error(`Invariant broken: ${rule}`);
 }
 
 /** The end of a closed union: a new case fails to compile here. */

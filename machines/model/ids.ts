@@ -13,7 +13,7 @@ export const MAX_EPOCH = 2 ** 31 - 1;
 /** Java's `String.hashCode`: over UTF-16 code units, in 32 bits. */
 export function javaHashCode(text: string): number {
   let hash = 0;
-  for (let at = 0; at < text.length; at++) hash = (Math.imul(hash, 31) + text.charCodeAt(at)) | 0;
+  for (let i = 0; i < text.length; i++) hash = (Math.imul(hash, 31) + text.charCodeAt(i)) | 0;
   return hash;
 }
 

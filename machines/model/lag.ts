@@ -24,11 +24,11 @@ export function isLagAcceptable(lag: bigint | undefined, acceptableRecoveryLag: 
 /** What a member reports of the tasks asked for, by task: found once, so that two reports are held together in linear time. */
 export function offsetsByTask(
   reports: readonly TaskOffset[],
-  isAskedFor: (subtopologyId: string, partition: number) => boolean,
+  include: (subtopologyId: string, partition: number) => boolean,
 ): ReadonlyMap<string, bigint> {
   let offsets: Map<string, bigint> | undefined;
   for (const { subtopologyId, partition, offset } of reports) {
-    if (!isAskedFor(subtopologyId, partition)) continue;
+    if (!include(subtopologyId, partition)) continue;
     offsets ??= new Map();
     offsets.set(taskKey(subtopologyId, partition), offset);
   }

@@ -14,7 +14,7 @@ const BASE64_URL = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz01234567
  * Source: records-and-configs 17.7.
  */
 export function topicHash(topic: TopicMetadata): bigint {
-  const bytes = new LittleEndian();
+  const bytes = new LittleEndianWriter();
   bytes.i8(LAYOUT_VERSION);
   bytes.uuid(topic.topicId);
   bytes.text(topic.name);
@@ -41,14 +41,14 @@ export function metadataHash(topics: readonly TopicMetadata[]): bigint {
 /** As {@link metadataHash}, from the topics' own hashes by name. */
 export function groupHash(topicHashes: ReadonlyMap<string, bigint>): bigint {
   if (topicHashes.size === 0) return NO_TOPICS_HASH;
-  const bytes = new LittleEndian();
-  const inOrder = [...topicHashes].sort(([one], [other]) => byCodeUnits(one, other));
-  for (const [, hash] of inOrder) bytes.i64(hash);
+  const bytes = new LittleEndianWriter();
+  const sorted = [...topicHashes].sort(([a], [b]) => byCodeUnits(a, b));
+  for (const [, hash] of sorted) bytes.i64(hash);
   return xxh3(bytes.finish());
 }
 
 /** What is hashed: numbers and texts one after the other, low byte first. */
-class LittleEndian {
+class LittleEndianWriter {
   private readonly bytes: number[] = [];
 
   i8(value: number): void {
@@ -71,13 +71,13 @@ class LittleEndian {
 
   /** UTF-16 code units, then how many. */
   text(value: string): void {
-    for (let at = 0; at < value.length; at++) this.i16(value.charCodeAt(at));
+    for (let i = 0; i < value.length; i++) this.i16(value.charCodeAt(i));
     this.i32(value.length);
   }
 
   /** Both halves as int64, the high one first. */
   uuid(value: string): void {
-    const bytes = bytesOfUuid(value);
+    const bytes = decodeUuid(value);
     this.bytes.push(...bytes.slice(0, 8).reverse(), ...bytes.slice(8).reverse());
   }
 
@@ -87,14 +87,14 @@ class LittleEndian {
 }
 
 /** The sixteen bytes of a uuid in its text form of 22 characters. */
-function bytesOfUuid(text: string): number[] {
+function decodeUuid(text: string): number[] {
   let bits = 0n;
   for (const character of text) bits = (bits << 6n) | BigInt(BASE64_URL.indexOf(character));
   // 22 characters hold 132 bits; the last four mean nothing.
   bits >>= 4n;
   const bytes: number[] = [];
-  for (let at = UUID_BYTES - 1; at >= 0; at--) {
-    bytes.push(Number((bits >> BigInt(8 * at)) & 0xffn));
+  for (let i = UUID_BYTES - 1; i >= 0; i--) {
+    bytes.push(Number((bits >> BigInt(8 * i)) & 0xffn));
   }
   return bytes;
 }

@@ -16,7 +16,7 @@ export type RefinerMember = {
   /** Wall clock, ms, at which the last of these lists came; undefined = none did. */
   readonly reportedAtMs: number | undefined;
   /** Whether it reports how far its copies are; `unknown`: it was not heard since a load (OFS-4). */
-  readonly reportsCopies: 'yes' | 'no' | 'unknown';
+  readonly reportsOffsets: 'yes' | 'no' | 'unknown';
 };
 
 /** Nobody or nothing, among numbers. */
@@ -27,27 +27,27 @@ export const NONE = -1;
  * of ten thousand tasks lie all over the heap.
  */
 export type TaskRows = {
-  /** By row, {@link ROLES_OF_ROW} × member + role: where its tasks begin; they end where those of the next row begin. */
+  /** By row, {@link ROWS_PER_MEMBER} × member + role: where its tasks begin; they end where those of the next row begin. */
   readonly starts: Int32Array;
-  readonly places: Int32Array;
+  readonly tasks: Int32Array;
 };
 
 /** The roles in the order of a row. */
 export const [ACTIVE, STANDBY, WARMUP] = [0, 1, 2] as const;
-export const ROLES_OF_ROW = 3;
+export const ROWS_PER_MEMBER = 3;
 
 /** Some members of each mover, one entry each, in the order of their ids: lists that are chained in arrays. */
 export type MembersByMovement = {
   /** By mover: its first entry, or {@link NONE}. */
-  readonly firsts: Int32Array;
+  readonly heads: Int32Array;
   /** By entry: the next one of the mover, or {@link NONE}. */
-  readonly nexts: Int32Array;
+  readonly next: Int32Array;
   /** By entry. */
   readonly members: Int32Array;
 };
 
 /** Copies of tasks that members have now. */
-export type Copies = MembersByMovement & {
+export type Replicas = MembersByMovement & {
   /** How many of the entries are standbys: they come first, and the rest are warm-ups. */
   readonly standbyCount: number;
 };
@@ -55,15 +55,15 @@ export type Copies = MembersByMovement & {
 /** The processes of members. */
 export type Processes = {
   /** By member: its process. */
-  readonly ofMember: Int32Array;
+  readonly byMember: Int32Array;
   /** By member: another one of its process, or {@link NONE}. */
   readonly nextMember: Int32Array;
   /** By process: one of its members. */
   readonly firstMember: readonly number[];
   /** By process: how many members it has. */
-  readonly sizes: readonly number[];
+  readonly memberCounts: readonly number[];
   /** By process: the stateful tasks of its members, in all roles. */
-  readonly tasks: readonly number[];
+  readonly taskCounts: readonly number[];
 };
 
 /**
@@ -74,23 +74,23 @@ export type Processes = {
  * be made for each look at a large group, and be carried along by the garbage collector.
  */
 export type MovementIndex = {
-  readonly places: TaskIndex;
+  readonly taskIndex: TaskIndex;
   /** Those that matter, or all, with what they reported when a refinement was last derived from it. */
   readonly members: readonly RefinerMember[];
   /** By id: the member. */
-  readonly numbers: ReadonlyMap<string, number>;
+  readonly memberIndexById: ReadonlyMap<string, number>;
   readonly processes: Processes;
   /** What members have now. */
-  readonly held: TaskRows;
+  readonly assignedRows: TaskRows;
   /** What the target gives them. */
-  readonly wanted: TaskRows;
+  readonly targetRows: TaskRows;
   /** By the place of a task: the mover, or {@link NONE}. Movers are in the order of tasks. */
-  readonly movers: Int32Array;
+  readonly movementByTask: Int32Array;
   /** By mover: the member that has it as its active task, or {@link NONE}. Of two, the one with the lower id. */
   readonly holders: Int32Array;
   /** By mover: the member that the target names, or {@link NONE}. */
-  readonly owners: Int32Array;
-  readonly copies: Copies;
+  readonly targetOwners: Int32Array;
+  readonly replicas: Replicas;
   /** The members that the target wants to have a standby. */
   readonly standbyTargets: MembersByMovement;
   /** How many warm-ups of stateful tasks members have, with those they are to give up. */

@@ -15,7 +15,7 @@ export type WarmupStatus =
   | 'ownerGone';
 
 /** Why a task goes to its target owner. */
-export type Grant =
+export type GrantReason =
   /** Its process has a copy that is caught up (WU-9.3). */
   | 'caughtUp'
   /** Its process has a copy that stands still, of a changelog whose end its owner cannot tell. */
@@ -42,7 +42,7 @@ export type TaskMove = {
   /** How far the best copy on the owner's process is behind; undefined = unknown. */
   readonly lag: bigint | undefined;
 } & (
-  | { readonly kind: 'granted'; readonly reason: Grant }
+  | { readonly kind: 'granted'; readonly reason: GrantReason }
   /** `runner` keeps it, or runs it meanwhile. */
   | { readonly kind: 'staged'; readonly runner: string; readonly warming: WarmupStatus }
 );
@@ -54,41 +54,41 @@ export type WarmupWait = {
   /** Wall clock, ms. */
   readonly sinceMs: number;
   /** The least it was behind so far; undefined = it was never known. */
-  readonly leastLag: bigint | undefined;
+  readonly minLag: bigint | undefined;
   /** The least that its owner had left to restore of its active tasks, by steps of the acceptable lag. */
   readonly restoringLag: bigint;
   /**
    * From where the way of the copy is measured while its owner cannot tell the end of the changelog. Of no time: active
    * tasks keep it from going.
    */
-  readonly from: { readonly offset: bigint; readonly atMs: number | undefined };
+  readonly baseline: { readonly offset: bigint; readonly atMs: number | undefined };
 };
 
 /** By subtopology and partition; many places are empty. */
 export type WarmupWaits = ReadonlyMap<string, readonly (WarmupWait | undefined)[]>;
 
 /** Where a copy was, and when (wall clock, ms). */
-export type Position = { readonly offset: bigint; readonly atMs: number };
+export type OffsetSample = { readonly offset: bigint; readonly atMs: number };
 
 /** Where a task that moves is to be active; `left`: no member that could have it is in the group. */
-export type Verdict = 'staged' | 'left' | Grant;
+export type MovementOutcome = 'staged' | 'unassigned' | GrantReason;
 
 /** What was found of one mover. Most of them are found alike, and share one value. */
-export type Judged = {
-  readonly verdict: Verdict;
+export type MovementPlan = {
+  readonly outcome: MovementOutcome;
   /** The copy that runs a staged task meanwhile; `NONE`: its holder keeps it. */
-  readonly runningCopy: number;
+  readonly interimReplica: number;
   /** How far the best copy on the owner's process is behind; undefined = unknown. */
   readonly lag: bigint | undefined;
   readonly wait: WarmupWait | undefined;
   /** Wall clock, ms, from which on something else is found though nothing else is reported; infinite: never. */
-  readonly untilMs: number;
+  readonly expiresAtMs: number;
   /** What becomes of a staged task that gets no place of the budget. */
   readonly warming: Exclude<WarmupStatus, 'warmup'>;
   /** The standby that warms it then, or `NONE`. */
   readonly standby: number;
   /** Why it would take a place of the budget: a new warm-up, one that it has, or one that has restored something. */
-  readonly claim: 'none' | 'new' | 'kept' | 'underWay';
+  readonly claim: 'none' | 'new' | 'existing' | 'started';
 };
 
 /** By member id the slices of the members for whom the intermediate assignment is not the target. A map is one, too. */
@@ -104,7 +104,7 @@ export type Refinement = {
   readonly moves: readonly TaskMove[];
   readonly waits: WarmupWaits;
   /** Wall clock, ms, at which a wait is over and the same input gives another result; infinite if there is none. */
-  readonly untilMs: number;
+  readonly expiresAtMs: number;
 };
 
 /** What a refinement is held against. */
@@ -117,23 +117,23 @@ export type RefinerLimits = {
   /** How long one may wait for a copy that gets no closer, ms; 0: without bound. */
   readonly waitMaxMs: number;
   /** A member that says nothing for so many ms would have, had its offsets changed. */
-  readonly silenceMs: number;
+  readonly reportIntervalMs: number;
 };
 
 /** What a refinement was derived from, kept so that a few reports more cost only what they concern. */
-export type RefinementBasis = {
-  readonly survey: MovementIndex;
+export type RefinerState = {
+  readonly index: MovementIndex;
   /** By mover. */
-  readonly judged: readonly Judged[];
+  readonly plans: readonly MovementPlan[];
   /** The movers that have places of the budget. */
-  readonly funded: ReadonlySet<number>;
+  readonly allocated: ReadonlySet<number>;
   /** By mover: the member that runs it while it is staged; `NONE`: it is not. */
   readonly runners: Int32Array;
   /** By mover: the member whose standby warms it where it is, or `NONE`. */
-  readonly lenders: Int32Array;
+  readonly standbyHosts: Int32Array;
   /** Some runner has not had its task as its active one. */
-  readonly doCopiesRun: boolean;
-  readonly areStandbysLent: boolean;
+  readonly hasInterimReplicas: boolean;
+  readonly hasWarmingStandbys: boolean;
   /** By member, as far as it was asked for: how much it has left to restore of its active tasks. */
   readonly restoringLags: readonly (bigint | undefined)[];
 };
@@ -143,5 +143,5 @@ export const UNREFINED: Refinement = {
   slices: new Map(),
   moves: [],
   waits: new Map(),
-  untilMs: Number.POSITIVE_INFINITY,
+  expiresAtMs: Number.POSITIVE_INFINITY,
 };

@@ -1,7 +1,7 @@
 import type { TaskList } from './tasks.ts';
 
 /** The stateful tasks of one subtopology: their places follow one another. */
-export type PlaceRange = {
+export type TaskRange = {
   readonly subtopologyId: string;
   /** The place of its first task. */
   readonly first: number;
@@ -22,15 +22,15 @@ export class TaskIndex {
   /** How many stateful tasks there are. */
   readonly count: number;
   /** In the order of places. */
-  readonly ranges: readonly PlaceRange[];
-  readonly #byId: ReadonlyMap<string, PlaceRange>;
+  readonly ranges: readonly TaskRange[];
+  readonly #byId: ReadonlyMap<string, TaskRange>;
   /** Lists and reports name the tasks of a subtopology one after the other. */
-  #last: PlaceRange = { subtopologyId: '', first: 0, taskCount: 0 };
+  #last: TaskRange = { subtopologyId: '', first: 0, taskCount: 0 };
 
   /** @param subtopologies sorted by id. */
   constructor(subtopologies: Subtopologies) {
     this.subtopologies = subtopologies;
-    const ranges: PlaceRange[] = [];
+    const ranges: TaskRange[] = [];
     let first = 0;
     for (const { subtopologyId, taskCount, stateful } of subtopologies) {
       if (!stateful) continue;
@@ -43,14 +43,14 @@ export class TaskIndex {
   }
 
   /** The place of a task; undefined: it is no stateful one of this topology. */
-  of(subtopologyId: string, partition: number): number | undefined {
+  indexOf(subtopologyId: string, partition: number): number | undefined {
     const range = this.rangeOf(subtopologyId);
     if (range === undefined || partition < 0 || partition >= range.taskCount) return undefined;
     return range.first + partition;
   }
 
   /** Undefined: there is no such subtopology, or it has no state. */
-  rangeOf(subtopologyId: string): PlaceRange | undefined {
+  rangeOf(subtopologyId: string): TaskRange | undefined {
     if (subtopologyId === this.#last.subtopologyId) return this.#last;
     const range = this.#byId.get(subtopologyId);
     if (range !== undefined) this.#last = range;

@@ -22,10 +22,10 @@ export function taskKey(subtopologyId: string, partition: number): string {
 }
 
 /** A list from what a client sent: sorted, each task once, no empty entry (SC-9). */
-export function toTaskList(sent: readonly TaskIds[]): TaskList {
-  if (isOrdered(sent)) return sent;
+export function toTaskList(entries: readonly TaskIds[]): TaskList {
+  if (isOrdered(entries)) return entries;
   const bySubtopology = new Map<string, Set<number>>();
-  for (const { subtopologyId, partitions } of sent) {
+  for (const { subtopologyId, partitions } of entries) {
     const seen = bySubtopology.get(subtopologyId) ?? new Set<number>();
     for (const partition of partitions) seen.add(partition);
     bySubtopology.set(subtopologyId, seen);
@@ -40,12 +40,13 @@ export function toTaskList(sent: readonly TaskIds[]): TaskList {
 }
 
 function isOrdered(tasks: readonly TaskIds[]): boolean {
-  let before: string | undefined;
+  let previousId: string | undefined;
   for (const { subtopologyId, partitions } of tasks) {
-    if (partitions.length === 0 || (before !== undefined && before >= subtopologyId)) return false;
-    before = subtopologyId;
-    for (let at = 1; at < partitions.length; at++) {
-      if ((partitions[at - 1] ?? 0) >= (partitions[at] ?? 0)) return false;
+    if (partitions.length === 0 || (previousId !== undefined && previousId >= subtopologyId))
+      return false;
+    previousId = subtopologyId;
+    for (let i = 1; i < partitions.length; i++) {
+      if ((partitions[i - 1] ?? 0) >= (partitions[i] ?? 0)) return false;
     }
   }
   return true;
@@ -55,12 +56,12 @@ function isOrdered(tasks: readonly TaskIds[]): boolean {
 export function sameTasks(a: TaskList, b: TaskList): boolean {
   if (a === b) return true;
   if (a.length !== b.length) return false;
-  for (let at = 0; at < a.length; at++) {
-    const one = a[at];
-    const other = b[at];
-    if (one === undefined || other === undefined) return false;
-    if (one.subtopologyId !== other.subtopologyId) return false;
-    if (!sameNumbers(one.partitions, other.partitions)) return false;
+  for (let i = 0; i < a.length; i++) {
+    const left = a[i];
+    const right = b[i];
+    if (left === undefined || right === undefined) return false;
+    if (left.subtopologyId !== right.subtopologyId) return false;
+    if (!sameNumbers(left.partitions, right.partitions)) return false;
   }
   return true;
 }
@@ -80,8 +81,8 @@ export function sameTasksByRole(a: TasksByRole, b: TasksByRole): boolean {
 export function sameActiveTasks(a: ActiveTaskList, b: ActiveTaskList): boolean {
   if (a === b) return true;
   if (!sameTasks(a, b)) return false;
-  return a.every((tasks, at) =>
-    sameNumbers(tasks.assignmentEpochs, b[at]?.assignmentEpochs ?? NO_NUMBERS),
+  return a.every((tasks, i) =>
+    sameNumbers(tasks.assignmentEpochs, b[i]?.assignmentEpochs ?? NO_NUMBERS),
   );
 }
 
@@ -90,7 +91,7 @@ const NO_NUMBERS: readonly number[] = [];
 function sameNumbers(a: readonly number[], b: readonly number[]): boolean {
   if (a === b) return true;
   if (a.length !== b.length) return false;
-  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false;
+  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
   return true;
 }
 
@@ -105,17 +106,17 @@ export function placeOfTask<T extends TaskIds>(
   subtopologyId: string,
   partition: number,
 ): { readonly entry: T; readonly at: number } | undefined {
-  const entry = entryOf(tasks, subtopologyId);
-  const at = entry === undefined ? -1 : placeOf(entry.partitions, partition);
-  return entry === undefined || at < 0 ? undefined : { entry, at };
+  const entry = findEntry(tasks, subtopologyId);
+  const i = entry === undefined ? -1 : binarySearch(entry.partitions, partition);
+  return entry === undefined || i < 0 ? undefined : { entry, at: i };
 }
 
 function partitionsOf(tasks: TaskList, subtopologyId: string): readonly number[] {
-  return entryOf(tasks, subtopologyId)?.partitions ?? NO_NUMBERS;
+  return findEntry(tasks, subtopologyId)?.partitions ?? NO_NUMBERS;
 }
 
 /** By halves: what a client sends may name any number of subtopologies, and is looked at before anything is known of it. */
-function entryOf<T extends TaskIds>(tasks: readonly T[], subtopologyId: string): T | undefined {
+function findEntry<T extends TaskIds>(tasks: readonly T[], subtopologyId: string): T | undefined {
   let low = 0;
   let high = tasks.length - 1;
   while (low <= high) {
@@ -128,19 +129,19 @@ function entryOf<T extends TaskIds>(tasks: readonly T[], subtopologyId: string):
   return undefined;
 }
 
-function hasNumber(sorted: readonly number[], wanted: number): boolean {
-  return placeOf(sorted, wanted) >= 0;
+function hasNumber(sorted: readonly number[], value: number): boolean {
+  return binarySearch(sorted, value) >= 0;
 }
 
 /** By halves; -1: it is not there. */
-function placeOf(sorted: readonly number[], wanted: number): number {
+function binarySearch(sorted: readonly number[], value: number): number {
   let low = 0;
   let high = sorted.length - 1;
   while (low <= high) {
     const middle = (low + high) >>> 1;
-    const found = sorted[middle] ?? 0;
-    if (found === wanted) return middle;
-    if (found < wanted) low = middle + 1;
+    const candidate = sorted[middle] ?? 0;
+    if (candidate === value) return middle;
+    if (candidate < value) low = middle + 1;
     else high = middle - 1;
   }
   return -1;
@@ -170,30 +171,32 @@ export function subtractTasks<T extends TaskIds>(a: readonly T[], b: TaskList): 
 function filterTasks<T extends TaskIds>(
   a: readonly T[],
   b: TaskList,
-  wanted: boolean,
+  keepCommon: boolean,
 ): readonly T[] {
   if (a.length === 0) return a;
-  const kept: T[] = [];
+  const result: T[] = [];
   let changed = false;
   for (const entry of a) {
     const other = partitionsOf(b, entry.subtopologyId);
-    const picked = entry.partitions.filter((partition) => hasNumber(other, partition) === wanted);
+    const picked = entry.partitions.filter(
+      (partition) => hasNumber(other, partition) === keepCommon,
+    );
     if (picked.length === entry.partitions.length) {
-      kept.push(entry);
+      result.push(entry);
       continue;
     }
     changed = true;
-    if (picked.length > 0) kept.push(pick(entry, picked));
+    if (picked.length > 0) result.push(pick(entry, picked));
   }
-  return changed ? kept : a;
+  return changed ? result : a;
 }
 
 /** The entry reduced to `partitions`, a part of its own in the same order; epochs follow. */
 function pick<T extends TaskIds>(entry: T, partitions: readonly number[]): T {
   const epochs = (entry as Partial<ActiveTaskIds>).assignmentEpochs;
   if (epochs === undefined) return { ...entry, partitions };
-  const kept = new Set(partitions);
-  const assignmentEpochs = epochs.filter((_, at) => kept.has(entry.partitions[at] ?? -1));
+  const selected = new Set(partitions);
+  const assignmentEpochs = epochs.filter((_, i) => selected.has(entry.partitions[i] ?? -1));
   return { ...entry, partitions, assignmentEpochs };
 }
 
@@ -202,44 +205,44 @@ export function unionTasks(a: TaskList, b: TaskList): TaskList {
   if (a.length === 0) return b;
   if (b.length === 0) return a;
   const union: TaskIds[] = [];
-  let at = 0;
+  let i = 0;
   for (const entry of a) {
     const { subtopologyId } = entry;
-    let other = b[at];
+    let other = b[i];
     while (other !== undefined && other.subtopologyId < subtopologyId) {
       union.push(other);
-      other = b[++at];
+      other = b[++i];
     }
     if (other?.subtopologyId === subtopologyId) {
       union.push({ subtopologyId, partitions: mergeNumbers(entry.partitions, other.partitions) });
-      at++;
+      i++;
     } else union.push(entry);
   }
-  return at < b.length ? [...union, ...b.slice(at)] : union;
+  return i < b.length ? [...union, ...b.slice(i)] : union;
 }
 
 /** Two ascending lists as one, each number once. */
 function mergeNumbers(a: readonly number[], b: readonly number[]): readonly number[] {
   const merged: number[] = [];
-  let at = 0;
+  let i = 0;
   for (const number of a) {
-    let other = b[at];
+    let other = b[i];
     while (other !== undefined && other < number) {
       merged.push(other);
-      other = b[++at];
+      other = b[++i];
     }
-    if (other === number) at++;
+    if (other === number) i++;
     merged.push(number);
   }
-  for (; at < b.length; at++) merged.push(b[at] ?? 0);
+  for (; i < b.length; i++) merged.push(b[i] ?? 0);
   return merged;
 }
 
 /** A list of tasks in the making. */
-export type OpenTaskList = { readonly subtopologyId: string; readonly partitions: number[] }[];
+export type MutableTaskList = { readonly subtopologyId: string; readonly partitions: number[] }[];
 
 /** Puts a task at the end of a list; it comes after all that are there. */
-export function appendTask(tasks: OpenTaskList, subtopologyId: string, partition: number): void {
+export function appendTask(tasks: MutableTaskList, subtopologyId: string, partition: number): void {
   const last = tasks.at(-1);
   if (last?.subtopologyId === subtopologyId) last.partitions.push(partition);
   else tasks.push({ subtopologyId, partitions: [partition] });
@@ -258,7 +261,9 @@ export function unionActiveTasks(a: ActiveTaskList, b: ActiveTaskList): ActiveTa
   return unionTasks(a, b).map(({ subtopologyId, partitions }) => ({
     subtopologyId,
     partitions,
-    assignmentEpochs: partitions.map((at) => epochs.get(taskKey(subtopologyId, at)) ?? 0),
+    assignmentEpochs: partitions.map(
+      (partition) => epochs.get(taskKey(subtopologyId, partition)) ?? 0,
+    ),
   }));
 }
 
@@ -280,11 +285,11 @@ export function withoutEpochs(tasks: ActiveTaskList): TaskList {
 /** Calls back for each task in order; `epoch` is 0 in lists that carry none. */
 export function forEachTask(
   tasks: readonly (TaskIds & Partial<Pick<ActiveTaskIds, 'assignmentEpochs'>>)[],
-  each: (subtopologyId: string, partition: number, epoch: number) => void,
+  visit: (subtopologyId: string, partition: number, epoch: number) => void,
 ): void {
   for (const { subtopologyId, partitions, assignmentEpochs } of tasks) {
-    for (let at = 0; at < partitions.length; at++) {
-      each(subtopologyId, partitions[at] ?? 0, assignmentEpochs?.[at] ?? 0);
+    for (let i = 0; i < partitions.length; i++) {
+      visit(subtopologyId, partitions[i] ?? 0, assignmentEpochs?.[i] ?? 0);
     }
   }
 }
@@ -319,10 +324,10 @@ export function countTasksIn(tasks: TasksByRole, role: Role): number {
 export function forEachTaskIn(
   tasks: TasksByRole,
   role: Role,
-  each: (subtopologyId: string, partition: number) => void,
+  visit: (subtopologyId: string, partition: number) => void,
 ): void {
-  if (tasks instanceof EncodedTasks) tasks.forEachIn(role, each);
-  else forEachTask(tasks[role], each);
+  if (tasks instanceof EncodedTasks) tasks.forEachIn(role, visit);
+  else forEachTask(tasks[role], visit);
 }
 
 /** The names of the first `limit` tasks. */
@@ -338,8 +343,8 @@ export function taskKeys(tasks: TaskList, limit: number): string[] {
 }
 
 /** The first `limit` tasks in words, then how many more: `0_2, 0_3 and 7 more`. */
-export function nameTasks(tasks: TaskList, limit = 10): string {
+export function formatTasks(tasks: TaskList, limit = 10): string {
   const names = taskKeys(tasks, limit);
-  const more = countTasks(tasks) - names.length;
-  return more === 0 ? names.join(', ') : `${names.join(', ')} and ${more} more`;
+  const omitted = countTasks(tasks) - names.length;
+  return omitted === 0 ? names.join(', ') : `${names.join(', ')} and ${omitted} more`;
 }

@@ -3,7 +3,7 @@ import type { QualityMetrics } from './assignment-analysis.ts';
 import type { AssignorFallback } from './assignors.ts';
 import type { Group } from './group.ts';
 import type { GroupPatterns } from './patterns.ts';
-import type { Refinement, RefinementBasis, RefinerLimits } from './refinement.ts';
+import type { Refinement, RefinerLimits, RefinerState } from './refinement.ts';
 import type { TaskOffset } from './tasks.ts';
 import type { ConfiguredTopology } from './topology.ts';
 
@@ -33,10 +33,10 @@ export type RunInFlight = {
 };
 
 /** The refinement found last, and what it follows from: compared by identity, so that an idle heartbeat costs nothing (WU-2). */
-export type DerivedRefinement = {
+export type CachedRefinement = {
   readonly refinement: Refinement;
   /** Undefined: nothing moves, whatever is reported. */
-  readonly basis: RefinementBasis | undefined;
+  readonly state: RefinerState | undefined;
   readonly members: Group['members'];
   readonly targets: Group['targets'];
   readonly configured: ConfiguredTopology | undefined;
@@ -75,7 +75,7 @@ export type GroupTransientState = {
   readonly targetQuality: QualityMetrics | undefined;
   /** The ids of members with reports that make a difference to what is derived, since it was. */
   readonly changedReporters: PersistentMap<true>;
-  readonly cachedRefinement: DerivedRefinement | undefined;
+  readonly cachedRefinement: CachedRefinement | undefined;
   readonly intermediate: IntermediateAssignment | undefined;
   /** How many members are hurried (RSP-8). */
   readonly shortIntervalMembers: number;

@@ -5,14 +5,14 @@ import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
 
 /** Members that a refinement has to look at. */
-export type WhoMatters = {
+export type AffectedMembers = {
   /** In no useful order. */
   readonly members: readonly Member[];
   /** The others have the active tasks that the target gives them, and no copy of one that moves. */
-  readonly isPart: boolean;
+  readonly isSubset: boolean;
 };
 
-const NOBODY: WhoMatters = { members: [], isPart: true };
+const NO_MEMBERS: AffectedMembers = { members: [], isSubset: true };
 
 /**
  * Finds the members on whom a refinement depends: those off target, who has a copy of a task that moves, all of whose
@@ -21,31 +21,34 @@ const NOBODY: WhoMatters = { members: [], isPart: true };
  * They are all where most are off target, and where a task is not with exactly one member by the target: then nobody
  * knows where it is without a look at everybody.
  */
-export function whoMatters(group: Group, { subtopologies }: ConfiguredTopology): WhoMatters {
+export function findAffectedMembers(
+  group: Group,
+  { subtopologies }: ConfiguredTopology,
+): AffectedMembers {
   const { offTarget, targetTaskCount: targetTasks, holders } = group;
   // What nobody has goes to its owner at once, and at its first target a group has nothing.
-  if (holders.active.size + holders.standby.size + holders.warmup.size === 0) return NOBODY;
-  const taskCount = subtopologies.reduce((sum, one) => sum + one.taskCount, 0);
-  const everybody = () => ({ members: membersWith(group, () => true), isPart: false });
-  if (targetTasks !== taskCount || 2 * offTarget.size > group.members.size) return everybody();
-  if (offTarget.size === 0) return NOBODY;
-  const processes = processesThatMatter(group);
-  if (processes === undefined) return everybody();
-  if (processes.size === 0) return NOBODY;
-  const members = membersWith(group, ({ processId }) => processes.has(processId));
-  return { members, isPart: true };
+  if (holders.active.size + holders.standby.size + holders.warmup.size === 0) return NO_MEMBERS;
+  const taskCount = subtopologies.reduce((sum, subtopology) => sum + subtopology.taskCount, 0);
+  const allMembers = () => ({ members: filterMembers(group, () => true), isSubset: false });
+  if (targetTasks !== taskCount || 2 * offTarget.size > group.members.size) return allMembers();
+  if (offTarget.size === 0) return NO_MEMBERS;
+  const processes = findAffectedProcesses(group);
+  if (processes === undefined) return allMembers();
+  if (processes.size === 0) return NO_MEMBERS;
+  const members = filterMembers(group, ({ processId }) => processes.has(processId));
+  return { members, isSubset: true };
 }
 
-function membersWith(group: Group, holds: (member: Member) => boolean): readonly Member[] {
+function filterMembers(group: Group, predicate: (member: Member) => boolean): readonly Member[] {
   const members: Member[] = [];
   group.members.forEach((_, member) => {
-    if (holds(member)) members.push(member);
+    if (predicate(member)) members.push(member);
   });
   return members;
 }
 
 /** By id; none if no active task moves; undefined = a task has a holder, but nobody is to be its owner. */
-function processesThatMatter({
+function findAffectedProcesses({
   members,
   targets,
   holders,
@@ -60,18 +63,22 @@ function processesThatMatter({
     const target = targets.get(memberId) ?? NO_TASKS_BY_ROLE;
     processes.add(member.processId);
     const { active } = member.assigned;
-    forEachTask(subtractTasks(target.active, active), (id, at) => arriving.add(taskKey(id, at)));
-    forEachTask(subtractTasks(active, target.active), (id, at) => leaving.add(taskKey(id, at)));
+    forEachTask(subtractTasks(target.active, active), (id, partition) =>
+      arriving.add(taskKey(id, partition)),
+    );
+    forEachTask(subtractTasks(active, target.active), (id, partition) =>
+      leaving.add(taskKey(id, partition)),
+    );
   }
   for (const task of leaving) if (!arriving.has(task)) return undefined;
   if (arriving.size === 0) return new Set();
   for (const task of arriving) {
-    for (const copies of [holders.standby, holders.warmup]) {
-      for (const processId of copies.get(task)?.keys() ?? []) processes.add(processId);
+    for (const replicas of [holders.standby, holders.warmup]) {
+      for (const processId of replicas.get(task)?.keys() ?? []) processes.add(processId);
     }
   }
-  holders.warmup.forEach((_, copies) => {
-    for (const processId of copies.keys()) processes.add(processId);
+  holders.warmup.forEach((_, replicas) => {
+    for (const processId of replicas.keys()) processes.add(processId);
   });
   return processes;
 }

@@ -2,39 +2,48 @@ import {
   ACTIVE,
   type MovementIndex,
   NONE,
-  ROLES_OF_ROW,
+  ROWS_PER_MEMBER,
   STANDBY,
   type TaskRows,
   WARMUP,
 } from '../model/movement-index.ts';
-import type { Judged, RefinementBasis } from '../model/refinement.ts';
-import { appendTask, type OpenTaskList, unionTasks } from '../model/task-list.ts';
+import type { MovementPlan, RefinerState } from '../model/refinement.ts';
+import { appendTask, type MutableTaskList, unionTasks } from '../model/task-list.ts';
 import { NO_TASKS, type TaskIds, type TaskList, type TasksByRole } from '../model/tasks.ts';
-import { copiesOn, membersOf, moverOf, processOf } from './find-movements.ts';
+import { membersOf, movementOf, processOf, replicasOn } from './find-movements.ts';
 import type { Reports } from './reports.ts';
 
 /** Puts down who runs the staged tasks, and whose standby warms them. */
-export function basisOf(
-  survey: MovementIndex,
+export function buildState(
+  index: MovementIndex,
   { restoringLags }: Reports,
-  judged: readonly Judged[],
-  funded: ReadonlySet<number>,
-): RefinementBasis {
-  const { holders, copies } = survey;
+  plans: readonly MovementPlan[],
+  allocated: ReadonlySet<number>,
+): RefinerState {
+  const { holders, replicas } = index;
   const runners = new Int32Array(holders.length).fill(NONE);
-  const lenders = new Int32Array(holders.length).fill(NONE);
-  let doCopiesRun = false;
-  let areStandbysLent = false;
-  judged.forEach(({ verdict, runningCopy, standby }, mover) => {
-    if (verdict !== 'staged') return;
-    const runner = runningCopy === NONE ? holders[mover] : copies.members[runningCopy];
-    runners[mover] = runner ?? NONE;
-    doCopiesRun ||= runningCopy !== NONE;
-    if (standby === NONE || funded.has(mover)) return;
-    lenders[mover] = copies.members[standby] ?? NONE;
-    areStandbysLent = true;
+  const standbyHosts = new Int32Array(holders.length).fill(NONE);
+  let hasInterimReplicas = false;
+  let hasWarmingStandbys = false;
+  plans.forEach(({ outcome, interimReplica, standby }, movement) => {
+    if (outcome !== 'staged') return;
+    const runner = interimReplica === NONE ? holders[movement] : replicas.members[interimReplica];
+    runners[movement] = runner ?? NONE;
+    hasInterimReplicas ||= interimReplica !== NONE;
+    if (standby === NONE || allocated.has(movement)) return;
+    standbyHosts[movement] = replicas.members[standby] ?? NONE;
+    hasWarmingStandbys = true;
   });
-  return { survey, judged, funded, runners, lenders, doCopiesRun, areStandbysLent, restoringLags };
+  return {
+    index,
+    plans,
+    allocated,
+    runners,
+    standbyHosts,
+    hasInterimReplicas,
+    hasWarmingStandbys,
+    restoringLags,
+  };
 }
 
 /**
@@ -44,171 +53,195 @@ export function basisOf(
  *
  * @returns undefined: it is the target. No member has a task twice.
  */
-export function sliceOf(basis: RefinementBasis, member: number): TasksByRole | undefined {
-  const one = basis.survey.members[member];
-  if (one === undefined || !hasSlice(basis, member)) return undefined;
-  const { assigned, target } = one;
-  const { doCopiesRun, areStandbysLent } = basis;
-  const own = pick(basis, assigned.active, runs, member);
-  const copies = doCopiesRun ? unionTasks(assigned.standby, assigned.warmup) : NO_TASKS;
-  const ran = add(own, pick(basis, copies, runs, member));
-  const lent = areStandbysLent ? pick(basis, assigned.standby, lends, member) : NO_TASKS;
+export function buildSlice(state: RefinerState, member: number): TasksByRole | undefined {
+  const refinerMember = state.index.members[member];
+  if (refinerMember === undefined || !hasSlice(state, member)) return undefined;
+  const { assigned, target } = refinerMember;
+  const { hasInterimReplicas, hasWarmingStandbys } = state;
+  const retained = pickMoving(state, assigned.active, runs, member);
+  const replicas = hasInterimReplicas ? unionTasks(assigned.standby, assigned.warmup) : NO_TASKS;
+  const stagedHere = add(retained, pickMoving(state, replicas, runs, member));
+  const warmingStandbys = hasWarmingStandbys
+    ? pickMoving(state, assigned.standby, hostsWarmingStandby, member)
+    : NO_TASKS;
   return {
-    active: add(keep(basis, target.active, isNotStaged, member), ran),
-    standby: add(keep(basis, target.standby, isDue, member), lent),
-    warmup: add(target.warmup, plantedOn(basis, member)),
+    active: add(filterMoving(state, target.active, isNotStaged, member), stagedHere),
+    standby: add(filterMoving(state, target.standby, isStandbyAllowed, member), warmingStandbys),
+    warmup: add(target.warmup, warmupsOf(state, member)),
   };
 }
 
 /** Whether a member's slice is not its target; found without making it. */
-export function hasSlice(basis: RefinementBasis, member: number): boolean {
-  const { survey, doCopiesRun, areStandbysLent } = basis;
-  const { held, wanted } = survey;
-  const row = ROLES_OF_ROW * member;
+export function hasSlice(state: RefinerState, member: number): boolean {
+  const { index, hasInterimReplicas, hasWarmingStandbys } = state;
+  const { assignedRows, targetRows } = index;
+  const row = ROWS_PER_MEMBER * member;
   return (
-    count(basis, wanted, row + ACTIVE, isStaged) > 0 ||
-    count(basis, held, row + ACTIVE, runs) > 0 ||
-    count(basis, wanted, row + ACTIVE, isFunded) > 0 ||
-    count(basis, wanted, row + STANDBY, isNotDue) > 0 ||
-    (doCopiesRun && countCopiesThatRun(basis, row) > 0) ||
-    (areStandbysLent && count(basis, held, row + STANDBY, lends) > 0)
+    countMatches(state, targetRows, row + ACTIVE, isStaged) > 0 ||
+    countMatches(state, assignedRows, row + ACTIVE, runs) > 0 ||
+    countMatches(state, targetRows, row + ACTIVE, hasSlot) > 0 ||
+    countMatches(state, targetRows, row + STANDBY, isStandbyWithheld) > 0 ||
+    (hasInterimReplicas && countInterimReplicas(state, row) > 0) ||
+    (hasWarmingStandbys &&
+      countMatches(state, assignedRows, row + STANDBY, hostsWarmingStandby) > 0)
   );
 }
 
 /** How many active tasks a member's slice has beyond those of its target; may be fewer than 0. */
-export function surplusOf(basis: RefinementBasis, member: number): number {
-  const { held, wanted } = basis.survey;
-  const row = ROLES_OF_ROW * member;
+export function surplusOf(state: RefinerState, member: number): number {
+  const { assignedRows, targetRows } = state.index;
+  const row = ROWS_PER_MEMBER * member;
   return (
-    count(basis, held, row + ACTIVE, runs) +
-    (basis.doCopiesRun ? countCopiesThatRun(basis, row) : 0) -
-    count(basis, wanted, row + ACTIVE, isStaged)
+    countMatches(state, assignedRows, row + ACTIVE, runs) +
+    (state.hasInterimReplicas ? countInterimReplicas(state, row) : 0) -
+    countMatches(state, targetRows, row + ACTIVE, isStaged)
   );
 }
 
-function countCopiesThatRun(basis: RefinementBasis, row: number): number {
-  const { held } = basis.survey;
-  return count(basis, held, row + STANDBY, runs) + count(basis, held, row + WARMUP, runs);
+function countInterimReplicas(state: RefinerState, row: number): number {
+  const { assignedRows } = state.index;
+  return (
+    countMatches(state, assignedRows, row + STANDBY, runs) +
+    countMatches(state, assignedRows, row + WARMUP, runs)
+  );
 }
 
 /** Of how many tasks that move and are in a row the answer is yes, for the member whose row it is. */
-function count(
-  basis: RefinementBasis,
-  { starts, places }: TaskRows,
+function countMatches(
+  state: RefinerState,
+  { starts, tasks }: TaskRows,
   row: number,
-  isSo: Question,
+  predicate: MovementPredicate,
 ): number {
-  const { movers } = basis.survey;
-  const member = Math.floor(row / ROLES_OF_ROW);
+  const { movementByTask } = state.index;
+  const member = Math.floor(row / ROWS_PER_MEMBER);
   const to = starts[row + 1] as number;
-  let found = 0;
-  for (let at = starts[row] as number; at < to; at++) {
-    const mover = movers[places[at] as number] as number;
-    if (mover !== NONE && isSo(basis, mover, member)) found++;
+  let matches = 0;
+  for (let i = starts[row] as number; i < to; i++) {
+    const movement = movementByTask[tasks[i] as number] as number;
+    if (movement !== NONE && predicate(state, movement, member)) matches++;
   }
-  return found;
+  return matches;
 }
 
 /** What is asked of a mover and a member. */
-type Question = (basis: RefinementBasis, mover: number, member: number) => boolean;
+type MovementPredicate = (state: RefinerState, movement: number, member: number) => boolean;
 
-const runs: Question = ({ runners }, mover, member) => runners[mover] === member;
-const lends: Question = ({ lenders }, mover, member) => lenders[mover] === member;
-const isNotStaged: Question = ({ runners }, mover) => runners[mover] === NONE;
-const isStaged: Question = ({ runners }, mover) => runners[mover] !== NONE;
-const isFunded: Question = ({ survey, funded }, mover, member) =>
-  survey.owners[mover] === member && funded.has(mover);
+const runs: MovementPredicate = ({ runners }, movement, member) => runners[movement] === member;
+const hostsWarmingStandby: MovementPredicate = ({ standbyHosts }, movement, member) =>
+  standbyHosts[movement] === member;
+const isNotStaged: MovementPredicate = ({ runners }, movement) => runners[movement] === NONE;
+const isStaged: MovementPredicate = ({ runners }, movement) => runners[movement] !== NONE;
+const hasSlot: MovementPredicate = ({ index, allocated }, movement, member) =>
+  index.targetOwners[movement] === member && allocated.has(movement);
 
 /** The tasks of a list that move, and for which the answer is yes. */
-function pick(basis: RefinementBasis, tasks: TaskList, isSo: Question, member: number): TaskList {
+function pickMoving(
+  state: RefinerState,
+  tasks: TaskList,
+  predicate: MovementPredicate,
+  member: number,
+): TaskList {
   let picked: TaskIds[] | undefined;
   for (const entry of tasks) {
-    const partitions = select(basis, entry, member, isSo, false);
+    const partitions = selectPartitions(state, entry, member, predicate, false);
     if (partitions.length === 0) continue;
-    const some = { subtopologyId: entry.subtopologyId, partitions };
-    if (picked === undefined) picked = [some];
-    else picked.push(some);
+    const selected = { subtopologyId: entry.subtopologyId, partitions };
+    if (picked === undefined) picked = [selected];
+    else picked.push(selected);
   }
   return picked ?? NO_TASKS;
 }
 
 /** The list without those tasks that move, and for which the answer is no; that very list if there is none. */
-function keep(basis: RefinementBasis, tasks: TaskList, isSo: Question, member: number): TaskList {
-  let kept: TaskIds[] | undefined;
-  for (const [at, entry] of tasks.entries()) {
-    const partitions = select(basis, entry, member, isSo, true);
+function filterMoving(
+  state: RefinerState,
+  tasks: TaskList,
+  predicate: MovementPredicate,
+  member: number,
+): TaskList {
+  let result: TaskIds[] | undefined;
+  for (const [i, entry] of tasks.entries()) {
+    const partitions = selectPartitions(state, entry, member, predicate, true);
     if (partitions === entry.partitions) {
-      kept?.push(entry);
+      result?.push(entry);
       continue;
     }
-    kept ??= tasks.slice(0, at);
-    if (partitions.length > 0) kept.push({ subtopologyId: entry.subtopologyId, partitions });
+    result ??= tasks.slice(0, i);
+    if (partitions.length > 0) result.push({ subtopologyId: entry.subtopologyId, partitions });
   }
-  return kept ?? tasks;
+  return result ?? tasks;
 }
 
 /**
  * The partitions of those tasks that move and for which the answer is yes, and the rest if `areOthers`; the very array if
  * it is all.
  */
-function select(
-  basis: RefinementBasis,
+function selectPartitions(
+  state: RefinerState,
   { subtopologyId, partitions }: TaskIds,
   member: number,
-  isSo: Question,
-  areOthers: boolean,
+  predicate: MovementPredicate,
+  includeNonMoving: boolean,
 ): TaskIds['partitions'] {
-  const { survey } = basis;
+  const { index } = state;
   // Counted first: of most lists it is all or nothing.
-  let count = 0;
+  let matches = 0;
   for (const partition of partitions) {
-    const mover = moverOf(survey, subtopologyId, partition);
-    if (mover === NONE ? areOthers : isSo(basis, mover, member)) count++;
+    const movement = movementOf(index, subtopologyId, partition);
+    if (movement === NONE ? includeNonMoving : predicate(state, movement, member)) matches++;
   }
-  if (count === partitions.length) return partitions;
-  if (count === 0) return NO_PARTITIONS;
-  const some: number[] = [];
+  if (matches === partitions.length) return partitions;
+  if (matches === 0) return NO_PARTITIONS;
+  const selected: number[] = [];
   for (const partition of partitions) {
-    const mover = moverOf(survey, subtopologyId, partition);
-    if (mover === NONE ? areOthers : isSo(basis, mover, member)) some.push(partition);
+    const movement = movementOf(index, subtopologyId, partition);
+    if (movement === NONE ? includeNonMoving : predicate(state, movement, member))
+      selected.push(partition);
   }
-  return some;
+  return selected;
 }
 
 const NO_PARTITIONS: TaskIds['partitions'] = [];
 
 /** That very list if there is nothing to add. */
-function add(tasks: TaskList, more: TaskList): TaskList {
-  return more.length === 0 ? tasks : unionTasks(tasks, more);
+function add(tasks: TaskList, extra: TaskList): TaskList {
+  return extra.length === 0 ? tasks : unionTasks(tasks, extra);
 }
 
 /** The tasks of a member's target for which it has places of the budget. */
-function plantedOn({ survey, funded }: RefinementBasis, member: number): TaskList {
-  const planted: OpenTaskList = [];
-  for (const { subtopologyId, partitions } of survey.members[member]?.target.active ?? NO_TASKS) {
+function warmupsOf({ index, allocated }: RefinerState, member: number): TaskList {
+  const warmups: MutableTaskList = [];
+  for (const { subtopologyId, partitions } of index.members[member]?.target.active ?? NO_TASKS) {
     for (const partition of partitions) {
-      if (!funded.has(moverOf(survey, subtopologyId, partition))) continue;
-      appendTask(planted, subtopologyId, partition);
+      if (!allocated.has(movementOf(index, subtopologyId, partition))) continue;
+      appendTask(warmups, subtopologyId, partition);
     }
   }
-  return planted;
+  return warmups;
 }
 
 /**
  * Whether a member that the target wants to have a standby of a task gets it now. It does not if its process runs the
  * task, or if a borrowed standby stands for it, so that there is not one copy too many meanwhile (WU-13).
  */
-const isDue: Question = ({ survey, runners, lenders }, mover, member) => {
-  const runner = runners[mover] ?? NONE;
+const isStandbyAllowed: MovementPredicate = (
+  { index, runners, standbyHosts },
+  movement,
+  member,
+) => {
+  const runner = runners[movement] ?? NONE;
   if (runner === NONE) return true;
-  const runningProcess = processOf(survey, runner);
-  if (processOf(survey, member) === runningProcess) return false;
-  if (lenders[mover] === NONE) return true;
-  const wanted = membersOf(survey.standbyTargets, mover);
-  if (wanted.some((each) => processOf(survey, each) === runningProcess)) return true;
-  const isRelocated = (each: number): boolean =>
-    copiesOn(survey, mover, processOf(survey, each)).length === 0;
-  return wanted.find(isRelocated) !== member;
+  const runningProcess = processOf(index, runner);
+  if (processOf(index, member) === runningProcess) return false;
+  if (standbyHosts[movement] === NONE) return true;
+  const targetMembers = membersOf(index.standbyTargets, movement);
+  if (targetMembers.some((candidate) => processOf(index, candidate) === runningProcess))
+    return true;
+  const isRelocated = (candidate: number): boolean =>
+    replicasOn(index, movement, processOf(index, candidate)).length === 0;
+  return targetMembers.find(isRelocated) !== member;
 };
 
-const isNotDue: Question = (basis, mover, member) => !isDue(basis, mover, member);
+const isStandbyWithheld: MovementPredicate = (state, movement, member) =>
+  !isStandbyAllowed(state, movement, member);

@@ -3,20 +3,23 @@ import { PersistentMap } from '../lib/persistent-map.ts';
 import { isLagAcceptable, lagBetween, offsetsByTask } from '../model/lag.ts';
 import type { Member } from '../model/member.ts';
 import type { RefinerMember } from '../model/movement-index.ts';
-import type { Refinement, RefinerLimits, TaskMove } from '../model/refinement.ts';
-import { UNREFINED } from '../model/refinement.ts';
+import {
+  type Refinement,
+  type RefinerLimits,
+  type TaskMove,
+  UNREFINED,
+} from '../model/refinement.ts';
 import { hasTask, sameTasksByRole, subtractTasks, unionTasks } from '../model/task-list.ts';
-import type { TasksByRole } from '../model/tasks.ts';
-import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
-import type { DerivedRefinement, MemberTransientState } from '../model/transient-state.ts';
+import { type TasksByRole, NO_TASKS_BY_ROLE } from '../model/tasks.ts';
+import type { MemberTransientState, CachedRefinement } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
-import { whoMatters } from './affected-members.ts';
-import { NOTHING_MOVES, type Refined, refine, refineAgain } from './refine.ts';
-import { makesDifference, type Reporter } from './relevant-reports.ts';
+import { NOTHING_MOVES, refine, type RefinerResult, refineIncrementally } from './refine.ts';
+import { type Reporter, isReportRelevant } from './relevant-reports.ts';
+import { findAffectedMembers } from './affected-members.ts';
 
 /** The version from which on heartbeats report how far copies are (OFS-4). */
-const REPORTS_COPIES_SINCE = 1;
+const MIN_VERSION_WITH_OFFSETS = 1;
 
 /**
  * What a member is to reconcile toward: its slice of the intermediate assignment of the installed target's epoch,
@@ -32,7 +35,7 @@ export function intermediateTarget(builder: DecisionBuilder, memberId: string): 
   const refinement =
     intermediate?.assignmentEpoch === group.assignmentEpoch
       ? intermediate.refinement
-      : freeze(builder, derive(builder).refinement);
+      : freeze(builder, currentRefinement(builder).refinement);
   const slice = refinement.slices.get(memberId);
   if (slice !== undefined) return slice;
   // Its own lists say the same, and are known to be what it has without a look into them.
@@ -55,13 +58,13 @@ export function maybeAdvanceWarmups(builder: DecisionBuilder, memberId: string):
   if (!context.behaviour.warmups) return;
   const wasLost = group.state === 'Reconciling' && isIntermediateLost(builder);
   if (group.state !== 'Stable' && !wasLost) return;
-  const { refinement } = derive(builder);
+  const { refinement } = currentRefinement(builder);
   const slice = refinement.slices.get(memberId);
-  const isOffSlice =
+  const differsFromSlice =
     slice === undefined
       ? group.offTarget.has(memberId)
       : !sameTasksByRole(slice, builder.member(memberId).assigned);
-  if (!(wasLost ? refinement.moves.length > 0 : isOffSlice)) return;
+  if (!(wasLost ? refinement.moves.length > 0 : differsFromSlice)) return;
   bumpGroupEpoch(builder, [wasLost ? 'Warm-ups start over after a load' : 'Warm-ups move on']);
   builder.write({
     type: 'targetMetadata',
@@ -96,14 +99,14 @@ export function isAboutToTakeOver(builder: DecisionBuilder, memberId: string): b
   if (transient.intermediate?.refinement.slices.has(memberId) !== true) return false;
   const { assigned } = builder.member(memberId);
   const target = group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
-  const wanted = subtractTasks(target.active, assigned.active);
-  const copies = unionTasks(assigned.standby, assigned.warmup);
+  const incoming = subtractTasks(target.active, assigned.active);
+  const replicas = unionTasks(assigned.standby, assigned.warmup);
   const { taskOffsets, taskEndOffsets } = builder.transientOf(memberId);
-  const isToBeOwn = (subtopologyId: string, partition: number) =>
-    hasTask(wanted, subtopologyId, partition) && hasTask(copies, subtopologyId, partition);
-  const offsets = offsetsByTask(taskOffsets, isToBeOwn);
+  const isIncomingReplica = (subtopologyId: string, partition: number) =>
+    hasTask(incoming, subtopologyId, partition) && hasTask(replicas, subtopologyId, partition);
+  const offsets = offsetsByTask(taskOffsets, isIncomingReplica);
   const { acceptableRecoveryLag } = context.settings;
-  for (const [task, end] of offsetsByTask(taskEndOffsets, isToBeOwn)) {
+  for (const [task, end] of offsetsByTask(taskEndOffsets, isIncomingReplica)) {
     if (isLagAcceptable(lagBetween(offsets.get(task), end), acceptableRecoveryLag)) return true;
   }
   return false;
@@ -112,15 +115,15 @@ export function isAboutToTakeOver(builder: DecisionBuilder, memberId: string): b
 /** A static member's slice goes with its place to the member that took it (STAT-5). */
 export function renameInIntermediate(
   builder: DecisionBuilder,
-  before: string,
-  after: string,
+  oldMemberId: string,
+  newMemberId: string,
 ): void {
   const { intermediate } = builder.transient;
-  const slice = intermediate?.refinement.slices.get(before);
+  const slice = intermediate?.refinement.slices.get(oldMemberId);
   if (intermediate === undefined || slice === undefined) return;
   const slices = new Map(intermediate.refinement.slices);
-  slices.delete(before);
-  slices.set(after, slice);
+  slices.delete(oldMemberId);
+  slices.set(newMemberId, slice);
   const refinement = { ...intermediate.refinement, slices };
   builder.updateTransient({ intermediate: { ...intermediate, refinement } });
 }
@@ -131,11 +134,11 @@ export function renameInIntermediate(
  */
 function freeze(builder: DecisionBuilder, refinement: Refinement): Refinement {
   const before = builder.transient.intermediate?.refinement.moves ?? [];
-  const isWaiting = ({ kind }: TaskMove) => kind === 'staged';
+  const isStaged = ({ kind }: TaskMove) => kind === 'staged';
   // Most often it is all of them.
-  const moves = refinement.moves.every(isWaiting)
+  const moves = refinement.moves.every(isStaged)
     ? refinement.moves
-    : refinement.moves.filter(isWaiting);
+    : refinement.moves.filter(isStaged);
   const { assignmentEpoch } = builder.group;
   const { slices } = refinement;
   builder.updateTransient({ intermediate: { assignmentEpoch, refinement: { slices, moves } } });
@@ -155,55 +158,55 @@ export function recordReport(
   const before = builder.transientOf(memberId);
   builder.updateMemberTransient(memberId, report);
   const after = builder.transientOf(memberId);
-  const { cachedRefinement: derived, changedReporters: reporters } = builder.transient;
-  if (derived?.basis === undefined) return;
+  const { cachedRefinement, changedReporters } = builder.transient;
+  if (cachedRefinement?.state === undefined) return;
   const { acceptableRecoveryLag } = builder.context.settings;
   const { processId, assigned } = builder.member(memberId);
   const target = builder.group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
-  const reporter = (heard: MemberTransientState): Reporter => {
-    const { taskOffsets, taskEndOffsets } = heard;
+  const reporter = (memberState: MemberTransientState): Reporter => {
+    const { taskOffsets, taskEndOffsets } = memberState;
     return {
       processId,
       assigned,
       target,
       taskOffsets,
       taskEndOffsets,
-      reportsCopies: reportsCopies(heard),
+      reportsOffsets: reportsOffsets(memberState),
     };
   };
-  const { survey } = derived.basis;
-  if (!makesDifference(survey, reporter(before), reporter(after), acceptableRecoveryLag)) return;
-  builder.updateTransient({ changedReporters: reporters.set(memberId, true) });
+  const { index } = cachedRefinement.state;
+  if (!isReportRelevant(index, reporter(before), reporter(after), acceptableRecoveryLag)) return;
+  builder.updateTransient({ changedReporters: changedReporters.set(memberId, true) });
 }
 
 /**
  * Refines the target as the group is now; what was found last is found again as long as nothing it follows from changed,
  * and most of it where only a few members reported something.
  */
-function derive(builder: DecisionBuilder): DerivedRefinement {
+function currentRefinement(builder: DecisionBuilder): CachedRefinement {
   const { group, transient } = builder;
   const limits = limitsOf(builder);
-  const known = isOfNow(builder, limits, transient.cachedRefinement)
+  const cached = hasSameInputs(builder, limits, transient.cachedRefinement)
     ? transient.cachedRefinement
     : undefined;
-  if (known !== undefined && isUnchanged(builder, known)) return known;
-  const refined =
-    known?.basis === undefined
-      ? refineAnew(builder, limits)
-      : refineAgain({ ...known, basis: known.basis }, reportersOf(builder), limits);
-  if (refined === undefined) {
+  if (cached !== undefined && isUpToDate(builder, cached)) return cached;
+  const result =
+    cached?.state === undefined
+      ? refineFromScratch(builder, limits)
+      : refineIncrementally({ ...cached, state: cached.state }, reportersOf(builder), limits);
+  if (result === undefined) {
     builder.explain('Staging would lose or double an active task: nothing is staged');
   }
-  const derived: DerivedRefinement = {
-    refinement: refined?.refinement ?? UNREFINED,
-    basis: refined?.basis,
+  const cachedRefinement: CachedRefinement = {
+    refinement: result?.refinement ?? UNREFINED,
+    state: result?.state,
     members: group.members,
     targets: group.targets,
     configured: transient.configured,
     limits,
   };
-  builder.updateTransient({ cachedRefinement: derived, changedReporters: PersistentMap.empty() });
-  return derived;
+  builder.updateTransient({ cachedRefinement, changedReporters: PersistentMap.empty() });
+  return cachedRefinement;
 }
 
 function limitsOf({ context }: DecisionBuilder): RefinerLimits {
@@ -214,52 +217,55 @@ function limitsOf({ context }: DecisionBuilder): RefinerLimits {
     nowMs: context.nowMs,
     waitMaxMs: coordinator.warmupWaitMaxMs,
     // Members send their offsets when that interval is over, with the heartbeat that comes next.
-    silenceMs: settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs,
+    reportIntervalMs: settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs,
   };
 }
 
 /** Members have and are to have the same tasks, and are held against the same. */
-function isOfNow(
+function hasSameInputs(
   { group, transient }: DecisionBuilder,
   limits: RefinerLimits,
-  derived: DerivedRefinement | undefined,
+  cachedRefinement: CachedRefinement | undefined,
 ): boolean {
   return (
-    derived !== undefined &&
-    derived.members === group.members &&
-    derived.targets === group.targets &&
-    derived.configured === transient.configured &&
-    derived.limits.warmupsMax === limits.warmupsMax &&
-    derived.limits.acceptableRecoveryLag === limits.acceptableRecoveryLag &&
-    derived.limits.waitMaxMs === limits.waitMaxMs &&
-    derived.limits.silenceMs === limits.silenceMs &&
-    derived.limits.nowMs <= limits.nowMs
+    cachedRefinement !== undefined &&
+    cachedRefinement.members === group.members &&
+    cachedRefinement.targets === group.targets &&
+    cachedRefinement.configured === transient.configured &&
+    cachedRefinement.limits.warmupsMax === limits.warmupsMax &&
+    cachedRefinement.limits.acceptableRecoveryLag === limits.acceptableRecoveryLag &&
+    cachedRefinement.limits.waitMaxMs === limits.waitMaxMs &&
+    cachedRefinement.limits.reportIntervalMs === limits.reportIntervalMs &&
+    cachedRefinement.limits.nowMs <= limits.nowMs
   );
 }
 
 /** Time makes a difference only when a wait is over. */
-function isUnchanged(
+function isUpToDate(
   { transient, context }: DecisionBuilder,
-  { refinement }: DerivedRefinement,
+  { refinement }: CachedRefinement,
 ): boolean {
-  return transient.changedReporters.size === 0 && context.nowMs < refinement.untilMs;
+  return transient.changedReporters.size === 0 && context.nowMs < refinement.expiresAtMs;
 }
 
 /** Nothing is staged where warm-ups are off or the topology is not ready (WU-1). */
-function refineAnew(builder: DecisionBuilder, limits: RefinerLimits): Refined | undefined {
+function refineFromScratch(
+  builder: DecisionBuilder,
+  limits: RefinerLimits,
+): RefinerResult | undefined {
   const { group, transient } = builder;
   const { configured } = transient;
   if (limits.warmupsMax === 0 || configured === undefined || configured.problem !== undefined) {
     return NOTHING_MOVES;
   }
-  const { members, isPart } = whoMatters(group, configured);
+  const { members, isSubset } = findAffectedMembers(group, configured);
   return refine({
     ...limits,
     subtopologies: configured.subtopologies,
-    members: members.map((member) => refinerMember(builder, member)),
-    isPart,
+    members: members.map((member) => toRefinerMember(builder, member)),
+    isSubset,
     waits: transient.cachedRefinement?.refinement.waits ?? UNREFINED.waits,
-    known: transient.cachedRefinement?.basis?.survey,
+    previousIndex: transient.cachedRefinement?.state?.index,
   });
 }
 
@@ -267,26 +273,26 @@ function reportersOf(builder: DecisionBuilder): readonly RefinerMember[] {
   const { members } = builder.group;
   return Array.from(builder.transient.changedReporters.keys(), (memberId) => members.get(memberId))
     .filter((member) => member !== undefined)
-    .map((member) => refinerMember(builder, member));
+    .map((member) => toRefinerMember(builder, member));
 }
 
-function refinerMember({ group, transient }: DecisionBuilder, member: Member): RefinerMember {
+function toRefinerMember({ group, transient }: DecisionBuilder, member: Member): RefinerMember {
   const { memberId, processId, assigned, pendingRevocation } = member;
-  const heard = transient.members.get(memberId);
+  const memberState = transient.members.get(memberId);
   return {
     memberId,
     processId,
     assigned,
     revokedWarmups: pendingRevocation.warmup,
     target: group.targets.get(memberId) ?? NO_TASKS_BY_ROLE,
-    taskOffsets: heard?.taskOffsets ?? [],
-    taskEndOffsets: heard?.taskEndOffsets ?? [],
-    reportedAtMs: heard?.reportedAtMs,
-    reportsCopies: reportsCopies(heard),
+    taskOffsets: memberState?.taskOffsets ?? [],
+    taskEndOffsets: memberState?.taskEndOffsets ?? [],
+    reportedAtMs: memberState?.reportedAtMs,
+    reportsOffsets: reportsOffsets(memberState),
   };
 }
 
-function reportsCopies(heard: MemberTransientState | undefined): 'yes' | 'no' | 'unknown' {
-  if (heard?.heartbeatVersion === undefined) return 'unknown';
-  return heard.heartbeatVersion >= REPORTS_COPIES_SINCE ? 'yes' : 'no';
+function reportsOffsets(memberState: MemberTransientState | undefined): 'yes' | 'no' | 'unknown' {
+  if (memberState?.heartbeatVersion === undefined) return 'unknown';
+  return memberState.heartbeatVersion >= MIN_VERSION_WITH_OFFSETS ? 'yes' : 'no';
 }

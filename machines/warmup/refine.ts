@@ -1,255 +1,283 @@
+/**
+ * The refiner moves stateful tasks without pausing them for a long state restoration (KIP-1071).
+ *
+ * The assignor's target says where each task should end up. Applying it at once would stop a moved
+ * task until its new owner had replayed the changelog. The refiner therefore derives an
+ * intermediate assignment, in which the task keeps running elsewhere while the new owner warms up.
+ * Members reconcile to a series of these, one per epoch, until the target is reached. For example,
+ * if the target moves task 0_1 from A to B:
+ *
+ *     epoch 5   A: active 0_1   B: warm-up 0_1   (staged: B restores and reports its offsets)
+ *     epoch 6   A: -            B: active 0_1    (granted: B has caught up)
+ *
+ * ## Terms
+ *
+ * - Holder: the member that currently has the active task.
+ * - Target owner: the member that has the active task in the target. Its process is the target
+ *   process.
+ * - Movement: a stateful task that is not active on its target owner.
+ * - Replica: a standby or warm-up. It is caught up if its lag is at most `acceptable.recovery.lag`.
+ * - Granted: the task goes to its target owner now.
+ * - Staged: the task is withheld from its target owner for now.
+ * - Runner: the member that runs a staged task. This is the holder, unless there is none or it is
+ *   still restoring; then a caught-up replica, the interim replica, is promoted.
+ * - Slot: one of the `num.warmup.replicas` warm-ups that the group may have at a time.
+ * - Report: the task offsets and end offsets in a member's heartbeat.
+ * - Restoring lag: how much a member has left to restore for its active tasks. Clients restore
+ *   those first, so the member's replicas make no progress until it is 0.
+ * - Slice: one member's part of the intermediate assignment.
+ *
+ * ## Algorithm
+ *
+ * 1. Index the movements and their replicas (`find-movements.ts`).
+ * 2. Grant or stage each movement independently (`plan-movement.ts`). A task is granted if the
+ *    target process is ready or if waiting would not help; `GrantReason` lists the cases.
+ * 3. Allocate slots to staged tasks (`allocate-slots.ts`). A standby on the target process can
+ *    serve as the warm-up without a slot. Other tasks wait for a slot to become free.
+ * 4. Check that the number of active tasks is preserved.
+ * 5. Build each slice when it is first read (`assemble.ts`, `slices.ts`). Stateless tasks always
+ *    follow the target, and so do standbys unless they conflict with a staged task.
+ *
+ * A refinement takes O(tasks + reported offsets + slots * movements) time. Heartbeats reach it
+ * through `intermediate.ts`, which caches the result and decides when to start a new epoch.
+ */
+
 import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
-import type {
-  Judged,
-  Refinement,
-  RefinementBasis,
-  RefinerLimits,
-  TaskMove,
-  WarmupWait,
-  WarmupWaits,
-} from '../model/refinement.ts';
-import { UNREFINED } from '../model/refinement.ts';
+import { type Refinement, type RefinerLimits, type TaskMove, type WarmupWait, type WarmupWaits, UNREFINED, type MovementPlan, type RefinerState } from '../model/refinement.ts';
 import type { Subtopologies } from '../model/task-index.ts';
 import { forEachTask } from '../model/task-list.ts';
-import { basisOf, surplusOf } from './assemble.ts';
-import { membersOf, moverOf, surveyOf } from './find-movements.ts';
+import { surplusOf, buildState } from './assemble.ts';
+import { membersOf, findMovements, movementOf } from './find-movements.ts';
 import { Reports } from './reports.ts';
-import { SlicesOfBasis } from './slices.ts';
-import { judgeMover } from './stage.ts';
-import { shareBudget } from './warm.ts';
+import { LazySlices } from './slices.ts';
+import { planMovement } from './stage.ts';
+import { allocateSlots } from './warm.ts';
 
-/** Everything an intermediate assignment follows from. */
+/** The complete input of a refinement. */
 export type RefinerInput = RefinerLimits & {
-  /** Sorted by id, code units. */
+  /** Sorted by id in code-unit order. */
   readonly subtopologies: Subtopologies;
   /** In any order. */
   readonly members: readonly RefinerMember[];
-  /** They are those that matter: a task that none of them has nor is to have is with its owner. Else they are all. */
-  readonly isPart: boolean;
-  /** Of the refinement before. */
+  /** Whether `members` omits unaffected members. Tasks that appear nowhere are then not moving. */
+  readonly isSubset: boolean;
+  /** The waits of the previous refinement. */
   readonly waits: WarmupWaits;
-  /** That of the refinement before, if there is one. */
-  readonly known?: MovementIndex | undefined;
+  /** The index of the previous refinement, whose unchanged rows are reused. */
+  readonly previousIndex?: MovementIndex | undefined;
 };
 
-/** A refinement, and what it was derived from. */
-export type Refined = {
+/** A refinement and the state needed to update it incrementally. */
+export type RefinerResult = {
   readonly refinement: Refinement;
-  /** Undefined: nothing moves, whatever is reported. */
-  readonly basis: RefinementBasis | undefined;
+  /** Undefined if there are no movements, in which case reports cannot change the result. */
+  readonly state: RefinerState | undefined;
 };
 
-export const NOTHING_MOVES: Refined = { refinement: UNREFINED, basis: undefined };
+export const NOTHING_MOVES: RefinerResult = { refinement: UNREFINED, state: undefined };
 
 /**
- * Refines a target: which active tasks stay where they are, or go to a caught-up copy, until a copy on the process of
- * their new owner is caught up, and what warms that copy. Stateless tasks, and standbys apart from what staging makes
- * wait, are as the target has them.
+ * Derives the intermediate assignment from a target. The result is deterministic.
  *
- * Pure: the same input gives the same result. Costs the tasks and reports of the group once, and per warm-up the
- * staged tasks.
- *
- * @returns undefined if it would lose or double an active task, which is our fault: the target as it is is the lesser
- *   evil (WU-15).
- *
- * Source: coordination, section 8; assignors 6.5.
+ * @returns Undefined if the result would lose or duplicate an active task. That indicates a bug in
+ *   the refiner, and the caller should use the unrefined target.
  */
-export function refine(input: RefinerInput): Refined | undefined {
+export function refine(input: RefinerInput): RefinerResult | undefined {
   if (input.members.length === 0) return NOTHING_MOVES;
-  const survey = surveyOf(input);
-  if (survey.owners.length === 0) return NOTHING_MOVES;
-  const reports = new Reports(survey, input.acceptableRecoveryLag);
+  const index = findMovements(input);
+  if (index.targetOwners.length === 0) return NOTHING_MOVES;
+  const reports = new Reports(index, input.acceptableRecoveryLag);
   const { waits } = input;
-  const judged: Judged[] = new Array(survey.owners.length);
-  forEachMover(survey, (mover, subtopologyId, partition) => {
+  const plans: MovementPlan[] = new Array(index.targetOwners.length);
+  forEachMovement(index, (movement, subtopologyId, partition) => {
     const wait = waits.size === 0 ? undefined : waits.get(subtopologyId)?.[partition];
-    judged[mover] = judgeMover(survey, reports, mover, wait, input);
+    plans[movement] = planMovement(index, reports, movement, wait, input);
   });
-  const funded = shareBudget(survey, reports, judged, input.warmupsMax);
-  const basis = basisOf(survey, reports, judged, funded);
-  if (sumSurplus(basis, survey.members.keys()) !== countRescued(basis)) return undefined;
-  return conclude(basis, new SlicesOfBasis(basis));
+  const allocated = allocateSlots(index, reports, plans, input.warmupsMax);
+  const state = buildState(index, reports, plans, allocated);
+  if (sumSurplus(state, index.members.keys()) !== countOrphans(state)) return undefined;
+  return buildResult(state, new LazySlices(state));
 }
 
 /**
- * Refines again after members reported something, or time went by. Gives what {@link refine} gives, and costs the tasks
- * that the reports are about, those whose wait is over, and a look at what was found of the others.
+ * Updates a refinement after new reports or the passage of time. Returns the same result as
+ * {@link refine}, but replans only the movements that the reports affect or whose plan has expired.
  *
- * @param before who has and is to have what, and the budget and the acceptable lag, are as then, and time did not go back.
- * @param reporters members with a report that makes a difference, as they are now.
- * @returns as {@link refine} does.
+ * @param before The previous result. Assignments, targets and settings must be unchanged since
+ *   then, and the clock must not have moved backward.
+ * @param reporters The current state of the members that sent a relevant report.
  */
-export function refineAgain(
-  before: { readonly refinement: Refinement; readonly basis: RefinementBasis },
+export function refineIncrementally(
+  before: { readonly refinement: Refinement; readonly state: RefinerState },
   reporters: readonly RefinerMember[],
   limits: RefinerLimits,
-): Refined | undefined {
-  const { basis, refinement } = before;
-  const members = basis.survey.members.slice();
-  const restoringLags = basis.restoringLags.slice();
-  const concerned = moversWhoseWaitIsOver(basis, limits.nowMs);
+): RefinerResult | undefined {
+  const { state, refinement } = before;
+  const members = state.index.members.slice();
+  const restoringLags = state.restoringLags.slice();
+  const stale = findExpiredMovements(state, limits.nowMs);
   for (const reporter of reporters) {
-    const member = basis.survey.numbers.get(reporter.memberId);
-    // It has nothing to do with what moves.
+    const member = state.index.memberIndexById.get(reporter.memberId);
+    // A member outside the index cannot affect any movement.
     if (member === undefined) continue;
-    noteConcerned(concerned, basis.survey, members[member], reporter);
+    markStale(stale, state.index, members[member], reporter);
     members[member] = reporter;
     restoringLags[member] = undefined;
   }
-  const survey = { ...basis.survey, members };
-  const reports = new Reports(survey, limits.acceptableRecoveryLag, restoringLags);
-  const judged = basis.judged.slice();
-  for (const mover of concerned) {
-    judged[mover] = judgeMover(survey, reports, mover, judged[mover]?.wait, limits);
+  const index = { ...state.index, members };
+  const reports = new Reports(index, limits.acceptableRecoveryLag, restoringLags);
+  const plans = state.plans.slice();
+  for (const movement of stale) {
+    plans[movement] = planMovement(index, reports, movement, plans[movement]?.wait, limits);
   }
-  const funded = shareBudget(survey, reports, judged, limits.warmupsMax);
-  const after = basisOf(survey, reports, judged, funded);
-  const affected = membersWhoseSlicesMayDiffer(basis, after);
-  const more = sumSurplus(after, affected) - sumSurplus(basis, affected);
-  if (more !== countRescued(after) - countRescued(basis)) return undefined;
+  const allocated = allocateSlots(index, reports, plans, limits.warmupsMax);
+  const after = buildState(index, reports, plans, allocated);
+  const affected = findChangedMembers(state, after);
+  const surplusChange = sumSurplus(after, affected) - sumSurplus(state, affected);
+  if (surplusChange !== countOrphans(after) - countOrphans(state)) return undefined;
   const { slices } = refinement;
-  const isOfBasis = slices instanceof SlicesOfBasis;
-  return conclude(after, isOfBasis ? slices.with(after, affected) : new SlicesOfBasis(after));
+  const isLazy = slices instanceof LazySlices;
+  return buildResult(after, isLazy ? slices.with(after, affected) : new LazySlices(after));
 }
 
-function moversWhoseWaitIsOver({ judged }: RefinementBasis, nowMs: number): Set<number> {
-  const movers = new Set<number>();
-  judged.forEach(({ untilMs }, mover) => {
-    if (untilMs <= nowMs) movers.add(mover);
+function findExpiredMovements({ plans }: RefinerState, nowMs: number): Set<number> {
+  const expired = new Set<number>();
+  plans.forEach(({ expiresAtMs }, movement) => {
+    if (expiresAtMs <= nowMs) expired.add(movement);
   });
-  return movers;
+  return expired;
 }
 
-/** Notes the movers that a member names or named, and those that are to be its own. */
-function noteConcerned(
-  concerned: Set<number>,
-  survey: MovementIndex,
-  was: RefinerMember | undefined,
-  is: RefinerMember,
+/** Marks the movements in a member's old or new report, and those it is the target owner of. */
+function markStale(
+  stale: Set<number>,
+  index: MovementIndex,
+  before: RefinerMember | undefined,
+  after: RefinerMember,
 ): void {
-  const note = (subtopologyId: string, partition: number): void => {
-    const mover = moverOf(survey, subtopologyId, partition);
-    if (mover !== NONE) concerned.add(mover);
+  const mark = (subtopologyId: string, partition: number): void => {
+    const movement = movementOf(index, subtopologyId, partition);
+    if (movement !== NONE) stale.add(movement);
   };
-  // An end without an offset says nothing.
-  for (const said of [was?.taskOffsets ?? [], is.taskOffsets]) {
-    for (const { subtopologyId, partition } of said) note(subtopologyId, partition);
+  // End offsets need no scan, because they are ignored without a matching offset.
+  for (const offsets of [before?.taskOffsets ?? [], after.taskOffsets]) {
+    for (const { subtopologyId, partition } of offsets) mark(subtopologyId, partition);
   }
-  forEachTask(is.target.active, note);
+  forEachTask(after.target.active, mark);
 }
 
-/** Who has, is to have or gets one of the movers of which something else was found. */
-function membersWhoseSlicesMayDiffer(
-  before: RefinementBasis,
-  after: RefinementBasis,
-): ReadonlySet<number> {
-  const { holders, owners, copies, standbyTargets } = after.survey;
+/** Returns the members involved in a movement whose plan or slot changed. */
+function findChangedMembers(before: RefinerState, after: RefinerState): ReadonlySet<number> {
+  const { holders, targetOwners, replicas, standbyTargets } = after.index;
   const changed: number[] = [];
-  after.judged.forEach((judged, mover) => {
-    if (judged !== before.judged[mover]) changed.push(mover);
+  after.plans.forEach((plan, movement) => {
+    if (plan !== before.plans[movement]) changed.push(movement);
   });
-  for (const mover of before.funded) if (!after.funded.has(mover)) changed.push(mover);
-  for (const mover of after.funded) if (!before.funded.has(mover)) changed.push(mover);
+  for (const movement of before.allocated)
+    if (!after.allocated.has(movement)) changed.push(movement);
+  for (const movement of after.allocated)
+    if (!before.allocated.has(movement)) changed.push(movement);
   const members = new Set<number>();
-  for (const mover of changed) {
-    members.add(holders[mover] ?? NONE).add(owners[mover] ?? NONE);
-    for (const member of membersOf(copies, mover)) members.add(member);
-    for (const member of membersOf(standbyTargets, mover)) members.add(member);
+  for (const movement of changed) {
+    members.add(holders[movement] ?? NONE).add(targetOwners[movement] ?? NONE);
+    for (const member of membersOf(replicas, movement)) members.add(member);
+    for (const member of membersOf(standbyTargets, movement)) members.add(member);
   }
   members.delete(NONE);
   return members;
 }
 
-function conclude(basis: RefinementBasis, slices: Refinement['slices']): Refined {
-  let untilMs = Number.POSITIVE_INFINITY;
-  for (const each of basis.judged) if (each.untilMs < untilMs) untilMs = each.untilMs;
+function buildResult(state: RefinerState, slices: Refinement['slices']): RefinerResult {
+  let expiresAtMs = Number.POSITIVE_INFINITY;
+  for (const plan of state.plans)
+    if (plan.expiresAtMs < expiresAtMs) expiresAtMs = plan.expiresAtMs;
   let moves: readonly TaskMove[] | undefined;
   let waits: WarmupWaits | undefined;
-  // Most refinements are looked at for one slice: the rest is told when somebody asks.
+  // Most callers read only one slice, so moves and waits are computed lazily.
   const refinement: Refinement = {
     slices,
     get moves() {
-      moves ??= movesOf(basis);
+      moves ??= collectMoves(state);
       return moves;
     },
     get waits() {
-      waits ??= waitsOf(basis);
+      waits ??= collectWaits(state);
       return waits;
     },
-    untilMs,
+    expiresAtMs,
   };
-  return { refinement, basis };
+  return { refinement, state };
 }
 
-/** Tasks whose owner is gone, but somebody has them, or a copy of them. */
-function countRescued({ survey, judged }: RefinementBasis): number {
+/** Counts the tasks that keep running although they have no target owner. */
+function countOrphans({ index, plans }: RefinerState): number {
   let count = 0;
-  judged.forEach(({ verdict }, mover) => {
-    if (verdict === 'staged' && survey.owners[mover] === NONE) count++;
+  plans.forEach(({ outcome }, movement) => {
+    if (outcome === 'staged' && index.targetOwners[movement] === NONE) count++;
   });
   return count;
 }
 
 /**
- * How many active tasks the slices of some members have beyond their targets. Of all members it is as many as stay
- * although their owner is gone: else a task would be lost, or doubled (WU-15, H9).
+ * Counts the active tasks in the members' slices minus those in their targets. Over all members,
+ * this must equal {@link countOrphans}; otherwise a task was lost or duplicated.
  */
-function sumSurplus(basis: RefinementBasis, members: Iterable<number>): number {
-  let more = 0;
-  for (const member of members) more += surplusOf(basis, member);
-  return more;
+function sumSurplus(state: RefinerState, members: Iterable<number>): number {
+  let surplus = 0;
+  for (const member of members) surplus += surplusOf(state, member);
+  return surplus;
 }
 
-function forEachMover(
-  { places, movers }: MovementIndex,
-  each: (mover: number, subtopologyId: string, partition: number) => void,
+function forEachMovement(
+  { taskIndex, movementByTask }: MovementIndex,
+  visit: (movement: number, subtopologyId: string, partition: number) => void,
 ): void {
-  for (const { subtopologyId, first, taskCount } of places.ranges) {
+  for (const { subtopologyId, first, taskCount } of taskIndex.ranges) {
     for (let partition = 0; partition < taskCount; partition++) {
-      const mover = movers[first + partition] ?? NONE;
-      if (mover !== NONE) each(mover, subtopologyId, partition);
+      const movement = movementByTask[first + partition] ?? NONE;
+      if (movement !== NONE) visit(movement, subtopologyId, partition);
     }
   }
 }
 
-function waitsOf({ survey, judged }: RefinementBasis): WarmupWaits {
+function collectWaits({ index, plans }: RefinerState): WarmupWaits {
   const waits = new Map<string, (WarmupWait | undefined)[]>();
-  if (judged.every(({ wait }) => wait === undefined)) return waits;
-  forEachMover(survey, (mover, subtopologyId, partition) => {
-    const wait = judged[mover]?.wait;
+  if (plans.every(({ wait }) => wait === undefined)) return waits;
+  forEachMovement(index, (movement, subtopologyId, partition) => {
+    const wait = plans[movement]?.wait;
     if (wait === undefined) return;
-    const known = waits.get(subtopologyId) ?? [];
-    known[partition] = wait;
-    waits.set(subtopologyId, known);
+    const byPartition = waits.get(subtopologyId) ?? [];
+    byPartition[partition] = wait;
+    waits.set(subtopologyId, byPartition);
   });
   return waits;
 }
 
-/** What became of every mover but those that are left. */
-function movesOf({ survey, judged, funded, runners }: RefinementBasis): readonly TaskMove[] {
-  const { members } = survey;
+/** Lists the outcome of every movement that is granted or staged. */
+function collectMoves({ index, plans, allocated, runners }: RefinerState): readonly TaskMove[] {
+  const { members } = index;
   const moves: TaskMove[] = [];
-  forEachMover(survey, (mover, subtopologyId, partition) => {
-    const found = judged[mover];
-    if (found === undefined || found.verdict === 'left') return;
-    const { verdict, lag } = found;
-    const holder = members[survey.holders[mover] ?? NONE]?.memberId;
-    const owner = members[survey.owners[mover] ?? NONE]?.memberId;
-    if (verdict === 'staged') {
-      const runner = members[runners[mover] ?? NONE]?.memberId ?? '';
-      const warming = funded.has(mover) ? 'warmup' : found.warming;
-      moves.push({ subtopologyId, partition, holder, owner, lag, kind: verdict, runner, warming });
-    } else {
-      const because = verdict;
-      moves.push({
-        subtopologyId,
+  forEachMovement(index, (movement, subtopologyId, partition) => {
+    const plan = plans[movement];
+    if (plan === undefined || plan.outcome === 'unassigned') return;
+    const { outcome, lag } = plan;
+    const holder = members[index.holders[movement] ?? NONE]?.memberId;
+    const owner = members[index.targetOwners[movement] ?? NONE]?.memberId;
+    if (outcome === 'staged') {
+      const runner = members[runners[movement] ?? NONE]?.memberId ?? '';
+      const warming = allocated.has(movement) ? 'warmup' : plan.warming;
+      moves.push({        subtopologyId,
         partition,
         holder,
         owner,
         lag,
-        kind: 'granted',
-        reason: because,
+        kind: outcome,
+        runner,
+        warming,
       });
+    } else {
+const reason = outcome;
+moves.push({ subtopologyId, partition, holder, owner, lag, kind: 'granted', reason      });
     }
   });
   return moves;

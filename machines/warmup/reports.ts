@@ -1,8 +1,8 @@
 import { isLagAcceptable, lagBetween, NOT_STARTED, offsetsByTask } from '../model/lag.ts';
 import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
-import type { Position } from '../model/refinement.ts';
 import { hasTask } from '../model/task-list.ts';
-import { copiesOn, moverOf, processOf } from './find-movements.ts';
+import { processOf, movementOf, replicasOn } from './find-movements.ts';
+import type { OffsetSample } from '../model/refinement.ts';
 
 type Offsets = (bigint | undefined)[];
 
@@ -14,12 +14,12 @@ export class Reports {
   readonly acceptableRecoveryLag: bigint;
   /** By member, as far as it was asked for: how much it has left to restore of its active tasks. */
   readonly restoringLags: Offsets;
-  readonly #survey: MovementIndex;
+  readonly #index: MovementIndex;
   /** By member. */
-  readonly #isHeard: Uint8Array;
+  readonly #isIndexed: Uint8Array;
   readonly #mayRestore: Uint8Array;
   /** By process. */
-  readonly #isAllHeard: Uint8Array;
+  readonly #isProcessIndexed: Uint8Array;
   /** By mover: what its holder says, which is nothing of most. */
   readonly #holderOffsets = new Map<number, bigint>();
   readonly #holderEnds = new Map<number, bigint>();
@@ -27,63 +27,63 @@ export class Reports {
   readonly #offsets: Offsets;
   readonly #ends: Offsets;
   /** By mover: a member of the owner's process that has been asked for has restored something of it. */
-  readonly #isBegun: Uint8Array;
+  readonly #hasLocalState: Uint8Array;
 
   /** @param restoringLags what is known of them; empty places are filled. */
   constructor(
-    survey: MovementIndex,
+    index: MovementIndex,
     acceptableRecoveryLag: bigint,
-    restoringLags: Offsets = new Array(survey.members.length),
+    restoringLags: Offsets = new Array(index.members.length),
   ) {
-    this.#survey = survey;
+    this.#index = index;
     this.acceptableRecoveryLag = acceptableRecoveryLag;
-    const { members, holders, copies, processes } = survey;
-    this.#isHeard = new Uint8Array(members.length);
+    const { members, holders, replicas, processes } = index;
+    this.#isIndexed = new Uint8Array(members.length);
     this.#mayRestore = new Uint8Array(members.length);
     this.restoringLags = restoringLags;
-    this.#isAllHeard = new Uint8Array(processes.sizes.length);
-    this.#offsets = new Array(copies.members.length);
-    this.#ends = new Array(copies.members.length);
-    this.#isBegun = new Uint8Array(holders.length);
+    this.#isProcessIndexed = new Uint8Array(processes.memberCounts.length);
+    this.#offsets = new Array(replicas.members.length);
+    this.#ends = new Array(replicas.members.length);
+    this.#hasLocalState = new Uint8Array(holders.length);
   }
 
   /** How far a copy is behind; undefined = unknown. */
-  lagOf(copy: number): bigint | undefined {
-    this.#hear(this.#memberOf(copy));
-    return lagBetween(this.#offsets[copy], this.#ends[copy]);
+  lagOf(replica: number): bigint | undefined {
+    this.#indexMember(this.#memberOf(replica));
+    return lagBetween(this.#offsets[replica], this.#ends[replica]);
   }
 
   /** What is reported of a copy is known to be within the acceptable lag. */
-  isCaughtUp(copy: number): boolean {
-    return isLagAcceptable(this.lagOf(copy), this.acceptableRecoveryLag);
+  isCaughtUp(replica: number): boolean {
+    return isLagAcceptable(this.lagOf(replica), this.acceptableRecoveryLag);
   }
 
   /** Something of a copy was restored. */
-  hasStarted(copy: number): boolean {
-    this.#hear(this.#memberOf(copy));
-    const offset = this.#offsets[copy];
+  hasStarted(replica: number): boolean {
+    this.#indexMember(this.#memberOf(replica));
+    const offset = this.#offsets[replica];
     return offset !== undefined && offset !== NOT_STARTED;
   }
 
   /** The least lag of some copies; undefined = unknown. */
-  leastLagOf(copies: readonly number[]): bigint | undefined {
-    let least: bigint | undefined;
-    for (const copy of copies) {
-      const lag = this.lagOf(copy);
-      if (lag !== undefined && (least === undefined || lag < least)) least = lag;
+  minLagOf(replicas: readonly number[]): bigint | undefined {
+    let min: bigint | undefined;
+    for (const replica of replicas) {
+      const lag = this.lagOf(replica);
+      if (lag !== undefined && (min === undefined || lag < min)) min = lag;
     }
-    return least;
+    return min;
   }
 
   /**
    * Where the first of some copies is of which its member cannot tell how far it has to go: so it is for good where a
    * changelog of the task is empty, and at first with any. The time is that of the report.
    */
-  endlessOf(copies: readonly number[]): Position | undefined {
-    for (const copy of copies) {
-      if (!this.hasStarted(copy) || this.#ends[copy] !== NOT_STARTED) continue;
-      const offset = this.#offsets[copy];
-      const atMs = this.#survey.members[this.#memberOf(copy)]?.reportedAtMs;
+  sampleWithUnknownEnd(replicas: readonly number[]): OffsetSample | undefined {
+    for (const replica of replicas) {
+      if (!this.hasStarted(replica) || this.#ends[replica] !== NOT_STARTED) continue;
+      const offset = this.#offsets[replica];
+      const atMs = this.#index.members[this.#memberOf(replica)]?.reportedAtMs;
       if (offset !== undefined && atMs !== undefined) return { offset, atMs };
     }
     return undefined;
@@ -96,92 +96,95 @@ export class Reports {
    * again, up to a task offset interval later, while the list of ends is news at once: an offset without an end is of
    * the past.
    */
-  isHot(mover: number): boolean {
-    const holder = this.#survey.holders[mover] ?? NONE;
+  isHolderRunning(movement: number): boolean {
+    const holder = this.#index.holders[movement] ?? NONE;
     if (holder === NONE) return false;
-    this.#hear(holder);
-    const end = this.#holderEnds.get(mover);
+    this.#indexMember(holder);
+    const end = this.#holderEnds.get(movement);
     if (end === undefined) return true;
-    const offset = this.#holderOffsets.get(mover);
+    const offset = this.#holderOffsets.get(movement);
     if (offset === undefined) return true;
     return isLagAcceptable(lagBetween(offset, end), this.acceptableRecoveryLag);
   }
 
   /** How much a member has left to restore of its active tasks; until it is 0, its warm-ups stand still. */
   restoringLagOf(member: number): bigint {
-    const known = this.restoringLags[member];
-    if (known !== undefined) return known;
-    this.#hear(member);
-    const reporter = this.#mayRestore[member] === 1 ? this.#survey.members[member] : undefined;
-    const left =
+    const cached = this.restoringLags[member];
+    if (cached !== undefined) return cached;
+    this.#indexMember(member);
+    const reporter = this.#mayRestore[member] === 1 ? this.#index.members[member] : undefined;
+    const remaining =
       reporter === undefined ? 0n : sumRestoringLags(reporter, this.acceptableRecoveryLag);
-    this.restoringLags[member] = left;
-    return left;
+    this.restoringLags[member] = remaining;
+    return remaining;
   }
 
   /**
    * Nobody has the task as its active one, and the process of its owner, which has no copy, has state of it on its disk
    * (WU-6).
    */
-  isOnDisk(mover: number): boolean {
-    const { holders, owners } = this.#survey;
-    const owner = owners[mover] ?? NONE;
-    if (holders[mover] !== NONE || owner === NONE) return false;
-    const process = processOf(this.#survey, owner);
-    if (copiesOn(this.#survey, mover, process).length > 0) return false;
-    this.#hearAllOf(process);
-    return this.#isBegun[mover] === 1;
+  isOnDisk(movement: number): boolean {
+    const { holders, targetOwners } = this.#index;
+    const targetOwner = targetOwners[movement] ?? NONE;
+    if (holders[movement] !== NONE || targetOwner === NONE) return false;
+    const process = processOf(this.#index, targetOwner);
+    if (replicasOn(this.#index, movement, process).length > 0) return false;
+    this.#indexProcess(process);
+    return this.#hasLocalState[movement] === 1;
   }
 
-  #memberOf(copy: number): number {
-    return this.#survey.copies.members[copy] ?? NONE;
+  #memberOf(replica: number): number {
+    return this.#index.replicas.members[replica] ?? NONE;
   }
 
-  #hearAllOf(process: number): void {
-    if (this.#isAllHeard[process] === 1) return;
-    this.#isAllHeard[process] = 1;
-    const { firstMember, nextMember } = this.#survey.processes;
+  #indexProcess(process: number): void {
+    if (this.#isProcessIndexed[process] === 1) return;
+    this.#isProcessIndexed[process] = 1;
+    const { firstMember, nextMember } = this.#index.processes;
     let member = firstMember[process] ?? NONE;
-    for (; member !== NONE; member = nextMember[member] ?? NONE) this.#hear(member);
+    for (; member !== NONE; member = nextMember[member] ?? NONE) this.#indexMember(member);
   }
 
-  #hear(member: number): void {
-    if (this.#isHeard[member] === 1) return;
-    this.#isHeard[member] = 1;
-    const reporter = this.#survey.members[member];
+  #indexMember(member: number): void {
+    if (this.#isIndexed[member] === 1) return;
+    this.#isIndexed[member] = 1;
+    const reporter = this.#index.members[member];
     if (reporter === undefined) return;
     for (const { subtopologyId, partition, offset } of reporter.taskOffsets) {
-      const mover = moverOf(this.#survey, subtopologyId, partition);
-      if (mover === NONE) continue;
-      if (this.#isBegunBy(member, mover, offset)) this.#isBegun[mover] = 1;
-      if (this.#survey.holders[mover] === member) this.#holderOffsets.set(mover, offset);
-      const copy = this.#copyOf(member, mover);
-      if (copy !== NONE) this.#offsets[copy] = offset;
+      const movement = movementOf(this.#index, subtopologyId, partition);
+      if (movement === NONE) continue;
+      if (this.#provesLocalState(member, movement, offset)) this.#hasLocalState[movement] = 1;
+      if (this.#index.holders[movement] === member) this.#holderOffsets.set(movement, offset);
+      const replica = this.#replicaOf(member, movement);
+      if (replica !== NONE) this.#offsets[replica] = offset;
     }
     for (const { subtopologyId, partition, offset } of reporter.taskEndOffsets) {
-      const mover = moverOf(this.#survey, subtopologyId, partition);
-      const copy = mover === NONE ? NONE : this.#copyOf(member, mover);
-      if (copy !== NONE) this.#ends[copy] = offset;
+      const movement = movementOf(this.#index, subtopologyId, partition);
+      const replica = movement === NONE ? NONE : this.#replicaOf(member, movement);
+      if (replica !== NONE) this.#ends[replica] = offset;
       // Not of a copy: it may be of one of its active tasks.
       else this.#mayRestore[member] = 1;
-      if (mover !== NONE && this.#survey.holders[mover] === member)
-        this.#holderEnds.set(mover, offset);
+      if (movement !== NONE && this.#index.holders[movement] === member)
+        this.#holderEnds.set(movement, offset);
     }
   }
 
   /** The copy of a mover that a member has, or `NONE`; a task is with it in one role at most. */
-  #copyOf(member: number, mover: number): number {
-    const { firsts, nexts, members } = this.#survey.copies;
-    let copy = firsts[mover] ?? NONE;
-    while (copy !== NONE && members[copy] !== member) copy = nexts[copy] ?? NONE;
-    return copy;
+  #replicaOf(member: number, movement: number): number {
+    const { heads, next, members } = this.#index.replicas;
+    let replica = heads[movement] ?? NONE;
+    while (replica !== NONE && members[replica] !== member) replica = next[replica] ?? NONE;
+    return replica;
   }
 
   /** Asked only where nobody has the task: elsewhere it makes no difference. */
-  #isBegunBy(member: number, mover: number, offset: bigint): boolean {
-    const { holders, owners } = this.#survey;
-    if (holders[mover] !== NONE || owners[mover] === NONE || offset === NOT_STARTED) return false;
-    return processOf(this.#survey, owners[mover] ?? NONE) === processOf(this.#survey, member);
+  #provesLocalState(member: number, movement: number, offset: bigint): boolean {
+    const { holders, targetOwners } = this.#index;
+    if (holders[movement] !== NONE || targetOwners[movement] === NONE || offset === NOT_STARTED)
+      return false;
+    return (
+      processOf(this.#index, targetOwners[movement] ?? NONE) === processOf(this.#index, member)
+    );
   }
 }
 
@@ -200,13 +203,13 @@ export function sumRestoringLags(
   // So it is with whoever runs its tasks.
   if (ends.size === 0) return 0n;
   const offsets = offsetsByTask(taskOffsets, isActive);
-  let left = 0n;
+  let remaining = 0n;
   for (const [task, end] of ends) {
     const offset = offsets.get(task);
     if (offset === undefined) continue;
     // A restoration that has not started has all of it left.
     const lag = lagBetween(offset, end) ?? (end === NOT_STARTED ? 0n : end);
-    if (lag > acceptableRecoveryLag) left += lag;
+    if (lag > acceptableRecoveryLag) remaining += lag;
   }
-  return left;
+  return remaining;
 }

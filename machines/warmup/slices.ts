@@ -1,46 +1,46 @@
-import type { RefinementBasis, Slices } from '../model/refinement.ts';
+import type { RefinerState, Slices } from '../model/refinement.ts';
 import type { TasksByRole } from '../model/tasks.ts';
-import { hasSlice, sliceOf } from './assemble.ts';
+import { buildSlice, hasSlice } from './assemble.ts';
 
 /**
  * The slices that follow from a basis. Of a large group every member asks for its own at a heartbeat of its own, so each
  * is made then: nobody waits for those of all others.
  */
-export class SlicesOfBasis implements Slices {
-  readonly #basis: RefinementBasis;
-  readonly #made: Map<string, TasksByRole>;
+export class LazySlices implements Slices {
+  readonly #state: RefinerState;
+  readonly #cache: Map<string, TasksByRole>;
 
-  /** @param made those that are known to be as an earlier basis had them. */
-  constructor(basis: RefinementBasis, made: Map<string, TasksByRole> = new Map()) {
-    this.#basis = basis;
-    this.#made = made;
+  /** @param cache those that are known to be as an earlier basis had them. */
+  constructor(state: RefinerState, cache: Map<string, TasksByRole> = new Map()) {
+    this.#state = state;
+    this.#cache = cache;
   }
 
   has(memberId: string): boolean {
-    const member = this.#basis.survey.numbers.get(memberId);
-    return member !== undefined && hasSlice(this.#basis, member);
+    const member = this.#state.index.memberIndexById.get(memberId);
+    return member !== undefined && hasSlice(this.#state, member);
   }
 
   get(memberId: string): TasksByRole | undefined {
-    const known = this.#made.get(memberId);
-    if (known !== undefined) return known;
-    const member = this.#basis.survey.numbers.get(memberId);
-    const slice = member === undefined ? undefined : sliceOf(this.#basis, member);
-    if (slice !== undefined) this.#made.set(memberId, slice);
+    const cached = this.#cache.get(memberId);
+    if (cached !== undefined) return cached;
+    const member = this.#state.index.memberIndexById.get(memberId);
+    const slice = member === undefined ? undefined : buildSlice(this.#state, member);
+    if (slice !== undefined) this.#cache.set(memberId, slice);
     return slice;
   }
 
   *[Symbol.iterator](): IterableIterator<[string, TasksByRole]> {
-    for (const { memberId } of this.#basis.survey.members) {
+    for (const { memberId } of this.#state.index.members) {
       const slice = this.get(memberId);
       if (slice !== undefined) yield [memberId, slice];
     }
   }
 
   /** Those of a later basis of the same members. @param affected whose may be others by it. */
-  with(later: RefinementBasis, affected: Iterable<number>): SlicesOfBasis {
-    const made = new Map(this.#made);
-    for (const member of affected) made.delete(later.survey.members[member]?.memberId ?? '');
-    return new SlicesOfBasis(later, made);
+  with(nextState: RefinerState, affected: Iterable<number>): LazySlices {
+    const cache = new Map(this.#cache);
+    for (const member of affected) cache.delete(nextState.index.members[member]?.memberId ?? '');
+    return new LazySlices(nextState, cache);
   }
 }

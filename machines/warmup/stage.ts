@@ -2,36 +2,39 @@ import { invariant } from '../model/errors.ts';
 import { isLagAcceptable } from '../model/lag.ts';
 import { type MovementIndex, NONE } from '../model/movement-index.ts';
 import type {
-  Grant,
-  Judged,
-  Position,
   RefinerLimits,
-  Verdict,
   WarmupWait,
+  GrantReason,
+  MovementOutcome,
+  MovementPlan,
+  OffsetSample,
 } from '../model/refinement.ts';
-import { copiesOn, loadOf, membersOf, processOf } from './find-movements.ts';
+import { loadOf, membersOf, processOf, replicasOn } from './find-movements.ts';
 import type { Reports } from './reports.ts';
 
 /** Of a task without a copy on its owner's process there is nothing else to find: one value for all that are found alike. */
-const without = (verdict: Verdict, more: Partial<Judged> = {}): Judged => ({
-  verdict,
-  runningCopy: more.runningCopy ?? NONE,
+const planWithoutReplica = (
+  outcome: MovementOutcome,
+  overrides: Partial<MovementPlan> = {},
+): MovementPlan => ({
+  outcome,
+  interimReplica: overrides.interimReplica ?? NONE,
   lag: undefined,
   wait: undefined,
-  untilMs: Number.POSITIVE_INFINITY,
-  warming: more.warming ?? 'noRoom',
+  expiresAtMs: Number.POSITIVE_INFINITY,
+  warming: overrides.warming ?? 'noRoom',
   standby: NONE,
-  claim: more.claim ?? 'none',
+  claim: overrides.claim ?? 'none',
 });
 
-const LEFT = without('left');
-const OWNER_GONE = without('staged', { warming: 'ownerGone' });
-const UNHEARD = without('staged', { warming: 'unheard' });
-const TO_PLANT = without('staged', { claim: 'new' });
-const SAME_PROCESS = without('sameProcess');
-const ON_DISK = without('onDisk');
-const COLD = without('cold');
-const NEVER_REPORTS = without('neverReports');
+const UNASSIGNED = planWithoutReplica('unassigned');
+const OWNER_GONE = planWithoutReplica('staged', { warming: 'ownerGone' });
+const AWAITING_HEARTBEAT = planWithoutReplica('staged', { warming: 'unheard' });
+const NEEDS_WARMUP = planWithoutReplica('staged', { claim: 'new' });
+const SAME_PROCESS = planWithoutReplica('sameProcess');
+const ON_DISK = planWithoutReplica('onDisk');
+const COLD = planWithoutReplica('cold');
+const NEVER_REPORTS = planWithoutReplica('neverReports');
 
 /**
  * Decides for one task whether it goes to its target owner now, or who runs it until a copy there is caught up, and what
@@ -41,114 +44,132 @@ const NEVER_REPORTS = without('neverReports');
  *
  * Source: WU-9, WU-11, WU-16.
  */
-export function judgeMover(
-  survey: MovementIndex,
+export function planMovement(
+  index: MovementIndex,
   reports: Reports,
-  mover: number,
+  movement: number,
   before: WarmupWait | undefined,
   limits: RefinerLimits,
-): Judged {
-  const holder = survey.holders[mover] ?? NONE;
-  const owner = survey.owners[mover] ?? NONE;
-  if (owner === NONE) {
+): MovementPlan {
+  const holder = index.holders[movement] ?? NONE;
+  const targetOwner = index.targetOwners[movement] ?? NONE;
+  if (targetOwner === NONE) {
     if (holder !== NONE) return OWNER_GONE;
-    const runningCopy = bestCopy(survey, reports, mover);
-    return runningCopy === NONE ? LEFT : without('staged', { warming: 'ownerGone', runningCopy });
+    const interimReplica = pickInterimReplica(index, reports, movement);
+    return interimReplica === NONE
+      ? UNASSIGNED
+      : planWithoutReplica('staged', { warming: 'ownerGone', interimReplica });
   }
-  const process = processOf(survey, owner);
-  const copies = copiesOn(survey, mover, process);
-  if (holder !== NONE && processOf(survey, holder) === process) {
-    return copies.length === 0 ? SAME_PROCESS : granted('sameProcess', reports.leastLagOf(copies));
+  const process = processOf(index, targetOwner);
+  const replicas = replicasOn(index, movement, process);
+  if (holder !== NONE && processOf(index, holder) === process) {
+    return replicas.length === 0
+      ? SAME_PROCESS
+      : grantedPlan('sameProcess', reports.minLagOf(replicas));
   }
-  return copies.length === 0
-    ? judgeWithoutCopy(survey, reports, mover)
-    : judgeWithCopies(survey, reports, { mover, copies, before }, limits);
+  return replicas.length === 0
+    ? decideWithoutReplica(index, reports, movement)
+    : decideWithReplicas(index, reports, { movement, replicas, before }, limits);
 }
 
 /** There is nothing of the task on its owner's process, but perhaps on its disk. */
-function judgeWithoutCopy(survey: MovementIndex, reports: Reports, mover: number): Judged {
-  if (reports.isOnDisk(mover)) return ON_DISK;
-  const isHot = reports.isHot(mover);
-  const runningCopy = isHot ? NONE : bestCopy(survey, reports, mover);
-  if (!isHot && runningCopy === NONE) return COLD;
-  const reportsCopies = survey.members[survey.owners[mover] ?? NONE]?.reportsCopies;
-  if (reportsCopies === 'no') return NEVER_REPORTS;
-  const found = reportsCopies === 'unknown' ? UNHEARD : TO_PLANT;
-  return isHot ? found : without('staged', { ...found, runningCopy });
+function decideWithoutReplica(
+  index: MovementIndex,
+  reports: Reports,
+  movement: number,
+): MovementPlan {
+  if (reports.isOnDisk(movement)) return ON_DISK;
+  const holderIsRunning = reports.isHolderRunning(movement);
+  const interimReplica = holderIsRunning ? NONE : pickInterimReplica(index, reports, movement);
+  if (!holderIsRunning && interimReplica === NONE) return COLD;
+  const reportsOffsets = index.members[index.targetOwners[movement] ?? NONE]?.reportsOffsets;
+  if (reportsOffsets === 'no') return NEVER_REPORTS;
+  const plan = reportsOffsets === 'unknown' ? AWAITING_HEARTBEAT : NEEDS_WARMUP;
+  return holderIsRunning ? plan : planWithoutReplica('staged', { ...plan, interimReplica });
 }
 
-function judgeWithCopies(
-  survey: MovementIndex,
+function decideWithReplicas(
+  index: MovementIndex,
   reports: Reports,
-  about: {
-    readonly mover: number;
+  input: {
+    readonly movement: number;
     /** Those on the process of the owner: at least one. */
-    readonly copies: readonly number[];
+    readonly replicas: readonly number[];
     readonly before: WarmupWait | undefined;
   },
   limits: RefinerLimits,
-): Judged {
-  const { mover, copies } = about;
-  const ownerNumber = survey.owners[mover] ?? NONE;
-  const owner = survey.members[ownerNumber];
-  invariant(owner !== undefined, 'who waits for a copy is a member');
-  const endless = reports.endlessOf(copies);
-  const lag = reports.leastLagOf(copies);
-  const restoringLag = reports.restoringLagOf(ownerNumber);
+): MovementPlan {
+  const { movement, replicas } = input;
+  const ownerIndex = index.targetOwners[movement] ?? NONE;
+  const targetOwner = index.members[ownerIndex];
+  invariant(targetOwner !== undefined, 'who waits for a copy is a member');
+  const sample = reports.sampleWithUnknownEnd(replicas);
+  const lag = reports.minLagOf(replicas);
+  const restoringLag = reports.restoringLagOf(ownerIndex);
   const { acceptableRecoveryLag } = reports;
-  const now = { lag, restoringLag, endless, acceptableRecoveryLag };
-  const wait = continueWait(about.before, owner.processId, now, limits.nowMs);
-  const restsAtMs = restsFromMs(wait, now, limits);
-  const isOver = limits.waitMaxMs > 0 && limits.nowMs - wait.sinceMs >= limits.waitMaxMs;
+  const progress = { lag, restoringLag, sample, acceptableRecoveryLag };
+  const wait = updateWait(input.before, targetOwner.processId, progress, limits.nowMs);
+  const idleAtMs = idleDeadlineMs(wait, progress, limits);
+  const hasTimedOut = limits.waitMaxMs > 0 && limits.nowMs - wait.sinceMs >= limits.waitMaxMs;
   const isCaughtUp = isLagAcceptable(lag, acceptableRecoveryLag);
-  if (isCaughtUp) return granted('caughtUp', lag, { wait });
-  if (restsAtMs <= limits.nowMs) return granted('atRest', lag, { wait });
-  const isHot = reports.isHot(mover);
-  const runningCopy = isHot ? NONE : bestCopy(survey, reports, mover);
-  if (!isHot && runningCopy === NONE) return granted('cold', lag, { wait, untilMs: restsAtMs });
-  if (owner.reportsCopies === 'no')
-    return granted('neverReports', lag, { wait, untilMs: restsAtMs });
-  if (isOver) return granted('waited', lag, { wait, untilMs: restsAtMs });
-  const overAtMs =
+  if (isCaughtUp) return grantedPlan('caughtUp', lag, { wait });
+  if (idleAtMs <= limits.nowMs) return grantedPlan('atRest', lag, { wait });
+  const holderIsRunning = reports.isHolderRunning(movement);
+  const interimReplica = holderIsRunning ? NONE : pickInterimReplica(index, reports, movement);
+  if (!holderIsRunning && interimReplica === NONE)
+    return grantedPlan('cold', lag, { wait, expiresAtMs: idleAtMs });
+  if (targetOwner.reportsOffsets === 'no')
+    return grantedPlan('neverReports', lag, { wait, expiresAtMs: idleAtMs });
+  if (hasTimedOut) return grantedPlan('waited', lag, { wait, expiresAtMs: idleAtMs });
+  const timeoutAtMs =
     limits.waitMaxMs === 0 ? Number.POSITIVE_INFINITY : wait.sinceMs + limits.waitMaxMs;
-  const untilMs = Math.min(restsAtMs, overAtMs);
-  return staged(survey, reports, about, { runningCopy, lag, wait, untilMs });
+  const expiresAtMs = Math.min(idleAtMs, timeoutAtMs);
+  return stagedPlan(index, reports, input, { interimReplica, lag, wait, expiresAtMs });
 }
 
 /** The task waits for a copy there: a warm-up, a standby that warms it for free, or one that would move over (WU-11). */
-function staged(
-  survey: MovementIndex,
+function stagedPlan(
+  index: MovementIndex,
   reports: Reports,
-  { mover, copies }: { readonly mover: number; readonly copies: readonly number[] },
-  { runningCopy, lag, wait, untilMs }: Pick<Judged, 'runningCopy' | 'lag' | 'wait' | 'untilMs'>,
-): Judged {
-  const { members, standbyCount } = survey.copies;
-  const verdict = 'staged';
-  if (copies.some((copy) => copy >= standbyCount)) {
-    const claim = copies.some((copy) => reports.hasStarted(copy)) ? 'underWay' : 'kept';
-    const [warming, standby] = ['noRoom', NONE] as const;
-    return { verdict, runningCopy, lag, wait, untilMs, warming, standby, claim };
-  }
-  const owner = survey.owners[mover] ?? NONE;
-  const own = copies.find((copy) => members[copy] === owner);
-  // Nobody knows whether an owner that was not heard would ever report a warm-up (WU-16).
-  const isFree = own !== undefined || survey.members[owner]?.reportsCopies === 'unknown';
-  const claim = isFree ? 'none' : 'new';
-  const [warming, standby] = ['standby', own ?? copies[0] ?? NONE] as const;
-  return { verdict, runningCopy, lag, wait, untilMs, warming, standby, claim };
-}
-
-function granted(
-  verdict: Grant,
-  lag: bigint | undefined,
-  { wait, untilMs = Number.POSITIVE_INFINITY }: Partial<Pick<Judged, 'wait' | 'untilMs'>> = {},
-): Judged {
-  return {
-    verdict,
-    runningCopy: NONE,
+  { movement, replicas }: { readonly movement: number; readonly replicas: readonly number[] },
+  {
+    interimReplica,
     lag,
     wait,
-    untilMs,
+    expiresAtMs,
+  }: Pick<MovementPlan, 'interimReplica' | 'lag' | 'wait' | 'expiresAtMs'>,
+): MovementPlan {
+  const { members, standbyCount } = index.replicas;
+  const outcome = 'staged';
+  if (replicas.some((replica) => replica >= standbyCount)) {
+    const claim = replicas.some((replica) => reports.hasStarted(replica)) ? 'started' : 'existing';
+    const [warming, standby] = ['noRoom', NONE] as const;
+    return { outcome, interimReplica, lag, wait, expiresAtMs, warming, standby, claim };
+  }
+  const targetOwner = index.targetOwners[movement] ?? NONE;
+  const ownStandby = replicas.find((replica) => members[replica] === targetOwner);
+  // Nobody knows whether an owner that was not heard would ever report a warm-up (WU-16).
+  const needsNoSlot =
+    ownStandby !== undefined || index.members[targetOwner]?.reportsOffsets === 'unknown';
+  const claim = needsNoSlot ? 'none' : 'new';
+  const [warming, standby] = ['standby', ownStandby ?? replicas[0] ?? NONE] as const;
+  return { outcome, interimReplica, lag, wait, expiresAtMs, warming, standby, claim };
+}
+
+function grantedPlan(
+  outcome: GrantReason,
+  lag: bigint | undefined,
+  {
+    wait,
+    expiresAtMs = Number.POSITIVE_INFINITY,
+  }: Partial<Pick<MovementPlan, 'wait' | 'expiresAtMs'>> = {},
+): MovementPlan {
+  return {
+    outcome,
+    interimReplica: NONE,
+    lag,
+    wait,
+    expiresAtMs,
     warming: 'noRoom',
     standby: NONE,
     claim: 'none',
@@ -156,20 +177,24 @@ function granted(
 }
 
 /** The copy that is to run the task meanwhile: caught up, rather not a standby of the target (WU-10); or `NONE`. */
-function bestCopy(survey: MovementIndex, reports: Reports, mover: number): number {
-  const { copies } = survey;
+function pickInterimReplica(index: MovementIndex, reports: Reports, movement: number): number {
+  const { replicas } = index;
   let best = NONE;
   let bestRank: Rank | undefined;
   let standbyTargets: readonly number[] | undefined;
-  for (let copy = copies.firsts[mover] ?? NONE; copy !== NONE; copy = copies.nexts[copy] ?? NONE) {
-    if (!reports.isCaughtUp(copy)) continue;
-    standbyTargets ??= membersOf(survey.standbyTargets, mover);
-    const member = copies.members[copy] ?? NONE;
-    const isWanted = standbyTargets.includes(member);
-    const rank: Rank = [isWanted ? 1 : 0, loadOf(survey, processOf(survey, member))];
+  for (
+    let replica = replicas.heads[movement] ?? NONE;
+    replica !== NONE;
+    replica = replicas.next[replica] ?? NONE
+  ) {
+    if (!reports.isCaughtUp(replica)) continue;
+    standbyTargets ??= membersOf(index.standbyTargets, movement);
+    const member = replicas.members[replica] ?? NONE;
+    const isTargetStandby = standbyTargets.includes(member);
+    const rank: Rank = [isTargetStandby ? 1 : 0, loadOf(index, processOf(index, member))];
     // Copies come by member id: of equals the first stays.
     if (bestRank !== undefined && !isBefore(rank, bestRank)) continue;
-    best = copy;
+    best = replica;
     bestRank = rank;
   }
   return best;
@@ -180,10 +205,10 @@ export type Rank = readonly number[];
 
 /** Whether `a` comes first; of equals neither does. */
 export function isBefore(a: Rank, b: Rank): boolean {
-  for (let at = 0; at < a.length; at++) {
-    const one = a[at] ?? 0;
-    const other = b[at] ?? 0;
-    if (one !== other) return one < other;
+  for (let i = 0; i < a.length; i++) {
+    const left = a[i] ?? 0;
+    const right = b[i] ?? 0;
+    if (left !== right) return left < right;
   }
   return false;
 }
@@ -194,7 +219,7 @@ type Progress = {
   /** How much the owner has left to restore of its active tasks. */
   readonly restoringLag: bigint;
   /** Where a copy is whose end nobody can tell. */
-  readonly endless: Position | undefined;
+  readonly sample: OffsetSample | undefined;
   readonly acceptableRecoveryLag: bigint;
 };
 
@@ -206,64 +231,68 @@ type Progress = {
  *
  * As long as nothing else is reported it stays the same, whatever the time.
  */
-function continueWait(
+function updateWait(
   before: WarmupWait | undefined,
   processId: string,
-  { lag, restoringLag, endless, acceptableRecoveryLag: step }: Progress,
+  { lag, restoringLag, sample, acceptableRecoveryLag: threshold }: Progress,
   nowMs: number,
 ): WarmupWait {
-  const isHeldUp = restoringLag > 0n;
+  const isBlocked = restoringLag > 0n;
   if (before === undefined || before.processId !== processId || before.sinceMs > nowMs) {
-    const from = { offset: endless?.offset ?? 0n, atMs: isHeldUp ? undefined : nowMs };
-    return { processId, sinceMs: nowMs, leastLag: lag, restoringLag, from };
+    const baseline = { offset: sample?.offset ?? 0n, atMs: isBlocked ? undefined : nowMs };
+    return { processId, sinceMs: nowMs, minLag: lag, restoringLag, baseline };
   }
-  const { leastLag } = before;
+  const { minLag } = before;
   // What is as it was, as most is, is found so without sums.
-  const isCloser =
-    lag !== undefined && lag !== leastLag && (leastLag === undefined || lag + step < leastLag);
-  const hasLessLeft =
-    restoringLag !== before.restoringLag && restoringLag + step < before.restoringLag;
-  const from = isHeldUp ? heldUp(before.from) : measureFrom(before.from, endless, step, nowMs);
-  if (!isCloser && !hasLessLeft && from === before.from) return before;
+  const lagImproved =
+    lag !== undefined && lag !== minLag && (minLag === undefined || lag + threshold < minLag);
+  const restoreImproved =
+    restoringLag !== before.restoringLag && restoringLag + threshold < before.restoringLag;
+  const baseline = isBlocked
+    ? pauseBaseline(before.baseline)
+    : advanceBaseline(before.baseline, sample, threshold, nowMs);
+  if (!lagImproved && !restoreImproved && baseline === before.baseline) return before;
   return {
     processId,
-    sinceMs: isCloser || hasLessLeft ? nowMs : before.sinceMs,
-    leastLag: isCloser ? lag : leastLag,
-    restoringLag: hasLessLeft ? restoringLag : before.restoringLag,
-    from,
+    sinceMs: lagImproved || restoreImproved ? nowMs : before.sinceMs,
+    minLag: lagImproved ? lag : minLag,
+    restoringLag: restoreImproved ? restoringLag : before.restoringLag,
+    baseline,
   };
 }
 
 /** One that active tasks keep from going stays where it is. */
-function heldUp(from: WarmupWait['from']): WarmupWait['from'] {
-  return from.atMs === undefined ? from : { offset: from.offset, atMs: undefined };
+function pauseBaseline(baseline: WarmupWait['baseline']): WarmupWait['baseline'] {
+  return baseline.atMs === undefined ? baseline : { offset: baseline.offset, atMs: undefined };
 }
 
 /** Measures anew from where a copy is that went on its way, and from now on where one may go again. */
-function measureFrom(
-  from: WarmupWait['from'],
-  endless: Position | undefined,
-  step: bigint,
+function advanceBaseline(
+  baseline: WarmupWait['baseline'],
+  sample: OffsetSample | undefined,
+  threshold: bigint,
   nowMs: number,
-): WarmupWait['from'] {
-  if (endless !== undefined && endless.offset - from.offset > step) return endless;
-  return from.atMs === undefined ? { offset: from.offset, atMs: nowMs } : from;
+): WarmupWait['baseline'] {
+  if (sample !== undefined && sample.offset - baseline.offset > threshold) return sample;
+  return baseline.atMs === undefined ? { offset: baseline.offset, atMs: nowMs } : baseline;
 }
 
 /** A copy that restores gets further than the acceptable lag in less. */
-const REST_MS = 10_000;
+const IDLE_MS = 10_000;
 
 /**
  * When a copy without a known end counts as at rest, and so as caught up: it went no further than the acceptable lag in
- * {@link REST_MS}. Released clients never tell an end while one of the task's changelogs is empty, and do not repeat an
+ * {@link IDLE_MS}. Released clients never tell an end while one of the task's changelogs is empty, and do not repeat an
  * offset that stays the same.
  */
-function restsFromMs(
-  { from }: WarmupWait,
-  { endless, acceptableRecoveryLag }: Progress,
-  { silenceMs }: RefinerLimits,
+function idleDeadlineMs(
+  { baseline }: WarmupWait,
+  { sample, acceptableRecoveryLag }: Progress,
+  { reportIntervalMs }: RefinerLimits,
 ): number {
-  if (endless === undefined || from.atMs === undefined) return Number.POSITIVE_INFINITY;
-  if (endless.offset - from.offset > acceptableRecoveryLag) return Number.POSITIVE_INFINITY;
-  return endless.atMs - from.atMs >= REST_MS ? endless.atMs : from.atMs + REST_MS + silenceMs;
+  if (sample === undefined || baseline.atMs === undefined) return Number.POSITIVE_INFINITY;
+  if (sample.offset - baseline.offset > acceptableRecoveryLag) return Number.POSITIVE_INFINITY;
+  return sample.atMs - baseline.atMs >= IDLE_MS
+    ? sample.atMs
+    : baseline.atMs + IDLE_MS + reportIntervalMs;
 }

@@ -1,6 +1,6 @@
 import { type MovementIndex, NONE } from '../model/movement-index.ts';
-import type { Judged } from '../model/refinement.ts';
-import { copiesOn, processOf } from './find-movements.ts';
+import type { MovementPlan } from '../model/refinement.ts';
+import { processOf, replicasOn } from './find-movements.ts';
 import type { Reports } from './reports.ts';
 
 /**
@@ -10,62 +10,62 @@ import type { Reports } from './reports.ts';
  * restored something first, then new ones where they can progress, and at last those on members that must restore an
  * active task before.
  *
- * @param judged by mover.
+ * @param plans by mover.
  * @param warmupsMax how many warm-ups the group may have.
  * @returns the movers that get, or keep, a warm-up on their owner.
  */
-export function shareBudget(
-  survey: MovementIndex,
+export function allocateSlots(
+  index: MovementIndex,
   reports: Reports,
-  judged: readonly Judged[],
+  plans: readonly MovementPlan[],
   warmupsMax: number,
 ): ReadonlySet<number> {
-  const funded = new Set<number>();
-  const loads = new Loads(survey);
-  const mustRestore = chargeGrants(survey, judged, loads);
-  const ranks = rankClaims(survey, reports, judged, mustRestore);
+  const allocated = new Set<number>();
+  const loads = new ProcessLoads(index);
+  const mustRestore = applyGrants(index, plans, loads);
+  const ranks = rankClaims(index, reports, plans, mustRestore);
   // A warm-up that is to be promoted, or to go, is there until its member says so: until then its place is taken.
-  let room = warmupsMax - survey.warmupCount;
-  let left = warmupsMax;
+  let freeSlots = warmupsMax - index.warmupCount;
+  let remaining = warmupsMax;
   for (let rank = 1; rank <= RANKS; rank++) {
-    for (; left > 0; left--) {
-      const mover = findBest(survey, judged, loads, { ranks, rank });
-      if (mover === NONE) break;
-      ranks[mover] = NO_CLAIM;
-      const { claim, standby } = judged[mover] ?? {};
+    for (; remaining > 0; remaining--) {
+      const movement = findBest(index, plans, loads, { ranks, rank });
+      if (movement === NONE) break;
+      ranks[movement] = NO_CLAIM;
+      const { claim, standby } = plans[movement] ?? {};
       // Any other has a copy on its process already.
-      if (claim === 'new' && standby === NONE) loads.add(survey.owners[mover] ?? NONE, 1);
-      if (claim !== 'new' || room-- > 0) funded.add(mover);
+      if (claim === 'new' && standby === NONE) loads.add(index.targetOwners[movement] ?? NONE, 1);
+      if (claim !== 'new' || freeSlots-- > 0) allocated.add(movement);
     }
   }
-  return funded;
+  return allocated;
 }
 
 /** How loaded the processes of members are while tasks are given to them. */
-class Loads {
-  readonly #ofMember: Int32Array;
-  readonly #sizes: readonly number[];
-  readonly #tasks: Float64Array;
+class ProcessLoads {
+  readonly #processByMember: Int32Array;
+  readonly #memberCounts: readonly number[];
+  readonly #taskCounts: Float64Array;
   readonly #loads: Float64Array;
 
-  constructor({ processes: { ofMember, sizes, tasks } }: MovementIndex) {
-    this.#ofMember = ofMember;
-    this.#sizes = sizes;
-    this.#tasks = Float64Array.from(tasks);
-    this.#loads = this.#tasks.map((count, process) => count / (sizes[process] ?? 1));
+  constructor({ processes: { byMember, memberCounts, taskCounts } }: MovementIndex) {
+    this.#processByMember = byMember;
+    this.#memberCounts = memberCounts;
+    this.#taskCounts = Float64Array.from(taskCounts);
+    this.#loads = this.#taskCounts.map((count, process) => count / (memberCounts[process] ?? 1));
   }
 
   /** Stateful tasks per member of the member's process, in all roles (WU-7). */
-  of(member: number): number {
-    return this.#loads[this.#ofMember[member] ?? NONE] ?? 0;
+  loadOf(member: number): number {
+    return this.#loads[this.#processByMember[member] ?? NONE] ?? 0;
   }
 
   /** From now on the member's process has so many tasks more, or less. */
-  add(member: number, tasks: number): void {
-    const process = this.#ofMember[member] ?? NONE;
-    const count = (this.#tasks[process] ?? 0) + tasks;
-    this.#tasks[process] = count;
-    this.#loads[process] = count / (this.#sizes[process] ?? 1);
+  add(member: number, delta: number): void {
+    const process = this.#processByMember[member] ?? NONE;
+    const count = (this.#taskCounts[process] ?? 0) + delta;
+    this.#taskCounts[process] = count;
+    this.#loads[process] = count / (this.#memberCounts[process] ?? 1);
   }
 }
 
@@ -74,15 +74,20 @@ class Loads {
  *
  * @returns by member: 1 = it gets a task that it must restore first.
  */
-function chargeGrants(survey: MovementIndex, judged: readonly Judged[], loads: Loads): Uint8Array {
-  const mustRestore = new Uint8Array(survey.members.length);
-  judged.forEach(({ verdict }, mover) => {
-    if (verdict === 'staged' || verdict === 'left' || verdict === 'sameProcess') return;
-    const owner = survey.owners[mover] ?? NONE;
-    const holder = survey.holders[mover] ?? NONE;
-    if (copiesOn(survey, mover, processOf(survey, owner)).length === 0) loads.add(owner, 1);
+function applyGrants(
+  index: MovementIndex,
+  plans: readonly MovementPlan[],
+  loads: ProcessLoads,
+): Uint8Array {
+  const mustRestore = new Uint8Array(index.members.length);
+  plans.forEach(({ outcome }, movement) => {
+    if (outcome === 'staged' || outcome === 'unassigned' || outcome === 'sameProcess') return;
+    const targetOwner = index.targetOwners[movement] ?? NONE;
+    const holder = index.holders[movement] ?? NONE;
+    if (replicasOn(index, movement, processOf(index, targetOwner)).length === 0)
+      loads.add(targetOwner, 1);
     if (holder !== NONE) loads.add(holder, -1);
-    if (verdict !== 'caughtUp' && verdict !== 'atRest') mustRestore[owner] = 1;
+    if (outcome !== 'caughtUp' && outcome !== 'atRest') mustRestore[targetOwner] = 1;
   });
   return mustRestore;
 }
@@ -96,26 +101,26 @@ const RANKS = 8;
  * where a standby would move over, which can as well stay where it is, comes behind.
  */
 function rankClaims(
-  survey: MovementIndex,
+  index: MovementIndex,
   reports: Reports,
-  judged: readonly Judged[],
+  plans: readonly MovementPlan[],
   mustRestore: Uint8Array,
 ): Uint8Array {
-  const ranks = new Uint8Array(judged.length);
+  const ranks = new Uint8Array(plans.length);
   /** By member: 1 = it can progress, 2 = it cannot. */
-  const progress = new Uint8Array(survey.members.length);
-  const canProgress = (owner: number): boolean => {
-    if (progress[owner] === 0) {
-      const isHeldUp = mustRestore[owner] === 1 || reports.restoringLagOf(owner) > 0n;
-      progress[owner] = isHeldUp ? 2 : 1;
+  const progress = new Uint8Array(index.members.length);
+  const canProgress = (targetOwner: number): boolean => {
+    if (progress[targetOwner] === 0) {
+      const isBlocked = mustRestore[targetOwner] === 1 || reports.restoringLagOf(targetOwner) > 0n;
+      progress[targetOwner] = isBlocked ? 2 : 1;
     }
-    return progress[owner] === 1;
+    return progress[targetOwner] === 1;
   };
-  judged.forEach(({ claim, standby }, mover) => {
+  plans.forEach(({ claim, standby }, movement) => {
     if (claim === 'none') return;
-    const isFirst = claim === 'underWay' || canProgress(survey.owners[mover] ?? NONE);
-    const tier = claim === 'new' ? (isFirst ? 1 : 3) : isFirst ? 0 : 2;
-    ranks[mover] = 1 + 2 * tier + (standby === NONE ? 0 : 1);
+    const isPreferred = claim === 'started' || canProgress(index.targetOwners[movement] ?? NONE);
+    const tier = claim === 'new' ? (isPreferred ? 1 : 3) : isPreferred ? 0 : 2;
+    ranks[movement] = 1 + 2 * tier + (standby === NONE ? 0 : 1);
   });
   return ranks;
 }
@@ -125,25 +130,25 @@ function rankClaims(
  * the first. `NONE`: there are none.
  */
 function findBest(
-  { holders, owners, copies }: MovementIndex,
-  judged: readonly Judged[],
-  loads: Loads,
+  { holders, targetOwners, replicas }: MovementIndex,
+  plans: readonly MovementPlan[],
+  loads: ProcessLoads,
   { ranks, rank }: { readonly ranks: Uint8Array; readonly rank: number },
 ): number {
   let best = NONE;
-  let leastLoad = Number.POSITIVE_INFINITY;
-  let mostLoad = Number.NEGATIVE_INFINITY;
-  for (let mover = 0; mover < ranks.length; mover++) {
-    if (ranks[mover] !== rank) continue;
-    const load = loads.of(owners[mover] ?? NONE);
-    if (load > leastLoad) continue;
-    const copy = judged[mover]?.runningCopy ?? NONE;
-    const runner = copy === NONE ? holders[mover] : copies.members[copy];
-    const runnerLoad = loads.of(runner ?? NONE);
-    if (load === leastLoad && runnerLoad <= mostLoad) continue;
-    best = mover;
-    leastLoad = load;
-    mostLoad = runnerLoad;
+  let bestOwnerLoad = Number.POSITIVE_INFINITY;
+  let bestRunnerLoad = Number.NEGATIVE_INFINITY;
+  for (let movement = 0; movement < ranks.length; movement++) {
+    if (ranks[movement] !== rank) continue;
+    const load = loads.loadOf(targetOwners[movement] ?? NONE);
+    if (load > bestOwnerLoad) continue;
+    const replica = plans[movement]?.interimReplica ?? NONE;
+    const runner = replica === NONE ? holders[movement] : replicas.members[replica];
+    const runnerLoad = loads.loadOf(runner ?? NONE);
+    if (load === bestOwnerLoad && runnerLoad <= bestRunnerLoad) continue;
+    best = movement;
+    bestOwnerLoad = load;
+    bestRunnerLoad = runnerLoad;
   }
   return best;
 }

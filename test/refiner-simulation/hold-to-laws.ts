@@ -5,7 +5,7 @@ import type { GroupEntry } from '../../machines/model/group.ts';
 import type { RefinerMember } from '../../machines/model/movement-index.ts';
 import { UNREFINED } from '../../machines/model/refinement.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
-import type { DerivedRefinement } from '../../machines/model/transient-state.ts';
+import type { CachedRefinement } from '../../machines/model/transient-state.ts';
 import type { RefinerInput } from '../../machines/warmup/refine.ts';
 import { plain, refineSoundly } from '../support/warmup/refiner.ts';
 import { checkRefinement } from '../support/warmup/refiner-invariants.ts';
@@ -15,7 +15,7 @@ import { checkRefinement } from '../support/warmup/refiner-invariants.ts';
  * (P11). To be called after each decision.
  */
 export class RefinementWatch {
-  #last: DerivedRefinement | undefined;
+  #last: CachedRefinement | undefined;
   /** How many refinements were held to the laws in which tasks move. */
   checked = 0;
 
@@ -35,7 +35,7 @@ export class RefinementWatch {
 
 /** What the refinement follows from, told of every member and backwards. */
 function inputOf(
-  { members, targets, configured, limits }: DerivedRefinement,
+  { members, targets, configured, limits }: CachedRefinement,
   heard: GroupEntry['transient']['members'],
   waits: RefinerInput['waits'],
 ): RefinerInput {
@@ -54,10 +54,10 @@ function inputOf(
           taskOffsets: said.taskOffsets.toReversed(),
           taskEndOffsets: said.taskEndOffsets.toReversed(),
           reportedAtMs: said.reportedAtMs,
-          reportsCopies: said.heartbeatVersion === undefined ? 'unknown' : 'yes',
+          reportsOffsets: said.heartbeatVersion === undefined ? 'unknown' : 'yes',
         };
       }),
-    isPart: false,
+    isSubset: false,
     waits,
     ...limits,
   };

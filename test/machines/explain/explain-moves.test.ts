@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import { type ToldRun, tellMoves } from '../../../machines/explain/explain-moves.ts';
 import {
   type MoveReason,
   type MoveReasons,
@@ -13,6 +12,7 @@ import type { Member } from '../../../machines/model/member.ts';
 import { withEpoch } from '../../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE, type TasksByRole } from '../../../machines/model/tasks.ts';
 import { toEnd } from '../../support/machines/to-end.ts';
+import { type AnalyzedRun, explainMoves } from '../../../machines/explain/explain-moves.ts';
 
 function active(...partitions: number[]): TasksByRole {
   return { ...NO_TASKS_BY_ROLE, active: [{ subtopologyId: '0', partitions }] };
@@ -28,7 +28,7 @@ function change(memberId: string, before: TasksByRole, after: TasksByRole): Targ
 
 function tell(
   changes: readonly TargetChange[],
-  run?: ToldRun,
+  run?: AnalyzedRun,
   holder?: Member,
 ): { readonly lines: readonly string[]; readonly report: TargetReport | undefined } {
   const lines: string[] = [];
@@ -38,7 +38,7 @@ function tell(
     group: { ...base, members, assignmentEpoch: 3 },
     explain: (line: string) => void lines.push(line.replace(/^Target of epoch 3: /, '')),
   };
-  const { result: report } = toEnd(tellMoves(draft, changes, run));
+  const { result: report } = toEnd(explainMoves(draft, changes, run));
   return { lines, report };
 }
 
@@ -113,7 +113,7 @@ describe('tellMoves() of a run that tells why', () => {
     tagDiversity: [],
   } as unknown as QualityMetrics;
 
-  function runOf(reasons: MoveReasons): ToldRun {
+  function runOf(reasons: MoveReasons): AnalyzedRun {
     return { assignor: 'sticky', analysis: { quality: figures, reasons } };
   }
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { findMoves, type Way } from '../../../machines/explain/moves.ts';
+import { findMoves, type MoveGroup } from '../../../machines/explain/moves.ts';
 import type { TargetChange } from '../../../machines/model/assignment-analysis.ts';
 import { taskKey, toTaskList } from '../../../machines/model/task-list.ts';
 import type { TaskList, TasksByRole } from '../../../machines/model/tasks.ts';
@@ -45,7 +45,7 @@ function changesOf(before: Target, after: Target): TargetChange[] {
 }
 
 /** `active 0_1 A B`, for each task. */
-function linesOf(ways: readonly Way[]): string[] {
+function linesOf(ways: readonly MoveGroup[]): string[] {
   return ways.flatMap(({ role, from, to, tasks }) =>
     tasks.flatMap(({ subtopologyId, partitions }) =>
       partitions.map((partition) => `${role} ${taskKey(subtopologyId, partition)} ${from} ${to}`),
@@ -73,7 +73,7 @@ function pairs(taken: readonly string[], given: readonly string[]) {
   return Array.from({ length: count }, (_, at) => [taken[at], given[at]] as const);
 }
 
-const all = { ways: Number.POSITIVE_INFINITY, tasks: 0 };
+const all = { groups: Number.POSITIVE_INFINITY, tasks: 0 };
 const nothing = () => () => undefined;
 
 describe('findMoves()', () => {
@@ -81,7 +81,7 @@ describe('findMoves()', () => {
     fc.assert(
       fc.property(target, target, (before, after) => {
         const found = findMoves(changesOf(before, after), nothing, all);
-        const { ways, taskCount } = toEnd(found).result;
+        const { groups: ways, taskCount } = toEnd(found).result;
         const lines = linesOf(ways);
         expect(lines.sort()).to.deep.equal(expectedMoves(before, after).sort());
         expect(taskCount).to.equal(lines.length);
@@ -98,7 +98,7 @@ describe('findMoves()', () => {
       before: NO_TASKS_BY_ROLE,
       after: { ...NO_TASKS_BY_ROLE, active: [{ subtopologyId: '0', partitions: [nth] }] },
     }));
-    const { result, stops } = toEnd(findMoves(changes, nothing, { ways: 1, tasks: 1 }));
+    const { result, stops } = toEnd(findMoves(changes, nothing, { groups: 1, tasks: 1 }));
     expect(result.taskCount).to.equal(250);
     // Six walks through the changes.
     expect(stops).to.equal(6 * 2);
@@ -109,12 +109,12 @@ describe('findMoves()', () => {
       fc.property(target, target, fc.nat(6), fc.nat(8), (before, after, ways, tasks) => {
         const changes = changesOf(before, after);
         const whole = toEnd(findMoves(changes, nothing, all)).result;
-        const part = toEnd(findMoves(changes, nothing, { ways, tasks })).result;
+        const part = toEnd(findMoves(changes, nothing, { groups: ways, tasks })).result;
         expect(part.taskCount).to.equal(whole.taskCount);
-        expect(part.ways).to.deep.equal(whole.ways.slice(0, part.ways.length));
-        if (part.ways.length < whole.ways.length) {
-          expect(part.ways.length).to.be.at.least(ways);
-          expect(linesOf(part.ways).length).to.be.at.least(tasks);
+        expect(part.groups).to.deep.equal(whole.groups.slice(0, part.groups.length));
+        if (part.groups.length < whole.groups.length) {
+          expect(part.groups.length).to.be.at.least(ways);
+          expect(linesOf(part.groups).length).to.be.at.least(tasks);
         }
       }),
     );
@@ -132,14 +132,14 @@ describe('findMoves()', () => {
         asked.push(`${role} ${subtopologyId} ${memberId}`);
         return (partition) => (partition % 2 === 0 ? even : odd);
       },
-      { ways: 1, tasks: 1 },
+      { groups: 1, tasks: 1 },
     );
-    const { ways } = toEnd(found).result;
+    const { groups: ways } = toEnd(found).result;
     const toA = { role: 'active', from: undefined, to: 'A' };
     expect(ways).to.deep.equal([
       {
         ...toA,
-        why: even,
+        reason: even,
         tasks: [
           { subtopologyId: '0', partitions: [0, 2] },
           { subtopologyId: '1', partitions: [0] },
@@ -147,7 +147,7 @@ describe('findMoves()', () => {
       },
       {
         ...toA,
-        why: odd,
+        reason: odd,
         tasks: [
           { subtopologyId: '0', partitions: [1] },
           { subtopologyId: '1', partitions: [1] },

@@ -9,9 +9,12 @@ describe('TaskIndex', () => {
   ]);
 
   it('gives stateful tasks their places, and none to what a report makes up', () => {
-    expect([places.of('0', 1), places.of('2', 0), places.of('2', 2), places.count]).to.deep.equal([
-      1, 2, 4, 5,
-    ]);
+    expect([
+      places.indexOf('0', 1),
+      places.indexOf('2', 0),
+      places.indexOf('2', 2),
+      places.count,
+    ]).to.deep.equal([1, 2, 4, 5]);
     for (const [subtopologyId, partition] of [
       ['0', -1],
       ['0', 2],
@@ -20,7 +23,7 @@ describe('TaskIndex', () => {
       ['2', 3],
       ['9', 0],
     ] as const) {
-      expect(places.of(subtopologyId, partition)).to.equal(undefined);
+      expect(places.indexOf(subtopologyId, partition)).to.equal(undefined);
     }
   });
 });

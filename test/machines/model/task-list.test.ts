@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import {
   areDisjoint,
   countTasks,
@@ -7,7 +6,6 @@ import {
   hasTask,
   intersectTasks,
   isSubset,
-  nameTasks,
   sameActiveTasks,
   sameTasks,
   subtractTasks,
@@ -17,8 +15,10 @@ import {
   unionTasks,
   withEpoch,
   withoutEpochs,
+  formatTasks,
 } from '../../../machines/model/task-list.ts';
 import type { ActiveTaskList, TaskIds, TaskList } from '../../../machines/model/tasks.ts';
+import fc from 'fast-check';
 
 const sent = fc.array(
   fc.record({
@@ -112,8 +112,8 @@ describe('task lists', () => {
 
   it('nameTasks() names some and counts the rest', () => {
     const tasks = toTaskList([{ subtopologyId: '0', partitions: [0, 1, 2, 3] }]);
-    expect(nameTasks(tasks, 2)).to.equal('0_0, 0_1 and 2 more');
-    expect(nameTasks(tasks)).to.equal('0_0, 0_1, 0_2, 0_3');
+    expect(formatTasks(tasks, 2)).to.equal('0_0, 0_1 and 2 more');
+    expect(formatTasks(tasks)).to.equal('0_0, 0_1, 0_2, 0_3');
   });
 
   it('of many subtopologies are held against each other in few steps', () => {

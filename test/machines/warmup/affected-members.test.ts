@@ -7,7 +7,10 @@ import { NO_HELD_TASKS } from '../../../machines/model/tasks.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { assignmentOf, metadataOf } from '../../../machines/state/member-fields.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
-import { type WhoMatters, whoMatters } from '../../../machines/warmup/affected-members.ts';
+import {
+  type AffectedMembers,
+  findAffectedMembers,
+} from '../../../machines/warmup/affected-members.ts';
 import { writeTasks } from '../../support/machines/task-notation.ts';
 import { times } from '../../support/times.ts';
 import { refinerInput, refineSoundly, type Sketch } from '../../support/warmup/refiner.ts';
@@ -89,7 +92,7 @@ function sketchesOf(tasks: readonly Task[]): Readonly<Record<string, Sketch>> {
 }
 
 /** Who matters in the group with these members. */
-function mattersIn(members: readonly RefinerMember[]): WhoMatters {
+function mattersIn(members: readonly RefinerMember[]): AffectedMembers {
   const records = members.flatMap(({ memberId, processId, assigned, target }): GroupRecord[] => {
     const { active, standby, warmup } = assigned;
     const held = { active: withEpoch(active, 1), standby, warmup };
@@ -116,7 +119,7 @@ function mattersIn(members: readonly RefinerMember[]): WhoMatters {
     stateChangelogTopics: [],
     repartitionSourceTopics: [],
   };
-  return whoMatters(group, {
+  return findAffectedMembers(group, {
     topologyEpoch: 0,
     metadataHash: 0n,
     problem: undefined,
@@ -132,11 +135,13 @@ describe('whoMatters()', () => {
       fc.property(fc.array(task, { minLength: TASKS, maxLength: TASKS }), (tasks) => {
         const subtopologies = [{ subtopologyId: '0', taskCount: TASKS, stateful: true }];
         const whole = refinerInput(sketchesOf(tasks), { subtopologies });
-        const { members: some, isPart } = mattersIn(whole.members);
+        const { members: some, isSubset: isPart } = mattersIn(whole.members);
         seen[some.length === 0 ? 'nobody' : isPart ? 'part' : 'whole']++;
         const ids = new Set(some.map(({ memberId }) => memberId));
         const members = whole.members.filter(({ memberId }) => ids.has(memberId));
-        expect(refineSoundly({ ...whole, members, isPart })).to.deep.equal(refineSoundly(whole));
+        expect(refineSoundly({ ...whole, members, isSubset: isPart })).to.deep.equal(
+          refineSoundly(whole),
+        );
       }),
       { numRuns: times(700) },
     );

@@ -1,8 +1,12 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
-import { type Refined, type RefinerInput, refineAgain } from '../../../machines/warmup/refine.ts';
-import { makesDifference } from '../../../machines/warmup/relevant-reports.ts';
+import {
+  type RefinerInput,
+  type RefinerResult,
+  refineIncrementally,
+} from '../../../machines/warmup/refine.ts';
+import { isReportRelevant } from '../../../machines/warmup/relevant-reports.ts';
 import { times } from '../../support/times.ts';
 import { plain, refinedSoundly } from '../../support/warmup/refiner.ts';
 import { inputOf, LAG, PROCESSES, start } from '../../support/warmup/refiner-states.ts';
@@ -29,7 +33,7 @@ const event = fc.record({
   member: fc.nat({ max: PROCESSES.length - 1 }),
   taskOffsets: offsets,
   taskEndOffsets: ends,
-  reportsCopies: fc.constantFrom<RefinerMember['reportsCopies']>('yes', 'yes', 'no'),
+  reportsOffsets: fc.constantFrom<RefinerMember['reportsOffsets']>('yes', 'yes', 'no'),
   afterMs: fc.constantFrom(0, 1_000, 10_000, 80_000, 600_000),
   isAskedFor: fc.constantFrom(true, true, false),
 });
@@ -38,7 +42,7 @@ type Event = typeof event extends fc.Arbitrary<infer T> ? T : never;
 /** What a coordinator keeps between two refinements. */
 type Kept = {
   readonly input: RefinerInput;
-  readonly refined: Refined;
+  readonly refined: RefinerResult;
   /** Who said something that counts since. */
   readonly reporters: ReadonlyMap<string, RefinerMember>;
 };
@@ -48,10 +52,16 @@ function hear(kept: Kept, { member, afterMs, ...said }: Event): Kept {
   const nowMs = input.nowMs + afterMs;
   const before = input.members[member];
   if (before === undefined) throw new Error('There are as many members as processes');
-  const { taskOffsets, taskEndOffsets, reportsCopies } = said;
-  const after = { ...before, taskOffsets, taskEndOffsets, reportsCopies, reportedAtMs: nowMs };
-  const { basis } = refined;
-  const isCounted = basis !== undefined && makesDifference(basis.survey, before, after, LAG);
+  const { taskOffsets, taskEndOffsets, reportsOffsets } = said;
+  const after = {
+    ...before,
+    taskOffsets,
+    taskEndOffsets,
+    reportsOffsets: reportsOffsets,
+    reportedAtMs: nowMs,
+  };
+  const { state: basis } = refined;
+  const isCounted = basis !== undefined && isReportRelevant(basis.index, before, after, LAG);
   const reporters = new Map(kept.reporters);
   if (isCounted || reporters.has(before.memberId)) reporters.set(before.memberId, after);
   return {
@@ -62,14 +72,14 @@ function hear(kept: Kept, { member, afterMs, ...said }: Event): Kept {
 }
 
 function ask({ input, refined, reporters }: Kept): Kept {
-  const { basis, refinement } = refined;
+  const { state: basis, refinement } = refined;
   const anew = refinedSoundly({ ...input, waits: refinement.waits });
-  const isWaitOver = input.nowMs >= refinement.untilMs;
+  const isWaitOver = input.nowMs >= refinement.expiresAtMs;
   if (basis === undefined || (reporters.size === 0 && !isWaitOver)) {
     expect(plain(anew.refinement)).to.deep.equal(plain(refinement));
     return { input, refined, reporters };
   }
-  const again = refineAgain({ refinement, basis }, [...reporters.values()], input);
+  const again = refineIncrementally({ refinement, state: basis }, [...reporters.values()], input);
   expect(again && plain(again.refinement)).to.deep.equal(plain(anew.refinement));
   return { input, refined: again ?? anew, reporters: new Map() };
 }

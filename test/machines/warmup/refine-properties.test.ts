@@ -11,7 +11,7 @@ import {
 import type { TaskOffset } from '../../../machines/model/tasks.ts';
 import { surplusOf } from '../../../machines/warmup/assemble.ts';
 import { type RefinerInput, refine } from '../../../machines/warmup/refine.ts';
-import { makesDifference } from '../../../machines/warmup/relevant-reports.ts';
+import { isReportRelevant } from '../../../machines/warmup/relevant-reports.ts';
 import { times } from '../../support/times.ts';
 import { plain, refinedSoundly, refineSoundly } from '../../support/warmup/refiner.ts';
 import { checkRefinement } from '../../support/warmup/refiner-invariants.ts';
@@ -35,7 +35,7 @@ function reconciled(
         taskEndOffsets.push({ subtopologyId, partition, offset: 10_000n });
       });
     }
-    return { ...member, assigned, taskOffsets, taskEndOffsets, reportsCopies: 'yes' };
+    return { ...member, assigned, taskOffsets, taskEndOffsets, reportsOffsets: 'yes' };
   });
 }
 
@@ -127,10 +127,10 @@ describe('refine(): laws', () => {
             0,
             1 + (shift % PROCESSES.length) + 3,
           );
-          const { basis } = refinedSoundly(before);
+          const { state: basis } = refinedSoundly(before);
           const input = { ...other, members, subtopologies };
           const anew = refine(input);
-          const fromKnown = refine({ ...input, known: basis?.survey });
+          const fromKnown = refine({ ...input, previousIndex: basis?.index });
           expect(fromKnown && plain(fromKnown.refinement)).to.deep.equal(
             anew && plain(anew.refinement),
           );
@@ -143,8 +143,8 @@ describe('refine(): laws', () => {
   it('knows who has a slice, and how many tasks more or less it has, without making it (WU-15)', () => {
     fc.assert(
       fc.property(start, (given) => {
-        const { basis, refinement } = refinedSoundly(inputOf(given));
-        basis?.survey.members.forEach(({ memberId, target }, member) => {
+        const { state: basis, refinement } = refinedSoundly(inputOf(given));
+        basis?.index.members.forEach(({ memberId, target }, member) => {
           const isThere = refinement.slices.has(memberId);
           const slice = refinement.slices.get(memberId);
           expect(isThere).to.equal(slice !== undefined);
@@ -177,8 +177,8 @@ describe('refine(): laws', () => {
         const before = input.members[at];
         if (before === undefined) throw new Error('There are as many members as processes');
         const after = { ...before, taskOffsets, taskEndOffsets, reportedAtMs: 5_000 };
-        const { refinement, basis } = refinedSoundly(input);
-        if (basis !== undefined && makesDifference(basis.survey, before, after, LAG)) return;
+        const { refinement, state: basis } = refinedSoundly(input);
+        if (basis !== undefined && isReportRelevant(basis.index, before, after, LAG)) return;
         unwatched++;
         const again = refineSoundly({ ...input, members: input.members.with(at, after) });
         expect(plain(again)).to.deep.equal(plain(refinement));

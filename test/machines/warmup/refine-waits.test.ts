@@ -12,30 +12,30 @@ import {
 const WAIT = {
   processId: 'pB',
   sinceMs: 0,
-  leastLag: undefined,
+  minLag: undefined,
   restoringLag: 0n,
-  from: { offset: 0n, atMs: 0 },
+  baseline: { offset: 0n, atMs: 0 },
 };
 
 describe('refine(): versions and waits (WU-16)', () => {
   it('S20 grants at once what goes to a member that never reports its copies', () => {
-    expect(handOver({ reportsCopies: 'no' })).to.deep.equal({
+    expect(handOver({ reportsOffsets: 'no' })).to.deep.equal({
       slices: { A: '0:[0]|[]|[]', B: '0:[1]|[]|[]' },
       moves: ['0_1 to B, neverReports'],
     });
   });
 
   it('plants nothing on a member not heard of since a load, but lets it keep what its process has', () => {
-    expect(handOver({ reportsCopies: 'unknown' })).to.deep.equal({
+    expect(handOver({ reportsOffsets: 'unknown' })).to.deep.equal({
       slices: { A: '0:[0-1]|[]|[]', B: '[]|[]|[]' },
       moves: ['0_1 stays A, unheard'],
     });
-    expect(handOver({ reportsCopies: 'unknown', has: '[]|[]|0:[1]' }).moves).to.deep.equal([
+    expect(handOver({ reportsOffsets: 'unknown', has: '[]|[]|0:[1]' }).moves).to.deep.equal([
       '0_1 stays A, warmup',
     ]);
     const sibling = refined({
       A: { has: '0:[1]' },
-      B1: { process: 'pB', target: '0:[1]', reportsCopies: 'unknown' },
+      B1: { process: 'pB', target: '0:[1]', reportsOffsets: 'unknown' },
       B2: { process: 'pB', has: '[]|0:[1]' },
     });
     expect(sibling.moves).to.deep.equal(['0_1 stays A, standby']);
@@ -52,10 +52,10 @@ describe('refine(): versions and waits (WU-16)', () => {
       );
       const refinement = refineSoundly(input);
       waits = refinement.waits;
-      return [movesOf(refinement)[0]?.slice(4), refinement.untilMs];
+      return [movesOf(refinement)[0]?.slice(4), refinement.expiresAtMs];
     });
   }
-  const staged = (untilMs: number) => ['stays A, warmup', untilMs];
+  const staged = (expiresAtMs: number) => ['stays A, warmup', expiresAtMs];
   const waited = ['to B, waited', Number.POSITIVE_INFINITY];
 
   it('ends the wait for a copy of which nothing is heard', () => {
@@ -91,10 +91,10 @@ describe('refine(): versions and waits (WU-16)', () => {
     let waits: RefinerInput['waits'] = new Map();
     return beats.map(([nowMs, says, saidAtMs = nowMs]) => {
       const b = { has: '0:[7]|[]|0:[1]', target: '0:[1,7]', says, saidAtMs };
-      const limits = { waits, nowMs, waitMaxMs: 0, silenceMs: 5000 };
+      const limits = { waits, nowMs, waitMaxMs: 0, reportIntervalMs: 5000 };
       const refinement = refineSoundly(refinerInput({ A: { has: '0:[1]' }, B: b }, limits));
       waits = refinement.waits;
-      return [movesOf(refinement)[0]?.slice(4), refinement.untilMs];
+      return [movesOf(refinement)[0]?.slice(4), refinement.expiresAtMs];
     });
   }
   const never = Number.POSITIVE_INFINITY;
@@ -166,7 +166,7 @@ describe('refine(): versions and waits (WU-16)', () => {
 
   it('begins anew for another process, and when the clock went back', () => {
     expect(history([5000, ''], [100, ''], [1099, '']).at(-1)).to.deep.equal(staged(1100));
-    const waits = new Map([['0', [undefined, { ...WAIT, processId: 'pX', leastLag: 5n }]]]);
+    const waits = new Map([['0', [undefined, { ...WAIT, processId: 'pX', minLag: 5n }]]]);
     expect(
       handOver({ has: '[]|[]|0:[1]' }, { waits, nowMs: 5000, waitMaxMs: 1000 }).moves,
     ).to.deep.equal(['0_1 stays A, warmup']);

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { loadOf, surveyOf } from '../../../machines/warmup/find-movements.ts';
+import { findMovements, loadOf } from '../../../machines/warmup/find-movements.ts';
 import { handOver, NOT_STARTED, refined, refinerInput } from '../../support/warmup/refiner.ts';
 
 describe('refine(): which tasks move (WU-8, WU-9)', () => {
@@ -143,7 +143,7 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
 
 describe('loadOf()', () => {
   it('counts the load of a process per member, stateful tasks in all roles (WU-7)', () => {
-    const survey = surveyOf(
+    const survey = findMovements(
       refinerInput({
         A1: { process: 'pA', has: '0:[0-2];1:[0-7]|0:[3]|0:[4]' },
         A2: { process: 'pA' },

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { TaskOffset } from '../../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
-import { makesDifference, type Reporter } from '../../../machines/warmup/relevant-reports.ts';
+import { isReportRelevant, type Reporter } from '../../../machines/warmup/relevant-reports.ts';
 import { GroupFixture } from '../../support/machines/group-fixture.ts';
 import { readReports, refinedSoundly, refinerInput } from '../../support/warmup/refiner.ts';
 
@@ -18,12 +18,12 @@ describe('makesDifference() (WU-2)', () => {
       },
       { subtopologies: [{ subtopologyId: '0', taskCount: 3, stateful: true }] },
     );
-    const { basis } = refinedSoundly(input);
+    const { state: basis } = refinedSoundly(input);
     if (basis === undefined) throw new Error('A task moves');
     const counts = (memberId: string, change: Partial<Reporter>) => {
       const before = input.members.find((each) => each.memberId === memberId);
       if (before === undefined) throw new Error(`There is no member ${memberId}`);
-      return makesDifference(basis.survey, before, { ...before, ...change }, 100n);
+      return isReportRelevant(basis.index, before, { ...before, ...change }, 100n);
     };
     const restores = (partition: number) => readReports(`0_${partition}:0/5000`);
     expect([
@@ -31,12 +31,12 @@ describe('makesDifference() (WU-2)', () => {
       counts('B', { taskOffsets: of(1) }),
       counts('B', restores(1)),
       counts('B', restores(2)),
-      counts('B', { reportsCopies: 'no' }),
+      counts('B', { reportsOffsets: 'no' }),
     ]).to.deep.equal([true, true, true, true, true]);
     expect([
       counts('A', { taskOffsets: of(1) }),
       counts('A', restores(0)),
-      counts('A', { reportsCopies: 'no' }),
+      counts('A', { reportsOffsets: 'no' }),
       counts('B', restores(0)),
       counts('B', readReports('0_2:4950/5000')),
     ]).to.deep.equal([false, false, false, false, false]);

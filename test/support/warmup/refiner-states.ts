@@ -34,7 +34,7 @@ type Spot = typeof spot extends fc.Arbitrary<infer T> ? T : never;
 export const start = fc.record({
   tasks: fc.array(fc.tuple(spot, spot, spot, spot), { minLength: 1, maxLength: STATEFUL }),
   versions: fc.array(
-    fc.constantFrom<RefinerMember['reportsCopies']>('yes', 'yes', 'yes', 'no', 'unknown'),
+    fc.constantFrom<RefinerMember['reportsOffsets']>('yes', 'yes', 'yes', 'no', 'unknown'),
     {
       minLength: PROCESSES.length,
       maxLength: PROCESSES.length,
@@ -84,15 +84,15 @@ export function inputOf({ tasks, versions, warmupsMax }: Start): RefinerInput {
       taskOffsets: offsets,
       taskEndOffsets: ends,
       reportedAtMs: 0,
-      reportsCopies: versions[at] ?? 'yes',
+      reportsOffsets: versions[at] ?? 'yes',
     })),
-    isPart: false,
+    isSubset: false,
     warmupsMax,
     acceptableRecoveryLag: LAG,
     waits: new Map(),
     nowMs: 0,
     waitMaxMs: 600_000,
-    silenceMs: 65_000,
+    reportIntervalMs: 65_000,
   };
 }
 

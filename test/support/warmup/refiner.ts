@@ -2,7 +2,7 @@ import type { RefinerMember } from '../../../machines/model/movement-index.ts';
 import type { Refinement, TaskMove } from '../../../machines/model/refinement.ts';
 import { taskKey } from '../../../machines/model/task-list.ts';
 import type { TaskOffset, TasksByRole } from '../../../machines/model/tasks.ts';
-import { type Refined, type RefinerInput, refine } from '../../../machines/warmup/refine.ts';
+import { type RefinerInput, type RefinerResult, refine } from '../../../machines/warmup/refine.ts';
 import { readTasks, writeTasks } from '../machines/task-notation.ts';
 
 /** `active|standby|warmup` as `0:[0-2]|[]|[]`; what is left out is empty. */
@@ -37,7 +37,7 @@ export type Sketch = {
   readonly target?: string;
   readonly says?: string;
   readonly saidAtMs?: number;
-  readonly reportsCopies?: RefinerMember['reportsCopies'];
+  readonly reportsOffsets?: RefinerMember['reportsOffsets'];
 };
 
 /** An input with one stateful subtopology `0` of eight tasks and a stateless `1`, two warm-ups, lag 100. */
@@ -60,15 +60,15 @@ export function refinerInput(
         target: readRoles(sketch.target),
         ...readReports(sketch.says),
         reportedAtMs: sketch.saidAtMs ?? (sketch.says === undefined ? undefined : 0),
-        reportsCopies: sketch.reportsCopies ?? 'yes',
+        reportsOffsets: sketch.reportsOffsets ?? 'yes',
       })),
-    isPart: false,
+    isSubset: false,
     warmupsMax: 2,
     acceptableRecoveryLag: 100n,
     waits: new Map(),
     nowMs: 0,
     waitMaxMs: 600_000,
-    silenceMs: 65_000,
+    reportIntervalMs: 65_000,
     ...options,
   };
 }
@@ -103,7 +103,7 @@ export function refineSoundly(input: RefinerInput): Refinement {
 }
 
 /** Likewise, with what it was derived from. */
-export function refinedSoundly(input: RefinerInput): Refined {
+export function refinedSoundly(input: RefinerInput): RefinerResult {
   const refined = refine(input);
   if (refined === undefined) throw new Error('The refiner broke WU-15');
   return refined;
@@ -111,12 +111,12 @@ export function refinedSoundly(input: RefinerInput): Refined {
 
 /** A refinement to be compared with others: every slice is made. */
 export function plain({ slices, ...rest }: Refinement): object {
-  const { moves, waits, untilMs } = rest;
+  const { moves, waits, expiresAtMs: expiresAtMs } = rest;
   return {
     slices: new Map([...slices].sort(([a], [b]) => (a < b ? -1 : 1))),
     moves,
     waits,
-    untilMs,
+    expiresAtMs,
   };
 }
 
