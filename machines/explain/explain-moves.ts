@@ -1,3 +1,10 @@
+/**
+ * Writes the journal lines and the report for a new target assignment.
+ *
+ * `src/cli/why.ts` parses the prefixes "Target of epoch N: " and "standby(s) of ", including in
+ * stored entries. Journal searches need task ids and member ids to appear as whole words.
+ */
+
 import { runToCompletion } from '../lib/run-to-completion.ts';
 import {
   type AssignmentAnalysis,
@@ -13,21 +20,21 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { findMoves, type MoveGroup, type ReasonLookup } from './moves.ts';
 import { reasonText } from './reason-text.ts';
 
-/** Lines of one target in the journal; a count stands for the rest. */
+/** The maximum number of move lines per target. Further moves are only counted. */
 export const LINES_MAX = 20;
-/** Tasks named in one line; a count stands for the rest. */
+/** The maximum number of tasks listed in one line. Further tasks are only counted. */
 const TASKS_PER_LINE = 20;
 
-/** What a run that a target comes from says of it, and whose it was. */
+/** The assignor that computed a target, and the analysis of its result. */
 export type AnalyzedRun = { readonly assignor: string; readonly analysis: AssignmentAnalysis };
 
-/** What the journal is told of a target. */
+/** The journal lines (`because`) and the structured report for a target. */
 export type TargetExplanation = {
   readonly because: readonly string[];
   readonly report: TargetReport | undefined;
 };
 
-/** Tells of a target, with reasons if there are any; stops now and then, as {@link findMoves}. */
+/** Explains a target, with reasons if an analysis is available. Yields like {@link findMoves}. */
 export function* explainTarget(
   { assignor, changes, group }: PendingExplanation,
   analysis: AssignmentAnalysis | undefined,
@@ -38,7 +45,7 @@ export function* explainTarget(
   return { because, report };
 }
 
-/** Says in one go what moves; for a target whose run nobody looks back on. */
+/** Lists the moves synchronously and without reasons, for a target that will not be analyzed. */
 export function explainTargetChanges(
   builder: DecisionBuilder,
   changes: readonly TargetChange[],
@@ -47,9 +54,9 @@ export function explainTargetChanges(
 }
 
 /**
- * Says which active tasks got another owner, which lost theirs, where copies are to be, and why: one line for all tasks
- * that go the same way for the same reason. Of a told run the figures, and the moves one by one, come
- * back for the journal.
+ * Writes one line for each group of tasks with the same role, source, destination and reason.
+ *
+ * @returns The report for the journal, or undefined if there is no analyzed run.
  */
 export function* explainMoves(
   builder: Pick<DecisionBuilder, 'group' | 'explain'>,
@@ -65,15 +72,15 @@ export function* explainMoves(
       phrase: (isSingular) => movePhrase(moveGroup, isSingular, run),
     }),
   );
-  if (taskCount === 0) builder.explain(`${prefix}: nothing moves`);
+  if (taskCount === 0) builder.explain(`${prefix}: no tasks move`);
   writeLines(builder, prefix, lines, taskCount - countLineTasks(lines));
   return run && buildReport(run, groups, taskCount);
 }
 
 /**
- * Says one line for each way, at most {@link LINES_MAX}; a count stands for the rest.
+ * Writes up to {@link LINES_MAX} lines, followed by a count of the omitted moves.
  *
- * @param unlistedTasks how many tasks there are beside those of `moves`.
+ * @param unlistedTasks The number of moved tasks that are not in `lines`.
  */
 export function writeLines(
   builder: Pick<DecisionBuilder, 'explain'>,
@@ -90,13 +97,13 @@ export function writeLines(
     builder.explain(`${prefix}: and ${omitted} more ${omitted === 1 ? 'move' : 'moves'}`);
 }
 
-/** Tasks that go the same way, and the words before and after them. */
+/** The tasks of one line. `phrase` returns the text before and after their ids. */
 export type JournalLine = {
   readonly tasks: TaskList;
   readonly phrase: (isSingular: boolean) => readonly [string, string];
 };
 
-/** What the run says of a task that is new to its member; where it is not new, whether the member has it. */
+/** Looks up the run's reason for a task, falling back to `held` if the member already has it. */
 function reasonLookupFor(
   { group }: Pick<DecisionBuilder, 'group'>,
   run: AnalyzedRun | undefined,
@@ -114,7 +121,7 @@ function reasonLookupFor(
   };
 }
 
-/** The words before and after the names of the tasks. */
+/** Returns the text before and after the task ids. */
 function movePhrase(
   moveGroup: MoveGroup,
   isSingular: boolean,
@@ -124,8 +131,8 @@ function movePhrase(
   const suffix = reasonSuffix(moveGroup, isSingular, run);
   const rolePrefix = role === 'active' ? '' : isSingular ? 'standby of ' : 'standbys of ';
   if (to === undefined)
-    return [rolePrefix, `${isSingular ? 'is' : 'are'} taken from ${from}${suffix}`];
-  if (from === undefined) return [rolePrefix, `${isSingular ? 'goes' : 'go'} to ${to}${suffix}`];
+    return [rolePrefix, `${isSingular ? 'is' : 'are'} removed from ${from}${suffix}`];
+  if (from === undefined) return [rolePrefix, `${isSingular ? 'is' : 'are'} assigned to ${to}${suffix}`];
   return [rolePrefix, `${isSingular ? 'moves' : 'move'} from ${from} to ${to}${suffix}`];
 }
 
@@ -134,9 +141,9 @@ function reasonSuffix(
   isSingular: boolean,
   run: AnalyzedRun | undefined,
 ): string {
-  if (to === undefined) return role === 'standby' ? ': there are to be fewer' : '';
+  if (to === undefined) return role === 'standby' ? ': the new target has fewer standbys' : '';
   if (reason === undefined || run === undefined) return '';
-  if (reason === 'held') return `: ${to} has ${isSingular ? 'it' : 'them'} already`;
+  if (reason === 'held') return `: ${to} already has ${isSingular ? 'it' : 'them'}`;
   const { tasks, statefulTasks, sharers } = run.analysis.quality;
   const shares = { statefulShare: statefulTasks / sharers, activeShare: tasks / sharers };
   return `: ${reasonText(reason, { assignor: run.assignor, to, isSingular, ...shares })}`;

@@ -12,7 +12,9 @@ import type { TaskList, TasksByRole } from '../model/tasks.ts';
 import { ROLES } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 
-/** Says in words what a step did to a member: what it got, what it owes, for whom it waits. Nothing if it goes on as before. */
+/**
+ * Journals a reconciliation step: the tasks that a member gained, must revoke or is waiting for.
+ */
 export function explainReconciliation(
   builder: DecisionBuilder,
   before: Member,
@@ -20,35 +22,35 @@ export function explainReconciliation(
   waitingFor: TasksByRole,
 ): void {
   const { memberId } = after;
-  // Of a large group most members only take note of an epoch: a line for each would bury what moved.
+  // In a large group, most members only advance their epoch. A line for each would hide the moves.
   const remainsStable =
     before.memberEpoch !== JOIN_EPOCH && before.state === 'stable' && after.state === 'stable';
   if (remainsStable && after.assigned === before.assigned) return;
   for (const role of ROLES) {
     const gained = subtractTasks<TaskList[number]>(after.assigned[role], before.assigned[role]);
     if (gained.length > 0) {
-      builder.explain(`${memberId} gets ${ROLE_PREFIX[role]}${formatTasks(gained)}`);
+      builder.explain(`Member ${memberId} was assigned ${ROLE_PREFIX[role]}${formatTasks(gained)}`);
     }
   }
   if (after.state === 'unrevokedTasks') {
     const pending = allTasks(after.pendingRevocation);
     builder.explain(
-      `${memberId} must give up ${formatTasks(pending)} within ${after.rebalanceTimeoutMs} ms`,
+      `Member ${memberId} must revoke ${formatTasks(pending)} within ${after.rebalanceTimeoutMs} ms`,
     );
     return;
   }
   if (before.state === 'unrevokedTasks') {
-    builder.explain(`${memberId} gave up ${formatTasks(allTasks(before.pendingRevocation))}`);
+    builder.explain(`Member ${memberId} revoked ${formatTasks(allTasks(before.pendingRevocation))}`);
   }
   const hasChanged = before.state !== after.state || before.memberEpoch !== after.memberEpoch;
   if (!hasChanged) return;
   if (after.state === 'stable') {
-    builder.explain(`${memberId} is settled at epoch ${after.memberEpoch}`);
+    builder.explain(`Member ${memberId} is reconciled at epoch ${after.memberEpoch}`);
     return;
   }
   const blockers = blockingProcessesText(builder.group.holders, after, waitingFor);
   builder.explain(
-    `${memberId} waits for ${formatTasks(allTasks(waitingFor))}, held by ${blockers}`,
+    `Member ${memberId} is waiting for ${blockers} to release ${formatTasks(allTasks(waitingFor))}`,
   );
 }
 
@@ -58,7 +60,7 @@ function allTasks(tasks: TasksByRole): TaskList {
   return unionTasks(unionTasks(tasks.active, tasks.standby), tasks.warmup);
 }
 
-/** A copy is only ever held up by the member's own process. */
+/** Names the blocking processes. Only the member's own process can block a standby or warm-up. */
 function blockingProcessesText(holders: Holders, member: Member, waitingFor: TasksByRole): string {
   const processes = new Set<string>();
   forEachTask(waitingFor.active, (subtopologyId, partition) => {

@@ -4,11 +4,12 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { LINES_MAX, type JournalLine, writeLines } from './explain-moves.ts';
 
 /**
- * Says which stateful tasks go to their new owner and why, and which wait for what: one line for all tasks of which the
- * same is to be said, and nothing of a task of which the same was said before. Words are found for the lines that are
- * kept, however many tasks move.
+ * Journals which stateful tasks are handed to their target owner and which are still waiting, and
+ * why. Tasks with the same explanation share a line, and unchanged tasks are skipped. Text is built
+ * only for the lines that are written.
  *
- * @param before the moves of the intermediate assignment before this one; both in the order of tasks.
+ * @param before The moves of the previous intermediate assignment, sorted by task.
+ * @param moves The new moves, sorted by task.
  */
 export function explainRefinement(
   builder: Pick<DecisionBuilder, 'context' | 'group' | 'explain'>,
@@ -36,10 +37,10 @@ export function explainRefinement(
   writeLines(builder, `Warm-ups of epoch ${builder.group.assignmentEpoch}`, journalLines, omitted);
 }
 
-/** Tasks of which the same is said as of one move. */
+/** The tasks that share the explanation of `move`. */
 type Line = { readonly move: TaskMove; readonly tasks: MutableTaskList };
 
-/** A loop: asked with a function that is made anew for each of ten thousand moves, it leaves 400 KB to the collector. */
+/** Avoids `Array.find`, whose closures would allocate 400 KB for 10,000 moves. */
 function findLine(lines: readonly Line[], move: TaskMove): Line | undefined {
   for (const line of lines) if (canShareLine(line.move, move)) return line;
   return undefined;
@@ -52,7 +53,7 @@ function precedes(a: TaskMove | undefined, b: TaskMove): boolean {
     : a.subtopologyId < b.subtopologyId;
 }
 
-/** The same was said of the same task, but for numbers. */
+/** Whether both moves have the same task, target owner and outcome. Lag is ignored. */
 function isUnchanged(before: TaskMove | undefined, move: TaskMove): boolean {
   return (
     before !== undefined &&
@@ -68,7 +69,7 @@ function hasSameOutcome(a: TaskMove, b: TaskMove): boolean {
   return b.kind === 'staged' && a.runner === b.runner && a.warming === b.warming;
 }
 
-/** One line can say both: what follows the names of the tasks is the same. */
+/** Whether both moves produce the same text after the task ids. */
 function canShareLine(a: TaskMove, b: TaskMove): boolean {
   return (
     a.owner === b.owner &&
@@ -78,7 +79,10 @@ function canShareLine(a: TaskMove, b: TaskMove): boolean {
   );
 }
 
-/** Where nobody had a task, what the target says is all there is to say, unless something of it is on disk. */
+/**
+ * Skips grants that add nothing to the target's own journal lines: moves within a process, and
+ * tasks without a holder unless their state is on disk.
+ */
 function needsExplanation(move: TaskMove): boolean {
   if (move.kind === 'staged') return true;
   if (GRANT_TEXT[move.reason] === undefined) return false;
@@ -96,29 +100,29 @@ function showsLag(move: TaskMove): boolean {
   return OUTCOMES_WITH_LAG.has(move.kind === 'granted' ? move.reason : move.warming);
 }
 
-/** Clients count to the last record: a copy with nothing left to restore is one ahead of the end. */
+/** Clamps the lag at 0. Clients report the last record as the end, so a restored replica has -1. */
 function displayedLag({ lag }: TaskMove): bigint | undefined {
   return lag !== undefined && lag < 0n ? 0n : lag;
 }
 
 type Limits = Pick<DecisionBuilder['context'], 'settings' | 'coordinator'>;
 
-/** What follows the names of the tasks, for one task and for many. */
+/** Returns the text after the task ids, in singular and plural form. */
 function phrasesFor(move: TaskMove, limits: Limits): readonly [string, string] {
   const { holder, owner } = move;
   if (move.kind === 'granted') {
     const reason = GRANT_TEXT[move.reason]?.(move, limits) ?? '';
     const route = holder === undefined ? `to ${owner}` : `from ${holder} to ${owner}`;
     return holder === undefined
-      ? [`goes ${route}: ${reason}`, `go ${route}: ${reason}`]
+      ? [`is assigned ${route}: ${reason}`, `are assigned ${route}: ${reason}`]
       : [`moves ${route}: ${reason}`, `move ${route}: ${reason}`];
   }
   const until = WAIT_TEXT[move.warming](move, limits);
   return move.runner === holder
     ? [`stays with ${holder} ${until}`, `stay with ${holder} ${until}`]
     : [
-        `runs on ${move.runner}, whose copy is caught up, ${until}`,
-        `run on ${move.runner}, whose copies are caught up, ${until}`,
+        `runs on ${move.runner}, which has a caught-up replica, ${until}`,
+        `run on ${move.runner}, which has caught-up replicas, ${until}`,
       ];
 }
 
@@ -126,30 +130,25 @@ type Phrase = (move: TaskMove, limits: Limits) => string;
 
 const GRANT_TEXT: Readonly<Record<GrantReason, Phrase | undefined>> = {
   sameProcess: undefined,
-  caughtUp: (move, limits) => `a copy there is ${lagText(move, limits)}`,
-  atRest: ({ owner }) => `a copy there stands still, and ${owner} sees nothing more to restore`,
-  neverReports: ({ owner }) => `${owner} speaks a version in which copies are not reported`,
-  waited: (move, { coordinator, settings }) =>
-    `a copy there got no closer for ${coordinator.warmupWaitMaxMs} ms, to within ` +
-    `${settings.acceptableRecoveryLag} (${isNow(move)})`,
-  onDisk: ({ owner }) => `the process of ${owner} has state of it on disk`,
-  cold: () => 'nobody has a copy that is caught up',
+  caughtUp: (move, limits) => `the replica on that process has caught up (${lagText(move, limits)})`,
+  atRest: () => 'the replica on that process is treated as caught up, because it is idle and its end offset is unknown',
+  neverReports: ({ owner }) => `warm-up skipped, because ${owner} uses heartbeat version 0 and cannot report its progress`,
+  waited: (move, limits) =>
+    `the replica on that process made too little progress in ${limits.coordinator.warmupWaitMaxMs} ms ` +
+    `(${lagText(move, limits)})`,
+  onDisk: ({ owner }) => `the process of ${owner} has the state on disk`,
+  cold: () => 'warm-up skipped, because no member has a caught-up replica',
 };
 
 const WAIT_TEXT: Readonly<Record<WarmupStatus, Phrase>> = {
-  warmup: (move, limits) => `until a warm-up on ${move.owner} is ${lagText(move, limits)}`,
-  standby: (move, limits) => `until a standby beside ${move.owner} is ${lagText(move, limits)}`,
+  warmup: (move, limits) => `until the warm-up on ${move.owner} catches up (${lagText(move, limits)})`,
+  standby: (move, limits) => `until the standby on the process of ${move.owner} catches up (${lagText(move, limits)})`,
   noRoom: ({ owner }, { settings }) =>
-    `until a warm-up is free for ${owner} (of ${settings.numWarmupReplicas})`,
-  unheard: ({ owner }) => `until ${owner} is heard`,
-  ownerGone: () => 'until there is a new target: the member it was to go to is gone',
+    `until a warm-up slot is free for ${owner} (num.warmup.replicas is ${settings.numWarmupReplicas})`,
+  unheard: ({ owner }) => `until ${owner} sends its first heartbeat since the group was loaded`,
+  ownerGone: () => 'until the next target is computed: the target owner has left the group',
 };
 
 function lagText(move: TaskMove, { settings }: Limits): string {
-  return `within ${settings.acceptableRecoveryLag} (${isNow(move)})`;
-}
-
-function isNow(move: TaskMove): string {
-  const lag = displayedLag(move);
-  return lag === undefined ? 'not heard of yet' : `is ${lag}`;
+  return `lag ${displayedLag(move) ?? 'unknown'}, acceptable lag ${settings.acceptableRecoveryLag}`;
 }

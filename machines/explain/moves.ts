@@ -7,41 +7,43 @@ import {
 } from '../model/task-list.ts';
 import type { TaskList, TasksByRole } from '../model/tasks.ts';
 
-/** Why a task goes its way: `held` it is with that member already; undefined: nothing is known. */
+/** `held` means that the new owner already has the tasks. Undefined means no reason is known. */
 export type GroupReason = MoveReason | 'held' | undefined;
 
-/** Tasks that go the same way from one target to the next, for the same reason. */
+/** Tasks with the same role, source, destination and reason. */
 export type MoveGroup = {
   readonly role: 'active' | 'standby';
-  /** Who was to have it, or the standby in whose place this one comes. */
+  /** The owner in the previous target, or the member whose standby is replaced. */
   readonly from: string | undefined;
-  /** Undefined: nobody is to have it any more. */
+  /** The new owner, or undefined if the tasks are only removed. */
   readonly to: string | undefined;
   readonly reason: GroupReason;
   readonly tasks: TaskList;
 };
 
-/** Why a member is to have a task of a subtopology in a role. */
+/** Returns a function that gives the reason for assigning each partition to the member. */
 export type ReasonLookup = (
   memberId: string,
   role: MoveGroup['role'],
   subtopologyId: string,
 ) => (partition: number) => GroupReason;
 
-/** How many ways and tasks are enough to tell; the last member's are told to the end. */
+/** Collection stops at the first member boundary at which both counts have been reached. */
 export type MoveLimits = { readonly groups: number; readonly tasks: number };
 
-/** Changes looked at in one go. */
 const CHANGES_PER_YIELD = 100;
 
 /**
- * Finds what moves from one target to the next: active tasks that get another owner, then those that lose theirs, then new
- * standbys, each in the place of one that a member is to have no more if there is one, then those that go without; by
- * members in the order of the changes.
+ * Diffs two target assignments. Moves are listed in this order, and then in the order of `changes`:
  *
- * All tasks of a large group may move, so it stops after every so many: whoever has others to serve goes on later.
+ * 1. Active tasks with a new owner.
+ * 2. Active tasks left without an owner.
+ * 3. New standbys, each paired with a revoked standby of the same task if there is one.
+ * 4. Revoked standbys that were not replaced.
  *
- * @returns the ways until there are enough, and how many tasks go them or others.
+ * Yields periodically, so that diffing a large group does not block the event loop.
+ *
+ * @returns The move groups up to `limits`, and the total number of moved tasks.
  */
 export function* findMoves(
   changes: readonly TargetChange[],
@@ -59,18 +61,18 @@ export function* findMoves(
   return { groups: collector.groups, taskCount: collector.taskCount };
 }
 
-/** A walk through the tasks that the changes have on one side in one role; see {@link traverseTasks}. */
+/** Selects the tasks that {@link traverseTasks} visits. */
 type Traversal = {
   readonly side: 'before' | 'after';
   readonly role: MoveGroup['role'];
-  /** From the last change to the first; left out: the other way. */
+  /** Visit the changes in reverse order. */
   readonly isBackward?: boolean;
-  /** Comes before the tasks of each change. */
+  /** Called before the tasks of each change are visited. */
   readonly start?: (change: TargetChange, changeIndex: number) => void;
   readonly visit: (subtopologyId: string, partition: number, changeIndex: number) => void;
 };
 
-/** Looks at each task, change by change; `place` is that of the change. */
+/** Visits the selected tasks of every change, yielding periodically. */
 function* traverseTasks(
   changes: readonly TargetChange[],
   traversal: Traversal,
@@ -88,14 +90,14 @@ function* traverseTasks(
   }
 }
 
-/** The place of a change for each task, if there is one; looked up mostly for tasks of one subtopology in a row. */
+/** Maps tasks to indexes into `changes`. Caches the last subtopology, since lookups are grouped. */
 class ChangeIndexByTask {
   readonly #bySubtopology = new Map<string, (number | undefined)[]>();
   #lastId: string | undefined;
   #last: (number | undefined)[] = [];
   #marked = 0;
 
-  /** By partition. */
+  /** Returns the mutable entries of a subtopology, indexed by partition. */
   partitionsOf(subtopologyId: string): (number | undefined)[] {
     if (subtopologyId === this.#lastId) return this.#last;
     let changeIndexes = this.#bySubtopology.get(subtopologyId);
@@ -108,7 +110,7 @@ class ChangeIndexByTask {
     return changeIndexes;
   }
 
-  /** Gives all tasks of a role a place. */
+  /** Maps every task in a role to `changeIndex`. */
   mark(tasks: TasksByRole, role: MoveGroup['role'], changeIndex: number): void {
     this.#marked = changeIndex;
     forEachTaskIn(tasks, role, this.#mark);
@@ -119,7 +121,7 @@ class ChangeIndexByTask {
   };
 }
 
-/** By task the place of the change whose member was to have it. */
+/** Maps each active task to the change of its owner in the previous target. */
 function* indexPreviousOwners(
   changes: readonly TargetChange[],
 ): Generator<void, ChangeIndexByTask> {
@@ -134,7 +136,7 @@ function* indexPreviousOwners(
   return owners;
 }
 
-/** In place of an owner: the task has one in the new target. */
+/** Replaces a task's previous owner once the task has been found in the new target. */
 const OWNED = -1;
 
 function* findNewOwners(
@@ -177,7 +179,7 @@ function* findRemovedActives(
   });
 }
 
-/** Standbys that members are to have no more, by task: a list of places of changes, in their order. */
+/** For each task, a linked list of the changes that revoke a standby of it, in change order. */
 class RevokedStandbys {
   readonly #heads = new ChangeIndexByTask();
   readonly #changeIndexes: number[] = [];
@@ -188,7 +190,7 @@ class RevokedStandbys {
     yield* traverseTasks(changes, {
       side: 'before',
       role: 'standby',
-      // So that the first change of a task comes to stand at the head.
+      // Entries are prepended, so iterating backward leaves the first change at the head.
       isBackward: true,
       start: ({ before, after }, changeIndex) => {
         if (hasStandbys(before)) retained.mark(after, 'standby', changeIndex);
@@ -202,7 +204,7 @@ class RevokedStandbys {
     });
   }
 
-  /** The first one left of a task, which is taken off. */
+  /** Removes and returns the first change index in a task's list. */
   take(subtopologyId: string, partition: number): number | undefined {
     const heads = this.#heads.partitionsOf(subtopologyId);
     const head = heads[partition];
@@ -211,7 +213,7 @@ class RevokedStandbys {
     return this.#changeIndexes[head];
   }
 
-  /** Whether that of this change comes next. */
+  /** Whether `changeIndex` is at the head of the task's list. */
   isNext(subtopologyId: string, partition: number, changeIndex: number): boolean {
     const head = this.#heads.partitionsOf(subtopologyId)[partition];
     return head !== undefined && this.#changeIndexes[head] === changeIndex;
@@ -244,7 +246,7 @@ function* findNewStandbys(
   });
 }
 
-/** What is left when every new standby has taken the place of one: there are fewer than before. */
+/** Collects the revoked standbys that no new standby replaced. */
 function* findRemovedStandbys(
   collector: MoveCollector,
   changes: readonly TargetChange[],
@@ -268,7 +270,7 @@ function hasStandbys(tasks: TasksByRole): boolean {
 
 type MutableMoveGroup = MoveGroup & { readonly tasks: MutableTaskList };
 
-/** The ways found so far; those of a member in a role are found together. */
+/** Groups moves as they are found, one member and role at a time. */
 class MoveCollector {
   readonly groups: MutableMoveGroup[] = [];
   taskCount = 0;
@@ -276,12 +278,12 @@ class MoveCollector {
   #memberId = '';
   #role: MoveGroup['role'] = 'active';
   #isCollecting = false;
-  /** Where the ways of the member at hand begin. */
+  /** The index of the current member's first group. */
   #first = 0;
-  /** The way that a task was put on last. */
+  /** The group that received the previous task. */
   #last: MutableMoveGroup | undefined;
   #reasonLookup: ReasonLookup | undefined;
-  /** Why the member is to have tasks of the subtopology of the task told last. */
+  /** The reason lookup for the previous task's subtopology. */
   #cachedLookup:
     | { readonly subtopologyId: string; readonly find: (partition: number) => GroupReason }
     | undefined;
@@ -290,7 +292,7 @@ class MoveCollector {
     this.#limits = limits;
   }
 
-  /** Begins with the next member, or with its other role. @param reasonLookup left out where tasks go to nobody. */
+  /** Starts the next member or role. Removals need no `reasonLookup`. */
   startMember(memberId: string, role: MoveGroup['role'], reasonLookup?: ReasonLookup): void {
     this.#memberId = memberId;
     this.#role = role;
@@ -302,7 +304,7 @@ class MoveCollector {
       this.groups.length < this.#limits.groups || this.taskCount < this.#limits.tasks;
   }
 
-  /** A task comes to the member. */
+  /** Records that a task is assigned to the current member. */
   addArrival(subtopologyId: string, partition: number, from: string | undefined): void {
     this.taskCount++;
     if (!this.#isCollecting) return;
@@ -315,7 +317,7 @@ class MoveCollector {
     appendTask(tasks, subtopologyId, partition);
   }
 
-  /** A task of the member goes to nobody. */
+  /** Records that the current member loses a task and no other member receives it. */
   addRemoval(subtopologyId: string, partition: number): void {
     this.taskCount++;
     if (!this.#isCollecting) return;
@@ -323,7 +325,7 @@ class MoveCollector {
     appendTask(this.#tasksOf(group), subtopologyId, partition);
   }
 
-  /** The tasks that go this way so far. */
+  /** Returns the task list of the matching group, creating the group if necessary. */
   #tasksOf(group: Omit<MoveGroup, 'tasks'>): MutableTaskList {
     if (this.#last !== undefined && isSameGroup(this.#last, group)) return this.#last.tasks;
     let match = this.groups.slice(this.#first).find((candidate) => isSameGroup(candidate, group));
@@ -338,7 +340,7 @@ class MoveCollector {
 
 const noReason = (): GroupReason => undefined;
 
-/** Of one member and one role; equal reasons are one object. */
+/** Assumes the same member and role. Reasons are interned, so identity comparison is enough. */
 function isSameGroup(a: Omit<MoveGroup, 'tasks'>, b: Omit<MoveGroup, 'tasks'>): boolean {
   return a.from === b.from && a.reason === b.reason;
 }

@@ -4,23 +4,28 @@ import type {
   PLACEMENT_REASONS,
 } from '../model/assignment-analysis.ts';
 
-/** What the words of a reason need beside it. */
+/** The values that reason texts refer to. */
 export type ReasonContext = {
-  /** Who has the task now. */
+  /** The new owner. */
   readonly to: string;
   readonly assignor: string;
-  /** Even shares of a member: of actives with state, and of all actives. */
+  /** The per-member quota of stateful active tasks. `activeShare` covers all active tasks. */
   readonly statefulShare: number;
   readonly activeShare: number;
-  /** One task is spoken of. */
+  /** Whether the text is about a single task. */
   readonly isSingular: boolean;
-  /** Its owner is known to have left. */
+  /** Whether the previous owner is known to have left the group. */
   readonly hasLeft?: boolean;
 };
 
 type Phrases<K extends string> = Readonly<Record<K, (context: ReasonContext) => string>>;
 
-/** A reason in words that follow the names of the tasks and where they go. */
+/**
+ * Formats a move reason as "why the task left; why it was placed here".
+ *
+ * The "previous owner" is the member that had the task assigned. During a rebalance, this can
+ * differ from its owner in the previous target.
+ */
 export function reasonText({ leaving, landing }: MoveReason, context: ReasonContext): string {
   const departure = DEPARTURE_TEXT[leaving](context);
   if (leaving === 'assignor' && landing === 'assignor') return departure;
@@ -30,51 +35,46 @@ export function reasonText({ leaving, landing }: MoveReason, context: ReasonCont
 const DEPARTURE_TEXT: Phrases<(typeof DEPARTURE_REASONS)[number]> = {
   unheard: ({ isSingular, hasLeft }) =>
     hasLeft === true
-      ? 'its owner left, and no member reports state of it'
+      ? 'the previous owner left and no member reported local state'
       : isSingular
-        ? 'no member was assigned it, or reports state of it'
-        : 'no member was assigned them, or reports state of them',
+        ? 'it had no owner and no member reported local state'
+        : 'they had no owner and no member reported local state',
   unowned: ({ isSingular, hasLeft }) =>
-    hasLeft === true ? 'its owner left' : `no member was assigned ${isSingular ? 'it' : 'them'}`,
-  staleOwner: (context) => `${owner(context)} has an older topology`,
+    hasLeft === true ? 'the previous owner left' : `${isSingular ? 'it' : 'they'} had no owner`,
+  staleOwner: () => 'the previous owner has a stale topology',
   aboveStatefulShare: (context) =>
-    `${owner(context)} had more than an even share of tasks with state (${shareText(context.statefulShare)})`,
+    `the previous owner exceeded its quota of stateful active tasks (${formatQuota(context.statefulShare)})`,
   aboveShare: (context) =>
-    `${owner(context)} had more than an even share of tasks (${shareText(context.activeShare)})`,
-  processAboveShare: (context) => `the process of ${owner(context)} had more than an even share`,
-  aboveSubtopologyShare: (context) =>
-    `${owner(context)} had more than an even share of the subtopology`,
+    `the previous owner exceeded its quota of active tasks (${formatQuota(context.activeShare)})`,
+  processAboveShare: () => 'the process of the previous owner exceeded its task quota',
+  aboveSubtopologyShare: () =>
+    'the previous owner or its process exceeded its quota for this subtopology',
   ownerFull: (context) =>
-    `${owner(context)} has an even share (${shareText(context.activeShare)}) without ${context.isSingular ? 'it' : 'them'}`,
-  tooFewCopies: () => 'there were too few standbys',
+    `the previous owner has reached its quota of active tasks (${formatQuota(context.activeShare)})`,
+  tooFewCopies: () => 'more standbys were needed',
   copyPromoted: ({ isSingular }) =>
-    isSingular ? 'a process with a standby runs it now' : 'processes with standbys run them now',
-  sameTags: () => 'a standby was no different from the other copies by its tags',
-  holderFull: ({ isSingular }) =>
-    `who had a standby has an even share of all tasks without ${isSingular ? 'it' : 'them'}`,
-  assignor: ({ assignor, isSingular }) => `${assignor} placed ${isSingular ? 'it' : 'them'} anew`,
+    isSingular ? 'a standby was promoted to active' : 'standbys were promoted to active',
+  sameTags: () => 'the previous standby shared a tag value with another replica',
+  holderFull: () =>
+    'the previous standby owner has reached its task quota',
+  assignor: ({ assignor }) => `reassigned by the ${assignor} assignor`,
 };
 
 const PLACEMENT_TEXT: Phrases<(typeof PLACEMENT_REASONS)[number]> = {
-  wasActive: ({ to, isSingular }) => `${to} had ${isSingular ? 'it' : 'them'} as active`,
+  wasActive: ({ to }) => `${to} was the active owner`,
   hadStandby: ({ to, isSingular }) => `${to} had ${isSingular ? 'a standby' : 'standbys'}`,
   hadWarmup: ({ to, isSingular }) => `${to} had ${isSingular ? 'a warm-up' : 'warm-ups'}`,
-  claimed: ({ to, isSingular }) => `${to} says that it had ${isSingular ? 'it' : 'them'}`,
-  processHad: ({ to, isSingular }) => `the process of ${to} had ${isSingular ? 'it' : 'them'}`,
-  onDisk: ({ to, isSingular }) =>
-    `the process of ${to} has ${isSingular ? 'its' : 'their'} state on disk`,
-  newTags: ({ to }) => `${to} has a tag value that no other copy has`,
-  belowShare: ({ to, isSingular }) => `${to} needs ${isSingular ? 'it' : 'them'} for an even share`,
-  noOtherProcess: () => 'every process has a copy',
-  assignor: ({ assignor, isSingular }) => `${assignor} placed ${isSingular ? 'it' : 'them'}`,
+  claimed: ({ to }) => `${to} was one of several active owners`,
+  processHad: ({ to, isSingular }) => `another member in the process of ${to} had ${isSingular ? 'it' : 'them'}`,
+  onDisk: ({ to }) =>
+    `the process of ${to} has the state on disk`,
+  newTags: ({ to }) => `${to} has a tag value that no other replica has`,
+  belowShare: ({ to }) => `${to} was below its quota`,
+  noOtherProcess: () => 'every other eligible process already has a replica',
+  assignor: ({ assignor }) => `placed by the ${assignor} assignor`,
 };
 
-/** By the assignment that is in force; by the last target another member may have been meant. */
-function owner({ isSingular }: ReasonContext): string {
-  return isSingular ? 'its owner' : 'their owner';
-}
-
-/** With one decimal where it is not whole. */
-function shareText(share: number): string {
+/** Shows one decimal place unless the quota is an integer. */
+function formatQuota(share: number): string {
   return Number.isInteger(share) ? String(share) : share.toFixed(1);
 }
