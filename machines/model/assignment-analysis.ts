@@ -1,23 +1,35 @@
+/**
+ * Types that describe an assignment after it is computed: why tasks moved and how balanced the
+ * result is. Reason codes and the field names of `MoveReason`, `MovedTasks`, `TargetReport` and
+ * `QualityMetrics` are stored in the journal and returned by the admin API. Do not rename them.
+ */
+
 import type { Group } from './group.ts';
 import type { TasksByRole } from './tasks.ts';
 
 /**
- * Why a task is no longer where it was, or why it needs a place at all. Each says what can be seen from what was held
- * before and what was assigned; where several hold, the first in this order is said, of former standbys the one with the
- * first. A share is an even one among the members that take part; one task alone is above nobody's share.
+ * Why a task left its previous owner or needed a new one. Reasons are inferred by comparing the
+ * assignment before and after the run. If several apply, the first in this list is reported.
  *
- * Of an active task: `unheard` no member was assigned it, or reports state of it; `unowned` no member was assigned it: who
- * was may have left, or is to give it up;
- * `staleOwner` its owner has an older topology; `aboveStatefulShare`, `aboveShare` its owner had more than a share of the
- * tasks with state, or of all; `processAboveShare` its owner's process had more than its members' shares of either;
- * `aboveSubtopologyShare` its owner, or its owner's process, had more than a share of its subtopology;
- * `ownerFull` its owner has its share without it.
+ * A quota is an even share among the participating members. A single task never exceeds a quota.
  *
- * Of a standby: `tooFewCopies` fewer members had a standby than are to have one; `copyPromoted` the process of a former
- * standby runs the task now; `sameTags` the process of a former standby has a tag value of another copy where the new one
- * brings its own; `holderFull` who had a standby has its share of tasks in all roles without it.
+ * For an active task:
+ * - `unheard`: it had no owner, and no member reported state for it.
+ * - `unowned`: it had no owner. The last owner may have left or may be revoking it.
+ * - `staleOwner`: its owner has a stale topology.
+ * - `aboveStatefulShare`: its owner exceeded the quota of stateful active tasks.
+ * - `aboveShare`: its owner exceeded the quota of all active tasks.
+ * - `processAboveShare`: its owner's process exceeded either quota, summed over its members.
+ * - `aboveSubtopologyShare`: its owner, or that process, exceeded the quota for the subtopology.
+ * - `ownerFull`: its owner reaches the quota without it.
  *
- * Of both: `assignor` none of these can be said: the assignor placed it anew.
+ * For a standby:
+ * - `tooFewCopies`: the task had fewer standbys than it has now.
+ * - `copyPromoted`: the process of a previous standby now has the active task.
+ * - `sameTags`: a previous standby shared a tag value with another replica; the new one does not.
+ * - `holderFull`: the previous standby owner reaches its quota, over all roles, without it.
+ *
+ * For both, `assignor` means that none of the above applies.
  */
 export const DEPARTURE_REASONS = [
   'unheard',
@@ -36,18 +48,21 @@ export const DEPARTURE_REASONS = [
 ] as const;
 
 /**
- * Why a task came to the member that has it now; where several hold, the first in this order is said.
+ * Why a task was placed on its new member. If several apply, the first in this list is reported.
  *
- * `wasActive` the member had it as active; `hadStandby`, `hadWarmup` it had that copy; `claimed` it said that it had it as
- * active, and another member did too; `processHad` another member of its process had it in some role; `onDisk` its process
- * has state of it on disk; `belowShare` without it the member would have less than a share: of an active task with state, of
- * those with state; of one without, of actives; of a standby, of tasks in all roles.
+ * - `wasActive`, `hadStandby`, `hadWarmup`: the member already had the task in that role.
+ * - `claimed`: the member had the task as active, but so did another member.
+ * - `processHad`: another member of the same process had the task in some role.
+ * - `onDisk`: the process has state for the task on disk.
+ * - `newTags` (standbys only): the process has a tag value that no other replica has.
+ * - `belowShare`: without the task, the member would be below its quota. The quota counts stateful
+ *   actives for a stateful active, all actives for a stateless one, and all roles for a standby.
+ * - `noOtherProcess` (standbys only): every process that accepts new tasks has a replica.
+ * - `assignor`: none of the above applies.
  *
- * Of a standby alone: `newTags` its process brings a tag value that no other copy has; `noOtherProcess` every process that
- * takes new tasks has a copy.
- *
- * `assignor` none of these can be said. Of a user's own assignor nothing else is, and for leaving only what needs no even share,
- * no tags and no motive: `unheard`, `unowned`, `staleOwner`, `tooFewCopies` and `copyPromoted`.
+ * The goals of a custom assignor are unknown, so its placement reason is always `assignor`. Its
+ * only specific departure reasons are `unheard`, `unowned`, `staleOwner`, `tooFewCopies` and
+ * `copyPromoted`.
  */
 export const PLACEMENT_REASONS = [
   'wasActive',
@@ -62,13 +77,16 @@ export const PLACEMENT_REASONS = [
   'assignor',
 ] as const;
 
-/** Why a task moves: why from there, and why to here. */
+/** Why a task moves: `leaving` is the departure reason and `landing` is the placement reason. */
 export type MoveReason = {
   readonly leaving: (typeof DEPARTURE_REASONS)[number];
   readonly landing: (typeof PLACEMENT_REASONS)[number];
 };
 
-/** The reasons of one run; by partition, undefined: the task is not new to its member. Equal reasons are one object. */
+/**
+ * Looks up the move reasons of one assignor run. A lookup returns undefined if the member already
+ * had the task. Reasons are interned, so they can be compared by identity.
+ */
 export interface MoveReasons {
   forActives(subtopologyId: string): (partition: number) => MoveReason | undefined;
   forStandbys(
@@ -77,40 +95,40 @@ export interface MoveReasons {
   ): (partition: number) => MoveReason | undefined;
 }
 
-/** What a run says of its result. */
+/** The quality metrics and move reasons of one assignor run. */
 export type AssignmentAnalysis = {
   readonly quality: QualityMetrics;
   readonly reasons: MoveReasons;
 };
 
-/** Tasks of a new target that go the same way for the same reason. */
+/** Tasks in a new target that share a role, source, destination and reason. */
 export type MovedTasks = {
   readonly role: 'active' | 'standby';
-  /** Who was to have them by the target before; of standbys those in whose place they come. Null: nobody. */
+  /** The owner in the previous target, or the member whose standby is replaced. Null if none. */
   readonly from: string | null;
-  /** Null: they are taken away and go to nobody. */
+  /** The new owner, or null if the tasks are only removed. */
   readonly to: string | null;
-  /** Null: they are not new to whoever is to have them, or nothing is known. */
+  /** Null if the new owner already has the tasks or the reason is unknown. */
   readonly reason: MoveReason | null;
-  /** What is to be said of one of them: where it goes and why. Its name goes in front. */
+  /** Text to display after a single task id, such as "moves from A to B: ...". */
   readonly said: string;
-  /** `0_3`. */
+  /** Task ids, such as `0_3`. */
   readonly tasks: readonly string[];
 };
 
-/** What became of a run: for the journal. */
+/** The journal's summary of an assignor run. `figures` holds its quality metrics. */
 export type TargetReport = {
   readonly assignor: string;
   readonly figures: QualityMetrics;
-  /** The first {@link MOVED_TASKS_MAX} tasks that move, in the order of the words. */
+  /** The first {@link MOVED_TASKS_MAX} moved tasks, in the order of the journal lines. */
   readonly moves: readonly MovedTasks[];
-  /** Tasks that move and are not among them. */
+  /** The number of moved tasks omitted from `moves`. */
   readonly movesLeftOut: number;
 };
 
 export const MOVED_TASKS_MAX = 200;
 
-/** The figures of an assignment that are one number each. */
+/** The scalar fields of {@link QualityMetrics}. */
 export const QUALITY_METRICS = [
   'tasks',
   'statefulTasks',
@@ -133,63 +151,67 @@ export const QUALITY_METRICS = [
 ] as const satisfies readonly Exclude<keyof QualityMetrics, 'tagDiversity'>[];
 
 /**
- * How good an assignment is and what it costs, against what members held before. "Even" is an even share over the members
- * that take part: those of the group's topology, and those of an older one that keep something.
- *
- * Source: assignors 3.
+ * Measures the balance of an assignment and the cost of moving to it. A spread is the maximum minus
+ * the minimum over the participating members. See docs/assignors.md.
  */
 export type QualityMetrics = {
   readonly tasks: number;
   readonly statefulTasks: number;
-  /** Members that take part. */
+  /** Participating members: those on the current topology, plus stale ones that keep a task. */
   readonly sharers: number;
-  /** Tasks that nobody may take (H1). */
+  /** Tasks for which no member is eligible. */
   readonly unassigned: number;
-  /** Most minus least stateful actives of a member (Q1). */
+  /** The spread of stateful active tasks per member. */
   readonly statefulSpread: number;
-  /** Most minus least actives of a member (Q2). */
+  /** The spread of active tasks per member. */
   readonly activeSpread: number;
-  /** Most minus least tasks, in any role, per member of a process (Q4b). */
+  /** The spread of process load, which is a process's tasks in all roles per member. */
   readonly loadSpread: number;
-  /** Actives that a member of the group had before. */
+  /** Active tasks that had an owner in the group before the run. */
   readonly held: number;
-  /** Of these, those that it has no more. */
+  /** The number of `held` tasks that left their owner. */
   readonly moved: number;
-  /** How many must leave their member if all members of the group are to have the same number, or one more. */
+  /** The minimum number of moves needed for an active task spread of at most one. */
   readonly leastMoved: number;
-  /** The same three, of tasks with state. */
+  /** This field and the next two restrict `held`, `moved` and `leastMoved` to stateful tasks. */
   readonly statefulHeld: number;
   readonly statefulMoved: number;
   readonly leastStatefulMoved: number;
-  /** Stateful tasks that come to processes which held none of their copies, in any role; each is restored or read from disk. */
+  /** Replicas placed on a process that had none. Each must be restored or read from disk. */
   readonly copiesBuilt: number;
-  /** Standbys and warm-ups held before, at most as many of a task as can be kept, by process; and those kept (Q8). */
+  /**
+   * Standbys and warm-ups before the run, counted per process and capped at the number that a task
+   * can keep. `copiesKept` counts those that stayed on their process.
+   */
   readonly copiesHeld: number;
   readonly copiesKept: number;
-  /** States that processes report from disk without a role; and those whose process got the task (Q9). */
+  /**
+   * Task states that a process reported on disk without holding the task. `statesReused` counts
+   * those whose process was then given the task.
+   */
   readonly statesOnDisk: number;
   readonly statesReused: number;
   /**
-   * Per tag of `rack.aware.assignment.tags`, in its order: how different the copies of a task are, 1 at best, the mean over
-   * stateful tasks; null where fewer than two values are to be had (Q10).
+   * For each tag in `rack.aware.assignment.tags`, how well replicas are spread over the tag's
+   * values, averaged over stateful tasks. 1 is best. Null if the tag has fewer than two values.
    */
   readonly tagDiversity: readonly { readonly tag: string; readonly diversity: number | null }[];
 };
 
-/** One member's target as it was and as it is. */
+/** A member's previous and new target assignment. */
 export type TargetChange = {
   readonly memberId: string;
   readonly before: TasksByRole;
   readonly after: TasksByRole;
 };
 
-/** A target that is told of when its run has been looked back on. */
+/** An installed target whose journal lines are written once the assignment analysis arrives. */
 export type PendingExplanation = {
   readonly assignor: string;
   readonly changes: readonly TargetChange[];
-  /** How many lines of its decision come before what is told of it. */
+  /** Where to insert the explanation among the decision's other journal lines. */
   readonly lineIndex: number;
   readonly incarnation: number;
-  /** With the target installed. */
+  /** The group after the target was installed. */
   readonly group: Group;
 };

@@ -1,3 +1,5 @@
+/** The input (a "problem") and the result of an assignor run. */
+
 import { PersistentMap } from '../lib/persistent-map.ts';
 import type { AssignorFallback } from './assignors.ts';
 import type { TargetList } from './encoded-tasks.ts';
@@ -7,7 +9,7 @@ import type { TaskList, TaskOffset, TasksByRole } from './tasks.ts';
 import type { KeyValue } from './topology.ts';
 import type { MemberTransientState } from './transient-state.ts';
 
-/** One member as an assignor sees it (ASG-7): what it has now, without tasks pending revocation. */
+/** A member as an assignor sees it. The task lists exclude tasks pending revocation. */
 export type AssignmentMember = {
   readonly memberId: string;
   readonly instanceId: string | null;
@@ -22,19 +24,19 @@ export type AssignmentMember = {
   readonly taskEndOffsets: readonly TaskOffset[];
 };
 
-/** What an assignor is asked beside who there is. */
+/** The input of an assignor, apart from the members. */
 export type AssignmentRequest = {
   readonly groupId: string;
   readonly assignor: string;
-  /** What the group selects and is not registered: `assignor` stands in for it. */
+  /** The configured assignor, if it is not registered. `assignor` is then the fallback. */
   readonly assignorMissing?: string;
   readonly topologyEpoch: number;
-  /** Sorted by id, code units. */
+  /** Sorted by id in code-unit order. */
   readonly subtopologies: readonly AssignmentSubtopology[];
   readonly numStandbyReplicas: number;
   readonly acceptableRecoveryLag: bigint;
   readonly rackAwareAssignmentTags: readonly string[];
-  /** Tasks are placed as Kafka's own sticky places them, down to which of equals it takes; else as ours does. */
+  /** Reproduce the placement of Kafka's sticky assignor exactly, including its tie-breaking. */
   readonly placeAsKafka?: boolean;
 };
 
@@ -44,73 +46,73 @@ export type AssignmentSubtopology = {
   readonly stateful: boolean;
 };
 
-/** The immutable snapshot a run of an assignor works on, member by member. */
+/** An immutable snapshot of the assignor's input, with the members as a plain list. */
 export type AssignmentProblem = AssignmentRequest & {
-  /** Sorted by member id, code units. */
+  /** Sorted by member id in code-unit order. */
   readonly members: readonly AssignmentMember[];
 };
 
 /**
- * The same snapshot as pointers to the group's own maps, so that taking it costs nothing and two of them tell by what they
- * share what changed in between.
+ * The same snapshot, referencing the group's persistent maps. Taking it is O(1), and structural
+ * sharing makes it cheap to diff two snapshots.
  */
 export type GroupProblem = AssignmentRequest & {
   readonly members: PersistentMap<AssignableMember>;
   readonly reports: PersistentMap<TaskReports>;
-  /** What is installed; no assignor looks at it, but whoever installs the result does. */
+  /** The installed targets. Assignors ignore them; they are used to install the result. */
   readonly targets: PersistentMap<TasksByRole>;
-  /** As it was when the problem was taken; left out where there is no group. */
+  /** The group at the time of the snapshot. Absent if the problem is not from a live group. */
   readonly group?: Group;
-  /** Members of another topology epoch get new tasks like all others (X6). */
+  /** Whether members with a stale topology can receive new tasks. */
   readonly assignToStaleMembers: boolean;
 };
 
-/** The problem of a group that there is. */
+/** A problem taken from a live group. */
 export type RunProblem = GroupProblem & { readonly group: Group };
 
-/** What a group's log knows of a member, as far as assignors look at it. */
+/** The persisted member fields that assignors use. */
 export type AssignableMember = Pick<
   Member,
   'memberId' | 'instanceId' | 'rackId' | 'processId' | 'clientTags' | 'topologyEpoch'
 > & { readonly assigned: TasksByRole };
 
-/** How far a member says its tasks are. */
+/** The changelog offsets that a member last reported. */
 export type TaskReports = Pick<MemberTransientState, 'taskOffsets' | 'taskEndOffsets'>;
 
-/** One entry per member of the problem, in its order; checked against the hard invariants before anyone sees it (ASG-11). */
+/** One entry per member, in the problem's order. Results are validated before they are used. */
 export type AssignmentResult = {
   readonly members: readonly AssignedTasks[];
-  /** Tasks that no eligible member may take (H1). */
+  /** Tasks for which no member is eligible. */
   readonly unassigned: TaskList;
 };
 
 export type AssignedTasks = Pick<TasksByRole, 'active' | 'standby'>;
 
-/** The result for a {@link GroupProblem}: its entries are targets, by member id. */
+/** The result for a {@link GroupProblem}: a new target for each member. */
 export type GroupResult = {
-  /** In no defined order. */
+  /** The order is unspecified. */
   readonly memberIds: readonly string[];
-  /** What the problem has as installed, in the order of `memberIds`. */
+  /** The targets that were installed when the snapshot was taken, parallel to `memberIds`. */
   readonly installed: readonly (TasksByRole | undefined)[];
-  /** In the order of `memberIds`. */
+  /** The new targets, parallel to `memberIds`. */
   readonly targets: TargetList;
   readonly unassigned: TaskList;
-  /** Ms that a thread was at it, from a clock that has nothing to do with the group's; left out where none was. */
+  /** Time spent on the worker thread, by that thread's clock. Absent if no thread was used. */
   readonly threadMs?: number | undefined;
-  /** Undefined: the assignor that was asked for assigned. */
+  /** Set if a fallback ran instead of the requested assignor. */
   readonly fallback?: AssignorFallback | undefined;
 };
 
 const NO_REPORTS: TaskReports = { taskOffsets: [], taskEndOffsets: [] };
 
-/** The problem member by member; costs the whole group, so it is for people and files. */
+/** Converts a problem to plain lists for display or export. This visits the whole group. */
 export function toAssignmentProblem(problem: GroupProblem): AssignmentProblem {
   const { members, reports, targets: _, group: __, assignToStaleMembers, ...request } = problem;
   const memberList = listMembers({ ...request, members, reports, assignToStaleMembers });
   return { ...request, members: [...memberList] };
 }
 
-/** The members of a problem by id, each made when it is asked for. */
+/** Yields the members of a problem lazily, sorted by member id. */
 export function* listMembers({
   members,
   reports,
@@ -120,7 +122,7 @@ export function* listMembers({
   GroupProblem,
   'members' | 'reports' | 'topologyEpoch' | 'assignToStaleMembers'
 >): Generator<AssignmentMember> {
-  // By code units, as a list of texts is sorted where nothing else is said.
+  // The default sort order compares code units.
   for (const memberId of [...members.keys()].sort()) {
     const member = members.get(memberId) as AssignableMember;
     const { taskOffsets, taskEndOffsets } = reports.get(memberId) ?? NO_REPORTS;
@@ -130,7 +132,7 @@ export function* listMembers({
       rackId: member.rackId,
       processId: member.processId,
       clientTags: member.clientTags,
-      // To an assignor another epoch means a member that gets nothing new.
+      // Assignors give no new tasks to a member whose topology epoch differs from the group's.
       topologyEpoch: assignToStaleMembers ? topologyEpoch : member.topologyEpoch,
       active: member.assigned.active,
       standby: member.assigned.standby,
@@ -141,12 +143,16 @@ export function* listMembers({
   }
 }
 
-/** The problem in the form that runs take. Refuses two members of one id. */
+/**
+ * Converts a problem to the form that assignor runs use.
+ *
+ * @throws If two members have the same id.
+ */
 export function toGroupProblem({ members, ...request }: AssignmentProblem): GroupProblem {
   const seen = new Set<string>();
   for (const { memberId } of members) {
     if (seen.has(memberId)) {
-      throw new Error(`Cannot gather assignment problem: member "${memberId}" is there twice`);
+      throw new Error(`Invalid assignment problem: duplicate member id "${memberId}"`);
     }
     seen.add(memberId);
   }

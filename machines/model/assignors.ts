@@ -1,58 +1,57 @@
-/** The assignors there are; the first is Apache Kafka's default, and stands in for a name that is unknown. */
+/** The built-in assignors. The first is Kafka's default and the fallback for an unknown name. */
 export const ASSIGNORS = ['sticky', 'balanced', 'highly_available'] as const;
 
 export type AssignorName = (typeof ASSIGNORS)[number];
 
-/**
- * The assignor that suits a topology where nobody selected one.
- *
- * Source: KIP-1071, task assignors; assignors 0 (default choice).
- */
+/** Returns the assignor to use when none is configured (KIP-1071). */
 export function defaultAssignorFor(isStateful: boolean): AssignorName {
   return isStateful ? 'highly_available' : 'sticky';
 }
 
-/** Why a user's own assignor gave no assignment that could be used; a closed set, for metrics. */
+/** Why a custom assignor produced no usable assignment. These values are public metric labels. */
 export const MODULE_FAULTS = [
-  /** It could not be loaded, or is no assignor. */
+  /** The module failed to load or does not export an assignor. */
   'load',
   'threw',
-  /** It took longer than it may. */
+  /** The assignor exceeded its time limit. */
   'timeout',
-  /** Its process ended. */
+  /** The assignor's process exited. */
   'ended',
-  /** It took more memory than it may. */
+  /** The assignor exceeded its memory limit. */
   'memory',
-  /** What it returned is no assignment of the problem. */
+  /** The returned value is not a well-formed assignment for the problem. */
   'invalid',
-  /** Its assignment breaks a hard invariant. */
+  /** The assignment violates a hard invariant. */
   'broken',
-  /** Too many groups ask it at the same time. */
+  /** Too many groups are waiting for the assignor. */
   'busy',
-  /** It failed too often, and is left alone for a while. */
+  /** The circuit breaker is open after repeated failures. */
   'resting',
-  /** The group selects it, and the coordinator was started without it. */
+  /** The group is configured to use an assignor that is not registered. */
   'missing',
 ] as const;
 
 export type ModuleFaultName = (typeof MODULE_FAULTS)[number];
 
-/** Another assignor, as a rule one of ours, assigned in place of a user's own. */
+/**
+ * Records that another assignor ran in place of a custom one. The admin API returns this object as
+ * `standIn`, so its field names are public.
+ */
 export type AssignorFallback = {
   readonly assignor: string;
   readonly insteadOf: string;
   readonly fault: ModuleFaultName;
-  /** What was wrong with it, in a sentence without its end. */
+  /** A description of the fault, without a trailing period. */
   readonly reason: string;
 };
 
-/** As people are told. One that was not asked did nothing wrong, this time. */
+/** Describes a fallback for operators, distinguishing a failed assignor from a skipped one. */
 export function fallbackText({ assignor, insteadOf, fault, reason }: AssignorFallback): string {
   return `Assigned by ${assignor}, because ${FAULT_TEXT[fault](insteadOf)}: ${reason}`;
 }
 
-const failed = (name: string) => `the own assignor ${name} failed`;
-const skipped = (name: string) => `the own assignor ${name} was not asked`;
+const failed = (name: string) => `the custom assignor ${name} failed`;
+const skipped = (name: string) => `the custom assignor ${name} was skipped`;
 
 const FAULT_TEXT: Readonly<Record<ModuleFaultName, (name: string) => string>> = {
   load: failed,
@@ -64,5 +63,5 @@ const FAULT_TEXT: Readonly<Record<ModuleFaultName, (name: string) => string>> = 
   broken: failed,
   busy: skipped,
   resting: skipped,
-  missing: (name) => `the assignor ${name} that the group selects is missing`,
+  missing: (name) => `the configured assignor ${name} is not registered`,
 };

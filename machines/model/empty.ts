@@ -1,3 +1,5 @@
+/** Initial values for groups, members and their transient state. */
+
 import { PersistentMap } from '../lib/persistent-map.ts';
 import type { Group, GroupEntry, Holders } from './group.ts';
 import { FIRST_GROUP_EPOCH, NOT_VALIDATED } from './ids.ts';
@@ -12,7 +14,7 @@ const NO_HOLDERS: Holders = {
   warmup: PersistentMap.empty(),
 };
 
-/** A group that was just made: epochs 1, nothing in it (JOIN-1, WR-11). */
+/** Creates an empty group with group epoch and assignment epoch 1. */
 export function newGroup(groupId: string): Group {
   return {
     groupId,
@@ -37,7 +39,7 @@ export function newGroup(groupId: string): Group {
   };
 }
 
-/** A member that was just made: epoch 0, stable, no tasks (JOIN-4). */
+/** Creates a stable member with epoch 0 and no tasks. */
 export function newMember(memberId: string): Member {
   return {
     memberId,
@@ -58,7 +60,10 @@ export function newMember(memberId: string): Member {
   };
 }
 
-/** What is known of a member beside the log when nothing was heard yet: acknowledged, so that nothing is repeated unasked (LOAD-2). */
+/**
+ * The transient state of a member before its first heartbeat. It starts as acknowledged so that
+ * loading a group does not resend every member's task lists.
+ */
 export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   taskOffsets: [],
   taskEndOffsets: [],
@@ -68,7 +73,7 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   onShortInterval: false,
 };
 
-/** Soft state of a group that was just made or loaded, under an incarnation never used before (OFF-2, LOAD-2). */
+/** Creates the transient state of a new or loaded group. `incarnation` must never be reused. */
 export function newTransientState(incarnation: number): GroupTransientState {
   return {
     incarnation,
@@ -91,7 +96,7 @@ export function newTransientState(incarnation: number): GroupTransientState {
   };
 }
 
-/** A group id of which nothing is known. Incarnation 0 is that of no group. */
+/** Creates the entry for an unknown group id. Incarnation 0 is reserved for "no group". */
 export function emptyGroupEntry(groupId: string): GroupEntry {
   return {
     groupId,

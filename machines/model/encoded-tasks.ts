@@ -1,3 +1,8 @@
+/**
+ * Target assignments in the typed-array form that assignors produce. They are decoded into task
+ * lists only on demand, because most targets in a large group do not change between runs.
+ */
+
 import {
   type Role,
   type TaskIds,
@@ -7,35 +12,35 @@ import {
   ROLES,
 } from './tasks.ts';
 
-/** The numbers of a topology's tasks: by (subtopology, partition), from 0. */
+/** Numbers the tasks of a topology from 0, in (subtopology, partition) order. */
 export type TaskNumbering = {
   /** Sorted. */
   readonly subtopologyIds: readonly string[];
-  /** First task of each subtopology, and the number of all tasks. */
+  /** The first task number of each subtopology, followed by the total task count. */
   readonly base: Int32Array;
   readonly subtopologyOf: Int32Array;
 };
 
-/** Ascending task numbers by member: those of member i are `tasks[start[i]]` up to `tasks[start[i + 1]]`. */
+/**
+ * Ascending task numbers in compressed sparse row form, with one row per member. Row `i` runs from
+ * `tasks[start[i]]` up to, but not including, `tasks[start[i + 1]]`.
+ */
 export type EncodedLists = { readonly start: Int32Array; readonly tasks: Int32Array };
 
-/** The targets of members by their places. An array is one, too. */
+/** Targets by member index. A plain array satisfies this type. */
 export type TargetList = Iterable<TasksByRole> & {
   readonly length: number;
   at(row: number): TasksByRole | undefined;
 };
 
-/**
- * The targets of all members in task numbers. Whether one is as it was is found without making it: of a thousand members
- * that an assignment leaves alone, none is made.
- */
+/** The encoded targets of all members. A target can be compared without decoding it. */
 export class EncodedTargets implements TargetList {
   readonly numbering: TaskNumbering;
   readonly actives: EncodedLists;
   readonly standbys: EncodedLists;
   #maxIdLength: number | undefined;
 
-  /** @param actives, standbys by the same members; they must not change any more. */
+  /** `actives` and `standbys` must use the same member order and must not be modified later. */
   constructor(numbering: TaskNumbering, actives: EncodedLists, standbys: EncodedLists) {
     this.numbering = numbering;
     this.actives = actives;
@@ -46,7 +51,7 @@ export class EncodedTargets implements TargetList {
     return this.actives.start.length - 1;
   }
 
-  /** Of the longest id of a subtopology. */
+  /** The length of the longest subtopology id. */
   get maxIdLength(): number {
     this.#maxIdLength ??= maxLength(this.numbering.subtopologyIds);
     return this.#maxIdLength;
@@ -60,13 +65,13 @@ export class EncodedTargets implements TargetList {
     for (let row = 0; row < this.length; row++) yield new EncodedTasks(this, row);
   }
 
-  /** Undefined: no assignment has tasks in this role, which comes with a refinement only. */
+  /** Returns undefined for warm-ups, which come from the refiner and never from an assignor. */
   listsOf(role: Role): EncodedLists | undefined {
     if (role === 'warmup') return undefined;
     return role === 'active' ? this.actives : this.standbys;
   }
 
-  /** Whether the member at a place has the very tasks of another target. */
+  /** Whether the member in `row` has exactly the tasks in `other`. */
   isSame(row: number, other: TasksByRole): boolean {
     if (other instanceof EncodedTasks && other.targets.numbering === this.numbering) {
       return (
@@ -81,7 +86,7 @@ export class EncodedTargets implements TargetList {
     );
   }
 
-  /** The target of one member alone. */
+  /** Copies one member's target into arrays of its own. */
   copyRow(row: number): EncodedTargets {
     return new EncodedTargets(
       this.numbering,
@@ -91,11 +96,7 @@ export class EncodedTargets implements TargetList {
   }
 }
 
-/**
- * A target in task numbers, whose lists are made when somebody reads them.
- *
- * To the outside it is like any other {@link TasksByRole}.
- */
+/** A {@link TasksByRole} view of one row of {@link EncodedTargets}, decoded lazily. */
 export class EncodedTasks implements TasksByRole {
   declare readonly active: TaskList;
   declare readonly standby: TaskList;
@@ -110,19 +111,19 @@ export class EncodedTasks implements TasksByRole {
     this.#row = row;
   }
 
-  /** Whether it holds the same tasks as another value, found without making lists; undefined = not to be found so. */
+  /** Compares two task sets. Returns undefined if neither is encoded. */
   static same(a: TasksByRole, b: TasksByRole): boolean | undefined {
     if (a instanceof EncodedTasks) return a.targets.isSame(a.row, b);
     return b instanceof EncodedTasks ? b.targets.isSame(b.row, a) : undefined;
   }
 
-  /** How many tasks it has in a role, found without making lists. */
+  /** Counts the tasks in a role without decoding them. */
   countIn(role: Role): number {
     const lists = this.#targets.listsOf(role);
     return lists === undefined ? 0 : rowLength(lists, this.#row);
   }
 
-  /** Calls back for each task of a role in order, without making lists. */
+  /** Visits the tasks in a role, in order, without building a list. */
   forEachIn(role: Role, visit: (subtopologyId: string, partition: number) => void): void {
     const lists = this.#targets.listsOf(role);
     if (lists === undefined) return;
@@ -136,7 +137,7 @@ export class EncodedTasks implements TasksByRole {
     }
   }
 
-  /** The targets that it is one of, and which. */
+  /** The encoded targets that back this view. */
   get targets(): EncodedTargets {
     return this.#targets;
   }
@@ -145,7 +146,7 @@ export class EncodedTasks implements TasksByRole {
     return this.#row;
   }
 
-  /** Lets go of the lists of all the others: to be called when most of them are not kept. */
+  /** Copies this row so that the shared arrays can be freed. Use it when few rows are retained. */
   detach(): void {
     this.#targets = this.#targets.copyRow(this.#row);
     this.#row = 0;
@@ -155,7 +156,7 @@ export class EncodedTasks implements TasksByRole {
     return { active: this.active, standby: this.standby, warmup: this.warmup };
   }
 
-  /** The list of a role, made at the first need. */
+  /** Decodes the task list for a role and caches it. */
   listOf(role: Role): TaskList {
     if (role === 'active') {
       this.#active ??= listRow(this.#targets.numbering, this.#targets.actives, this.#row);
@@ -168,8 +169,8 @@ export class EncodedTasks implements TasksByRole {
 }
 
 /**
- * How many tasks there are in all roles, in how many entries of their lists, and how long an id of their subtopologies can
- * be, in UTF-16 code units; found without making lists.
+ * Returns the number of tasks and of list entries over all roles, and an upper bound on the length
+ * of a subtopology id in UTF-16 code units. Encoded tasks are not decoded.
  */
 export function measureTasks(tasks: TasksByRole): {
   readonly tasks: number;
@@ -198,7 +199,7 @@ function rowLength({ start }: EncodedLists, row: number): number {
   return (start[row + 1] as number) - (start[row] as number);
 }
 
-/** Tasks of a subtopology follow one another. */
+/** Relies on the tasks of a subtopology being contiguous in a row. */
 function countSubtopologies(
   { numbering: { subtopologyOf } }: EncodedTargets,
   { start, tasks }: EncodedLists,
@@ -218,7 +219,7 @@ function maxLength(ids: readonly string[]): number {
   return ids.reduce((max, { length }) => Math.max(max, length), 0);
 }
 
-// Visible to whoever looks through the fields of a value, as fields of a class are not.
+// Class getters are not enumerable. These are, so that `for...in` sees them like plain fields.
 for (const role of ROLES) {
   Object.defineProperty(EncodedTasks.prototype, role, {
     enumerable: true,
@@ -237,7 +238,7 @@ function sameRow(a: EncodedLists, i: number, b: EncodedLists, j: number): boolea
   return true;
 }
 
-/** Whether a row holds the tasks of a list. */
+/** Whether a row contains exactly the tasks in `list`. */
 function rowEquals(
   { subtopologyIds, base, subtopologyOf }: TaskNumbering,
   { start, tasks }: EncodedLists,
@@ -269,7 +270,7 @@ function listRow(numbering: TaskNumbering, { start, tasks }: EncodedLists, row: 
   return listTasks(numbering, tasks, start[row] as number, start[row + 1] as number);
 }
 
-/** Ascending task numbers as a list by subtopology. */
+/** Decodes the ascending task numbers at indexes `[from, to)` into a task list. */
 export function listTasks(
   { subtopologyIds, base, subtopologyOf }: TaskNumbering,
   tasks: Int32Array,
@@ -284,7 +285,7 @@ export function listTasks(
     const end = base[subtopology + 1] as number;
     let count = 1;
     while (i + count < to && (tasks[i + count] as number) < end) count++;
-    // Kept for long, and often one task alone: no longer than it has to be.
+    // Allocate the exact size: these arrays are long-lived and often hold a single task.
     const partitions = new Array<number>(count);
     for (let j = 0; j < count; j++) partitions[j] = (tasks[i++] as number) - first;
     list.push({ subtopologyId: subtopologyIds[subtopology] as string, partitions });

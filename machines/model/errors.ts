@@ -1,4 +1,4 @@
-/** Names of the protocol's errors that coordination can answer with. Their numbers live in `src/wire/errors.ts`. */
+/** The protocol errors that the coordinator returns. Their codes are in `src/wire/errors.ts`. */
 export type ErrorName =
   | 'NONE'
   | 'UNKNOWN_SERVER_ERROR'
@@ -37,13 +37,13 @@ export type ErrorName =
   | 'STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED';
 
 /**
- * A request the protocol says no to: expected, answered, no fault of ours. Thrown by decisions, caught by
- * the shard actor alone; nothing was changed.
+ * An expected rejection of a request. Decisions throw it, and the shard actor turns it into an
+ * error response. The group is left unchanged.
  */
 export class ApiError extends Error {
   override readonly name = 'ApiError';
   readonly error: ErrorName;
-  /** Sent as the error message; null where the protocol's answer carries none. */
+  /** The error message for the response, or null if the response has none. */
   readonly text: string | null;
 
   constructor(error: ErrorName, text: string | null) {
@@ -53,12 +53,12 @@ export class ApiError extends Error {
   }
 }
 
-/** Says "this cannot happen". If it does, the batch at hand is rolled back and answered with a retriable error. */
+/** Asserts an internal invariant. A violation rolls back the batch with a retriable error. */
 export function invariant(condition: boolean, rule: string): asserts condition {
-  if (!condition) throw new Error(`Invariant broken: ${rule}`);
+  if (!condition) throw new Error(`Invariant violated: ${rule}`);
 }
 
-/** The end of a closed union: a new case fails to compile here. */
+/** Exhaustiveness check: a call fails to compile if a member of the union is unhandled. */
 export function unreachable(value: never): never {
   throw new Error(`Unhandled case: ${JSON.stringify(value)}`);
 }

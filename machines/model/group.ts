@@ -4,50 +4,50 @@ import type { TasksByRole } from './tasks.ts';
 import type { KeyValue, Topology } from './topology.ts';
 import type { GroupTransientState } from './transient-state.ts';
 
-/** Kafka's print form of a streams group's state (GS-3). */
+/** The state of a streams group, spelled as Kafka displays it. */
 export type GroupState = 'Empty' | 'NotReady' | 'Assigning' | 'Reconciling' | 'Stable' | 'Dead';
 
 /**
- * Who holds which task, from all members' assigned and pending tasks (section 7 of coordination). Keys are
- * `taskKey(subtopologyId, partition)`.
+ * An index from each task to the processes that hold it, including tasks pending revocation. Keys
+ * are `taskKey(subtopologyId, partition)`.
  */
 export type Holders = {
-  /** The process of the one holder; of two, the one recorded later (LOG-7). */
+  /** The process with the active task. If two records claim the task, the later one wins. */
   readonly active: PersistentMap<string>;
   /** Process id to the number of its members that hold the task in this role. */
   readonly standby: PersistentMap<ReadonlyMap<string, number>>;
   readonly warmup: PersistentMap<ReadonlyMap<string, number>>;
 };
 
-/** One streams group, as its records say: folding the log over nothing gives this very value. */
+/** The durable state of a streams group. Replaying its records reproduces this value exactly. */
 export type Group = {
   readonly groupId: string;
   readonly groupEpoch: number;
   readonly metadataHash: bigint;
   readonly validatedTopologyEpoch: number;
-  /** Ascending by key (SC-1). */
+  /** Sorted by key. */
   readonly lastAssignmentConfigs: readonly KeyValue[];
   readonly storedDescriptionTopologyEpoch: number;
   readonly failedDescriptionTopologyEpoch: number;
   readonly assignmentEpoch: number;
-  /** Wall clock, ms, at which the installed target was finished; 0 lets the next run start at once. */
+  /** Wall-clock time at which the installed target was computed. 0 allows an immediate run. */
   readonly assignmentTimestampMs: number;
   readonly topology: Topology | undefined;
   readonly members: PersistentMap<Member>;
   /** Instance id to member id. */
   readonly staticMembers: PersistentMap<string>;
-  /** Target per member id. */
+  /** The target assignment, by member id. */
   readonly targets: PersistentMap<TasksByRole>;
   readonly holders: Holders;
-  /** How many members have an endpoint: most groups have none, and nothing of their members is looked at for it. */
+  /** The number of members with a user endpoint. At 0, endpoint lookups skip the member scan. */
   readonly endpointCount: number;
-  /** The ids of those members that have other tasks than the target gives them, in any role. */
+  /** The ids of members whose assigned tasks differ from their target in any role. */
   readonly offTarget: PersistentMap<true>;
-  /** How many active tasks the targets of members name. */
+  /** The total number of active tasks in the targets of current members. */
   readonly targetTaskCount: number;
-  /** How many members are in state stable at which member epoch (key: the epoch in decimal), so that the state costs the same in any group. */
+  /** The number of stable members per member epoch (a decimal key), to derive `state` in O(1). */
   readonly stableMembersByEpoch: PersistentMap<number>;
-  /** Derived after every record, never set by hand. */
+  /** Derived after every record and never set directly. */
   readonly state: GroupState;
 };
 
@@ -57,19 +57,19 @@ export type CommittedOffset = {
   readonly leaderEpoch: number;
   readonly metadata: string;
   readonly commitTimestampMs: number;
-  /** -1 = by the retention settings. */
+  /** -1 means that the retention settings apply. */
   readonly expireTimestampMs: number;
-  /** All zero = unknown. */
+  /** The zero UUID if the topic id is unknown. */
   readonly topicId: string;
 };
 
 /** Committed offsets by topic, then partition. */
 export type Offsets = PersistentMap<ReadonlyMap<number, CommittedOffset>>;
 
-/** All that is known under one group id. Several of them make a shard's state. */
+/** Everything that a shard holds for one group id. */
 export type GroupEntry = {
   readonly groupId: string;
-  /** Undefined: no streams group; the id may still hold offsets (a simple group). */
+  /** Undefined if there is no streams group. The id may still have offsets (a simple group). */
   readonly group: Group | undefined;
   readonly transient: GroupTransientState;
   readonly offsets: Offsets;

@@ -1,33 +1,31 @@
-/** Member epochs with a meaning of their own on the wire. */
+/** Reserved epoch values, and Kafka-compatible hashing and ordering of ids. */
+
+/** Member epochs that a heartbeat uses to join, to leave, or to leave temporarily. */
 export const JOIN_EPOCH = 0;
 export const LEAVE_EPOCH = -1;
 export const STATIC_LEAVE_EPOCH = -2;
 
-/** Group and assignment epoch of a group that was just made (JOIN-1, WR-11). */
+/** The group epoch and assignment epoch of a new group. */
 export const FIRST_GROUP_EPOCH = 1;
-/** Validated topology epoch while the topology is not ready (SC-5). */
+/** The value of `validatedTopologyEpoch` while the topology is not ready. */
 export const NOT_VALIDATED = -1;
-/** Epochs are int32 and must not wrap (WR-12). */
+/** Epochs are int32 values and must not overflow. */
 export const MAX_EPOCH = 2 ** 31 - 1;
 
-/** Java's `String.hashCode`: over UTF-16 code units, in 32 bits. */
+/** Computes Java's `String.hashCode`. */
 export function javaHashCode(text: string): number {
   let hash = 0;
   for (let i = 0; i < text.length; i++) hash = (Math.imul(hash, 31) + text.charCodeAt(i)) | 0;
   return hash;
 }
 
-/**
- * The shard a group belongs to, as Kafka picks its log partition.
- *
- * Source: records-and-configs LG-2.
- */
+/** Returns a group's shard, using Kafka's formula for its `__consumer_offsets` partition. */
 export function shardOf(groupId: string, shardCount: number): number {
   const hash = javaHashCode(groupId);
   return (hash === -(2 ** 31) ? 0 : Math.abs(hash)) % shardCount;
 }
 
-/** Code-unit order, which Java and JavaScript share; never a locale's. */
+/** Compares strings by UTF-16 code units, as Java does, regardless of locale. */
 export function byCodeUnits(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -1,12 +1,14 @@
+/** Computes changelog lag from the task offsets that members report in heartbeats. */
+
 import { taskKey } from './task-list.ts';
 import type { TaskOffset } from './tasks.ts';
 
-/** Restoration of a task has not started: no position, whatever the end is (OFS-3). */
+/** Reported as the offset before restoration starts, and as the end offset if that is unknown. */
 export const NOT_STARTED = 2n ** 63n - 1n;
 
 /**
- * How far a task's state is behind its end; undefined = unknown, as for a task whose restoration has not started. Exact:
- * int64 throughout. An end of one less than the offset is what clients say of a task at rest (WU-6).
+ * Returns how far a task's state is behind its changelog, or undefined if either offset is unknown.
+ * A fully restored task can have lag -1, because clients report the last record as the end.
  */
 export function lagBetween(
   offset: bigint | undefined,
@@ -16,12 +18,12 @@ export function lagBetween(
   return offset === NOT_STARTED || end === NOT_STARTED ? undefined : end - offset;
 }
 
-/** Known, and no more than the acceptable lag: the bound itself counts (X13). */
+/** Whether the lag is known and at most `acceptableRecoveryLag`. */
 export function isLagAcceptable(lag: bigint | undefined, acceptableRecoveryLag: bigint): boolean {
   return lag !== undefined && lag <= acceptableRecoveryLag;
 }
 
-/** What a member reports of the tasks asked for, by task: found once, so that two reports are held together in linear time. */
+/** Indexes the selected offsets by task key, so that two lists can be joined in linear time. */
 export function offsetsByTask(
   reports: readonly TaskOffset[],
   include: (subtopologyId: string, partition: number) => boolean,

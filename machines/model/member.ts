@@ -1,10 +1,10 @@
 import type { HeldTasks } from './tasks.ts';
 import type { KeyValue } from './topology.ts';
 
-/** Where an application serves interactive queries; `port` 0 to 65535. */
+/** The address at which an application serves interactive queries. The port is a uint16. */
 export type Endpoint = { readonly host: string; readonly port: number };
 
-/** What a member registered with; the value of the member record (type 19). */
+/** The value of the member metadata record (type 19). */
 export type MemberMetadata = {
   readonly instanceId: string | null;
   readonly rackId: string | null;
@@ -14,22 +14,23 @@ export type MemberMetadata = {
   readonly topologyEpoch: number;
   readonly processId: string;
   readonly userEndpoint: Endpoint | null;
-  /** Ascending by key. */
+  /** Sorted by key. */
   readonly clientTags: readonly KeyValue[];
 };
 
-/** The states of a member (SC-10); `unknown` is a state byte of a newer version. */
+/** A member's reconciliation state. `unknown` stands for a state written by a newer version. */
 export type MemberState = 'stable' | 'unrevokedTasks' | 'unreleasedTasks' | 'unknown';
 
-/** What a member has now; the value of the current-assignment record (type 22). */
+/** The value of the current assignment record (type 22). */
 export type CurrentAssignment = {
   readonly memberEpoch: number;
   readonly previousMemberEpoch: number;
   readonly state: MemberState;
-  /** The tasks it may run. */
+  /** The tasks that the member may run. */
   readonly assigned: HeldTasks;
-  /** The tasks it was told to give up and has not confirmed. */
+  /** The tasks that the member must revoke and has not yet confirmed as revoked. */
   readonly pendingRevocation: HeldTasks;
 };
 
+/** The durable state of a group member. */
 export type Member = { readonly memberId: string } & MemberMetadata & CurrentAssignment;

@@ -1,18 +1,16 @@
+/** Hashes topic metadata as Kafka does, so that a group can detect changes to its topics. */
+
 import { xxh3 } from '../lib/xxh3.ts';
 import { byCodeUnits } from './ids.ts';
 import type { TopicMetadata } from './topics.ts';
 
-/** Stands first in what is hashed, so that another layout would give other hashes. */
+/** The first hashed byte. It keeps the hashes of different layouts distinct. */
 const LAYOUT_VERSION = 0;
 const NO_TOPICS_HASH = 0n;
 const UUID_BYTES = 16;
 const BASE64_URL = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 
-/**
- * The hash of one topic's id, name, partition count and racks; a signed int64.
- *
- * Source: records-and-configs 17.7.
- */
+/** Hashes a topic's id, name, partition count and racks to a signed int64. */
 export function topicHash(topic: TopicMetadata): bigint {
   const bytes = new LittleEndianWriter();
   bytes.i8(LAYOUT_VERSION);
@@ -30,15 +28,14 @@ export function topicHash(topic: TopicMetadata): bigint {
 }
 
 /**
- * The hash of all topics of a group, as record 17 stores it; 0 for no topics. Their order does not matter.
- *
- * Source: records-and-configs 17.7.
+ * Returns the hash stored in the group metadata record (type 17). It does not depend on the order
+ * of the topics, and is 0 if there are none.
  */
 export function metadataHash(topics: readonly TopicMetadata[]): bigint {
   return groupHash(new Map(topics.map((topic) => [topic.name, topicHash(topic)])));
 }
 
-/** As {@link metadataHash}, from the topics' own hashes by name. */
+/** Computes {@link metadataHash} from per-topic hashes, keyed by topic name. */
 export function groupHash(topicHashes: ReadonlyMap<string, bigint>): bigint {
   if (topicHashes.size === 0) return NO_TOPICS_HASH;
   const bytes = new LittleEndianWriter();
@@ -47,7 +44,7 @@ export function groupHash(topicHashes: ReadonlyMap<string, bigint>): bigint {
   return xxh3(bytes.finish());
 }
 
-/** What is hashed: numbers and texts one after the other, low byte first. */
+/** Serializes the hash input. */
 class LittleEndianWriter {
   private readonly bytes: number[] = [];
 
@@ -69,13 +66,13 @@ class LittleEndianWriter {
     this.i32(Number(BigInt.asIntN(32, value >> 32n)));
   }
 
-  /** UTF-16 code units, then how many. */
+  /** Writes the UTF-16 code units, followed by their count. */
   text(value: string): void {
     for (let i = 0; i < value.length; i++) this.i16(value.charCodeAt(i));
     this.i32(value.length);
   }
 
-  /** Both halves as int64, the high one first. */
+  /** Writes two int64 values, the most significant half first. */
   uuid(value: string): void {
     const bytes = decodeUuid(value);
     this.bytes.push(...bytes.slice(0, 8).reverse(), ...bytes.slice(8).reverse());
@@ -86,11 +83,11 @@ class LittleEndianWriter {
   }
 }
 
-/** The sixteen bytes of a uuid in its text form of 22 characters. */
+/** Decodes a 22-character base64url UUID into 16 bytes. */
 function decodeUuid(text: string): number[] {
   let bits = 0n;
   for (const character of text) bits = (bits << 6n) | BigInt(BASE64_URL.indexOf(character));
-  // 22 characters hold 132 bits; the last four mean nothing.
+  // 22 characters hold 132 bits; the last four are padding.
   bits >>= 4n;
   const bytes: number[] = [];
   for (let i = UUID_BYTES - 1; i >= 0; i--) {

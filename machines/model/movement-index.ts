@@ -1,3 +1,5 @@
+/** The refiner's index of moving tasks. `machines/warmup/refine.ts` defines the terms. */
+
 import type { TaskIndex } from './task-index.ts';
 import type { TaskList, TaskOffset, TasksByRole } from './tasks.ts';
 
@@ -5,94 +7,95 @@ import type { TaskList, TaskOffset, TasksByRole } from './tasks.ts';
 export type RefinerMember = {
   readonly memberId: string;
   readonly processId: string;
-  /** What it has now, without what it is to give up. */
+  /** The member's current tasks, excluding those pending revocation. */
   readonly assigned: TasksByRole;
-  /** The warm-ups it is to give up and has until it says that it did. */
+  /** Warm-ups pending revocation. They occupy a slot until the member confirms the revocation. */
   readonly revokedWarmups: TaskList;
-  /** What the assignor wants it to have: active and standby tasks. */
+  /** The active and standby tasks that the assignor chose for the member. */
   readonly target: TasksByRole;
   readonly taskOffsets: readonly TaskOffset[];
   readonly taskEndOffsets: readonly TaskOffset[];
-  /** Wall clock, ms, at which the last of these lists came; undefined = none did. */
+  /** Wall-clock time at which either offset list last arrived, if any has. */
   readonly reportedAtMs: number | undefined;
-  /** Whether it reports how far its copies are; `unknown`: it was not heard since a load (OFS-4). */
+  /**
+   * Whether the client reports replica offsets. `unknown` until its first heartbeat after a load.
+   */
   readonly reportsOffsets: 'yes' | 'no' | 'unknown';
 };
 
-/** Nobody or nothing, among numbers. */
+/** The sentinel for a missing index. */
 export const NONE = -1;
 
 /**
- * The stateful tasks of members by their places, role by role, in one piece: they are walked through many times, and lists
- * of ten thousand tasks lie all over the heap.
+ * The stateful tasks of all members in compressed sparse row form, with one row per member and
+ * role. The refiner scans them repeatedly, so a contiguous array is faster than task lists.
  */
 export type TaskRows = {
-  /** By row, {@link ROWS_PER_MEMBER} × member + role: where its tasks begin; they end where those of the next row begin. */
+  /** The start of each row in `tasks`. The row number is `ROWS_PER_MEMBER * member + role`. */
   readonly starts: Int32Array;
   readonly tasks: Int32Array;
 };
 
-/** The roles in the order of a row. */
+/** The offset of each role within a member's rows. */
 export const [ACTIVE, STANDBY, WARMUP] = [0, 1, 2] as const;
 export const ROWS_PER_MEMBER = 3;
 
-/** Some members of each mover, one entry each, in the order of their ids: lists that are chained in arrays. */
+/** An array-backed linked list of members for each movement, sorted by member id. */
 export type MembersByMovement = {
-  /** By mover: its first entry, or {@link NONE}. */
+  /** The first entry of each movement's list, or {@link NONE}. */
   readonly heads: Int32Array;
-  /** By entry: the next one of the mover, or {@link NONE}. */
+  /** The successor of each entry, or {@link NONE}. */
   readonly next: Int32Array;
-  /** By entry. */
+  /** The member of each entry. */
   readonly members: Int32Array;
 };
 
-/** Copies of tasks that members have now. */
+/** The current standbys and warm-ups of moving tasks. A replica is identified by its entry. */
 export type Replicas = MembersByMovement & {
-  /** How many of the entries are standbys: they come first, and the rest are warm-ups. */
+  /** Entries below this index are standbys; the rest are warm-ups. */
   readonly standbyCount: number;
 };
 
-/** The processes of members. */
+/** Members grouped by process. */
 export type Processes = {
-  /** By member: its process. */
+  /** The process of each member. */
   readonly byMember: Int32Array;
-  /** By member: another one of its process, or {@link NONE}. */
+  /** For each member, the next member of the same process, or {@link NONE}. */
   readonly nextMember: Int32Array;
-  /** By process: one of its members. */
+  /** The head of each process's member list. */
   readonly firstMember: readonly number[];
-  /** By process: how many members it has. */
+  /** The number of members in each process. */
   readonly memberCounts: readonly number[];
-  /** By process: the stateful tasks of its members, in all roles. */
+  /** The number of stateful tasks on each process, over all roles. */
   readonly taskCounts: readonly number[];
 };
 
 /**
- * Who has and who is to have each *mover*: a stateful task that is not active where the target wants it. It stays the
- * same whatever members report.
+ * The current and target placement of every movement: a stateful task that is not active on its
+ * target owner. Placements do not depend on reported offsets, so the index outlives new reports.
  *
- * Members, processes, movers and copies are numbers from 0. Were the movers objects, ten thousand of them would have to
- * be made for each look at a large group, and be carried along by the garbage collector.
+ * Members, processes, tasks, movements and replicas are zero-based indexes. Using objects would
+ * allocate tens of thousands of them for each refinement of a large group.
  */
 export type MovementIndex = {
   readonly taskIndex: TaskIndex;
-  /** Those that matter, or all, with what they reported when a refinement was last derived from it. */
+  /** The indexed members, with their offsets as of the latest refinement. */
   readonly members: readonly RefinerMember[];
-  /** By id: the member. */
   readonly memberIndexById: ReadonlyMap<string, number>;
   readonly processes: Processes;
-  /** What members have now. */
+  /** The tasks currently assigned to each member. */
   readonly assignedRows: TaskRows;
-  /** What the target gives them. */
+  /** The tasks in each member's target. */
   readonly targetRows: TaskRows;
-  /** By the place of a task: the mover, or {@link NONE}. Movers are in the order of tasks. */
+  /** The movement of each task, or {@link NONE}. Movements are numbered in task order. */
   readonly movementByTask: Int32Array;
-  /** By mover: the member that has it as its active task, or {@link NONE}. Of two, the one with the lower id. */
+  /** The holder of each movement, or {@link NONE}. If there are two, the lower member id wins. */
   readonly holders: Int32Array;
-  /** By mover: the member that the target names, or {@link NONE}. */
+  /** The target owner of each movement, or {@link NONE}. */
   readonly targetOwners: Int32Array;
   readonly replicas: Replicas;
-  /** The members that the target wants to have a standby. */
+  /** The members that have a standby of each moving task in the target. */
   readonly standbyTargets: MembersByMovement;
-  /** How many warm-ups of stateful tasks members have, with those they are to give up. */
+  /** The number of warm-ups of stateful tasks, including those pending revocation. */
   readonly warmupCount: number;
 };

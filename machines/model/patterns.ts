@@ -1,63 +1,65 @@
+/** State and messages for resolving source topic patterns (regular expressions) to topics. */
+
 import type { Topology } from './topology.ts';
 
-/** The topics that a source topic pattern matches, ascending. */
+/** The topics that a pattern matches, sorted by name. */
 export type PatternMatch = { readonly pattern: string; readonly topics: readonly string[] };
 
-/** What a search among all topics for those that patterns match came to. */
+/** The result of matching patterns against all topics in the cluster. */
 export type PatternSearch =
   | {
       readonly kind: 'found';
-      /** Of the names that were searched; a later list has a higher one. */
+      /** The version of the topic list that was searched. Newer lists have higher versions. */
       readonly topicsVersion: number;
       readonly matches: readonly PatternMatch[];
     }
-  /** The patterns are none that can be matched here. */
+  /** The patterns are invalid or unsupported. */
   | {
       readonly kind: 'refused';
       readonly error: 'INVALID_REGULAR_EXPRESSION' | 'INVALID_REQUEST';
       readonly reason: string;
     }
-  /** What they match cannot be taken. */
+  /** The patterns are valid, but their matches cannot be used. */
   | { readonly kind: 'unusable'; readonly reason: string }
-  /** It could not be found out now; to be tried again. */
+  /** The search failed temporarily and should be retried. */
   | { readonly kind: 'failed'; readonly reason: string };
 
-/** What a shard asks to be searched for a group; the tags come back with the result. */
+/** A search request. The outcome echoes the incarnation and epoch, to detect stale results. */
 export type PatternQuery = {
   readonly incarnation: number;
   readonly topologyEpoch: number;
   readonly patterns: readonly string[];
 };
 
-/** What became of a query. */
+/** The response to a {@link PatternQuery}. */
 export type SearchOutcome = {
   readonly incarnation: number;
   readonly topologyEpoch: number;
   readonly search: PatternSearch;
 };
 
-/** What the patterns of a topology stand for, by the last search that could tell. */
+/** The result of the latest conclusive search for a topology's patterns. */
 export type ResolvedPatterns = {
   readonly topologyEpoch: number;
   readonly topicsVersion: number;
   readonly matches: readonly PatternMatch[];
-  /** Why nothing could be matched; undefined when it could. */
+  /** Why the patterns could not be resolved, or undefined on success. */
   readonly fault: string | undefined;
-  /** The topology with the matched topics among its sources, as of the last look at the topics. */
+  /** The topology with the matched topics added as sources, as of the last metadata refresh. */
   readonly topology: Topology;
-  /** A topic that patterns of two subtopologies match. */
+  /** Set if the patterns of two subtopologies match the same topic. */
   readonly conflict: string | undefined;
 };
 
-/** A group's patterns beside the log; gone after a load. */
+/** A group's pattern resolution state. It is transient and is rebuilt after a load. */
 export type GroupPatterns = {
-  /** While another search is out, the last one counts. */
+  /** The previous result stays in effect while a new search is running. */
   readonly resolved: ResolvedPatterns | undefined;
   /** Topics may have been created or deleted since the last search began. */
   readonly due: boolean;
-  /** A search is out. */
+  /** A search is in progress. */
   readonly searching: boolean;
-  /** Wall clock, ms, at which the last search began. */
+  /** Wall-clock time at which the last search began. */
   readonly searchedAtMs: number | undefined;
   /** The last search failed. */
   readonly failed: boolean;

@@ -1,70 +1,86 @@
-/** `kip` does what KIP-1071 promises; `kafka` answers as Apache Kafka 4.4.0 does, save for what is plainly a defect of it. */
+/** `kip` follows KIP-1071. `kafka` matches Apache Kafka 4.4.0, except for its evident bugs. */
 export type Profile = 'kip' | 'kafka';
 
 /**
- * Every difference between the two profiles, resolved once. Code asks for the behaviour it needs, never for
- * the profile. A sub-switch is a setting of its own whose default the profile sets.
+ * One flag for each difference between the profiles. Code should test a flag, never the profile.
+ * Where a comment names a setting, that setting overrides the profile's default.
  */
 export type Behaviour = {
   readonly profile: Profile;
-  /** FENCED_MEMBER_EPOCH also removes the member (EPO-6, X1). Sub-switch `fence.removes.member`. */
+  /** Remove a member that gets FENCED_MEMBER_EPOCH. Setting: `fence.removes.member`. */
   readonly fenceRemovesMember: boolean;
-  /** A join with an older topology: refused, or accepted and told so (X3, E-5). Sub-switch `join.with.stale.topology`. */
+  /**
+   * Accept a join with an older topology and return the STALE_TOPOLOGY status, instead of rejecting
+   * it. Setting: `join.with.stale.topology`.
+   */
   readonly acceptStaleTopologyJoin: boolean;
-  /** Members of an older topology share in what is assigned; else they get no new task (X6, E-9). */
+  /** Allow members with a stale topology to receive new tasks. */
   readonly assignToStaleMembers: boolean;
-  /** Tasks are placed as Kafka's own sticky places them, down to which of equals it takes; else as ours does (assignors 8). */
+  /** Reproduce the placement of Kafka's sticky assignor exactly, including its tie-breaking. */
   readonly placeAsKafka: boolean;
-  /** Source topic patterns: resolved, or refused (X10, R-9). Sub-switch `source.topic.regex`. */
+  /** Resolve source topic patterns instead of rejecting them. Setting: `source.topic.regex`. */
   readonly resolveSourceTopicRegex: boolean;
-  /** A join with the next epoch replaces the topology, other mismatches are 131; else all are INVALID_REQUEST (X2, X4, X5). */
+  /**
+   * Let a join with the next topology epoch replace the topology, and reject other mismatches with
+   * STREAMS_INVALID_TOPOLOGY_EPOCH. If false, every mismatch gets INVALID_REQUEST.
+   */
   readonly topologyUpdates: boolean;
-  /** All structural checks up front (topology-and-admin V-1 to V-13, X7), else the fewest that must be. */
+  /** Run all structural checks on a topology up front, instead of only the essential ones. */
   readonly validateWholeTopology: boolean;
-  /** Of fixed repartition topics those of a copartition group size it, else all there are in the topology do (6.5.3). */
+  /**
+   * Take a copartition group's partition count from its own fixed-size repartition topics. If
+   * false, all fixed-size repartition topics in the topology are considered.
+   */
   readonly fixedCountsPerCopartitionGroup: boolean;
-  /** The three owned lists must be disjoint (X8, REQ-15). */
+  /** Require the active, standby and warm-up lists in a heartbeat to be disjoint. */
   readonly rejectOverlappingTasks: boolean;
-  /** RebalanceTimeoutMs must be above 0 on a join, else only -1 is refused (X9, REQ-10). */
+  /** Require a positive RebalanceTimeoutMs on a join. If false, only -1 is rejected. */
   readonly rejectNonPositiveRebalanceTimeout: boolean;
-  /** Task lists are repeated until the member reported them (X11, RSP-6), else sent once (RSP-5). */
+  /** Resend task lists until the member reports them back, instead of sending them once. */
   readonly repeatTasksUntilAcknowledged: boolean;
-  /** Topologies are compared with no list order counting (E-2), else only the order of subtopologies is free. */
+  /** Ignore the order of every list when comparing topologies, not only of the subtopologies. */
   readonly ignoreTopologyListOrder: boolean;
-  /** AcceptableRecoveryLag in version 0 carries the value (X25), else 0. */
+  /** Send the configured AcceptableRecoveryLag in version 0 responses, instead of 0. */
   readonly recoveryLagInVersion0: boolean;
-  /** One endpoint entry per endpoint, a removal is news, names filtered (X26), else one per member. */
+  /**
+   * List each endpoint once, with its topics merged, and bump the endpoint epoch when a member with
+   * an endpoint is removed. If false, responses have one entry per member.
+   */
   readonly mergeEndpoints: boolean;
-  /** Shutdown in a refused leave changes nothing (X27, LEAVE-7), else it marks the group. */
+  /** Ignore ShutdownApplication in a leave request that is rejected. */
   readonly shutdownNeedsAcceptedLeave: boolean;
-  /** Where nobody selected an assignor the topology decides: one for state, one without (assignors 0); else the first of the list. */
+  /**
+   * Choose the default assignor by whether the topology is stateful, instead of using the first.
+   */
   readonly defaultAssignorByTopology: boolean;
-  /** What the join that creates a group does to the endpoint epoch counts, else it is told 0 and that is all (I-5, IQ-3). */
+  /** Let the join that creates a group bump the endpoint epoch. If false, the epoch stays 0. */
   readonly countEndpointsOfCreatingJoin: boolean;
-  /** The selected assignor's name is part of the assignment configs, compared key by key (GE-7, SC-2). */
+  /** Include the selected assignor's name in the assignment configs, and compare them by key. */
   readonly assignorNameIsConfig: boolean;
-  /** The state filter accepts `NotReady` as well as `not_ready` (GS-3). */
+  /** Accept `NotReady` as well as `not_ready` in the ListGroups state filter. */
   readonly bothStateSpellings: boolean;
-  /** A repeated join of a static member by its own member id is served in place (X23, X24). */
+  /** Treat a static member that rejoins with the same member id as itself, not as a replacement. */
   readonly staticJoinInPlace: boolean;
-  /** A member that joins under another process leaves behind what that process holds already (S10), else it brings all along. */
+  /** When a member rejoins from another process, drop the tasks that this process already holds. */
   readonly dropDuplicatesOnProcessChange: boolean;
-  /** A new member that names no process is one of its own (REQ, end of section 1), else it has the empty process. */
+  /**
+   * Use the member id as the process id if a new member sends none, instead of the empty string.
+   */
   readonly processIdDefaultsToMemberId: boolean;
-  /** Settings of brokers and groups are listed for every key (GC-7), else some only where somebody set them. */
+  /** List every broker and group config key. If false, some keys appear only when they are set. */
   readonly listAllConfigs: boolean;
-  /** The refiner hands out warm-ups (D5). */
+  /** Let the refiner assign warm-up tasks. */
   readonly warmups: boolean;
 };
 
-/** The settings that override a profile's choice one by one; undefined leaves it to the profile. */
+/** Overrides of individual flags. An undefined value keeps the profile's default. */
 export type BehaviourSwitches = {
   readonly fenceRemovesMember?: boolean | undefined;
   readonly acceptStaleTopologyJoin?: boolean | undefined;
   readonly resolveSourceTopicRegex?: boolean | undefined;
 };
 
-/** Resolves profile and sub-switches to behaviour; the one place where the two profiles differ. */
+/** Resolves a profile and its overrides to behaviour flags. */
 export function resolveBehaviour(profile: Profile, switches: BehaviourSwitches = {}): Behaviour {
   const kip = profile === 'kip';
   return {

@@ -1,144 +1,149 @@
+/** The refiner's results and cached state. `machines/warmup/refine.ts` defines the terms. */
+
 import type { MovementIndex } from './movement-index.ts';
 import type { TasksByRole } from './tasks.ts';
 
-/** How a task is warmed up on the process it is to move to while somebody else runs it (WU-11). */
+/** How a staged task is being warmed up, or why it is not. The admin API exposes these values. */
 export type WarmupStatus =
-  /** Its target owner gets, or keeps, a warm-up; takes one place of the budget. */
+  /** The target owner gets or keeps a warm-up, which uses one slot. */
   | 'warmup'
-  /** A standby on that process warms it, free of charge. */
+  /** An existing standby on the target process serves as the warm-up and uses no slot. */
   | 'standby'
-  /** Nothing does: the budget is used up. */
+  /** No warm-up slot is free. */
   | 'noRoom'
-  /** Nothing does: the target owner was not heard since a load, so nobody knows whether it reports its copies (WU-16). */
+  /** The target owner has sent no heartbeat since the load, so it may not report offsets. */
   | 'unheard'
-  /** Nothing does: the member that the target names is not in the group (WU-9.2). */
+  /** The target owner has left the group. */
   | 'ownerGone';
 
-/** Why a task goes to its target owner. */
+/** Why a task is handed to its target owner now. */
 export type GrantReason =
-  /** Its process has a copy that is caught up (WU-9.3). */
+  /** The target process has a caught-up replica. */
   | 'caughtUp'
-  /** Its process has a copy that stands still, of a changelog whose end its owner cannot tell. */
+  /** The target process has an idle replica with an unknown end offset, presumed caught up. */
   | 'atRest'
-  /** It stays in its process (WU-9.3). */
+  /** The task moves between members of one process, which share their local state. */
   | 'sameProcess'
-  /** The owner speaks a version in which copies are not reported: it could never be promoted (WU-16). */
+  /** The target owner's heartbeat version has no offsets, so a warm-up would never finish. */
   | 'neverReports'
-  /** There was no progress with its copy there for `warmup.wait.max.ms`. */
+  /** The replica made no progress for `warmup.wait.max.ms`. */
   | 'waited'
-  /** Nobody runs it, and the owner's process has it on disk (WU-9.5). */
+  /** The task has no holder, and the target process has state for it on disk. */
   | 'onDisk'
-  /** Nobody runs it well, and no copy is caught up (WU-9.6). */
+  /** No member is processing the task or has a caught-up replica, so waiting gains nothing. */
   | 'cold';
 
-/** What became of one stateful task that is not active where the target wants it (WU-9). Members by id. */
+/** The outcome of one movement, with member ids instead of indexes. */
 export type TaskMove = {
   readonly subtopologyId: string;
   readonly partition: number;
-  /** Who has it as its active task; undefined = nobody. */
+  /** The member that currently has the active task, if any. */
   readonly holder: string | undefined;
-  /** Whom the target names; undefined = nobody in the group. */
+  /** The target owner, or undefined if no current member has the task in its target. */
   readonly owner: string | undefined;
-  /** How far the best copy on the owner's process is behind; undefined = unknown. */
+  /** The lag of the most advanced replica on the target process, if known. */
   readonly lag: bigint | undefined;
 } & (
   | { readonly kind: 'granted'; readonly reason: GrantReason }
-  /** `runner` keeps it, or runs it meanwhile. */
+  /** `runner` runs the task until the target owner is ready. */
   | { readonly kind: 'staged'; readonly runner: string; readonly warming: WarmupStatus }
 );
 
-/** Since when there is no progress with a copy of a task that is to move. */
+/** Tracks the progress of a replica on the target process, to detect a stalled warm-up. */
 export type WarmupWait = {
-  /** The process of the copy. */
+  /** The process that hosts the replica. */
   readonly processId: string;
-  /** Wall clock, ms. */
+  /** Wall-clock time of the last progress, or of the start of the wait. */
   readonly sinceMs: number;
-  /** The least it was behind so far; undefined = it was never known. */
+  /** The replica's lag when it last made progress, or undefined if it has never been known. */
   readonly minLag: bigint | undefined;
-  /** The least that its owner had left to restore of its active tasks, by steps of the acceptable lag. */
+  /** The target owner's lowest restoring lag so far, updated in steps above the acceptable lag. */
   readonly restoringLag: bigint;
   /**
-   * From where the way of the copy is measured while its owner cannot tell the end of the changelog. Of no time: active
-   * tasks keep it from going.
+   * The point from which progress is measured while the end offset is unknown. `atMs` is undefined
+   * while the target owner is restoring active tasks, which pauses the replica.
    */
   readonly baseline: { readonly offset: bigint; readonly atMs: number | undefined };
 };
 
-/** By subtopology and partition; many places are empty. */
+/** A sparse array of waits for each subtopology id, indexed by partition. */
 export type WarmupWaits = ReadonlyMap<string, readonly (WarmupWait | undefined)[]>;
 
-/** Where a copy was, and when (wall clock, ms). */
+/** A replica's offset and the wall-clock time at which it was reported. */
 export type OffsetSample = { readonly offset: bigint; readonly atMs: number };
 
-/** Where a task that moves is to be active; `left`: no member that could have it is in the group. */
+/** `unassigned` means that the task has no target owner, holder or caught-up replica. */
 export type MovementOutcome = 'staged' | 'unassigned' | GrantReason;
 
-/** What was found of one mover. Most of them are found alike, and share one value. */
+/** The decision for one movement, before slots are allocated. Common plans are shared constants. */
 export type MovementPlan = {
   readonly outcome: MovementOutcome;
-  /** The copy that runs a staged task meanwhile; `NONE`: its holder keeps it. */
+  /** The replica promoted to run a staged task, or `NONE` if the holder keeps the task. */
   readonly interimReplica: number;
-  /** How far the best copy on the owner's process is behind; undefined = unknown. */
+  /** The lag of the most advanced replica on the target process, if known. */
   readonly lag: bigint | undefined;
   readonly wait: WarmupWait | undefined;
-  /** Wall clock, ms, from which on something else is found though nothing else is reported; infinite: never. */
+  /** Wall-clock time at which the plan changes even without new reports. Infinity if never. */
   readonly expiresAtMs: number;
-  /** What becomes of a staged task that gets no place of the budget. */
+  /** The status of a staged task if it gets no warm-up slot. */
   readonly warming: Exclude<WarmupStatus, 'warmup'>;
-  /** The standby that warms it then, or `NONE`. */
+  /** The standby replica that warms the task up if it gets no slot, or `NONE`. */
   readonly standby: number;
-  /** Why it would take a place of the budget: a new warm-up, one that it has, or one that has restored something. */
+  /** The warm-up that needs a slot. `started` is an existing one that has begun restoring. */
   readonly claim: 'none' | 'new' | 'existing' | 'started';
 };
 
-/** By member id the slices of the members for whom the intermediate assignment is not the target. A map is one, too. */
+/**
+ * The intermediate assignment of each member for which it differs from the target, by member id. A
+ * `Map` satisfies this type.
+ */
 export type Slices = Iterable<[string, TasksByRole]> & {
   has(memberId: string): boolean;
   get(memberId: string): TasksByRole | undefined;
 };
 
-/** A target held against what members hold and report (coordination, section 8). */
+/** The refiner's output: an intermediate assignment and the decisions behind it. */
 export type Refinement = {
   readonly slices: Slices;
-  /** In the order of tasks. */
+  /** Sorted by task. */
   readonly moves: readonly TaskMove[];
   readonly waits: WarmupWaits;
-  /** Wall clock, ms, at which a wait is over and the same input gives another result; infinite if there is none. */
+  /** Wall-clock time at which the first plan expires. Infinity if none does. */
   readonly expiresAtMs: number;
 };
 
-/** What a refinement is held against. */
+/** The settings and the current time for a refinement. */
 export type RefinerLimits = {
-  /** The budget: how many warm-ups the group may have. */
+  /** The number of warm-up slots in the group (`num.warmup.replicas`). */
   readonly warmupsMax: number;
   readonly acceptableRecoveryLag: bigint;
-  /** Wall clock, ms. */
+  /** Wall-clock time. */
   readonly nowMs: number;
-  /** How long one may wait for a copy that gets no closer, ms; 0: without bound. */
+  /** How long to wait for a replica that makes no progress. 0 means no limit. */
   readonly waitMaxMs: number;
-  /** A member that says nothing for so many ms would have, had its offsets changed. */
+  /** The longest that a member takes to report a changed offset. */
   readonly reportIntervalMs: number;
 };
 
-/** What a refinement was derived from, kept so that a few reports more cost only what they concern. */
+/** The working data of a refinement, retained so that new reports can be applied incrementally. */
 export type RefinerState = {
   readonly index: MovementIndex;
-  /** By mover. */
+  /** The plan for each movement. */
   readonly plans: readonly MovementPlan[];
-  /** The movers that have places of the budget. */
+  /** The movements that have a warm-up slot. */
   readonly allocated: ReadonlySet<number>;
-  /** By mover: the member that runs it while it is staged; `NONE`: it is not. */
+  /** The runner of each movement, or `NONE` if the movement is not staged. */
   readonly runners: Int32Array;
-  /** By mover: the member whose standby warms it where it is, or `NONE`. */
+  /** For each movement, the member whose standby serves as its warm-up, or `NONE`. */
   readonly standbyHosts: Int32Array;
-  /** Some runner has not had its task as its active one. */
+  /** Whether any staged task runs on a promoted replica instead of on its holder. */
   readonly hasInterimReplicas: boolean;
   readonly hasWarmingStandbys: boolean;
-  /** By member, as far as it was asked for: how much it has left to restore of its active tasks. */
+  /** The restoring lag of each member, computed on demand. */
   readonly restoringLags: readonly (bigint | undefined)[];
 };
 
-/** The intermediate assignment is the target (WU-1). */
+/** The refinement whose intermediate assignment equals the target. */
 export const UNREFINED: Refinement = {
   slices: new Map(),
   moves: [],

@@ -1,4 +1,4 @@
-/** The settings of one group in force: its own override, else the broker's value (GC-1). All times in ms. */
+/** A group's effective settings: its own overrides, with the broker's values as defaults. */
 export type GroupSettings = {
   readonly sessionTimeoutMs: number;
   readonly heartbeatIntervalMs: number;
@@ -10,28 +10,28 @@ export type GroupSettings = {
   readonly assignmentIntervalMs: number;
   /** In order of priority. */
   readonly rackAwareAssignmentTags: readonly string[];
-  /** The registered assignor that is selected, else the first one; `assignorInUse` says which one a run uses. */
+  /** The selected assignor, or the first registered one. `assignorInUse` makes the final choice. */
   readonly assignorName: string;
-  /** It was selected by name, by the group or by the broker, rather than by default (SC-2). */
+  /** Whether the group or the broker selected the assignor explicitly. */
   readonly assignorSelected: boolean;
-  /** What the group selects and is not registered any more; left out where there is no such thing. */
+  /** The assignor that the group selected, if it is no longer registered. */
   readonly assignorMissing?: string;
 };
 
-/** Settings of the coordinator as a whole that decisions need. */
+/** The coordinator-wide settings that decisions use. */
 export type CoordinatorSettings = {
   /** `group.streams.max.size` */
   readonly maxGroupSize: number;
-  /** `assignor.answer.wait.ms`; 0: an answer never waits for its run (OFF-8). */
+  /** `assignor.answer.wait.ms`. At 0, a response never waits for an assignor run. */
   readonly assignorResponseWaitMs: number;
-  /** `handover.heartbeat.interval.ms`; 0: off (RSP-8). */
+  /** `handover.heartbeat.interval.ms`. 0 disables the short interval. */
   readonly handoverHeartbeatIntervalMs: number;
-  /** `warmup.wait.max.ms`; 0: without bound. */
+  /** `warmup.wait.max.ms`. 0 means no limit. */
   readonly warmupWaitMaxMs: number;
   /** `offset.metadata.max.bytes` */
   readonly offsetMetadataMaxBytes: number;
   /** `offsets.retention.minutes`, in ms. */
   readonly offsetsRetentionMs: number;
-  /** A gateway keeps offsets in its cluster: that a group has none here says nothing. */
+  /** True in gateway mode, where a group without local offsets may still have some upstream. */
   readonly offsetsStoredUpstream?: boolean;
 };

@@ -1,33 +1,32 @@
 import type { TaskList } from './tasks.ts';
 
-/** The stateful tasks of one subtopology: their places follow one another. */
+/** The contiguous task indexes of one stateful subtopology. */
 export type TaskRange = {
   readonly subtopologyId: string;
-  /** The place of its first task. */
+  /** The index of partition 0. */
   readonly first: number;
   readonly taskCount: number;
 };
 
-/** The subtopologies of a group, as far as places follow from them. */
+/** The subtopology fields that determine task indexes. */
 export type Subtopologies = readonly {
   readonly subtopologyId: string;
   readonly taskCount: number;
   readonly stateful: boolean;
 }[];
 
-/** Gives every stateful task of a topology a place, in (subtopology, partition) order, from 0. */
+/** Numbers the stateful tasks of a topology from 0, in (subtopology, partition) order. */
 export class TaskIndex {
-  /** What the places are of. */
   readonly subtopologies: Subtopologies;
-  /** How many stateful tasks there are. */
+  /** The number of stateful tasks. */
   readonly count: number;
-  /** In the order of places. */
+  /** Sorted by task index. */
   readonly ranges: readonly TaskRange[];
   readonly #byId: ReadonlyMap<string, TaskRange>;
-  /** Lists and reports name the tasks of a subtopology one after the other. */
+  /** Caches the last lookup, because task lists and reports are grouped by subtopology. */
   #last: TaskRange = { subtopologyId: '', first: 0, taskCount: 0 };
 
-  /** @param subtopologies sorted by id. */
+  /** @param subtopologies Must be sorted by id. */
   constructor(subtopologies: Subtopologies) {
     this.subtopologies = subtopologies;
     const ranges: TaskRange[] = [];
@@ -42,14 +41,14 @@ export class TaskIndex {
     this.#byId = new Map(ranges.map((range) => [range.subtopologyId, range]));
   }
 
-  /** The place of a task; undefined: it is no stateful one of this topology. */
+  /** Returns the index of a task, or undefined if it is stateless or not in the topology. */
   indexOf(subtopologyId: string, partition: number): number | undefined {
     const range = this.rangeOf(subtopologyId);
     if (range === undefined || partition < 0 || partition >= range.taskCount) return undefined;
     return range.first + partition;
   }
 
-  /** Undefined: there is no such subtopology, or it has no state. */
+  /** Returns undefined if the subtopology is unknown or stateless. */
   rangeOf(subtopologyId: string): TaskRange | undefined {
     if (subtopologyId === this.#last.subtopologyId) return this.#last;
     const range = this.#byId.get(subtopologyId);
@@ -57,13 +56,13 @@ export class TaskIndex {
     return range;
   }
 
-  /** How many tasks of a list are stateful. */
+  /** Counts the stateful tasks in a list. */
   countIn(tasks: TaskList): number {
     let count = 0;
     for (const { subtopologyId, partitions } of tasks) {
       const taskCount = this.rangeOf(subtopologyId)?.taskCount;
       if (taskCount === undefined) continue;
-      // They ascend: where the last one is of this topology, all are.
+      // Partitions are sorted, so all are in range if the last one is.
       if ((partitions.at(-1) ?? 0) < taskCount) count += partitions.length;
       else for (const partition of partitions) if (partition < taskCount) count++;
     }

@@ -1,3 +1,9 @@
+/**
+ * Set operations on {@link TaskList}s. Inputs and results are in canonical order. Where it is cheap
+ * to detect, an unchanged result is the first argument itself. Operations on active tasks keep the
+ * assignment epochs of the first argument.
+ */
+
 import { EncodedTasks } from './encoded-tasks.ts';
 import { byCodeUnits } from './ids.ts';
 import type {
@@ -10,18 +16,13 @@ import type {
 } from './tasks.ts';
 import { NO_TASKS } from './tasks.ts';
 
-/**
- * Set operations on {@link TaskList}s. All take lists in their defined order and give lists in that order; a
- * result equal to the first argument is that very argument wherever that costs nothing. Where lists of active
- * tasks go in, the epochs come along from the first one.
- */
 
-/** The name of a task, as Kafka prints it and as the keys of holders: `0_3`. */
+/** Returns a task id as Kafka prints it, such as `0_3`. It also serves as a map key. */
 export function taskKey(subtopologyId: string, partition: number): string {
   return `${subtopologyId}_${partition}`;
 }
 
-/** A list from what a client sent: sorted, each task once, no empty entry (SC-9). */
+/** Normalizes a client's task list: sorted, without duplicates or empty entries. */
 export function toTaskList(entries: readonly TaskIds[]): TaskList {
   if (isOrdered(entries)) return entries;
   const bySubtopology = new Map<string, Set<number>>();
@@ -52,7 +53,7 @@ function isOrdered(tasks: readonly TaskIds[]): boolean {
   return true;
 }
 
-/** Whether both hold the same tasks; epochs do not count. */
+/** Whether both lists have the same tasks, ignoring epochs. */
 export function sameTasks(a: TaskList, b: TaskList): boolean {
   if (a === b) return true;
   if (a.length !== b.length) return false;
@@ -66,7 +67,7 @@ export function sameTasks(a: TaskList, b: TaskList): boolean {
   return true;
 }
 
-/** Whether both hold the same tasks in every role; epochs do not count. */
+/** Whether both have the same tasks in every role, ignoring epochs. */
 export function sameTasksByRole(a: TasksByRole, b: TasksByRole): boolean {
   if (a === b) return true;
   return (
@@ -77,7 +78,7 @@ export function sameTasksByRole(a: TasksByRole, b: TasksByRole): boolean {
   );
 }
 
-/** Whether both hold the same tasks since the same epochs. */
+/** Whether both lists have the same tasks with the same assignment epochs. */
 export function sameActiveTasks(a: ActiveTaskList, b: ActiveTaskList): boolean {
   if (a === b) return true;
   if (!sameTasks(a, b)) return false;
@@ -95,7 +96,7 @@ function sameNumbers(a: readonly number[], b: readonly number[]): boolean {
   return true;
 }
 
-/** Whether the list holds the task. */
+/** Tests membership in O(log n). */
 export function hasTask(tasks: TaskList, subtopologyId: string, partition: number): boolean {
   return hasNumber(partitionsOf(tasks, subtopologyId), partition);
 }
@@ -115,7 +116,7 @@ function partitionsOf(tasks: TaskList, subtopologyId: string): readonly number[]
   return findEntry(tasks, subtopologyId)?.partitions ?? NO_NUMBERS;
 }
 
-/** By halves: what a client sends may name any number of subtopologies, and is looked at before anything is known of it. */
+/** Uses binary search, because an unvalidated request can list any number of subtopologies. */
 function findEntry<T extends TaskIds>(tasks: readonly T[], subtopologyId: string): T | undefined {
   let low = 0;
   let high = tasks.length - 1;
@@ -133,7 +134,7 @@ function hasNumber(sorted: readonly number[], value: number): boolean {
   return binarySearch(sorted, value) >= 0;
 }
 
-/** By halves; -1: it is not there. */
+/** Returns the index of `value`, or -1. */
 function binarySearch(sorted: readonly number[], value: number): number {
   let low = 0;
   let high = sorted.length - 1;
@@ -191,7 +192,7 @@ function filterTasks<T extends TaskIds>(
   return changed ? result : a;
 }
 
-/** The entry reduced to `partitions`, a part of its own in the same order; epochs follow. */
+/** Restricts an entry and its epochs to `partitions`, which must be an ordered subset. */
 function pick<T extends TaskIds>(entry: T, partitions: readonly number[]): T {
   const epochs = (entry as Partial<ActiveTaskIds>).assignmentEpochs;
   if (epochs === undefined) return { ...entry, partitions };
@@ -200,7 +201,7 @@ function pick<T extends TaskIds>(entry: T, partitions: readonly number[]): T {
   return { ...entry, partitions, assignmentEpochs };
 }
 
-/** The tasks of either list, without epochs where both have tasks of a subtopology. */
+/** Returns the union. Epochs are dropped for subtopologies that occur in both lists. */
 export function unionTasks(a: TaskList, b: TaskList): TaskList {
   if (a.length === 0) return b;
   if (b.length === 0) return a;
@@ -221,7 +222,7 @@ export function unionTasks(a: TaskList, b: TaskList): TaskList {
   return i < b.length ? [...union, ...b.slice(i)] : union;
 }
 
-/** Two ascending lists as one, each number once. */
+/** Merges two ascending lists, removing duplicates. */
 function mergeNumbers(a: readonly number[], b: readonly number[]): readonly number[] {
   const merged: number[] = [];
   let i = 0;
@@ -238,17 +239,17 @@ function mergeNumbers(a: readonly number[], b: readonly number[]): readonly numb
   return merged;
 }
 
-/** A list of tasks in the making. */
+/** A task list under construction. */
 export type MutableTaskList = { readonly subtopologyId: string; readonly partitions: number[] }[];
 
-/** Puts a task at the end of a list; it comes after all that are there. */
+/** Appends a task, which must sort after every task already in the list. */
 export function appendTask(tasks: MutableTaskList, subtopologyId: string, partition: number): void {
   const last = tasks.at(-1);
   if (last?.subtopologyId === subtopologyId) last.partitions.push(partition);
   else tasks.push({ subtopologyId, partitions: [partition] });
 }
 
-/** The tasks of two lists that do not overlap, each with its epoch. */
+/** Returns the union of two disjoint lists, keeping each task's epoch. */
 export function unionActiveTasks(a: ActiveTaskList, b: ActiveTaskList): ActiveTaskList {
   if (a.length === 0) return b;
   if (b.length === 0) return a;
@@ -267,7 +268,7 @@ export function unionActiveTasks(a: ActiveTaskList, b: ActiveTaskList): ActiveTa
   }));
 }
 
-/** The tasks as owned since one epoch. */
+/** Gives every task the same assignment epoch. */
 export function withEpoch(tasks: TaskList, epoch: number): ActiveTaskList {
   return tasks.map(({ subtopologyId, partitions }) => ({
     subtopologyId,
@@ -276,13 +277,13 @@ export function withEpoch(tasks: TaskList, epoch: number): ActiveTaskList {
   }));
 }
 
-/** The tasks alone, without their epochs. */
+/** Strips the assignment epochs. */
 export function withoutEpochs(tasks: ActiveTaskList): TaskList {
   if (tasks.length === 0) return NO_TASKS;
   return tasks.map(({ subtopologyId, partitions }) => ({ subtopologyId, partitions }));
 }
 
-/** Calls back for each task in order; `epoch` is 0 in lists that carry none. */
+/** Visits each task in order. `epoch` is 0 if the list has no epochs. */
 export function forEachTask(
   tasks: readonly (TaskIds & Partial<Pick<ActiveTaskIds, 'assignmentEpochs'>>)[],
   visit: (subtopologyId: string, partition: number, epoch: number) => void,
@@ -294,7 +295,7 @@ export function forEachTask(
   }
 }
 
-/** The part of a list for which `keep` holds. */
+/** Returns the tasks for which `keep` returns true. */
 export function selectTasks(
   tasks: TaskList,
   keep: (subtopologyId: string, partition: number) => boolean,
@@ -308,19 +309,19 @@ export function selectTasks(
     .filter((entry) => entry.partitions.length > 0);
 }
 
-/** How many tasks a list holds. */
+/** Counts the tasks over all subtopologies. */
 export function countTasks(tasks: TaskList): number {
   let count = 0;
   for (const entry of tasks) count += entry.partitions.length;
   return count;
 }
 
-/** How many tasks a member has, or is to have, in a role. */
+/** Counts the tasks in a role, without decoding encoded tasks. */
 export function countTasksIn(tasks: TasksByRole, role: Role): number {
   return tasks instanceof EncodedTasks ? tasks.countIn(role) : countTasks(tasks[role]);
 }
 
-/** Calls back for each task of a role in order; makes no list where there is none yet. */
+/** Visits the tasks in a role in order, without decoding encoded tasks. */
 export function forEachTaskIn(
   tasks: TasksByRole,
   role: Role,
@@ -330,7 +331,7 @@ export function forEachTaskIn(
   else forEachTask(tasks[role], visit);
 }
 
-/** The names of the first `limit` tasks. */
+/** Returns the ids of the first `limit` tasks. */
 export function taskKeys(tasks: TaskList, limit: number): string[] {
   const names: string[] = [];
   for (const { subtopologyId, partitions } of tasks) {
@@ -342,7 +343,7 @@ export function taskKeys(tasks: TaskList, limit: number): string[] {
   return names;
 }
 
-/** The first `limit` tasks in words, then how many more: `0_2, 0_3 and 7 more`. */
+/** Formats up to `limit` tasks and counts the rest: `0_2, 0_3 and 7 more`. */
 export function formatTasks(tasks: TaskList, limit = 10): string {
   const names = taskKeys(tasks, limit);
   const omitted = countTasks(tasks) - names.length;

@@ -2,19 +2,19 @@
 export const ROLES = ['active', 'standby', 'warmup'] as const;
 export type Role = (typeof ROLES)[number];
 
-/** The tasks of one subtopology: partitions ascending, each once, never empty inside a {@link TaskList}. */
+/** The tasks of one subtopology. In a {@link TaskList}, partitions are ascending and unique. */
 export type TaskIds = {
   readonly subtopologyId: string;
   readonly partitions: readonly number[];
 };
 
 /**
- * A set of tasks: subtopology ids in code-unit order, no empty entry (SC-9). The same value is what the wire
- * and the records carry, so equal assignments give equal bytes without translation.
+ * A set of tasks in canonical order: sorted by subtopology id (code units), with no empty entries.
+ * Responses and records use this value directly, so equal assignments encode to equal bytes.
  */
 export type TaskList = readonly TaskIds[];
 
-/** As {@link TaskIds}, with the epoch since which the member owns each task, in the order of `partitions`. */
+/** {@link TaskIds} with the epoch at which each task was assigned, parallel to `partitions`. */
 export type ActiveTaskIds = TaskIds & { readonly assignmentEpochs: readonly number[] };
 export type ActiveTaskList = readonly ActiveTaskIds[];
 
@@ -25,14 +25,14 @@ export type TasksByRole = {
   readonly warmup: TaskList;
 };
 
-/** Tasks a member holds; the active ones remember since when, to fence offset commits of zombies (SC-11). */
+/** The tasks that a member holds. Active tasks carry epochs, to fence zombie offset commits. */
 export type HeldTasks = {
   readonly active: ActiveTaskList;
   readonly standby: TaskList;
   readonly warmup: TaskList;
 };
 
-/** A report of how far a task's state is: the sum of its changelog positions (int64). */
+/** A reported position of a task: the sum of its changelog offsets (int64). */
 export type TaskOffset = {
   readonly subtopologyId: string;
   readonly partition: number;

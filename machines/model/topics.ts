@@ -4,14 +4,14 @@ export type TopicMetadata = {
   /** URL-safe base64 of the 16 bytes, 22 characters. */
   readonly topicId: string;
   readonly partitionCount: number;
-  /** Per partition the racks of its replicas, ascending, each once; an empty list where none is known. */
+  /** The sorted, distinct replica racks of each partition. A list is empty if no rack is known. */
   readonly racks: readonly (readonly string[])[];
 };
 
-/** The topic id that says "unknown": 16 zero bytes. */
+/** The zero UUID, which Kafka uses for an unknown topic id. */
 export const UNKNOWN_TOPIC_ID = 'A'.repeat(22);
 
-/** A consistent look at the cluster's topics; a change makes a new one. */
+/** An immutable snapshot of the cluster's topic metadata. */
 export interface TopicsView {
   topic(name: string): TopicMetadata | undefined;
 }

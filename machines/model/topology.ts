@@ -1,4 +1,7 @@
-/** A topic that the application owns; `partitions` 0 = not fixed, `replicationFactor` 0 = the broker's default. */
+/**
+ * An internal topic. If `partitions` is 0, the coordinator derives the count. If
+ * `replicationFactor` is 0, the broker's default applies.
+ */
 export type TopicInfo = {
   readonly name: string;
   readonly partitions: number;
@@ -25,13 +28,13 @@ export type Subtopology = {
   readonly copartitionGroups: readonly CopartitionGroup[];
 };
 
-/** What the client sent, in the order sent (SC-13); also the value of the topology record. */
+/** A topology as the client sent it, in the same order. The topology record stores this value. */
 export type Topology = {
   readonly epoch: number;
   readonly subtopologies: readonly Subtopology[];
 };
 
-/** The problems that keep a topology from being ready, in order of precedence (TOP-9). */
+/** Why a topology is not ready. The statuses are listed in order of precedence. */
 export type TopologyProblem = {
   readonly status:
     | 'MISSING_SOURCE_TOPICS'
@@ -41,7 +44,7 @@ export type TopologyProblem = {
   readonly detail: string;
 };
 
-/** An internal topic to create (topology-and-admin 6.9); `replicationFactor` -1 = the broker's default. */
+/** An internal topic to create. A `replicationFactor` of -1 selects the broker's default. */
 export type CreatableTopic = {
   readonly name: string;
   readonly partitions: number;
@@ -49,31 +52,33 @@ export type CreatableTopic = {
   readonly configs: readonly KeyValue[];
 };
 
-/** One subtopology with every partition count decided. */
+/** A subtopology with all partition counts resolved. */
 export type ConfiguredSubtopology = {
   readonly subtopologyId: string;
   /** Tasks are 0 to `taskCount` - 1. */
   readonly taskCount: number;
-  /** It has at least one changelog topic (6.11). */
+  /** Whether the subtopology has a changelog topic. */
   readonly stateful: boolean;
   /** Sorted. */
   readonly sourceTopics: readonly string[];
   /** Sorted. */
   readonly repartitionSinkTopics: readonly string[];
-  /** Sorted by name, counts decided. */
+  /** Sorted by name, with resolved partition counts. */
   readonly stateChangelogTopics: readonly TopicInfo[];
   readonly repartitionSourceTopics: readonly TopicInfo[];
 };
 
-/** A topology held against the topics that exist; memory only, made anew after a load. */
+/**
+ * A topology resolved against the cluster's topics. It is transient and is rebuilt after a load.
+ */
 export type ConfiguredTopology = {
   readonly topologyEpoch: number;
-  /** Of the topics it was configured with (H-3). */
+  /** The hash of the topic metadata that the topology was resolved against. */
   readonly metadataHash: bigint;
-  /** Undefined = ready. */
+  /** Undefined if the topology is ready. */
   readonly problem: TopologyProblem | undefined;
-  /** Sorted by id. Empty for the first two problems; kept for missing internal topics (6.8). */
+  /** Sorted by id. Empty if source topics are missing or topics are incorrectly partitioned. */
   readonly subtopologies: readonly ConfiguredSubtopology[];
-  /** Internal topics to create; empty unless that is the problem. */
+  /** The topics to create. Empty unless the status is MISSING_INTERNAL_TOPICS. */
   readonly missingInternalTopics: readonly CreatableTopic[];
 };

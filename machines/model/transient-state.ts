@@ -7,35 +7,38 @@ import type { Refinement, RefinerLimits, RefinerState } from './refinement.ts';
 import type { TaskOffset } from './tasks.ts';
 import type { ConfiguredTopology } from './topology.ts';
 
-/** What is known of a member beside the log; gone after a load (LOAD-2). */
+/** Member state that is not persisted and is reset when the group is loaded. */
 export type MemberTransientState = {
   readonly taskOffsets: readonly TaskOffset[];
   readonly taskEndOffsets: readonly TaskOffset[];
-  /** Wall clock, ms, at which the last of these lists came; undefined = none did. */
+  /** Wall-clock time at which either offset list last arrived, if any has. */
   readonly reportedAtMs: number | undefined;
-  /** The version of its last heartbeat: 1 and above report offsets (OFS-4). */
+  /** The API version of the last heartbeat. Clients report replica offsets from version 1 on. */
   readonly heartbeatVersion: number | undefined;
-  /** It has reported the task lists it was last sent (RSP-6). */
+  /** Whether the member has reported back the task lists that it was last sent. */
   readonly acknowledged: boolean;
-  /** Its last answer told it the hand-over interval (RSP-8). */
+  /** Whether the last response set the short interval (`handover.heartbeat.interval.ms`). */
   readonly onShortInterval: boolean;
 };
 
-/** A run of the assignor in flight (OFF-1, OFF-2). */
+/** An assignor run that has started and not yet finished. */
 export type RunInFlight = {
   readonly run: number;
   readonly groupEpoch: number;
   readonly topologyEpoch: number;
-  /** Instance id to member id, as the run was started. */
+  /** Maps instance ids to member ids, as of the start of the run. */
   readonly instanceIds: Group['staticMembers'];
-  /** Whose answer waits for it; a further heartbeat of the same member takes the wait over (OFF-8). */
+  /** The member whose response waits for the run. Its next heartbeat replaces the deferred one. */
   readonly waitingMemberId: string | undefined;
 };
 
-/** The refinement found last, and what it follows from: compared by identity, so that an idle heartbeat costs nothing (WU-2). */
+/**
+ * The latest refinement and its inputs. Inputs are compared by identity, so an idle heartbeat
+ * validates the cache in O(1).
+ */
 export type CachedRefinement = {
   readonly refinement: Refinement;
-  /** Undefined: nothing moves, whatever is reported. */
+  /** Undefined if there are no movements, in which case reports cannot change the result. */
   readonly state: RefinerState | undefined;
   readonly members: Group['members'];
   readonly targets: Group['targets'];
@@ -43,40 +46,40 @@ export type CachedRefinement = {
   readonly limits: RefinerLimits;
 };
 
-/** The intermediate assignment of one target: frozen while its epoch lasts (WU-4). */
+/** The assignment that members reconcile to. It is fixed for the duration of its epoch. */
 export type IntermediateAssignment = {
   readonly assignmentEpoch: number;
   readonly refinement: Pick<Refinement, 'slices' | 'moves'>;
 };
 
-/** State held outside the log. It is part of what a decision decided: kept and undone together with its batch (ORD-2). */
+/** Group state that is not persisted. It commits and rolls back with the decision's write batch. */
 export type GroupTransientState = {
-  /** New whenever the group object is made, never used twice while the process lives (OFF-2). */
+  /** Distinguishes this group from earlier ones with the same id. Unique within the process. */
   readonly incarnation: number;
   readonly members: PersistentMap<MemberTransientState>;
   readonly configured: ConfiguredTopology | undefined;
   readonly patterns: GroupPatterns;
-  /** Topics may have changed since the topology was configured (H-4, H-5). */
+  /** Topics may have changed since the topology was configured. */
   readonly refreshDue: boolean;
-  /** Endpoint information epoch (IQ-1). */
+  /** The EndpointInformationEpoch sent in heartbeat responses. */
   readonly endpointEpoch: number;
-  /** The member that first asked for the application's shutdown (SHUT-1). */
+  /** The first member that requested an application shutdown. */
   readonly shutdownRequestedBy: string | undefined;
-  /** The initial rebalance delay is running (ASG-3). */
+  /** Whether the initial rebalance delay is running. */
   readonly inInitialDelay: boolean;
   readonly run: RunInFlight | undefined;
-  /** The number the next run gets; never falls within an incarnation. */
+  /** The number of the next assignor run. It never decreases within an incarnation. */
   readonly nextRun: number;
-  /** Wall clock, ms, of the last failed run; no new one sooner than an interval later (OFF-6). */
+  /** Wall-clock time of the last failed run. The retry waits for one interval from then. */
   readonly runFailedAtMs: number | undefined;
-  /** The target in force is of one of our assignors, in place of a user's own. */
+  /** Set if a fallback assignor computed the installed target. */
   readonly fallback: AssignorFallback | undefined;
-  /** How good the target in force is; undefined where no run of this process made it. */
+  /** The quality of the installed target. Undefined unless this process computed it. */
   readonly targetQuality: QualityMetrics | undefined;
-  /** The ids of members with reports that make a difference to what is derived, since it was. */
+  /** The ids of members that have sent a relevant report since the refinement was cached. */
   readonly changedReporters: PersistentMap<true>;
   readonly cachedRefinement: CachedRefinement | undefined;
   readonly intermediate: IntermediateAssignment | undefined;
-  /** How many members are hurried (RSP-8). */
+  /** The number of members on the short heartbeat interval. */
   readonly shortIntervalMembers: number;
 };

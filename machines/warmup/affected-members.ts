@@ -4,29 +4,30 @@ import { forEachTask, subtractTasks, taskKey } from '../model/task-list.ts';
 import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
 
-/** Members that a refinement has to look at. */
+/** The members that a refinement must consider. */
 export type AffectedMembers = {
-  /** In no useful order. */
+  /** The order is unspecified. */
   readonly members: readonly Member[];
-  /** The others have the active tasks that the target gives them, and no copy of one that moves. */
+  /** Whether members were omitted. Omitted members have no part in any movement. */
   readonly isSubset: boolean;
 };
 
 const NO_MEMBERS: AffectedMembers = { members: [], isSubset: true };
 
 /**
- * Finds the members on whom a refinement depends: those off target, who has a copy of a task that moves, all of whose
- * process any of them is, and who has a warm-up. Of a large group where few tasks move they are few.
+ * Selects the members that a refinement depends on, so that a few movements in a large group are
+ * cheap. These are the members of every process that has an off-target member, a replica of a
+ * moving task, or a warm-up.
  *
- * They are all where most are off target, and where a task is not with exactly one member by the target: then nobody
- * knows where it is without a look at everybody.
+ * Selects all members if most are off target, or if some task does not have exactly one target
+ * owner, since only a full scan can locate such a task.
  */
 export function findAffectedMembers(
   group: Group,
   { subtopologies }: ConfiguredTopology,
 ): AffectedMembers {
   const { offTarget, targetTaskCount: targetTasks, holders } = group;
-  // What nobody has goes to its owner at once, and at its first target a group has nothing.
+  // If no member holds a task, as in a new group, every task goes directly to its target owner.
   if (holders.active.size + holders.standby.size + holders.warmup.size === 0) return NO_MEMBERS;
   const taskCount = subtopologies.reduce((sum, subtopology) => sum + subtopology.taskCount, 0);
   const allMembers = () => ({ members: filterMembers(group, () => true), isSubset: false });
@@ -47,7 +48,10 @@ function filterMembers(group: Group, predicate: (member: Member) => boolean): re
   return members;
 }
 
-/** By id; none if no active task moves; undefined = a task has a holder, but nobody is to be its owner. */
+/**
+ * Returns the ids of the affected processes, which is an empty set if no active task moves. Returns
+ * undefined if a task has a holder but no target owner.
+ */
 function findAffectedProcesses({
   members,
   targets,

@@ -1,3 +1,5 @@
+/** Turns movement plans and allocated slots into member slices. `refine.ts` defines the terms. */
+
 import {
   ACTIVE,
   type MovementIndex,
@@ -13,7 +15,7 @@ import { NO_TASKS, type TaskIds, type TaskList, type TasksByRole } from '../mode
 import { membersOf, movementOf, processOf, replicasOn } from './find-movements.ts';
 import type { Reports } from './reports.ts';
 
-/** Puts down who runs the staged tasks, and whose standby warms them. */
+/** Resolves the runner of each staged task and the standby, if any, that serves as its warm-up. */
 export function buildState(
   index: MovementIndex,
   { restoringLags }: Reports,
@@ -47,11 +49,13 @@ export function buildState(
 }
 
 /**
- * A member's slice of the intermediate assignment: its target, with the staged tasks that it runs and without those that
- * wait for it, with the warm-ups that have a place of the budget, with a standby that warms a task where it is, and
- * without the standbys that must wait for a task (WU-13, WU-14).
+ * Builds a member's slice by adjusting its target. No task appears in two roles.
  *
- * @returns undefined: it is the target. No member has a task twice.
+ * - Active: remove staged tasks, then add those for which the member is the runner.
+ * - Standby: remove withheld standbys, then add those that serve as warm-ups.
+ * - Warm-up: add the member's incoming tasks that have a slot.
+ *
+ * @returns Undefined if the slice equals the target.
  */
 export function buildSlice(state: RefinerState, member: number): TasksByRole | undefined {
   const refinerMember = state.index.members[member];
@@ -71,7 +75,7 @@ export function buildSlice(state: RefinerState, member: number): TasksByRole | u
   };
 }
 
-/** Whether a member's slice is not its target; found without making it. */
+/** Whether a member's slice differs from its target. Does not build the slice. */
 export function hasSlice(state: RefinerState, member: number): boolean {
   const { index, hasInterimReplicas, hasWarmingStandbys } = state;
   const { assignedRows, targetRows } = index;
@@ -87,7 +91,7 @@ export function hasSlice(state: RefinerState, member: number): boolean {
   );
 }
 
-/** How many active tasks a member's slice has beyond those of its target; may be fewer than 0. */
+/** Returns the number of active tasks in a member's slice minus the number in its target. */
 export function surplusOf(state: RefinerState, member: number): number {
   const { assignedRows, targetRows } = state.index;
   const row = ROWS_PER_MEMBER * member;
@@ -106,7 +110,7 @@ function countInterimReplicas(state: RefinerState, row: number): number {
   );
 }
 
-/** Of how many tasks that move and are in a row the answer is yes, for the member whose row it is. */
+/** Counts the moving tasks in a row that satisfy `predicate` for the row's member. */
 function countMatches(
   state: RefinerState,
   { starts, tasks }: TaskRows,
@@ -124,7 +128,6 @@ function countMatches(
   return matches;
 }
 
-/** What is asked of a mover and a member. */
 type MovementPredicate = (state: RefinerState, movement: number, member: number) => boolean;
 
 const runs: MovementPredicate = ({ runners }, movement, member) => runners[movement] === member;
@@ -135,7 +138,7 @@ const isStaged: MovementPredicate = ({ runners }, movement) => runners[movement]
 const hasSlot: MovementPredicate = ({ index, allocated }, movement, member) =>
   index.targetOwners[movement] === member && allocated.has(movement);
 
-/** The tasks of a list that move, and for which the answer is yes. */
+/** Returns only the moving tasks that satisfy `predicate`. */
 function pickMoving(
   state: RefinerState,
   tasks: TaskList,
@@ -153,7 +156,7 @@ function pickMoving(
   return picked ?? NO_TASKS;
 }
 
-/** The list without those tasks that move, and for which the answer is no; that very list if there is none. */
+/** Removes the moving tasks that fail `predicate`. Returns `tasks` itself if none is removed. */
 function filterMoving(
   state: RefinerState,
   tasks: TaskList,
@@ -174,8 +177,8 @@ function filterMoving(
 }
 
 /**
- * The partitions of those tasks that move and for which the answer is yes, and the rest if `areOthers`; the very array if
- * it is all.
+ * Returns the partitions of the moving tasks that satisfy `predicate`, and optionally those of
+ * non-moving tasks. Returns the input array itself if every partition is selected.
  */
 function selectPartitions(
   state: RefinerState,
@@ -185,7 +188,7 @@ function selectPartitions(
   includeNonMoving: boolean,
 ): TaskIds['partitions'] {
   const { index } = state;
-  // Counted first: of most lists it is all or nothing.
+  // Count first to avoid allocating: usually all partitions match or none does.
   let matches = 0;
   for (const partition of partitions) {
     const movement = movementOf(index, subtopologyId, partition);
@@ -204,12 +207,12 @@ function selectPartitions(
 
 const NO_PARTITIONS: TaskIds['partitions'] = [];
 
-/** That very list if there is nothing to add. */
+/** Returns the union, or `tasks` itself if `extra` is empty. */
 function add(tasks: TaskList, extra: TaskList): TaskList {
   return extra.length === 0 ? tasks : unionTasks(tasks, extra);
 }
 
-/** The tasks of a member's target for which it has places of the budget. */
+/** Returns the active tasks in a member's target that have a warm-up slot. */
 function warmupsOf({ index, allocated }: RefinerState, member: number): TaskList {
   const warmups: MutableTaskList = [];
   for (const { subtopologyId, partitions } of index.members[member]?.target.active ?? NO_TASKS) {
@@ -222,8 +225,12 @@ function warmupsOf({ index, allocated }: RefinerState, member: number): TaskList
 }
 
 /**
- * Whether a member that the target wants to have a standby of a task gets it now. It does not if its process runs the
- * task, or if a borrowed standby stands for it, so that there is not one copy too many meanwhile (WU-13).
+ * Whether a member can have a standby from its target now. While the task is staged, a standby is
+ * withheld in two cases:
+ *
+ * - The member's process runs the task.
+ * - An old standby is retained as the warm-up, and the first case withholds no standby. The first
+ *   standby on a new process is then withheld, so that the task has no extra replica.
  */
 const isStandbyAllowed: MovementPredicate = (
   { index, runners, standbyHosts },

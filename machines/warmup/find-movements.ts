@@ -15,11 +15,8 @@ import { forEachTaskIn } from '../model/task-list.ts';
 import { NO_TASKS, type TasksByRole } from '../model/tasks.ts';
 
 /**
- * Finds the stateful tasks that are not active where the target wants them, and who has or is to have them.
- *
- * @param input.members in any order.
- * @param input.isPart they are those that matter: a task that none of them has nor is to have is with its owner.
- * @param input.known an earlier survey: what has not changed since is taken from it.
+ * Indexes the stateful tasks that are not active on their target owner, along with their holders
+ * and replicas. `RefinerInput` in `refine.ts` describes the input.
  */
 export function findMovements(input: {
   readonly subtopologies: Subtopologies;
@@ -72,21 +69,21 @@ export function findMovements(input: {
     movementByTask,
     holders,
     targetOwners,
-    // Written out: each spread with a field more would make a shape of its own, in the innermost loops.
+    // An object spread would create a new V8 hidden class each time and slow the inner loops.
     replicas: { heads, next, members: replicaMembers, standbyCount },
     standbyTargets: standbyTargets.lists,
     warmupCount,
   };
 }
 
-/** Filled one by one: pairs for all would be made only to be thrown away. */
+/** Fills the map in a loop to avoid allocating a temporary pair for each member. */
 function indexMembersById(members: readonly RefinerMember[]): ReadonlyMap<string, number> {
   const indexes = new Map<string, number>();
   for (const { memberId } of members) indexes.set(memberId, indexes.size);
   return indexes;
 }
 
-/** By member its number in an earlier survey, or `NONE`. */
+/** Returns each member's position in the previous index, or `NONE`. */
 function mapToPreviousIndexes(
   members: readonly RefinerMember[],
   previous: MovementIndex | undefined,
@@ -95,14 +92,14 @@ function mapToPreviousIndexes(
   if (previous === undefined) return indexes;
   for (let member = 0; member < members.length; member++) {
     const memberId = idOf(members, member);
-    // Most often nobody came or went.
+    // Membership rarely changes, so try the same position first.
     const isSame = previous.members[member]?.memberId === memberId;
     indexes[member] = isSame ? member : (previous.memberIndexById.get(memberId) ?? NONE);
   }
   return indexes;
 }
 
-/** What some rows are made from: lists of tasks, and rows of an earlier survey of the same places. */
+/** The rows of a previous index for the same topology. */
 type PreviousRows = {
   readonly rows: TaskRows;
   readonly members: readonly RefinerMember[];
@@ -110,6 +107,7 @@ type PreviousRows = {
   readonly previousIndexes: Int32Array;
 };
 
+/** Encodes each member's stateful tasks, copying its previous rows if its tasks are unchanged. */
 function buildRows(
   taskIndex: TaskIndex,
   members: readonly RefinerMember[],
@@ -159,12 +157,13 @@ function buildRows(
   return { starts, tasks: buffer.subarray(0, count) };
 }
 
-/** How many tasks a member has in a role. */
+/** Counts a member's stateful tasks in a role. */
 function rowLength({ starts }: TaskRows, member: number, role: number): number {
   const row = ROWS_PER_MEMBER * member + role;
   return (starts[row + 1] as number) - (starts[row] as number);
 }
 
+/** Compares current and target active tasks, and numbers the differences as movements. */
 function diffActives(
   taskIndex: TaskIndex,
   members: readonly RefinerMember[],
@@ -181,7 +180,7 @@ function diffActives(
   for (let task = 0; task < taskIndex.count; task++) {
     const targetOwner = targetOwners[task];
     if (holders[task] === targetOwner && (isSubset || targetOwner !== NONE)) continue;
-    // Moved to the front, where nobody looks any more.
+    // Compact both arrays in place, so that they end up indexed by movement instead of by task.
     holders[count] = holders[task] ?? NONE;
     targetOwners[count] = targetOwner ?? NONE;
     movementByTask[task] = count++;
@@ -193,7 +192,7 @@ function diffActives(
   };
 }
 
-/** By place: the member that has the task as its active one, or `NONE`; of two, the one with the lower id. */
+/** Returns the member that has each task as active in `rows`, or `NONE`. The lowest id wins. */
 function findHolders(
   taskIndex: TaskIndex,
   members: readonly RefinerMember[],
@@ -245,7 +244,7 @@ function indexProcesses(members: readonly RefinerMember[], assignedRows: TaskRow
   return { byMember, nextMember, firstMember, memberCounts, taskCounts };
 }
 
-/** {@link MembersByMovement} in the making. */
+/** Builds a {@link MembersByMovement}. */
 class MemberListsBuilder {
   readonly #members: readonly RefinerMember[];
   readonly #movementByTask: Int32Array;
@@ -262,7 +261,7 @@ class MemberListsBuilder {
     this.#members = members;
     this.#movementByTask = movementByTask;
     this.#heads = new Int32Array(movementCount).fill(NONE);
-    // A copy of each, to begin with.
+    // Start with capacity for one entry per movement.
     this.#next = new Int32Array(movementCount);
     this.#entries = new Int32Array(movementCount);
   }
@@ -271,7 +270,7 @@ class MemberListsBuilder {
     return { heads: this.#heads, next: this.#next, members: this.#entries };
   }
 
-  /** Adds the members that have movers in such a role. @returns how many entries there are now. */
+  /** Adds the members that have a moving task in `role`, and returns the total entry count. */
   add({ starts, tasks }: TaskRows, role: number): number {
     if (this.#heads.length === 0) return 0;
     for (let member = 0; member < this.#members.length; member++) {
@@ -285,7 +284,7 @@ class MemberListsBuilder {
     return this.#count;
   }
 
-  /** Puts a member behind those of the mover whose ids are not higher; a task has few copies. */
+  /** Inserts in member id order. A linear scan is enough, because a task has few replicas. */
   #insert(movement: number, member: number): void {
     const entry = this.#count++;
     if (entry === this.#entries.length) {
@@ -300,11 +299,11 @@ class MemberListsBuilder {
     else this.#next[before] = entry;
   }
 
-  /** The last entry of the mover whose id is not higher than the member's, or `NONE`. */
+  /** Returns the last entry whose member id is at most that of `member`, or `NONE`. */
   #findPredecessor(movement: number, member: number): number {
     let last = NONE;
     let entry = this.#heads[movement] ?? NONE;
-    // Most often there is none yet.
+    // The list is usually empty.
     if (entry === NONE) return last;
     const memberId = idOf(this.#members, member);
     while (entry !== NONE && idOf(this.#members, this.#entries[entry] ?? NONE) <= memberId) {
@@ -315,24 +314,23 @@ class MemberListsBuilder {
   }
 }
 
-/** With as much room again. */
 function doubleCapacity(array: Int32Array): Int32Array {
   const grown = new Int32Array(2 * array.length);
   grown.set(array);
   return grown;
 }
 
-/** The process of a member. */
+/** Returns the index of a member's process. */
 export function processOf({ processes }: MovementIndex, member: number): number {
   return processes.byMember[member] ?? NONE;
 }
 
-/** Stateful tasks per member of a process, in all roles (WU-7). */
+/** Returns the load of a process: its stateful tasks in all roles, divided by its member count. */
 export function loadOf({ processes }: MovementIndex, process: number): number {
   return (processes.taskCounts[process] ?? 0) / (processes.memberCounts[process] ?? 1);
 }
 
-/** The mover of that name, or {@link NONE}. */
+/** Returns the movement of a task, or {@link NONE} if the task is not moving. */
 export function movementOf(
   { taskIndex, movementByTask }: MovementIndex,
   subtopologyId: string,
@@ -342,7 +340,7 @@ export function movementOf(
   return task === undefined ? NONE : (movementByTask[task] ?? NONE);
 }
 
-/** The members that a chain has for a mover, by id. */
+/** Returns the members in a movement's list, sorted by member id. */
 export function membersOf({ heads, next, members }: MembersByMovement, movement: number): number[] {
   const result: number[] = [];
   for (let entry = heads[movement] ?? NONE; entry !== NONE; entry = next[entry] ?? NONE) {
@@ -353,7 +351,7 @@ export function membersOf({ heads, next, members }: MembersByMovement, movement:
 
 const NO_REPLICAS: readonly number[] = [];
 
-/** The copies of a mover on a process, in the order of members. */
+/** Returns the replicas of a moving task on one process, sorted by member id. */
 export function replicasOn(
   index: MovementIndex,
   movement: number,
@@ -363,7 +361,7 @@ export function replicasOn(
   let result: number[] | undefined;
   for (let replica = heads[movement] ?? NONE; replica !== NONE; replica = next[replica] ?? NONE) {
     if (processOf(index, members[replica] ?? NONE) !== process) continue;
-    // Of most tasks there is none.
+    // Allocate lazily, because most tasks have no replica on the process.
     if (result === undefined) result = [replica];
     else result.push(replica);
   }

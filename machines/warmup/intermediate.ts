@@ -1,3 +1,12 @@
+/**
+ * Connects the refiner (see `refine.ts`) to heartbeat handling. A group's transient state holds two
+ * refinements:
+ *
+ * - `cachedRefinement` follows the latest reports and can change on any heartbeat.
+ * - `intermediate` is the one that members reconcile to. It is frozen for an assignment epoch, so
+ *   that all members act on the same plan. Replacing it requires a new epoch.
+ */
+
 import { explainRefinement } from '../explain/explain-refinement.ts';
 import { PersistentMap } from '../lib/persistent-map.ts';
 import { isLagAcceptable, lagBetween, offsetsByTask } from '../model/lag.ts';
@@ -18,17 +27,17 @@ import { NOTHING_MOVES, refine, type RefinerResult, refineIncrementally } from '
 import { type Reporter, isReportRelevant } from './relevant-reports.ts';
 import { findAffectedMembers } from './affected-members.ts';
 
-/** The version from which on heartbeats report how far copies are (OFS-4). */
+/** The first StreamsGroupHeartbeat version in which clients report replica offsets. */
 const MIN_VERSION_WITH_OFFSETS = 1;
 
 /**
- * What a member is to reconcile toward: its slice of the intermediate assignment of the installed target's epoch,
- * which is derived at the first need and stays as it is while the epoch does (WU-4).
+ * Returns the tasks that a member should reconcile to: its slice of the intermediate assignment.
+ * The first call in an assignment epoch derives that assignment and freezes it.
  */
 export function intermediateTarget(builder: DecisionBuilder, memberId: string): TasksByRole {
   const { group, context } = builder;
   const target = group.targets.get(memberId);
-  // Whoever came since the target was made has nothing to reconcile toward, whatever it had in a former life.
+  // A member that joined after the target was computed gets no tasks, even if it is rejoining.
   if (target === undefined) return NO_TASKS_BY_ROLE;
   if (!context.behaviour.warmups) return target;
   const { intermediate } = builder.transient;
@@ -38,20 +47,20 @@ export function intermediateTarget(builder: DecisionBuilder, memberId: string): 
       : freeze(builder, currentRefinement(builder).refinement);
   const slice = refinement.slices.get(memberId);
   if (slice !== undefined) return slice;
-  // Its own lists say the same, and are known to be what it has without a look into them.
+  // For an on-target member, return its own lists so that later comparisons succeed by identity.
   return group.offTarget.has(memberId) ? target : builder.member(memberId).assigned;
 }
 
 /**
- * Step 8, the refinement step: in a group that is settled, a member whose slice of the intermediate assignment is no
- * longer what it has gets the group one epoch further, target and its time unchanged, without a run of the assignor.
- * Others whose slice differs ride along, or take a step of their own (WU-2, WU-3, GE-6).
+ * Starts a new epoch with the latest refinement if the group is stable and this member's slice has
+ * changed, for example because its warm-up caught up. The assignor does not run, and the target and
+ * its timestamp are unchanged. Changes to other members' slices take effect in the same epoch.
  *
- * So does the first heartbeat after a load in the middle of a move, if members are through with an intermediate
- * assignment that was lost with the memory. Under the same epoch they would never look at the one that is derived now,
- * and who waits for their tasks would wait for ever (WU-4, REC-1).
+ * It also starts an epoch if the group was loaded in the middle of a move. Members that had already
+ * reconciled to the lost intermediate assignment would ignore a new one in the same epoch, and
+ * members waiting for their tasks would wait forever.
  *
- * To be called only when nothing else raised the epoch in this heartbeat.
+ * Call this only if the current heartbeat has not already bumped the group epoch.
  */
 export function maybeAdvanceWarmups(builder: DecisionBuilder, memberId: string): void {
   const { group, context } = builder;
@@ -65,7 +74,7 @@ export function maybeAdvanceWarmups(builder: DecisionBuilder, memberId: string):
       ? group.offTarget.has(memberId)
       : !sameTasksByRole(slice, builder.member(memberId).assigned);
   if (!(wasLost ? refinement.moves.length > 0 : differsFromSlice)) return;
-  bumpGroupEpoch(builder, [wasLost ? 'Warm-ups start over after a load' : 'Warm-ups move on']);
+  bumpGroupEpoch(builder, [wasLost ? 'Warm-ups were replanned after the group was loaded' : 'The warm-up plan changed']);
   builder.write({
     type: 'targetMetadata',
     groupId: group.groupId,
@@ -77,25 +86,25 @@ export function maybeAdvanceWarmups(builder: DecisionBuilder, memberId: string):
   freeze(builder, refinement);
 }
 
-/** Members are through with the installed target, and yet nothing is known of the intermediate assignment of it. */
+/** Whether some member has reconciled to an intermediate assignment that is no longer in memory. */
 function isIntermediateLost(builder: DecisionBuilder): boolean {
   const { assignmentEpoch, stableMembersByEpoch } = builder.group;
   return !isIntermediateKnown(builder) && stableMembersByEpoch.has(String(assignmentEpoch));
 }
 
-/** The intermediate assignment of the installed target is there, or none is needed. */
+/** Whether the current epoch's intermediate assignment is available or not needed. */
 export function isIntermediateKnown({ group, transient, context }: DecisionBuilder): boolean {
   const { warmups } = context.behaviour;
   return !warmups || transient.intermediate?.assignmentEpoch === group.assignmentEpoch;
 }
 
 /**
- * Whether a member has a caught-up copy of a task that is to be its own: it gets the task as soon as the present owner
- * lets go, and should hear of that at once (RSP-8, WU-17).
+ * Whether a member has a caught-up replica of a task that is moving to it. Such a member should
+ * heartbeat at the short interval, to receive the task soon after the holder revokes it.
  */
 export function isAboutToTakeOver(builder: DecisionBuilder, memberId: string): boolean {
   const { group, transient, context } = builder;
-  // Whoever waits for a task has a slice of its own: without it nothing has to be looked at.
+  // A member that is waiting for a staged task always has a slice.
   if (transient.intermediate?.refinement.slices.has(memberId) !== true) return false;
   const { assigned } = builder.member(memberId);
   const target = group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
@@ -112,7 +121,7 @@ export function isAboutToTakeOver(builder: DecisionBuilder, memberId: string): b
   return false;
 }
 
-/** A static member's slice goes with its place to the member that took it (STAT-5). */
+/** Transfers a static member's slice to the member id that replaces it. */
 export function renameInIntermediate(
   builder: DecisionBuilder,
   oldMemberId: string,
@@ -129,13 +138,13 @@ export function renameInIntermediate(
 }
 
 /**
- * From now on this is the intermediate assignment of the installed target's epoch; says what is new about it. What is
- * kept of the moves is what waits: the first target of a large group grants every task.
+ * Makes a refinement the intermediate assignment of the current epoch and journals the changes.
+ * Only staged moves are retained, because a target can grant every task of a large group.
  */
 function freeze(builder: DecisionBuilder, refinement: Refinement): Refinement {
   const before = builder.transient.intermediate?.refinement.moves ?? [];
   const isStaged = ({ kind }: TaskMove) => kind === 'staged';
-  // Most often it is all of them.
+  // Usually every move is staged, so avoid the copy.
   const moves = refinement.moves.every(isStaged)
     ? refinement.moves
     : refinement.moves.filter(isStaged);
@@ -147,8 +156,8 @@ function freeze(builder: DecisionBuilder, refinement: Refinement): Refinement {
 }
 
 /**
- * Takes note of what a member reports, and of the version in which it does: the refinement is found anew when that can
- * make a difference, so that one task that moves does not cost the work of the group at every report of everybody (WU-2).
+ * Stores a member's reported offsets and heartbeat version. The cached refinement is marked for an
+ * update only if the report can change it, which few reports in a large group do.
  */
 export function recordReport(
   builder: DecisionBuilder,
@@ -180,8 +189,8 @@ export function recordReport(
 }
 
 /**
- * Refines the target as the group is now; what was found last is found again as long as nothing it follows from changed,
- * and most of it where only a few members reported something.
+ * Returns an up-to-date refinement. The cached one is reused if nothing changed, updated
+ * incrementally if only reports or the time changed, and otherwise recomputed.
  */
 function currentRefinement(builder: DecisionBuilder): CachedRefinement {
   const { group, transient } = builder;
@@ -195,7 +204,7 @@ function currentRefinement(builder: DecisionBuilder): CachedRefinement {
       ? refineFromScratch(builder, limits)
       : refineIncrementally({ ...cached, state: cached.state }, reportersOf(builder), limits);
   if (result === undefined) {
-    builder.explain('Staging would lose or double an active task: nothing is staged');
+    builder.explain('Warm-ups were skipped because of an internal error: the plan would lose or duplicate an active task');
   }
   const cachedRefinement: CachedRefinement = {
     refinement: result?.refinement ?? UNREFINED,
@@ -216,12 +225,14 @@ function limitsOf({ context }: DecisionBuilder): RefinerLimits {
     acceptableRecoveryLag: settings.acceptableRecoveryLag,
     nowMs: context.nowMs,
     waitMaxMs: coordinator.warmupWaitMaxMs,
-    // Members send their offsets when that interval is over, with the heartbeat that comes next.
+    // Members send offsets in the first heartbeat after the task offset interval has elapsed.
     reportIntervalMs: settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs,
   };
 }
 
-/** Members have and are to have the same tasks, and are held against the same. */
+/**
+ * Whether members, targets, topology and settings are unchanged and the clock has not gone back.
+ */
 function hasSameInputs(
   { group, transient }: DecisionBuilder,
   limits: RefinerLimits,
@@ -240,7 +251,7 @@ function hasSameInputs(
   );
 }
 
-/** Time makes a difference only when a wait is over. */
+/** Whether no relevant report has arrived and no plan has expired. */
 function isUpToDate(
   { transient, context }: DecisionBuilder,
   { refinement }: CachedRefinement,
@@ -248,7 +259,7 @@ function isUpToDate(
   return transient.changedReporters.size === 0 && context.nowMs < refinement.expiresAtMs;
 }
 
-/** Nothing is staged where warm-ups are off or the topology is not ready (WU-1). */
+/** Runs a full refinement. Nothing is staged if warm-ups are off or the topology is not ready. */
 function refineFromScratch(
   builder: DecisionBuilder,
   limits: RefinerLimits,

@@ -3,23 +3,22 @@ import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-
 import { sumRestoringLags } from './reports.ts';
 import { movementOf } from './find-movements.ts';
 
-/** A member with what it reports. */
+/** A member and its reported offsets. */
 export type Reporter = Pick<
   RefinerMember,
   'processId' | 'assigned' | 'target' | 'taskOffsets' | 'taskEndOffsets' | 'reportsOffsets'
 >;
 
 /**
- * Whether a report can make a difference to a refinement. Of the reports in a large group few do, even where every task
- * moves:
+ * Whether a new report can change the refinement. Few do, even if every task is moving:
  *
- * - how far a copy is matters where the task goes to its process, for there it is waited for;
- * - elsewhere it only matters whether it is caught up, and so could run the task meanwhile; and of the active task whether
- *   it runs, or is restored;
- * - a member that a task goes to may have more or less to restore before.
+ * - On a task's target process, every offset matters, because the wait tracks its progress.
+ * - Elsewhere, it only matters whether a replica or the holder is caught up, which decides the
+ *   runner.
+ * - For a target owner, its restoring lag and whether it reports offsets also matter.
  *
- * @param index of the refinement.
- * @param before the member with what it reported before; it has the same tasks now.
+ * @param index The index of the cached refinement.
+ * @param before The member with its previous report. Its tasks must be the same as in `after`.
  */
 export function isReportRelevant(
   index: MovementIndex,
@@ -36,7 +35,7 @@ export function isReportRelevant(
   const current = reportsOf(index, after);
   return differ(previous, current) || differ(current, previous);
 
-  /** A report is waited for, or says something else than what the other says of its task. */
+  /** Whether any task in `reports` is moving to this process or is classified differently. */
   function differ(reports: Reports, others: Reports): boolean {
     for (const [movement, report] of reports) {
       if (ownerProcessOf(index, movement) === after.processId) return true;
@@ -48,7 +47,7 @@ export function isReportRelevant(
   }
 }
 
-/** A task that moves is to be the member's. */
+/** Whether the member is the target owner of any movement. */
 function isTargetOwner(index: MovementIndex, { target }: Reporter): boolean {
   const isMoving = (subtopologyId: string, partition: number): boolean =>
     movementOf(index, subtopologyId, partition) !== NONE;
@@ -57,12 +56,12 @@ function isTargetOwner(index: MovementIndex, { target }: Reporter): boolean {
   );
 }
 
-/** What a member last said of a task. */
+/** The offsets that a member last reported for one task. */
 type Report = { offset: bigint | undefined; end: bigint | undefined };
-/** By mover. */
+/** Keyed by movement. */
 type Reports = ReadonlyMap<number, Readonly<Report>>;
 
-/** What a member reports of tasks that move. */
+/** Collects a member's reported offsets for moving tasks. */
 function reportsOf(index: MovementIndex, { taskOffsets, taskEndOffsets }: Reporter): Reports {
   const reports = new Map<number, Report>();
   for (const { subtopologyId, partition, offset } of taskOffsets) {
@@ -79,7 +78,7 @@ function reportsOf(index: MovementIndex, { taskOffsets, taskEndOffsets }: Report
   return reports;
 }
 
-/** Undefined: nobody in the group is to have it. */
+/** Returns the id of the target process, or undefined if the task has no target owner. */
 function ownerProcessOf(
   { targetOwners, members }: MovementIndex,
   movement: number,
@@ -88,7 +87,7 @@ function ownerProcessOf(
   return targetOwner === NONE ? undefined : members[targetOwner]?.processId;
 }
 
-/** What a report of a copy, or of the active task, says to whoever does not wait for it. */
+/** Reduces a report to the distinctions that matter outside the target process. */
 function classify(
   report: Report | undefined,
   acceptableRecoveryLag: bigint,

@@ -7,29 +7,29 @@ import type { OffsetSample } from '../model/refinement.ts';
 type Offsets = (bigint | undefined)[];
 
 /**
- * What members report of the movers. A member's lists are put to its tasks when it is asked for first, so that of a group
- * only those are read on whom something depends.
+ * Looks up the reported offsets of moving tasks. Each member's report is indexed on first use, so
+ * reports that no decision depends on are never read. `refine.ts` defines the terms.
  */
 export class Reports {
   readonly acceptableRecoveryLag: bigint;
-  /** By member, as far as it was asked for: how much it has left to restore of its active tasks. */
+  /** The restoring lag of each member, computed on demand. */
   readonly restoringLags: Offsets;
   readonly #index: MovementIndex;
-  /** By member. */
+  /** Flags, indexed by member. */
   readonly #isIndexed: Uint8Array;
   readonly #mayRestore: Uint8Array;
-  /** By process. */
+  /** Flags, indexed by process. */
   readonly #isProcessIndexed: Uint8Array;
-  /** By mover: what its holder says, which is nothing of most. */
+  /** The holder's offsets, keyed by movement. Holders report none for most tasks. */
   readonly #holderOffsets = new Map<number, bigint>();
   readonly #holderEnds = new Map<number, bigint>();
-  /** By copy. */
+  /** Offsets and end offsets, indexed by replica. */
   readonly #offsets: Offsets;
   readonly #ends: Offsets;
-  /** By mover: a member of the owner's process that has been asked for has restored something of it. */
+  /** For each movement, whether an indexed member of the target process reported state for it. */
   readonly #hasLocalState: Uint8Array;
 
-  /** @param restoringLags what is known of them; empty places are filled. */
+  /** @param restoringLags Previously computed lags. Missing entries are filled in place. */
   constructor(
     index: MovementIndex,
     acceptableRecoveryLag: bigint,
@@ -47,25 +47,25 @@ export class Reports {
     this.#hasLocalState = new Uint8Array(holders.length);
   }
 
-  /** How far a copy is behind; undefined = unknown. */
+  /** Returns a replica's lag, or undefined if it is unknown. */
   lagOf(replica: number): bigint | undefined {
     this.#indexMember(this.#memberOf(replica));
     return lagBetween(this.#offsets[replica], this.#ends[replica]);
   }
 
-  /** What is reported of a copy is known to be within the acceptable lag. */
+  /** Whether a replica's lag is known and acceptable. */
   isCaughtUp(replica: number): boolean {
     return isLagAcceptable(this.lagOf(replica), this.acceptableRecoveryLag);
   }
 
-  /** Something of a copy was restored. */
+  /** Whether a replica has begun restoring. */
   hasStarted(replica: number): boolean {
     this.#indexMember(this.#memberOf(replica));
     const offset = this.#offsets[replica];
     return offset !== undefined && offset !== NOT_STARTED;
   }
 
-  /** The least lag of some copies; undefined = unknown. */
+  /** Returns the smallest known lag among the replicas, if any. */
   minLagOf(replicas: readonly number[]): bigint | undefined {
     let min: bigint | undefined;
     for (const replica of replicas) {
@@ -76,8 +76,8 @@ export class Reports {
   }
 
   /**
-   * Where the first of some copies is of which its member cannot tell how far it has to go: so it is for good where a
-   * changelog of the task is empty, and at first with any. The time is that of the report.
+   * Returns the offset and report time of the first started replica whose end offset is unknown.
+   * Every replica begins that way, and remains so if one of the task's changelogs is empty.
    */
   sampleWithUnknownEnd(replicas: readonly number[]): OffsetSample | undefined {
     for (const replica of replicas) {
@@ -90,11 +90,10 @@ export class Reports {
   }
 
   /**
-   * The holder of a mover processes it, rather than restoring it (WU-6).
+   * Whether the task has a holder that is processing it or has nearly finished restoring it.
    *
-   * Clients leave a running task out of both lists, but its entry goes from the list of offsets only when that is sent
-   * again, up to a task offset interval later, while the list of ends is news at once: an offset without an end is of
-   * the past.
+   * Clients omit a running task from both lists. They resend end offsets at once, but offsets only
+   * after the task offset interval, so an offset without an end offset is stale.
    */
   isHolderRunning(movement: number): boolean {
     const holder = this.#index.holders[movement] ?? NONE;
@@ -107,7 +106,7 @@ export class Reports {
     return isLagAcceptable(lagBetween(offset, end), this.acceptableRecoveryLag);
   }
 
-  /** How much a member has left to restore of its active tasks; until it is 0, its warm-ups stand still. */
+  /** Returns how much a member has left to restore for its active tasks. */
   restoringLagOf(member: number): bigint {
     const cached = this.restoringLags[member];
     if (cached !== undefined) return cached;
@@ -119,10 +118,7 @@ export class Reports {
     return remaining;
   }
 
-  /**
-   * Nobody has the task as its active one, and the process of its owner, which has no copy, has state of it on its disk
-   * (WU-6).
-   */
+  /** Whether a task without a holder has state on disk, but no replica, on the target process. */
   isOnDisk(movement: number): boolean {
     const { holders, targetOwners } = this.#index;
     const targetOwner = targetOwners[movement] ?? NONE;
@@ -162,14 +158,14 @@ export class Reports {
       const movement = movementOf(this.#index, subtopologyId, partition);
       const replica = movement === NONE ? NONE : this.#replicaOf(member, movement);
       if (replica !== NONE) this.#ends[replica] = offset;
-      // Not of a copy: it may be of one of its active tasks.
+      // This end offset is not for an indexed replica, so it may be for a restoring active task.
       else this.#mayRestore[member] = 1;
       if (movement !== NONE && this.#index.holders[movement] === member)
         this.#holderEnds.set(movement, offset);
     }
   }
 
-  /** The copy of a mover that a member has, or `NONE`; a task is with it in one role at most. */
+  /** Returns the member's replica of a moving task, or `NONE`. A member has at most one. */
   #replicaOf(member: number, movement: number): number {
     const { heads, next, members } = this.#index.replicas;
     let replica = heads[movement] ?? NONE;
@@ -177,7 +173,7 @@ export class Reports {
     return replica;
   }
 
-  /** Asked only where nobody has the task: elsewhere it makes no difference. */
+  /** Whether an offset shows state on the target process. Only tasks without a holder count. */
   #provesLocalState(member: number, movement: number, offset: bigint): boolean {
     const { holders, targetOwners } = this.#index;
     if (holders[movement] !== NONE || targetOwners[movement] === NONE || offset === NOT_STARTED)
@@ -188,7 +184,7 @@ export class Reports {
   }
 }
 
-/** How much a member has left to restore of its active tasks, those within the acceptable lag apart. */
+/** Sums the lags of a member's active tasks, ignoring tasks within the acceptable lag. */
 export function sumRestoringLags(
   {
     assigned,
@@ -200,14 +196,14 @@ export function sumRestoringLags(
   const isActive = (subtopologyId: string, partition: number) =>
     hasTask(assigned.active, subtopologyId, partition);
   const ends = offsetsByTask(taskEndOffsets, isActive);
-  // So it is with whoever runs its tasks.
+  // This is the common case: running tasks have no end offset.
   if (ends.size === 0) return 0n;
   const offsets = offsetsByTask(taskOffsets, isActive);
   let remaining = 0n;
   for (const [task, end] of ends) {
     const offset = offsets.get(task);
     if (offset === undefined) continue;
-    // A restoration that has not started has all of it left.
+    // If restoration has not started, the whole changelog remains.
     const lag = lagBetween(offset, end) ?? (end === NOT_STARTED ? 0n : end);
     if (lag > acceptableRecoveryLag) remaining += lag;
   }

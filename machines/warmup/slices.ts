@@ -3,14 +3,14 @@ import type { TasksByRole } from '../model/tasks.ts';
 import { buildSlice, hasSlice } from './assemble.ts';
 
 /**
- * The slices that follow from a basis. Of a large group every member asks for its own at a heartbeat of its own, so each
- * is made then: nobody waits for those of all others.
+ * Builds each member's slice on first access. Each heartbeat needs only one slice, so this spreads
+ * the work of a large group over many requests.
  */
 export class LazySlices implements Slices {
   readonly #state: RefinerState;
   readonly #cache: Map<string, TasksByRole>;
 
-  /** @param cache those that are known to be as an earlier basis had them. */
+  /** @param cache Slices from an earlier state that are still valid. */
   constructor(state: RefinerState, cache: Map<string, TasksByRole> = new Map()) {
     this.#state = state;
     this.#cache = cache;
@@ -37,7 +37,9 @@ export class LazySlices implements Slices {
     }
   }
 
-  /** Those of a later basis of the same members. @param affected whose may be others by it. */
+  /**
+   * Returns the slices for a later state with the same members, invalidating those in `affected`.
+   */
   with(nextState: RefinerState, affected: Iterable<number>): LazySlices {
     const cache = new Map(this.#cache);
     for (const member of affected) cache.delete(nextState.index.members[member]?.memberId ?? '');

@@ -12,7 +12,7 @@ import type {
 import { loadOf, membersOf, processOf, replicasOn } from './find-movements.ts';
 import type { Reports } from './reports.ts';
 
-/** Of a task without a copy on its owner's process there is nothing else to find: one value for all that are found alike. */
+/** Builds a plan for a task with no replica on the target process. Such plans can be shared. */
 const planWithoutReplica = (
   outcome: MovementOutcome,
   overrides: Partial<MovementPlan> = {},
@@ -37,12 +37,11 @@ const COLD = planWithoutReplica('cold');
 const NEVER_REPORTS = planWithoutReplica('neverReports');
 
 /**
- * Decides for one task whether it goes to its target owner now, or who runs it until a copy there is caught up, and what
- * may warm that copy.
+ * Decides whether a moving task is granted to its target owner or staged. For a staged task, it
+ * also chooses the runner and determines whether a warm-up slot is needed. `refine.ts` defines the
+ * terms.
  *
- * @param before the wait for that copy so far.
- *
- * Source: WU-9, WU-11, WU-16.
+ * @param before The movement's wait from the previous refinement.
  */
 export function planMovement(
   index: MovementIndex,
@@ -72,7 +71,7 @@ export function planMovement(
     : decideWithReplicas(index, reports, { movement, replicas, before }, limits);
 }
 
-/** There is nothing of the task on its owner's process, but perhaps on its disk. */
+/** Handles a target process that has no replica, although it may have state on disk. */
 function decideWithoutReplica(
   index: MovementIndex,
   reports: Reports,
@@ -88,12 +87,13 @@ function decideWithoutReplica(
   return holderIsRunning ? plan : planWithoutReplica('staged', { ...plan, interimReplica });
 }
 
+/** Handles a target process that has a replica: the task is staged while waiting is useful. */
 function decideWithReplicas(
   index: MovementIndex,
   reports: Reports,
   input: {
     readonly movement: number;
-    /** Those on the process of the owner: at least one. */
+    /** The replicas on the target process. Never empty. */
     readonly replicas: readonly number[];
     readonly before: WarmupWait | undefined;
   },
@@ -102,7 +102,7 @@ function decideWithReplicas(
   const { movement, replicas } = input;
   const ownerIndex = index.targetOwners[movement] ?? NONE;
   const targetOwner = index.members[ownerIndex];
-  invariant(targetOwner !== undefined, 'who waits for a copy is a member');
+  invariant(targetOwner !== undefined, 'the target owner of a movement is a member of the group');
   const sample = reports.sampleWithUnknownEnd(replicas);
   const lag = reports.minLagOf(replicas);
   const restoringLag = reports.restoringLagOf(ownerIndex);
@@ -127,7 +127,11 @@ function decideWithReplicas(
   return stagedPlan(index, reports, input, { interimReplica, lag, wait, expiresAtMs });
 }
 
-/** The task waits for a copy there: a warm-up, a standby that warms it for free, or one that would move over (WU-11). */
+/**
+ * Stages a task that has a replica on the target process. A warm-up claims its slot again. A
+ * standby on the target owner needs no slot. A standby on another member of the process is replaced
+ * by a warm-up on the target owner if a slot is free, and otherwise stays where it is.
+ */
 function stagedPlan(
   index: MovementIndex,
   reports: Reports,
@@ -148,7 +152,7 @@ function stagedPlan(
   }
   const targetOwner = index.targetOwners[movement] ?? NONE;
   const ownStandby = replicas.find((replica) => members[replica] === targetOwner);
-  // Nobody knows whether an owner that was not heard would ever report a warm-up (WU-16).
+  // Do not start a warm-up until a heartbeat shows that the target owner reports offsets.
   const needsNoSlot =
     ownStandby !== undefined || index.members[targetOwner]?.reportsOffsets === 'unknown';
   const claim = needsNoSlot ? 'none' : 'new';
@@ -176,7 +180,10 @@ function grantedPlan(
   };
 }
 
-/** The copy that is to run the task meanwhile: caught up, rather not a standby of the target (WU-10); or `NONE`. */
+/**
+ * Picks a caught-up replica to run a staged task, or returns `NONE`. Prefers a replica that the
+ * target does not keep as a standby, and then the least loaded process.
+ */
 function pickInterimReplica(index: MovementIndex, reports: Reports, movement: number): number {
   const { replicas } = index;
   let best = NONE;
@@ -192,7 +199,7 @@ function pickInterimReplica(index: MovementIndex, reports: Reports, movement: nu
     const member = replicas.members[replica] ?? NONE;
     const isTargetStandby = standbyTargets.includes(member);
     const rank: Rank = [isTargetStandby ? 1 : 0, loadOf(index, processOf(index, member))];
-    // Copies come by member id: of equals the first stays.
+    // Replicas are sorted by member id, so the lowest id wins a tie.
     if (bestRank !== undefined && !isBefore(rank, bestRank)) continue;
     best = replica;
     bestRank = rank;
@@ -200,10 +207,10 @@ function pickInterimReplica(index: MovementIndex, reports: Reports, movement: nu
   return best;
 }
 
-/** What decides between candidates, the weightiest first; both sides have as many places. */
+/** A sort key, with the most significant criterion first. */
 export type Rank = readonly number[];
 
-/** Whether `a` comes first; of equals neither does. */
+/** Whether `a` is lexicographically less than `b`. Both must have the same length. */
 export function isBefore(a: Rank, b: Rank): boolean {
   for (let i = 0; i < a.length; i++) {
     const left = a[i] ?? 0;
@@ -213,23 +220,24 @@ export function isBefore(a: Rank, b: Rank): boolean {
   return false;
 }
 
-/** What is known of the copies on an owner's process by now. */
+/** The latest reported progress of the replicas on the target process. */
 type Progress = {
   readonly lag: bigint | undefined;
-  /** How much the owner has left to restore of its active tasks. */
+  /** The target owner's restoring lag. */
   readonly restoringLag: bigint;
-  /** Where a copy is whose end nobody can tell. */
+  /** The offset of a replica whose end offset is unknown, if there is one. */
   readonly sample: OffsetSample | undefined;
   readonly acceptableRecoveryLag: bigint;
 };
 
 /**
- * The wait for a copy on the owner's process: it begins with the copy, begins anew with every sign of progress, and is
- * no more when the copy is gone. Progress is a copy closer than it ever was, or an owner with less left to restore of
- * its active tasks than it ever had, since those go first; each by more than the acceptable lag, so that whoever creeps
- * does not wait for ever. A clock that went back begins the wait anew.
+ * Starts or updates the wait for a replica on the target process.
  *
- * As long as nothing else is reported it stays the same, whatever the time.
+ * The wait restarts on progress: a new low in the replica's lag or in the target owner's restoring
+ * lag. The improvement must exceed the acceptable lag, so that a very slow replica still times out.
+ * The wait also restarts if the target process changes or the clock moves backward.
+ *
+ * The passage of time alone never changes the result.
  */
 function updateWait(
   before: WarmupWait | undefined,
@@ -243,7 +251,7 @@ function updateWait(
     return { processId, sinceMs: nowMs, minLag: lag, restoringLag, baseline };
   }
   const { minLag } = before;
-  // What is as it was, as most is, is found so without sums.
+  // Test for equality first, to skip bigint arithmetic in the common unchanged case.
   const lagImproved =
     lag !== undefined && lag !== minLag && (minLag === undefined || lag + threshold < minLag);
   const restoreImproved =
@@ -261,12 +269,12 @@ function updateWait(
   };
 }
 
-/** One that active tasks keep from going stays where it is. */
+/** Stops the idle timer, because a replica cannot advance while active tasks are being restored. */
 function pauseBaseline(baseline: WarmupWait['baseline']): WarmupWait['baseline'] {
   return baseline.atMs === undefined ? baseline : { offset: baseline.offset, atMs: undefined };
 }
 
-/** Measures anew from where a copy is that went on its way, and from now on where one may go again. */
+/** Moves the baseline if the replica advanced beyond `threshold`, or restarts a paused timer. */
 function advanceBaseline(
   baseline: WarmupWait['baseline'],
   sample: OffsetSample | undefined,
@@ -277,13 +285,17 @@ function advanceBaseline(
   return baseline.atMs === undefined ? { offset: baseline.offset, atMs: nowMs } : baseline;
 }
 
-/** A copy that restores gets further than the acceptable lag in less. */
+/**
+ * A replica that is still restoring should advance by more than the acceptable lag in this time.
+ */
 const IDLE_MS = 10_000;
 
 /**
- * When a copy without a known end counts as at rest, and so as caught up: it went no further than the acceptable lag in
- * {@link IDLE_MS}. Released clients never tell an end while one of the task's changelogs is empty, and do not repeat an
- * offset that stays the same.
+ * Returns the time from which a replica with an unknown end offset counts as caught up, because it
+ * advanced by no more than the acceptable lag in {@link IDLE_MS}.
+ *
+ * Kafka Streams clients never report an end offset while one of the task's changelogs is empty.
+ * They also do not resend unchanged offsets, so silence for a report interval counts as idle.
  */
 function idleDeadlineMs(
   { baseline }: WarmupWait,

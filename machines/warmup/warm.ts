@@ -4,15 +4,13 @@ import { processOf, replicasOn } from './find-movements.ts';
 import type { Reports } from './reports.ts';
 
 /**
- * Shares the budget of warm-ups among the staged tasks (WU-11, WU-12, WU-16).
+ * Allocates the group's warm-up slots to staged tasks, in the order given by {@link rankClaims}.
+ * Tasks are picked one at a time, because each new warm-up adds load to its process and so affects
+ * the next choice.
  *
- * Picked one at a time, since each plant makes its process heavier: a warm-up in flight that can progress or has
- * restored something first, then new ones where they can progress, and at last those on members that must restore an
- * active task before.
- *
- * @param plans by mover.
- * @param warmupsMax how many warm-ups the group may have.
- * @returns the movers that get, or keep, a warm-up on their owner.
+ * @param plans The plan for each movement.
+ * @param warmupsMax The number of slots.
+ * @returns The movements whose target owner gets or keeps a warm-up.
  */
 export function allocateSlots(
   index: MovementIndex,
@@ -24,7 +22,7 @@ export function allocateSlots(
   const loads = new ProcessLoads(index);
   const mustRestore = applyGrants(index, plans, loads);
   const ranks = rankClaims(index, reports, plans, mustRestore);
-  // A warm-up that is to be promoted, or to go, is there until its member says so: until then its place is taken.
+  // A warm-up that is being promoted or revoked occupies its slot until the member has done so.
   let freeSlots = warmupsMax - index.warmupCount;
   let remaining = warmupsMax;
   for (let rank = 1; rank <= RANKS; rank++) {
@@ -33,7 +31,7 @@ export function allocateSlots(
       if (movement === NONE) break;
       ranks[movement] = NO_CLAIM;
       const { claim, standby } = plans[movement] ?? {};
-      // Any other has a copy on its process already.
+      // The load grows only if the target process has no replica of the task yet.
       if (claim === 'new' && standby === NONE) loads.add(index.targetOwners[movement] ?? NONE, 1);
       if (claim !== 'new' || freeSlots-- > 0) allocated.add(movement);
     }
@@ -41,7 +39,7 @@ export function allocateSlots(
   return allocated;
 }
 
-/** How loaded the processes of members are while tasks are given to them. */
+/** Tracks the load of each process during allocation. */
 class ProcessLoads {
   readonly #processByMember: Int32Array;
   readonly #memberCounts: readonly number[];
@@ -55,12 +53,12 @@ class ProcessLoads {
     this.#loads = this.#taskCounts.map((count, process) => count / (memberCounts[process] ?? 1));
   }
 
-  /** Stateful tasks per member of the member's process, in all roles (WU-7). */
+  /** Returns the load of the member's process: stateful tasks in all roles, per member. */
   loadOf(member: number): number {
     return this.#loads[this.#processByMember[member] ?? NONE] ?? 0;
   }
 
-  /** From now on the member's process has so many tasks more, or less. */
+  /** Changes the task count of the member's process. */
   add(member: number, delta: number): void {
     const process = this.#processByMember[member] ?? NONE;
     const count = (this.#taskCounts[process] ?? 0) + delta;
@@ -70,9 +68,9 @@ class ProcessLoads {
 }
 
 /**
- * Moves the tasks granted now from process to process.
+ * Shifts the load of granted tasks to their target processes.
  *
- * @returns by member: 1 = it gets a task that it must restore first.
+ * @returns A flag for each member: 1 if it is granted a task that it must restore first.
  */
 function applyGrants(
   index: MovementIndex,
@@ -93,12 +91,20 @@ function applyGrants(
 }
 
 const NO_CLAIM = 0;
-/** Tiers, and in each whether a standby of another member of the process would move over (WU-12). */
+/** Four tiers with two ranks each; see {@link rankClaims}. */
 const RANKS = 8;
 
 /**
- * By mover, in which rank it claims a place of the budget, from 1: by what it claims and whether its owner can progress;
- * where a standby would move over, which can as well stay where it is, comes behind.
+ * Ranks each movement's claim to a slot, starting from 1 (the highest priority). A target owner is
+ * blocked if it must restore active tasks first. The tiers are:
+ *
+ * 0. Existing warm-ups that have started restoring or whose target owner is not blocked.
+ * 1. New warm-ups whose target owner is not blocked.
+ * 2. Other existing warm-ups.
+ * 3. Other new warm-ups.
+ *
+ * Within a tier, tasks with a standby on the target process rank last, because they can warm up
+ * without a slot.
  */
 function rankClaims(
   index: MovementIndex,
@@ -107,7 +113,7 @@ function rankClaims(
   mustRestore: Uint8Array,
 ): Uint8Array {
   const ranks = new Uint8Array(plans.length);
-  /** By member: 1 = it can progress, 2 = it cannot. */
+  /** Memoizes `canProgress` for each member: 0 is not computed, 1 is true and 2 is false. */
   const progress = new Uint8Array(index.members.length);
   const canProgress = (targetOwner: number): boolean => {
     if (progress[targetOwner] === 0) {
@@ -126,8 +132,8 @@ function rankClaims(
 }
 
 /**
- * Of the movers of a rank the one whose owner's process has least to do; then whose runner's process has most; of equals
- * the first. `NONE`: there are none.
+ * Returns the movement in `rank` with the least loaded target process, or `NONE`. Ties go to the
+ * runner with the most loaded process, and then to the first task.
  */
 function findBest(
   { holders, targetOwners, replicas }: MovementIndex,
