@@ -101,17 +101,6 @@ export function hasTask(tasks: TaskList, subtopologyId: string, partition: numbe
   return hasNumber(partitionsOf(tasks, subtopologyId), partition);
 }
 
-/** Where a list holds the task: in which entry, and at which place there. */
-export function placeOfTask<T extends TaskIds>(
-  tasks: readonly T[],
-  subtopologyId: string,
-  partition: number,
-): { readonly entry: T; readonly at: number } | undefined {
-  const entry = findEntry(tasks, subtopologyId);
-  const i = entry === undefined ? -1 : binarySearch(entry.partitions, partition);
-  return entry === undefined || i < 0 ? undefined : { entry, at: i };
-}
-
 function partitionsOf(tasks: TaskList, subtopologyId: string): readonly number[] {
   return findEntry(tasks, subtopologyId)?.partitions ?? NO_NUMBERS;
 }
