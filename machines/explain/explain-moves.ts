@@ -14,7 +14,7 @@ import {
   type TargetChange,
   type TargetReport,
 } from '../model/assignment-analysis.ts';
-import { countTasks, hasTask, taskKeys, formatTasks } from '../model/task-list.ts';
+import { countTasks, formatTasks, hasTask, taskKeys } from '../model/task-list.ts';
 import { NO_TASKS, type TaskList } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { findMoves, type MoveGroup, type ReasonLookup } from './moves.ts';
@@ -132,7 +132,8 @@ function movePhrase(
   const rolePrefix = role === 'active' ? '' : isSingular ? 'standby of ' : 'standbys of ';
   if (to === undefined)
     return [rolePrefix, `${isSingular ? 'is' : 'are'} removed from ${from}${suffix}`];
-  if (from === undefined) return [rolePrefix, `${isSingular ? 'is' : 'are'} assigned to ${to}${suffix}`];
+  if (from === undefined)
+    return [rolePrefix, `${isSingular ? 'is' : 'are'} assigned to ${to}${suffix}`];
   return [rolePrefix, `${isSingular ? 'moves' : 'move'} from ${from} to ${to}${suffix}`];
 }
 

@@ -40,7 +40,9 @@ export function explainReconciliation(
     return;
   }
   if (before.state === 'unrevokedTasks') {
-    builder.explain(`Member ${memberId} revoked ${formatTasks(allTasks(before.pendingRevocation))}`);
+    builder.explain(
+      `Member ${memberId} revoked ${formatTasks(allTasks(before.pendingRevocation))}`,
+    );
   }
   const hasChanged = before.state !== after.state || before.memberEpoch !== after.memberEpoch;
   if (!hasChanged) return;

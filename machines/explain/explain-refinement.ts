@@ -1,7 +1,7 @@
-import type { TaskMove, WarmupStatus, GrantReason } from '../model/refinement.ts';
+import type { GrantReason, TaskMove, WarmupStatus } from '../model/refinement.ts';
 import { appendTask, type MutableTaskList } from '../model/task-list.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
-import { LINES_MAX, type JournalLine, writeLines } from './explain-moves.ts';
+import { type JournalLine, LINES_MAX, writeLines } from './explain-moves.ts';
 
 /**
  * Journals which stateful tasks are handed to their target owner and which are still waiting, and
@@ -130,9 +130,12 @@ type Phrase = (move: TaskMove, limits: Limits) => string;
 
 const GRANT_TEXT: Readonly<Record<GrantReason, Phrase | undefined>> = {
   sameProcess: undefined,
-  caughtUp: (move, limits) => `the replica on that process has caught up (${lagText(move, limits)})`,
-  atRest: () => 'the replica on that process is treated as caught up, because it is idle and its end offset is unknown',
-  neverReports: ({ owner }) => `warm-up skipped, because ${owner} uses heartbeat version 0 and cannot report its progress`,
+  caughtUp: (move, limits) =>
+    `the replica on that process has caught up (${lagText(move, limits)})`,
+  atRest: () =>
+    'the replica on that process is treated as caught up, because it is idle and its end offset is unknown',
+  neverReports: ({ owner }) =>
+    `warm-up skipped, because ${owner} uses heartbeat version 0 and cannot report its progress`,
   waited: (move, limits) =>
     `the replica on that process made too little progress in ${limits.coordinator.warmupWaitMaxMs} ms ` +
     `(${lagText(move, limits)})`,
@@ -141,8 +144,10 @@ const GRANT_TEXT: Readonly<Record<GrantReason, Phrase | undefined>> = {
 };
 
 const WAIT_TEXT: Readonly<Record<WarmupStatus, Phrase>> = {
-  warmup: (move, limits) => `until the warm-up on ${move.owner} catches up (${lagText(move, limits)})`,
-  standby: (move, limits) => `until the standby on the process of ${move.owner} catches up (${lagText(move, limits)})`,
+  warmup: (move, limits) =>
+    `until the warm-up on ${move.owner} catches up (${lagText(move, limits)})`,
+  standby: (move, limits) =>
+    `until the standby on the process of ${move.owner} catches up (${lagText(move, limits)})`,
   noRoom: ({ owner }, { settings }) =>
     `until a warm-up slot is free for ${owner} (num.warmup.replicas is ${settings.numWarmupReplicas})`,
   unheard: ({ owner }) => `until ${owner} sends its first heartbeat since the group was loaded`,

@@ -55,8 +55,7 @@ const DEPARTURE_TEXT: Phrases<(typeof DEPARTURE_REASONS)[number]> = {
   copyPromoted: ({ isSingular }) =>
     isSingular ? 'a standby was promoted to active' : 'standbys were promoted to active',
   sameTags: () => 'the previous standby shared a tag value with another replica',
-  holderFull: () =>
-    'the previous standby owner has reached its task quota',
+  holderFull: () => 'the previous standby owner has reached its task quota',
   assignor: ({ assignor }) => `reassigned by the ${assignor} assignor`,
 };
 
@@ -65,9 +64,9 @@ const PLACEMENT_TEXT: Phrases<(typeof PLACEMENT_REASONS)[number]> = {
   hadStandby: ({ to, isSingular }) => `${to} had ${isSingular ? 'a standby' : 'standbys'}`,
   hadWarmup: ({ to, isSingular }) => `${to} had ${isSingular ? 'a warm-up' : 'warm-ups'}`,
   claimed: ({ to }) => `${to} was one of several active owners`,
-  processHad: ({ to, isSingular }) => `another member in the process of ${to} had ${isSingular ? 'it' : 'them'}`,
-  onDisk: ({ to }) =>
-    `the process of ${to} has the state on disk`,
+  processHad: ({ to, isSingular }) =>
+    `another member in the process of ${to} had ${isSingular ? 'it' : 'them'}`,
+  onDisk: ({ to }) => `the process of ${to} has the state on disk`,
   newTags: ({ to }) => `${to} has a tag value that no other replica has`,
   belowShare: ({ to }) => `${to} was below its quota`,
   noOtherProcess: () => 'every other eligible process already has a replica',

@@ -4,12 +4,12 @@
  */
 
 import {
+  NO_TASKS,
+  ROLES,
   type Role,
   type TaskIds,
   type TaskList,
   type TasksByRole,
-  NO_TASKS,
-  ROLES,
 } from './tasks.ts';
 
 /** Numbers the tasks of a topology from 0, in (subtopology, partition) order. */

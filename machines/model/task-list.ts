@@ -16,7 +16,6 @@ import type {
 } from './tasks.ts';
 import { NO_TASKS } from './tasks.ts';
 
-
 /** Returns a task id as Kafka prints it, such as `0_3`. It also serves as a map key. */
 export function taskKey(subtopologyId: string, partition: number): string {
   return `${subtopologyId}_${partition}`;

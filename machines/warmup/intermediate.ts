@@ -19,13 +19,13 @@ import {
   UNREFINED,
 } from '../model/refinement.ts';
 import { hasTask, sameTasksByRole, subtractTasks, unionTasks } from '../model/task-list.ts';
-import { type TasksByRole, NO_TASKS_BY_ROLE } from '../model/tasks.ts';
-import type { MemberTransientState, CachedRefinement } from '../model/transient-state.ts';
+import { NO_TASKS_BY_ROLE, type TasksByRole } from '../model/tasks.ts';
+import type { CachedRefinement, MemberTransientState } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
-import { NOTHING_MOVES, refine, type RefinerResult, refineIncrementally } from './refine.ts';
-import { type Reporter, isReportRelevant } from './relevant-reports.ts';
 import { findAffectedMembers } from './affected-members.ts';
+import { NOTHING_MOVES, type RefinerResult, refine, refineIncrementally } from './refine.ts';
+import { isReportRelevant, type Reporter } from './relevant-reports.ts';
 
 /** The first StreamsGroupHeartbeat version in which clients report replica offsets. */
 const MIN_VERSION_WITH_OFFSETS = 1;
@@ -74,7 +74,9 @@ export function maybeAdvanceWarmups(builder: DecisionBuilder, memberId: string):
       ? group.offTarget.has(memberId)
       : !sameTasksByRole(slice, builder.member(memberId).assigned);
   if (!(wasLost ? refinement.moves.length > 0 : differsFromSlice)) return;
-  bumpGroupEpoch(builder, [wasLost ? 'Warm-ups were replanned after the group was loaded' : 'The warm-up plan changed']);
+  bumpGroupEpoch(builder, [
+    wasLost ? 'Warm-ups were replanned after the group was loaded' : 'The warm-up plan changed',
+  ]);
   builder.write({
     type: 'targetMetadata',
     groupId: group.groupId,
@@ -204,7 +206,9 @@ function currentRefinement(builder: DecisionBuilder): CachedRefinement {
       ? refineFromScratch(builder, limits)
       : refineIncrementally({ ...cached, state: cached.state }, reportersOf(builder), limits);
   if (result === undefined) {
-    builder.explain('Warm-ups were skipped because of an internal error: the plan would lose or duplicate an active task');
+    builder.explain(
+      'Warm-ups were skipped because of an internal error: the plan would lose or duplicate an active task',
+    );
   }
   const cachedRefinement: CachedRefinement = {
     refinement: result?.refinement ?? UNREFINED,

@@ -43,15 +43,24 @@
  */
 
 import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
-import { type Refinement, type RefinerLimits, type TaskMove, type WarmupWait, type WarmupWaits, UNREFINED, type MovementPlan, type RefinerState } from '../model/refinement.ts';
+import {
+  type MovementPlan,
+  type Refinement,
+  type RefinerLimits,
+  type RefinerState,
+  type TaskMove,
+  UNREFINED,
+  type WarmupWait,
+  type WarmupWaits,
+} from '../model/refinement.ts';
 import type { Subtopologies } from '../model/task-index.ts';
 import { forEachTask } from '../model/task-list.ts';
-import { surplusOf, buildState } from './assemble.ts';
-import { membersOf, findMovements, movementOf } from './find-movements.ts';
+import { allocateSlots } from './allocate-slots.ts';
+import { buildState, surplusOf } from './assemble.ts';
+import { findMovements, membersOf, movementOf } from './find-movements.ts';
+import { planMovement } from './plan-movement.ts';
 import { Reports } from './reports.ts';
 import { LazySlices } from './slices.ts';
-import { planMovement } from './stage.ts';
-import { allocateSlots } from './warm.ts';
 
 /** The complete input of a refinement. */
 export type RefinerInput = RefinerLimits & {
@@ -266,18 +275,10 @@ function collectMoves({ index, plans, allocated, runners }: RefinerState): reado
     if (outcome === 'staged') {
       const runner = members[runners[movement] ?? NONE]?.memberId ?? '';
       const warming = allocated.has(movement) ? 'warmup' : plan.warming;
-      moves.push({        subtopologyId,
-        partition,
-        holder,
-        owner,
-        lag,
-        kind: outcome,
-        runner,
-        warming,
-      });
+      moves.push({ subtopologyId, partition, holder, owner, lag, kind: outcome, runner, warming });
     } else {
-const reason = outcome;
-moves.push({ subtopologyId, partition, holder, owner, lag, kind: 'granted', reason      });
+      const reason = outcome;
+      moves.push({ subtopologyId, partition, holder, owner, lag, kind: 'granted', reason });
     }
   });
   return moves;

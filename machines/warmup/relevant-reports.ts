@@ -1,7 +1,7 @@
 import { isLagAcceptable, lagBetween } from '../model/lag.ts';
 import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
-import { sumRestoringLags } from './reports.ts';
 import { movementOf } from './find-movements.ts';
+import { sumRestoringLags } from './reports.ts';
 
 /** A member and its reported offsets. */
 export type Reporter = Pick<

@@ -1,8 +1,8 @@
 import { isLagAcceptable, lagBetween, NOT_STARTED, offsetsByTask } from '../model/lag.ts';
 import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
-import { hasTask } from '../model/task-list.ts';
-import { processOf, movementOf, replicasOn } from './find-movements.ts';
 import type { OffsetSample } from '../model/refinement.ts';
+import { hasTask } from '../model/task-list.ts';
+import { movementOf, processOf, replicasOn } from './find-movements.ts';
 
 type Offsets = (bigint | undefined)[];
 

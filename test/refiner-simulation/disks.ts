@@ -1,5 +1,5 @@
 import { taskKey } from '../../machines/model/task-list.ts';
-import type { Scenario, SimulatedTask } from './draw-scenario.ts';
+import type { Scenario, SimulatedTask } from './generate-scenario.ts';
 
 /** The truth about the state of tasks: how long changelogs are, and how much of them each process has on its disk. */
 export class Disks {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { drawScenario, SHAPES, type Shape } from './draw-scenario.ts';
-import { RefinementWatch } from './hold-to-laws.ts';
-import { type Measures, sumMeasures } from './measures.ts';
+import { drawScenario, SHAPES, type Shape } from './generate-scenario.ts';
+import { RefinementWatch } from './check-invariants.ts';
+import { type Measures, sumMeasures } from './metrics.ts';
 import { simulate } from './simulation.ts';
 
 /** `TEST_SEED` replays one scenario; `TEST_REFINER_SHAPE=LARGE` takes a few larger ones. */

@@ -6,8 +6,8 @@ import { stickyAssignor } from '../support/assignors/sticky-assignor.ts';
 import { InMemoryCoordinator, type Outcome } from '../support/machines/in-memory-coordinator.ts';
 import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
 import { Disks } from './disks.ts';
-import type { Event, Scenario } from './draw-scenario.ts';
-import { type Measures, NO_MEASURES } from './measures.ts';
+import type { Event, Scenario } from './generate-scenario.ts';
+import { type Measures, NO_MEASURES } from './metrics.ts';
 import { keysOf, SimulatedMember } from './simulated-member.ts';
 import { syntheticAssignor } from './synthetic-assignor.ts';
 

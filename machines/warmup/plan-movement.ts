@@ -2,12 +2,12 @@ import { invariant } from '../model/errors.ts';
 import { isLagAcceptable } from '../model/lag.ts';
 import { type MovementIndex, NONE } from '../model/movement-index.ts';
 import type {
-  RefinerLimits,
-  WarmupWait,
   GrantReason,
   MovementOutcome,
   MovementPlan,
   OffsetSample,
+  RefinerLimits,
+  WarmupWait,
 } from '../model/refinement.ts';
 import { loadOf, membersOf, processOf, replicasOn } from './find-movements.ts';
 import type { Reports } from './reports.ts';
