@@ -1,4 +1,4 @@
-/** What may be done to a resource; Kafka's words. */
+/** A Kafka ACL operation. */
 export type Operation =
   | 'READ'
   | 'WRITE'
@@ -11,26 +11,24 @@ export type Operation =
 
 export type ResourceType = 'GROUP' | 'TOPIC' | 'CLUSTER';
 
-/** The one resource of type CLUSTER. */
+/** The name of the only resource of type CLUSTER. */
 export const CLUSTER_RESOURCE = 'kafka-cluster';
 
-/** Who asks when nobody said who they are. */
+/** The principal of an unauthenticated connection. */
 export const ANONYMOUS = 'User:ANONYMOUS';
 
 /**
- * Says what a principal may do. Asked at every request, so that a right taken away counts at once; answers from
- * memory.
- *
- * Source: topology-and-admin 18.
+ * Decides whether a principal may perform an operation on a resource. It is consulted on every
+ * request, so that a revoked permission takes effect immediately, and must not perform I/O.
  */
 export interface Authorizer {
   allows(principal: string, operation: Operation, type: ResourceType, name: string): boolean;
 }
 
-/** No authorizer is configured: everything is allowed. */
+/** The default when no authorizer is configured. */
 export const allowAll: Authorizer = { allows: () => true };
 
-/** Codes of the operations; bit 1 << code in an answer's AuthorizedOperations (wire.md 3.1). */
+/** Kafka's operation codes. Each is a bit position in the AuthorizedOperations field. */
 const OPERATION_CODES = {
   READ: 3,
   WRITE: 4,
@@ -57,10 +55,10 @@ const OPERATIONS_BY_RESOURCE_TYPE = {
   CLUSTER: ['CREATE', 'ALTER', 'DESCRIBE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS'],
 } as const satisfies Record<ResourceType, readonly Operation[]>;
 
-/** AuthorizedOperations that were not asked for. */
+/** The value of AuthorizedOperations when the response does not report them. */
 export const AUTHORIZED_OPERATIONS_OMITTED = -(2 ** 31);
 
-/** The AuthorizedOperations field: the operations that apply to the type and are allowed, as bits. */
+/** Returns the AuthorizedOperations bit field of a resource for the given principal. */
 export function authorizedOperations(
   authorizer: Authorizer,
   principal: string,

@@ -1,17 +1,17 @@
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { Outcome, OverrideStore } from './ports.ts';
 
-/** One change of a resource's kept values. */
+/** A change to the config overrides of one broker or group. */
 export type OverrideChange = {
   readonly kind: 'broker' | 'group';
   readonly name: string;
   readonly changes: ReadonlyMap<string, string | null>;
   readonly validateOnly: boolean;
-  /** The refusal of the change, if any, by the complete set after it. */
+  /** Checks the complete set of overrides that would result. Returns undefined if it is valid. */
   readonly validate: (proposed: ReadonlyMap<string, string>) => Outcome | undefined;
 };
 
-/** Makes the change and says what became of it; a store that fails is an outcome too. */
+/** Validates and stores a change. A storage failure is returned as UNKNOWN_SERVER_ERROR. */
 export async function alterOverrides(
   overrides: OverrideStore,
   { kind, name, changes, validateOnly, validate }: OverrideChange,

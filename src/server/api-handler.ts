@@ -12,15 +12,17 @@ import { Reader } from '../wire/reader.ts';
 import { type Handler, type IncomingRequest, MalformedRequest } from './dispatch.ts';
 
 /**
- * Answers one API in terms of its messages. The request is decoded; fields that its version lacks have their default.
- * The answer must hold no field that the version lacks, unless that may be dropped (wire.md 1.5).
+ * Handles one API in terms of decoded messages.
+ *
+ * Fields that the request's version lacks have their defaults. The response must not set a field
+ * that its version lacks, unless the field is ignorable.
  */
 export type ApiHandler<N extends ApiName> = (
   request: RequestOf<N>,
   incoming: IncomingRequest,
 ) => ResponseInput<N> | Promise<ResponseInput<N>>;
 
-/** Reads the body of a request of that API. Throws {@link MalformedRequest}. */
+/** Decodes the body of a request. Throws {@link MalformedRequest} if it is invalid. */
 export function decodeBody<N extends ApiName>(name: N, incoming: IncomingRequest): RequestOf<N> {
   try {
     const reader = new Reader(incoming.frame, incoming.bodyOffset);
@@ -31,8 +33,8 @@ export function decodeBody<N extends ApiName>(name: N, incoming: IncomingRequest
 }
 
 /**
- * The frame of an answer that is made here; its errors are counted. What upstream answered and is only put together
- * anew is not for this function: its errors are none of ours.
+ * Encodes a response that Headgate produced and counts its error codes. Do not use it to re-encode
+ * an upstream response, because the broker's errors would be counted as Headgate's.
  */
 export function reply<N extends ApiName>(
   name: N,
@@ -43,7 +45,7 @@ export function reply<N extends ApiName>(
   return encodeResponseFrame(name, apiVersion, correlationId, body);
 }
 
-/** An entry of the dispatch's table: decodes, lets answer, encodes. */
+/** Wraps an {@link ApiHandler} in decoding and encoding, and returns its dispatch table entry. */
 export function bindHandler<N extends ApiName>(
   name: N,
   handle: ApiHandler<N>,

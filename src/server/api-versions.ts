@@ -9,22 +9,21 @@ import type {
   VersionTable,
 } from './dispatch.ts';
 
-/** A feature of the cluster with the levels that exist and the one in force. */
+/** A cluster feature, such as `streams.version`. */
 export type Feature = {
   readonly name: string;
-  /** Levels this cluster could run at. */
   readonly supported: { readonly min: number; readonly max: number };
-  /** The level in force; 0 = off. */
+  /** The finalized level, or 0 if the feature is disabled. */
   readonly level: number;
 };
 
-/** What the clients of one listener are told of the cluster's abilities. */
+/** The APIs and features that a listener advertises in ApiVersions. */
 export type Capabilities = {
   readonly versions: VersionTable;
   readonly features: readonly Feature[];
-  /** Clients keep the list with the highest; below 0 the levels count as unknown. */
+  /** Clients keep the levels with the highest epoch. A negative epoch means they are unknown. */
   readonly featuresEpoch: bigint;
-  /** Undefined while it is not known: then no client's claim is checked. */
+  /** Undefined until known. Until then, the cluster and node ids in a request are not compared. */
   readonly clusterId: string | undefined;
 };
 
@@ -35,12 +34,10 @@ const NO_NODE = -1;
 const SOFTWARE_PATTERN = /^[A-Za-z0-9](?:[A-Za-z0-9.-]*[A-Za-z0-9])?$/;
 
 /**
- * Answers ApiVersions: in any version, at any time on a connection, before anyone said who they are.
+ * Handles ApiVersions, which a client may send at any time and without authentication.
  *
- * A version that is not known here is answered in the layout of version 0, with UNSUPPORTED_VERSION and the range that
- * is, so that the client comes again; its body is not read. What the client calls itself is kept on the connection.
- *
- * Source: wire.md 1.6, 2.4; KIP-511, KIP-1242.
+ * If the request's version is unsupported, its body is not read. The response then uses version 0
+ * and carries UNSUPPORTED_VERSION and the supported range, so that the client can retry (KIP-511).
  */
 export function apiVersionsHandler(
   getCapabilities: (listener: ListenerInfo) => Capabilities,
@@ -63,7 +60,10 @@ export function apiVersionsHandler(
   };
 }
 
-/** Judges what the client says of itself and of where it thinks it is; keeps the former. */
+/**
+ * Validates the client's software name and version and records them on the connection. Also checks
+ * that the client reached the cluster and node that it intended to (KIP-1242).
+ */
 function validateRequest(request: IncomingRequest, clusterId: string | undefined): WireErrorName {
   const { apiVersion, connection } = request;
   const body = decodeBody('ApiVersions', request);
@@ -90,7 +90,7 @@ function buildResponse(
     .sort(([a], [b]) => a - b)
     .map(([apiKey, { min, max }]) => ({ apiKey, minVersion: min, maxVersion: max }));
   if (apiVersion < FIRST_FLEXIBLE) return { apiKeys };
-  // Clients before version 4 cannot read a feature whose lowest level is 0.
+  // Before version 4, clients cannot read a feature whose minimum level is 0.
   const supported = capabilities.features.filter(
     ({ supported: { min } }) => apiVersion >= FIRST_WITH_ZERO_FEATURES || min > 0,
   );

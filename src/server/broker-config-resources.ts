@@ -14,27 +14,27 @@ import type { ConfigEntry, ConfigResources, Outcome, OverrideStore } from './por
 
 export type BrokerConfigDependencies = {
   readonly overrides: OverrideStore;
-  /** As resolved at the start. */
+  /** The configuration resolved at startup. */
   readonly config: Pick<Config, 'settings' | 'values' | 'behaviour'>;
   readonly nodeId: number;
-  /** A gateway stands for every broker of its cluster: what is set on one is set on all. */
+  /** True in gateway mode, where every broker id refers to this node's configuration. */
   readonly representsAllBrokers: boolean;
 };
 
-/** The name that stands for all brokers. */
+/** The resource name of the cluster-wide defaults. */
 const ALL_BROKERS = '';
 
 export type BrokerConfigResources = ConfigResources & {
-  /** Where a setting of this broker has a value from, the one in force first; empty where nothing is set. */
+  /** Returns a setting's value from each source that defines it, highest precedence first. */
   synonyms(name: string): readonly BrokerSynonym[];
 };
 
 /**
- * The settings of this node: those of the start, and above them the dynamic ones that were set since, on this node or
- * on all. Only dynamic ones can be changed, to values that are allowed and go with the others (42 otherwise, as Kafka has
- * it); a name that no setting has is 40.
+ * Exposes this node's settings as BROKER config resources. A per-node override takes precedence
+ * over a cluster-wide override, which takes precedence over the startup configuration.
  *
- * Source: records-and-configs 7, BC-1; wire.md key 32.
+ * As in Kafka, altering a static setting, or setting an invalid or conflicting value, returns
+ * INVALID_REQUEST. An unknown setting returns INVALID_CONFIG.
  */
 export function brokerConfigResources(
   dependencies: BrokerConfigDependencies,
@@ -85,14 +85,13 @@ export function brokerConfigResources(
     return behaviour.listAllConfigs || !onlyWhenSet || source !== 'DEFAULT_CONFIG';
   }
 
-  /** Of all brokers only what was set on all is told. */
+  /** The cluster-wide resource lists only the overrides that were set on it. */
   function describeClusterDefault([name, value]: readonly [string, string]): ConfigEntry[] {
     if (!isSettingName(name)) return [];
     const source = 'DYNAMIC_DEFAULT_BROKER_CONFIG';
     return [{ ...describeSetting(name), value, source, synonyms: [{ name, value, source }] }];
   }
 
-  /** The name that a resource is kept under. */
   function storageName(name: string): string {
     return representsAllBrokers && name !== ALL_BROKERS ? thisNode : name;
   }
@@ -113,7 +112,7 @@ export function brokerConfigResources(
         if (!isSettingName(key)) return unknownSetting(key);
         if (!rows[key].dynamic) return invalidRequest(`${key} takes effect at the start alone`);
       }
-      // What is not set on one node is what is set on all.
+      // A node inherits the cluster-wide overrides, so they are validated together with its own.
       const clusterDefaults = name === ALL_BROKERS ? [] : [...overrides.of('broker', ALL_BROKERS)];
       return alterOverrides(overrides, {
         kind: 'broker',
@@ -128,7 +127,7 @@ export function brokerConfigResources(
   };
 }
 
-/** A value as it is understood, without blanks and needless signs. */
+/** Returns a value in canonical form, for example without whitespace or a leading plus sign. */
 function normalizeValue(name: SettingName, text: string | undefined): string | null {
   if (text === undefined) return null;
   const parsed = rows[name].parse(text.trim());
@@ -136,8 +135,10 @@ function normalizeValue(name: SettingName, text: string | undefined): string | n
 }
 
 /**
- * The refusal of a change of the values above those of the start, if any: a changed one that is not allowed, or that others
- * do not bear (BC-1). What was kept before is not judged: settings of the start may have changed below it since.
+ * Returns an error if a changed value is invalid or conflicts with another setting.
+ *
+ * Unchanged overrides are not rejected. A restart with a different configuration may have made them
+ * invalid, and that must not block unrelated changes.
  */
 function validate(
   proposed: ReadonlyMap<string, string>,
@@ -154,7 +155,7 @@ function validate(
     }
     values[key] = parsed.value;
   }
-  // Each value was made by its own row, which is what the type says.
+  // The cast is safe because each value was produced by its own setting's parser.
   const conflict = contradictionsIn(values as SettingValues).find(({ keys }) =>
     keys.some((key) => changes.has(key)),
   );

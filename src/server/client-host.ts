@@ -2,11 +2,10 @@ const MAPPED_PREFIX = '::ffff:';
 const IPV6_GROUPS = 8;
 
 /**
- * The text Java gives a client's address: a slash, then IPv4 as usual, IPv6 as eight groups without leading zeros.
+ * Formats a client address as Java does, for the ClientHost field: a slash followed by the address,
+ * with IPv6 expanded to eight groups without leading zeros.
  *
- * @param address as Node tells it; undefined when the socket is gone already.
- *
- * Source: topology-and-admin 12.4 (ClientHost).
+ * @param address The socket's remote address, or undefined if the socket is already closed.
  */
 export function clientHost(address: string | undefined): string {
   if (address === undefined) return '/';

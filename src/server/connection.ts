@@ -9,17 +9,16 @@ import type { ServerMetrics } from './ports.ts';
 import type { Slot } from './response-queue.ts';
 import { ResponseQueue, responseBytes } from './response-queue.ts';
 
-/** The bounds of one connection. */
 export type ConnectionLimits = {
-  /** Requests taken and not yet answered; at this many, reading stops. */
+  /** Reading pauses when this many dispatched requests are waiting for their responses. */
   readonly requestsInFlightMax: number;
-  /** Longest frame, without its length. */
+  /** The maximum frame size, excluding the length prefix. */
   readonly requestBytesMax: number;
-  /** Bytes of answers that the client has not taken; above this, reading stops. */
+  /** Reading pauses while more than this many response bytes are waiting to be sent. */
   readonly unsentBytesMax: number;
-  /** Without a byte in or out for this long, and nothing to answer, the connection is closed. */
+  /** The idle timeout. A request in flight suspends it, unless the client has stopped reading. */
   readonly idleMs: number;
-  /** A frame that began must be whole after this long. */
+  /** The time allowed between the first and last byte of a frame. */
   readonly frameCompletionMs: number;
 };
 
@@ -33,9 +32,12 @@ export type ConnectionDependencies = {
   readonly metrics?: ServerMetrics | undefined;
 };
 
-/** How long the last answers of a connection that is to close may take to leave. */
+/** How long a closing connection may take to send its remaining responses. */
 const LINGER_MS = 5_000;
-/** At a stop, how long a client has to end its side once it was sent everything: some only do so at their next request. */
+/**
+ * How long shutdown waits for a client to close its side after the last response. The wait is short
+ * because some clients only notice the close when they send their next request.
+ */
 const LINGER_AT_STOP_MS = 500;
 const API_KEY_BYTES = 2;
 const NO_API = -1;
@@ -44,14 +46,12 @@ const NO_FRAMES: readonly Buffer[] = [];
 let lastConnectionId = 0;
 
 /**
- * One client connection: bytes to frames, frames to the dispatch, answers back in the order of the requests.
+ * A client connection: splits incoming bytes into frames, dispatches them, and writes the responses
+ * in request order, regardless of the order in which the handlers finish.
  *
- * Requests are handed over as they come; answers may be ready in any order and leave in that of the requests. Reading
- * stops while too many requests are unanswered, while the client does not take its answers, and while a handler asked
- * for it; what was read in one piece then waits here. Requests that came whole are processed even if the client has
- * gone. What ends the connection ends nothing else.
- *
- * Source: wire.md 4.5, 4.12, 6.1.
+ * Reading pauses while too many requests are in flight, while the client is not reading its
+ * responses, or while a handler has called `holdUntil`. Fully received requests are processed even
+ * if the client has disconnected. A failure closes only this connection.
  */
 export class Connection implements ClientConnection {
   readonly id: number;
@@ -69,7 +69,7 @@ export class Connection implements ClientConnection {
   private readonly metrics: ServerMetrics | undefined;
   private readonly splitter: FrameSplitter;
 
-  /** Whole frames not handed over yet: at most what one chunk held, as reading stops meanwhile. */
+  /** Frames awaiting dispatch. Reading pauses until they are gone, so they come from one chunk. */
   private pendingFrames: readonly Buffer[] = NO_FRAMES;
   private nextFrameIndex = 0;
   private holdCount = 0;
@@ -81,18 +81,18 @@ export class Connection implements ClientConnection {
   private readonly flush = () => {
     this.isFlushScheduled = false;
     this.writeOutgoing();
-    // What the system took at once is followed by no `drain`.
+    // No `drain` event follows a write that the kernel accepted immediately.
     this.proceed();
   };
 
   private isReading = true;
   private clientEnded = false;
-  /** Graceful stop: nothing more is read, what was taken is answered. */
+  /** A graceful shutdown has begun: received requests are completed, but no more are read. */
   private isFinishing = false;
   private isEnded = false;
-  /** An answer that waits for its turn is the last one: nothing behind it is taken. */
+  /** A `close` result is waiting in the response queue, so later requests are not dispatched. */
   private isCloseQueued = false;
-  /** Set once the connection is to be closed whatever waits. */
+  /** The connection is closing without waiting for pending requests. */
   private isAborted = false;
   private closingSinceMs: number | undefined;
   private lastActivityMs: number;
@@ -119,7 +119,7 @@ export class Connection implements ClientConnection {
     socket.on('end', () => this.handleEnd());
     socket.on('drain', () => this.handleDrain());
     socket.on('close', () => this.handleClose());
-    // A peer that resets or vanishes is no event of ours; `close` follows.
+    // A peer reset is routine. The `close` event follows and does the cleanup.
     socket.on('error', (error) =>
       this.log.debug({ err: error, connection: this.id }, 'Socket error'),
     );
@@ -129,7 +129,6 @@ export class Connection implements ClientConnection {
     return this.unsentBytes > this.limits.unsentBytesMax;
   }
 
-  /** Requests taken and not answered. */
   get requestsInFlight(): number {
     return this.responses.size;
   }
@@ -159,19 +158,21 @@ export class Connection implements ClientConnection {
     this.abort();
   }
 
-  /** Stops reading, answers what was taken, then closes; at once when nothing is owed. */
+  /** Stops reading, and closes the connection once every received request has its response. */
   finish(): void {
     this.isFinishing = true;
     if (this.hasNoPendingRequests && this.unsentBytes === 0) this.socket.destroy();
     else this.proceed();
   }
 
-  /** Closes at once. */
+  /** Closes the connection immediately, discarding unsent responses. */
   destroy(): void {
     this.socket.destroy();
   }
 
-  /** Closes what idles, what never completes its frame and what does not take its last answers. */
+  /**
+   * Enforces the idle, frame completion and linger timeouts. The listener calls it periodically.
+   */
   checkTimeouts(nowMs: number): void {
     const { idleMs, frameCompletionMs } = this.limits;
     if (this.closingSinceMs !== undefined) {
@@ -199,7 +200,7 @@ export class Connection implements ClientConnection {
     return this.nextFrameIndex < this.pendingFrames.length;
   }
 
-  /** Every request taken has its answer, on its way at least. */
+  /** True if every received request has completed. Responses may still be in the write buffer. */
   private get hasNoPendingRequests(): boolean {
     return !this.hasPendingFrames && this.responses.size === 0 && this.holdCount === 0;
   }
@@ -244,14 +245,14 @@ export class Connection implements ClientConnection {
     this.proceed();
   }
 
-  /** Bytes that cannot be followed: one log line, and the end of this connection. */
+  /** Closes the connection, because the stream cannot be resynchronized after a framing error. */
   private abortOnBadFrame(reason: string): void {
     const fields = { connection: this.id, client: this.clientHost, reason };
     this.log.info(fields, 'Connection closed: bad frame');
     this.abort();
   }
 
-  /** Hands over what may be, and settles what follows from it: reading or not, ending or not. */
+  /** Dispatches frames as far as the limits allow, then ends, pauses or resumes the socket. */
   private proceed(): void {
     while (this.hasPendingFrames && this.canDispatch()) {
       const frame = this.pendingFrames[this.nextFrameIndex] as Buffer;
@@ -308,7 +309,7 @@ export class Connection implements ClientConnection {
     for (let next = this.responses.take(); next !== undefined; next = this.responses.take()) {
       this.bufferResponse(next);
     }
-    // With nothing left to wait for, nothing could join this write.
+    // With no request in flight, no other response can join this write, so do not defer it.
     if (this.responses.size === 0) this.writeOutgoing();
     else this.scheduleFlush();
     this.proceed();
@@ -331,7 +332,7 @@ export class Connection implements ClientConnection {
     this.outgoingBytes += responseBytes(result);
   }
 
-  /** All answers of a turn go down in one write. */
+  /** Writes all buffered responses as one batch. */
   private writeOutgoing(): void {
     const { outgoing, socket } = this;
     const [first] = outgoing;
@@ -345,7 +346,8 @@ export class Connection implements ClientConnection {
       for (const bytes of outgoing) socket.write(bytes);
       socket.uncork();
     }
-    // Emptied, not replaced: a dead old list would keep the answers it held alive until the next full collection.
+    // Clear the array instead of replacing it. A discarded array in the old generation would keep
+    // its buffers alive until the next full garbage collection.
     outgoing.length = 0;
   }
 
@@ -358,7 +360,7 @@ export class Connection implements ClientConnection {
     this.socket.destroySoon();
   }
 
-  /** Sends our end when nothing is left to say. */
+  /** After a client FIN or during shutdown, sends FIN once all requests have completed. */
   private maybeEnd(): void {
     const shouldEnd = this.clientEnded || this.isFinishing;
     if (!shouldEnd || this.isEnded || this.isAborted || this.isClosed) return;
@@ -374,7 +376,7 @@ export class Connection implements ClientConnection {
 
   private updateReading(): void {
     if (this.isClosed || this.isAborted) return;
-    // After our end the rest is read and thrown away, so that the client's end is seen.
+    // After sending FIN, keep reading and discarding data so that the client's FIN is seen.
     const shouldRead =
       this.isEnded || (!this.isFinishing && !this.hasPendingFrames && !this.isFull());
     if (shouldRead === this.isReading) return;
@@ -383,7 +385,7 @@ export class Connection implements ClientConnection {
       this.socket.pause();
       return;
     }
-    // The time it stood still here was not the client's.
+    // Time spent paused must not count against the client's frame completion timeout.
     if (this.frameStartedMs !== undefined) this.frameStartedMs = this.clock.monotonicMs();
     this.socket.resume();
   }

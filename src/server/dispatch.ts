@@ -2,91 +2,91 @@ import type { Log } from '../../actors/ports.ts';
 import type { ApiName } from '../wire/apis.ts';
 import { decodeRequestHeader } from '../wire/headers.ts';
 
-/** The address clients of a listener are told, and which node they reach there. */
+/** The advertised address of a listener and the node that it represents. */
 export type ListenerInfo = {
-  /** `bootstrap`: a gateway's first address, which stands for no node in particular. */
+  /** `bootstrap` marks a gateway's bootstrap listener, which represents no particular broker. */
   readonly nodeId: number | 'bootstrap';
   readonly host: string;
   readonly port: number;
 };
 
-/** One client connection as handlers see it. */
+/** The view of a client connection that handlers use. */
 export interface ClientConnection {
-  /** Unique in this process. */
+  /** Unique within this process. */
   readonly id: number;
-  /** Java's address text with its leading slash, as `/127.0.0.1`. */
+  /** The remote address in Java's format, such as `/127.0.0.1`. */
   readonly clientHost: string;
   readonly principal: string;
   readonly listener: ListenerInfo;
-  /** What the client said in ApiVersions; empty before that. */
+  /** The client software reported in ApiVersions. Both strings are empty until then. */
   software: { readonly name: string; readonly version: string };
   readonly isClosed: boolean;
-  /** True while the client leaves more answers unread than the limit allows; no request is taken meanwhile. */
+  /** True while unsent responses exceed the limit. No requests are dispatched in that state. */
   readonly isCongested: boolean;
-  /** Calls back once, when the client takes answers again or is gone; at once if it does now. */
+  /** Calls back once the connection is uncongested or closed, immediately if it already is. */
   whenWritable(callback: () => void): void;
-  /** Calls back once, when the connection is gone; at once if it is. */
+  /** Calls back once the connection is closed, immediately if it already is. */
   onClose(callback: () => void): void;
   /**
-   * Takes no further request until `settled` settles: for a handler that must wait before it hands its request on,
-   * so that later requests of this connection do not overtake it. The wait needs a bound of its own.
+   * Suspends dispatch until the promise settles. A handler that must wait before it submits its
+   * request uses this to stop later requests from overtaking it. The caller must bound the wait.
    */
   holdUntil(settled: Promise<unknown>): void;
-  /** Ends the connection: takes nothing more, sends the answers that are ready and in turn, closes. */
+  /** Stops dispatching, flushes the write buffer and closes. Queued responses are dropped. */
   closeSoon(reason: string): void;
 }
 
-/** One request, header read, body not. */
+/** A request with a decoded header and an undecoded body. */
 export type IncomingRequest = {
   readonly apiKey: number;
   readonly apiVersion: number;
   readonly correlationId: number;
-  /** Null in the header is the empty string here (wire.md 1.6). */
+  /** A null client id is converted to the empty string. */
   readonly clientId: string;
-  /** The whole frame without its length. */
+  /** The complete frame, excluding the length prefix. */
   readonly frame: Buffer;
-  /** Where the body begins in the frame. */
   readonly bodyOffset: number;
   readonly connection: ClientConnection;
   readonly errorCounter: ErrorCounter;
 };
 
-/** Counts the errors of answers that are made here. */
+/** Counts the error codes in responses that Headgate produces. */
 export interface ErrorCounter {
-  /** An answer carries this code; called once for each code of an answer. Cheap, never throws. */
+  /** Called once for each distinct error code in a response. Must be cheap and must not throw. */
   recordError(api: ApiName, code: number): void;
 }
 
 /**
- * What becomes of a request: a whole response frame with its length, also in pieces; `none`: it is never answered
- * (Produce with acks 0); `close`: the connection ends when this request's turn to be answered comes.
+ * The result of handling a request:
+ * - One or more buffers: a complete response frame, including the length prefix.
+ * - `none`: the request has no response (Produce with acks=0).
+ * - `close`: the connection is closed after the responses to all earlier requests.
  */
 export type HandlerResult = Buffer | readonly Buffer[] | 'none' | 'close';
 
 export type Handler = (request: IncomingRequest) => HandlerResult | Promise<HandlerResult>;
 
-/** Both ends included. */
+/** An inclusive range of API versions. */
 export type VersionRange = { readonly min: number; readonly max: number };
-/** What ApiVersions tells, by API key; nothing else is served. */
+/** The advertised versions by API key. Requests outside this table are not served. */
 export type VersionTable = ReadonlyMap<number, VersionRange>;
 
 export interface Dispatch {
-  /** Takes one frame. Requests of one connection are handed to their handlers in the order of the calls. Never rejects. */
+  /** Calls the frame's handler synchronously, which preserves request order. Never rejects. */
   handle(frame: Buffer, connection: ClientConnection): HandlerResult | Promise<HandlerResult>;
 }
 
 export type DispatchDependencies = {
-  /** By API key. */
+  /** Keyed by API key. */
   readonly handlers: ReadonlyMap<number, Handler>;
-  /** For keys that have a version range and no handler: a gateway passes them on. */
+  /** Handles advertised APIs that have no handler. The gateway uses it to forward requests. */
   readonly fallback?: Handler;
   readonly versions: (listener: ListenerInfo) => VersionTable;
   readonly log: Log;
-  /** Left out: nobody counts. */
   readonly errorCounter?: ErrorCounter;
 };
 
-/** The body of a request does not decode: the client's mistake, not ours. */
+/** Thrown when a client sends a request body that cannot be decoded. */
 export class MalformedRequest extends Error {
   override readonly name = 'MalformedRequest';
 }
@@ -96,13 +96,11 @@ const API_VERSIONS_KEY = 18;
 const KEY_AND_VERSION_BYTES = 4;
 
 /**
- * Finds the handler of each request.
+ * Creates a dispatcher that routes each request to the handler for its API key.
  *
- * A key or version that was not advertised, a header or body that does not decode, and a handler that fails end the
- * connection with one log line; an answer is never made up. Key and version are judged before anything behind them is
- * read. ApiVersions is handed on in any version: its handler knows what to say (wire.md 2.4).
- *
- * Source: wire.md 1.6.
+ * An unadvertised API key or version, a malformed request or a handler failure is logged and closes
+ * the connection without a response. The key and version are checked before the rest of the header
+ * is read. ApiVersions is dispatched in any version, because its handler negotiates.
  */
 export function createDispatch(dependencies: DispatchDependencies): Dispatch {
   const { handlers, fallback, versions, log, errorCounter = NOOP_ERROR_COUNTER } = dependencies;

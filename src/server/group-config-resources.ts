@@ -11,14 +11,14 @@ import type { ConfigResources, ConfigSynonym, Outcome, OverrideStore } from './p
 
 export type GroupConfigDependencies = {
   readonly overrides: OverrideStore;
-  /** The broker's values in force. */
+  /** Returns the effective broker-level group settings. */
   readonly broker: () => BrokerGroupSettings;
-  /** Values of a broker's setting, the one in force first; its sources are never a topic's or a group's. */
+  /** Returns a broker setting's value from each source, highest precedence first. */
   readonly brokerSynonyms: (name: string) => readonly BrokerSynonym[];
   readonly behaviour: Behaviour;
 };
 
-/** A value that a broker's setting has from somewhere. */
+/** The value that one source gives a broker setting. */
 export type BrokerSynonym = ConfigSynonym & {
   readonly value: string;
   readonly source:
@@ -28,11 +28,7 @@ export type BrokerSynonym = ConfigSynonym & {
     | 'DEFAULT_CONFIG';
 };
 
-/**
- * The settings of groups: any id is a resource, whether or not there is such a group.
- *
- * Source: records-and-configs 8, GC-1 to GC-9.
- */
+/** Exposes group configs as GROUP resources. A group can be configured before it exists. */
 export function groupConfigResources(dependencies: GroupConfigDependencies): ConfigResources {
   const { overrides, broker, brokerSynonyms, behaviour } = dependencies;
 
@@ -70,7 +66,7 @@ export function groupConfigResources(dependencies: GroupConfigDependencies): Con
   };
 }
 
-/** Blames the name, whatever the value. */
+/** Describes an unknown config name and suggests the name that was probably intended. */
 function unknownConfigMessage(key: string): string {
   const groupConfigName = [...groupConfigs.values()].find(
     ({ brokerConfig }) => brokerConfig === key,

@@ -4,7 +4,7 @@ import type { Behaviour } from '../../machines/model/profile.ts';
 import type { Authorizer } from '../security/authorize.ts';
 import type { ClusterIdentity, ConfigStore, TopicCatalogue } from './ports.ts';
 
-/** What handlers are built from; each says which of these it needs. */
+/** The dependencies of all handlers. Each handler picks the subset that it needs. */
 export type HandlerDependencies = {
   readonly coordinator: GroupCoordinator;
   readonly topics: Pick<TopicsPort, 'ensureKnown'>;
@@ -14,9 +14,9 @@ export type HandlerDependencies = {
   readonly identity: ClusterIdentity;
   readonly authorizer: Authorizer;
   readonly behaviour: Behaviour;
-  /** `streams.version` is at least 1 and the protocol is among those enabled (FF-2). */
+  /** True if `streams.version` is at least 1 and the streams rebalance protocol is enabled. */
   readonly streamsEnabled: boolean;
-  /** A cluster behind this process carries the records; without one, clients that want data are warned of. */
+  /** True if an upstream cluster serves Produce and Fetch. */
   readonly hasUpstream: boolean;
   readonly log: Log;
 };

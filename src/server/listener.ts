@@ -7,17 +7,17 @@ import type { Dispatch, ListenerInfo } from './dispatch.ts';
 import type { ServerMetrics } from './ports.ts';
 
 export type ListenerLimits = ConnectionLimits & {
-  /** Further connections are closed as they come. */
+  /** Connections beyond this limit are closed immediately. */
   readonly connectionsMax: number;
 };
 
 export type ListenerOptions = {
   readonly host: string;
-  /** 0: any free one. */
+  /** 0 selects a free port. */
   readonly port: number;
-  /** The flag or setting that says so, for messages. */
+  /** The flag or setting that configures the address, for error messages. */
   readonly setBy?: string;
-  /** What clients are told, once the port is known. */
+  /** Returns the advertised address, given the bound one. */
   readonly info: (bound: { readonly host: string; readonly port: number }) => ListenerInfo;
   readonly dispatch: Dispatch;
   readonly limits: ListenerLimits;
@@ -27,23 +27,23 @@ export type ListenerOptions = {
 };
 
 export interface Listener {
-  /** Where it listens. */
+  /** The bound address. */
   readonly host: string;
   readonly port: number;
   readonly info: ListenerInfo;
-  /** Open connections. */
+  /** The number of open connections. */
   readonly connections: number;
   /**
-   * Refuses new connections, answers what was taken, closes. What is not done after `graceMs` is cut off. May be called
-   * again with a shorter grace.
+   * Stops accepting connections and closes each one after its pending responses. Connections still
+   * open after `graceMs` are destroyed. May be called again with a shorter grace period.
    */
   stop(graceMs: number): Promise<void>;
 }
 
-/** A listener that could not be opened; the message is one clear line. */
+/** A failure to bind a listener. The message is one line, suitable for showing to the operator. */
 export class ListenError extends Error {
   override readonly name = 'ListenError';
-  /** Node's code, as EADDRINUSE. */
+  /** The Node.js error code, such as EADDRINUSE. */
   readonly code: string;
   constructor(code: string, message: string, options: { cause: unknown }) {
     super(message, options);
@@ -52,11 +52,11 @@ export class ListenError extends Error {
 }
 
 const BACKLOG = 4096;
-/** The sweep's period is a quarter of the shortest limit, within these bounds. */
+/** Timeouts are checked at a quarter of the shortest timeout, clamped to this range. */
 const SWEEP_MIN_MS = 5;
 const SWEEP_MAX_MS = 5_000;
 
-/** Starts to listen. Rejects with {@link ListenError} when that is not possible. */
+/** Opens a TCP listener for Kafka clients. Rejects with {@link ListenError} if binding fails. */
 export async function openListener(options: ListenerOptions): Promise<Listener> {
   const server = createServer({ noDelay: true, allowHalfOpen: true });
   server.maxConnections = options.limits.connectionsMax;
@@ -170,7 +170,7 @@ class OpenListener implements Listener {
     if (this.isStopping) connection.finish();
   }
 
-  /** Told at once for the first, then once per sweep: a flood must not fill the log. */
+  /** Logs only the first refusal of each sweep interval. The sweep logs a count of the rest. */
   private drop(): void {
     this.options.metrics?.connectionRefused();
     if (this.refusedCount === 0) this.logRefused(1);

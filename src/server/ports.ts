@@ -1,53 +1,61 @@
+/** The interfaces through which the server reaches topics, configs and metrics. */
+
 import type { WireErrorName } from '../wire/errors.ts';
 
 /** A topic of the standalone catalogue. Every partition has one replica, on this node. */
 export type CatalogueTopic = {
   readonly name: string;
-  /** URL-safe base64 of the 16 bytes, 22 characters; never all zero, never used again. */
+  /** A non-zero UUID as 22 characters of URL-safe base64. Ids are never reused. */
   readonly topicId: string;
   readonly partitionCount: number;
-  /** A topic of the cluster itself, such as `__consumer_offsets`. */
+  /** True for Kafka's internal topics, such as `__consumer_offsets`. */
   readonly internal: boolean;
 };
 
-/** A topic asked for; -1 for either number means the default. */
+/** A topic to create. A partition count or replication factor of -1 selects the default. */
 export type NewTopic = {
   readonly name: string;
   readonly partitionCount: number;
   readonly replicationFactor: number;
-  /** By name, in the order given; a null value means the default. */
+  /** In request order. A null value selects the default. */
   readonly configs: ReadonlyMap<string, string | null>;
 };
 
-/** What became of one change; `message` is null when `error` is NONE. */
+/** The result of a change. `message` is null when `error` is NONE. */
 export type Outcome = { readonly error: WireErrorName; readonly message: string | null };
 
-/** As {@link Outcome}, with the topic as it is now, or as it would be with `validateOnly`. */
+/** An {@link Outcome} with the resulting topic, which is hypothetical under `validateOnly`. */
 export type TopicOutcome = Outcome & { readonly topic: CatalogueTopic | undefined };
 
-/** `validateOnly`: judge as always, change nothing. */
+/** With `validateOnly`, a change is validated but not applied. */
 export type ChangeOptions = { readonly validateOnly: boolean };
 
 /**
- * The topics a standalone coordinator shows its clients. Looks are cheap and show what is durable; changes resolve
- * once they are durable and never reject: what went wrong is in the outcome.
+ * The topics of a standalone coordinator. Reads are cheap and return durable state. Changes resolve
+ * once they are durable, and report failures in the outcome instead of rejecting.
  */
 export interface TopicCatalogue {
-  /** Ascending by name. */
+  /** Returns the topics sorted by name. */
   list(): readonly CatalogueTopic[];
   byName(name: string): CatalogueTopic | undefined;
   byId(topicId: string): CatalogueTopic | undefined;
-  /** Refuses with 17 (name), 36 (exists), 37 (count), 38 (replication other than 1 or -1), 40 (configs). */
+  /**
+   * Can fail with INVALID_TOPIC_EXCEPTION, TOPIC_ALREADY_EXISTS, INVALID_PARTITIONS, INVALID_CONFIG
+   * or, unless the factor is 1 or -1, INVALID_REPLICATION_FACTOR.
+   */
   create(topic: NewTopic, options: ChangeOptions): Promise<TopicOutcome>;
-  /** Makes several in one step, leaving out what is refused; one outcome each, in their order. */
+  /** Creates the valid topics in a single write. Returns one outcome per topic, in order. */
   createAll(topics: readonly NewTopic[]): Promise<readonly TopicOutcome[]>;
-  /** Refuses with 3; otherwise the topic of the outcome is the one that is gone. */
+  /** Returns the deleted topic, or UNKNOWN_TOPIC_OR_PARTITION. */
   delete(name: string): Promise<TopicOutcome>;
-  /** Raises the partition count to `partitionCount`. Refuses with 3, and with 37 a count that is not higher. */
+  /**
+   * Increases the partition count. Can fail with UNKNOWN_TOPIC_OR_PARTITION or, if the new count is
+   * not higher, INVALID_PARTITIONS.
+   */
   grow(name: string, partitionCount: number, options: ChangeOptions): Promise<TopicOutcome>;
 }
 
-/** Where a setting's value comes from, in Kafka's words; their numbers are in `handlers/describe-configs.ts`. */
+/** The origin of a config value. The wire values are in `handlers/describe-configs.ts`. */
 export type ConfigSource =
   | 'TOPIC_CONFIG'
   | 'DYNAMIC_BROKER_CONFIG'
@@ -73,48 +81,50 @@ export type ConfigSynonym = {
   readonly source: ConfigSource;
 };
 
-/** One setting as DescribeConfigs shows it. */
+/** A config as reported by DescribeConfigs. */
 export type ConfigEntry = {
   readonly name: string;
   readonly value: string | null;
   readonly source: ConfigSource;
   readonly type: ConfigType;
   readonly readOnly: boolean;
-  /** The value is never shown. */
+  /** If true, responses omit the value. */
   readonly sensitive: boolean;
-  /** Where else a value is set, the one in force first. */
+  /** The value from each source, highest precedence first. */
   readonly synonyms: readonly ConfigSynonym[];
   readonly documentation: string | null;
 };
 
-/** The settings of one kind of resource: of topics, of this broker or of groups. */
+/** The configs of one resource type: topic, broker or group. */
 export interface ConfigResources {
-  /** Every setting of the resource, or undefined where there is no such resource. A group need not exist (GC-7). */
+  /** Returns all configs, or undefined for an unknown resource. Every group id counts as known. */
   describe(name: string): readonly ConfigEntry[] | undefined;
-  /** The values set on the resource itself; empty when there are none. */
+  /** Returns the values set directly on the resource. */
   overrides(name: string): ReadonlyMap<string, string>;
   /**
-   * Sets values (null takes one away), all or none: the complete set after the change is judged (GC-2). Resolves once
-   * it is durable and in force; never rejects.
+   * Applies changes atomically, after validating the resulting set of overrides. A null value
+   * removes an override. Resolves once the change is durable and in effect, and never rejects.
    */
   alter(
     name: string,
     changes: ReadonlyMap<string, string | null>,
     options: ChangeOptions,
   ): Promise<Outcome>;
-  /** Names of resources that have values of their own, ascending. */
+  /** Returns the sorted names of the resources that have overrides. */
   overridden(): readonly string[];
 }
 
-/** Values that were set on single resources and are kept: of this broker, of all brokers (name ''), of groups. */
+/** Durable config overrides of brokers and groups. The broker name '' means cluster-wide. */
 export interface OverrideStore {
-  /** Empty when there is nothing. */
+  /** Returns the overrides of a resource, or an empty map if it has none. */
   of(kind: 'broker' | 'group', name: string): ReadonlyMap<string, string>;
-  /** Names of resources with values of their own, ascending. */
+  /** Returns the sorted names of the resources that have overrides. */
   names(kind: 'broker' | 'group'): readonly string[];
   /**
-   * Sets values (null takes one away), all or none. `judge` sees the complete set as it would be; what it returns other
-   * than undefined is given back and nothing is changed. Rejects when the change could not be kept.
+   * Applies changes atomically. A null value removes an override.
+   *
+   * `validate` receives the complete resulting set. If it returns a value, nothing is changed and
+   * the promise resolves to that value. The promise rejects if the write fails.
    */
   alter<TRejection>(
     kind: 'broker' | 'group',
@@ -127,22 +137,21 @@ export interface OverrideStore {
   ): Promise<TRejection | undefined>;
 }
 
-/** Settings that clients may look at and change, by kind of resource. */
+/** The configs that clients can describe and alter, by resource type. */
 export type ConfigStore = {
   readonly topic: ConfigResources;
-  /** Its names: this node's id in decimal, or '' for the default of all brokers. */
+  /** The resource name is this node's id, or '' for the cluster-wide defaults. */
   readonly broker: ConfigResources;
   readonly group: ConfigResources;
 };
 
-/** Who this node is. Its address is the listener's. */
 export type ClusterIdentity = { readonly clusterId: string; readonly nodeId: number };
 
-/** Numbers about the server. Calls are cheap and never throw. */
+/** Implementations must be cheap and must not throw. */
 export interface ServerMetrics {
   connectionOpened(): void;
   connectionClosed(): void;
   connectionRefused(): void;
-  /** Ms from the whole request taken to its answer ready. */
+  /** Records the time from receiving a complete request until its response is ready. */
   requestCompleted(apiKey: number, ms: number): void;
 }

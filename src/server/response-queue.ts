@@ -1,9 +1,8 @@
 import type { HandlerResult } from './dispatch.ts';
 
-/** A request's place in the order of answers. */
+/** A request's entry in the queue. `result` is undefined until the handler finishes. */
 export type Slot = { result: HandlerResult | undefined; next: Slot | undefined };
 
-/** Length of an answer in bytes; 0 for one that is no bytes. */
 export function responseBytes(result: HandlerResult): number {
   if (typeof result === 'string') return 0;
   if (Buffer.isBuffer(result)) return result.length;
@@ -11,10 +10,8 @@ export function responseBytes(result: HandlerResult): number {
 }
 
 /**
- * Answers in the order of their requests: a place is taken when a request is, and given up when its answer is ready
- * and every earlier one is gone.
- *
- * Source: wire.md 4.5.
+ * A FIFO that releases responses in request order, as the Kafka protocol requires. Each request
+ * gets a slot at dispatch, and a slot leaves the queue once it is at the head and has its result.
  */
 export class ResponseQueue {
   private head: Slot | undefined;
@@ -22,17 +19,17 @@ export class ResponseQueue {
   private count = 0;
   private byteCount = 0;
 
-  /** Requests whose answers are still to come or not yet in turn. */
+  /** The number of requests that are unfinished or waiting behind an unfinished one. */
   get size(): number {
     return this.count;
   }
 
-  /** Bytes of answers that are ready and not yet taken. */
+  /** The total size of the completed responses still in the queue. */
   get bufferedBytes(): number {
     return this.byteCount;
   }
 
-  /** Takes the last place; an answer that is ready already can be given with it. */
+  /** Adds a slot at the tail, with its result if that is already known. */
   append(result?: HandlerResult): Slot {
     const slot: Slot = { result, next: undefined };
     if (this.tail === undefined) this.head = slot;
@@ -48,7 +45,7 @@ export class ResponseQueue {
     this.byteCount += responseBytes(result);
   }
 
-  /** Takes the first answer out if it is ready. */
+  /** Removes and returns the first result, or returns undefined if it is not ready. */
   take(): HandlerResult | undefined {
     const { head } = this;
     if (head?.result === undefined) return undefined;

@@ -34,18 +34,15 @@ import {
   handleListPartitionReassignments,
 } from './handlers/topics.ts';
 
-/** Everything a standalone coordinator serves and says of itself. */
 export type Standalone = {
   readonly handlers: ReadonlyMap<number, Handler>;
   readonly capabilities: Capabilities;
 };
 
 /**
- * The APIs of a coordinator that is the only broker its clients see, over its own topic catalogue. What carries records
- * or transactions is not served: that needs a cluster behind it. Groups of other types are not coordinated, but their
- * members are told so.
- *
- * Source: wire.md 2.4, S.
+ * Builds the handler table for standalone mode, in which Headgate appears as a single broker with
+ * its own topic catalogue. Record and transaction APIs need an upstream cluster and are not
+ * advertised. Requests for other group types get an error response.
  */
 export function createStandalone(dependencies: HandlerDependencies): Standalone {
   const heartbeatHandler = handleHeartbeat(dependencies);
@@ -103,7 +100,7 @@ export function createStandalone(dependencies: HandlerDependencies): Standalone 
   return { handlers, capabilities };
 }
 
-/** All versions that can be read and written are served. */
+/** Advertises every version that the codec supports. */
 function rangeOf(key: number): readonly [number, VersionRange] {
   const api = apiByKey(key);
   invariant(api !== undefined, 'every handler here is bound to an API of the codec');

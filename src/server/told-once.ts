@@ -1,9 +1,9 @@
 import type { Log } from '../../actors/ports.ts';
 
-/** Remembered clients; past this many nobody new is told of. */
+/** Bounds memory use. Once this many client ids are remembered, new ones are not logged. */
 const CLIENTS_MAX = 1_000;
 
-/** Says something in the log once per client id, however often that client does the same. */
+/** Returns a function that logs `text` at most once per client id. */
 export function logOncePerClient(
   log: Log,
   text: string,

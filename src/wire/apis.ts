@@ -205,30 +205,30 @@ const schemas = {
 } as const;
 
 type Schemas = typeof schemas;
-/** An API whose messages can be read and written here; of ShareFetch and ShareAcknowledge only the responses. */
+/** An API that the codec supports. ShareFetch and ShareAcknowledge have only a response schema. */
 export type ApiName = keyof Schemas;
 type Decoded<M> = M extends Message<infer T> ? T : never;
 
-/** What a request of that API decodes to: every field, those its version lacks at their default. */
+/** A decoded request. Fields that its version lacks have their defaults. */
 export type RequestOf<N extends ApiName> = Decoded<Schemas[N]['request']>;
 export type ResponseOf<N extends ApiName> = Decoded<Schemas[N]['response']>;
-/** What may be encoded: any field left out has its default. */
+/** A request to encode. Omitted fields take their defaults. */
 export type RequestInput<N extends ApiName> = InputOf<RequestOf<N>>;
 export type ResponseInput<N extends ApiName> = InputOf<ResponseOf<N>>;
 
-/** One API of the protocol. The versions are those of its messages as Kafka 4.4 knows them. */
+/** A Kafka API, with the version range of Kafka 4.4. */
 export type Api = {
   readonly name: ApiName;
   readonly key: number;
   readonly minVersion: number;
   readonly maxVersion: number;
-  /** First version with header v2 and tagged fields; undefined = none. */
+  /** The first version that uses tagged fields, or undefined if none does. */
   readonly flexibleSince: number | undefined;
   readonly request: AnyMessage | undefined;
   readonly response: AnyMessage;
 };
 
-/** All APIs with messages of their own, by name. Source: wire.md section 3. */
+/** Every API that has a schema, by name. */
 export const apis: { readonly [N in ApiName]: Api } = describeAll();
 
 function describeAll(): { readonly [N in ApiName]: Api } {
@@ -241,34 +241,30 @@ function describeAll(): { readonly [N in ApiName]: Api } {
 
 const byKey = new Map<number, Api>(Object.values(apis).map((api) => [api.key, api]));
 
-/** The API of that key; undefined when its messages are not known here, though it may be passed on. */
+/** Returns undefined for an API without a schema. The gateway can still forward such an API. */
 export function apiByKey(key: number): Api | undefined {
   return byKey.get(key);
 }
 
-/**
- * First flexible version of APIs that are only passed on. All other keys from 50 on are flexible from 0.
- *
- * Source: wire.md 1.2.
- */
+/** The first flexible version, by API key, of older APIs that are forwarded without a schema. */
 const FORWARDED_FLEXIBLE_SINCE = new Map<number, number>([
-  [29, 2],
-  [30, 2],
-  [31, 2],
-  [34, 2],
-  [35, 2],
-  [38, 2],
-  [39, 2],
-  [40, 2],
-  [41, 2],
-  [43, 2],
-  [45, 0],
-  [48, 1],
-  [49, 1],
+  [29, 2], // DescribeAcls
+  [30, 2], // CreateAcls
+  [31, 2], // DeleteAcls
+  [34, 2], // AlterReplicaLogDirs
+  [35, 2], // DescribeLogDirs
+  [38, 2], // CreateDelegationToken
+  [39, 2], // RenewDelegationToken
+  [40, 2], // ExpireDelegationToken
+  [41, 2], // DescribeDelegationToken
+  [43, 2], // ElectLeaders
+  [45, 0], // AlterPartitionReassignments
+  [48, 1], // DescribeClientQuotas
+  [49, 1], // AlterClientQuotas
 ]);
 const FIRST_ALWAYS_FLEXIBLE_KEY = 50;
 
-/** Says whether a version of an API uses tagged fields, in headers too; for any key that clients use. */
+/** Returns whether an API version uses tagged fields. Also covers client APIs without a schema. */
 export function isFlexibleApi(apiKey: number, version: number): boolean {
   const api = byKey.get(apiKey);
   if (api !== undefined) return api.flexibleSince !== undefined && version >= api.flexibleSince;
@@ -288,9 +284,9 @@ function codecsOf(direction: 'request' | 'response'): { readonly [N in ApiName]:
 }
 
 /**
- * Reads a request body, leaving the reader behind it; what is left in the frame is the caller's to ignore (1.6).
+ * Decodes a request body and advances the reader past it. Trailing bytes are left unread.
  *
- * @throws WireError for a version that is not known and for bytes that are not such a request.
+ * @throws WireError if the version is unsupported or the body is malformed.
  */
 export function decodeRequest<N extends ApiName>(
   name: N,
@@ -300,7 +296,7 @@ export function decodeRequest<N extends ApiName>(
   return requests[name].decoder(version)(reader) as RequestOf<N>;
 }
 
-/** As {@link decodeRequest}, for a response. */
+/** Like {@link decodeRequest}, for a response. */
 export function decodeResponse<N extends ApiName>(
   name: N,
   version: number,
@@ -310,10 +306,10 @@ export function decodeResponse<N extends ApiName>(
 }
 
 /**
- * Appends a request body.
+ * Appends a request body to the writer.
  *
- * @throws WireError for a version that is not known, a value that its field cannot hold, and a field that this
- *   version lacks and that may not be dropped (1.5).
+ * @throws WireError if the version is unsupported, a value does not fit its field, or the body sets
+ *   a non-ignorable field that the version lacks.
  */
 export function encodeRequest<N extends ApiName>(
   name: N,
@@ -324,7 +320,7 @@ export function encodeRequest<N extends ApiName>(
   requests[name].encoder(version)(writer, body as object);
 }
 
-/** As {@link encodeRequest}, for a response. */
+/** Like {@link encodeRequest}, for a response. */
 export function encodeResponse<N extends ApiName>(
   name: N,
   version: number,

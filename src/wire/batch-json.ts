@@ -3,7 +3,7 @@ import { bigintOf, isObject } from './json.ts';
 import type { LogRecord, RecordBatch, RecordBatchInput } from './record-batch.ts';
 import { WireError } from './wire-error.ts';
 
-/** A record batch as JSON, with the conventions of `json.ts`. */
+/** Converts a record batch to JSON, with int64 as decimal strings and bytes as base64. */
 export function batchToJson(batch: RecordBatch): JsonObject {
   return {
     ...batch,
@@ -29,7 +29,7 @@ function base64(bytes: Buffer | null): string | null {
   return bytes === null ? null : bytes.toString('base64');
 }
 
-/** A batch to encode, from JSON as {@link batchToJson} makes it; what is left out has its default. */
+/** The inverse of {@link batchToJson}. Omitted fields take their defaults when encoded. */
 export function batchFromJson(json: Json): RecordBatchInput {
   const batch = requireObject(json, 'batch');
   const records = requireArray(batch['records'] ?? []).map(recordFromJson);

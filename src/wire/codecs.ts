@@ -4,9 +4,8 @@ import type { AnyMessage } from './schema.ts';
 import { WireError } from './wire-error.ts';
 
 /**
- * The decoders and encoders of one message by version, each made when it is first used.
- *
- * @throws WireError when asked for a version that the message does not have.
+ * Lazily compiles and caches the decoder and encoder for each version of a message. Requesting an
+ * unsupported version throws {@link WireError}.
  */
 export class Codecs {
   private readonly decoders: (Decoder<unknown> | undefined)[] = [];
@@ -15,8 +14,8 @@ export class Codecs {
   private readonly message: AnyMessage | undefined;
 
   /**
-   * @param title what errors call it, for example `The request Metadata`.
-   * @param message undefined when the message is not known here: every version is refused.
+   * @param title The subject of error messages, such as `The Metadata request`.
+   * @param message The schema. If it is undefined, every version is unsupported.
    */
   constructor(title: string, message: AnyMessage | undefined) {
     this.title = title;

@@ -1,3 +1,14 @@
+/**
+ * Compiles message schemas to JavaScript decoders and encoders.
+ *
+ * For a steady-state heartbeat, the generated straight-line code is several times faster than
+ * interpreting the schema or chaining closures. The source text comes only from the schemas in this
+ * repository, never from network input.
+ *
+ * In generated code, `r` is the reader, `w` the writer, `m` the struct being written, `v` a field
+ * value, and `field` the name of the current field, for error paths.
+ */
+
 import type { Reader } from './reader.ts';
 import type { AnyField, AnyMessage, Fields, Message, Primitive } from './schema.ts';
 import { hasField, isFlexible, isNullable } from './schema.ts';
@@ -5,19 +16,12 @@ import { WireError, withPathPrefix } from './wire-error.ts';
 import type { Writer } from './writer.ts';
 
 export type Decoder<T> = (reader: Reader) => T;
-/** `value` is an `InputOf` of the message; the callers' types say so. */
+/** `value` must be an `InputOf` of the message. The callers' signatures enforce this. */
 export type Encoder = (writer: Writer, value: object) => void;
 
 /**
- * Makes the decoder of one version of a message.
- *
- * Decoders and encoders are JavaScript made from the tables, once per message and version: straight-line code
- * over the reader, without a look at the table. Measured for the steady heartbeat that is several times as fast
- * as walking the table or chaining closures. The text that becomes code comes from our own tables alone, never
- * from the network.
- *
- * The decoded object has every field of the message in the table's order, whatever the version, so that all
- * versions share one object shape.
+ * Compiles the decoder for one version of a message. Decoded objects have every field of the
+ * schema, in schema order, so that all versions share one object shape.
  */
 export function compileDecoder<T>(schema: Message<T>, version: number): Decoder<T> {
   const source = new DecoderSource(version, isFlexible(schema, version));
@@ -26,10 +30,8 @@ export function compileDecoder<T>(schema: Message<T>, version: number): Decoder<
 }
 
 /**
- * Makes the encoder of one version of a message.
- *
- * It refuses null where the version does not allow it and a field that the version lacks, unless that field has
- * its default or is ignorable (wire.md 1.5).
+ * Compiles the encoder for one version of a message. The encoder rejects null in a non-nullable
+ * field, and a non-default value in a non-ignorable field that the version lacks.
  */
 export function compileEncoder(schema: AnyMessage, version: number): Encoder {
   const source = new EncoderSource(version, isFlexible(schema, version));
@@ -41,10 +43,10 @@ const NO_BYTES = Buffer.alloc(0);
 
 function assemble(lines: readonly string[], main: string): unknown {
   const body = `'use strict';\n${lines.join('\n')}\nreturn ${main};`;
-  return new Function('inside', 'WireError', 'NO_BYTES', body)(withPathPrefix, WireError, NO_BYTES);
+  return new Function('withPathPrefix', 'WireError', 'NO_BYTES', body)(withPathPrefix, WireError, NO_BYTES);
 }
 
-/** What both directions need to know about a version of a field. */
+/** The state and helpers shared by the decoder and encoder generators. */
 abstract class Source {
   readonly lines: string[] = [];
   protected readonly version: number;
@@ -65,7 +67,7 @@ abstract class Source {
     return this.flexible && field.traits.tag !== undefined;
   }
 
-  /** The reader's or writer's method for a primitive. */
+  /** Returns the name of the Reader or Writer method for a primitive type. */
   protected method(kind: Primitive, nullable: boolean): string {
     const base = kind === 'records' ? 'bytes' : kind;
     if (base !== 'str' && base !== 'bytes') return base;
@@ -82,7 +84,7 @@ abstract class Source {
     return Object.entries(fields).filter(([, field]) => hasField(field, this.version));
   }
 
-  /** Tagged fields in the order in which they are written. */
+  /** Returns the tagged fields in ascending tag order, as they are written. */
   protected taggedFields(fields: Fields): [name: string, field: AnyField, tag: number][] {
     return this.presentFields(fields)
       .filter(([, field]) => this.isTagged(field))
@@ -92,7 +94,7 @@ abstract class Source {
 }
 
 class DecoderSource extends Source {
-  /** Adds a function that reads the fields and returns its name. */
+  /** Generates a function that reads a struct, and returns the function's name. */
   struct(fields: Fields): string {
     const name = this.uniqueName('readStruct');
     const lines: string[] = [];
@@ -101,7 +103,7 @@ class DecoderSource extends Source {
       const value = `v${values.length}`;
       values.push(`${key}: ${value}`);
       if (hasField(field, this.version) && !this.isTagged(field)) {
-        lines.push(`at = '${key}'; ${value} = ${this.read(field)};`);
+        lines.push(`field = '${key}'; ${value} = ${this.read(field)};`);
       } else {
         lines.push(`${value} = ${defaultOf(field)};`);
       }
@@ -110,10 +112,10 @@ class DecoderSource extends Source {
     const locals = values.map((_, index) => `v${index}`);
     this.lines.push(
       `function ${name}(r) {`,
-      `let ${['at', ...locals].join(', ')};`,
+      `let ${['field', ...locals].join(', ')};`,
       `try {`,
       ...lines,
-      `} catch (error) { throw inside(error, at); }`,
+      `} catch (error) { throw withPathPrefix(error, field); }`,
       `return { ${values.join(', ')} };`,
       `}`,
     );
@@ -122,18 +124,18 @@ class DecoderSource extends Source {
 
   private tagSection(fields: Fields): string {
     const tagged = this.taggedFields(fields);
-    if (tagged.length === 0) return `at = '(tags)'; r.skipTags();`;
+    if (tagged.length === 0) return `field = '(tags)'; r.skipTags();`;
     const order = Object.keys(fields);
     const cases = tagged.map(([key, field, tag]) => {
       const value = `v${order.indexOf(key)}`;
-      return `case ${tag}: at = '${key}'; ${value} = ${this.read(field)}; r.closeTag(end); break;`;
+      return `case ${tag}: field = '${key}'; ${value} = ${this.read(field)}; r.closeTag(end); break;`;
     });
     return [
-      `at = '(tags)';`,
+      `field = '(tags)';`,
       `for (let left = r.tagCount(); left > 0; left--) {`,
       `const tag = r.uvarint(), end = r.tagEnd();`,
       `switch (tag) { ${cases.join('\n')} default: r.skipTo(end); }`,
-      `at = '(tags)';`,
+      `field = '(tags)';`,
       `}`,
     ].join('\n');
   }
@@ -145,7 +147,7 @@ class DecoderSource extends Source {
     if (type.kind !== 'struct') return `r.${this.method(type.kind, nullable)}()`;
     const name = this.struct(type.fields);
     if (!nullable) return `${name}(r)`;
-    // In a tag the presence of a nullable struct is a varint, 0 for null; elsewhere an int8, negative for null.
+    // A null struct is marked by a varint 0 in a tagged field, and by a negative int8 elsewhere.
     return `(${this.isTagged(field) ? 'r.uvarint() === 0' : 'r.i8() < 0'} ? null : ${name}(r))`;
   }
 
@@ -158,7 +160,7 @@ class DecoderSource extends Source {
       `if (count < 0) return null;`,
       `const items = [];`,
       `try { while (items.length < count) items.push(${read}); }`,
-      `catch (error) { throw inside(error, '[' + items.length + ']'); }`,
+      `catch (error) { throw withPathPrefix(error, '[' + items.length + ']'); }`,
       `return items;`,
       `}`,
     );
@@ -167,17 +169,17 @@ class DecoderSource extends Source {
 }
 
 class EncoderSource extends Source {
-  /** Adds a function that writes the fields of `m` and returns its name. */
+  /** Generates a function that writes a struct, and returns the function's name. */
   struct(fields: Fields): string {
     const name = this.uniqueName('writeStruct');
     const lines: string[] = [];
     for (const [key, field] of Object.entries(fields)) {
       if (hasField(field, this.version)) {
         if (this.isTagged(field)) continue;
-        lines.push(`at = '${key}'; { ${this.declareValue(key, field)} ${this.write(field)} }`);
+        lines.push(`field = '${key}'; { ${this.declareValue(key, field)} ${this.write(field)} }`);
       } else if (!field.traits.ignorable) {
         lines.push(
-          `at = '${key}'; if (m.${key} !== undefined && ${this.differs(field, `m.${key}`)})`,
+          `field = '${key}'; if (m.${key} !== undefined && ${this.differs(field, `m.${key}`)})`,
           `throw w.error('Version ${this.version} has no such field');`,
         );
       }
@@ -185,11 +187,11 @@ class EncoderSource extends Source {
     if (this.flexible) lines.push(this.tagSection(fields));
     this.lines.push(
       `function ${name}(w, m) {`,
-      `let at = '';`,
+      `let field = '';`,
       `try {`,
       `if (m === null) throw w.error('A struct is null where null is not allowed');`,
       ...lines,
-      `} catch (error) { throw inside(error, at); }`,
+      `} catch (error) { throw withPathPrefix(error, field); }`,
       `}`,
     );
     return name;
@@ -199,22 +201,22 @@ class EncoderSource extends Source {
     const tagged = this.taggedFields(fields);
     if (tagged.length === 0) return `w.uvarint(0);`;
     const declarations = tagged.map(([key, field], index) => {
-      return `at = '${key}'; ${this.declareValue(key, field, `t${index}`)} const has${index} = ${this.differs(field, `t${index}`)};`;
+      return `field = '${key}'; ${this.declareValue(key, field, `t${index}`)} const has${index} = ${this.differs(field, `t${index}`)};`;
     });
     const writes = tagged.map(([key, field, tag], index) => {
-      return `if (has${index}) { at = '${key}'; const v = t${index}, size = w.openTag(${tag}); ${this.write(field)} w.closeTag(size); }`;
+      return `if (has${index}) { field = '${key}'; const v = t${index}, size = w.openTag(${tag}); ${this.write(field)} w.closeTag(size); }`;
     });
     const count = tagged.map((_, index) => `has${index}`).join(' + ');
-    // Unary plus: the sum of one boolean would stay a boolean.
+    // The unary plus converts the boolean to a number when there is only one tagged field.
     return [...declarations, `w.uvarint(+(${count}));`, ...writes].join('\n');
   }
 
-  /** Declares `local` as the caller's value or the default. */
+  /** Generates a declaration of `local` that holds the field's value, or its default if omitted. */
   private declareValue(key: string, field: AnyField, local = 'v'): string {
     return `let ${local} = m.${key}; if (${local} === undefined) ${local} = ${defaultInput(field)};`;
   }
 
-  /** Statements that write the value `v`. */
+  /** Generates the statements that write `v`. */
   private write(field: AnyField): string {
     const nullable = isNullable(field, this.version);
     const { type } = field;
@@ -236,13 +238,13 @@ class EncoderSource extends Source {
       `w.${this.countMethod(false)}(items);`,
       `let index = 0;`,
       `try { for (; index < items.length; index++) { const v = items[index]; ${write} } }`,
-      `catch (error) { throw inside(error, '[' + index + ']'); }`,
+      `catch (error) { throw withPathPrefix(error, '[' + index + ']'); }`,
       `}`,
     );
     return `${name}(w, v);`;
   }
 
-  /** An expression: `value` is not the field's default. */
+  /** Generates an expression that is true if `value` differs from the field's default. */
   private differs(field: AnyField, value: string): string {
     const { type } = field;
     if (field.traits.default === null) return `${value} !== null`;
@@ -259,7 +261,7 @@ class EncoderSource extends Source {
   }
 }
 
-/** The default as a JavaScript expression, as a decoder gives it: structs in full. */
+/** Generates an expression for a field's default, with structs fully expanded. */
 function defaultOf(field: AnyField): string {
   const value = field.traits.default;
   if (value === null) return 'null';
@@ -274,7 +276,7 @@ function defaultOf(field: AnyField): string {
   return typeof value === 'bigint' ? `${value}n` : JSON.stringify(value);
 }
 
-/** As {@link defaultOf} for an encoder, where an empty object already stands for a struct of defaults. */
+/** Like {@link defaultOf}, for encoders, which treat `{}` as a struct of defaults. */
 function defaultInput(field: AnyField): string {
   return field.type.kind === 'struct' && field.traits.default !== null ? '{}' : defaultOf(field);
 }

@@ -1,4 +1,4 @@
-/** Castagnoli, reflected. */
+/** The Castagnoli polynomial in reflected form. */
 const POLYNOMIAL = 0x82f6_3b78;
 
 const table = new Int32Array(256);
@@ -8,12 +8,7 @@ for (let byte = 0; byte < 256; byte++) {
   table[byte] = crc;
 }
 
-/**
- * CRC-32C of the bytes from `start` to `end`, 0 to 2^32 - 1; "123456789" gives 0xE3069283. Node's own crc32 has
- * the other polynomial.
- *
- * Source: wire.md 3.4.
- */
+/** Returns the unsigned CRC-32C of a byte range. Node's `crc32` uses a different polynomial. */
 export function crc32c(bytes: Uint8Array, start = 0, end: number = bytes.length): number {
   let crc = -1;
   for (let position = start; position < end; position++) {

@@ -2,7 +2,7 @@ import type { ApiName, ResponseInput } from './apis.ts';
 import { apis } from './apis.ts';
 import type { Fields } from './schema.ts';
 
-/** Where a response, or a part of one, has error codes. */
+/** The paths in a struct that lead to error codes. Precomputing them lets a scan skip the rest. */
 type ErrorPaths = {
   readonly hasErrorCode: boolean;
   readonly children: readonly { readonly field: string; readonly paths: ErrorPaths }[];
@@ -16,7 +16,7 @@ const pathsByApi: ReadonlyMap<ApiName, ErrorPaths | undefined> = new Map(
   Object.values(apis).map(({ name, response }) => [name, findErrorPaths(response.fields)]),
 );
 
-/** The error codes other than 0 that a response carries, anywhere in it; each once. Looks at lists that can have any. */
+/** Returns the distinct non-zero error codes at any depth in a response. */
 export function collectErrorCodes<N extends ApiName>(
   name: N,
   body: ResponseInput<N>,
@@ -35,7 +35,7 @@ function findErrorPaths(fields: Fields): ErrorPaths | undefined {
   return hasErrorCode || children.length > 0 ? { hasErrorCode, children } : undefined;
 }
 
-/** Adds to what was found so far; makes a set when the first error is there, since most answers have none. */
+/** Allocates the set only when an error is found, because most responses have none. */
 function collect(
   { hasErrorCode, children }: ErrorPaths,
   body: Body,

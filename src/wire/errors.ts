@@ -1,9 +1,4 @@
-/**
- * The protocol's errors that matter here, by name. The core knows the names alone (a part of them, `ErrorName`
- * of `machines/model/refusal.ts`).
- *
- * Source: wire.md 3.1, records-and-configs 11.
- */
+/** The Kafka error codes that Headgate uses. Code under `machines/` refers to them only by name. */
 export const ERROR_CODES = {
   UNKNOWN_SERVER_ERROR: -1,
   NONE: 0,
@@ -71,19 +66,18 @@ export const ERROR_CODES = {
   CONTROLLER_ID_NOT_REGISTERED: 136,
 } as const;
 
-/** A name of any error in {@link ERROR_CODES}; the core's `ErrorName` is a subset. */
+/** A superset of `ErrorName` in `machines/model/errors.ts`. */
 export type WireErrorName = keyof typeof ERROR_CODES;
 
 const names = new Map<number, WireErrorName>(
   Object.entries(ERROR_CODES).map(([name, code]) => [code, name as WireErrorName]),
 );
 
-/** The number that stands for the error in an answer. */
 export function errorCode(name: WireErrorName): number {
   return ERROR_CODES[name];
 }
 
-/** The name of an error; for a number that is not known here, `UNKNOWN_SERVER_ERROR`, as clients take it. */
+/** Maps an unrecognized code to UNKNOWN_SERVER_ERROR, as Kafka clients do. */
 export function errorName(code: number): WireErrorName {
   return names.get(code) ?? 'UNKNOWN_SERVER_ERROR';
 }

@@ -1,6 +1,6 @@
 import { WireError } from './wire-error.ts';
 
-/** Kafka's `socket.request.max.bytes`, and so the most a request may claim unless set otherwise. */
+/** The default request size limit, equal to Kafka's default `socket.request.max.bytes`. */
 export const REQUEST_BYTES_MAX = 104_857_600;
 
 const LENGTH_BYTES = 4;
@@ -12,45 +12,42 @@ const HTTP = Buffer.from('HTTP');
 const NO_BYTES = Buffer.alloc(0);
 
 /**
- * Cuts a stream of bytes into frames, each without its length of four bytes.
+ * Splits a byte stream into frames and strips their four-byte length prefixes.
  *
- * A claimed length is checked before anything is kept for it, and room grows with what really came, at most
- * twofold: a peer that only claims costs nothing. A frame that lies within one chunk is a view of that chunk;
- * others are put together in a buffer of their own.
+ * A frame within a single chunk is returned as a view of that chunk. Other frames are assembled in
+ * a buffer that doubles as data arrives, so declaring a large length does not allocate it.
  *
- * There is no way back into step after an error: the connection is to be ended.
- *
- * Source: wire.md 1.1, 4.12.
+ * The stream cannot be resynchronized after an error, so the caller must close the connection.
  */
 export class FrameSplitter {
   private readonly frameBytesMax: number;
-  /** The length as far as it came. */
+  /** The length prefix, which may itself be split across chunks. */
   private readonly lengthBytes = Buffer.alloc(LENGTH_BYTES);
   private lengthRead = 0;
-  /** Of the frame under way; undefined while its length is incomplete. */
+  /** The length of the current frame, or undefined until its prefix is complete. */
   private frameBytes: number | undefined;
   private buffer: Buffer = NO_BYTES;
   private filled = 0;
 
-  /** @param frameBytesMax the longest frame that is accepted, in bytes without the length. */
+  /** @param frameBytesMax The maximum frame size, excluding the length prefix. */
   constructor(frameBytesMax: number = REQUEST_BYTES_MAX) {
     this.frameBytesMax = frameBytesMax;
   }
 
-  /** True when the last frame was whole and nothing of the next one came: a good moment for a peer to leave. */
+  /** True if no frame has been partially received. */
   get isBetweenFrames(): boolean {
     return this.lengthRead === 0;
   }
 
-  /** Bytes of an unfinished frame that are kept here. */
+  /** The number of bytes received of the current, incomplete frame. */
   get bufferedBytes(): number {
     return this.filled;
   }
 
   /**
-   * Takes the next bytes of the stream and returns the frames that they finish, in order.
+   * Consumes a chunk and returns the frames that it completes, in order.
    *
-   * @throws WireError for a length below 0 or above the limit, with a hint when the bytes look like TLS or HTTP.
+   * @throws WireError if a length is negative or exceeds the limit.
    */
   push(chunk: Buffer): Buffer[] {
     const frames: Buffer[] = [];
@@ -82,7 +79,7 @@ export class FrameSplitter {
     this.filled = 0;
   }
 
-  /** Takes what is missing of the length and returns where the rest of the chunk begins. */
+  /** Reads the missing bytes of the length prefix and returns the position after them. */
   private readLength(chunk: Buffer, start: number): number {
     const count = Math.min(LENGTH_BYTES - this.lengthRead, chunk.length - start);
     chunk.copy(this.lengthBytes, this.lengthRead, start, start + count);
@@ -104,7 +101,7 @@ export class FrameSplitter {
     );
   }
 
-  /** What these bytes are rather than a length, if that is known. */
+  /** Returns a hint for the error message if the length prefix looks like TLS or HTTP. */
   private protocolHint(): string {
     const [first, second] = this.lengthBytes;
     const isTls = (first === TLS_HANDSHAKE || first === TLS_ALERT) && second === TLS_MAJOR;

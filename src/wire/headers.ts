@@ -1,16 +1,17 @@
+/** Reads and writes request and response headers, and encodes complete frames. */
+
 import type { ApiName, RequestInput, ResponseInput } from './apis.ts';
 import { apis, encodeRequest, encodeResponse, isFlexibleApi } from './apis.ts';
 import { Reader } from './reader.ts';
 import { Writer } from './writer.ts';
 
-/** What stands before every request body. */
 export type RequestHeader = {
   readonly apiKey: number;
   readonly apiVersion: number;
   readonly correlationId: number;
-  /** A broker takes null for the empty string (wire.md 1.6). */
+  /** Brokers treat null as the empty string. */
   readonly clientId: string | null;
-  /** Where the body begins, counted from the start of the frame without its length. */
+  /** The offset of the body within the frame, not counting the length prefix. */
   readonly bodyOffset: number;
 };
 
@@ -21,41 +22,40 @@ export type ResponseHeader = {
 
 const API_VERSIONS_KEY = apis.ApiVersions.key;
 const LENGTH_BYTES = 4;
-/** A scratch buffer that grew beyond this is given away with the frame in it instead of copied. */
+/** A frame above this size takes over the scratch buffer instead of being copied out of it. */
 const SCRATCH_BYTES_MAX = 1 << 20;
 
-/** 2 when the version of the API is flexible, else 1. An unknown ApiVersions version counts as flexible. */
+/** Returns 2 for a flexible API version, including future versions of ApiVersions, and else 1. */
 export function requestHeaderVersion(apiKey: number, apiVersion: number): 1 | 2 {
   return isFlexibleApi(apiKey, apiVersion) ? 2 : 1;
 }
 
-/** 1 when the version of the API is flexible, else 0; for ApiVersions always 0 (wire.md 1.2). */
+/** Returns 1 for a flexible API version and else 0. ApiVersions always uses version 0. */
 export function responseHeaderVersion(apiKey: number, apiVersion: number): 0 | 1 {
   return apiKey !== API_VERSIONS_KEY && isFlexibleApi(apiKey, apiVersion) ? 1 : 0;
 }
 
 /**
- * Reads the header of a request frame.
+ * Decodes a request header. The caller must check that the API key and version are supported.
  *
- * @param frame the frame without its length.
- * @throws WireError when it is cut short or its tags are; an unknown key or version is the caller's to judge.
+ * @param frame The frame without its length prefix.
+ * @throws WireError if the header is truncated or malformed.
  */
 export function decodeRequestHeader(frame: Buffer): RequestHeader {
   return readRequestHeader(new Reader(frame));
 }
 
-/** As {@link decodeRequestHeader}, at a reader's place; `version` overrides what key and version of the API say. */
+/** Reads a request header. `version` overrides the header version that the API implies. */
 export function readRequestHeader(reader: Reader, version?: 1 | 2): RequestHeader {
   const apiKey = reader.i16();
   const apiVersion = reader.i16();
   const correlationId = reader.i32();
-  // The client id has its old form in every header version.
+  // The client id is never a compact string, even in a flexible header.
   const clientId = reader.nullableStr();
   if ((version ?? requestHeaderVersion(apiKey, apiVersion)) === 2) reader.skipTags();
   return { apiKey, apiVersion, correlationId, clientId, bodyOffset: reader.offset };
 }
 
-/** Appends a request header. */
 export function writeRequestHeader(
   writer: Writer,
   header: Omit<RequestHeader, 'bodyOffset'>,
@@ -68,7 +68,7 @@ export function writeRequestHeader(
   if (version === 2) writer.uvarint(0);
 }
 
-/** Reads the header of a response frame; which API and version it answers only the asker knows. */
+/** Decodes a response header. The API key and version must come from the matching request. */
 export function decodeResponseHeader(
   frame: Buffer,
   apiKey: number,
@@ -77,14 +77,12 @@ export function decodeResponseHeader(
   return readResponseHeader(new Reader(frame), responseHeaderVersion(apiKey, apiVersion));
 }
 
-/** As {@link decodeResponseHeader}, at a reader's place. */
 export function readResponseHeader(reader: Reader, version: 0 | 1): ResponseHeader {
   const correlationId = reader.i32();
   if (version === 1) reader.skipTags();
   return { correlationId, bodyOffset: reader.offset };
 }
 
-/** Appends a response header. */
 export function writeResponseHeader(writer: Writer, correlationId: number, version: 0 | 1): void {
   writer.i32(correlationId);
   if (version === 1) writer.uvarint(0);
@@ -92,7 +90,7 @@ export function writeResponseHeader(writer: Writer, correlationId: number, versi
 
 let scratch = new Writer();
 
-/** Frames what `write` writes: four bytes of length first, in a buffer of its own. */
+/** Returns the output of `write` with a length prefix, in a buffer that the caller owns. */
 function frame(write: (writer: Writer) => void): Buffer {
   const writer = scratch;
   writer.reset();
@@ -105,9 +103,9 @@ function frame(write: (writer: Writer) => void): Buffer {
 }
 
 /**
- * A whole response, length included, ready to be written to the socket.
+ * Encodes a complete response, including its length prefix.
  *
- * @throws WireError as `encodeResponse`.
+ * @throws WireError under the same conditions as `encodeResponse`.
  */
 export function encodeResponseFrame<N extends ApiName>(
   name: N,
@@ -122,7 +120,7 @@ export function encodeResponseFrame<N extends ApiName>(
   });
 }
 
-/** A whole request, length included, ready to be written to the socket. */
+/** Encodes a complete request, including its length prefix. */
 export function encodeRequestFrame<N extends ApiName>(
   name: N,
   version: number,

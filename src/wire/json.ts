@@ -2,16 +2,12 @@ import type { AnyField, Fields, FieldType, Primitive } from './schema.ts';
 import { hasField } from './schema.ts';
 import { WireError, withPathPrefix } from './wire-error.ts';
 
-/** A value as JSON has it. */
 export type Json = null | boolean | number | string | readonly Json[] | JsonObject;
 export type JsonObject = { readonly [name: string]: Json };
 
 /**
- * A decoded message as JSON: the fields that the version has, in the table's order. An int64 is a decimal string,
- * since a number cannot hold it; bytes are base64.
- *
- * @param fields the message's table.
- * @param value what a decoder of that table gave.
+ * Converts a decoded message to JSON, keeping the fields of the given version in schema order.
+ * Bytes become base64, and an int64 becomes a decimal string to preserve its precision.
  */
 export function toJson(fields: Fields, version: number, value: object): JsonObject {
   const source = value as Readonly<Record<string, unknown>>;
@@ -33,10 +29,10 @@ function jsonOf(type: FieldType, version: number, value: unknown): Json {
 }
 
 /**
- * What an encoder of the table takes, from JSON as {@link toJson} makes it. Fields left out stay out and so get
- * their defaults; an int64 may be a whole number too. Whether a version has a field is the encoder's to judge.
+ * The inverse of {@link toJson}. An int64 may also be given as a safe integer. Filling in defaults
+ * and checking versions are left to the encoder.
  *
- * @throws WireError for a name that the table does not have and for a value of the wrong kind.
+ * @throws WireError if a field is unknown or its value has the wrong type.
  */
 export function fromJson(fields: Fields, json: Json | undefined): object {
   if (!isObject(json)) throw new WireError(`Not an object: ${JSON.stringify(json)}`, 0);
@@ -90,7 +86,7 @@ function primitiveOf(kind: Primitive, json: Json): unknown {
   return kind === 'bytes' || kind === 'records' ? Buffer.from(String(json), 'base64') : json;
 }
 
-/** A decimal string or a whole number as a bigint. */
+/** Converts a decimal string or a safe integer to a bigint. */
 export function bigintOf(json: Json | undefined): bigint {
   const isInteger =
     typeof json === 'string' ? /^-?\d{1,20}$/.test(json) : Number.isSafeInteger(json);

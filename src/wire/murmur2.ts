@@ -2,7 +2,7 @@ const SEED = 0x9747_b28c;
 const MULTIPLIER = 0x5bd1_e995;
 const SHIFT = 24;
 
-/** MurmurHash2 in 32 bits as Kafka's producers hash keys; a signed int32. */
+/** Returns the signed 32-bit MurmurHash2 that Kafka producers use for keys. */
 export function murmur2(bytes: Uint8Array): number {
   const { length } = bytes;
   const byteAt = (index: number): number => bytes[index] as number;
@@ -26,7 +26,7 @@ export function murmur2(bytes: Uint8Array): number {
   return hash ^ (hash >>> 15);
 }
 
-/** The partition that a producer without a partitioner of its own sends a key to. */
+/** Returns the partition that Kafka's default partitioner chooses for a key. */
 export function partitionOfKey(key: Uint8Array, partitionCount: number): number {
   return (murmur2(key) & 0x7fff_ffff) % partitionCount;
 }

@@ -1,33 +1,32 @@
 import { WireError } from './wire-error.ts';
 
-/** An array may not claim more items than this, whatever the room left (wire.md 1.6). */
+/** The maximum array length, regardless of how many bytes remain. */
 export const ARRAY_ITEMS_MAX = 1_000_000;
-/** A struct may not claim more tagged fields than this (wire.md 1.6). */
+/** The maximum number of tagged fields in a struct. */
 export const TAGS_MAX = 10_000;
-/** In UTF-8 bytes, in either form of a string (wire.md 1.3). */
+/** The maximum UTF-8 length of a regular or compact string. */
 export const STRING_BYTES_MAX = 32_767;
-/** The uuid of sixteen zero bytes: "none". */
+/** The all-zero UUID, which Kafka uses for an absent id. */
 export const ZERO_UUID = 'AAAAAAAAAAAAAAAAAAAAAA';
 
 const UUID_BYTES = 16;
-/** Of U+FFFD in UTF-8. */
+/** The UTF-8 length of the replacement character, U+FFFD. */
 const REPLACEMENT_BYTES = 3;
 /**
- * Up to this length a string is put together byte by byte: a call into native code costs more. Beyond it the
- * engine would only note the pieces, and pay for joining them when the string is looked up.
+ * Strings up to this length are built byte by byte, which is cheaper than a native call. For longer
+ * ones, V8 would build a rope and have to flatten it on the first lookup.
  */
 const SHORT_STRING = 12;
 
 /**
- * Reads the primitive types of the protocol from a buffer, front to back.
+ * Reads Kafka protocol primitives sequentially from a buffer.
  *
- * Every read checks that the bytes are there and throws {@link WireError} otherwise; a claimed length is held
- * against the bytes left before anything is made of it. Bytes come out as views of the buffer, never copied.
- * Lenient where Kafka is: any negative length of a nullable value is null, a varint may be longer than needed,
- * and bytes that are not UTF-8 become U+FFFD. Stricter: a varint beyond 31 bits is refused, and a string that would
- * be too long with U+FFFD in it: it could be neither stored nor answered.
+ * Every read is bounds-checked and throws {@link WireError} on failure. Declared lengths are
+ * checked before anything is allocated. Byte fields are returned as views of the buffer.
  *
- * Source: wire.md 1.3, 1.4, 1.6.
+ * Like Kafka, the reader treats any negative length of a nullable value as null, accepts overlong
+ * varints and replaces invalid UTF-8 with U+FFFD. Unlike Kafka, it rejects an unsigned varint above
+ * 31 bits, and a string that those replacements make too long to encode again.
  */
 export class Reader {
   readonly buffer: Buffer;
@@ -44,7 +43,7 @@ export class Reader {
     return this.end - this.offset;
   }
 
-  /** Takes `count` bytes and returns where they start. */
+  /** Consumes `count` bytes and returns their start offset. */
   private advance(count: number): number {
     const position = this.offset;
     if (count > this.end - position)
@@ -97,7 +96,7 @@ export class Reader {
   i64(): bigint {
     const high = this.i32();
     const low = this.u32();
-    // Small values are made from a double: exact, and cheaper than shifting bigints.
+    // For safe integers, converting from a double is exact and faster than shifting bigints.
     if (high >= -0x20_0000 && high < 0x20_0000) return BigInt(high * 0x1_0000_0000 + low);
     return (BigInt(high) << 32n) | BigInt(low);
   }
@@ -106,7 +105,7 @@ export class Reader {
     return this.buffer.readDoubleBE(this.advance(8));
   }
 
-  /** 0 to 2^31 - 1, in at most five bytes. */
+  /** Reads an unsigned varint of up to 31 bits. */
   uvarint(): number {
     const first = this.u8();
     if (first < 0x80) return first;
@@ -121,7 +120,7 @@ export class Reader {
     return value | (last << 28);
   }
 
-  /** Zig-zag, 32 bits; only inside record batches. */
+  /** Reads a zigzag-encoded int32, as used in record batches. */
   varint(): number {
     let value = 0;
     for (let shift = 0; shift < 35; shift += 7) {
@@ -132,7 +131,7 @@ export class Reader {
     throw this.error('A varint has more than five bytes');
   }
 
-  /** Zig-zag, 64 bits; only inside record batches. */
+  /** Reads a zigzag-encoded int64, as used in record batches. */
   varlong(): bigint {
     let value = 0n;
     for (let shift = 0n; shift < 70n; shift += 7n) {
@@ -146,7 +145,7 @@ export class Reader {
     throw this.error('A varlong has more than ten bytes');
   }
 
-  /** As 22 characters of URL-safe base64. */
+  /** Returns a UUID as 22 characters of URL-safe base64. */
   uuid(): string {
     const position = this.advance(UUID_BYTES);
     return this.buffer.toString('base64url', position, position + UUID_BYTES);
@@ -190,7 +189,7 @@ export class Reader {
     return text;
   }
 
-  /** What replaces bad bytes is longer than they are: a text that could not be written again is refused here. */
+  /** Rechecks the length after decoding, because replacing invalid bytes can triple it. */
   private longText(position: number, length: number): string {
     const text = utf8(this.buffer, position, position + length);
     if (length * REPLACEMENT_BYTES <= STRING_BYTES_MAX) return text;
@@ -217,19 +216,19 @@ export class Reader {
     return length < 0 ? null : this.view(length);
   }
 
-  /** The next `length` bytes as a view. */
+  /** Returns the next `length` bytes without copying them. */
   view(length: number): Buffer {
     if (length < 0) throw this.error('Bytes are null where null is not allowed');
     const position = this.advance(length);
     return this.buffer.subarray(position, position + length);
   }
 
-  /** Number of items of an array that may not be null. */
+  /** Reads the length of a non-nullable array. */
   count(): number {
     return this.checkedCount(this.i32(), false);
   }
 
-  /** Number of items; negative = null. */
+  /** Reads the length of a nullable array. A negative result means null. */
   nullableCount(): number {
     return this.checkedCount(this.i32(), true);
   }
@@ -244,14 +243,13 @@ export class Reader {
 
   private checkedCount(count: number, nullable: boolean): number {
     if (count < 0 && !nullable) throw this.error('An array is null where null is not allowed');
-    // Each item takes at least one byte, so a larger count cannot be true.
+    // Each item takes at least one byte, so the count cannot exceed the remaining bytes.
     if (count > this.remaining || count > ARRAY_ITEMS_MAX) {
       throw this.error(`An array claims ${count} items, ${this.remaining} bytes are left`);
     }
     return count;
   }
 
-  /** Number of tagged fields that follow. */
   tagCount(): number {
     const count = this.uvarint();
     if (count > TAGS_MAX || count > this.remaining) {
@@ -260,7 +258,7 @@ export class Reader {
     return count;
   }
 
-  /** Reads the size of a tagged field and returns where its value ends. */
+  /** Reads the size of a tagged field and returns the end offset of its value. */
   tagEnd(): number {
     const size = this.uvarint();
     if (size > this.remaining)
@@ -268,17 +266,17 @@ export class Reader {
     return this.offset + size;
   }
 
-  /** Refuses a tagged field whose value did not end where its size said. */
+  /** Checks that a tagged field's value matched its declared size. */
   closeTag(end: number): void {
     if (this.offset !== end) throw this.error(`A tagged field should end at byte ${end}`);
   }
 
-  /** Skips the value of a tagged field that nobody here knows. */
+  /** Skips the value of an unknown tagged field. */
   skipTo(end: number): void {
     this.offset = end;
   }
 
-  /** Skips a tag section of which no field is known. */
+  /** Skips all tagged fields of a struct. */
   skipTags(): void {
     for (let left = this.tagCount(); left > 0; left--) {
       this.uvarint();
@@ -289,7 +287,7 @@ export class Reader {
 
 function utf8(buffer: Buffer, start: number, end: number): string {
   const text = buffer.toString('utf8', start, end);
-  // A surrogate written as three bytes is one wrong character to Kafka and three to Node.
+  // Java replaces a three-byte surrogate with one U+FFFD, whereas Node.js produces three.
   if (text.includes('\ufffd\ufffd\ufffd')) {
     const joined = buffer
       .toString('latin1', start, end)

@@ -8,15 +8,15 @@ export type Compression = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd';
 
 export type LogRecord = {
   readonly offset: bigint;
-  /** Wall clock, ms. */
+  /** Milliseconds since the Unix epoch. */
   readonly timestamp: bigint;
   readonly key: Buffer | null;
-  /** Null = tombstone. */
+  /** Null for a tombstone. */
   readonly value: Buffer | null;
   readonly headers: readonly { readonly key: string; readonly value: Buffer | null }[];
 };
 
-/** A batch of records with magic 2. Source: wire.md 3.4. */
+/** A record batch in Kafka's message format v2 (magic 2). */
 export type RecordBatch = {
   readonly baseOffset: bigint;
   readonly partitionLeaderEpoch: number;
@@ -24,22 +24,22 @@ export type RecordBatch = {
   /** With `append` every record has the batch's `maxTimestamp`. */
   readonly timestampType: 'create' | 'append';
   readonly transactional: boolean;
-  /** It holds one marker of a transaction's end instead of records. */
+  /** A control batch holds a transaction marker instead of data. */
   readonly control: boolean;
-  /** `baseTimestamp` is the time from which tombstones may go. */
+  /** If true, `baseTimestamp` is the time after which compaction may remove tombstones. */
   readonly deleteHorizon: boolean;
-  /** Of the last record when the batch was made; can exceed what compaction left. */
+  /** Refers to the original last record, which compaction may since have removed. */
   readonly lastOffsetDelta: number;
   readonly baseTimestamp: bigint;
   readonly maxTimestamp: bigint;
-  /** -1 = none, as the next two. */
+  /** The producer id, producer epoch and base sequence are -1 when absent. */
   readonly producerId: bigint;
   readonly producerEpoch: number;
   readonly baseSequence: number;
   readonly records: readonly LogRecord[];
 };
 
-/** What a batch is made of; what is left out is as a producer without a transaction would have it. */
+/** A batch to encode. Omitted fields default to those of a non-transactional producer. */
 export type RecordBatchInput = Partial<RecordBatch> & Pick<RecordBatch, 'records'>;
 
 const COMPRESSIONS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const;
@@ -50,21 +50,22 @@ const CONTROL = 0x20;
 const DELETE_HORIZON = 0x40;
 
 const MAGIC = 2;
-/** Base offset and length. */
+/** The size of the base offset and length fields. */
 const PREFIX_BYTES = 12;
-/** From leader epoch to record count. */
+/** The size of the header fields from the leader epoch through the record count. */
 const FIXED_BYTES = 49;
 const CRC_START_OFFSET = 21;
 const NO_ID = -1;
-/** The most that the records of one batch may unpack to. */
+/** The limit per batch, which guards against decompression bombs. */
 const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Reads a `records` field: batches one after the other. Keys and values are views of the bytes.
+ * Decodes the consecutive batches of a `records` field. Keys and values are not copied.
  *
- * @param tail what to do with an unfinished batch at the end. A fetch may well end with one: `ignore` it there.
- * @throws WireError for another magic, a checksum that does not fit, records that do not parse, leave bytes over
- *   or unpack to more than 64 MiB, and for snappy, lz4 and zstd, which are not supported.
+ * @param tail How to treat a truncated final batch. Use `ignore` for Fetch responses, which may
+ *   legitimately end with one.
+ * @throws WireError if a batch is malformed, fails its checksum, decompresses to more than 64 MiB,
+ *   or uses another magic value or an unsupported compression type (snappy, lz4, zstd).
  */
 export function decodeRecordBatches(
   bytes: Buffer,
@@ -155,7 +156,7 @@ function decodeRecords(
   batch: Omit<RecordBatch, 'records'>,
 ): LogRecord[] {
   const reader = new Reader(block);
-  // A record takes seven bytes at least.
+  // Every record takes several bytes, so the count cannot exceed the remaining bytes.
   if (count < 0 || count > reader.remaining) {
     throw reader.error(`A batch claims ${count} records in ${reader.remaining} bytes`);
   }
@@ -214,9 +215,9 @@ function decodeHeaders(reader: Reader): LogRecord['headers'] {
 }
 
 /**
- * Writes batches one after the other, as a `records` field or a piece of a log holds them.
+ * Encodes consecutive batches, in the format of a `records` field or a log segment.
  *
- * @throws WireError for snappy, lz4 and zstd.
+ * @throws WireError for snappy, lz4 and zstd compression.
  */
 export function encodeRecordBatches(batches: readonly RecordBatchInput[]): Buffer {
   const writer = new Writer();
@@ -242,7 +243,7 @@ function encodeBatch(writer: Writer, input: RecordBatchInput): void {
   writer.i32(batch.records.length);
   writer.raw(compress(batch.compression, encodeRecords(batch)));
   writer.patchI32(lengthOffset, writer.offset - start - PREFIX_BYTES);
-  // Signed: the same four bytes.
+  // `| 0` reinterprets the unsigned checksum as the int32 with the same bytes.
   writer.patchI32(checksumOffset, crc32c(writer.finish(), start + CRC_START_OFFSET) | 0);
 }
 

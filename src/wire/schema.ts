@@ -1,6 +1,7 @@
+/** A builder for Kafka message schemas. `compile.ts` turns the schemas into codecs. */
+
 import { ZERO_UUID } from './reader.ts';
 
-/** The plain types of the protocol (wire.md 1.3). */
 export type Primitive =
   | 'bool'
   | 'i8'
@@ -23,7 +24,7 @@ export type FieldType =
 export type Fields = Readonly<Record<string, AnyField>>;
 export type AnyField = Field<unknown>;
 
-/** Both ends included; an `until` of {@link NEWEST} is "and later". */
+/** An inclusive version range. It is open-ended if `until` is {@link NEWEST}. */
 type Range = { readonly since: number; readonly until: number };
 export const NEWEST = 0x7fff;
 const ALWAYS: Range = { since: 0, until: NEWEST };
@@ -37,12 +38,10 @@ type Traits = {
 };
 
 /**
- * One field of a message: its type, the versions that have it and what stands for it in the others.
+ * A message field: its type, version range and default.
  *
- * Fields are values: each method gives a new one. `T` is the type of the decoded value; it exists for the
- * compiler alone.
- *
- * Source: wire.md section 3, notation; 1.5 for defaults.
+ * Fields are immutable, so each method returns a new one. `T` is the type of the decoded value and
+ * exists only at compile time.
  */
 export class Field<out T> {
   declare readonly value: T;
@@ -58,46 +57,46 @@ export class Field<out T> {
     return new Field<U>(this.type, { ...this.traits, ...change });
   }
 
-  /** Only from this version on (`v4+`). */
+  /** Sets the first version that has the field. */
   since(since: number): Field<T> {
     return this.with({ versions: { since, until: this.traits.versions.until } });
   }
 
-  /** Only up to this version (`v0-3`). */
+  /** Sets the last version that has the field. */
   until(until: number): Field<T> {
     return this.with({ versions: { since: this.traits.versions.since, until } });
   }
 
-  /** May be null, and is null by default (`?`). */
+  /** Allows null in all versions and makes it the default. */
   nullable(): Field<T | null> {
     return this.with<T | null>({ nullable: ALWAYS, default: null });
   }
 
-  /** May be null in these versions; the default stays the empty value (`?e`). */
+  /** Allows null in the given versions without changing the default. */
   orNull(since = 0, until: number = NEWEST): Field<T | null> {
     return this.with<T | null>({ nullable: { since, until } });
   }
 
-  /** Stands for the field where a version lacks it or a caller leaves it out (`=x`). */
+  /** Sets the value used when a version lacks the field or the caller omits it. */
   default(value: T): Field<T> {
     return this.with({ default: value });
   }
 
-  /** Written after the ordinary fields, and only when it differs from its default (`#n`). */
+  /** Makes this a tagged field, which is written only if it differs from its default. */
   tagged(tag: number): Field<T> {
     return this.with({ tag });
   }
 
-  /** A version that lacks the field drops it silently; otherwise a value other than the default is refused. */
+  /** Lets a version that lacks the field drop a non-default value instead of rejecting it. */
   ignorable(): Field<T> {
     return this.with({ ignorable: true });
   }
 }
 
-/** What a table of fields decodes to: every field, those that a version lacks at their default. */
+/** The decoded type of a struct. Fields that a version lacks have their defaults. */
 export type ValueOf<F> = { readonly [K in keyof F]: F[K] extends Field<infer T> ? T : never };
 
-/** What may be encoded: as {@link ValueOf}, with any field left out that shall have its default. */
+/** The type that an encoder accepts: the decoded type with every field optional. */
 export type InputOf<T> = T extends Uint8Array
   ? Uint8Array
   : T extends readonly (infer I)[]
@@ -120,30 +119,30 @@ export const u16 = primitive<number>('u16', 0);
 export const i32 = primitive<number>('i32', 0);
 export const i64 = primitive<bigint>('i64', 0n);
 export const f64 = primitive<number>('f64', 0);
-/** URL-safe base64 of the sixteen bytes, 22 characters. */
+/** Represented as 22 characters of URL-safe base64. */
 export const uuid = primitive<string>('uuid', ZERO_UUID);
 export const str = primitive<string>('str', '');
 export const bytes = primitive<Buffer>('bytes', NO_BYTES);
-/** Record batches, unparsed. The default is null even where null may not be written (wire.md 1.5): set it. */
+/** Unparsed record batches. The default is null, so a non-nullable field must always be set. */
 export const records = primitive<Buffer>('records', null);
 
-/** A list; the items' own versions and defaults do not count. */
+/** Defines an array. The version range and default of `item` are ignored. */
 export function array<T>(item: Field<T>): Field<readonly T[]> {
   return new Field<readonly T[]>({ kind: 'array', item }, { ...i32.traits, default: [] });
 }
 
-/** Fields inside a field. By default all of them have their defaults. */
+/** Defines a nested struct, whose default consists of the defaults of its fields. */
 export function struct<const F extends Fields>(fields: F): Field<ValueOf<F>> {
   return new Field<ValueOf<F>>({ kind: 'struct', fields }, { ...i32.traits, default: {} });
 }
 
-/** A request, a response, or the key or value of a record. */
+/** The schema of a request, a response, or the key or value of a record. */
 export type Message<T> = {
-  /** For the compiler alone. */
+  /** A phantom property that carries the decoded type. */
   readonly value?: T;
   readonly minVersion: number;
   readonly maxVersion: number;
-  /** First version with compact lengths and tagged fields; undefined = none. */
+  /** The first version with compact lengths and tagged fields, or undefined if there is none. */
   readonly flexibleSince: number | undefined;
   readonly fields: Fields;
 };
@@ -154,7 +153,7 @@ type Versions = {
   readonly flexibleSince?: number;
 };
 
-/** Makes a message from its table of fields; the types of what it decodes to are inferred from it. */
+/** Defines a message. Its decoded type is inferred from the fields. */
 export function message<const F extends Fields>(
   versions: Versions,
   fields: F,
@@ -163,12 +162,10 @@ export function message<const F extends Fields>(
   return { minVersion, maxVersion, flexibleSince: versions.flexibleSince, fields };
 }
 
-/** Says whether a version of the enclosing struct has the field. */
 export function hasField(field: AnyField, version: number): boolean {
   return version >= field.traits.versions.since && version <= field.traits.versions.until;
 }
 
-/** Says whether the field may be null in that version. */
 export function isNullable(field: AnyField, version: number): boolean {
   const { nullable } = field.traits;
   return nullable !== undefined && version >= nullable.since && version <= nullable.until;

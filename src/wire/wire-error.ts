@@ -1,10 +1,8 @@
 /**
- * Bytes that are not what the protocol says they are, or a value that a version of a message cannot carry.
+ * Reports malformed bytes or a value that cannot be encoded. The decoders throw no other error.
  *
- * `path` names the field from the outside in (`topics[3].name`, empty where no field was reached), `offset` the
- * byte at which reading or writing stood. Nothing else is thrown by the decoders of `src/wire`.
- *
- * Source: wire.md 1.3 to 1.6.
+ * `path` identifies the field, such as `topics[3].name`, and is empty outside any field. `offset`
+ * is the byte position of the reader or writer.
  */
 export class WireError extends Error {
   override readonly name = 'WireError';
@@ -18,7 +16,7 @@ export class WireError extends Error {
     this.offset = offset;
   }
 
-  /** Says in which field or item the error happened; called from the inside out. */
+  /** Prepends a field name or array index to the path as the error propagates outwards. */
   prependPath(segment: string): this {
     const separator = this.path === '' || this.path.startsWith('[') ? '' : '.';
     this.path = `${segment}${separator}${this.path}`;
@@ -27,7 +25,7 @@ export class WireError extends Error {
   }
 }
 
-/** Adds a path segment to a {@link WireError}; anything else passes unchanged. */
+/** Prepends a segment to the path of a {@link WireError}. Other errors are returned unchanged. */
 export function withPathPrefix(error: unknown, segment: string): unknown {
   return error instanceof WireError ? error.prependPath(segment) : error;
 }

@@ -2,7 +2,7 @@ import { STRING_BYTES_MAX } from './reader.ts';
 import { WireError } from './wire-error.ts';
 
 const INITIAL_BYTES = 512;
-/** Up to this length a string is written character by character while it is ASCII. */
+/** ASCII strings up to this length are written byte by byte, which avoids a native call. */
 const SHORT_STRING = 64;
 const UUID_CHARACTERS = 22;
 const INT64_MIN = -(2n ** 63n);
@@ -10,12 +10,10 @@ const INT64_MAX = 2n ** 63n - 1n;
 const SAFE_INTEGER_MAX = BigInt(Number.MAX_SAFE_INTEGER);
 
 /**
- * Writes the primitive types of the protocol into a buffer that grows.
+ * Writes Kafka protocol primitives to a growable buffer.
  *
- * A value that its type cannot hold (a number out of range or not whole, a string of more than 32767 bytes, null
- * where the plain form is asked for) throws {@link WireError}; what was written so far is then of no use.
- *
- * Source: wire.md 1.3, 1.4.
+ * A value that does not fit its type, such as an out-of-range number, an oversized string or an
+ * unexpected null, throws {@link WireError}. The output must then be discarded.
  */
 export class Writer {
   private buffer: Buffer;
@@ -25,17 +23,17 @@ export class Writer {
     this.buffer = Buffer.allocUnsafe(initialBytes);
   }
 
-  /** Starts again at the front, in the same buffer. */
+  /** Discards the output and reuses the buffer. */
   reset(): void {
     this.offset = 0;
   }
 
-  /** What was written, as a view; valid until the writer is used again. */
+  /** Returns a view of the output that is valid until the writer is used again. */
   finish(): Buffer {
     return this.buffer.subarray(0, this.offset);
   }
 
-  /** What was written, in a buffer of its own. */
+  /** Returns a copy of the output. */
   copy(): Buffer {
     const copy = Buffer.allocUnsafe(this.offset);
     this.buffer.copy(copy, 0, 0, this.offset);
@@ -46,7 +44,7 @@ export class Writer {
     return new WireError(detail, this.offset);
   }
 
-  /** Makes room for `count` bytes, counts them as written and returns where they start. */
+  /** Advances by `count` bytes, growing the buffer if necessary, and returns their start offset. */
   private reserve(count: number): number {
     const position = this.offset;
     if (position + count > this.buffer.length) this.grow(position + count);
@@ -60,12 +58,12 @@ export class Writer {
     this.buffer = grown;
   }
 
-  /** Leaves four bytes for a length or checksum and returns where they are. */
+  /** Reserves four bytes for {@link patchI32} and returns their offset. */
   reserveI32(): number {
     return this.reserve(4);
   }
 
-  /** Writes an int32 over bytes written before. */
+  /** Overwrites an int32, typically a length or checksum that was not known earlier. */
   patchI32(position: number, value: number): void {
     this.buffer.writeInt32BE(value, position);
   }
@@ -90,7 +88,7 @@ export class Writer {
   }
 
   private put8(value: number): void {
-    // The room first: growing replaces the buffer.
+    // Reserve before reading `this.buffer`, because growing replaces it.
     const position = this.reserve(1);
     this.buffer[position] = value;
   }
@@ -124,7 +122,7 @@ export class Writer {
   i64(value: bigint): void {
     if (typeof value !== 'bigint') throw this.invalidValue('int64', value);
     if (value >= -SAFE_INTEGER_MAX && value <= SAFE_INTEGER_MAX) {
-      // Small values go through a double: exact, and cheaper than shifting bigints.
+      // For safe integers, converting to a double is exact and faster than shifting bigints.
       const asNumber = Number(value);
       const high = Math.floor(asNumber / 0x1_0000_0000);
       this.put32(high);
@@ -141,7 +139,7 @@ export class Writer {
     this.buffer.writeDoubleBE(value, position);
   }
 
-  /** 0 to 2^32 - 1. */
+  /** Writes an unsigned varint of up to 32 bits. */
   uvarint(value: number): void {
     if (value >>> 0 !== value) throw this.invalidValue('uvarint', value);
     let left = value;
@@ -188,7 +186,7 @@ export class Writer {
   compactStr(value: string): void {
     if (typeof value !== 'string') throw this.invalidValue('string', value);
     const start = this.offset;
-    // While the text is short and ASCII its length is known before it is looked at.
+    // Assume that a short string is ASCII, so that its byte length is known, and rewind if not.
     if (value.length <= SHORT_STRING) {
       this.uvarint(value.length + 1);
       if (this.ascii(value)) return;
@@ -204,7 +202,7 @@ export class Writer {
     else this.compactStr(value);
   }
 
-  /** Writes the text alone and returns its length in bytes. */
+  /** Writes a string without a length prefix and returns its length in bytes. */
   private text(value: string): number {
     if (value.length <= SHORT_STRING && this.ascii(value)) return value.length;
     const length = Buffer.byteLength(value);
@@ -253,13 +251,13 @@ export class Writer {
     else this.compactBytes(value);
   }
 
-  /** Bytes as they are, without a length. */
+  /** Writes bytes without a length prefix. */
   raw(value: Uint8Array): void {
     const position = this.reserve(value.length);
     this.buffer.set(value, position);
   }
 
-  /** The count of an array; `null` is refused. */
+  /** Writes the length of a non-nullable array. */
   count(items: readonly unknown[]): void {
     if (items === null) throw this.invalidValue('array', items);
     this.i32(items.length);
@@ -270,7 +268,7 @@ export class Writer {
     this.uvarint(items.length + 1);
   }
 
-  /** Begins a tagged field; give what it returns to {@link closeTag} after the value. */
+  /** Begins a tagged field. After writing the value, pass the result to {@link closeTag}. */
   openTag(tag: number): number {
     this.uvarint(tag);
     return this.reserve(1);
@@ -284,7 +282,7 @@ export class Writer {
       this.buffer[sizeOffset] = size;
       return;
     }
-    // The size takes more than the one byte kept for it: move the value up.
+    // The size needs more than the one reserved byte, so shift the value to make space.
     const extra = Math.floor(Math.log2(size) / 7);
     this.reserve(extra);
     this.buffer.copyWithin(start + extra, start, start + size);

@@ -19,20 +19,18 @@ type ResourceId = { readonly resourceType: number; readonly resourceName: string
 type ResponseResource = NonNullable<ResponseInput<'IncrementalAlterConfigs'>['responses']>[number];
 type Changes = ReadonlyMap<string, string | null>;
 
-/** Numbers of the operations (wire.md 3.1). */
+/** Wire values of the ConfigOperation field. */
 const SET = 0;
 const DELETE = 1;
 const APPEND = 2;
 const SUBTRACT = 3;
 
 /**
- * Answers IncrementalAlterConfigs: each resource's changes are made all or none, one resource after the other.
+ * Handles IncrementalAlterConfigs. Resources are altered in order, each atomically.
  *
- * Refuses a resource or a key that is named twice, a null value that is not a deletion and a group without a name (42),
- * appending to and subtracting from a group's settings, or any that is no list (40), and an operation that does not
- * exist (-1; 42 of a broker).
- *
- * Source: records-and-configs GC-2 to GC-4, GC-8; wire.md key 44.
+ * - INVALID_REQUEST: a duplicate resource or key, a null value outside DELETE, or an empty group
+ *   id.
+ * - INVALID_CONFIG: APPEND or SUBTRACT on a group config, or on a config that is not a list.
  */
 export function handleIncrementalAlterConfigs(
   dependencies: Dependencies,
@@ -53,11 +51,7 @@ export function handleIncrementalAlterConfigs(
   };
 }
 
-/**
- * Answers AlterConfigs: the values given become all the values that are set on the resource.
- *
- * Source: wire.md key 33; records-and-configs GC-2.
- */
+/** Handles AlterConfigs, which replaces all overrides of a resource with the given values. */
 export function handleAlterConfigs(dependencies: Dependencies): ApiHandler<'AlterConfigs'> {
   return async ({ resources, validateOnly }, { connection: { principal } }) => {
     const responses = await alterAll(dependencies, principal, resources, (resource, { store }) => {
@@ -78,7 +72,7 @@ export function handleAlterConfigs(dependencies: Dependencies): ApiHandler<'Alte
 
 type Target = { readonly kind: ConfigKind; readonly store: ConfigResources };
 
-/** What both APIs check alike, then `alter` for each resource that is left. */
+/** Runs the checks that both APIs share, and calls `alter` for each resource that passes them. */
 async function alterAll<R extends ResourceId>(
   { configs, authorizer }: Dependencies,
   principal: string,
@@ -135,7 +129,9 @@ function findDuplicateName(configs: readonly { readonly name: string }[]): strin
   return undefined;
 }
 
-/** Turns the steps into values to set (null: to take away); the first step that cannot be refuses them all. */
+/**
+ * Resolves operations to new values, where null removes an override, or returns the first error.
+ */
 function resolveChanges(
   { configs, resourceName }: ResourceToAlter,
   kind: ConfigKind,
@@ -164,7 +160,7 @@ function resolveChanges(
   return changes;
 }
 
-/** Brokers say what is wrong, where the controller of a cluster fails: that is what Kafka's clients see. */
+/** Matches Kafka, where brokers reject an unknown operation and the controller fails on it. */
 function unknownOperation(kind: ConfigKind, operation: number): Outcome {
   return kind === 'broker'
     ? invalidRequest(`there is no operation ${operation}, wanted ${SET} to ${SUBTRACT}`)
@@ -176,7 +172,7 @@ function notAList(name: string): Outcome {
   return { error: 'INVALID_CONFIG', message };
 }
 
-/** The list after the step; an item is there once. */
+/** Applies APPEND or SUBTRACT to a list. APPEND skips items that the list already contains. */
 function editList(
   change: ConfigChange & { readonly value: string },
   resourceName: string,

@@ -1,12 +1,13 @@
+/** Resource types, errors and authorization shared by the config handlers. */
+
 import type { Authorizer } from '../../security/authorize.ts';
 import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import type { ConfigStore, Outcome } from '../ports.ts';
 
-/** Kinds of resources that have settings here. */
 export type ConfigKind = keyof ConfigStore;
 
-/** Numbers of the resource types on the wire (wire.md 3.1). */
+/** Wire values of the ResourceType field. */
 export const RESOURCE_TYPES = {
   topic: 2,
   broker: 4,
@@ -19,24 +20,21 @@ const KINDS = new Map<number, ConfigKind>([
   [RESOURCE_TYPES.group, 'group'],
 ]);
 
-/** What is meant by a resource type; undefined for one that has no settings here. */
+/** Returns undefined for a resource type that Headgate has no configs for. */
 export function configKind(resourceType: number): ConfigKind | undefined {
   return KINDS.get(resourceType);
 }
 
-/** The answer to a resource type that has no settings here. */
 export function unknownKind(resourceType: number): Outcome {
   const expected = Object.values(RESOURCE_TYPES).join(', ');
   const message = `Cannot configure resource type ${resourceType}, wanted one of ${expected}`;
   return { error: 'INVALID_REQUEST', message };
 }
 
-/** Any id is a group's, but for the empty one (GC-2). */
 export function emptyGroupId(): Outcome {
   return { error: 'INVALID_REQUEST', message: 'Cannot configure a group: its id is empty' };
 }
 
-/** Where there is no such topic or broker. */
 export function unknownResource(kind: ConfigKind, name: string): Outcome {
   return kind === 'topic'
     ? { error: 'UNKNOWN_TOPIC_OR_PARTITION', message: `Cannot find topic "${name}"` }
@@ -49,7 +47,7 @@ const AUTHORIZATION_ERRORS = {
   group: 'GROUP_AUTHORIZATION_FAILED',
 } as const satisfies Record<ConfigKind, WireErrorName>;
 
-/** The error when the principal may not look at or change these settings; undefined when it may (GC-8). */
+/** Returns the authorization error for an operation, or undefined if it is allowed. */
 export function authorizeConfigAccess(
   authorizer: Authorizer,
   principal: string,

@@ -40,16 +40,14 @@ const TYPES = {
   password: 9,
 } as const satisfies Record<ConfigType, number>;
 
-/** The number of a source on the wire (wire.md 3.1). */
+/** Returns the wire value of a config source. */
 export function configSourceCode(source: ConfigSource): number {
   return SOURCES[source];
 }
 
 /**
- * Answers DescribeConfigs. A group's settings are shown whether or not the group exists; a name that no setting has is
- * left out without a word. Success carries an empty message, not none.
- *
- * Source: records-and-configs 8, GC-7, GC-8; wire.md key 32.
+ * Handles DescribeConfigs. A group's configs are returned even if the group does not exist. Unknown
+ * config names are ignored. On success, the error message is empty rather than null.
  */
 export function handleDescribeConfigs({
   configs,
@@ -117,15 +115,13 @@ function errorResult(requested: RequestResource, { error, message }: Outcome): R
 
 const CLIENT_METRICS = 16;
 const BROKER_LOGGER = 8;
-/** Types of which there are resources here, or could be. */
+/** The valid resource types. BROKER_LOGGER and CLIENT_METRICS never have any resources. */
 const LISTABLE = new Set<number>([...Object.values(RESOURCE_TYPES), BROKER_LOGGER, CLIENT_METRICS]);
 const FIRST_WITH_TYPES = 1;
 
 /**
- * Answers ListConfigResources: topics, this node, and the groups that have settings of their own. Version 0 asks for
- * client metrics alone, of which there are none.
- *
- * Source: GC-9; wire.md key 74.
+ * Handles ListConfigResources, listing the topics, this node and the groups that have overrides.
+ * Version 0 lists only client metrics resources, so its response is always empty.
  */
 export function handleListConfigResources(
   dependencies: Pick<HandlerDependencies, 'configs' | 'catalogue' | 'identity' | 'authorizer'>,

@@ -7,15 +7,14 @@ import type { HandlerDependencies } from '../handler-dependencies.ts';
 
 type Entry = NonNullable<ResponseInput<'StreamsGroupDescribe'>['groups']>[number];
 
-/** No plugin keeps topology descriptions: what can be said of one is that it is not there (wire.md 3.1). */
+/** Wire values of TopologyDescriptionStatus. Headgate does not store topology descriptions. */
 const NOT_REQUESTED = 0;
 const NOT_STORED = 1;
 const FIRST_WITH_DESCRIPTION = 1;
 
 /**
- * Answers StreamsGroupDescribe: one entry per requested id, an id twice is answered twice; errors sit in the entries.
- *
- * Source: topology-and-admin 12, 16.8.
+ * Handles StreamsGroupDescribe. Each requested id, including a duplicate, gets its own entry with
+ * its own error code.
  */
 export function handleDescribe(
   dependencies: Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'streamsEnabled'>,
@@ -81,10 +80,8 @@ function topicNamesOf({ subtopologies }: DescribedTopology): string[] {
 }
 
 /**
- * Answers StreamsGroupTopologyDescriptionUpdate: no plugin is configured, which is said before anything else is looked
- * at but the right to read the group.
- *
- * Source: topology-and-admin 16.7, steps 1 and 3.
+ * Handles StreamsGroupTopologyDescriptionUpdate. There is no description plugin, so an authorized
+ * request gets UNSUPPORTED_VERSION without further validation.
  */
 export function handleTopologyDescription(
   dependencies: Pick<HandlerDependencies, 'authorizer' | 'streamsEnabled'>,

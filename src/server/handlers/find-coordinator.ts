@@ -13,9 +13,8 @@ const FIRST_WITH_SHARE = 6;
 const FIRST_WITH_KEYS = 4;
 
 /**
- * Answers FindCoordinator: this node is that of every group. There are no transactions and no share groups here.
- *
- * Source: wire.md key 10; topology-and-admin 13, 18.
+ * Handles FindCoordinator in standalone mode, where this node coordinates every group and there is
+ * no transaction or share coordinator.
  */
 export function handleFindCoordinator({
   identity,
@@ -81,7 +80,7 @@ function errorEntry(key: string, error: WireErrorName, message: string | null): 
   };
 }
 
-/** A share key is a group, a topic id and a partition, joined by colons. */
+/** A share coordinator key has the form `groupId:topicId:partition`. */
 function isShareKey(key: string): boolean {
   return /^.+:[\w-]{22}:\d+$/.test(key);
 }

@@ -13,11 +13,11 @@ import type { HandlerDependencies } from '../handler-dependencies.ts';
 type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer'>;
 type ClassicEntry = NonNullable<ResponseInput<'DescribeGroups'>['groups']>[number];
 
-/** DescribeGroups says that a group is not there, rather than showing it dead, from this version on. */
+/** From this version, DescribeGroups reports an unknown group with GROUP_ID_NOT_FOUND. */
 const FIRST_WITH_NOT_FOUND = 6;
 const FIRST_WITH_DELETION_FAILED = 3;
 
-/** Answers ListGroups, as of the last commit. Source: topology-and-admin 13.1. */
+/** Handles ListGroups from the coordinator's committed state. */
 export function handleListGroups({
   coordinator,
   authorizer,
@@ -39,10 +39,8 @@ export function handleListGroups({
 }
 
 /**
- * Answers DescribeGroups, which knows classic groups alone: a simple group (offsets without members) is an empty one,
- * any other id is not there.
- *
- * Source: topology-and-admin 13; wire.md key 15.
+ * Handles DescribeGroups, which covers only classic groups. A simple group (offsets but no members)
+ * is reported as Empty, and any other id as Dead.
  */
 export function handleDescribeGroups(dependencies: Dependencies): ApiHandler<'DescribeGroups'> {
   const { coordinator, authorizer } = dependencies;
@@ -54,7 +52,6 @@ export function handleDescribeGroups(dependencies: Dependencies): ApiHandler<'De
         return { groupId, errorCode: errorCode('GROUP_AUTHORIZATION_FAILED') };
       }
       const entry = classicEntry(groupId, { error, group: classic.get(groupId), apiVersion });
-      // What may be done to a group that cannot be shown is not told.
       const includesOperations =
         request.includeAuthorizedOperations && (entry.errorCode ?? 0) === 0;
       const operations = includesOperations
@@ -86,7 +83,7 @@ function classicEntry(groupId: string, { error, group, apiVersion }: GroupLookup
   };
 }
 
-/** Answers DeleteGroups; one id twice is answered once. Source: topology-and-admin 13, 16.7a. */
+/** Handles DeleteGroups. Duplicate ids get a single result. */
 export function handleDeleteGroups({
   coordinator,
   authorizer,
@@ -107,7 +104,7 @@ export function handleDeleteGroups({
   };
 }
 
-/** Clients of older versions do not know the code for a plugin that failed (wire.md key 42). */
+/** Replaces GROUP_DELETION_FAILED in versions that predate that error code. */
 function errorForVersion(apiVersion: number, error: ErrorName): ErrorName {
   const isUnknownToClient =
     error === 'GROUP_DELETION_FAILED' && apiVersion < FIRST_WITH_DELETION_FAILED;

@@ -29,7 +29,7 @@ export type HeartbeatDependencies = Pick<
   'coordinator' | 'topics' | 'patterns' | 'authorizer' | 'behaviour' | 'streamsEnabled' | 'log'
 >;
 
-/** Numbers of the statuses (wire.md 3.1). */
+/** Wire values of the StatusCode field (KIP-1071). */
 const STATUS_CODES = {
   STALE_TOPOLOGY: 0,
   MISSING_SOURCE_TOPICS: 1,
@@ -44,13 +44,14 @@ const INT32_MAX = 0x7fff_ffffn;
 const NO_STATUSES: NonNullable<Response['status']> = [];
 
 /**
- * Answers StreamsGroupHeartbeat: the checks of the edge, then the coordinator's answer in the layout of the version.
+ * Handles StreamsGroupHeartbeat: authorizes the request, submits it to the coordinator and converts
+ * the result to the request's version.
  *
- * A heartbeat reaches its shard in the order in which its connection brought it. One with a topology waits until the
- * cluster was asked about the topics and searched for those that patterns match; the connection's later requests wait behind it. If the coordinator fails, the
- * answer is COORDINATOR_NOT_AVAILABLE, which a client tries again; any code that is not in its list kills its thread.
+ * A heartbeat with a topology first waits for topic metadata and pattern matching. Later requests
+ * on the connection wait too, so that heartbeats reach the shard in order.
  *
- * Source: REQ-1 to REQ-4, A-1 to A-5; wire.md key 88 and 6.2.
+ * A coordinator failure is reported as COORDINATOR_NOT_AVAILABLE, which the client retries. An
+ * error code that the client does not expect would kill its stream thread.
  */
 export function handleHeartbeat(
   dependencies: HeartbeatDependencies,
@@ -109,7 +110,7 @@ export function handleHeartbeat(
   };
 }
 
-/** CREATE on the cluster, or else on each topic (C-3). */
+/** Creating a topic requires the CREATE permission on either the cluster or the topic. */
 function createPermissionCheck(authorizer: Authorizer, principal: string): Client['mayNotCreate'] {
   return (names) =>
     authorizer.allows(principal, 'CREATE', 'CLUSTER', CLUSTER_RESOURCE)
@@ -117,7 +118,7 @@ function createPermissionCheck(authorizer: Authorizer, principal: string): Clien
       : names.filter((name) => !authorizer.allows(principal, 'CREATE', 'TOPIC', name));
 }
 
-/** What the source topic patterns of a topology stand for; undefined when it has none, or none are taken (R-9). */
+/** Resolves source topic patterns. Returns undefined if there are none or they are disabled. */
 function searchPatterns(
   topology: Topology,
   { patterns, behaviour }: HeartbeatDependencies,
@@ -126,7 +127,7 @@ function searchPatterns(
   return patterns.search(patternsOf(topology));
 }
 
-/** REQ-3 and REQ-4; the names are looked at before an authorizer is asked about any. */
+/** Validates the topology's topic names, then checks the DESCRIBE permission on each topic. */
 function checkTopics(
   topology: Topology,
   authorizer: Authorizer,
@@ -144,14 +145,14 @@ function checkTopics(
   return isAllowed ? undefined : rejectHeartbeat('TOPIC_AUTHORIZATION_FAILED', null);
 }
 
-/** Leaves out topics that this principal may not see now, though the map is one for all members (I-12). */
+/** Removes topics that the principal may not describe from the group's shared endpoint map. */
 function filterEndpoints(
   result: HeartbeatResponse,
   { authorizer, behaviour }: HeartbeatDependencies,
   principal: string,
 ): HeartbeatResponse {
   const { partitionsByUserEndpoint } = result;
-  // The profile that merges endpoints is the one that filters them (X26).
+  // The `kafka` profile neither merges nor filters endpoints, so one flag controls both.
   if (partitionsByUserEndpoint === null || !behaviour.mergeEndpoints) return result;
   const isVisible = ({ topic }: { readonly topic: string }) =>
     authorizer.allows(principal, 'DESCRIBE', 'TOPIC', topic);
@@ -165,16 +166,16 @@ function filterEndpoints(
   return { ...result, partitionsByUserEndpoint: filtered };
 }
 
-/** A heartbeat's answer that carries an error alone; every other field has the wire's default. */
+/** Builds an error response. All other fields keep their wire defaults. */
 export function rejectHeartbeat(error: WireErrorName, message: string | null): Response {
   return { errorCode: errorCode(error), errorMessage: message };
 }
 
 /**
- * The coordinator's answer as the wire's.
+ * Converts the coordinator's response to a wire message.
  *
- * Version 0 and 1 differ in the middle: version 0 has the lag as int32 before the offset interval, where Kafka 4.4.0
- * always puts 0 (X25); version 1 has it as int64 behind, and says whether a topology description is wanted.
+ * Version 0 carries the acceptable recovery lag as an int32, which Kafka 4.4.0 always sets to 0.
+ * Version 1 carries it as an int64 and adds `topologyDescriptionRequired`.
  */
 export function toWireResponse(
   result: HeartbeatResponse,
@@ -206,7 +207,7 @@ export function toWireResponse(
   return response;
 }
 
-/** Where there is none to tell, the old field has no value for that but 0. */
+/** Clamps the lag to int32. The version 0 field cannot express an unset lag, so that becomes 0. */
 function legacyLag(lag: bigint): number {
   if (lag < 0n) return 0;
   return Number(lag > INT32_MAX ? INT32_MAX : lag);
@@ -219,8 +220,8 @@ function toWireStatus({ status, detail }: HeartbeatResponse['statuses'][number])
 const JOIN_EPOCH = 0;
 
 /**
- * Says in the log, once per client id, that a coordinator without a cluster behind it carries no data: a Kafka Streams
- * application joins it well and then cannot fetch.
+ * Wraps the heartbeat handler to log, once per joining client id, that there is no upstream
+ * cluster. A Kafka Streams application can join a standalone coordinator but cannot fetch from it.
  */
 export function withNoDataNotice(
   log: HandlerDependencies['log'],

@@ -14,15 +14,15 @@ type ResponsePartition = NonNullable<
 const LATEST = -1n;
 const EARLIEST = -2n;
 const EARLIEST_LOCAL = -4n;
-/** Nobody but leaders of this node ever led. */
+/** Leadership never changes in standalone mode. */
 const LEADER_EPOCH = 0;
 const FIRST_WITH_LEADER_EPOCH = 4;
 
 /**
- * Answers ListOffsets of a catalogue that holds no records: a partition begins at 0 and ends where the furthest group
- * has committed, so that lags are shown as 0 or more. Nothing is found by time.
+ * Handles ListOffsets in standalone mode, where topics hold no records.
  *
- * Source: wire.md key 2.
+ * A partition starts at 0 and ends at the highest offset that any group has committed, so that
+ * tools never show a negative lag. A lookup by timestamp finds no offset.
  */
 export function handleListOffsets(
   dependencies: Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>,

@@ -19,17 +19,16 @@ type DescribedTopic = NonNullable<ResponseInput<'DescribeTopicPartitions'>['topi
 
 const FIRST_WITH_NULL_TOPICS = 1;
 const FIRST_WITH_NULL_NAME = 12;
-/** Clusters have no operations of their own in other versions. */
+/** The versions that have the ClusterAuthorizedOperations field. */
 const WITH_CLUSTER_OPERATIONS = { min: 8, max: 10 };
 const FIRST_WITH_TOPIC_OPERATIONS = 8;
-/** This node leads every partition from the start. */
+/** Leadership never changes in standalone mode. */
 const LEADER_EPOCH = 0;
 const LEGAL_NAME = /^(?!\.{1,2}$)[A-Za-z0-9._-]{1,249}$/;
 
 /**
- * Answers Metadata: this node alone, controller and leader of everything. Topics are never created by asking.
- *
- * Source: wire.md key 3, 6.5.
+ * Handles Metadata in standalone mode. This node is the only broker, the controller and the leader
+ * of every partition. Topics are never created automatically.
  */
 export function handleMetadata(dependencies: Dependencies): ApiHandler<'Metadata'> {
   const { catalogue, identity, authorizer } = dependencies;
@@ -105,7 +104,7 @@ function errorEntry(name: string, error: WireErrorName): ResponseTopic {
   return { name, errorCode: errorCode(error) };
 }
 
-/** The partitions from `start` up to `end`, which is not among them. */
+/** Describes the partitions from `start` (inclusive) to `end` (exclusive). */
 function describePartitions(nodeId: number, start: number, end: number) {
   const replicas = [nodeId];
   return Array.from({ length: end - start }, (_, index) => ({
@@ -117,16 +116,14 @@ function describePartitions(nodeId: number, start: number, end: number) {
   }));
 }
 
-/** Nullable on the wire, but the Java admin client fails on null. */
+/** These fields are nullable on the wire, but the Java admin client fails on null. */
 const NO_ELIGIBLE_LEADERS = { eligibleLeaderReplicas: [], lastKnownElr: [] };
-/** At most this many partitions are described at a time, whatever the client allows. */
+/** Caps the client's `responsePartitionLimit`. */
 const RESPONSE_PARTITIONS_MAX = 2_000;
 
 /**
- * Answers DescribeTopicPartitions: every topic asked for is answered, also one that is not there, or the answer says
- * where to go on; a client asks until nothing is left.
- *
- * Source: wire.md key 75, 6.5.
+ * Handles DescribeTopicPartitions, paginating with a cursor. Unknown topics get an error entry,
+ * because the client keeps asking until it has a result for every requested topic.
  */
 export function handleDescribeTopicPartitions(
   dependencies: Dependencies,
@@ -145,7 +142,7 @@ export function handleDescribeTopicPartitions(
     for (const name of names) {
       const topic = catalogue.byName(name);
       if (topic === undefined || !authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name)) {
-        // Of what one may not see, not even the absence is told, unless it was asked for by name.
+        // A listing of all topics omits unauthorized ones, so that their names are not revealed.
         if (requested.length > 0) topics.push({ name, errorCode: errorCode(errorOf(topic)) });
         continue;
       }
@@ -180,7 +177,7 @@ function errorOf(topic: CatalogueTopic | undefined): WireErrorName {
 const BROKERS = 1;
 const CONTROLLERS = 2;
 
-/** Answers DescribeCluster: this node, which is its own controller. Source: wire.md key 60. */
+/** Handles DescribeCluster. This node is both the only broker and the controller. */
 export function handleDescribeCluster({
   identity,
   authorizer,

@@ -9,15 +9,13 @@ type RequestTopic = RequestOf<'OffsetCommit'>['topics'][number];
 type ResponseTopic = NonNullable<ResponseInput<'OffsetCommit'>['topics']>[number];
 type TopicToCommit = CommitRequest['topics'][number];
 
-/** Topics are named by id, and by nothing else, from this version on. */
+/** From this version, topics are identified only by id. */
 const FIRST_BY_ID = 10;
 const DEFAULT_RETENTION = -1n;
 
 /**
- * Answers OffsetCommit: every partition asked about is answered, in the order and by the identifier of the request; a
- * topic that exists and of which none is asked about is left out.
- *
- * Source: topology-and-admin 13.2, 18; wire.md key 8.
+ * Handles OffsetCommit. The response uses the request's order and topic identifiers. An existing
+ * topic with no requested partitions is omitted.
  */
 export function handleOffsetCommit(
   dependencies: Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>,
@@ -57,7 +55,7 @@ export function handleOffsetCommit(
       retentionMs: retentionOf(request),
       topics,
     });
-    // The answer has the topics that were handed over, in their order.
+    // The result contains only the submitted topics, in submission order.
     let next = 0;
     const responseTopics = lookups.map(({ asked: requested, found: resolved }): ResponseTopic => {
       if (typeof resolved === 'string') return errorEntry(requested, resolved);
@@ -96,7 +94,7 @@ export function handleOffsetCommit(
   };
 }
 
-/** Undefined = as the settings say. What no clock reaches is as good as for ever; less than nothing is nothing. */
+/** Returns the retention as a non-negative safe integer, or undefined to use the configured one. */
 function retentionOf({ retentionTimeMs }: RequestOf<'OffsetCommit'>): number | undefined {
   if (retentionTimeMs === DEFAULT_RETENTION) return undefined;
   return Math.max(0, Math.min(Number(retentionTimeMs), Number.MAX_SAFE_INTEGER));

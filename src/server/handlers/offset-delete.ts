@@ -7,10 +7,11 @@ type RequestTopic = RequestOf<'OffsetDelete'>['topics'][number];
 type ResponseTopic = NonNullable<ResponseInput<'OffsetDelete'>['topics']>[number];
 
 /**
- * Answers OffsetDelete. A partition that does not exist is 3 whatever the group holds; an error of the group comes
- * without topics, and a topic that exists and of which no partition is named is left out.
+ * Handles OffsetDelete.
  *
- * Source: topology-and-admin 13, 18; wire.md key 47.
+ * A nonexistent partition gets UNKNOWN_TOPIC_OR_PARTITION even if the group has an offset for it. A
+ * group-level error has no topic entries. An existing topic with no requested partitions is
+ * omitted.
  */
 export function handleOffsetDelete(
   dependencies: Pick<HandlerDependencies, 'coordinator' | 'catalogue' | 'authorizer'>,
@@ -30,7 +31,7 @@ export function handleOffsetDelete(
           .filter((index) => checkPartition(name, index) === undefined),
       }))
       .filter(({ partitions }) => partitions.length > 0);
-    // Asked even when nothing is left to delete: whether the group is there counts first.
+    // Call the coordinator even with nothing to delete: GROUP_ID_NOT_FOUND takes precedence.
     const result = await coordinator.deleteOffsets({ groupId, topics: deletable });
     if (result.error !== 'NONE') return { errorCode: errorCode(result.error) };
     const results = new Map(

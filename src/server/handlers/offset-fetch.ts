@@ -17,10 +17,8 @@ const FIRST_WITH_TOP_LEVEL_ERROR = 2;
 const FIRST_BY_ID = 10;
 
 /**
- * Answers OffsetFetch: of one group up to version 7, of several from 8 on. A partition without an offset, and every
- * partition of a group that does not exist, has offset -1 and no error.
- *
- * Source: topology-and-admin 13.4, 18; wire.md key 9.
+ * Handles OffsetFetch, which takes one group up to version 7 and a list from version 8. A partition
+ * without a committed offset gets offset -1 and no error, even if the group does not exist.
  */
 export function handleOffsetFetch(dependencies: Dependencies): ApiHandler<'OffsetFetch'> {
   return async (request, { apiVersion, connection: { principal } }) => {
@@ -39,7 +37,7 @@ export function handleOffsetFetch(dependencies: Dependencies): ApiHandler<'Offse
   };
 }
 
-/** The layout without groups; in version 1 an error of the group stands at each partition. */
+/** Version 1 has no top-level error code, so it repeats a group error on each partition. */
 function toSingleGroupResponse(
   requested: RequestGroup,
   group: ResponseGroup,
@@ -109,7 +107,7 @@ async function fetchGroup(
     return { name, error: isAllowed ? 'NONE' : 'TOPIC_AUTHORIZATION_FAILED' };
   }
 
-  /** Where everything is asked for, what may not be seen, or has no id to be named by, is left out. */
+  /** Filters a fetch of all offsets: omits a topic that is unauthorized or lacks a required id. */
   function toVisibleTopic(fetched: FetchedTopic): readonly ResponseTopic[] {
     const { name } = fetched;
     const topicId = catalogue.byName(name)?.topicId ?? ZERO_UUID;
@@ -121,7 +119,7 @@ async function fetchGroup(
 
 type FetchedTopic = OffsetFetchResponse['topics'][number];
 
-/** A topic that is asked for twice has its partitions answered where they were asked for. */
+/** Selects the partitions of one request entry. A request may list the same topic twice. */
 function inRequestOrder(requested: RequestTopic, fetched: FetchedTopic): ResponsePartition[] {
   const byIndex = new Map(fetched.partitions.map((offset) => [offset.partition, offset]));
   return requested.partitionIndexes.map((index) => {

@@ -1,3 +1,5 @@
+/** Handlers that reject classic, consumer and share group requests in standalone mode. */
+
 import type { ResponseInput } from '../../wire/apis.ts';
 import { type WireErrorName, errorCode } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
@@ -10,20 +12,20 @@ type OtherHeartbeat = 'ConsumerGroupHeartbeat' | 'ShareGroupHeartbeat';
 
 const UNSUPPORTED_GROUP_MESSAGE =
   'A member of another group type was turned away: such groups need --upstream';
-/** From here on a leave names several members, each with an error of its own. */
+/** From this version, LeaveGroup lists several members and each gets its own error code. */
 const FIRST_WITH_BATCH_LEAVE = 3;
-/** From here on a join that is refused names no protocol, where it named an empty one. */
+/** From this version, a rejected JoinGroup has a null protocol name instead of an empty one. */
 const FIRST_WITH_NULL_PROTOCOL = 7;
-/** From here on a sync must name the protocol it is about. */
+/** From this version, SyncGroup must include the protocol type and name. */
 const FIRST_WITH_SYNC_PROTOCOL = 5;
 
 /**
- * Answers JoinGroup of the classic protocol, whose groups are not coordinated here: a streams group with members turns
- * it away with 23; where there is none to protect, 35 says that the protocol is not served, as a broker says of one that
- * is switched off. A member id is nobody's here (25). Nothing is changed, an empty streams group neither: there would be
- * no classic group to go on from it.
+ * Rejects a classic JoinGroup with the first error that applies:
+ * - INCONSISTENT_GROUP_PROTOCOL if the id belongs to a streams group with members.
+ * - UNKNOWN_MEMBER_ID if the request has a member id.
+ * - UNSUPPORTED_VERSION, which is what a broker returns for a disabled protocol.
  *
- * Source: topology-and-admin 13, O-3; coordination MEM-2.
+ * An empty streams group is left unchanged, because no classic group can replace it.
  */
 export function handleJoinGroup(dependencies: Dependencies): ApiHandler<'JoinGroup'> {
   const logOnce = logOncePerClient(dependencies.log, UNSUPPORTED_GROUP_MESSAGE);
@@ -42,10 +44,8 @@ export function handleJoinGroup(dependencies: Dependencies): ApiHandler<'JoinGro
 }
 
 /**
- * Answers SyncGroup: no classic member is known here (25); before that, one that names no protocol where it must is told
- * so (23).
- *
- * Source: topology-and-admin 13.
+ * Rejects SyncGroup with INCONSISTENT_GROUP_PROTOCOL if a required protocol field is missing, and
+ * otherwise with UNKNOWN_MEMBER_ID.
  */
 export function handleSyncGroup(dependencies: Dependencies): ApiHandler<'SyncGroup'> {
   return async (request, { apiVersion, connection: { principal } }) => {
@@ -58,18 +58,14 @@ export function handleSyncGroup(dependencies: Dependencies): ApiHandler<'SyncGro
   };
 }
 
-/** Answers Heartbeat of the classic protocol, as {@link handleSyncGroup}. Source: topology-and-admin 13. */
+/** Rejects a classic Heartbeat with UNKNOWN_MEMBER_ID. */
 export function handleClassicHeartbeat(dependencies: Dependencies): ApiHandler<'Heartbeat'> {
   return async ({ groupId }, { connection: { principal } }) => ({
     errorCode: errorCode(await classicMemberError(dependencies, principal, groupId)),
   });
 }
 
-/**
- * Answers LeaveGroup: no classic member is known here; where the request names several, each has the error of its own.
- *
- * Source: topology-and-admin 13.
- */
+/** Rejects LeaveGroup with UNKNOWN_MEMBER_ID, per member where the version allows it. */
 export function handleLeaveGroup(dependencies: Dependencies): ApiHandler<'LeaveGroup'> {
   return async ({ groupId, members }, { apiVersion, connection: { principal } }) => {
     const error = await classicMemberError(dependencies, principal, groupId);
@@ -87,10 +83,9 @@ export function handleLeaveGroup(dependencies: Dependencies): ApiHandler<'LeaveG
 }
 
 /**
- * Answers the heartbeat of a consumer or share group, which are not coordinated here: 69 where a streams group, live or
- * empty, has the id, otherwise 35, as a broker answers for a protocol that is switched off.
- *
- * Source: topology-and-admin 13; coordination MEM-2.
+ * Rejects a consumer or share group heartbeat. The error is GROUP_ID_NOT_FOUND if the id belongs to
+ * a streams group, even an empty one, and otherwise UNSUPPORTED_VERSION, which is what a broker
+ * returns for a disabled protocol.
  */
 export function handleOtherHeartbeat(dependencies: Dependencies): ApiHandler<OtherHeartbeat> {
   const logOnce = logOncePerClient(dependencies.log, UNSUPPORTED_GROUP_MESSAGE);
@@ -108,7 +103,7 @@ export function handleOtherHeartbeat(dependencies: Dependencies): ApiHandler<Oth
   };
 }
 
-/** Answers the description of consumer or share groups: there are none. Source: topology-and-admin 13. */
+/** Reports every consumer or share group as GROUP_ID_NOT_FOUND. */
 export function handleOtherDescribe(
   { authorizer }: Pick<Dependencies, 'authorizer'>,
   kind: 'consumer' | 'share',
@@ -128,7 +123,7 @@ export function handleOtherDescribe(
   });
 }
 
-/** The error that comes before the group's type counts, if any, and the state of the streams group that has the id. */
+/** Checks the READ permission, then returns the state of the streams group with this id, if any. */
 async function lookUp(
   { coordinator, authorizer }: Dependencies,
   principal: string,
@@ -140,14 +135,14 @@ async function lookUp(
   return { error: 'GROUP_AUTHORIZATION_FAILED', state: undefined } as const;
 }
 
-/** As {@link lookUp}, for the classic protocol, which refuses an empty id. */
+/** Like {@link lookUp}, but rejects an empty group id as the classic protocol does. */
 async function lookUpClassic(dependencies: Dependencies, principal: string, groupId: string) {
   const result = await lookUp(dependencies, principal, groupId);
   const isEmptyId = groupId === '' && result.error === 'NONE';
   return isEmptyId ? ({ error: 'INVALID_GROUP_ID', state: undefined } as const) : result;
 }
 
-/** The error for whoever claims to be a classic member of the group. */
+/** Returns the lookup error or else UNKNOWN_MEMBER_ID, since no classic member can exist. */
 async function classicMemberError(
   dependencies: Dependencies,
   principal: string,

@@ -1,3 +1,5 @@
+/** Handlers for the topic admin APIs, backed by the standalone topic catalogue. */
+
 import { type Operation, CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { type WireErrorName, errorCode } from '../../wire/errors.ts';
@@ -18,11 +20,10 @@ type TopicToDelete = RequestOf<'DeleteTopics'>['topics'][number];
 type DeletedTopic = NonNullable<ResponseInput<'DeleteTopics'>['responses']>[number];
 
 const DEFAULT = -1;
-/** Every partition has one replica: there is one node. */
+/** There is only one node, so every partition has one replica. */
 const REPLICAS = 1;
 const FIRST_WITH_TOPIC_IDS = 6;
 
-/** Answers CreateTopics. Source: wire.md key 19. */
 export function handleCreateTopics(
   dependencies: Pick<Dependencies, 'catalogue' | 'configs' | 'identity' | 'authorizer'>,
 ): ApiHandler<'CreateTopics'> {
@@ -32,7 +33,7 @@ export function handleCreateTopics(
     const duplicates = findDuplicateNames(topics);
     const validated = topics.map((topic) => validate(topic));
     const accepted = validated.filter((entry): entry is NewTopic => !isRejected(entry));
-    // All in one step: whoever watches the topics sees one change, and the disk one write.
+    // Creating the topics together causes one change notification and one disk write.
     const outcomes = validateOnly
       ? await Promise.all(accepted.map((entry) => catalogue.create(entry, { validateOnly })))
       : await catalogue.createAll(accepted);
@@ -84,7 +85,7 @@ export function handleCreateTopics(
   }
 }
 
-/** One outcome for each topic is what a catalogue promises. */
+/** A fallback for the type checker. The catalogue returns an outcome for every topic. */
 const MISSING_OUTCOME: Outcome = { error: 'UNKNOWN_SERVER_ERROR', message: null };
 
 function isRejected(validated: NewTopic | Outcome): validated is Outcome {
@@ -95,7 +96,7 @@ function errorEntry(name: string, { error, message }: Outcome): CreatedTopic {
   return { name, errorCode: errorCode(error), errorMessage: message };
 }
 
-/** A list of replicas per partition stands for both numbers, and can name this node alone. */
+/** A manual replica assignment determines the partition count and may use only this node. */
 function toNewTopic(requested: TopicToCreate, nodeId: number): NewTopic | Outcome {
   const { name, numPartitions, replicationFactor, assignments } = requested;
   const configs = new Map(requested.configs.map((config) => [config.name, config.value]));
@@ -136,7 +137,6 @@ function duplicateTopic(name: string): Outcome {
   return { error: 'INVALID_REQUEST', message: `Topic ${name} is named twice in one request` };
 }
 
-/** Answers CreatePartitions. Source: wire.md key 37. */
 export function handleCreatePartitions(
   dependencies: Pick<Dependencies, 'catalogue' | 'identity' | 'authorizer'>,
 ): ApiHandler<'CreatePartitions'> {
@@ -173,7 +173,7 @@ export function handleCreatePartitions(
   };
 }
 
-/** Answers DeleteTopics, and has every group forget what it committed there (EX-7). Source: wire.md key 20. */
+/** Handles DeleteTopics, and removes every group's committed offsets for the deleted topics. */
 export function handleDeleteTopics(
   dependencies: Pick<Dependencies, 'catalogue' | 'coordinator' | 'authorizer'>,
 ): ApiHandler<'DeleteTopics'> {
@@ -200,7 +200,7 @@ export function handleDeleteTopics(
       if (isById && existing === undefined) return deletionError('UNKNOWN_TOPIC_ID', null);
       const topicName = existing?.name ?? name ?? '';
       if (!isAuthorized('DELETE', topicName)) {
-        // Whoever may not see the topic does not learn the name behind the id.
+        // Do not reveal to an unauthorized client which topic has this id.
         return deletionError(isById ? 'UNKNOWN_TOPIC_ID' : 'TOPIC_AUTHORIZATION_FAILED', null);
       }
       const { error, message, topic } = await catalogue.delete(topicName);
@@ -219,7 +219,7 @@ export function handleDeleteTopics(
   };
 }
 
-/** Answers ListPartitionReassignments: with one node there are none. Source: wire.md key 46. */
+/** Returns an empty list, because a single node never reassigns partitions. */
 export function handleListPartitionReassignments(): ApiHandler<'ListPartitionReassignments'> {
   return () => ({ errorMessage: null });
 }

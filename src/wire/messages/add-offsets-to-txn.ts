@@ -1,6 +1,6 @@
 import { i16, i32, i64, message, str } from '../schema.ts';
 
-/** Source: wire.md section 3, key 25. */
+/** Schema of the AddOffsetsToTxn request (API key 25). */
 export const addOffsetsToTxnRequest = message(
   { versions: [0, 4], flexibleSince: 3 },
   {
@@ -11,7 +11,7 @@ export const addOffsetsToTxnRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 25. */
+/** Schema of the AddOffsetsToTxn response (API key 25). */
 export const addOffsetsToTxnResponse = message(
   { versions: [0, 4], flexibleSince: 3 },
   {

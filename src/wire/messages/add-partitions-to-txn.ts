@@ -5,7 +5,7 @@ const addPartitionsToTxnTopic = struct({
   partitions: array(i32),
 });
 
-/** Source: wire.md section 3, key 24. */
+/** Schema of the AddPartitionsToTxn request (API key 24). */
 export const addPartitionsToTxnRequest = message(
   { versions: [0, 5], flexibleSince: 3 },
   {
@@ -35,7 +35,7 @@ const addPartitionsToTxnTopicResult = struct({
   ),
 });
 
-/** Source: wire.md section 3, key 24. */
+/** Schema of the AddPartitionsToTxn response (API key 24). */
 export const addPartitionsToTxnResponse = message(
   { versions: [0, 5], flexibleSince: 3 },
   {

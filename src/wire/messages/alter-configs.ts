@@ -1,6 +1,6 @@
 import { array, bool, i8, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 33. */
+/** Schema of the AlterConfigs request (API key 33). */
 export const alterConfigsRequest = message(
   { versions: [0, 2], flexibleSince: 2 },
   {
@@ -20,7 +20,7 @@ export const alterConfigsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 33. */
+/** Schema of the AlterConfigs response (API key 33). */
 export const alterConfigsResponse = message(
   { versions: [0, 2], flexibleSince: 2 },
   {

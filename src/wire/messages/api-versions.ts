@@ -1,6 +1,6 @@
 import { array, bool, i16, i32, i64, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 18. */
+/** Schema of the ApiVersions request (API key 18). */
 export const apiVersionsRequest = message(
   { versions: [0, 5], flexibleSince: 3 },
   {
@@ -11,7 +11,7 @@ export const apiVersionsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 18. */
+/** Schema of the ApiVersions response (API key 18). */
 export const apiVersionsResponse = message(
   { versions: [0, 5], flexibleSince: 3 },
   {

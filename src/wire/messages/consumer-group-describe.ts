@@ -1,6 +1,6 @@
 import { array, bool, i8, i16, i32, message, str, struct, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 69. */
+/** Schema of the ConsumerGroupDescribe request (API key 69). */
 export const consumerGroupDescribeRequest = message(
   { versions: [0, 1], flexibleSince: 0 },
   {
@@ -19,7 +19,7 @@ const assignment = struct({
   topicPartitions: array(topicPartitions),
 });
 
-/** Source: wire.md section 3, key 69. */
+/** Schema of the ConsumerGroupDescribe response (API key 69). */
 export const consumerGroupDescribeResponse = message(
   { versions: [0, 1], flexibleSince: 0 },
   {

@@ -1,6 +1,6 @@
 import { array, i16, i32, message, str, struct, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 68. */
+/** Schema of the ConsumerGroupHeartbeat request (API key 68). */
 export const consumerGroupHeartbeatRequest = message(
   { versions: [0, 1], flexibleSince: 0 },
   {
@@ -27,7 +27,7 @@ const topicPartitions = struct({
   partitions: array(i32),
 });
 
-/** Source: wire.md section 3, key 68. */
+/** Schema of the ConsumerGroupHeartbeat response (API key 68). */
 export const consumerGroupHeartbeatResponse = message(
   { versions: [0, 1], flexibleSince: 0 },
   {

@@ -1,6 +1,6 @@
 import { array, bool, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 37. */
+/** Schema of the CreatePartitions request (API key 37). */
 export const createPartitionsRequest = message(
   { versions: [0, 3], flexibleSince: 2 },
   {
@@ -20,7 +20,7 @@ export const createPartitionsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 37. */
+/** Schema of the CreatePartitions response (API key 37). */
 export const createPartitionsResponse = message(
   { versions: [0, 3], flexibleSince: 2 },
   {

@@ -1,6 +1,6 @@
 import { array, bool, i8, i16, i32, message, str, struct, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 19. */
+/** Schema of the CreateTopics request (API key 19). */
 export const createTopicsRequest = message(
   { versions: [2, 7], flexibleSince: 5 },
   {
@@ -28,7 +28,7 @@ export const createTopicsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 19. */
+/** Schema of the CreateTopics response (API key 19). */
 export const createTopicsResponse = message(
   { versions: [2, 7], flexibleSince: 5 },
   {

@@ -1,6 +1,6 @@
 import { array, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 42. */
+/** Schema of the DeleteGroups request (API key 42). */
 export const deleteGroupsRequest = message(
   { versions: [0, 3], flexibleSince: 2 },
   {
@@ -8,7 +8,7 @@ export const deleteGroupsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 42. */
+/** Schema of the DeleteGroups response (API key 42). */
 export const deleteGroupsResponse = message(
   { versions: [0, 3], flexibleSince: 2 },
   {

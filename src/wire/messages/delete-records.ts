@@ -1,6 +1,6 @@
 import { array, i16, i32, i64, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 21. */
+/** Schema of the DeleteRecords request (API key 21). */
 export const deleteRecordsRequest = message(
   { versions: [0, 2], flexibleSince: 2 },
   {
@@ -19,7 +19,7 @@ export const deleteRecordsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 21. */
+/** Schema of the DeleteRecords response (API key 21). */
 export const deleteRecordsResponse = message(
   { versions: [0, 2], flexibleSince: 2 },
   {

@@ -1,6 +1,6 @@
 import { array, i16, i32, message, str, struct, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 20. */
+/** Schema of the DeleteTopics request (API key 20). */
 export const deleteTopicsRequest = message(
   { versions: [1, 6], flexibleSince: 4 },
   {
@@ -15,7 +15,7 @@ export const deleteTopicsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 20. */
+/** Schema of the DeleteTopics response (API key 20). */
 export const deleteTopicsResponse = message(
   { versions: [1, 6], flexibleSince: 4 },
   {

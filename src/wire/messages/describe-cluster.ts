@@ -1,6 +1,6 @@
 import { array, bool, i8, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 60. */
+/** Schema of the DescribeCluster request (API key 60). */
 export const describeClusterRequest = message(
   { versions: [0, 2], flexibleSince: 0 },
   {
@@ -10,7 +10,7 @@ export const describeClusterRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 60. */
+/** Schema of the DescribeCluster response (API key 60). */
 export const describeClusterResponse = message(
   { versions: [0, 2], flexibleSince: 0 },
   {

@@ -1,6 +1,6 @@
 import { array, bool, i8, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 32. */
+/** Schema of the DescribeConfigs request (API key 32). */
 export const describeConfigsRequest = message(
   { versions: [1, 4], flexibleSince: 4 },
   {
@@ -16,7 +16,7 @@ export const describeConfigsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 32. */
+/** Schema of the DescribeConfigs response (API key 32). */
 export const describeConfigsResponse = message(
   { versions: [1, 4], flexibleSince: 4 },
   {

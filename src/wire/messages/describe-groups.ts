@@ -1,6 +1,6 @@
 import { array, bool, bytes, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 15. */
+/** Schema of the DescribeGroups request (API key 15). */
 export const describeGroupsRequest = message(
   { versions: [0, 6], flexibleSince: 5 },
   {
@@ -9,7 +9,7 @@ export const describeGroupsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 15. */
+/** Schema of the DescribeGroups response (API key 15). */
 export const describeGroupsResponse = message(
   { versions: [0, 6], flexibleSince: 5 },
   {

@@ -1,6 +1,6 @@
 import { array, bool, i16, i32, message, str, struct, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 75. */
+/** Schema of the DescribeTopicPartitions request (API key 75). */
 export const describeTopicPartitionsRequest = message(
   { versions: [0, 0], flexibleSince: 0 },
   {
@@ -17,7 +17,7 @@ export const describeTopicPartitionsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 75. */
+/** Schema of the DescribeTopicPartitions response (API key 75). */
 export const describeTopicPartitionsResponse = message(
   { versions: [0, 0], flexibleSince: 0 },
   {

@@ -1,6 +1,6 @@
 import { bool, i16, i32, i64, message, str } from '../schema.ts';
 
-/** Source: wire.md section 3, key 26. */
+/** Schema of the EndTxn request (API key 26). */
 export const endTxnRequest = message(
   { versions: [0, 5], flexibleSince: 3 },
   {
@@ -11,7 +11,7 @@ export const endTxnRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 26. */
+/** Schema of the EndTxn response (API key 26). */
 export const endTxnResponse = message(
   { versions: [0, 5], flexibleSince: 3 },
   {

@@ -1,6 +1,6 @@
 import { array, i8, i16, i32, i64, message, records, str, struct, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 1. */
+/** Schema of the Fetch request (API key 1). */
 export const fetchRequest = message(
   { versions: [4, 18], flexibleSince: 12 },
   {
@@ -47,7 +47,7 @@ export const fetchRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 1. */
+/** Schema of the Fetch response (API key 1). */
 export const fetchResponse = message(
   { versions: [4, 18], flexibleSince: 12 },
   {

@@ -1,6 +1,6 @@
 import { array, i8, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 10. */
+/** Schema of the FindCoordinator request (API key 10). */
 export const findCoordinatorRequest = message(
   { versions: [0, 6], flexibleSince: 3 },
   {
@@ -10,7 +10,7 @@ export const findCoordinatorRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 10. */
+/** Schema of the FindCoordinator response (API key 10). */
 export const findCoordinatorResponse = message(
   { versions: [0, 6], flexibleSince: 3 },
   {

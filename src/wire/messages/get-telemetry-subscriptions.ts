@@ -1,6 +1,6 @@
 import { array, bool, i8, i16, i32, message, str, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 71. */
+/** Schema of the GetTelemetrySubscriptions request (API key 71). */
 export const getTelemetrySubscriptionsRequest = message(
   { versions: [0, 0], flexibleSince: 0 },
   {
@@ -8,7 +8,7 @@ export const getTelemetrySubscriptionsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 71. */
+/** Schema of the GetTelemetrySubscriptions response (API key 71). */
 export const getTelemetrySubscriptionsResponse = message(
   { versions: [0, 0], flexibleSince: 0 },
   {

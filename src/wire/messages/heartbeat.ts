@@ -1,6 +1,6 @@
 import { i16, i32, message, str } from '../schema.ts';
 
-/** Source: wire.md section 3, key 12. */
+/** Schema of the Heartbeat request (API key 12). */
 export const heartbeatRequest = message(
   { versions: [0, 4], flexibleSince: 4 },
   {
@@ -11,7 +11,7 @@ export const heartbeatRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 12. */
+/** Schema of the Heartbeat response (API key 12). */
 export const heartbeatResponse = message(
   { versions: [0, 4], flexibleSince: 4 },
   {

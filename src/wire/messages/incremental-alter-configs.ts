@@ -1,6 +1,6 @@
 import { array, bool, i8, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 44. */
+/** Schema of the IncrementalAlterConfigs request (API key 44). */
 export const incrementalAlterConfigsRequest = message(
   { versions: [0, 1], flexibleSince: 1 },
   {
@@ -21,7 +21,7 @@ export const incrementalAlterConfigsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 44. */
+/** Schema of the IncrementalAlterConfigs response (API key 44). */
 export const incrementalAlterConfigsResponse = message(
   { versions: [0, 1], flexibleSince: 1 },
   {

@@ -1,6 +1,6 @@
 import { bool, i16, i32, i64, message, str } from '../schema.ts';
 
-/** Source: wire.md section 3, key 22. */
+/** Schema of the InitProducerId request (API key 22). */
 export const initProducerIdRequest = message(
   { versions: [0, 6], flexibleSince: 2 },
   {
@@ -13,7 +13,7 @@ export const initProducerIdRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 22. */
+/** Schema of the InitProducerId response (API key 22). */
 export const initProducerIdResponse = message(
   { versions: [0, 6], flexibleSince: 2 },
   {

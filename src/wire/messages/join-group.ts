@@ -1,6 +1,6 @@
 import { array, bool, bytes, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 11. */
+/** Schema of the JoinGroup request (API key 11). */
 export const joinGroupRequest = message(
   { versions: [0, 9], flexibleSince: 6 },
   {
@@ -20,7 +20,7 @@ export const joinGroupRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 11. */
+/** Schema of the JoinGroup response (API key 11). */
 export const joinGroupResponse = message(
   { versions: [0, 9], flexibleSince: 6 },
   {

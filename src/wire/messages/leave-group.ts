@@ -1,6 +1,6 @@
 import { array, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 13. */
+/** Schema of the LeaveGroup request (API key 13). */
 export const leaveGroupRequest = message(
   { versions: [0, 5], flexibleSince: 4 },
   {
@@ -16,7 +16,7 @@ export const leaveGroupRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 13. */
+/** Schema of the LeaveGroup response (API key 13). */
 export const leaveGroupResponse = message(
   { versions: [0, 5], flexibleSince: 4 },
   {

@@ -1,6 +1,6 @@
 import { array, i8, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 74. */
+/** Schema of the ListConfigResources request (API key 74). */
 export const listConfigResourcesRequest = message(
   { versions: [0, 1], flexibleSince: 0 },
   {
@@ -8,7 +8,7 @@ export const listConfigResourcesRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 74. */
+/** Schema of the ListConfigResources response (API key 74). */
 export const listConfigResourcesResponse = message(
   { versions: [0, 1], flexibleSince: 0 },
   {

@@ -1,6 +1,6 @@
 import { array, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 16. */
+/** Schema of the ListGroups request (API key 16). */
 export const listGroupsRequest = message(
   { versions: [0, 5], flexibleSince: 3 },
   {
@@ -9,7 +9,7 @@ export const listGroupsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 16. */
+/** Schema of the ListGroups response (API key 16). */
 export const listGroupsResponse = message(
   { versions: [0, 5], flexibleSince: 3 },
   {

@@ -1,6 +1,6 @@
 import { array, i8, i16, i32, i64, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 2. */
+/** Schema of the ListOffsets request (API key 2). */
 export const listOffsetsRequest = message(
   { versions: [1, 11], flexibleSince: 6 },
   {
@@ -22,7 +22,7 @@ export const listOffsetsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 2. */
+/** Schema of the ListOffsets response (API key 2). */
 export const listOffsetsResponse = message(
   { versions: [1, 11], flexibleSince: 6 },
   {

@@ -1,6 +1,6 @@
 import { array, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 46. */
+/** Schema of the ListPartitionReassignments request (API key 46). */
 export const listPartitionReassignmentsRequest = message(
   { versions: [0, 0], flexibleSince: 0 },
   {
@@ -14,7 +14,7 @@ export const listPartitionReassignmentsRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 46. */
+/** Schema of the ListPartitionReassignments response (API key 46). */
 export const listPartitionReassignmentsResponse = message(
   { versions: [0, 0], flexibleSince: 0 },
   {

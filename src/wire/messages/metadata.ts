@@ -1,6 +1,6 @@
 import { array, bool, i16, i32, message, str, struct, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 3. */
+/** Schema of the Metadata request (API key 3). */
 export const metadataRequest = message(
   { versions: [0, 13], flexibleSince: 9 },
   {
@@ -16,7 +16,7 @@ export const metadataRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 3. */
+/** Schema of the Metadata response (API key 3). */
 export const metadataResponse = message(
   { versions: [0, 13], flexibleSince: 9 },
   {

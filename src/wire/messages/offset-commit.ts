@@ -1,6 +1,6 @@
 import { array, i16, i32, i64, message, str, struct, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 8. */
+/** Schema of the OffsetCommit request (API key 8). */
 export const offsetCommitRequest = message(
   { versions: [2, 10], flexibleSince: 8 },
   {
@@ -26,7 +26,7 @@ export const offsetCommitRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 8. */
+/** Schema of the OffsetCommit response (API key 8). */
 export const offsetCommitResponse = message(
   { versions: [2, 10], flexibleSince: 8 },
   {

@@ -1,6 +1,6 @@
 import { array, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 47. */
+/** Schema of the OffsetDelete request (API key 47). */
 export const offsetDeleteRequest = message(
   { versions: [0, 0] },
   {
@@ -18,7 +18,7 @@ export const offsetDeleteRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 47. */
+/** Schema of the OffsetDelete response (API key 47). */
 export const offsetDeleteResponse = message(
   { versions: [0, 0] },
   {

@@ -1,6 +1,6 @@
 import { array, bool, i16, i32, i64, message, str, struct, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 9. */
+/** Schema of the OffsetFetch request (API key 9). */
 export const offsetFetchRequest = message(
   { versions: [1, 10], flexibleSince: 6 },
   {
@@ -31,7 +31,7 @@ export const offsetFetchRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 9. */
+/** Schema of the OffsetFetch response (API key 9). */
 export const offsetFetchResponse = message(
   { versions: [1, 10], flexibleSince: 6 },
   {

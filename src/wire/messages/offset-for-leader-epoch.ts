@@ -1,6 +1,6 @@
 import { array, i16, i32, i64, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 23. */
+/** Schema of the OffsetForLeaderEpoch request (API key 23). */
 export const offsetForLeaderEpochRequest = message(
   { versions: [2, 4], flexibleSince: 4 },
   {
@@ -20,7 +20,7 @@ export const offsetForLeaderEpochRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 23. */
+/** Schema of the OffsetForLeaderEpoch response (API key 23). */
 export const offsetForLeaderEpochResponse = message(
   { versions: [2, 4], flexibleSince: 4 },
   {

@@ -1,6 +1,6 @@
 import { array, i16, i32, i64, message, records, str, struct, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 0. */
+/** Schema of the Produce request (API key 0). */
 export const produceRequest = message(
   { versions: [3, 13], flexibleSince: 9 },
   {
@@ -22,7 +22,7 @@ export const produceRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 0. */
+/** Schema of the Produce response (API key 0). */
 export const produceResponse = message(
   { versions: [3, 13], flexibleSince: 9 },
   {

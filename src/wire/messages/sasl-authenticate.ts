@@ -1,6 +1,6 @@
 import { bytes, i16, i64, message, str } from '../schema.ts';
 
-/** Source: wire.md section 3, key 36. */
+/** Schema of the SaslAuthenticate request (API key 36). */
 export const saslAuthenticateRequest = message(
   { versions: [0, 2], flexibleSince: 2 },
   {
@@ -8,7 +8,7 @@ export const saslAuthenticateRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 36. */
+/** Schema of the SaslAuthenticate response (API key 36). */
 export const saslAuthenticateResponse = message(
   { versions: [0, 2], flexibleSince: 2 },
   {

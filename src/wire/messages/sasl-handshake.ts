@@ -1,6 +1,6 @@
 import { array, i16, message, str } from '../schema.ts';
 
-/** Source: wire.md section 3, key 17. */
+/** Schema of the SaslHandshake request (API key 17). */
 export const saslHandshakeRequest = message(
   { versions: [0, 1] },
   {
@@ -8,7 +8,7 @@ export const saslHandshakeRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 17. */
+/** Schema of the SaslHandshake response (API key 17). */
 export const saslHandshakeResponse = message(
   { versions: [0, 1] },
   {

@@ -1,6 +1,6 @@
 import { array, i16, i32, message, str, struct, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 79. */
+/** Schema of the ShareAcknowledge response (API key 79). */
 export const shareAcknowledgeResponse = message(
   { versions: [1, 2], flexibleSince: 0 },
   {

@@ -1,6 +1,6 @@
 import { array, i16, i32, i64, message, records, str, struct, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 78. */
+/** Schema of the ShareFetch response (API key 78). */
 export const shareFetchResponse = message(
   { versions: [1, 2], flexibleSince: 0 },
   {

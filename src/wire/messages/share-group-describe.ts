@@ -1,6 +1,6 @@
 import { array, bool, i16, i32, message, str, struct, uuid } from '../schema.ts';
 
-/** Source: KIP-932; as Kafka 4.4 knows it. */
+/** Schema of the ShareGroupDescribe request (API key 77). */
 export const shareGroupDescribeRequest = message(
   { versions: [1, 1], flexibleSince: 0 },
   {
@@ -15,7 +15,7 @@ const topicPartitions = struct({
   partitions: array(i32),
 });
 
-/** Source: KIP-932; as Kafka 4.4 knows it. */
+/** Schema of the ShareGroupDescribe response (API key 77). */
 export const shareGroupDescribeResponse = message(
   { versions: [1, 1], flexibleSince: 0 },
   {

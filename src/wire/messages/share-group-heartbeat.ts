@@ -1,6 +1,6 @@
 import { array, i16, i32, message, str, struct, uuid } from '../schema.ts';
 
-/** Source: KIP-932; as Kafka 4.4 knows it. */
+/** Schema of the ShareGroupHeartbeat request (API key 76). */
 export const shareGroupHeartbeatRequest = message(
   { versions: [1, 1], flexibleSince: 0 },
   {
@@ -17,7 +17,7 @@ const topicPartitions = struct({
   partitions: array(i32),
 });
 
-/** Source: KIP-932; as Kafka 4.4 knows it. */
+/** Schema of the ShareGroupHeartbeat response (API key 76). */
 export const shareGroupHeartbeatResponse = message(
   { versions: [1, 1], flexibleSince: 0 },
   {

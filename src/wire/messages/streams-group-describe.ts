@@ -1,7 +1,7 @@
 import { array, bool, i8, i16, i32, i64, message, str, struct, u16 } from '../schema.ts';
 import { topologyDescription } from './streams-group-topology-description-update.ts';
 
-/** Source: wire.md section 3, key 89. */
+/** Schema of the StreamsGroupDescribe request (API key 89). */
 export const streamsGroupDescribeRequest = message(
   { versions: [0, 1], flexibleSince: 0 },
   {
@@ -45,7 +45,7 @@ const assignment = struct({
   warmupTasks: array(taskIds),
 });
 
-/** Source: wire.md section 3, key 89. */
+/** Schema of the StreamsGroupDescribe response (API key 89). */
 export const streamsGroupDescribeResponse = message(
   { versions: [0, 1], flexibleSince: 0 },
   {

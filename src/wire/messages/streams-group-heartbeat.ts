@@ -28,7 +28,7 @@ const taskIds = struct({
   partitions: array(i32),
 });
 
-/** Source: wire.md section 3, key 88. */
+/** Schema of the StreamsGroupHeartbeat request (API key 88). */
 export const streamsGroupHeartbeatRequest = message(
   { versions: [0, 1], flexibleSince: 0 },
   {
@@ -81,7 +81,7 @@ const topicPartition = struct({
   partitions: array(i32),
 });
 
-/** Source: wire.md section 3, key 88. */
+/** Schema of the StreamsGroupHeartbeat response (API key 88). */
 export const streamsGroupHeartbeatResponse = message(
   { versions: [0, 1], flexibleSince: 0 },
   {

@@ -19,13 +19,13 @@ const topologyDescriptionSubtopology = struct({
   nodes: array(topologyDescriptionNode),
 });
 
-/** Also in StreamsGroupDescribe. */
+/** Shared with the StreamsGroupDescribe response. */
 export const topologyDescription = struct({
   subtopologies: array(topologyDescriptionSubtopology),
   globalStores: array(topologyDescriptionGlobalStore),
 });
 
-/** Source: wire.md section 3, key 93. */
+/** Schema of the StreamsGroupTopologyDescriptionUpdate request (API key 93). */
 export const streamsGroupTopologyDescriptionUpdateRequest = message(
   { versions: [0, 0], flexibleSince: 0 },
   {
@@ -36,7 +36,7 @@ export const streamsGroupTopologyDescriptionUpdateRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 93. */
+/** Schema of the StreamsGroupTopologyDescriptionUpdate response (API key 93). */
 export const streamsGroupTopologyDescriptionUpdateResponse = message(
   { versions: [0, 0], flexibleSince: 0 },
   {

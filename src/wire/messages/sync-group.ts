@@ -1,6 +1,6 @@
 import { array, bytes, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 14. */
+/** Schema of the SyncGroup request (API key 14). */
 export const syncGroupRequest = message(
   { versions: [0, 5], flexibleSince: 4 },
   {
@@ -19,7 +19,7 @@ export const syncGroupRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 14. */
+/** Schema of the SyncGroup response (API key 14). */
 export const syncGroupResponse = message(
   { versions: [0, 5], flexibleSince: 4 },
   {

@@ -1,6 +1,6 @@
 import { array, i16, i32, i64, message, str, struct, uuid } from '../schema.ts';
 
-/** Source: wire.md section 3, key 28. */
+/** Schema of the TxnOffsetCommit request (API key 28). */
 export const txnOffsetCommitRequest = message(
   { versions: [0, 6], flexibleSince: 3 },
   {
@@ -28,7 +28,7 @@ export const txnOffsetCommitRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 28. */
+/** Schema of the TxnOffsetCommit response (API key 28). */
 export const txnOffsetCommitResponse = message(
   { versions: [0, 6], flexibleSince: 3 },
   {

@@ -1,6 +1,6 @@
 import { array, bool, i8, i16, i32, message, str, struct } from '../schema.ts';
 
-/** Source: wire.md section 3, key 57. */
+/** Schema of the UpdateFeatures request (API key 57). */
 export const updateFeaturesRequest = message(
   { versions: [0, 2], flexibleSince: 0 },
   {
@@ -17,7 +17,7 @@ export const updateFeaturesRequest = message(
   },
 );
 
-/** Source: wire.md section 3, key 57. */
+/** Schema of the UpdateFeatures response (API key 57). */
 export const updateFeaturesResponse = message(
   { versions: [0, 2], flexibleSince: 0 },
   {

@@ -1,3 +1,5 @@
+/** Value schemas of the consumer group records in `__consumer_offsets` (KIP-848). */
+
 import { array, bytes, i8, i32, i64, message, str, struct, uuid } from '../schema.ts';
 
 /** Record type 3. */

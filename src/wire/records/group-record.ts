@@ -1,3 +1,5 @@
+/** Converts between the coordinator's records and Kafka's `__consumer_offsets` format. */
+
 import { unreachable } from '../../../machines/model/errors.ts';
 import { byCodeUnits } from '../../../machines/model/ids.ts';
 import type { MemberState } from '../../../machines/model/member.ts';
@@ -21,35 +23,34 @@ import {
   recordTypeOf,
 } from './record-types.ts';
 
-/** A record as bytes; a null value is a tombstone. */
+/** A serialized record. A null value is a tombstone. */
 export type EncodedRecord = { readonly key: Buffer; readonly value: Buffer | null };
 
-/** A record of a group that is not a streams group; it says that the id is taken. */
+/** A record of another group type. It shows that the group id is in use. */
 export type ForeignRecord = {
   readonly type: 'foreign';
   readonly groupType: 'classic' | 'consumer' | 'share';
   readonly groupId: string;
   readonly name: RecordName;
-  /** As the record's table decodes it; null for a tombstone. */
+  /** The decoded value, or null for a tombstone. */
   readonly value: unknown;
 };
 
-/** A record of a type that nobody here knows: to be skipped with a warning (LG-6). */
+/** A record of an unknown type, which is skipped with a warning during loading. */
 export type UnknownRecord = { readonly type: 'unknown'; readonly recordType: number };
 
 const VALUE_VERSION = 0;
 const OFFSET_VERSION = 4;
-/** The one version that has an expiry time; it has neither leader epoch nor topic id. */
+/** The only version with an expiry timestamp. It has no leader epoch or topic id. */
 const EXPIRING_OFFSET_VERSION = 1;
 const NEVER_EXPIRES = -1;
 
 /**
- * The bytes of a record, as Kafka writes them (LG-3 to LG-5, SC-4 to SC-13).
+ * Encodes a record exactly as Kafka does. Offsets use version 4, or version 1 if they have an
+ * explicit expiry timestamp.
  *
- * Offsets go out in version 4; with an expiry time of their own in version 1, as Kafka does.
- *
- * @param keyPrefix what the store wants before the key.
- * @throws WireError for a member state `unknown`, which is never written (SC-10).
+ * @param keyPrefix Bytes to prepend to the key, for the store's own use.
+ * @throws WireError if the member state is `unknown`, which has no encoding.
  */
 export function encodeRecord(record: GroupRecord, keyPrefix?: Uint8Array): EncodedRecord {
   return {
@@ -158,13 +159,11 @@ function encodeOffset(value: NonNullable<OffsetCommitRecord['value']>): Buffer {
 }
 
 /**
- * Makes a record of its bytes.
+ * Decodes a record, sorting its task lists and tags into canonical order. A legacy offset commit
+ * (record type 0) is returned as an ordinary offset commit.
  *
- * Task lists and tags come out in our order (SC-9) even where a log holds them in another. An offset of the old
- * record type 0 comes out as any other.
- *
- * @throws WireError for a known type in an unknown version and for bytes that do not parse: the load is to
- *   fail then (LG-6).
+ * @throws WireError if the record is malformed, or has a known type but an unsupported version. The
+ *   caller must then fail the load.
  */
 export function decodeRecord(
   key: Buffer,
@@ -241,7 +240,7 @@ function decodeOffsetCommit(
   };
 }
 
-/** The value of type 0 is version 0 of the value of type 1. */
+/** Also decodes LegacyOffsetCommit values, which are identical to OffsetCommit version 0. */
 function decodeOffset(bytes: Buffer): OffsetCommitRecord['value'] {
   const { value } = decodeRecordValue('OffsetCommit', new Reader(bytes));
   return {
@@ -314,7 +313,7 @@ function toTaskIds({ subtopologyId, partitions }: TaskIds): TaskIds {
   return { subtopologyId, partitions: [...partitions].sort((a, b) => a - b) };
 }
 
-/** Without a list of epochs that fits, the member owns every task since its own epoch (SC-11). */
+/** Uses the member epoch for every task unless there is exactly one assignment epoch per task. */
 function toActiveTaskIds(stored: StoredTasks, memberEpoch: number): ActiveTaskIds {
   const { subtopologyId, partitions, assignmentEpochs } = stored;
   const epochs = assignmentEpochs?.length === partitions.length ? assignmentEpochs : undefined;
@@ -330,7 +329,7 @@ function toActiveTaskIds(stored: StoredTasks, memberEpoch: number): ActiveTaskId
   };
 }
 
-/** As a task list has to be: subtopologies ascending, none without a task (SC-9). */
+/** Sorts by subtopology id and drops empty entries, as task lists require. */
 function normalizeTasks<T extends TaskIds>(tasks: readonly T[]): readonly T[] {
   return tasks
     .filter(({ partitions }) => partitions.length > 0)
@@ -354,7 +353,7 @@ function stateOf(byte: number): MemberState {
   return byte === STATE_BYTES.unreleasedTasks ? 'unreleasedTasks' : 'unknown';
 }
 
-/** Milliseconds as a number; a time that a number cannot hold exactly is no time anybody meant. */
+/** Converts a timestamp to a number, and rejects one that is not a safe integer as corrupt. */
 function toTimestampMs(value: bigint, field: string): number {
   const ms = Number(value);
   if (!Number.isSafeInteger(ms)) {

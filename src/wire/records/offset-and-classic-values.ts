@@ -1,3 +1,5 @@
+/** Value schemas of the offset commit and classic group records in `__consumer_offsets`. */
+
 import { array, bytes, i32, i64, message, str, struct, uuid } from '../schema.ts';
 
 /** Record type 0. */

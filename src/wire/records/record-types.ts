@@ -114,7 +114,7 @@ const schemas = {
 } as const;
 
 type Schemas = typeof schemas;
-/** A kind of record in `__consumer_offsets`, by Kafka's name for it. */
+/** Kafka's name for a record type in `__consumer_offsets`. */
 export type RecordName = keyof Schemas;
 type Decoded<M> = M extends Message<infer T> ? T : never;
 export type KeyOf<N extends RecordName> = Decoded<Schemas[N]['key']>;
@@ -122,17 +122,13 @@ export type ValueOfRecord<N extends RecordName> = Decoded<Schemas[N]['value']>;
 
 export type RecordType = {
   readonly name: RecordName;
-  /** Stands as int16 before the key (LG-3). */
+  /** Written as an int16 before the key. */
   readonly type: number;
   readonly key: AnyMessage;
   readonly value: AnyMessage;
 };
 
-/**
- * All record types of the log. Types 9 and 18 and those from 24 on are nobody's.
- *
- * Source: records-and-configs 1.1.
- */
+/** Every record type in `__consumer_offsets`. Types 9, 18, and 24 and above are unassigned. */
 export const recordTypes = Object.fromEntries(
   Object.entries(schemas).map(([name, table]) => [name, { name, ...table }]),
 ) as { readonly [N in RecordName]: RecordType };
@@ -141,7 +137,7 @@ const byType = new Map<number, RecordType>(
   Object.values(recordTypes).map((recordType) => [recordType.type, recordType]),
 );
 
-/** The record type of that number; undefined = unknown, to be skipped on load (LG-6). */
+/** Returns undefined for an unknown record type. */
 export function recordTypeOf(type: number): RecordType | undefined {
   return byType.get(type);
 }
@@ -159,11 +155,7 @@ function codecsOf(side: 'key' | 'value'): { readonly [N in RecordName]: Codecs }
 
 const NO_BYTES = new Uint8Array();
 
-/**
- * The bytes of a key, its record type first.
- *
- * @param prefix what whoever keeps the key wants before it.
- */
+/** Encodes the prefix, the record type and the key, in that order. */
 export function encodeRecordKey<N extends RecordName>(
   name: N,
   key: InputOf<KeyOf<N>>,
@@ -176,7 +168,7 @@ export function encodeRecordKey<N extends RecordName>(
   return copyOfScratch();
 }
 
-/** The bytes of a value, its version first (LG-4). */
+/** Encodes a value, preceded by its version. */
 export function encodeRecordValue<N extends RecordName>(
   name: N,
   version: number,
@@ -189,10 +181,10 @@ export function encodeRecordValue<N extends RecordName>(
   return copyOfScratch();
 }
 
-/** What has grown beyond this for one value is not kept for the next. */
+/** A scratch buffer that grows beyond this size is released after use. */
 const SCRATCH_BYTES_MAX = 64 * 1024;
 
-/** All are written here first: most are small, and a writer of one's own costs more than they do. */
+/** Shared by all records, because allocating a writer costs more than encoding a typical one. */
 let scratch = new Writer();
 
 function copyOfScratch(): Buffer {
@@ -201,15 +193,15 @@ function copyOfScratch(): Buffer {
   return bytes;
 }
 
-/** The record type that a key begins with, whether or not it is known. */
+/** Returns the record type at the start of a key, without checking that it is known. */
 export function peekRecordType(key: Buffer): number {
   return new Reader(key).i16();
 }
 
 /**
- * Reads a key whose record type is known to be `name`; bytes after it are the caller's to ignore.
+ * Decodes a key of the given record type. Trailing bytes are left unread.
  *
- * @throws WireError when it is of another type or does not parse.
+ * @throws WireError if the key is malformed or has another type.
  */
 export function decodeRecordKey<N extends RecordName>(name: N, reader: Reader): KeyOf<N> {
   const type = reader.i16();
@@ -225,9 +217,9 @@ export type DecodedValue<N extends RecordName> = {
 };
 
 /**
- * Reads a value; its bytes say which version. Bytes after it are the caller's to ignore.
+ * Decodes a value in the version that its prefix gives. Trailing bytes are left unread.
  *
- * @throws WireError for a version that is not known and for bytes that do not parse (LG-6).
+ * @throws WireError if the value is malformed or its version is unsupported.
  */
 export function decodeRecordValue<N extends RecordName>(name: N, reader: Reader): DecodedValue<N> {
   const version = reader.i16();

@@ -1,3 +1,5 @@
+/** Value schemas of the share group records in `__consumer_offsets` (KIP-932). */
+
 import { array, i8, i32, i64, message, str, struct, uuid } from '../schema.ts';
 
 /** Record type 10. */

@@ -1,3 +1,5 @@
+/** Value schemas of the streams group records in `__consumer_offsets` (KIP-1071). */
+
 import { array, i8, i16, i32, i64, message, str, struct, u16 } from '../schema.ts';
 
 const lastAssignmentConfig = struct({
@@ -68,7 +70,10 @@ export const streamsGroupTargetAssignmentMemberValue = message(
   },
 );
 
-/** `assignmentEpochs` is nullable and empty by default, whatever its schema text seems to say (LG-8). */
+/**
+ * Kafka's schema gives `assignmentEpochs` a null default, but its generated code uses an empty
+ * array. This follows the generated code, so that the bytes match.
+ */
 const ownedTaskIds = struct({
   subtopologyId: str,
   partitions: array(i32),

@@ -1,16 +1,16 @@
 import { measureTasks } from '../../../machines/model/encoded-tasks.ts';
 import type { TargetMemberRecord } from '../../../machines/state/records.ts';
 
-/** UTF-8 of one UTF-16 code unit. */
+/** The maximum UTF-8 length of one UTF-16 code unit. */
 const CHARACTER_BYTES_MAX = 3;
-/** Of a subtopology with tasks: lengths of the id and of the list, tagged fields. */
+/** Overhead per subtopology: the id length, the partition count and the tagged field count. */
 const ENTRY_BYTES_MAX = 5 + 5 + 1;
-/** A partition. */
+/** A task is stored as an int32 partition number. */
 const TASK_BYTES = 4;
-/** Type and version, lengths of both ids and of three lists, tagged fields. */
+/** Overhead per record: type, version, two id lengths, three list lengths and tagged fields. */
 const RECORD_BYTES_MAX = 2 + 2 + 2 * 5 + 3 * 5 + 2;
 
-/** More bytes than key and value of a target's record have, found without writing it. */
+/** Returns an upper bound on the size of a target assignment record without encoding it. */
 export function targetBytesMax({ groupId, memberId, value }: TargetMemberRecord): number {
   const idBytes = CHARACTER_BYTES_MAX * (groupId.length + memberId.length);
   if (value === null) return RECORD_BYTES_MAX + idBytes;
