@@ -10,7 +10,7 @@ describe('alterOverrides()', () => {
     validate: () => undefined,
   } as const;
 
-  it('makes an outcome of a change that could not be kept', async () => {
+  it('returns UNKNOWN_SERVER_ERROR when the write fails', async () => {
     const overrides = {
       of: () => new Map<string, string>(),
       names: () => [],

@@ -3,6 +3,7 @@ import { apiVersionsHandler, type Capabilities } from '../../src/server/api-vers
 import { type ListenerInfo, createDispatch } from '../../src/server/dispatch.ts';
 import { type OpenServer, openServer } from '../support/server/open-server.ts';
 import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
+import { errorName } from '../../src/wire/errors.ts';
 
 const CAPABILITIES: Capabilities = {
   versions: new Map([
@@ -63,14 +64,14 @@ describe('apiVersionsHandler()', () => {
     await server.listener.stop(0);
   });
 
-  it('tells keys alone up to version 2', async () => {
+  it('returns API keys without features up to version 2', async () => {
     for (const version of [0, 1, 2]) {
       const response = await client.call('ApiVersions', version, {});
       expect(response).to.deep.include({ errorCode: 0, apiKeys: API_KEYS, supportedFeatures: [] });
     }
   });
 
-  it('leaves out features whose lowest level is 0 in version 3 (wire 2.4)', async () => {
+  it('omits supported features with minimum level 0 in version 3', async () => {
     const response = await client.call('ApiVersions', 3, SOFTWARE);
     expect(response).to.deep.include({
       errorCode: 0,
@@ -80,7 +81,7 @@ describe('apiVersionsHandler()', () => {
     });
   });
 
-  it('tells all features, and as finalized those in force, from version 4 on', async () => {
+  it('returns all supported features and finalizes the enabled ones from version 4', async () => {
     for (const version of [4, 5]) {
       const response = await client.call('ApiVersions', version, SOFTWARE);
       expect(response).to.deep.include({
@@ -97,18 +98,18 @@ describe('apiVersionsHandler()', () => {
     }
   });
 
-  it('S60 Version negotiation works for clients newer than we are', async () => {
+  it('S60 negotiates a version with a client that is newer than the server', async () => {
     const request = client.request('ApiVersions', 5, SOFTWARE);
     request.writeInt16BE(99, 6);
     client.write(request);
     const [frame] = await client.take(1);
-    // The golden bytes of wire 1.8, with the range served here.
+    // A version 0 response with UNSUPPORTED_VERSION and the ApiVersions range 0 to 5.
     expect(frame?.toString('hex')).to.equal('000000000023000000010012' + '00000005');
     const retried = await client.call('ApiVersions', 5, SOFTWARE);
     expect(retried.errorCode).to.equal(0);
   });
 
-  it('S60 answers with response header 0 in every version', async () => {
+  it('S60 uses response header version 0 even in flexible versions', async () => {
     for (const version of [3, 4, 5]) {
       client.write(client.request('ApiVersions', version, SOFTWARE));
       const [frame] = (await client.take(1)) as [Buffer];
@@ -117,7 +118,7 @@ describe('apiVersionsHandler()', () => {
     }
   });
 
-  it('keeps what the client calls itself, and refuses what no client is called (wire 1.6)', async () => {
+  it('records the client software and rejects an illegal name with INVALID_REQUEST', async () => {
     await client.call('ApiVersions', 3, SOFTWARE);
     expect(software).to.deep.equal({ name: 'apache-kafka-java', version: '4.4.0' });
     for (const name of ['', '-a', 'a.', 'a b', 'ä']) {
@@ -138,13 +139,13 @@ describe('apiVersionsHandler()', () => {
     { clusterId: null, nodeId: 2, error: 42 },
   ];
   for (const { error, ...target } of cases) {
-    it(`answers ${error} to a client that looks for ${target.clusterId}/${target.nodeId} (KIP-1242)`, async () => {
+    it(`returns ${errorName(error)} for cluster ${target.clusterId} and node ${target.nodeId} (KIP-1242)`, async () => {
       const response = await client.call('ApiVersions', 5, { ...SOFTWARE, ...target });
       expect(response.errorCode).to.equal(error);
     });
   }
 
-  it('compares the cluster alone on a bootstrap listener', async () => {
+  it('checks only the cluster id on a bootstrap listener', async () => {
     client.destroy();
     await server.listener.stop(0);
     await open('bootstrap');

@@ -12,7 +12,7 @@ describe('clientHost()', () => {
     [undefined, '/'],
   ];
   for (const [address, text] of cases) {
-    it(`writes ${address} as Java does: ${text}`, () => {
+    it(`formats ${address} as ${text}, like Java`, () => {
       expect(clientHost(address)).to.equal(text);
     });
   }

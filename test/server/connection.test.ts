@@ -10,7 +10,7 @@ import { encodeResponseFrame } from '../../src/wire/headers.ts';
 import { type OpenServer, openServer, serving, until } from '../support/server/open-server.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 
-/** A handler whose answers come when told. */
+/** A handler that completes each request only when the test calls `respond`. */
 class DeferredHandler {
   readonly requests: IncomingRequest[] = [];
   private readonly settle: ((response: HandlerResult) => void)[] = [];
@@ -55,7 +55,7 @@ describe('Connection', () => {
     await stopped;
   });
 
-  it('answers 30 pipelined requests in their order, whichever answer is ready first', async () => {
+  it('responds to pipelined requests in order even if they complete out of order', async () => {
     const deferred = new DeferredHandler();
     server = await openServer(servingHeartbeat(deferred.handler));
     const client = await connect();
@@ -71,7 +71,7 @@ describe('Connection', () => {
     expect(correlationIds(await client.take(30))).to.deep.equal(upTo(30));
   });
 
-  it('hands requests over in their order', async () => {
+  it('dispatches requests in order', async () => {
     const deferred = new DeferredHandler();
     server = await openServer(servingHeartbeat(deferred.handler));
     const client = await connect();
@@ -80,7 +80,7 @@ describe('Connection', () => {
     expect(deferred.requests.map((request) => request.correlationId)).to.deep.equal(upTo(50));
   });
 
-  it('mixes answers that are ready at once with held ones in order', async () => {
+  it('keeps synchronous and asynchronous responses in order', async () => {
     const deferred = new DeferredHandler();
     server = await openServer(
       servingHeartbeat((request) =>
@@ -95,7 +95,7 @@ describe('Connection', () => {
     expect(correlationIds(await client.take(4))).to.deep.equal([0, 1, 2, 3]);
   });
 
-  it('gives no place to a request that is never answered (wire 4.5, acks 0)', async () => {
+  it('skips requests that have no response, such as Produce with acks=0', async () => {
     const deferred = new DeferredHandler();
     server = await openServer(
       servingHeartbeat((request) => {
@@ -110,7 +110,7 @@ describe('Connection', () => {
     expect(correlationIds(await client.take(3))).to.deep.equal([0, 2, 4]);
   });
 
-  it('takes an answer in pieces', async () => {
+  it('sends a response that consists of several buffers', async () => {
     server = await openServer(
       servingHeartbeat((request) => {
         const whole = heartbeatResponse(request);
@@ -124,7 +124,7 @@ describe('Connection', () => {
     });
   });
 
-  it('takes no more requests than may be in flight', async () => {
+  it('stops dispatching at the in-flight limit', async () => {
     const deferred = new DeferredHandler();
     server = await openServer(servingHeartbeat(deferred.handler), { requestsInFlightMax: 5 });
     const client = await connect();
@@ -142,7 +142,7 @@ describe('Connection', () => {
     expect(correlationIds(await client.take(12))).to.deep.equal(upTo(12));
   });
 
-  it('hands nothing over behind a request that asked it to wait', async () => {
+  it('suspends dispatch until the holdUntil() promise settles', async () => {
     const seen: number[] = [];
     let release = () => {};
     server = await openServer(
@@ -163,7 +163,7 @@ describe('Connection', () => {
     expect(correlationIds(await client.take(2))).to.deep.equal([1, 2]);
   });
 
-  it('processes what came whole though the client has ended its side (wire 6.1)', async () => {
+  it('processes received requests after the client half-closes', async () => {
     const deferred = new DeferredHandler();
     server = await openServer(servingHeartbeat(deferred.handler), { requestsInFlightMax: 1 });
     const client = await connect({ allowHalfOpen: true });
@@ -179,7 +179,7 @@ describe('Connection', () => {
     expect(server.log.told).to.deep.equal([]);
   });
 
-  it('processes what came whole though the client is gone, and ignores the reset', async () => {
+  it('processes received requests after the client resets, without logging an error', async () => {
     const deferred = new DeferredHandler();
     server = await openServer(servingHeartbeat(deferred.handler), { requestsInFlightMax: 1 });
     const client = await connect();
@@ -195,7 +195,7 @@ describe('Connection', () => {
     expect(server.log.told).to.deep.equal([]);
   });
 
-  it('S61 A client that never reads cannot fill our memory', async () => {
+  it('S61 bounds the memory used by a client that never reads', async () => {
     const response = (request: IncomingRequest) =>
       encodeResponseFrame('DescribeGroups', 0, request.correlationId, {
         groups: [{ groupId: 'x'.repeat(30_000) }],
@@ -227,13 +227,13 @@ describe('Connection', () => {
       before = handled;
       for (const _ of upTo(20)) await other.call('Heartbeat', 4, HEARTBEAT);
     }
-    // The system's own buffers hold some megabytes; beyond the limit nothing is taken.
+    // The bound is generous because the kernel's socket buffers hold several megabytes.
     expect(handled * 30_000).to.be.lessThan(30_000_000);
     stalled.socket.resume();
     expect(correlationIds(await stalled.take(count))).to.deep.equal(upTo(count));
   });
 
-  it('S61 A client that never reads is freed when it resets', async () => {
+  it('S61 releases a congested connection when the client resets it', async () => {
     const big: Handler = (request) =>
       encodeResponseFrame('DescribeGroups', 0, request.correlationId, {
         groups: [{ groupId: 'x'.repeat(30_000) }],
@@ -249,7 +249,7 @@ describe('Connection', () => {
     expect(server.log.told).to.deep.equal([]);
   });
 
-  it('S59 Frames may arrive in any pieces', async () => {
+  it('S59 reassembles frames however they are fragmented', async () => {
     server = await openServer(servingHeartbeat(respondImmediately));
     const client = await connect();
     const request = client.request('Heartbeat', 4, HEARTBEAT);
@@ -275,7 +275,7 @@ describe('Connection', () => {
     expect(correlationIds(await client.take(1))).to.deep.equal([304]);
   });
 
-  it('S59 A frame that never completes is cut off', async () => {
+  it('S59 closes the connection when a frame does not complete in time', async () => {
     server = await openServer(servingHeartbeat(respondImmediately));
     const slow = await connect();
     const other = await connect();
@@ -290,7 +290,7 @@ describe('Connection', () => {
     expect((await other.call('Heartbeat', 4, HEARTBEAT)).errorCode).to.equal(0);
   });
 
-  it('closes a connection that idles, and no other', async () => {
+  it('closes an idle connection and keeps an active one', async () => {
     server = await openServer(servingHeartbeat(respondImmediately), { idleMs: 60_000 });
     const idle = await connect();
     const busy = await connect();
@@ -304,7 +304,7 @@ describe('Connection', () => {
     expect(server.log.told).to.deep.equal([]);
   });
 
-  it('closes a connection whose client takes nothing for as long as it might idle', async () => {
+  it('applies the idle timeout to a client that has stopped reading', async () => {
     const large = Buffer.alloc(50_000_000);
     large.writeInt32BE(large.length - 4);
     server = await openServer(servingHeartbeat(() => large));
@@ -319,7 +319,7 @@ describe('Connection', () => {
     expect(server.log.told).to.deep.equal([]);
   });
 
-  it('does not take a connection for idle while it owes an answer', async () => {
+  it('does not apply the idle timeout while a request is in flight', async () => {
     const deferred = new DeferredHandler();
     server = await openServer(servingHeartbeat(deferred.handler), { idleMs: 60_000 });
     const client = await connect();
@@ -330,7 +330,7 @@ describe('Connection', () => {
     expect(correlationIds(await client.take(1))).to.deep.equal([0]);
   });
 
-  it('S58 A nonsensical frame ends its own connection and nothing else', async () => {
+  it('S58 closes only the connection that sent a malformed frame', async () => {
     server = await openServer(servingHeartbeat(respondImmediately), { requestBytesMax: 1_000 });
     const member = await connect();
     const int32 = (value: number) => {
@@ -361,7 +361,7 @@ describe('Connection', () => {
     expect(JSON.stringify(server.log.told[0]?.fields)).to.include('TLS');
   });
 
-  it('S58 Five hundred bad connections leave a member alone', async () => {
+  it('S58 keeps serving a member while 500 connections send malformed frames', async () => {
     server = await openServer(servingHeartbeat(respondImmediately));
     const member = await connect();
     for (const _ of upTo(10)) {
@@ -373,7 +373,7 @@ describe('Connection', () => {
     expect(server.log.told).to.have.length(500);
   });
 
-  it('answers what came before a request that ends the connection, and nothing after', async () => {
+  it('responds to the requests before an invalid one and ignores those after it', async () => {
     const deferred = new DeferredHandler();
     server = await openServer(servingHeartbeat(deferred.handler));
     const client = await connect();
@@ -387,7 +387,7 @@ describe('Connection', () => {
     expect(deferred.requests).to.have.length(1);
   });
 
-  it('closes when a handler fails, with one log line and no answer', async () => {
+  it('logs once and closes without a response when a handler throws', async () => {
     server = await openServer(
       servingHeartbeat(() => {
         throw new Error('broken');
@@ -402,7 +402,7 @@ describe('Connection', () => {
     ]);
   });
 
-  it('sends the answers that are ready before a handler closes it', async () => {
+  it('sends completed responses before closeSoon() closes the connection', async () => {
     const deferred = new DeferredHandler();
     server = await openServer(servingHeartbeat(deferred.handler));
     const client = await connect();
@@ -415,7 +415,7 @@ describe('Connection', () => {
     await client.closed;
   });
 
-  it('tells when the client takes answers again', async () => {
+  it('notifies listeners when a congested connection becomes writable', async () => {
     const connections: ClientConnection[] = [];
     const large = Buffer.alloc(50_000_000);
     large.writeInt32BE(large.length - 4);
@@ -430,11 +430,11 @@ describe('Connection', () => {
     client.write(client.request('Heartbeat', 4, HEARTBEAT));
     await until(() => connections[0]?.isCongested === true);
     const events: string[] = [];
-    connections[0]?.whenWritable(() => events.push('taking'));
+    connections[0]?.whenWritable(() => events.push('writable'));
     expect(events).to.deep.equal([]);
     client.socket.resume();
     await until(() => events.length === 1);
-    connections[0]?.whenWritable(() => events.push('at once'));
-    expect(events).to.deep.equal(['taking', 'at once']);
+    connections[0]?.whenWritable(() => events.push('immediate'));
+    expect(events).to.deep.equal(['writable', 'immediate']);
   });
 });

@@ -32,7 +32,7 @@ function dispatchOf(
 }
 
 describe('createDispatch()', () => {
-  it('hands the header over read and the body unread', () => {
+  it('passes the decoded header and the undecoded body to the handler', () => {
     const seen: IncomingRequest[] = [];
     const { handle } = dispatchOf((request) => {
       seen.push(request);
@@ -53,7 +53,7 @@ describe('createDispatch()', () => {
     expect(connection.clientHost).to.equal('/127.0.0.1');
   });
 
-  it('takes a null client id for the empty one (wire 1.6)', () => {
+  it('converts a null client id to the empty string', () => {
     const seen: string[] = [];
     const { handle } = dispatchOf(({ clientId }) => {
       seen.push(clientId);
@@ -63,9 +63,9 @@ describe('createDispatch()', () => {
     expect(seen).to.deep.equal(['']);
   });
 
-  it('judges key and version before the header is read', () => {
+  it('checks the API key and version before reading the rest of the header', () => {
     const { handle, log } = dispatchOf(() => DONE);
-    // Nothing behind key and version, which are not served.
+    // Each frame ends after its key and version. Only the last has a supported combination.
     expect(handle(Buffer.from('270f0000', 'hex'))).to.equal('close');
     expect(handle(Buffer.from('000c0005', 'hex'))).to.equal('close');
     expect(handle(Buffer.from('000c0000', 'hex'))).to.equal('close');
@@ -78,14 +78,14 @@ describe('createDispatch()', () => {
     ]);
   });
 
-  it('gives keys that are served without a handler to the fallback', () => {
+  it('routes an advertised API without a handler to the fallback', () => {
     const versions: VersionTable = new Map([
       [HEARTBEAT, { min: 0, max: 4 }],
       [METADATA, { min: 0, max: 13 }],
     ]);
     const header = { correlationId: 1, clientId: 'c' };
     const metadata = encodeRequestFrame('Metadata', 13, header, {}).subarray(4);
-    const forwarded = Buffer.from('passed on');
+    const forwarded = Buffer.from('forwarded');
     const handler: Handler = () => DONE;
     expect(dispatchOf(handler, { versions, fallback: () => forwarded }).handle(metadata)).to.equal(
       forwarded,
@@ -93,7 +93,7 @@ describe('createDispatch()', () => {
     expect(dispatchOf(handler, { versions }).handle(metadata)).to.equal('close');
   });
 
-  it('closes with one error line when a handler throws or rejects, and never rejects itself', async () => {
+  it('logs one error and closes the connection when a handler throws or rejects', async () => {
     const failing: readonly Handler[] = [
       () => {
         throw new Error('broken');

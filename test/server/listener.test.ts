@@ -16,7 +16,7 @@ const HEARTBEAT = { groupId: 'g', generationId: 1, memberId: 'm' };
 const upTo = (count: number) => Array.from({ length: count }, (_, index) => index);
 
 describe('openListener()', () => {
-  it('serves a hundred connections at a time', async () => {
+  it('serves 100 concurrent connections', async () => {
     const { listener, port, clock } = await openServer(servingHeartbeat(respondImmediately));
     const clients = await Promise.all(upTo(100).map(() => WireClient.connect(port)));
     const responses = await Promise.all(
@@ -30,7 +30,7 @@ describe('openListener()', () => {
     await clock.settle();
   });
 
-  it('refuses connections beyond the limit and says so once', async () => {
+  it('refuses connections beyond the limit and logs one warning', async () => {
     const { listener, port, log } = await openServer(servingHeartbeat(respondImmediately), {
       connectionsMax: 2,
     });
@@ -50,7 +50,7 @@ describe('openListener()', () => {
     await listener.stop(0);
   });
 
-  it('counts connections, and every request with its API', async () => {
+  it('records connection and request metrics', async () => {
     const events: string[] = [];
     const listener = await openListener({
       host: '127.0.0.1',
@@ -75,7 +75,7 @@ describe('openListener()', () => {
     await listener.stop(0);
   });
 
-  it('tells clearly when the port is taken', async () => {
+  it('names the address and flag when the port is in use', async () => {
     const { listener, port, clock, log } = await openServer(servingHeartbeat(respondImmediately));
     const error = await rejectionOf(
       openListener({
@@ -97,7 +97,7 @@ describe('openListener()', () => {
     await listener.stop(0);
   });
 
-  it('stops gracefully: answers what was taken, takes nothing new, closes', async () => {
+  it('completes in-flight requests and accepts no new ones during shutdown', async () => {
     const settle: ((response: HandlerResult) => void)[] = [];
     const frames: Buffer[] = [];
     const { listener, port } = await openServer(
@@ -123,7 +123,7 @@ describe('openListener()', () => {
     expect(listener.connections).to.equal(0);
   });
 
-  it('waits at a stop for no client that keeps its side open, and but a moment for one that was owed an answer', async () => {
+  it('closes an idle connection immediately at shutdown, and a busy one 500 ms after its response', async () => {
     const responses: (() => void)[] = [];
     const { listener, port, clock } = await openServer(
       servingHeartbeat(
@@ -149,7 +149,7 @@ describe('openListener()', () => {
     for (const client of [idle, waiting]) client.destroy();
   });
 
-  it('cuts off what is not answered within the grace of a stop', async () => {
+  it('destroys connections with pending requests when the grace period ends', async () => {
     let received = 0;
     const { listener, port, clock } = await openServer(
       servingHeartbeat(() => {

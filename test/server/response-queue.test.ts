@@ -3,10 +3,10 @@ import fc from 'fast-check';
 import type { Slot } from '../../src/server/response-queue.ts';
 import { ResponseQueue } from '../../src/server/response-queue.ts';
 
-/** A step of a history: a request comes, with an answer at once or later; or one of those owed is answered. */
+/** Either appends a pending or completed request, or completes a pending one. */
 const step = fc.oneof(
-  fc.constant({ kind: 'ask' } as const),
-  fc.record({ kind: fc.constant('askReady' as const), bytes: fc.nat({ max: 9 }) }),
+  fc.constant({ kind: 'append' } as const),
+  fc.record({ kind: fc.constant('appendReady' as const), bytes: fc.nat({ max: 9 }) }),
   fc.record({
     kind: fc.constant('settle' as const),
     which: fc.nat({ max: 20 }),
@@ -14,8 +14,8 @@ const step = fc.oneof(
   }),
 );
 
-describe('AnswerQueue', () => {
-  it('gives answers in the order of the requests, each once, whatever order they come in', () => {
+describe('ResponseQueue', () => {
+  it('releases each response once, in request order, for any completion order', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const queue = new ResponseQueue();
@@ -24,10 +24,10 @@ describe('AnswerQueue', () => {
         let requested = 0;
         let taken = 0;
         for (const action of steps) {
-          if (action.kind === 'ask') {
+          if (action.kind === 'append') {
             pending.push({ slot: queue.append(), id: requested });
             requested += 1;
-          } else if (action.kind === 'askReady') {
+          } else if (action.kind === 'appendReady') {
             const response = Buffer.alloc(action.bytes);
             queue.append(response);
             ready.set(requested, response);
@@ -44,7 +44,7 @@ describe('AnswerQueue', () => {
             ready.delete(taken);
             taken += 1;
           }
-          // What is left cannot go: the first request is still owed its answer.
+          // The queue only stops at a request that has not completed.
           expect(ready.has(taken)).to.equal(false);
           expect(queue.size).to.equal(requested - taken);
           const buffered = [...ready.values()].reduce((sum, { length }) => sum + length, 0);
@@ -54,7 +54,7 @@ describe('AnswerQueue', () => {
     );
   });
 
-  it('counts the bytes of answers in pieces, and none for one without bytes', () => {
+  it('counts the bytes of multi-buffer responses and ignores empty results', () => {
     const queue = new ResponseQueue();
     queue.append();
     queue.append([Buffer.alloc(2), Buffer.alloc(3)]);

@@ -65,7 +65,7 @@ describe('createStandalone()', () => {
     await server.listener.stop(0);
   });
 
-  it('advertises what wire 2.4 asks of it, and nothing that carries records or transactions', async () => {
+  it('advertises the group and admin APIs but no record or transaction APIs', async () => {
     const { apiKeys, supportedFeatures, finalizedFeatures, finalizedFeaturesEpoch } =
       await client.call('ApiVersions', 4, {
         clientSoftwareName: 'x',
@@ -83,7 +83,7 @@ describe('createStandalone()', () => {
     expect(finalizedFeaturesEpoch).to.equal(0n);
   });
 
-  it('answers every version of every API it advertises', async () => {
+  it('responds to every version of every advertised API', async () => {
     const software = { clientSoftwareName: 'x', clientSoftwareVersion: '1' };
     const { apiKeys } = await client.call('ApiVersions', 4, software);
     for (const { apiKey, minVersion, maxVersion } of apiKeys) {
@@ -107,11 +107,11 @@ describe('createStandalone()', () => {
     [apis.Produce.key, 9, 'Produce'],
     [apis.Fetch.key, 12, 'Fetch'],
     [apis.InitProducerId.key, 5, 'InitProducerId'],
-    [9_999, 0, 'no API at all'],
-    [apis.StreamsGroupHeartbeat.key, 2, 'a heartbeat that is too new'],
-    [apis.OffsetCommit.key, 1, 'a commit that is too old'],
+    [9_999, 0, 'an unknown API key'],
+    [apis.StreamsGroupHeartbeat.key, 2, 'a StreamsGroupHeartbeat version that is too new'],
+    [apis.OffsetCommit.key, 1, 'an OffsetCommit version that is too old'],
   ] as const) {
-    it(`S60 closes on ${label}`, async () => {
+    it(`S60 closes the connection on ${label}`, async () => {
       const bytes = Buffer.alloc(16);
       bytes.writeInt32BE(12);
       bytes.writeInt16BE(key, 4);
@@ -125,12 +125,12 @@ describe('createStandalone()', () => {
     });
   }
 
-  it('S57 A count that the frame cannot hold is refused before memory is reserved', async () => {
+  it('S57 rejects a count that exceeds the frame before allocating memory', async () => {
     const other = await WireClient.connect(server.port);
     const hugeCount = 'ffffffff07';
     const header = '005800010000000100016300';
     const member = '0267026d';
-    // Epoch, endpoint epoch, no instance, no rack, timeout; then the topology, its epoch and its list.
+    // Member epoch, endpoint epoch, null instance id, null rack id, timeout and topology epoch.
     const join = `${header}${member}00000000ffffffff0000000493e00100000000`;
     const heartbeat = `${header}${member}00000002ffffffff0000ffffffffff`;
     const frames: Readonly<Record<string, string>> = {
@@ -163,12 +163,12 @@ describe('createStandalone()', () => {
     const { told } = server.log;
     expect(told).to.have.length(225);
     expect(told.every(({ level }) => level === 'info')).to.equal(true);
-    // Each is refused for its claim, and not for anything before it.
+    // Each request must fail on its oversized count, not on an earlier field.
     for (const { fields } of told)
       expect(JSON.stringify(fields)).to.match(/claim|2147483646 bytes/);
   });
 
-  it('S56 A null task list means "as before"; only an empty list means "nothing"', async () => {
+  it('S56 distinguishes a null task list (unchanged) from an empty one (no tasks)', async () => {
     const seen: unknown[] = [];
     const { calls, ...dependencies } = await standaloneDependencies({
       heartbeat: async (request) => {
@@ -198,7 +198,7 @@ describe('createStandalone()', () => {
     await secondServer.listener.stop(0);
   });
 
-  it('hands heartbeats over in the order they came, a join and the leave behind it included', async () => {
+  it('submits pipelined heartbeats in order, even when the first carries a topology', async () => {
     const epochs: number[] = [];
     const dependencies = await standaloneDependencies({
       heartbeat: async ({ memberEpoch }) => {
@@ -226,7 +226,7 @@ describe('createStandalone()', () => {
     await secondServer.listener.stop(0);
   });
 
-  it('hands requests of all kinds to the coordinator in the order they came', async () => {
+  it('submits pipelined requests of different APIs in order', async () => {
     const dependencies = await standaloneDependencies(STABLE_GROUP, { topics: { in: 1 } });
     const { handlers, capabilities } = createStandalone(dependencies);
     const secondServer = await openServer((log) =>

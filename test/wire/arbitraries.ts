@@ -16,7 +16,7 @@ const texts = fc.oneof(
 );
 const buffers = fc.uint8Array({ maxLength: 20 }).map((bytes) => Buffer.from(bytes));
 
-/** Any value that a decoder of that version can give: what the version lacks has its default. */
+/** Generates decoded messages of one version. Fields that the version lacks have their defaults. */
 export function valueOfMessage(message: AnyMessage, version: number): fc.Arbitrary<Value> {
   return valueOfFields(message.fields, version);
 }
@@ -68,7 +68,7 @@ function valueOfType(type: FieldType, version: number): fc.Arbitrary<unknown> {
   }
 }
 
-/** Built from the table anew, so that the decoders' own defaults are held against it. */
+/** Derives a default independently of the compiler, so that tests can check the decoders. */
 export function defaultOf(field: AnyField): unknown {
   const { default: value } = field.traits;
   if (value === null || field.type.kind !== 'struct') return value;

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { collectErrorCodes } from '../../src/wire/errors-in.ts';
 
-describe('errorsIn()', () => {
-  it('finds codes at the top, in lists and in lists of lists, each once', () => {
+describe('collectErrorCodes()', () => {
+  it('collects distinct error codes at every depth', () => {
     expect([...collectErrorCodes('StreamsGroupHeartbeat', { errorCode: 25 })]).to.deep.equal([25]);
     const partitions = [
       { partitionIndex: 0, errorCode: 113 },
@@ -19,7 +19,7 @@ describe('errorsIn()', () => {
     expect([...collectErrorCodes('OffsetFetch', { groups })]).to.deep.equal([-1, 113, 3]);
   });
 
-  it('finds none where there is none, and where a response has no place for one', () => {
+  it('returns an empty set for a response without errors', () => {
     expect(
       collectErrorCodes('StreamsGroupHeartbeat', { memberId: 'm', activeTasks: null }).size,
     ).to.equal(0);

@@ -16,7 +16,7 @@ function lengthPrefix(length: number): Buffer {
 }
 
 describe('FrameSplitter', () => {
-  it('gives the same frames however the stream is cut', () => {
+  it('returns the same frames however the stream is chunked', () => {
     const payloads = fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 6 });
     const cuts = fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1, maxLength: 8 });
     fc.assert(
@@ -40,7 +40,7 @@ describe('FrameSplitter', () => {
     );
   });
 
-  it('puts a large frame together from many chunks', () => {
+  it('reassembles a large frame from many chunks', () => {
     const payload = Buffer.alloc(5_000_000, 'headgate');
     const stream = framed(payload);
     const splitter = new FrameSplitter();
@@ -59,11 +59,11 @@ describe('FrameSplitter', () => {
     expect(frame?.toString()).to.equal('xbc');
   });
 
-  it('gives an empty frame at once', () => {
+  it('returns an empty frame without waiting for more data', () => {
     expect(new FrameSplitter().push(lengthPrefix(0))).to.deep.equal([Buffer.alloc(0)]);
   });
 
-  it('refuses a length above the limit or below zero, before allocating (1.1)', () => {
+  it('rejects a negative or oversized length before allocating', () => {
     for (const length of [-1, -(2 ** 31), 101, 2 ** 31 - 1]) {
       expect(() => new FrameSplitter(100).push(lengthPrefix(length)), String(length)).to.throw(
         WireError,
@@ -74,7 +74,7 @@ describe('FrameSplitter', () => {
     expect(push).to.throw(WireError, 'A frame claims 104857601 bytes');
   });
 
-  it('keeps room for what came, not for what is claimed (4.12)', () => {
+  it('allocates for the bytes received, not for the declared length', () => {
     const before = process.memoryUsage().arrayBuffers;
     const splitters = Array.from({ length: 50 }, () => {
       const splitter = new FrameSplitter();
@@ -87,7 +87,7 @@ describe('FrameSplitter', () => {
     expect(grown).to.be.lessThan(20_000_000);
   });
 
-  it('says so when a peer speaks TLS (1.1)', () => {
+  it('recognizes a TLS record and mentions it in the error', () => {
     for (const hello of ['1603010200010001fc0303', '15030100020228']) {
       const push = () => new FrameSplitter().push(Buffer.from(hello, 'hex'));
       expect(push, hello).to.throw(WireError, 'first bytes of TLS');
@@ -96,7 +96,7 @@ describe('FrameSplitter', () => {
     expect(request).to.throw(WireError, 'at most 104857600 are allowed (byte 0)');
   });
 
-  it('says so when a peer answers in HTTP', () => {
+  it('recognizes an HTTP response and mentions it in the error', () => {
     const push = () => new FrameSplitter().push(Buffer.from('HTTP/1.1 400 Bad Request'));
     expect(push).to.throw(WireError, 'this is HTTP, perhaps the admin port');
   });

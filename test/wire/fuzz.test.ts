@@ -10,7 +10,7 @@ import { decodeRecord } from '../../src/wire/records/group-record.ts';
 import { WireError } from '../../src/wire/wire-error.ts';
 import { readVectors } from './vectors.ts';
 
-/** Damage: a cut, or some bytes overwritten with values that hurt. */
+/** An optional truncation and some overwritten bytes, biased towards boundary values. */
 type Damage = {
   readonly cut: number | undefined;
   readonly writes: readonly { readonly offset: number; readonly byte: number }[];
@@ -37,7 +37,6 @@ const SMALL = 4000;
 const sampleOf = (vectors: readonly JsonObject[]) =>
   fc.constantFrom(...vectors.filter(({ hex }) => String(hex).length < SMALL));
 
-/** A decoder may give a value or a WireError, and nothing else. */
 function expectValueOrWireError(decode: () => unknown): void {
   try {
     decode();
@@ -46,14 +45,14 @@ function expectValueOrWireError(decode: () => unknown): void {
   }
 }
 
-/** Decoders make views, so whatever a message claims, no memory is set aside for it. */
+/** Decoders return views, so a corrupt length must not cause a large allocation. */
 function expectBoundedAllocation(run: () => void): void {
   const before = process.memoryUsage().arrayBuffers;
   run();
   expect(process.memoryUsage().arrayBuffers - before).to.be.lessThan(64 * 1024 * 1024);
 }
 
-describe('damaged bytes', () => {
+describe('corrupt input', () => {
   it('messages decode to a value or a WireError', () => {
     const known = readVectors('messages.jsonl').filter(({ api, direction }) => {
       const entry = Object.values(apis).find(({ name }) => name === api);
@@ -70,7 +69,7 @@ describe('damaged bytes', () => {
     expectBoundedAllocation(() => fc.assert(property, { numRuns: 5000 }));
   });
 
-  it('noise decodes to a value or a WireError in every message', () => {
+  it('random bytes decode to a value or a WireError for every message', () => {
     const bytes = fc.uint8Array({ maxLength: 60 }).map((array) => Buffer.from(array));
     const property = fc.property(fc.constantFrom(...Object.values(apis)), bytes, (api, noise) => {
       for (let version = api.minVersion; version <= api.maxVersion; version++) {

@@ -1,12 +1,12 @@
 import type { GroupRecord } from '../../machines/state/records.ts';
 
-/** Bytes written as hex; blanks are for the eye. */
+/** Parses hex, ignoring spaces. */
 export const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex');
 
-/** Kafka's bytes for a record, and the record (records-and-configs 17). */
+/** Records paired with the bytes that Kafka writes for them. */
 export const golden: readonly [title: string, key: string, value: string, record: GroupRecord][] = [
   [
-    'type 17, all default',
+    'StreamsGroupMetadata with defaults',
     '0011 0001 67',
     '000000000002000000000000000000',
     {
@@ -23,7 +23,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'type 17 with tags 0, 1 and 2',
+    'StreamsGroupMetadata with tags 0, 1 and 2',
     '0011 0001 67',
     '000000000002000000000000000503000400000000011902156e756d2e7374616e6462792e7265706c69636173023100020400000000',
     {
@@ -40,7 +40,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'type 17 with tags 2 and 3 alone (LG-8)',
+    'StreamsGroupMetadata with only tags 2 and 3 (LG-8)',
     '0011 0001 67',
     '0000000000030000000000000005020204fffffffe030400000000',
     {
@@ -57,7 +57,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'type 19 without what may be null',
+    'StreamsGroupMemberMetadata with null fields',
     '0013 0001 67 0001 6d',
     '0000000002630268000003e8000000000270ff0100',
     {
@@ -78,7 +78,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'type 19 with everything',
+    'StreamsGroupMemberMetadata with every field set',
     '0013 0001 67 0001 6d',
     '00000269027202630268000003e8000000000270010265ffff0002026b02760000',
     {
@@ -99,7 +99,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'type 20',
+    'StreamsGroupTargetAssignmentMetadata',
     '0014 0001 67',
     '00000000000200',
     {
@@ -109,7 +109,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'type 20 with a timestamp',
+    'StreamsGroupTargetAssignmentMetadata with a timestamp',
     '0014 0001 67',
     '00000000000201000800000000000003e8',
     {
@@ -119,7 +119,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'type 21',
+    'StreamsGroupTargetAssignmentMember',
     '0015 0001 67 0001 6d',
     '000002023003000000000000000100010100',
     {
@@ -130,7 +130,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'type 22, stable',
+    'StreamsGroupCurrentMemberAssignment of a stable member',
     '0016 0001 67 0001 6d',
     '00000000000200000001010202300300000000000000010100090300000002000000020202310200000003000101010100',
     {
@@ -151,7 +151,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'type 22, revoking',
+    'StreamsGroupCurrentMemberAssignment with a pending revocation',
     '0016 0001 67 0001 6d',
     '000000000002000000020202023002000000000100050200000002010102023002000000010100050200000002010100',
     {
@@ -176,7 +176,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'type 22, a static leave (SC-12)',
+    'StreamsGroupCurrentMemberAssignment after a static leave (SC-12)',
     '0016 0001 67 0001 6d',
     '0000fffffffe000000020102023002000000000100050200000000010101010100',
     {
@@ -197,7 +197,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'type 23',
+    'StreamsGroupTopology',
     '0017 0001 67',
     '0000000000000202300202610102027800000000ffff02026b027600000101020200000101000000',
     {
@@ -229,7 +229,7 @@ export const golden: readonly [title: string, key: string, value: string, record
     },
   ],
   [
-    'type 1 in version 4',
+    'OffsetCommit version 4',
     '0001 0001 67 0001 74 00000000',
     '00040000000000000007ffffffff0100000000000003e801001000000000000000010000000000000002',
     {

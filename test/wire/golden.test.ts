@@ -57,7 +57,7 @@ const heartbeatResponse = {
   warmupTasks: [],
 };
 
-describe('golden bytes (wire.md 1.8)', () => {
+describe('golden bytes', () => {
   testRequest(
     'ApiVersions v3',
     'ApiVersions',
@@ -83,7 +83,7 @@ describe('golden bytes (wire.md 1.8)', () => {
   );
 
   testResponse(
-    'ApiVersions "unsupported", body v0',
+    'ApiVersions v0 with UNSUPPORTED_VERSION',
     'ApiVersions',
     0,
     {
@@ -213,7 +213,7 @@ function plainHex(spaced: string): string {
   return spaced.replaceAll(/\s/g, '');
 }
 
-/** Encodes the frame, then holds what its bytes decode to against what was encoded. */
+/** Defines a test that a request encodes to `hex` and decodes to the original body. */
 function testRequest<N extends ApiName>(
   title: string,
   name: N,

@@ -51,7 +51,7 @@ const current: fc.Arbitrary<CurrentAssignment> = fc.record(
 
 describe('group records', () => {
   for (const [title, key, value, record] of golden) {
-    it(`${title}: Kafka's bytes, both ways (records-and-configs 17)`, () => {
+    it(`${title}: encodes to and decodes from Kafka's bytes`, () => {
       expect(encodeRecord(record)).to.deep.equal({ key: hex(key), value: hex(value) });
       expect(decodeRecord(hex(key), hex(value))).to.deep.equal(record);
     });
@@ -63,14 +63,14 @@ describe('group records', () => {
     });
   }
 
-  it('encodeRecord() puts what it is given before the key', () => {
+  it('encodeRecord() prepends the key prefix', () => {
     for (const [, key, value, record] of golden) {
       const encoded = encodeRecord(record, hex('10002a'));
       expect(encoded).to.deep.equal({ key: hex(`10002a${key}`), value: hex(value) });
     }
   });
 
-  it('encodeRecord() leaves what it wrote before as it was, whatever it writes next', () => {
+  it('encodeRecord() returns buffers that later calls do not overwrite', () => {
     const small: GroupRecord = { type: 'groupMetadata', groupId: 'g', value: null };
     const smallKey = hex('0011 0001 67');
     const first = encodeRecord(small);
@@ -121,7 +121,7 @@ describe('group records', () => {
     });
   });
 
-  it('decodeRecord() gives back any current assignment that encodeRecord() wrote', () => {
+  it('round-trips any current assignment', () => {
     fc.assert(
       fc.property(current, (value) => {
         const record: GroupRecord = {
@@ -148,7 +148,7 @@ describe('group records', () => {
     value: Parameters<typeof encodeRecordValue<'StreamsGroupCurrentMemberAssignment'>>[2],
   ) => encodeRecordValue('StreamsGroupCurrentMemberAssignment', 0, value);
 
-  it('decodeRecord() gives the member epoch where assignment epochs are missing (SC-11, LOG-6)', () => {
+  it('decodeRecord() uses the member epoch when assignment epochs are missing (SC-11, LOG-6)', () => {
     for (const assignmentEpochs of [null, [], [5], [5, 6, 7], undefined]) {
       const activeTasks = [{ subtopologyId: '0', partitions: [1, 2], assignmentEpochs }];
       const decoded = decodeCurrent({ memberEpoch: 9, state: 1, activeTasks });
@@ -158,7 +158,7 @@ describe('group records', () => {
     }
   });
 
-  it('decodeRecord() puts tasks in our order, epochs with them, and drops empty entries (SC-9)', () => {
+  it('decodeRecord() sorts tasks together with their epochs and drops empty entries (SC-9)', () => {
     const decoded = decodeCurrent({
       memberEpoch: 9,
       state: 3,
@@ -175,7 +175,7 @@ describe('group records', () => {
     ]);
   });
 
-  it('decodeRecord() reads any other state byte as unknown, which is never written (SC-10)', () => {
+  it('decodes an unrecognized member state as unknown and refuses to encode it (SC-10)', () => {
     for (const state of [0, 4, 127, -1]) {
       expect(decodeCurrent({ state }), String(state)).to.have.property('state', 'unknown');
     }
@@ -184,7 +184,7 @@ describe('group records', () => {
     expect(() => encodeRecord(record)).to.throw(WireError, 'never written');
   });
 
-  it('decodeRecord() tolerates tags that it does not know (LG-7)', () => {
+  it('decodeRecord() skips unknown tagged fields (LG-7)', () => {
     const record = decodeRecord(
       hex('0011000167'),
       hex('0000000000050000000000000000 01 09 02 0707'),
@@ -193,7 +193,7 @@ describe('group records', () => {
     expect(record).to.have.nested.property('value.validatedTopologyEpoch', -1);
   });
 
-  it('decodeRecord() names types that nobody knows, whatever follows (LG-6)', () => {
+  it('decodeRecord() reports an unknown record type without parsing the record (LG-6)', () => {
     for (const recordType of [9, 18, 24, 999, -1]) {
       const key = Buffer.alloc(2);
       key.writeInt16BE(recordType);
@@ -201,7 +201,7 @@ describe('group records', () => {
     }
   });
 
-  it('decodeRecord() refuses versions and bytes that do not parse (LG-6)', () => {
+  it('decodeRecord() rejects unsupported versions and malformed bytes (LG-6)', () => {
     const bad: readonly [key: string, value: string][] = [
       ['0011000167', '0001000000020000000000000000'],
       ['0011000167', 'ffff000000020000000000000000'],
@@ -216,7 +216,7 @@ describe('group records', () => {
     }
   });
 
-  it('decodeRecord() recognises records of other kinds of groups (2.8)', () => {
+  it('decodeRecord() recognizes records of other group types', () => {
     const groupTypes = [2, 3, 4, 5, 6, 7, 8, 10, 11, 12, 13, 14, 15, 16].map((type) => {
       const key = Buffer.concat([Buffer.from([0, type]), hex('0001670001 6d')]);
       const record = decodeRecord(key, null);
@@ -243,7 +243,7 @@ describe('group records', () => {
     expect(recordTypeOf(2)?.name).to.equal('GroupMetadata');
   });
 
-  it('decodeRecord() reads an offset of the old type 0 as any other', () => {
+  it('decodeRecord() reads a LegacyOffsetCommit as an ordinary offset commit', () => {
     const key = hex('0000 0001 67 0001 74 00000003');
     const value = hex('0000 0000000000000007 0001 6d 00000000000003e8');
     expect(decodeRecord(key, value)).to.deep.equal({
@@ -262,7 +262,7 @@ describe('group records', () => {
     });
   });
 
-  it('an absent classic member of type 5 is an empty one, null is written out (LG-8)', () => {
+  it('decodes an absent classicMemberMetadata as empty and encodes null explicitly (LG-8)', () => {
     const key = encodeRecordKey('ConsumerGroupMemberMetadata', { groupId: 'g', memberId: 'm' });
     const classicOf = (bytes: Buffer) => {
       const record = decodeRecord(key, bytes);

@@ -11,7 +11,7 @@ import {
 import { WireError } from '../../src/wire/wire-error.ts';
 
 describe('headers', () => {
-  it('responseHeaderVersion() is 0 for every version of ApiVersions (1.2)', () => {
+  it('responseHeaderVersion() is 0 for every version of ApiVersions', () => {
     const versions = [0, 2, 3, 4, 5, 99];
     expect(versions.map((version) => responseHeaderVersion(18, version))).to.deep.equal([
       0, 0, 0, 0, 0, 0,
@@ -21,7 +21,7 @@ describe('headers', () => {
     ]);
   });
 
-  it('isFlexibleApi() knows where keys that are only passed on become flexible (1.2)', () => {
+  it('isFlexibleApi() covers APIs that have no schema', () => {
     const flexible = (key: number) => [0, 1, 2].map((version) => isFlexibleApi(key, version));
     expect(flexible(43)).to.deep.equal([false, false, true]);
     expect(flexible(45)).to.deep.equal([true, true, true]);
@@ -31,7 +31,7 @@ describe('headers', () => {
     expect(apiByKey(66)).to.equal(undefined);
   });
 
-  it('decodeRequestHeader() reads a header of an unknown version of ApiVersions (2.4)', () => {
+  it('decodeRequestHeader() accepts an unknown version of ApiVersions', () => {
     const frame = Buffer.from('0012006300000007000163 00aabb'.replace(' ', ''), 'hex');
     expect(decodeRequestHeader(frame)).to.deep.equal({
       apiKey: 18,
@@ -42,26 +42,26 @@ describe('headers', () => {
     });
   });
 
-  it('decodeRequestHeader() keeps a null client id apart from an empty one and skips tags', () => {
+  it('decodeRequestHeader() distinguishes null and empty client ids and skips tagged fields', () => {
     const withNull = Buffer.from('0003000900000001ffff01050100', 'hex');
     const withEmpty = Buffer.from('0003000800000001 0000'.replace(' ', ''), 'hex');
     expect(decodeRequestHeader(withNull)).to.include({ clientId: null, bodyOffset: 14 });
     expect(decodeRequestHeader(withEmpty)).to.include({ clientId: '', bodyOffset: 10 });
   });
 
-  it('decodeRequestHeader() refuses a header that is cut short', () => {
+  it('decodeRequestHeader() rejects a truncated header', () => {
     for (const hex of ['', '0012', '001200000000000100', '005800000000000100016b']) {
       expect(() => decodeRequestHeader(Buffer.from(hex, 'hex')), hex).to.throw(WireError);
     }
   });
 
-  it('decodeResponseHeader() skips tags from the first flexible version on', () => {
+  it('decodeResponseHeader() skips tagged fields in flexible versions', () => {
     const frame = Buffer.from('00000009010501aa00', 'hex');
     expect(decodeResponseHeader(frame, 3, 9)).to.deep.equal({ correlationId: 9, bodyOffset: 8 });
     expect(decodeResponseHeader(frame, 3, 8)).to.deep.equal({ correlationId: 9, bodyOffset: 4 });
   });
 
-  it('encodeResponseFrame() gives frames that later ones do not overwrite', () => {
+  it('encodeResponseFrame() returns buffers that later calls do not overwrite', () => {
     const text = 'x'.repeat(30_000);
     const long = (correlationId: number) =>
       encodeResponseFrame('ListGroups', 5, correlationId, {
@@ -73,7 +73,7 @@ describe('headers', () => {
     for (const frame of frames) expect(frame.length).to.equal(4 + frame.readInt32BE(0));
   });
 
-  it('encodeRequestFrame() is in order again after a body that could not be written', () => {
+  it('encodeRequestFrame() recovers after an encoding error', () => {
     const header = { correlationId: 3, clientId: null };
     const bad = () => encodeRequestFrame('Heartbeat', 2, header, { groupInstanceId: 'i' });
     expect(bad).to.throw(WireError, 'groupInstanceId: Version 2 has no such field');
@@ -83,7 +83,7 @@ describe('headers', () => {
     );
   });
 
-  it('apis refuse versions that they do not have', () => {
+  it('encodeResponseFrame() rejects unsupported versions', () => {
     const { minVersion, maxVersion } = apis.OffsetCommit;
     for (const version of [minVersion - 1, maxVersion + 1, 2.5, -1]) {
       const encode = () => encodeResponseFrame('OffsetCommit', version, 1, {});

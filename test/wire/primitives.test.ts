@@ -5,7 +5,7 @@ import { WireError } from '../../src/wire/wire-error.ts';
 import { Writer } from '../../src/wire/writer.ts';
 
 function encode(write: (writer: Writer) => void): Buffer {
-  // One byte to begin with, so that every test also grows the buffer.
+  // Start with one byte, so that the tests also exercise buffer growth.
   const writer = new Writer(1);
   write(writer);
   return writer.copy();
@@ -18,7 +18,7 @@ function readerOf(hex: string): Reader {
 const int32 = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 });
 const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
 
-/** A primitive by its name in Reader and Writer, with the values it can hold. */
+/** The Reader and Writer method of each primitive, with a generator of its values. */
 const primitives: readonly [name: string, values: fc.Arbitrary<unknown>][] = [
   ['bool', fc.boolean()],
   ['i8', fc.integer({ min: -128, max: 127 })],
@@ -45,7 +45,7 @@ type Primitives = Readonly<Record<string, (value?: unknown) => unknown>>;
 
 describe('Reader and Writer', () => {
   for (const [name, values] of primitives) {
-    it(`${name}() gives back what was written, and needs every byte of it`, () => {
+    it(`${name}() round-trips and rejects truncated input`, () => {
       fc.assert(
         fc.property(values, (value) => {
           const bytes = encode((writer) => (writer as unknown as Primitives)[name]?.(value));
@@ -59,7 +59,7 @@ describe('Reader and Writer', () => {
     });
   }
 
-  it('Reader.uvarint() takes one that is longer than needed, not one beyond 31 bits (1.3)', () => {
+  it('Reader.uvarint() accepts an overlong encoding but rejects more than 31 bits', () => {
     expect(readerOf('8200').uvarint()).to.equal(2);
     expect(readerOf('ffffffff07').uvarint()).to.equal(2 ** 31 - 1);
     for (const hex of ['ffffffff08', 'ffffffff0f', '808080808000', '8080808080']) {
@@ -67,14 +67,14 @@ describe('Reader and Writer', () => {
     }
   });
 
-  it('Reader.varint() and varlong() end with their fifth and tenth byte', () => {
+  it('Reader.varint() and varlong() read at most five and ten bytes', () => {
     expect(readerOf('ffffffff0f').varint()).to.equal(-(2 ** 31));
     expect(() => readerOf('ffffffffff01').varint()).to.throw(WireError, 'more than five bytes');
     expect(readerOf('ffffffffffffffffff01').varlong()).to.equal(-(2n ** 63n));
     expect(() => readerOf('ffffffffffffffffffff01').varlong()).to.throw(WireError, 'ten bytes');
   });
 
-  it('Reader takes any negative length of a nullable value as null (1.3)', () => {
+  it('Reader treats any negative length of a nullable value as null', () => {
     expect(readerOf('fffe').nullableStr()).to.equal(null);
     expect(readerOf('80000000').nullableBytes()).to.equal(null);
     expect(readerOf('fffffffe').nullableCount()).to.be.lessThan(0);
@@ -89,7 +89,7 @@ describe('Reader and Writer', () => {
     );
   });
 
-  it('Reader refuses counts that the bytes left cannot hold, before allocating (1.6)', () => {
+  it('Reader rejects a count that exceeds the remaining bytes before allocating', () => {
     expect(readerOf('00000002aaaa').count()).to.equal(2);
     expect(() => readerOf('00000003aaaa').count()).to.throw(WireError, 'claims 3 items, 2 bytes');
     expect(() => readerOf('7fffffff00').count()).to.throw(WireError, 'claims 2147483647 items');
@@ -98,7 +98,7 @@ describe('Reader and Writer', () => {
     expect(() => readerOf('ffffffff07').tagCount()).to.throw(WireError, 'tagged fields');
   });
 
-  it('Reader refuses more than a million items and ten thousand tags, whatever the room (1.6)', () => {
+  it('Reader enforces the array and tagged field limits even if enough bytes remain', () => {
     const buffer = Buffer.alloc(ARRAY_ITEMS_MAX + 10);
     buffer.writeInt32BE(ARRAY_ITEMS_MAX, 0);
     expect(new Reader(buffer).count()).to.equal(ARRAY_ITEMS_MAX);
@@ -109,13 +109,13 @@ describe('Reader and Writer', () => {
     expect(() => new Reader(long).tagCount()).to.throw(WireError, 'claims 10001 tagged fields');
   });
 
-  it('Reader.str() puts U+FFFD for what is not UTF-8, one for a surrogate (1.3)', () => {
+  it('Reader.str() replaces invalid UTF-8 with U+FFFD, once per surrogate', () => {
     expect(readerOf('0002fffe').str()).to.equal('\ufffd\ufffd');
     expect(readerOf('0003eda080').str()).to.equal('\ufffd');
     expect(readerOf('0003efbbbf').str()).to.equal('\ufeff');
   });
 
-  it('Reader refuses a string that U+FFFD makes too long to be written again (1.3)', () => {
+  it('Reader rejects a string that replacement characters make too long to encode', () => {
     const bytes = (length: number) =>
       Buffer.concat([Buffer.of(0x7f, 0xff), Buffer.alloc(length, 0xff)]);
     expect(() => new Reader(bytes(32_767)).str()).to.throw(WireError, '98301 bytes');
@@ -124,7 +124,7 @@ describe('Reader and Writer', () => {
     expect(encode((writer) => writer.str(text))).to.have.length(32_768);
   });
 
-  it('Reader.bytes() gives a view, not a copy', () => {
+  it('Reader.bytes() returns a view, not a copy', () => {
     const buffer = Buffer.from('00000002aabb', 'hex');
     const view = new Reader(buffer).bytes();
     buffer[4] = 0xcc;
@@ -142,7 +142,7 @@ describe('Reader and Writer', () => {
     }
   });
 
-  it('Writer refuses numbers that their type cannot hold', () => {
+  it('Writer rejects values that do not fit their type', () => {
     const invalidWrites: readonly ((writer: Writer) => void)[] = [
       (writer) => writer.i8(128),
       (writer) => writer.i16(-32_769),

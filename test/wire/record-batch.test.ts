@@ -47,8 +47,8 @@ const batches = fc.array(
   { maxLength: 3 },
 );
 
-describe('record batches (wire.md 3.4)', () => {
-  it('decodeRecordBatches() gives back what encodeRecordBatches() wrote', () => {
+describe('record batches', () => {
+  it('round-trips any list of batches', () => {
     fc.assert(
       fc.property(batches, (generated) => {
         const given: RecordBatch[] = generated.map((batch) => ({
@@ -63,7 +63,7 @@ describe('record batches (wire.md 3.4)', () => {
     );
   });
 
-  it('encodeRecordBatches() fills in what a producer without a transaction would write', () => {
+  it('encodeRecordBatches() uses the defaults of a non-transactional producer', () => {
     const key = Buffer.from('k');
     const records = [
       { offset: 5n, timestamp: 2000n, key, value: null, headers: [] },
@@ -88,7 +88,7 @@ describe('record batches (wire.md 3.4)', () => {
     });
   });
 
-  it('decodeRecordBatches() refuses an unfinished batch at the end, or ignores it when told', () => {
+  it('decodeRecordBatches() rejects a truncated final batch unless tail is "ignore"', () => {
     const record = { offset: 0n, timestamp: 1n, key: null, value: null, headers: [] };
     const whole = encodeRecordBatches([{ records: [record] }]);
     for (let cut = 1; cut < whole.length; cut++) {
@@ -98,7 +98,7 @@ describe('record batches (wire.md 3.4)', () => {
     }
   });
 
-  it('decodeRecordBatches() refuses a flipped bit anywhere behind the checksum', () => {
+  it('decodeRecordBatches() detects a flipped bit in any byte from the magic onwards', () => {
     const record = { offset: 0n, timestamp: 1n, key: Buffer.from('k'), value: null, headers: [] };
     const whole = encodeRecordBatches([{ records: [record] }]);
     for (let offset = 16; offset < whole.length; offset++) {
@@ -108,7 +108,7 @@ describe('record batches (wire.md 3.4)', () => {
     }
   });
 
-  it('decodeRecordBatches() stops unpacking a small block that would become huge', () => {
+  it('decodeRecordBatches() rejects a decompression bomb', () => {
     const value = Buffer.alloc(70 * 1024 * 1024);
     const record = { offset: 0n, timestamp: 1n, key: null, value, headers: [] };
     const compressed = encodeRecordBatches([{ compression: 'gzip', records: [record] }]);
@@ -116,14 +116,14 @@ describe('record batches (wire.md 3.4)', () => {
     expect(() => decodeRecordBatches(compressed)).to.throw(WireError, 'do not unpack');
   });
 
-  it('names the compressions that are not supported', () => {
+  it('encodeRecordBatches() rejects unsupported compression types by name', () => {
     for (const compression of ['snappy', 'lz4', 'zstd'] as const) {
       const encode = () => encodeRecordBatches([{ compression, records: [] }]);
       expect(encode).to.throw(WireError, `Compression ${compression} is not supported`);
     }
   });
 
-  it('crc32c() gives the check value of the Castagnoli polynomial', () => {
+  it('crc32c() matches the standard check value', () => {
     expect(crc32c(Buffer.from('123456789'))).to.equal(0xe306_9283);
     expect(crc32c(Buffer.from('x123456789y'), 1, 10)).to.equal(0xe306_9283);
   });

@@ -84,31 +84,31 @@ describe('compileEncoder()', () => {
   );
   const hex = (version: number, value: object) => encoded(schema, version, value).toString('hex');
 
-  it('gives fields that are left out their defaults', () => {
+  it('uses defaults for omitted fields', () => {
     expect(hex(0, {})).to.equal('0000ffffffff');
     expect(hex(2, { name: undefined })).to.equal(`01${'ffffffff'}${'ffffffffffffffff'}0000`);
   });
 
-  it('drops an ignorable field that the version lacks and refuses another (1.5)', () => {
+  it('drops a field that the version lacks only if it is ignorable or has its default', () => {
     expect(hex(0, { dropped: 5n })).to.equal('0000ffffffff');
     expect(hex(0, { since1: -1 })).to.equal('0000ffffffff');
     expect(() => hex(0, { since1: 5 })).to.throw(WireError, 'since1: Version 0 has no such field');
   });
 
-  it('writes tags in ascending order and leaves out those at their default (1.4)', () => {
+  it('writes tagged fields in ascending order and omits defaults', () => {
     expect(hex(1, { tag3: 8, tag1: [1], tag2: { b: 'x' } })).to.equal(
       `01ffffffff0003${'010502000000010207ffffffff0278000304'}00000008`,
     );
     expect(hex(1, { tag3: 7, tag1: [], tag2: { a: -1, b: '' } })).to.equal('01ffffffff0000');
   });
 
-  it('writes a tagged null as a value of its own where the default is empty (LG-8)', () => {
+  it('writes an explicit null for a tagged field whose default is empty (LG-8)', () => {
     expect(hex(1, { tag1: null })).to.equal('01ffffffff0001010100');
     expect(decoded(schema, 1, encoded(schema, 1, { tag1: null }))).to.deep.include({ tag1: null });
     expect(decoded(schema, 1, encoded(schema, 1, {}))).to.deep.include({ tag1: [] });
   });
 
-  it('writes the size of a tagged value longer than one byte can say', () => {
+  it('writes a tagged field whose size needs a multi-byte varint', () => {
     for (const length of [30, 31, 32, 4095, 4096, 600_000]) {
       const value = { tag1: Array.from({ length }, (_, index) => index) };
       expect(decoded(schema, 1, encoded(schema, 1, value)), `${length} items`).to.deep.include(
@@ -117,7 +117,7 @@ describe('compileEncoder()', () => {
     }
   });
 
-  it('names the field that cannot be written, from the outside in', () => {
+  it('reports the path of an invalid field', () => {
     const errorPath = (value: object) => {
       try {
         hex(1, value);
@@ -136,7 +136,7 @@ describe('compileEncoder()', () => {
     expect(errorPath({ list: [{ item: 'x'.repeat(32_767) }] })).to.equal('accepted');
   });
 
-  it('wants records to be set where they may not be null (1.5)', () => {
+  it('requires a value for a non-nullable records field', () => {
     const fetched = message({ versions: [0, 0], flexibleSince: 0 }, { records });
     expect(() => encoded(fetched, 0, {})).to.throw(WireError, 'records: Not a value');
     expect(encoded(fetched, 0, { records: Buffer.alloc(0) }).toString('hex')).to.equal('0100');
@@ -149,7 +149,7 @@ describe('compileDecoder()', () => {
     { topics: array(struct({ name: str, partitions: array(i32) })), tag: i32.tagged(0) },
   );
 
-  it('names the field that cannot be read and the byte, from the outside in', () => {
+  it('reports the path and byte offset of a malformed field', () => {
     const bytes = Buffer.from('0302610100027805', 'hex');
     try {
       decoded(schema, 0, bytes);
@@ -164,17 +164,17 @@ describe('compileDecoder()', () => {
     }
   });
 
-  it('skips tags that it does not know and keeps those that it does (1.4)', () => {
+  it('reads known tagged fields and skips unknown ones', () => {
     const bytes = Buffer.from('01' + '03' + '000400000007' + '0501ff' + '0600', 'hex');
     expect(decoded(schema, 0, bytes)).to.deep.equal({ topics: [], tag: 7 });
   });
 
-  it('refuses a known tag whose value does not end where its size says', () => {
+  it('rejects a tagged field whose value does not match its declared size', () => {
     const bytes = Buffer.from('0101000500000007ff', 'hex');
     expect(() => decoded(schema, 0, bytes)).to.throw(WireError, 'tag: A tagged field should end');
   });
 
-  it('gives all versions of a message the same fields', () => {
+  it('returns the same fields for every version of a message', () => {
     for (const { request } of Object.values<Api>(apis)) {
       if (request === undefined) continue;
       const names = new Set<string>();

@@ -26,7 +26,7 @@ function recordOf(groupId: string, memberId: string, value: TasksByRole | null) 
 }
 
 describe('targetBytesMax()', () => {
-  it('is no less than what key and value take', () => {
+  it('is at least the encoded size of the key and value', () => {
     fc.assert(
       fc.property(text, text, fc.option(target), (groupId, memberId, value) => {
         const record = recordOf(groupId, memberId, value);
@@ -35,7 +35,7 @@ describe('targetBytesMax()', () => {
     );
   });
 
-  it('is the same of a target in numbers, whose lists are not made for it', () => {
+  it('is the same for an encoded target as for plain task lists', () => {
     const numbering = {
       subtopologyIds: ['0', 'long-id'],
       base: Int32Array.of(0, 2, 4),
@@ -64,7 +64,7 @@ describe('targetBytesMax()', () => {
     );
   });
 
-  it('is near to what many tasks of few subtopologies take, however long their ids are (BA-1)', () => {
+  it('is within 10% of the actual size for many tasks in few subtopologies (BA-1)', () => {
     const partitions = Array.from({ length: 1000 }, (_, partition) => partition);
     const lists = [{ subtopologyId: 'x'.repeat(40), partitions }];
     const record = recordOf('g', 'm', { active: lists, standby: lists, warmup: [] });

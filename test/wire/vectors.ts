@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { JsonObject } from '../../src/wire/json.ts';
 
-/** The lines of a file of byte vectors; see `test/vectors/README.md`. */
+/** Reads a JSON Lines file of byte vectors. See `test/vectors/README.md`. */
 export function readVectors(file: string): JsonObject[] {
   const text = readFileSync(join(vectorsFolder(), file), 'utf8');
   return text
@@ -12,11 +12,11 @@ export function readVectors(file: string): JsonObject[] {
     .map((line) => JSON.parse(line));
 }
 
-/** The vectors are not built, so they lie with the sources, somewhere above the built tests. */
+/** Searches upwards for the vectors, because the build does not copy them to `dist/`. */
 function vectorsFolder(): string {
   let folder = dirname(fileURLToPath(import.meta.url));
   while (!existsSync(join(folder, 'test/vectors/messages.jsonl'))) {
-    if (folder === dirname(folder)) throw new Error('No test/vectors above the tests');
+    if (folder === dirname(folder)) throw new Error('Cannot find test/vectors in any parent directory');
     folder = dirname(folder);
   }
   return join(folder, 'test/vectors');

@@ -49,7 +49,7 @@ async function alter(
   return responses.map(({ errorCode }) => errorCode);
 }
 
-/** Of one resource: the error, or per setting its value and source. */
+/** Returns the resource's error code, or the value and source of each config. */
 async function describeOne(
   dependencies: TestDependencies,
   resource: readonly [type: number, name: string, keys: readonly string[] | null],
@@ -71,7 +71,7 @@ async function describeOne(
 }
 
 describe('handleDescribeConfigs()', () => {
-  it("shows a group that nobody has configured with the broker's values (GC-7, 13.5)", async () => {
+  it('returns the broker\'s values for a group without overrides (GC-7)', async () => {
     const dependencies = await standaloneDependencies({}, { settings: { [INTERVAL]: '0' } });
     const interval = 'streams.assignment.interval.ms';
     expect(
@@ -82,7 +82,7 @@ describe('handleDescribeConfigs()', () => {
     });
   });
 
-  it('shows one row in full, with synonyms and documentation when asked', async () => {
+  it('returns every field of a config, with synonyms only on request', async () => {
     const dependencies = await standaloneDependencies();
     await alter(dependencies, [[GROUP, 'g', [[STANDBYS, SET, '1']]]]);
     const resources = [{ resourceType: GROUP, resourceName: 'g', configurationKeys: [STANDBYS] }];
@@ -112,14 +112,14 @@ describe('handleDescribeConfigs()', () => {
     });
   });
 
-  it('shows every setting for null and for an empty list of names', async () => {
+  it('returns all configs when the key list is null or empty', async () => {
     const dependencies = await standaloneDependencies();
     const all = await describeOne(dependencies, [GROUP, 'g', null]);
     expect(Object.keys(all)).to.include.members([STANDBYS, WARMUPS, TAGS]);
     expect(await describeOne(dependencies, [GROUP, 'g', []])).to.deep.equal(all);
   });
 
-  it('lists some settings only where a group overrides them in profile kafka (FINDINGS A4)', async () => {
+  it('omits some group configs unless overridden in the kafka profile', async () => {
     const dependencies = await standaloneDependencies({}, { profile: 'kafka' });
     const keys = [STANDBYS, WARMUPS];
     expect(await describeOne(dependencies, [GROUP, 'g', keys])).to.deep.equal({
@@ -132,20 +132,20 @@ describe('handleDescribeConfigs()', () => {
     });
   });
 
-  it('takes changes of other settings when what is kept is not allowed any more since a restart (GC-2, GC-5, BC-1)', async () => {
+  it('accepts unrelated changes after a restart invalidates a stored override (GC-2, GC-5, BC-1)', async () => {
     const keyValues = new MemoryKeyValues();
     const before = await standaloneDependencies(
       {},
       {
         keyValues,
         settings: {
-          'assignors.modules': 'moody=./moody.mjs',
+          'assignors.modules': 'custom=./custom.mjs',
           'group.streams.max.standby.replicas': '5',
           'group.streams.max.assignment.interval.ms': '30000',
         },
       },
     );
-    const customAssignor: ConfigChange = ['streams.assignor.name', SET, 'moody'];
+    const customAssignor: ConfigChange = ['streams.assignor.name', SET, 'custom'];
     expect(
       await alter(before, [
         [GROUP, 'orders', [customAssignor, [STANDBYS, SET, '5']]],
@@ -167,13 +167,13 @@ describe('handleDescribeConfigs()', () => {
       ]),
     ).to.deep.equal([40, 42]);
     expect(Object.fromEntries(after.configs.group.overrides('orders'))).to.deep.equal({
-      'streams.assignor.name': 'moody',
+      'streams.assignor.name': 'custom',
       [STANDBYS]: '5',
       [WARMUPS]: '3',
     });
   });
 
-  it('lists six settings of a broker only where somebody set them in profile kafka', async () => {
+  it('omits six broker settings unless they are set in the kafka profile', async () => {
     const rare = [
       'group.streams.acceptable.recovery.lag',
       'group.streams.assignor.offload.enable',
@@ -198,7 +198,7 @@ describe('handleDescribeConfigs()', () => {
     ]);
   });
 
-  it('judges a dynamic setting with what is set on all nodes, and names what is wanted (BC-1)', async () => {
+  it('validates per-node and cluster-wide overrides and explains the error (BC-1)', async () => {
     const dependencies = await standaloneDependencies(
       {},
       { settings: { 'group.streams.max.assignment.interval.ms': '5000' } },
@@ -230,11 +230,11 @@ describe('handleDescribeConfigs()', () => {
     expect(await alterOne('1', '4000')).to.deep.equal([0, null]);
   });
 
-  it('refuses a group without an id (42)', async () => {
+  it('returns INVALID_REQUEST for an empty group id', async () => {
     expect(await describeOne(await standaloneDependencies(), [GROUP, '', null])).to.equal(42);
   });
 
-  it('shows a topic, and 3 for one that is not there', async () => {
+  it('describes a topic, or returns UNKNOWN_TOPIC_OR_PARTITION', async () => {
     const dependencies = await standaloneDependencies({}, { topics: { in: 1 } });
     await alter(dependencies, [[TOPIC, 'in', [['cleanup.policy', SET, 'compact']]]]);
     expect(
@@ -246,7 +246,7 @@ describe('handleDescribeConfigs()', () => {
     expect(await describeOne(dependencies, [TOPIC, 'none', null])).to.equal(3);
   });
 
-  it('shows this node, what is set on all nodes, and 42 for another node or kind', async () => {
+  it('describes this node and the cluster defaults, and returns INVALID_REQUEST for other nodes and types', async () => {
     const dependencies = await standaloneDependencies(
       {},
       { settings: { 'group.streams.max.size': '7' } },
@@ -273,7 +273,7 @@ describe('handleDescribeConfigs()', () => {
     expect(await describeOne(dependencies, [16, 'x', null])).to.equal(42);
   });
 
-  it('refuses who may not look, each resource by its kind (GC-8)', async () => {
+  it('returns the authorization error that matches the resource type (GC-8)', async () => {
     const dependencies = await standaloneDependencies({}, { topics: { in: 1 } });
     const denied = denying(
       'DESCRIBE_CONFIGS GROUP g',
@@ -287,7 +287,7 @@ describe('handleDescribeConfigs()', () => {
 });
 
 describe('handleIncrementalAlterConfigs()', () => {
-  it('answers as the recorded trace of operations (GC-2, GC-3)', async () => {
+  it('returns the error codes recorded from Kafka for each operation (GC-2, GC-3)', async () => {
     const dependencies = await standaloneDependencies();
     const alterOne = async (...changes: ConfigChange[]) =>
       (await alter(dependencies, [[GROUP, 'g', changes]]))[0];
@@ -304,7 +304,7 @@ describe('handleIncrementalAlterConfigs()', () => {
     expect(dependencies.configs.group.overridden()).to.deep.equal([]);
   });
 
-  it('refuses one resource that is named twice, both times, and does the others (GC-2)', async () => {
+  it('rejects both entries of a duplicate resource and alters the others (GC-2)', async () => {
     const dependencies = await standaloneDependencies();
     const twice: Resource = [GROUP, 'g', [[STANDBYS, SET, '1']]];
     const other: Resource = [GROUP, 'h', [[STANDBYS, SET, '1']]];
@@ -312,7 +312,7 @@ describe('handleIncrementalAlterConfigs()', () => {
     expect(dependencies.configs.group.overridden()).to.deep.equal(['h']);
   });
 
-  it('sets all of a resource or nothing', async () => {
+  it('alters a resource atomically', async () => {
     const dependencies = await standaloneDependencies();
     const changes: ConfigChange[] = [
       [STANDBYS, SET, '1'],
@@ -324,7 +324,7 @@ describe('handleIncrementalAlterConfigs()', () => {
     });
   });
 
-  it('only judges with validateOnly (GC-4)', async () => {
+  it('changes nothing with validateOnly (GC-4)', async () => {
     const dependencies = await standaloneDependencies();
     const validate = (value: string) =>
       alter(dependencies, [[GROUP, 'g', [[STANDBYS, SET, value]]]], { validateOnly: true });
@@ -333,7 +333,7 @@ describe('handleIncrementalAlterConfigs()', () => {
     expect(dependencies.configs.group.overridden()).to.deep.equal([]);
   });
 
-  it('changes the dynamic settings of a node alone (records-and-configs 7)', async () => {
+  it('accepts only valid values for dynamic settings of this node', async () => {
     const dependencies = await standaloneDependencies();
     const alterOne = async (name: string, value: string, node = '1') =>
       (await alter(dependencies, [[BROKER, node, [[name, SET, value]]]]))[0];
@@ -352,7 +352,7 @@ describe('handleIncrementalAlterConfigs()', () => {
     expect(await alter(dependencies, [[8, '1', []]])).to.deep.equal([42]);
   });
 
-  it('appends to and subtracts from a list of a topic', async () => {
+  it('appends to and subtracts from a list-valued topic config', async () => {
     const dependencies = await standaloneDependencies({}, { topics: { in: 1 } });
     const policy = async (operation: number, value: string) => {
       const codes = await alter(dependencies, [
@@ -373,7 +373,7 @@ describe('handleIncrementalAlterConfigs()', () => {
     expect(await alter(dependencies, [[TOPIC, 'none', []]])).to.deep.equal([3]);
   });
 
-  it('refuses who may not change, and changes nothing (GC-8)', async () => {
+  it('returns GROUP_AUTHORIZATION_FAILED and changes nothing without ALTER_CONFIGS (GC-8)', async () => {
     const dependencies = await standaloneDependencies();
     const authorizer = denying('ALTER_CONFIGS GROUP g');
     const resources: Resource[] = [[GROUP, 'g', [[STANDBYS, SET, '1']]]];
@@ -383,7 +383,7 @@ describe('handleIncrementalAlterConfigs()', () => {
 });
 
 describe('handleAlterConfigs()', () => {
-  it('makes the values given all the values that are set (wire key 33)', async () => {
+  it('replaces all overrides of a resource', async () => {
     const dependencies = await standaloneDependencies();
     await alter(dependencies, [[GROUP, 'g', [[STANDBYS, SET, '1']]]]);
     const replace = async (configs: readonly { name: string; value: string | null }[]) => {

@@ -21,11 +21,11 @@ type Row = {
   readonly defaultValue: string;
   readonly good: readonly string[];
   readonly bad: readonly string[];
-  /** What a refusal says is allowed. */
+  /** How the error message describes the valid values. */
   readonly allowed: string;
-  /** The broker's setting of which it is an override; its own name where there is none. */
+  /** The broker setting that this config overrides. */
   readonly brokerConfig: string;
-  /** That one's default, where it is not the fallback. */
+  /** The broker setting's default, if it differs from `defaultValue`. */
   readonly brokerDefault?: string;
 };
 
@@ -50,7 +50,7 @@ function numericConfig(
   ];
 }
 
-/** Shown as they were written, by Kafka too. */
+/** These values are returned exactly as they were set, as in Kafka. */
 const unnormalized: readonly string[] = [
   'streams.acceptable.recovery.lag',
   'streams.assignor.offload.enable',
@@ -60,7 +60,7 @@ const unnormalized: readonly string[] = [
 
 const distinct = 'names, none of them empty and none twice, separated by commas';
 
-/** Every setting of a group, at a broker with the defaults (records-and-configs 8), written down a second time. */
+/** Every streams group config under default broker settings, listed independently of the source. */
 const EXPECTED_CONFIGS: ReadonlyMap<string, Row> = new Map([
   numericConfig('streams.session.timeout.ms', 45_000, ['45000', '60000']),
   numericConfig('streams.heartbeat.interval.ms', 5_000, ['5000', '15000']),
@@ -124,8 +124,8 @@ async function describeOne(dependencies: TestDependencies, name: string) {
   return results.flatMap(({ configs = [] }) => configs);
 }
 
-describe('settings of a group', () => {
-  it('are all in this table', async () => {
+describe('group configs', () => {
+  it('are all covered by this test', async () => {
     const { results = [] } = await handleDescribeConfigs(await standaloneDependencies())(
       {
         resources: [{ resourceType: GROUP, resourceName: 'g', configurationKeys: null }],
@@ -157,7 +157,7 @@ describe('settings of a group', () => {
       documentation: null,
     });
 
-    it(`${name}: is taken at its bounds, shown, and the broker's again when taken away (GC-1, GC-2, GC-7, GC-9)`, async () => {
+    it(`${name}: accepts boundary values and reverts to the broker's value when deleted (GC-1, GC-2, GC-7, GC-9)`, async () => {
       const dependencies = await standaloneDependencies();
       expect(await describeOne(dependencies, name)).to.deep.equal([expectedEntry(undefined)]);
       for (const value of row.good) {
@@ -171,7 +171,7 @@ describe('settings of a group', () => {
       expect(dependencies.configs.group.overridden()).to.deep.equal([]);
     });
 
-    it(`${name}: is refused beyond them with what is allowed, and nothing is kept (GC-2)`, async () => {
+    it(`${name}: rejects invalid values with INVALID_CONFIG and stores nothing (GC-2)`, async () => {
       const dependencies = await standaloneDependencies();
       for (const value of row.bad) {
         const text = `Cannot alter configs: ${name} is "${value}", wanted ${row.allowed}`;
@@ -183,7 +183,7 @@ describe('settings of a group', () => {
     });
   }
 
-  it('are refused under a name that no group has: the name is wrong, and not the value', async () => {
+  it('reject an unknown name with INVALID_CONFIG and suggest the intended one', async () => {
     const dependencies = await standaloneDependencies();
     const wrong: readonly (readonly [name: string, hint: string])[] = [
       ['streams.sesion.timeout.ms', ' (the nearest is streams.session.timeout.ms)'],

@@ -36,7 +36,7 @@ const SIMPLE: ListedGroup = {
 describe('handleListGroups()', () => {
   const request = { statesFilter: ['Stable'], typesFilter: ['Streams'] };
 
-  it('hands both filters over and shows what comes', async () => {
+  it('passes both filters to the coordinator and returns its groups', async () => {
     const dependencies = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [STREAMS] }),
     });
@@ -47,7 +47,7 @@ describe('handleListGroups()', () => {
     ]);
   });
 
-  it('has state and type only in the versions that can carry them', async () => {
+  it('includes the state from version 4 and the type from version 5', async () => {
     const dependencies = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [STREAMS] }),
     });
@@ -66,7 +66,7 @@ describe('handleListGroups()', () => {
     ]);
   });
 
-  it('shows those one may describe, without an error, unless one may describe the cluster (13.1)', async () => {
+  it('omits unauthorized groups unless the principal has DESCRIBE on the cluster', async () => {
     const dependencies = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [STREAMS, SIMPLE] }),
     });
@@ -82,7 +82,7 @@ describe('handleListGroups()', () => {
     ]);
   });
 
-  it('answers with the error of a shard that cannot tell', async () => {
+  it('returns COORDINATOR_LOAD_IN_PROGRESS while a shard is loading', async () => {
     const dependencies = await standaloneDependencies({
       list: async () => ({ error: 'COORDINATOR_LOAD_IN_PROGRESS', groups: [] }),
     });
@@ -116,7 +116,7 @@ describe('handleDescribeGroups()', () => {
     hasText: false,
   };
 
-  it('says of a streams group that it is dead, from version 6 on with 69 (topology-and-admin 13)', async () => {
+  it('reports a streams group as Dead, with GROUP_ID_NOT_FOUND from version 6', async () => {
     const dead = { groupId: 'g', groupState: 'Dead', protocolType: undefined };
     expect(await describeGroups(5)).to.deep.equal([
       { ...dead, errorCode: 0, hasText: false },
@@ -128,12 +128,12 @@ describe('handleDescribeGroups()', () => {
     ]);
   });
 
-  it('answers a shard error in every entry', async () => {
+  it('repeats a shard error in every entry', async () => {
     const entries = await describeGroups(6, 'COORDINATOR_LOAD_IN_PROGRESS');
     expect(entries.map(({ errorCode }) => errorCode)).to.deep.equal([14, 14]);
   });
 
-  it('tells the operations that are allowed when asked', async () => {
+  it('includes authorized operations on request', async () => {
     const dependencies = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [SIMPLE] }),
     });
@@ -143,11 +143,11 @@ describe('handleDescribeGroups()', () => {
     });
     const request = { groups: ['s'], includeAuthorizedOperations: true };
     const { groups } = await handler(request, incoming(5));
-    // Read 3, describe 8, describe configs 10, alter configs 11.
+    // The bits of READ (3), DESCRIBE (8), DESCRIBE_CONFIGS (10) and ALTER_CONFIGS (11).
     expect(groups?.[0]?.authorizedOperations).to.equal(8 + 256 + 1024 + 2048);
   });
 
-  it('tells no operations of a group that is not there, in the version that says so (FINDINGS)', async () => {
+  it('omits authorized operations with GROUP_ID_NOT_FOUND', async () => {
     const dependencies = await standaloneDependencies({
       list: async () => ({ error: 'NONE', groups: [] }),
     });
@@ -173,14 +173,14 @@ describe('handleDeleteGroups()', () => {
     return results?.map(({ groupId, errorCode }) => [groupId, errorCode]);
   }
 
-  it('answers an id that is named twice once, and what one may not delete with 30', async () => {
+  it('deduplicates ids and returns GROUP_AUTHORIZATION_FAILED without DELETE', async () => {
     expect(await deleteGroups(2, 'NONE', ['g', 'no', 'g'])).to.deep.equal([
       ['no', 30],
       ['g', 0],
     ]);
   });
 
-  it('tells clients below version 3 of a failed plugin with -1 (16.7a)', async () => {
+  it('maps GROUP_DELETION_FAILED to UNKNOWN_SERVER_ERROR before version 3', async () => {
     expect(await deleteGroups(3, 'GROUP_DELETION_FAILED')).to.deep.equal([['g', 134]]);
     expect(await deleteGroups(2, 'GROUP_DELETION_FAILED')).to.deep.equal([['g', -1]]);
     expect(await deleteGroups(2, 'NON_EMPTY_GROUP')).to.deep.equal([['g', 68]]);
@@ -272,7 +272,7 @@ describe('handleDescribe()', () => {
 
   const { error: _error, ...described } = GROUP;
 
-  it('shows every field of the group in version 1; no plugin has a description (12.1, 16.8)', async () => {
+  it('returns every field in version 1, with description status NOT_STORED', async () => {
     expect(await describeOn(1)).to.deep.equal([
       {
         ...described,
@@ -284,7 +284,7 @@ describe('handleDescribe()', () => {
     ]);
   });
 
-  it('leaves assignor and description out of version 0', async () => {
+  it('omits the assignor and description in version 0', async () => {
     expect(await describeOn(0)).to.deep.equal([
       {
         ...described,
@@ -297,7 +297,7 @@ describe('handleDescribe()', () => {
     ]);
   });
 
-  it('shows errors bare, whatever else was asked (FINDINGS C)', async () => {
+  it('omits authorized operations and description status from an error entry', async () => {
     const request = { ...all, includeAuthorizedOperations: true };
     const { error: _missing, ...bare } = MISSING;
     expect(await describeOn(1, { group: MISSING }, request)).to.deep.equal([
@@ -311,23 +311,23 @@ describe('handleDescribe()', () => {
     ]);
   });
 
-  it('tells the operations that are allowed when asked (12.4)', async () => {
+  it('includes authorized operations on request', async () => {
     const request = { ...all, includeAuthorizedOperations: true };
     const [group] = await describeOn(1, {}, request);
     expect(group?.authorizedOperations).to.equal(8 + 64 + 256 + 1024 + 2048);
   });
 
-  it('answers one id twice twice', async () => {
+  it('returns two entries for a duplicate id', async () => {
     const groups = await describeOn(1, {}, { ...all, groupIds: ['g', 'g'] });
     expect(groups.map(({ groupId }) => groupId)).to.deep.equal(['g', 'g']);
   });
 
-  it('answers 35 in each entry when the protocol is off (12.2.1)', async () => {
+  it('returns UNSUPPORTED_VERSION in each entry when the protocol is disabled', async () => {
     const groups = await describeOn(1, { streamsEnabled: false });
     expect(groups.map(({ groupId, errorCode }) => [groupId, errorCode])).to.deep.equal([['g', 35]]);
   });
 
-  it('answers 30 without the right to describe the group (12.2.2)', async () => {
+  it('returns GROUP_AUTHORIZATION_FAILED without DESCRIBE on the group', async () => {
     const authorizer = denying('DESCRIBE GROUP g');
     const groups = await describeOn(1, { authorizer }, { ...all, groupIds: ['g', 'h'] });
     expect(groups.map(({ groupId, errorCode }) => [groupId, errorCode])).to.deep.equal([
@@ -337,7 +337,7 @@ describe('handleDescribe()', () => {
   });
 
   for (const topic of ['in', 'out-r', 'c', 'r']) {
-    it(`answers 29, and nothing of the group, without the right to describe ${topic} (12.2.7)`, async () => {
+    it(`returns only TOPIC_AUTHORIZATION_FAILED without DESCRIBE on topic ${topic}`, async () => {
       const [group] = await describeOn(1, { authorizer: denying(`DESCRIBE TOPIC ${topic}`) });
       expect(group).to.deep.include({ groupId: 'g', errorCode: 29, members: [], topology: null });
       expect(group?.errorMessage).to.be.a('string');
@@ -353,7 +353,7 @@ describe('handleTopologyDescription()', () => {
     topologyDescription: { subtopologies: [], globalStores: [] },
   };
 
-  it('answers 35 with a text before anything is looked at: no plugin (16.7)', async () => {
+  it('returns UNSUPPORTED_VERSION before validation because there is no plugin', async () => {
     const response = await handleTopologyDescription(await standaloneDependencies())(
       request,
       incoming(0),
@@ -362,7 +362,7 @@ describe('handleTopologyDescription()', () => {
     expect(response.errorMessage).to.include('no plugin');
   });
 
-  it('answers 30 first to who may not read the group', async () => {
+  it('returns GROUP_AUTHORIZATION_FAILED without READ on the group', async () => {
     const dependencies = {
       ...(await standaloneDependencies()),
       authorizer: denying('READ GROUP '),

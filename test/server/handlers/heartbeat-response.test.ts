@@ -41,14 +41,14 @@ function roundTrip(response: HeartbeatResponse, version: number, profile: 'kip' 
   return decodeResponseFrame('StreamsGroupHeartbeat', version, frame);
 }
 
-describe('heartbeatResponse()', () => {
+describe('toWireResponse()', () => {
   const { statuses: _statuses, acceptableRecoveryLag: _lag, error: _error, ...same } = FULL;
   const status = ['a', 'b', 'c', 'd', 'e', 'f', 'g'].map((statusDetail, statusCode) => ({
     statusCode,
     statusDetail,
   }));
 
-  it('has the lag as int64 and the description flag in version 1', () => {
+  it('encodes an int64 lag and the description flag in version 1', () => {
     expect(roundTrip(FULL, 1)).to.deep.equal({
       ...same,
       throttleTimeMs: 0,
@@ -59,7 +59,7 @@ describe('heartbeatResponse()', () => {
     });
   });
 
-  it('has the lag as int32 and no description flag in version 0 (X25)', () => {
+  it('encodes an int32 lag and no description flag in version 0 (X25)', () => {
     expect(roundTrip(FULL, 0)).to.deep.equal({
       ...same,
       throttleTimeMs: 0,
@@ -71,11 +71,11 @@ describe('heartbeatResponse()', () => {
     });
   });
 
-  it('has 0 for the lag of version 0 in profile kafka (X25)', () => {
+  it('sets the version 0 lag to 0 in the kafka profile (X25)', () => {
     expect(roundTrip(FULL, 0, 'kafka').acceptableRecoveryLagLegacy).to.equal(0);
   });
 
-  it('caps the lag of version 0 (records-and-configs 9.1)', () => {
+  it('clamps the version 0 lag to a non-negative int32', () => {
     const lagOf = (acceptableRecoveryLag: bigint) =>
       roundTrip({ ...FULL, acceptableRecoveryLag }, 0).acceptableRecoveryLagLegacy;
     expect([2n ** 31n - 1n, 2n ** 31n, 2n ** 63n - 1n, -1n].map(lagOf)).to.deep.equal([
@@ -90,7 +90,7 @@ describe('heartbeatResponse()', () => {
     warmupTasks: [],
   };
 
-  it('gives the golden bytes of both layouts (wire 1.8)', () => {
+  it('matches the golden bytes in both versions', () => {
     expect(encode(assigned, 0).toString('hex')).to.equal(
       '00000034000000010000000000000000026d0000000200001388000027100000ea6001' +
         '0202300300000000000000010001010000000000' +

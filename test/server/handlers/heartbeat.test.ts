@@ -17,7 +17,7 @@ import { FakeConnection, incoming } from '../../support/server/incoming.ts';
 
 type Request = RequestOf<'StreamsGroupHeartbeat'>;
 
-/** A request as the codec would have decoded it. */
+/** Builds a request by encoding and decoding it, so that omitted fields have their defaults. */
 function heartbeat(
   fields: Parameters<typeof encodeRequestFrame<'StreamsGroupHeartbeat'>>[3],
 ): Request {
@@ -60,7 +60,7 @@ function setUp(
   const dependencies: HeartbeatDependencies = {
     coordinator,
     topics: { ensureKnown: () => Promise.resolve(true) },
-    patterns: { search: () => Promise.reject(new Error('Nothing is searched for')) },
+    patterns: { search: () => Promise.reject(new Error('Unexpected pattern search')) },
     authorizer: allowAll,
     behaviour: resolveBehaviour('kip'),
     streamsEnabled: true,
@@ -70,19 +70,18 @@ function setUp(
   return { handler: handleHeartbeat(dependencies), calls, log };
 }
 
-/** Allows all but these. */
 const denying = (...denied: readonly string[]): Authorizer => ({
   allows: (_, operation, type, name) => !denied.includes(`${operation} ${type} ${name}`),
 });
 
 describe('handleHeartbeat()', () => {
-  it('sends an empty status list rather than null when there is nothing to say (X12, 9.1)', async () => {
+  it('sends an empty status list rather than null (X12)', async () => {
     const { handler } = setUp();
     const response = await handler(heartbeat({ memberEpoch: 2 }), incoming(1));
     expect([IDLE_RESPONSE.statuses, response.status]).to.deep.equal([[], []]);
   });
 
-  it('hands the decoded request over as it is, with who asks', async () => {
+  it('passes the unmodified request and the client details to the coordinator', async () => {
     const { handler, calls } = setUp();
     const request = heartbeat({ memberEpoch: 2 });
     await handler(request, incoming(1));
@@ -103,7 +102,7 @@ describe('handleHeartbeat()', () => {
     expect(calls[0]?.args[0]).to.equal(request);
   });
 
-  it('answers 35 when the protocol is off (REQ-1, A-1)', async () => {
+  it('returns UNSUPPORTED_VERSION when the protocol is disabled (REQ-1, A-1)', async () => {
     const { handler, calls } = setUp({ streamsEnabled: false });
     expect(await handler(heartbeat({}), incoming(1))).to.deep.equal({
       errorCode: 35,
@@ -112,13 +111,13 @@ describe('handleHeartbeat()', () => {
     expect(calls).to.deep.equal([]);
   });
 
-  it('answers 30 without READ on the group (REQ-2, A-2)', async () => {
+  it('returns GROUP_AUTHORIZATION_FAILED without READ on the group (REQ-2, A-2)', async () => {
     const { handler, calls } = setUp({ authorizer: denying('READ GROUP g') });
     expect(await handler(heartbeat({}), incoming(1))).to.deep.include({ errorCode: 30 });
     expect(calls).to.deep.equal([]);
   });
 
-  it('S66 A topic named twice is one topic', async () => {
+  it('S66 authorizes a topic once even if the topology names it twice', async () => {
     const requested: string[] = [];
     const authorizer: Authorizer = {
       allows: (_, operation, type, name) => {
@@ -142,7 +141,7 @@ describe('handleHeartbeat()', () => {
   });
 
   for (const role of ['sources', 'sinks', 'changelogs', 'repartitions'] as const) {
-    it(`S68 Every field that names a topic is checked: ${role} (REQ-4, A-5)`, async () => {
+    it(`S68 returns TOPIC_AUTHORIZATION_FAILED for an unauthorized topic in ${role} (REQ-4, A-5)`, async () => {
       const { handler, calls } = setUp({ authorizer: denying('DESCRIBE TOPIC secret') });
       const request = heartbeat({ topology: topology({ [role]: ['secret'] }) });
       expect(await handler(request, incoming(1))).to.deep.equal({
@@ -154,10 +153,10 @@ describe('handleHeartbeat()', () => {
   }
 
   for (const name of ['__consumer_offsets', 'a/b', '']) {
-    it(`S68 The name "${name}" is refused before an authorizer is asked (REQ-3)`, async () => {
+    it(`S68 rejects topic "${name}" with STREAMS_INVALID_TOPOLOGY before authorizing it (REQ-3)`, async () => {
       const authorizer: Authorizer = {
         allows: (_, _operation, type) => {
-          if (type === 'TOPIC') throw new Error('asked');
+          if (type === 'TOPIC') throw new Error('Unexpected call');
           return true;
         },
       };
@@ -179,7 +178,7 @@ describe('handleHeartbeat()', () => {
     },
   ];
 
-  it('S68 leaves topics one may not see out of the endpoint map, the entry stays (I-12, IQ-4)', async () => {
+  it('S68 removes unauthorized topics from an endpoint but keeps the endpoint (I-12, IQ-4)', async () => {
     const { handler } = setUp({ authorizer: denying('DESCRIBE TOPIC secret') }, () =>
       Promise.resolve({ ...IDLE_RESPONSE, partitionsByUserEndpoint: ENDPOINTS }),
     );
@@ -193,7 +192,7 @@ describe('handleHeartbeat()', () => {
     ]);
   });
 
-  it('S68 sends the endpoint map unfiltered in profile kafka (I-12)', async () => {
+  it('S68 does not filter the endpoint map in the kafka profile (I-12)', async () => {
     const { handler } = setUp(
       {
         authorizer: denying('DESCRIBE TOPIC secret'),
@@ -205,7 +204,7 @@ describe('handleHeartbeat()', () => {
     expect(response.partitionsByUserEndpoint).to.deep.equal(ENDPOINTS);
   });
 
-  it('asks about the topics of a topology first, and has later requests wait for that', async () => {
+  it('holds the connection until the topology\'s topic metadata is loaded', async () => {
     const requested: (readonly string[])[] = [];
     let finishLookup = () => {};
     const { handler, calls } = setUp({
@@ -232,7 +231,7 @@ describe('handleHeartbeat()', () => {
     expect(await response).to.include({ errorCode: 0, memberEpoch: 2 });
   });
 
-  it('has patterns searched for, and hands over what they stand for (R-1, R-9)', async () => {
+  it('resolves source topic patterns, except in the kafka profile (R-1, R-9)', async () => {
     const search = { kind: 'failed', reason: 'away' } as const;
     const searched: (readonly string[])[] = [];
     const patterns = {
@@ -261,11 +260,11 @@ describe('handleHeartbeat()', () => {
     expect(kafka.calls.map(({ args: [received] }) => received)).to.deep.equal([request]);
   });
 
-  it('asks about no topics and holds nothing up when no topology is sent', async () => {
+  it('neither loads metadata nor holds the connection without a topology', async () => {
     const { handler } = setUp({
       topics: {
         ensureKnown: () => {
-          throw new Error('asked');
+          throw new Error('Unexpected call');
         },
       },
     });
@@ -274,7 +273,7 @@ describe('handleHeartbeat()', () => {
     expect(connection.holds).to.deep.equal([]);
   });
 
-  it('answers 15 when the coordinator fails, with one log line', async () => {
+  it('logs once and returns COORDINATOR_NOT_AVAILABLE when the coordinator fails', async () => {
     for (const fail of [
       () => Promise.reject(new Error('broken')),
       () => {
@@ -296,8 +295,8 @@ describe('handleHeartbeat()', () => {
   });
 });
 
-describe('warnOfNoData()', () => {
-  it('tells once per client that joins, and never for other heartbeats', async () => {
+describe('withNoDataNotice()', () => {
+  it('logs once per joining client and ignores other heartbeats', async () => {
     const log = new RecordingLogger();
     const handler = withNoDataNotice(log, () => ({}));
     const from = (clientId: string) => ({ ...incoming(1), clientId });

@@ -31,11 +31,11 @@ describe('handleListConfigResources()', () => {
     ];
   }
 
-  it('lists the groups that have settings of their own (GC-9)', async () => {
+  it('lists the groups that have overrides (GC-9)', async () => {
     expect(await list([GROUP])).to.deep.equal([0, [[GROUP, 'g']]]);
   });
 
-  it('lists everything for no types, and nothing in version 0', async () => {
+  it('lists all resources for an empty type filter, and none in version 0', async () => {
     expect(await list([])).to.deep.equal([
       0,
       [
@@ -47,7 +47,7 @@ describe('handleListConfigResources()', () => {
     expect(await list([], 0)).to.deep.equal([0, []]);
   });
 
-  it('answers 35 for a type that does not exist', async () => {
+  it('returns UNSUPPORTED_VERSION for an unknown resource type', async () => {
     expect(await list([GROUP, 77])).to.deep.equal([35, []]);
   });
 });

@@ -51,7 +51,7 @@ describe('handleListOffsets()', () => {
     );
   }
 
-  it('begins at 0 and ends where the furthest group has committed', async () => {
+  it('returns 0 as the earliest offset and the highest committed offset as the latest', async () => {
     expect(
       await list([
         [0, EARLIEST],
@@ -67,11 +67,11 @@ describe('handleListOffsets()', () => {
     ]);
   });
 
-  it('has no leader epoch below version 4', async () => {
+  it('omits the leader epoch before version 4', async () => {
     expect(await list([[0, LATEST]], 3)).to.deep.equal([[0, 2n ** 60n, -1n, -1]]);
   });
 
-  it('finds nothing by time, nor the newest of no records', async () => {
+  it('finds no offset for timestamp, max-timestamp and latest-tiered lookups', async () => {
     expect(
       await list([
         [0, 1_700_000_000_000n],
@@ -85,7 +85,7 @@ describe('handleListOffsets()', () => {
     ]);
   });
 
-  it('answers 3 for a partition that does not exist, and does not close (17.1.3)', async () => {
+  it('returns UNKNOWN_TOPIC_OR_PARTITION for a nonexistent partition', async () => {
     expect(
       await list([
         [3, LATEST],

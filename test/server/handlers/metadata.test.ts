@@ -43,7 +43,7 @@ describe('handleMetadata()', () => {
   const errors = (response: Awaited<ReturnType<typeof fetchMetadata>>['response']) =>
     response.topics?.map(({ name, errorCode = 0 }) => [name, errorCode]);
 
-  it('shows this node alone, controller and leader of everything, at the address of the listener', async () => {
+  it('reports this node as the only broker, controller and leader, at the listener\'s address', async () => {
     const { response, parts: dependencies } = await fetchMetadata([{ name: 'b' }]);
     const replicas = { leaderId: 1, leaderEpoch: 0, replicaNodes: [1], isrNodes: [1] };
     expect(response).to.deep.equal({
@@ -66,7 +66,7 @@ describe('handleMetadata()', () => {
     });
   });
 
-  it('shows all topics for null, and in version 0 for an empty list; else an empty list asks for none', async () => {
+  it('returns all topics for null, and for an empty list only in version 0', async () => {
     const names = async (topics: [] | null, version: number) =>
       errors((await fetchMetadata(topics, version)).response)?.map(([name]) => name);
     expect(await names(null, 13)).to.deep.equal(['a', 'b']);
@@ -74,7 +74,7 @@ describe('handleMetadata()', () => {
     expect(await names([], 1)).to.deep.equal([]);
   });
 
-  it('answers 3 for a topic that is not there, 17 for a name no topic can have, and creates nothing', async () => {
+  it('returns UNKNOWN_TOPIC_OR_PARTITION or INVALID_TOPIC_EXCEPTION and never creates a topic', async () => {
     const { response, parts: dependencies } = await fetchMetadata(
       ['none', 'a/b', '', '..', 'x'.repeat(250)].map((name) => ({ name })),
     );
@@ -82,7 +82,7 @@ describe('handleMetadata()', () => {
     expect(dependencies.catalogue.list()).to.have.length(2);
   });
 
-  it('finds topics by id, and answers 100 without a name for one that is not there', async () => {
+  it('looks topics up by id and returns UNKNOWN_TOPIC_ID for an unknown one', async () => {
     const dependencies = await standaloneDependencies({}, { topics: { a: 1 } });
     const topicId = dependencies.catalogue.byName('a')?.topicId ?? '';
     const topics = [
@@ -99,7 +99,7 @@ describe('handleMetadata()', () => {
     expect(old.topics?.[1]?.name).to.equal('');
   });
 
-  it('hides topics one may not describe: left out of all, 29 by name (topology-and-admin 18)', async () => {
+  it('omits an unauthorized topic, or returns TOPIC_AUTHORIZATION_FAILED if it was requested', async () => {
     const authorizer = hiding('a');
     expect(errors((await fetchMetadata(null, 13, { authorizer })).response)).to.deep.equal([
       ['b', 0],
@@ -111,7 +111,7 @@ describe('handleMetadata()', () => {
     ]);
   });
 
-  it('tells operations only in the versions that can', async () => {
+  it('includes authorized operations only in the versions that support them', async () => {
     const operationsIn = async (version: number) => {
       const { response } = await fetchMetadata([{ name: 'a' }], version, { operations: true });
       return [
@@ -129,7 +129,7 @@ describe('handleMetadata()', () => {
 describe('handleDescribeTopicPartitions()', () => {
   type Cursor = { readonly topicName: string; readonly partitionIndex: number };
 
-  /** Asks until nothing is left, as the admin client does; gives what each answer held. */
+  /** Follows the cursor as the admin client does, and returns the contents of each page. */
   async function fetchAllPages(names: readonly string[], limit: number): Promise<unknown[][]> {
     const dependencies = await standaloneDependencies({}, { topics: { a: 3, b: 1, c: 2 } });
     const handler = handleDescribeTopicPartitions(dependencies);
@@ -153,7 +153,7 @@ describe('handleDescribeTopicPartitions()', () => {
     return pages;
   }
 
-  it('answers every topic asked for, also one that is not there (wire 6.5)', async () => {
+  it('returns an entry for every requested topic, including unknown ones', async () => {
     expect(await fetchAllPages(['c', 'none', 'a'], 2_000)).to.deep.equal([
       [
         ['a', 0, [0, 1, 2]],
@@ -163,7 +163,7 @@ describe('handleDescribeTopicPartitions()', () => {
     ]);
   });
 
-  it('sends lists of eligible leaders, not null: the Java admin client fails on that', async () => {
+  it('sends empty eligible leader lists because the Java admin client fails on null', async () => {
     const handler = handleDescribeTopicPartitions(
       await standaloneDependencies({}, { topics: { a: 1 } }),
     );
@@ -182,13 +182,13 @@ describe('handleDescribeTopicPartitions()', () => {
     ]);
   });
 
-  it('answers all topics for an empty list', async () => {
+  it('returns all topics for an empty list', async () => {
     expect(
       (await fetchAllPages([], 2_000)).flat().map((topic) => (topic as [string])[0]),
     ).to.deep.equal(['a', 'b', 'c']);
   });
 
-  it('goes on where it stopped until nothing is left', async () => {
+  it('resumes from the cursor until all partitions are returned', async () => {
     expect(await fetchAllPages([], 2)).to.deep.equal([
       [['a', 0, [0, 1]]],
       [
@@ -199,7 +199,7 @@ describe('handleDescribeTopicPartitions()', () => {
     ]);
   });
 
-  it('takes a limit that is no limit for 1', async () => {
+  it('treats a partition limit of 0 as 1', async () => {
     expect(await fetchAllPages(['a'], 0)).to.deep.equal([
       [['a', 0, [0]]],
       [['a', 0, [1]]],
@@ -211,7 +211,7 @@ describe('handleDescribeTopicPartitions()', () => {
 describe('handleDescribeCluster()', () => {
   const request = { includeClusterAuthorizedOperations: false, includeFencedBrokers: false };
 
-  it('shows this node, its own controller', async () => {
+  it('reports this node as the only broker and the controller', async () => {
     const handler = handleDescribeCluster(await standaloneDependencies());
     expect(await handler({ ...request, endpointType: 1 }, incoming(2))).to.deep.equal({
       clusterId: 'cluster-1',
@@ -221,7 +221,7 @@ describe('handleDescribeCluster()', () => {
     });
   });
 
-  it('refuses to describe controllers (114) and what is unknown (115)', async () => {
+  it('returns MISMATCHED_ENDPOINT_TYPE for controllers and UNSUPPORTED_ENDPOINT_TYPE for an unknown type', async () => {
     const handler = handleDescribeCluster(await standaloneDependencies());
     const code = async (endpointType: number) =>
       (await handler({ ...request, endpointType }, incoming(2))).errorCode;
@@ -237,7 +237,7 @@ describe('handleFindCoordinator()', () => {
     return handler({ key: keys[0] ?? '', keyType, coordinatorKeys: keys }, incoming(version));
   }
 
-  it('finds every group here', async () => {
+  it('returns this node for every group', async () => {
     const thisNode = { nodeId: 1, host: 'localhost', port: 9092, errorCode: 0, errorMessage: '' };
     expect(await find(0, ['g', 'h'])).to.deep.equal({
       coordinators: [
@@ -249,14 +249,14 @@ describe('handleFindCoordinator()', () => {
     expect(await find(0, [])).to.deep.equal({ coordinators: [] });
   });
 
-  it('answers 15 for a transaction, and for a partition of a share group', async () => {
+  it('returns COORDINATOR_NOT_AVAILABLE for transaction and share keys', async () => {
     const codes = async (keyType: number, key: string, version = 6) =>
       (await find(keyType, [key], version)).coordinators?.map(({ errorCode }) => errorCode);
     expect(await codes(1, 'tx')).to.deep.equal([15]);
     expect(await codes(2, `g:${UNKNOWN_ID}:0`)).to.deep.equal([15]);
   });
 
-  it('answers 42 for a key type that does not exist, with a text, and for a share key that is none', async () => {
+  it('returns INVALID_REQUEST for an unknown key type or a malformed share key', async () => {
     const { coordinators } = await find(9, ['x'], 4);
     expect(coordinators).to.deep.equal([
       {

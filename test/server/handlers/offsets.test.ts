@@ -17,7 +17,7 @@ const UNKNOWN_ID = 'BBBBBBBBBBBBBBBBBBBBBA';
 const TOPICS = { topics: { in: 3, out: 1 } };
 
 describe('handleOffsetCommit()', () => {
-  /** Partition 1 is refused, all others are committed. */
+  /** Rejects partition 1 and commits all others. */
   const commit: GroupCoordinator['commit'] = async ({ topics }) => ({
     topics: topics.map(({ name, partitions }) => ({
       name,
@@ -46,7 +46,7 @@ describe('handleOffsetCommit()', () => {
     }[] = [],
   ) => topics.map(({ partitions = [] }) => partitions.map(({ errorCode }) => errorCode));
 
-  it('leaves a topic out of which no partition is asked about, if it exists', async () => {
+  it('omits an existing topic with no requested partitions', async () => {
     const dependencies = await standaloneDependencies({ commit }, TOPICS);
     const topics = ['in', 'none', 'out'].map((name) => ({
       name,
@@ -58,7 +58,7 @@ describe('handleOffsetCommit()', () => {
     expect(errors(response.topics)).to.deep.equal([[], [0]]);
   });
 
-  it('hands names, ids and numbers over exactly, and answers at each partition', async () => {
+  it('passes every field to the coordinator and returns an error code per partition', async () => {
     const dependencies = await standaloneDependencies({ commit }, TOPICS);
     const topics = [
       { name: 'in', topicId: ZERO_UUID, partitions: [partition(0), partition(1, null)] },
@@ -93,7 +93,7 @@ describe('handleOffsetCommit()', () => {
     ]);
   });
 
-  it('hands over how long old clients want their offsets kept', async () => {
+  it('clamps the retention time that old clients send', async () => {
     const dependencies = await standaloneDependencies({ commit }, TOPICS);
     const topics = [{ name: 'in', topicId: ZERO_UUID, partitions: [partition(0)] }];
     for (const retentionTimeMs of [0n, 5_000n, -7n, 2n ** 63n - 1n])
@@ -103,7 +103,7 @@ describe('handleOffsetCommit()', () => {
     ).to.deep.equal([0, 5_000, 0, Number.MAX_SAFE_INTEGER]);
   });
 
-  it('finds topics by id from version 10 on, answers by id, and 100 for one that is not there', async () => {
+  it('identifies topics by id from version 10 and returns UNKNOWN_TOPIC_ID for an unknown one', async () => {
     const dependencies = await standaloneDependencies({ commit }, TOPICS);
     const id = dependencies.catalogue.byName('in')?.topicId ?? '';
     const topics = [
@@ -125,7 +125,7 @@ describe('handleOffsetCommit()', () => {
     ]);
   });
 
-  it('answers 30 everywhere without READ on the group, 29 for topics one may not read', async () => {
+  it('returns GROUP_AUTHORIZATION_FAILED or TOPIC_AUTHORIZATION_FAILED without READ', async () => {
     const dependencies = await standaloneDependencies({ commit }, TOPICS);
     const topics = ['in', 'out'].map((name) => ({
       name,
@@ -212,7 +212,7 @@ describe('handleOffsetFetch()', () => {
     };
   }
 
-  it('answers one group without member below version 8', async () => {
+  it('fetches a single group without a member id before version 8', async () => {
     for (const version of [1, 4, 5, 7]) {
       const { response, calls } = await sendFetch(singleGroupRequest, version);
       const [first, second] = response.topics[0]?.partitions ?? [];
@@ -231,7 +231,7 @@ describe('handleOffsetFetch()', () => {
     }
   });
 
-  it('has the error of the group at the top from version 2 on, at each partition in version 1', async () => {
+  it('reports a group error per partition in version 1 and at the top level from version 2', async () => {
     const stubs: Partial<GroupCoordinator> = {
       fetchOffsets: async () => ({ error: 'NOT_COORDINATOR', topics: [] }),
     };
@@ -241,7 +241,7 @@ describe('handleOffsetFetch()', () => {
     expect([second.errorCode, second.topics]).to.deep.equal([16, []]);
   });
 
-  it('hands member, epoch and stability over from version 9 on', async () => {
+  it('passes the member id, member epoch and requireStable to the coordinator in version 9', async () => {
     const { response, calls } = await sendFetch(
       multiGroupRequest([{ name: 'in', partitionIndexes: [0, 1] }], true),
       9,
@@ -264,7 +264,7 @@ describe('handleOffsetFetch()', () => {
     ]);
   });
 
-  it('answers by id in version 10, with 100 for one that is not there', async () => {
+  it('identifies topics by id in version 10 and returns UNKNOWN_TOPIC_ID for an unknown one', async () => {
     const { idOf } = await sendFetch(multiGroupRequest([]), 10);
     const topics = [
       { topicId: UNKNOWN_ID, partitionIndexes: [1] },
@@ -277,14 +277,14 @@ describe('handleOffsetFetch()', () => {
     ]);
   });
 
-  it('gives everything for null, by id what has one', async () => {
+  it('returns all topics for null, except those without an id in version 10', async () => {
     const names = (await sendFetch(multiGroupRequest(null), 9)).response.groups[0]?.topics;
     expect(names?.map(({ name }) => name)).to.deep.equal(['in', 'gone']);
     const { response, idOf } = await sendFetch(multiGroupRequest(null), 10);
     expect(response.groups[0]?.topics.map(({ topicId }) => topicId)).to.deep.equal([idOf('in')]);
   });
 
-  it('hides the group without DESCRIBE on it (30), and topics one may not describe', async () => {
+  it('requires DESCRIBE on the group and on each topic', async () => {
     const group = await sendFetch(multiGroupRequest(null), 9, {
       authorizer: denying('DESCRIBE GROUP g'),
     });
@@ -300,7 +300,7 @@ describe('handleOffsetFetch()', () => {
     ]);
   });
 
-  it('answers several groups at once', async () => {
+  it('fetches several groups in one request', async () => {
     const { groups } = multiGroupRequest([]);
     const request = {
       ...multiGroupRequest([]),
@@ -345,7 +345,7 @@ describe('handleOffsetDelete()', () => {
     return { error: response.errorCode ?? 0, codes, calls: dependencies.calls };
   }
 
-  it('answers 3 for what does not exist and hands the rest over', async () => {
+  it('returns UNKNOWN_TOPIC_OR_PARTITION for nonexistent partitions and submits the rest', async () => {
     const { error, codes, calls } = await remove({ in: [0, 9], nowhere: [0], out: [0] });
     expect(error).to.equal(0);
     expect(codes).to.deep.equal([
@@ -370,15 +370,15 @@ describe('handleOffsetDelete()', () => {
     ]);
   });
 
-  it('leaves a topic out of which no partition is named, if it exists', async () => {
+  it('omits an existing topic with no requested partitions', async () => {
     expect((await remove({ in: [], nowhere: [] })).codes).to.deep.equal([['nowhere', []]]);
   });
 
-  it('says that the group is not there though no topic is either', async () => {
+  it('returns GROUP_ID_NOT_FOUND even if none of the topics exists', async () => {
     expect(await remove({ nowhere: [0] }, 'none')).to.deep.include({ error: 69, codes: undefined });
   });
 
-  it('refuses an empty id (24) and who may not delete (30) or read the topic (29)', async () => {
+  it('requires a non-empty group id, DELETE on the group and READ on the topic', async () => {
     expect((await remove({ in: [0] }, '')).error).to.equal(24);
     expect((await remove({ in: [0] }, 'g', denying('DELETE GROUP g'))).error).to.equal(30);
     const { codes } = await remove({ in: [0] }, 'g', denying('READ TOPIC in'));

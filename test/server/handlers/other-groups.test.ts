@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { errorName } from '../../../src/wire/errors.ts';
 import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import type { Authorizer } from '../../../src/security/authorize.ts';
@@ -15,13 +16,13 @@ import { incoming } from '../../support/server/incoming.ts';
 import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
 import { decodeResponseFrame } from '../../support/server/wire-client.ts';
 
-/** What has the id `g`; `simple` holds offsets alone and is no streams group. */
-type ExistingGroup = Extract<GroupState, 'Stable' | 'Empty'> | 'nothing';
+/** The state of the streams group `g`, or `absent` if there is none. */
+type ExistingGroup = Extract<GroupState, 'Stable' | 'Empty'> | 'absent';
 
 const LENGTH_BYTES = 4;
 const DENY_GROUPS: Authorizer = { allows: (_, _operation, type) => type !== 'GROUP' };
 
-/** Asks a standalone coordinator in which the id is held so. */
+/** Sends a request to a standalone coordinator whose group lookup returns `existing`. */
 async function send<N extends ApiName>(
   existing: ExistingGroup | ErrorName,
   name: N,
@@ -32,7 +33,7 @@ async function send<N extends ApiName>(
   const isState = existing === 'Stable' || existing === 'Empty';
   const dependencies = await standaloneDependencies({
     streamsGroup: async () => ({
-      error: isState || existing === 'nothing' ? 'NONE' : existing,
+      error: isState || existing === 'absent' ? 'NONE' : existing,
       state: isState ? existing : undefined,
     }),
   });
@@ -60,17 +61,17 @@ const consumerHeartbeat = {
 };
 const classicJoin = { groupId: 'g', memberId: '', protocolType: 'consumer' };
 
-describe('groups of other types at a standalone coordinator (topology-and-admin 13, S42)', () => {
+describe('other group types in standalone mode (S42)', () => {
   for (const [existing, memberId, errorCode, expectedMemberId] of [
     ['Stable', '', 23, ''],
     ['Stable', 'a', 23, ''],
     ['Empty', '', 35, ''],
     ['Empty', 'ghost', 25, 'ghost'],
-    ['nothing', '', 35, ''],
-    ['nothing', 'ghost', 25, 'ghost'],
+    ['absent', '', 35, ''],
+    ['absent', 'ghost', 25, 'ghost'],
     ['COORDINATOR_LOAD_IN_PROGRESS', '', 14, ''],
   ] as const) {
-    it(`JoinGroup as "${memberId}" to ${existing}: ${errorCode} (MEM-2, O-3)`, async () => {
+    it(`JoinGroup with member id "${memberId}" returns ${errorName(errorCode)} if the group is ${existing} (MEM-2, O-3)`, async () => {
       for (const version of [0, 6, 7, 9]) {
         const response = await send(existing, 'JoinGroup', version, { ...classicJoin, memberId });
         expect(response).to.deep.equal({
@@ -88,8 +89,8 @@ describe('groups of other types at a standalone coordinator (topology-and-admin 
     });
   }
 
-  for (const existing of ['Stable', 'Empty', 'nothing'] as const) {
-    it(`SyncGroup, Heartbeat and LeaveGroup to ${existing}: 25`, async () => {
+  for (const existing of ['Stable', 'Empty', 'absent'] as const) {
+    it(`SyncGroup, Heartbeat and LeaveGroup return UNKNOWN_MEMBER_ID if the group is ${existing}`, async () => {
       const member = { groupId: 'g', memberId: 'a' };
       const sync = { ...member, generationId: 2, protocolType: 'consumer', protocolName: 'range' };
       expect((await send(existing, 'SyncGroup', 5, sync)).errorCode).to.equal(25);
@@ -101,7 +102,7 @@ describe('groups of other types at a standalone coordinator (topology-and-admin 
       expect((await send(existing, 'LeaveGroup', 2, member)).errorCode).to.equal(25);
     });
 
-    it(`LeaveGroup of several members to ${existing}: 25 for each`, async () => {
+    it(`a batched LeaveGroup returns UNKNOWN_MEMBER_ID per member if the group is ${existing}`, async () => {
       const members = [{ memberId: 'a' }, { memberId: '', groupInstanceId: 'i' }];
       expect(await send(existing, 'LeaveGroup', 5, { groupId: 'g', members })).to.deep.equal({
         throttleTimeMs: 0,
@@ -118,10 +119,10 @@ describe('groups of other types at a standalone coordinator (topology-and-admin 
     for (const [existing, errorCode] of [
       ['Stable', 69],
       ['Empty', 69],
-      ['nothing', 35],
+      ['absent', 35],
       ['NOT_COORDINATOR', 16],
     ] as const) {
-      it(`${name} to ${existing}: ${errorCode} (MEM-2)`, async () => {
+      it(`${name} returns ${errorName(errorCode)} if the group is ${existing} (MEM-2)`, async () => {
         const response = await send(existing, name, 1, {
           groupId: 'g',
           memberId: 'c',
@@ -141,7 +142,7 @@ describe('groups of other types at a standalone coordinator (topology-and-admin 
   }
 
   for (const name of ['ConsumerGroupDescribe', 'ShareGroupDescribe'] as const) {
-    it(`${name}: 69 for every id, 24 for none`, async () => {
+    it(`${name} returns GROUP_ID_NOT_FOUND, or INVALID_GROUP_ID for an empty id`, async () => {
       const { groups } = await send('Stable', name, 1, { groupIds: ['g', 'h', ''] });
       expect(groups.map(({ groupId, errorCode }) => [groupId, errorCode])).to.deep.equal([
         ['g', 69],
@@ -151,7 +152,7 @@ describe('groups of other types at a standalone coordinator (topology-and-admin 
     });
   }
 
-  it('an empty group id: 24 in the classic protocol, 35 where the protocol is off; no right to read the group: 30', async () => {
+  it('returns INVALID_GROUP_ID for an empty classic group id, and GROUP_AUTHORIZATION_FAILED without READ', async () => {
     const codes = async (
       existing: ExistingGroup,
       groupId: string,
@@ -164,12 +165,12 @@ describe('groups of other types at a standalone coordinator (topology-and-admin 
       (await send(existing, 'ConsumerGroupHeartbeat', 1, { groupId }, change)).errorCode,
       (await send(existing, 'ShareGroupHeartbeat', 1, { groupId }, change)).errorCode,
     ];
-    expect(await codes('nothing', '')).to.deep.equal([24, 24, 24, 24, 35, 35]);
+    expect(await codes('absent', '')).to.deep.equal([24, 24, 24, 24, 35, 35]);
     const authorizer = DENY_GROUPS;
     expect(await codes('Stable', 'g', { authorizer })).to.deep.equal([30, 30, 30, 30, 30, 30]);
   });
 
-  it('says so in the log once per client, and not of a streams group that refuses', async () => {
+  it('logs a rejection once per client, unless the id belongs to a streams group', async () => {
     let state: GroupState | undefined;
     const dependencies = await standaloneDependencies({
       streamsGroup: async () => ({ error: 'NONE', state }),

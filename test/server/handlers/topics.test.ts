@@ -50,7 +50,7 @@ const codes = (results: readonly { readonly errorCode?: number | undefined }[] =
   results.map(({ errorCode = 0 }) => errorCode);
 
 describe('handleCreateTopics()', () => {
-  it('creates topics, with the default count for -1, and tells what they are', async () => {
+  it('creates and describes topics, using the default partition count for -1', async () => {
     const dependencies = await standaloneDependencies();
     const created = await create(dependencies, [
       { name: 'a', numPartitions: 4, configs: [{ name: 'retention.ms', value: '5' }] },
@@ -83,7 +83,7 @@ describe('handleCreateTopics()', () => {
     });
   });
 
-  it('refuses 36, 17, 37, 38, 40, and a topic that is named twice with 42', async () => {
+  it('rejects existing, invalid and duplicate topics and creates the rest', async () => {
     const dependencies = await standaloneDependencies({}, { topics: { there: 1 } });
     const created = await create(dependencies, [
       { name: 'there' },
@@ -103,7 +103,7 @@ describe('handleCreateTopics()', () => {
     expect(dependencies.catalogue.list().map(({ name }) => name)).to.deep.equal(['good', 'there']);
   });
 
-  it('only judges with validateOnly', async () => {
+  it('creates nothing with validateOnly', async () => {
     const dependencies = await standaloneDependencies();
     const options = { validateOnly: true };
     const [validated] = await create(dependencies, [{ name: 'a', numPartitions: 2 }], options);
@@ -114,7 +114,7 @@ describe('handleCreateTopics()', () => {
     expect(dependencies.catalogue.list()).to.deep.equal([]);
   });
 
-  it('takes replicas that are listed if they are on this node alone', async () => {
+  it('accepts a manual replica assignment only if it is complete and uses this node', async () => {
     const dependencies = await standaloneDependencies();
     const on = (...brokers: number[]) =>
       brokers.map((broker, partitionIndex) => ({ partitionIndex, brokerIds: [broker] }));
@@ -128,7 +128,7 @@ describe('handleCreateTopics()', () => {
     expect(dependencies.catalogue.byName('a')?.partitionCount).to.equal(2);
   });
 
-  it('needs CREATE on the cluster or on the topic', async () => {
+  it('requires CREATE on the cluster or on the topic', async () => {
     const dependencies = await standaloneDependencies();
     const both = ['CREATE CLUSTER kafka-cluster', 'CREATE TOPIC a'];
     const authorizer = denying(...both);
@@ -151,7 +151,7 @@ describe('handleCreatePartitions()', () => {
     return codes((await handleCreatePartitions(dependencies)(request, incoming(3))).results);
   }
 
-  it('raises a count, and refuses the same, fewer (37), unknown (3) and twice (42)', async () => {
+  it('increases a partition count and rejects an unchanged count, an unknown topic and duplicates', async () => {
     const dependencies = await standaloneDependencies({}, { topics: { a: 2, b: 2, c: 2 } });
     expect(
       await grow(dependencies, ['a', 5], ['b', 2], ['none', 3], ['c', 3], ['c', 4]),
@@ -161,7 +161,7 @@ describe('handleCreatePartitions()', () => {
     );
   });
 
-  it('takes new replicas that are on this node, one list for each new partition', async () => {
+  it('requires a manual assignment to place each new partition on this node', async () => {
     const dependencies = await standaloneDependencies({}, { topics: { a: 2 } });
     const assign = async (...lists: number[][]) => {
       const assignments = lists.map((brokerIds) => ({ brokerIds }));
@@ -188,7 +188,7 @@ describe('handleDeleteTopics()', () => {
   }
   const named = (name: string): TopicRef => ({ name, topicId: ZERO_UUID });
 
-  it('deletes by name and by id, and has groups forget what they committed there (EX-7)', async () => {
+  it('deletes by name and by id and notifies the coordinator (EX-7)', async () => {
     const notified: string[] = [];
     const dependencies = await standaloneDependencies(
       { topicsDeleted: (topics) => void notified.push(...topics.map(({ name }) => name)) },
@@ -215,7 +215,7 @@ describe('handleDeleteTopics()', () => {
     expect(notified).to.deep.equal(['a', 'b']);
   });
 
-  it('deletes by name in old versions', async () => {
+  it('deletes by name before version 6', async () => {
     const dependencies = await standaloneDependencies(
       { topicsDeleted: () => {} },
       { topics: { a: 1 } },
@@ -223,7 +223,7 @@ describe('handleDeleteTopics()', () => {
     expect(codes(await remove(dependencies, [named('a'), named('a')], 5))).to.deep.equal([0, 3]);
   });
 
-  it('does not tell the name behind an id to who may not delete it', async () => {
+  it('returns UNKNOWN_TOPIC_ID without the name for an unauthorized deletion by id', async () => {
     const dependencies = await standaloneDependencies({}, { topics: { a: 1 } });
     const topicId = dependencies.catalogue.byName('a')?.topicId ?? '';
     const denied = { ...dependencies, authorizer: denying('DELETE TOPIC a') };
@@ -235,7 +235,7 @@ describe('handleDeleteTopics()', () => {
 });
 
 describe('handleListPartitionReassignments()', () => {
-  it('knows of none', async () => {
+  it('returns no reassignments', async () => {
     const handler = handleListPartitionReassignments();
     const response = await handler({ timeoutMs: 1_000, topics: null }, incoming(0));
     expect(response).to.deep.equal({ errorMessage: null });

@@ -13,7 +13,7 @@ import { assignmentMember, assignmentProblem } from '../assignors/assignment.ts'
 
 export const SHARDS = 4;
 
-/** A shard without groups. */
+/** Returns the status of a shard that has no groups. */
 export function shardStatus(shard: number, state: ShardStatus['state'] = 'active'): ShardStatus {
   const groupsByState = { Empty: 0, NotReady: 0, Assigning: 0, Reconciling: 0, Stable: 0, Dead: 0 };
   const none = { groups: 0, simpleGroups: 0, members: 0, committedOffsets: 0, queued: 0 };
@@ -36,7 +36,10 @@ const toB = (partition: number) => ({
   owner: 'B',
 });
 
-/** A gives up 0_1 for B, which waits for it; 0_2 is free. Of the tags zone and rack only A has one. */
+/**
+ * A reconciling group: A is revoking 0_1, B is waiting for it, and 0_2 has no owner. Of the
+ * required tags `zone` and `rack`, A has only `zone` and B has neither.
+ */
 function orders(): GroupView {
   const base = newGroup('orders');
   const a = member('A', {
@@ -111,7 +114,7 @@ function orders(): GroupView {
   };
 }
 
-/** An entry of the journal of `orders`, with what is said otherwise. */
+/** Builds a journal entry for the group `orders`. */
 export function entry(changes: Partial<JournalEntry>): JournalEntry {
   return {
     groupId: 'orders',
@@ -128,7 +131,7 @@ export function entry(changes: Partial<JournalEntry>): JournalEntry {
 
 type RawResponse = { readonly status: number; readonly type: string; readonly body: string };
 
-/** An admin server over what its fields say at the time of a request, and a client of it. */
+/** An admin server and an HTTP client. Tests set the fields to control what the server returns. */
 export class AdminFixture {
   shards: readonly ShardStatus[] = Array.from({ length: SHARDS }, (_, index) => shardStatus(index));
   upstreamReached = true;
@@ -139,9 +142,9 @@ export class AdminFixture {
   ]);
   problems: ReadonlyMap<string, GroupProblem> = new Map([['orders', problemOfOrders()]]);
   journal: readonly JournalEntry[] = [];
-  /** What reading the journal fails with. */
+  /** If set, reading the journal throws this error. */
   failure: Error | undefined;
-  /** Texts of the errors that were logged. */
+  /** The messages logged at error level. */
   readonly logged: string[] = [];
 
   readonly sources: AdminSources = {

@@ -3,7 +3,7 @@ import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
 
 type Call = { readonly method: string; readonly args: readonly unknown[] };
 
-/** The answer to a heartbeat in which nothing happened. */
+/** A steady-state heartbeat response, with no new assignment. */
 export const IDLE_RESPONSE: HeartbeatResponse = {
   error: 'NONE',
   errorMessage: null,
@@ -21,7 +21,7 @@ export const IDLE_RESPONSE: HeartbeatResponse = {
   topologyDescriptionRequired: false,
 };
 
-/** A coordinator that answers what it is told to, and keeps what it was asked. What is not told fails. */
+/** A coordinator that records its calls and delegates to stubs. An unstubbed method throws. */
 export function fakeGroupCoordinator(stubs: Partial<GroupCoordinator>): {
   readonly coordinator: GroupCoordinator;
   readonly calls: readonly Call[];
@@ -33,7 +33,7 @@ export function fakeGroupCoordinator(stubs: Partial<GroupCoordinator>): {
       return (...args: readonly unknown[]) => {
         calls.push({ method: String(method), args });
         if (typeof stub !== 'function')
-          throw new Error(`Nobody said what ${String(method)} answers`);
+          throw new Error(`GroupCoordinator.${String(method)} is not stubbed`);
         return stub(...args);
       };
     },

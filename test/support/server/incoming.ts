@@ -1,6 +1,6 @@
 import type { ClientConnection, IncomingRequest } from '../../../src/server/dispatch.ts';
 
-/** A connection without a socket, for handlers; it keeps what it was asked to wait for. */
+/** A socketless connection for handler tests. It records `holdUntil` and `closeSoon` calls. */
 export class FakeConnection implements ClientConnection {
   readonly id = 1;
   readonly clientHost = '/127.0.0.1';
@@ -27,7 +27,7 @@ export class FakeConnection implements ClientConnection {
   }
 }
 
-/** A request as handlers get it; only the header counts. */
+/** Builds the request context for a handler. The frame is empty. */
 export function incoming(
   apiVersion: number,
   connection: ClientConnection = new FakeConnection(),

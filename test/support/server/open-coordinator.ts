@@ -3,25 +3,25 @@ import { ClientConnection } from '../../../src/client/connection.ts';
 import { resolveConfig } from '../../../src/config/resolve.ts';
 import { RecordingLogger } from '../recording-logger.ts';
 
-/** A whole standalone coordinator in this process, and a client connected to it. */
+/** An in-process standalone coordinator and a client connected to it. */
 export type OpenCoordinator = {
   readonly running: RunningCoordinator;
   readonly connection: ClientConnection;
   readonly log: RecordingLogger;
-  /** What the admin server says, as text. */
+  /** Fetches a path from the admin server and returns the body. */
   get(path: string): Promise<string>;
-  /** Stops the coordinator; its folder can be opened again. */
+  /** Stops the coordinator and releases its data directory. */
   close(): Promise<void>;
 };
 
 const open = new Set<OpenCoordinator>();
 
-/** Closes what a failed test left open. */
+/** Closes any coordinators that a failed test left open. */
 export async function closeCoordinators(): Promise<void> {
   for (const coordinator of open) await coordinator.close();
 }
 
-/** Opens a coordinator with its store in `folder`, on free ports and quick to hand out tasks; `settings` win over these. */
+/** Starts a coordinator on free ports, without rebalance delays unless `settings` adds them. */
 export async function openCoordinator(
   folder: string,
   settings: Readonly<Record<string, string>> = {},
@@ -58,7 +58,6 @@ export async function openCoordinator(
   return opened;
 }
 
-/** Creates topics by partition count. */
 export async function createTopics(
   connection: ClientConnection,
   partitionCounts: Readonly<Record<string, number>>,

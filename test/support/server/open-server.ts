@@ -22,7 +22,7 @@ export type OpenServer = {
   readonly log: RecordingLogger;
 };
 
-/** Opens a listener on a free port of the loopback, with a clock that stands still until it is told to move. */
+/** Opens a listener on a free loopback port, with a manual clock. */
 export async function openServer(
   dispatch: (log: RecordingLogger) => Dispatch,
   limits: Partial<ListenerLimits> = {},
@@ -42,7 +42,7 @@ export async function openServer(
   return { listener, port: listener.port, clock, log };
 }
 
-/** A dispatch that serves every API of the codec in all its versions, through these handlers. */
+/** Returns a dispatcher factory that accepts every API version that the codec supports. */
 export function serving(
   handlers: ReadonlyMap<number, Handler>,
 ): (log: RecordingLogger) => Dispatch {
@@ -52,7 +52,7 @@ export function serving(
   return (log) => createDispatch({ handlers, versions: () => versions, log });
 }
 
-/** Lets everything that is at hand in this process run, sockets included, until `condition` holds. */
+/** Runs the event loop, including socket I/O, until `condition` is true. */
 export async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -20,9 +20,9 @@ export type TestDependencies = HandlerDependencies & {
 };
 
 /**
- * What standalone handlers stand on: a catalogue and settings in memory, and a coordinator that answers as told.
+ * Builds handler dependencies with in-memory topics and configs and a stubbed coordinator.
  *
- * @param topics partition counts by name.
+ * @param options.topics Partition counts by topic name.
  */
 export async function standaloneDependencies(
   stubs: Partial<GroupCoordinator> = {},
@@ -30,9 +30,9 @@ export async function standaloneDependencies(
     readonly topics?: Readonly<Record<string, number>>;
     readonly settings?: Readonly<Record<string, string>>;
     readonly profile?: Profile;
-    /** Settings of every broker are this node's, as in a gateway. */
+    /** Treats every broker id as this node, as a gateway does. */
     readonly representsAllBrokers?: boolean;
-    /** Of an earlier call, for a start with what was kept then. */
+    /** Pass the store from an earlier call to simulate a restart. */
     readonly keyValues?: MemoryKeyValues;
   } = {},
 ): Promise<TestDependencies> {
@@ -65,7 +65,7 @@ export async function standaloneDependencies(
     calls,
     hasUpstream: false,
     topics: catalogue,
-    patterns: { search: async () => ({ kind: 'failed', reason: 'nobody searches here' }) },
+    patterns: { search: async () => ({ kind: 'failed', reason: 'pattern search is not stubbed' }) },
     catalogue,
     configs: {
       topic: new TopicConfigResources(catalogue),

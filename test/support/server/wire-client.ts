@@ -6,7 +6,7 @@ import { FrameSplitter } from '../../../src/wire/frame.ts';
 import { decodeResponseHeader, encodeRequestFrame } from '../../../src/wire/headers.ts';
 import { Reader } from '../../../src/wire/reader.ts';
 
-/** A client on a real socket that says exactly what it is told to, good or bad, and keeps what comes back. */
+/** A TCP client that can send arbitrary bytes and collects the response frames. */
 export class WireClient {
   readonly socket: Socket;
   readonly frames: Buffer[] = [];
@@ -23,7 +23,7 @@ export class WireClient {
       this.frames.push(...this.splitter.push(chunk));
       this.notify();
     });
-    // A reset is what some tests are about.
+    // Some tests reset the connection deliberately.
     socket.on('error', () => {});
     this.closed = new Promise((resolve) => {
       const done = () => {
@@ -49,7 +49,7 @@ export class WireClient {
     this.socket.write(bytes);
   }
 
-  /** The bytes of a request; its correlation id is the number of requests made before. */
+  /** Encodes a request without sending it. Correlation ids count up from 0. */
   request<N extends ApiName>(name: N, version: number, body: RequestInput<N>): Buffer {
     const correlationId = this.correlationId;
     this.correlationId += 1;
@@ -71,11 +71,11 @@ export class WireClient {
   ): Promise<ResponseOf<N>> {
     this.write(this.request(name, version, body));
     const [frame] = await this.take(1);
-    if (frame === undefined) throw new Error('The connection ended without an answer');
+    if (frame === undefined) throw new Error('The connection closed without a response');
     return decodeResponseFrame(name, version, frame);
   }
 
-  /** Resolves once everything written has been handed to the system. */
+  /** Resolves once all writes have been flushed to the kernel. */
   async flushed(): Promise<void> {
     await new Promise<void>((resolve) => this.socket.write(Buffer.alloc(0), () => resolve()));
   }
@@ -91,7 +91,6 @@ export class WireClient {
   }
 }
 
-/** Reads an answer of that API and version. */
 export function decodeResponseFrame<N extends ApiName>(
   name: N,
   version: number,
