@@ -21,6 +21,6 @@ export async function alterOverrides(
     return rejection ?? { error: 'NONE', message: null };
   } catch (error) {
     const reason = errorMessage(error);
-    return { error: 'UNKNOWN_SERVER_ERROR', message: `Cannot keep configs: ${reason}` };
+    return { error: 'UNKNOWN_SERVER_ERROR', message: `Cannot store configs: ${reason}` };
   }
 }

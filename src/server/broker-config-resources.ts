@@ -110,7 +110,7 @@ export function brokerConfigResources(
       const name = storageName(resource);
       for (const key of changes.keys()) {
         if (!isSettingName(key)) return unknownSetting(key);
-        if (!rows[key].dynamic) return invalidRequest(`${key} takes effect at the start alone`);
+        if (!rows[key].dynamic) return invalidRequest(`${key} cannot be changed without a restart`);
       }
       // A node inherits the cluster-wide overrides, so they are validated together with its own.
       const clusterDefaults = name === ALL_BROKERS ? [] : [...overrides.of('broker', ALL_BROKERS)];
@@ -151,7 +151,7 @@ function validate(
     const parsed = rows[key].parse(text.trim());
     if (parsed === undefined) {
       if (!changes.has(key)) continue;
-      return invalidRequest(`${key} is "${text}", wanted ${rows[key].allowed}`);
+      return invalidRequest(`${key} is "${text}", expected ${rows[key].allowed}`);
     }
     values[key] = parsed.value;
   }
@@ -160,13 +160,13 @@ function validate(
     keys.some((key) => changes.has(key)),
   );
   if (conflict === undefined) return undefined;
-  return invalidRequest(`${conflict.keys[0]} is "${conflict.seen}", wanted ${conflict.wanted}`);
+  return invalidRequest(`${conflict.keys[0]} is "${conflict.seen}", expected ${conflict.wanted}`);
 }
 
 function unknownSetting(key: string): Outcome {
   const nearest = nearestName(key, settingNames);
-  const hint = nearest === undefined ? '' : `; the nearest is ${nearest}`;
-  const message = `Cannot alter configs: there is no setting "${key}"${hint}`;
+  const hint = nearest === undefined ? '' : `. Did you mean "${nearest}"?`;
+  const message = `Cannot alter configs: unknown setting "${key}"${hint}`;
   return { error: 'INVALID_CONFIG', message };
 }
 

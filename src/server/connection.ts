@@ -183,7 +183,7 @@ export class Connection implements ClientConnection {
       this.isReading &&
       this.frameStartedMs !== undefined &&
       nowMs - this.frameStartedMs > frameCompletionMs;
-    if (isFrameLate) this.abortOnBadFrame(`A frame was not whole after ${frameCompletionMs} ms`);
+    if (isFrameLate) this.abortOnBadFrame(`The frame was still incomplete after ${frameCompletionMs} ms`);
     const canIdleOut = this.responses.size === 0 || this.isCongested;
     if (canIdleOut && nowMs - this.lastActivityMs > idleMs) {
       const fields = { connection: this.id, client: this.clientHost, idleMs };

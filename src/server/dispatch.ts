@@ -125,15 +125,15 @@ export function createDispatch(dependencies: DispatchDependencies): Dispatch {
     connection: ClientConnection,
   ): HandlerResult | Promise<HandlerResult> {
     if (frame.length < KEY_AND_VERSION_BYTES) {
-      return close(connection, `A request of ${frame.length} bytes`);
+      return close(connection, `The request is too short for a header (${frame.length} bytes)`);
     }
     const apiKey = frame.readInt16BE(0);
     const apiVersion = frame.readInt16BE(2);
     const range = versions(connection.listener).get(apiKey);
-    if (range === undefined) return close(connection, `API key ${apiKey} is not served`);
+    if (range === undefined) return close(connection, `API key ${apiKey} is not supported`);
     if (apiKey !== API_VERSIONS_KEY && (apiVersion < range.min || apiVersion > range.max)) {
       const supported = `${range.min} to ${range.max}`;
-      return close(connection, `API key ${apiKey}: version ${apiVersion}, served are ${supported}`);
+      return close(connection, `API key ${apiKey}: version ${apiVersion} is not supported, expected ${supported}`);
     }
     const handler = handlers.get(apiKey) ?? fallback;
     if (handler === undefined) return close(connection, `API key ${apiKey} has no handler`);
@@ -151,7 +151,7 @@ export function createDispatch(dependencies: DispatchDependencies): Dispatch {
         errorCounter,
       };
     } catch (error) {
-      return close(connection, `Header: ${String(error)}`);
+      return close(connection, `Invalid request header: ${String(error)}`);
     }
     try {
       const result = handler(request);

@@ -39,7 +39,7 @@ export function groupConfigResources(dependencies: GroupConfigDependencies): Con
     const violations = validateGroupConfigs(proposed, broker(), changes);
     if (violations.length === 0) return undefined;
     const messages = violations.map(({ key, seen, wanted: expected }) =>
-      groupConfigs.has(key) ? `${key} is "${seen}", wanted ${expected}` : unknownConfigMessage(key),
+      groupConfigs.has(key) ? `${key} is "${seen}", expected ${expected}` : unknownConfigMessage(key),
     );
     return { error: 'INVALID_CONFIG', message: `Cannot alter configs: ${messages.join('; ')}` };
   }
@@ -72,8 +72,8 @@ function unknownConfigMessage(key: string): string {
     ({ brokerConfig }) => brokerConfig === key,
   )?.name;
   if (groupConfigName !== undefined)
-    return `groups have no config "${key}" (it is the broker's: wanted ${groupConfigName})`;
+    return `unknown group config "${key}" (that is a broker setting; use ${groupConfigName})`;
   const nearest = nearestName(key, [...groupConfigs.keys()]);
-  const hint = nearest === undefined ? '' : ` (the nearest is ${nearest})`;
-  return `groups have no config "${key}"${hint}`;
+  const hint = nearest === undefined ? '' : ` (did you mean ${nearest}?)`;
+  return `unknown group config "${key}"${hint}`;
 }

@@ -82,9 +82,9 @@ function listenError(
   const code = error.code ?? 'UNKNOWN';
   const reasons: Record<string, string> = {
     EADDRINUSE: 'the port is in use',
-    EACCES: 'this user may not use this port',
-    EADDRNOTAVAIL: 'this machine has no such address',
-    ENOTFOUND: 'this host name is not known',
+    EACCES: 'permission denied',
+    EADDRNOTAVAIL: 'the address does not belong to this machine',
+    ENOTFOUND: 'the host name cannot be resolved',
   };
   const reason = reasons[code] ?? error.message;
   const hint = setBy === undefined ? '' : ` (${setBy})`;

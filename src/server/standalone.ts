@@ -103,6 +103,6 @@ export function createStandalone(dependencies: HandlerDependencies): Standalone 
 /** Advertises every version that the codec supports. */
 function rangeOf(key: number): readonly [number, VersionRange] {
   const api = apiByKey(key);
-  invariant(api !== undefined, 'every handler here is bound to an API of the codec');
+  invariant(api !== undefined, 'every handled API has a schema');
   return [key, { min: api.minVersion, max: api.maxVersion }];
 }

@@ -278,7 +278,7 @@ const responses = codecsOf('response');
 
 function codecsOf(direction: 'request' | 'response'): { readonly [N in ApiName]: Codecs } {
   const entries = Object.values(apis).map((api) => {
-    return [api.name, new Codecs(`The ${direction} ${api.name}`, api[direction])];
+    return [api.name, new Codecs(`The ${api.name} ${direction}`, api[direction])];
   });
   return Object.fromEntries(entries);
 }

@@ -40,11 +40,11 @@ export class Codecs {
 
   private schemaFor(version: number): AnyMessage {
     const { message, title } = this;
-    if (message === undefined) throw new WireError(`${title} is not known here`, 0);
+    if (message === undefined) throw new WireError(`${title} is not supported`, 0);
     const { minVersion, maxVersion } = message;
     if (!Number.isInteger(version) || version < minVersion || version > maxVersion) {
       const range = `${minVersion} to ${maxVersion}`;
-      throw new WireError(`${title} has no version ${version}, known are ${range}`, 0);
+      throw new WireError(`${title} has no version ${version}, expected ${range}`, 0);
     }
     return message;
   }

@@ -93,10 +93,10 @@ export class FrameSplitter {
   }
 
   private validateLength(length: number): void {
-    if (length < 0) throw new WireError(`A frame claims ${length} bytes, a length below zero`, 0);
+    if (length < 0) throw new WireError(`A frame declares a negative length (${length})`, 0);
     if (length <= this.frameBytesMax) return;
     throw new WireError(
-      `A frame claims ${length} bytes, at most ${this.frameBytesMax} are allowed${this.protocolHint()}`,
+      `A frame declares ${length} bytes, at most ${this.frameBytesMax} are allowed${this.protocolHint()}`,
       0,
     );
   }
@@ -105,7 +105,7 @@ export class FrameSplitter {
   private protocolHint(): string {
     const [first, second] = this.lengthBytes;
     const isTls = (first === TLS_HANDSHAKE || first === TLS_ALERT) && second === TLS_MAJOR;
-    if (isTls) return ': these look like the first bytes of TLS, on a port without it';
+    if (isTls) return ': the peer appears to use TLS, but this connection is plaintext';
     if (this.lengthBytes.equals(HTTP)) return ': this is HTTP, perhaps the admin port';
     return '';
   }

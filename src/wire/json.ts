@@ -35,11 +35,11 @@ function jsonOf(type: FieldType, version: number, value: unknown): Json {
  * @throws WireError if a field is unknown or its value has the wrong type.
  */
 export function fromJson(fields: Fields, json: Json | undefined): object {
-  if (!isObject(json)) throw new WireError(`Not an object: ${JSON.stringify(json)}`, 0);
+  if (!isObject(json)) throw new WireError(`Expected an object, found ${JSON.stringify(json)}`, 0);
   const value: Record<string, unknown> = {};
   for (const [name, fieldJson] of Object.entries(json)) {
     const field = Object.hasOwn(fields, name) ? fields[name] : undefined;
-    if (field === undefined) throw new WireError(`No field is called ${JSON.stringify(name)}`, 0);
+    if (field === undefined) throw new WireError(`Unknown field ${JSON.stringify(name)}`, 0);
     try {
       value[name] = inputOf(field, fieldJson);
     } catch (error) {
@@ -54,7 +54,7 @@ function inputOf(field: AnyField, json: Json): unknown {
   if (json === null) return null;
   if (type.kind === 'struct') return fromJson(type.fields, json);
   if (type.kind !== 'array') return primitiveOf(type.kind, json);
-  if (!Array.isArray(json)) throw new WireError(`Not a list: ${JSON.stringify(json)}`, 0);
+  if (!Array.isArray(json)) throw new WireError(`Expected an array, found ${JSON.stringify(json)}`, 0);
   return json.map((item, index) => {
     try {
       return inputOf(type.item, item);
@@ -82,7 +82,7 @@ function primitiveOf(kind: Primitive, json: Json): unknown {
   if (kind === 'i64') return bigintOf(json);
   const expected = JSON_TYPES[kind];
   if (typeof json !== expected)
-    throw new WireError(`Not a ${expected}: ${JSON.stringify(json)}`, 0);
+    throw new WireError(`Expected a ${expected}, found ${JSON.stringify(json)}`, 0);
   return kind === 'bytes' || kind === 'records' ? Buffer.from(String(json), 'base64') : json;
 }
 
@@ -90,7 +90,7 @@ function primitiveOf(kind: Primitive, json: Json): unknown {
 export function bigintOf(json: Json | undefined): bigint {
   const isInteger =
     typeof json === 'string' ? /^-?\d{1,20}$/.test(json) : Number.isSafeInteger(json);
-  if (!isInteger) throw new WireError(`Not a whole number: ${JSON.stringify(json)}`, 0);
+  if (!isInteger) throw new WireError(`Expected an integer, found ${JSON.stringify(json)}`, 0);
   return BigInt(json as string | number);
 }
 

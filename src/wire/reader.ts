@@ -47,7 +47,7 @@ export class Reader {
   private advance(count: number): number {
     const position = this.offset;
     if (count > this.end - position)
-      throw this.error(`${count} bytes wanted, ${this.end - position} left`);
+      throw this.error(`Expected ${count} bytes, found ${this.end - position}`);
     this.offset = position + count;
     return position;
   }
@@ -175,7 +175,7 @@ export class Reader {
 
   private text(length: number): string {
     if (length > STRING_BYTES_MAX) {
-      throw this.error(`A string of ${length} bytes, at most ${STRING_BYTES_MAX} are allowed`);
+      throw this.error(`A string has ${length} bytes, at most ${STRING_BYTES_MAX} are allowed`);
     }
     const position = this.advance(length);
     const { buffer } = this;
@@ -195,7 +195,7 @@ export class Reader {
     if (length * REPLACEMENT_BYTES <= STRING_BYTES_MAX) return text;
     const bytes = Buffer.byteLength(text);
     if (bytes <= STRING_BYTES_MAX) return text;
-    throw this.error(`A string of ${bytes} bytes, at most ${STRING_BYTES_MAX} are allowed`);
+    throw this.error(`A string has ${bytes} bytes, at most ${STRING_BYTES_MAX} are allowed`);
   }
 
   bytes(): Buffer {
@@ -245,7 +245,7 @@ export class Reader {
     if (count < 0 && !nullable) throw this.error('An array is null where null is not allowed');
     // Each item takes at least one byte, so the count cannot exceed the remaining bytes.
     if (count > this.remaining || count > ARRAY_ITEMS_MAX) {
-      throw this.error(`An array claims ${count} items, ${this.remaining} bytes are left`);
+      throw this.error(`An array declares ${count} items, ${this.remaining} bytes are left`);
     }
     return count;
   }
@@ -253,7 +253,7 @@ export class Reader {
   tagCount(): number {
     const count = this.uvarint();
     if (count > TAGS_MAX || count > this.remaining) {
-      throw this.error(`A struct claims ${count} tagged fields, ${this.remaining} bytes are left`);
+      throw this.error(`A struct declares ${count} tagged fields, ${this.remaining} bytes are left`);
     }
     return count;
   }
@@ -262,7 +262,7 @@ export class Reader {
   tagEnd(): number {
     const size = this.uvarint();
     if (size > this.remaining)
-      throw this.error(`A tag claims ${size} bytes, ${this.remaining} are left`);
+      throw this.error(`A tag declares ${size} bytes, ${this.remaining} are left`);
     return this.offset + size;
   }
 

@@ -69,7 +69,7 @@ const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
  */
 export function decodeRecordBatches(
   bytes: Buffer,
-  tail: 'refuse' | 'ignore' = 'refuse',
+  tail: 'reject' | 'ignore' = 'reject',
 ): RecordBatch[] {
   const reader = new Reader(bytes);
   const batches: RecordBatch[] = [];
@@ -94,18 +94,18 @@ function decodeBatch(reader: Reader): RecordBatch {
   const baseOffset = reader.i64();
   const length = reader.i32();
   if (length < FIXED_BYTES)
-    throw reader.error(`A batch claims ${length} bytes, it has ${FIXED_BYTES}`);
+    throw reader.error(`A batch declares ${length} bytes, expected at least ${FIXED_BYTES}`);
   const end = reader.offset + length;
   if (length > reader.remaining) {
-    throw reader.error(`A batch claims ${length} bytes, ${reader.remaining} are left`);
+    throw reader.error(`A batch declares ${length} bytes, ${reader.remaining} are left`);
   }
   const partitionLeaderEpoch = reader.i32();
   const magic = reader.i8();
-  if (magic !== MAGIC) throw reader.error(`A batch has magic ${magic}, ${MAGIC} wanted`);
+  if (magic !== MAGIC) throw reader.error(`A batch has magic ${magic}, expected ${MAGIC}`);
   const expected = reader.u32();
   const actual = crc32c(reader.buffer, start + CRC_START_OFFSET, end);
   if (expected !== actual)
-    throw reader.error(`A batch has checksum ${actual}, it claims ${expected}`);
+    throw reader.error(`A batch has checksum ${actual}, expected ${expected}`);
   const attributes = reader.i16();
   const header = {
     baseOffset,
@@ -131,7 +131,7 @@ function decodeBatch(reader: Reader): RecordBatch {
 function compressionOf(attributes: number, reader: Reader): Compression {
   const compression = COMPRESSIONS[attributes & COMPRESSION_BITS];
   if (compression === undefined) {
-    throw reader.error(`A batch has compression ${attributes & COMPRESSION_BITS}, which is none`);
+    throw reader.error(`A batch has unknown compression type ${attributes & COMPRESSION_BITS}`);
   }
   return compression;
 }
@@ -142,12 +142,12 @@ function decompress(compression: Compression, block: Buffer): Buffer {
   try {
     return gunzipSync(block, { maxOutputLength: DECOMPRESSED_BYTES_MAX });
   } catch (cause) {
-    throw new WireError(`The records of a batch do not unpack: ${String(cause)}`, 0);
+    throw new WireError(`Cannot decompress a record batch: ${String(cause)}`, 0);
   }
 }
 
 function unsupported(compression: Compression): WireError {
-  return new WireError(`Compression ${compression} is not supported, only none and gzip are`, 0);
+  return new WireError(`Compression ${compression} is not supported, expected none or gzip`, 0);
 }
 
 function decodeRecords(
@@ -158,7 +158,7 @@ function decodeRecords(
   const reader = new Reader(block);
   // Every record takes several bytes, so the count cannot exceed the remaining bytes.
   if (count < 0 || count > reader.remaining) {
-    throw reader.error(`A batch claims ${count} records in ${reader.remaining} bytes`);
+    throw reader.error(`A batch declares ${count} records in ${reader.remaining} bytes`);
   }
   const records: LogRecord[] = [];
   try {
@@ -174,7 +174,7 @@ function decodeRecords(
 function decodeRecord(reader: Reader, batch: Omit<RecordBatch, 'records'>): LogRecord {
   const length = reader.varint();
   if (length < 0 || length > reader.remaining) {
-    throw reader.error(`A record claims ${length} bytes, ${reader.remaining} are left`);
+    throw reader.error(`A record declares ${length} bytes, ${reader.remaining} are left`);
   }
   const end = reader.offset + length;
   reader.i8();
@@ -197,14 +197,14 @@ function decodeRecord(reader: Reader, batch: Omit<RecordBatch, 'records'>): LogR
 
 function readNullableBytes(reader: Reader): Buffer | null {
   const length = reader.varint();
-  if (length < -1) throw reader.error(`A length of ${length}`);
+  if (length < -1) throw reader.error(`Invalid length ${length}, expected at least -1`);
   return length === -1 ? null : reader.view(length);
 }
 
 function decodeHeaders(reader: Reader): LogRecord['headers'] {
   const count = reader.varint();
   if (count < 0 || count > reader.remaining) {
-    throw reader.error(`A record claims ${count} headers, ${reader.remaining} bytes are left`);
+    throw reader.error(`A record declares ${count} headers, ${reader.remaining} bytes are left`);
   }
   const headers: { key: string; value: Buffer | null }[] = [];
   while (headers.length < count) {

@@ -207,7 +207,7 @@ export class Writer {
     if (value.length <= SHORT_STRING && this.ascii(value)) return value.length;
     const length = Buffer.byteLength(value);
     if (length > STRING_BYTES_MAX) {
-      throw this.error(`A string of ${length} bytes, at most ${STRING_BYTES_MAX} are allowed`);
+      throw this.error(`A string has ${length} bytes, at most ${STRING_BYTES_MAX} are allowed`);
     }
     const position = this.reserve(length);
     this.buffer.write(value, position, length, 'utf8');
@@ -293,7 +293,7 @@ export class Writer {
   }
 
   private invalidValue(type: string, value: unknown): WireError {
-    return this.error(`Not a value of type ${type}: ${String(value)}`);
+    return this.error(`Expected a value of type ${type}, found ${String(value)}`);
   }
 }
 

@@ -18,7 +18,7 @@ describe('alterOverrides()', () => {
     };
     expect(await alterOverrides(overrides, change)).to.deep.equal({
       error: 'UNKNOWN_SERVER_ERROR',
-      message: 'Cannot keep configs: disk full',
+      message: 'Cannot store configs: disk full',
     });
   });
 });

@@ -71,10 +71,10 @@ describe('createDispatch()', () => {
     expect(handle(Buffer.from('000c0000', 'hex'))).to.equal('close');
     expect(handle(Buffer.from('000c0004', 'hex'))).to.equal('close');
     expect(log.told.map(({ fields }) => (fields as { reason: string }).reason)).to.deep.equal([
-      'API key 9999 is not served',
-      'API key 12: version 5, served are 1 to 4',
-      'API key 12: version 0, served are 1 to 4',
-      'Header: WireError: 4 bytes wanted, 0 left (byte 4)',
+      'API key 9999 is not supported',
+      'API key 12: version 5 is not supported, expected 1 to 4',
+      'API key 12: version 0 is not supported, expected 1 to 4',
+      'Invalid request header: WireError: Expected 4 bytes, found 0 (byte 4)',
     ]);
   });
 

@@ -165,7 +165,7 @@ describe('createStandalone()', () => {
     expect(told.every(({ level }) => level === 'info')).to.equal(true);
     // Each request must fail on its oversized count, not on an earlier field.
     for (const { fields } of told)
-      expect(JSON.stringify(fields)).to.match(/claim|2147483646 bytes/);
+      expect(JSON.stringify(fields)).to.match(/declares|2147483646 bytes/);
   });
 
   it('S56 distinguishes a null task list (unchanged) from an empty one (no tasks)', async () => {

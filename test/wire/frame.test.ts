@@ -71,7 +71,7 @@ describe('FrameSplitter', () => {
     }
     expect(new FrameSplitter(100).push(lengthPrefix(100))).to.deep.equal([]);
     const push = () => new FrameSplitter().push(lengthPrefix(REQUEST_BYTES_MAX + 1));
-    expect(push).to.throw(WireError, 'A frame claims 104857601 bytes');
+    expect(push).to.throw(WireError, 'A frame declares 104857601 bytes');
   });
 
   it('allocates for the bytes received, not for the declared length', () => {
@@ -90,7 +90,7 @@ describe('FrameSplitter', () => {
   it('recognizes a TLS record and mentions it in the error', () => {
     for (const hello of ['1603010200010001fc0303', '15030100020228']) {
       const push = () => new FrameSplitter().push(Buffer.from(hello, 'hex'));
-      expect(push, hello).to.throw(WireError, 'first bytes of TLS');
+      expect(push, hello).to.throw(WireError, 'appears to use TLS');
     }
     const request = () => new FrameSplitter().push(Buffer.from('GET / HTTP/1.1'));
     expect(request).to.throw(WireError, 'at most 104857600 are allowed (byte 0)');

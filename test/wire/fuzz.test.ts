@@ -111,7 +111,7 @@ describe('corrupt input', () => {
       fc.boolean(),
       (vector, damage, ignoreTail) => {
         const bytes = corrupt(Buffer.from(String(vector['hex']), 'hex'), damage);
-        expectValueOrWireError(() => decodeRecordBatches(bytes, ignoreTail ? 'ignore' : 'refuse'));
+        expectValueOrWireError(() => decodeRecordBatches(bytes, ignoreTail ? 'ignore' : 'reject'));
       },
     );
     expectBoundedAllocation(() => fc.assert(property, { numRuns: 3000 }));

@@ -181,7 +181,7 @@ describe('group records', () => {
     }
     const value = decodeCurrent({ state: 127 }) as CurrentAssignment;
     const record: GroupRecord = { type: 'currentAssignment', groupId: 'g', memberId: 'm', value };
-    expect(() => encodeRecord(record)).to.throw(WireError, 'never written');
+    expect(() => encodeRecord(record)).to.throw(WireError, 'Cannot encode the member state');
   });
 
   it('decodeRecord() skips unknown tagged fields (LG-7)', () => {

@@ -87,7 +87,7 @@ describe('headers', () => {
     const { minVersion, maxVersion } = apis.OffsetCommit;
     for (const version of [minVersion - 1, maxVersion + 1, 2.5, -1]) {
       const encode = () => encodeResponseFrame('OffsetCommit', version, 1, {});
-      expect(encode, String(version)).to.throw(WireError, 'known are 2 to 10');
+      expect(encode, String(version)).to.throw(WireError, 'expected 2 to 10');
     }
   });
 });

@@ -91,10 +91,10 @@ describe('Reader and Writer', () => {
 
   it('Reader rejects a count that exceeds the remaining bytes before allocating', () => {
     expect(readerOf('00000002aaaa').count()).to.equal(2);
-    expect(() => readerOf('00000003aaaa').count()).to.throw(WireError, 'claims 3 items, 2 bytes');
-    expect(() => readerOf('7fffffff00').count()).to.throw(WireError, 'claims 2147483647 items');
+    expect(() => readerOf('00000003aaaa').count()).to.throw(WireError, 'declares 3 items, 2 bytes');
+    expect(() => readerOf('7fffffff00').count()).to.throw(WireError, 'declares 2147483647 items');
     expect(() => readerOf('ffffffff0700').compactCount()).to.throw(WireError, '2147483646 items');
-    expect(() => readerOf('7fffffff00').bytes()).to.throw(WireError, '2147483647 bytes wanted');
+    expect(() => readerOf('7fffffff00').bytes()).to.throw(WireError, 'Expected 2147483647 bytes');
     expect(() => readerOf('ffffffff07').tagCount()).to.throw(WireError, 'tagged fields');
   });
 
@@ -103,10 +103,10 @@ describe('Reader and Writer', () => {
     buffer.writeInt32BE(ARRAY_ITEMS_MAX, 0);
     expect(new Reader(buffer).count()).to.equal(ARRAY_ITEMS_MAX);
     buffer.writeInt32BE(ARRAY_ITEMS_MAX + 1, 0);
-    expect(() => new Reader(buffer).count()).to.throw(WireError, 'claims 1000001 items');
+    expect(() => new Reader(buffer).count()).to.throw(WireError, 'declares 1000001 items');
     const tags = encode((writer) => writer.uvarint(TAGS_MAX + 1));
     const long = Buffer.concat([tags, Buffer.alloc(2 * TAGS_MAX)]);
-    expect(() => new Reader(long).tagCount()).to.throw(WireError, 'claims 10001 tagged fields');
+    expect(() => new Reader(long).tagCount()).to.throw(WireError, 'declares 10001 tagged fields');
   });
 
   it('Reader.str() replaces invalid UTF-8 with U+FFFD, once per surrogate', () => {

@@ -113,7 +113,7 @@ describe('record batches', () => {
     const record = { offset: 0n, timestamp: 1n, key: null, value, headers: [] };
     const compressed = encodeRecordBatches([{ compression: 'gzip', records: [record] }]);
     expect(compressed.length).to.be.lessThan(100_000);
-    expect(() => decodeRecordBatches(compressed)).to.throw(WireError, 'do not unpack');
+    expect(() => decodeRecordBatches(compressed)).to.throw(WireError, 'Cannot decompress');
   });
 
   it('encodeRecordBatches() rejects unsupported compression types by name', () => {

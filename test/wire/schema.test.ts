@@ -138,7 +138,7 @@ describe('compileEncoder()', () => {
 
   it('requires a value for a non-nullable records field', () => {
     const fetched = message({ versions: [0, 0], flexibleSince: 0 }, { records });
-    expect(() => encoded(fetched, 0, {})).to.throw(WireError, 'records: Not a value');
+    expect(() => encoded(fetched, 0, {})).to.throw(WireError, 'records: Expected a value');
     expect(encoded(fetched, 0, { records: Buffer.alloc(0) }).toString('hex')).to.equal('0100');
   });
 });
@@ -159,7 +159,7 @@ describe('compileDecoder()', () => {
       const { path, offset, message: text } = error as WireError;
       expect({ path, offset }).to.deep.equal({ path: 'topics[1].partitions', offset: 8 });
       expect(text).to.equal(
-        'topics[1].partitions: An array claims 4 items, 0 bytes are left (byte 8)',
+        'topics[1].partitions: An array declares 4 items, 0 bytes are left (byte 8)',
       );
     }
   });

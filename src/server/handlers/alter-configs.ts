@@ -57,7 +57,7 @@ export function handleAlterConfigs(dependencies: Dependencies): ApiHandler<'Alte
     const responses = await alterAll(dependencies, principal, resources, (resource, { store }) => {
       const { resourceName: name, configs } = resource;
       const duplicate = findDuplicateName(configs);
-      if (duplicate !== undefined) return invalidRequest(`"${duplicate}" is named twice`);
+      if (duplicate !== undefined) return invalidRequest(`"${duplicate}" appears more than once`);
       const changes = new Map<string, string | null>();
       for (const key of store.overrides(name).keys()) changes.set(key, null);
       for (const { name: key, value } of configs) {
@@ -97,7 +97,7 @@ async function alterAll<R extends ResourceId>(
 
   async function alterOne(resource: R): Promise<Outcome> {
     const { resourceType, resourceName: name } = resource;
-    if ((counts.get(idOf(resource)) ?? 0) > 1) return invalidRequest('the resource is named twice');
+    if ((counts.get(idOf(resource)) ?? 0) > 1) return invalidRequest('the resource appears more than once');
     const kind = configKind(resourceType);
     if (kind === undefined) return unknownKind(resourceType);
     const authorizationError = authorizeConfigAccess(authorizer, principal, 'ALTER_CONFIGS', {
@@ -138,7 +138,7 @@ function resolveChanges(
   store: ConfigResources,
 ): Changes | Outcome {
   const duplicate = findDuplicateName(configs);
-  if (duplicate !== undefined) return invalidRequest(`"${duplicate}" is named twice`);
+  if (duplicate !== undefined) return invalidRequest(`"${duplicate}" appears more than once`);
   const changes = new Map<string, string | null>();
   for (const change of configs) {
     const { name, configOperation: operation, value } = change;
@@ -163,12 +163,12 @@ function resolveChanges(
 /** Matches Kafka, where brokers reject an unknown operation and the controller fails on it. */
 function unknownOperation(kind: ConfigKind, operation: number): Outcome {
   return kind === 'broker'
-    ? invalidRequest(`there is no operation ${operation}, wanted ${SET} to ${SUBTRACT}`)
+    ? invalidRequest(`unknown operation ${operation}, expected ${SET} to ${SUBTRACT}`)
     : { error: 'UNKNOWN_SERVER_ERROR', message: null };
 }
 
 function notAList(name: string): Outcome {
-  const message = `Cannot append to or subtract from "${name}": it is no list that could be changed so`;
+  const message = `Cannot append to or subtract from "${name}": only list-valued topic and broker configs support these operations`;
   return { error: 'INVALID_CONFIG', message };
 }
 

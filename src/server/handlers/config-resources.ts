@@ -27,7 +27,7 @@ export function configKind(resourceType: number): ConfigKind | undefined {
 
 export function unknownKind(resourceType: number): Outcome {
   const expected = Object.values(RESOURCE_TYPES).join(', ');
-  const message = `Cannot configure resource type ${resourceType}, wanted one of ${expected}`;
+  const message = `Cannot configure resource type ${resourceType}, expected one of ${expected}`;
   return { error: 'INVALID_REQUEST', message };
 }
 

@@ -37,7 +37,7 @@ export function handleDescribe(
     function toEntry(group: DescribedGroup): Entry {
       const { groupId, topology } = group;
       if (topology !== null && !topicNamesOf(topology).every(mayDescribeTopic)) {
-        const text = 'Cannot describe group: it uses topics this client may not describe';
+        const text = 'Cannot describe group: the client is not authorized to describe all of its topics';
         return errorEntry(groupId, 'TOPIC_AUTHORIZATION_FAILED', text);
       }
       const includesDescription = group.error === 'NONE' && request.includeTopologyDescription;
@@ -94,7 +94,7 @@ export function handleTopologyDescription(
     }
     return {
       errorCode: errorCode('UNSUPPORTED_VERSION'),
-      errorMessage: 'Cannot store topology description: no plugin is configured to keep it',
+      errorMessage: 'Cannot store topology description: no plugin is configured',
     };
   };
 }

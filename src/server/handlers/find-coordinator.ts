@@ -51,18 +51,18 @@ export function handleFindCoordinator({
         return errorEntry(
           key,
           'COORDINATOR_NOT_AVAILABLE',
-          'Transactions need a cluster: see --upstream',
+          'Transactions require an upstream cluster (--upstream)',
         );
       case SHARE:
         return apiVersion >= FIRST_WITH_SHARE && isShareKey(key)
           ? errorEntry(
               key,
               'COORDINATOR_NOT_AVAILABLE',
-              'Share groups need a cluster: see --upstream',
+              'Share groups require an upstream cluster (--upstream)',
             )
           : errorEntry(key, 'INVALID_REQUEST', '');
       default: {
-        const text = `Cannot find coordinator: key type ${keyType}, wanted 0, 1 or 2`;
+        const text = `Cannot find coordinator: key type ${keyType}, expected 0, 1 or 2`;
         return errorEntry(key, 'INVALID_REQUEST', text);
       }
     }

@@ -229,7 +229,7 @@ export function withNoDataNotice(
 ): ApiHandler<'StreamsGroupHeartbeat'> {
   const logOnce = logOncePerClient(
     log,
-    'A member joins a coordinator without data: Produce and Fetch need --upstream',
+    'A member is joining a standalone coordinator, which cannot serve Produce or Fetch without --upstream',
   );
   return (request, incoming) => {
     if (request.memberEpoch === JOIN_EPOCH) logOnce(incoming.clientId, request.groupId);

@@ -188,7 +188,7 @@ export function handleDescribeCluster({
     if (endpointType !== BROKERS) {
       const error =
         endpointType === CONTROLLERS ? 'MISMATCHED_ENDPOINT_TYPE' : 'UNSUPPORTED_ENDPOINT_TYPE';
-      const text = `Cannot describe cluster: endpoint type ${endpointType}, wanted ${BROKERS} (brokers)`;
+      const text = `Cannot describe cluster: endpoint type ${endpointType}, expected ${BROKERS} (brokers)`;
       return { errorCode: errorCode(error), errorMessage: text };
     }
     return {

@@ -11,7 +11,7 @@ type OtherDescribe = 'ConsumerGroupDescribe' | 'ShareGroupDescribe';
 type OtherHeartbeat = 'ConsumerGroupHeartbeat' | 'ShareGroupHeartbeat';
 
 const UNSUPPORTED_GROUP_MESSAGE =
-  'A member of another group type was turned away: such groups need --upstream';
+  'Rejected a member: classic, consumer and share groups require --upstream';
 /** From this version, LeaveGroup lists several members and each gets its own error code. */
 const FIRST_WITH_BATCH_LEAVE = 3;
 /** From this version, a rejected JoinGroup has a null protocol name instead of an empty one. */

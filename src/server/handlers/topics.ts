@@ -104,7 +104,7 @@ function toNewTopic(requested: TopicToCreate, nodeId: number): NewTopic | Outcom
     return { name, partitionCount: numPartitions, replicationFactor, configs };
   }
   if (numPartitions !== DEFAULT || replicationFactor !== DEFAULT) {
-    const message = `Cannot create topic ${name}: replicas are listed, so both numbers must be -1`;
+    const message = `Cannot create topic ${name}: the partition count and replication factor must be -1 with a manual replica assignment`;
     return { error: 'INVALID_REQUEST', message };
   }
   const indexes = assignments.map(({ partitionIndex }) => partitionIndex).sort((a, b) => a - b);
@@ -119,7 +119,7 @@ function isThisNode(brokerIds: readonly number[], nodeId: number): boolean {
 }
 
 function invalidReplicaAssignment(name: string, nodeId: number): Outcome {
-  const message = `Cannot place topic ${name}: every partition must be listed, with node ${nodeId} alone`;
+  const message = `Invalid replica assignment for topic ${name}: list every new partition, with node ${nodeId} as its only replica`;
   return { error: 'INVALID_REQUEST', message };
 }
 
@@ -134,7 +134,7 @@ function findDuplicateNames(topics: readonly { readonly name: string }[]): Reado
 }
 
 function duplicateTopic(name: string): Outcome {
-  return { error: 'INVALID_REQUEST', message: `Topic ${name} is named twice in one request` };
+  return { error: 'INVALID_REQUEST', message: `Topic ${name} appears more than once in the request` };
 }
 
 export function handleCreatePartitions(
@@ -193,7 +193,7 @@ export function handleDeleteTopics(
     async function remove({ name, topicId }: TopicToDelete): Promise<DeletedTopic> {
       const isById = topicId !== ZERO_UUID;
       if ((name !== null) === isById) {
-        const message = 'Cannot delete topic: wanted either its name or its id';
+        const message = 'Cannot delete topic: specify exactly one of its name and its id';
         return deletionError('INVALID_REQUEST', message);
       }
       const existing = isById ? catalogue.byId(topicId) : undefined;

@@ -13,8 +13,10 @@ import type {
 } from '../../../machines/state/records.ts';
 import { Reader } from '../reader.ts';
 import { WireError } from '../wire-error.ts';
-import type { RecordName, RecordType, ValueOfRecord } from './record-types.ts';
 import {
+  type RecordName,
+  type RecordType,
+  type ValueOfRecord,
   decodeRecordKey,
   decodeRecordValue,
   encodeRecordKey,
@@ -343,7 +345,7 @@ function sortByKey(pairs: readonly KeyValue[]): readonly KeyValue[] {
 const STATE_BYTES = { stable: 1, unrevokedTasks: 2, unreleasedTasks: 3 } as const;
 
 function stateByte(state: MemberState): number {
-  if (state === 'unknown') throw new WireError('A member state "unknown" is never written', 0);
+  if (state === 'unknown') throw new WireError('Cannot encode the member state "unknown"', 0);
   return STATE_BYTES[state];
 }
 
@@ -357,7 +359,7 @@ function stateOf(byte: number): MemberState {
 function toTimestampMs(value: bigint, field: string): number {
   const ms = Number(value);
   if (!Number.isSafeInteger(ms)) {
-    throw new WireError(`A time of ${value} ms is out of range`, 0).prependPath(field);
+    throw new WireError(`Timestamp ${value} ms is out of range`, 0).prependPath(field);
   }
   return ms;
 }

@@ -206,7 +206,7 @@ export function peekRecordType(key: Buffer): number {
 export function decodeRecordKey<N extends RecordName>(name: N, reader: Reader): KeyOf<N> {
   const type = reader.i16();
   if (type !== recordTypes[name].type) {
-    throw reader.error(`A key of record type ${type}, ${recordTypes[name].type} wanted`);
+    throw reader.error(`The key has record type ${type}, expected ${recordTypes[name].type}`);
   }
   return keys[name].decoder(KEY_VERSION)(reader) as KeyOf<N>;
 }

@@ -216,7 +216,7 @@ describe('handleDescribeConfigs()', () => {
     };
     const tooLong = [
       42,
-      `Cannot alter configs: ${INTERVAL} is "5001", wanted no more than group.streams.max.assignment.interval.ms (5000)`,
+      `Cannot alter configs: ${INTERVAL} is "5001", expected no more than group.streams.max.assignment.interval.ms (5000)`,
     ];
     expect(await alterOne('1', '5001')).to.deep.equal(tooLong);
     expect(await alterOne('', '5001')).to.deep.equal(tooLong);
@@ -224,7 +224,7 @@ describe('handleDescribeConfigs()', () => {
     const misspelt = 'group.streams.asignment.interval.ms';
     expect(await alterOne('1', '1', { name: misspelt })).to.deep.equal([
       40,
-      `Cannot alter configs: there is no setting "${misspelt}"; the nearest is ${INTERVAL}`,
+      `Cannot alter configs: unknown setting "${misspelt}". Did you mean "${INTERVAL}"?`,
     ]);
     expect(await alterOne('', '5000')).to.deep.equal([0, null]);
     expect(await alterOne('1', '4000')).to.deep.equal([0, null]);

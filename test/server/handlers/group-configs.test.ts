@@ -174,7 +174,7 @@ describe('group configs', () => {
     it(`${name}: rejects invalid values with INVALID_CONFIG and stores nothing (GC-2)`, async () => {
       const dependencies = await standaloneDependencies();
       for (const value of row.bad) {
-        const text = `Cannot alter configs: ${name} is "${value}", wanted ${row.allowed}`;
+        const text = `Cannot alter configs: ${name} is "${value}", expected ${row.allowed}`;
         expect(await alter(dependencies, name, value), value).to.deep.equal([
           [INVALID_CONFIG, text],
         ]);
@@ -186,18 +186,18 @@ describe('group configs', () => {
   it('reject an unknown name with INVALID_CONFIG and suggest the intended one', async () => {
     const dependencies = await standaloneDependencies();
     const wrong: readonly (readonly [name: string, hint: string])[] = [
-      ['streams.sesion.timeout.ms', ' (the nearest is streams.session.timeout.ms)'],
-      ['STREAMS.ASSIGNOR.NAME', ' (the nearest is streams.assignor.name)'],
-      ['group.streams.assignors', " (it is the broker's: wanted streams.assignor.name)"],
+      ['streams.sesion.timeout.ms', ' (did you mean streams.session.timeout.ms?)'],
+      ['STREAMS.ASSIGNOR.NAME', ' (did you mean streams.assignor.name?)'],
+      ['group.streams.assignors', " (that is a broker setting; use streams.assignor.name)"],
       [
         'group.streams.num.standby.replicas',
-        " (it is the broker's: wanted streams.num.standby.replicas)",
+        " (that is a broker setting; use streams.num.standby.replicas)",
       ],
       ['colour', ''],
     ];
     for (const [name, hint] of wrong) {
       expect(await alter(dependencies, name, '50000')).to.deep.equal([
-        [INVALID_CONFIG, `Cannot alter configs: groups have no config "${name}"${hint}`],
+        [INVALID_CONFIG, `Cannot alter configs: unknown group config "${name}"${hint}`],
       ]);
     }
   });

@@ -263,7 +263,7 @@ describe('handleFindCoordinator()', () => {
         key: 'x',
         ...noNode,
         errorCode: 42,
-        errorMessage: 'Cannot find coordinator: key type 9, wanted 0, 1 or 2',
+        errorMessage: 'Cannot find coordinator: key type 9, expected 0, 1 or 2',
       },
     ]);
     const rejected = { key: 'x', ...noNode, errorCode: 42, errorMessage: '' };

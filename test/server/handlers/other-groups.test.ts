@@ -190,7 +190,7 @@ describe('other group types in standalone mode (S42)', () => {
     await send();
     await send();
     const fields = { clientId: 'client-A', groupId: 'g' };
-    const text = 'A member of another group type was turned away: such groups need --upstream';
+    const text = 'Rejected a member: classic, consumer and share groups require --upstream';
     const line = { level: 'info', fields, text };
     expect(dependencies.log.told).to.deep.equal([line, line]);
   });
