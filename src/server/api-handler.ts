@@ -6,7 +6,7 @@ import {
   type RequestOf,
   type ResponseInput,
 } from '../wire/apis.ts';
-import { collectErrorCodes } from '../wire/errors-in.ts';
+import { collectErrorCodes } from '../wire/collect-error-codes.ts';
 import { encodeResponseFrame } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
 import { type Handler, type IncomingRequest, MalformedRequest } from './dispatch.ts';

@@ -20,7 +20,7 @@ import { type WireErrorName, errorCode } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
-import { logOncePerClient } from '../told-once.ts';
+import { logOncePerClient } from '../log-once-per-client.ts';
 
 type Response = ResponseInput<'StreamsGroupHeartbeat'>;
 

@@ -4,7 +4,7 @@ import type { ResponseInput } from '../../wire/apis.ts';
 import { type WireErrorName, errorCode } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
-import { logOncePerClient } from '../told-once.ts';
+import { logOncePerClient } from '../log-once-per-client.ts';
 
 type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'log'>;
 type OtherDescribe = 'ConsumerGroupDescribe' | 'ShareGroupDescribe';

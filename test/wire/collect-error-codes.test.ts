@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { collectErrorCodes } from '../../src/wire/errors-in.ts';
+import { collectErrorCodes } from '../../src/wire/collect-error-codes.ts';
 
 describe('collectErrorCodes()', () => {
   it('collects distinct error codes at every depth', () => {
