@@ -1,5 +1,5 @@
-import { type ResponseInput, apis } from '../wire/apis.ts';
-import { type WireErrorName, errorCode } from '../wire/errors.ts';
+import { apis, type ResponseInput } from '../wire/apis.ts';
+import { errorCode, type WireErrorName } from '../wire/errors.ts';
 import { decodeBody, reply } from './api-handler.ts';
 import type {
   Handler,

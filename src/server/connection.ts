@@ -69,7 +69,7 @@ export class Connection implements ClientConnection {
   private readonly metrics: ServerMetrics | undefined;
   private readonly splitter: FrameSplitter;
 
-  /** Frames awaiting dispatch. Reading pauses until they are gone, so they come from one chunk. */
+  /** Frames awaiting dispatch. The list is bounded because reading pauses until it is empty. */
   private pendingFrames: readonly Buffer[] = NO_FRAMES;
   private nextFrameIndex = 0;
   private holdCount = 0;
@@ -89,6 +89,7 @@ export class Connection implements ClientConnection {
   private clientEnded = false;
   /** A graceful shutdown has begun: received requests are completed, but no more are read. */
   private isFinishing = false;
+  /** This side has sent its FIN. */
   private isEnded = false;
   /** A `close` result is waiting in the response queue, so later requests are not dispatched. */
   private isCloseQueued = false;
@@ -183,9 +184,10 @@ export class Connection implements ClientConnection {
       this.isReading &&
       this.frameStartedMs !== undefined &&
       nowMs - this.frameStartedMs > frameCompletionMs;
-    if (isFrameLate) this.abortOnBadFrame(`The frame was still incomplete after ${frameCompletionMs} ms`);
-    const canIdleOut = this.responses.size === 0 || this.isCongested;
-    if (canIdleOut && nowMs - this.lastActivityMs > idleMs) {
+    if (isFrameLate)
+      this.abortOnBadFrame(`The frame was still incomplete after ${frameCompletionMs} ms`);
+    const idleTimeoutApplies = this.responses.size === 0 || this.isCongested;
+    if (idleTimeoutApplies && nowMs - this.lastActivityMs > idleMs) {
       const fields = { connection: this.id, client: this.clientHost, idleMs };
       this.log.debug(fields, 'Connection closed: idle');
       this.socket.destroy();

@@ -133,7 +133,10 @@ export function createDispatch(dependencies: DispatchDependencies): Dispatch {
     if (range === undefined) return close(connection, `API key ${apiKey} is not supported`);
     if (apiKey !== API_VERSIONS_KEY && (apiVersion < range.min || apiVersion > range.max)) {
       const supported = `${range.min} to ${range.max}`;
-      return close(connection, `API key ${apiKey}: version ${apiVersion} is not supported, expected ${supported}`);
+      return close(
+        connection,
+        `API key ${apiKey}: version ${apiVersion} is not supported, expected ${supported}`,
+      );
     }
     const handler = handlers.get(apiKey) ?? fallback;
     if (handler === undefined) return close(connection, `API key ${apiKey} has no handler`);

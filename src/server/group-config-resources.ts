@@ -39,7 +39,9 @@ export function groupConfigResources(dependencies: GroupConfigDependencies): Con
     const violations = validateGroupConfigs(proposed, broker(), changes);
     if (violations.length === 0) return undefined;
     const messages = violations.map(({ key, seen, wanted: expected }) =>
-      groupConfigs.has(key) ? `${key} is "${seen}", expected ${expected}` : unknownConfigMessage(key),
+      groupConfigs.has(key)
+        ? `${key} is "${seen}", expected ${expected}`
+        : unknownConfigMessage(key),
     );
     return { error: 'INVALID_CONFIG', message: `Cannot alter configs: ${messages.join('; ')}` };
   }

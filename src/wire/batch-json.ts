@@ -59,11 +59,13 @@ function bytesOf(json: Json | undefined): Buffer | null {
 }
 
 function requireObject(json: Json, label: string): JsonObject {
-  if (!isObject(json)) throw new WireError(`Expected a ${label} object, found ${JSON.stringify(json)}`, 0);
+  if (!isObject(json))
+    throw new WireError(`Expected a ${label} object, found ${JSON.stringify(json)}`, 0);
   return json;
 }
 
 function requireArray(json: Json): readonly Json[] {
-  if (!Array.isArray(json)) throw new WireError(`Expected an array, found ${JSON.stringify(json)}`, 0);
+  if (!Array.isArray(json))
+    throw new WireError(`Expected an array, found ${JSON.stringify(json)}`, 0);
   return json;
 }

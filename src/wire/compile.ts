@@ -43,7 +43,11 @@ const NO_BYTES = Buffer.alloc(0);
 
 function assemble(lines: readonly string[], main: string): unknown {
   const body = `'use strict';\n${lines.join('\n')}\nreturn ${main};`;
-  return new Function('withPathPrefix', 'WireError', 'NO_BYTES', body)(withPathPrefix, WireError, NO_BYTES);
+  return new Function('withPathPrefix', 'WireError', 'NO_BYTES', body)(
+    withPathPrefix,
+    WireError,
+    NO_BYTES,
+  );
 }
 
 /** The state and helpers shared by the decoder and encoder generators. */

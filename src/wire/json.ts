@@ -54,7 +54,8 @@ function inputOf(field: AnyField, json: Json): unknown {
   if (json === null) return null;
   if (type.kind === 'struct') return fromJson(type.fields, json);
   if (type.kind !== 'array') return primitiveOf(type.kind, json);
-  if (!Array.isArray(json)) throw new WireError(`Expected an array, found ${JSON.stringify(json)}`, 0);
+  if (!Array.isArray(json))
+    throw new WireError(`Expected an array, found ${JSON.stringify(json)}`, 0);
   return json.map((item, index) => {
     try {
       return inputOf(type.item, item);

@@ -253,7 +253,9 @@ export class Reader {
   tagCount(): number {
     const count = this.uvarint();
     if (count > TAGS_MAX || count > this.remaining) {
-      throw this.error(`A struct declares ${count} tagged fields, ${this.remaining} bytes are left`);
+      throw this.error(
+        `A struct declares ${count} tagged fields, ${this.remaining} bytes are left`,
+      );
     }
     return count;
   }

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { apiVersionsHandler, type Capabilities } from '../../src/server/api-versions.ts';
-import { type ListenerInfo, createDispatch } from '../../src/server/dispatch.ts';
+import { createDispatch, type ListenerInfo } from '../../src/server/dispatch.ts';
+import { errorName } from '../../src/wire/errors.ts';
 import { type OpenServer, openServer } from '../support/server/open-server.ts';
 import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
-import { errorName } from '../../src/wire/errors.ts';
 
 const CAPABILITIES: Capabilities = {
   versions: new Map([

@@ -10,7 +10,7 @@ describe('errors', () => {
     expect(new Set(Object.values(ERROR_CODES)).size).to.equal(Object.keys(ERROR_CODES).length);
   });
 
-  it('errorCode() accepts the coordinator\'s error names', () => {
+  it("errorCode() accepts the coordinator's error names", () => {
     const names: readonly ErrorName[] = ['NONE', 'FENCED_MEMBER_EPOCH', 'STREAMS_INVALID_TOPOLOGY'];
     expect(names.map(errorCode)).to.deep.equal([0, 110, 130]);
   });

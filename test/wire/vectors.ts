@@ -16,7 +16,8 @@ export function readVectors(file: string): JsonObject[] {
 function vectorsFolder(): string {
   let folder = dirname(fileURLToPath(import.meta.url));
   while (!existsSync(join(folder, 'test/vectors/messages.jsonl'))) {
-    if (folder === dirname(folder)) throw new Error('Cannot find test/vectors in any parent directory');
+    if (folder === dirname(folder))
+      throw new Error('Cannot find test/vectors in any parent directory');
     folder = dirname(folder);
   }
   return join(folder, 'test/vectors');

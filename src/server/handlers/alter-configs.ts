@@ -4,8 +4,8 @@ import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { ConfigResources, Outcome } from '../ports.ts';
 import {
-  type ConfigKind,
   authorizeConfigAccess,
+  type ConfigKind,
   configKind,
   emptyGroupId,
   unknownKind,
@@ -97,7 +97,8 @@ async function alterAll<R extends ResourceId>(
 
   async function alterOne(resource: R): Promise<Outcome> {
     const { resourceType, resourceName: name } = resource;
-    if ((counts.get(idOf(resource)) ?? 0) > 1) return invalidRequest('the resource appears more than once');
+    if ((counts.get(idOf(resource)) ?? 0) > 1)
+      return invalidRequest('the resource appears more than once');
     const kind = configKind(resourceType);
     if (kind === undefined) return unknownKind(resourceType);
     const authorizationError = authorizeConfigAccess(authorizer, principal, 'ALTER_CONFIGS', {

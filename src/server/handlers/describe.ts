@@ -1,7 +1,7 @@
 import type { DescribedGroup, DescribedTopology } from '../../../machines/state/commands.ts';
 import { AUTHORIZED_OPERATIONS_OMITTED, authorizedOperations } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
-import { type WireErrorName, errorCode } from '../../wire/errors.ts';
+import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 
@@ -37,7 +37,8 @@ export function handleDescribe(
     function toEntry(group: DescribedGroup): Entry {
       const { groupId, topology } = group;
       if (topology !== null && !topicNamesOf(topology).every(mayDescribeTopic)) {
-        const text = 'Cannot describe group: the client is not authorized to describe all of its topics';
+        const text =
+          'Cannot describe group: the client is not authorized to describe all of its topics';
         return errorEntry(groupId, 'TOPIC_AUTHORIZATION_FAILED', text);
       }
       const includesDescription = group.error === 'NONE' && request.includeTopologyDescription;

@@ -16,7 +16,7 @@ import {
 } from '../../../machines/topology/topology.ts';
 import { type Authorizer, allowAll, CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
-import { type WireErrorName, errorCode } from '../../wire/errors.ts';
+import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
@@ -69,9 +69,7 @@ export function handleHeartbeat(
       clientHost: connection.clientHost,
       apiVersion,
       mayNotCreate:
-        authorizer === allowAll
-          ? undefined
-          : createPermissionCheck(authorizer, connection.principal),
+        authorizer === allowAll ? undefined : topicCreationCheck(authorizer, connection.principal),
     };
 
     const respond = (result: HeartbeatResponse) => {
@@ -96,6 +94,7 @@ export function handleHeartbeat(
       topics.ensureKnown(requiredTopics(request.topology)),
       searchPatterns(request.topology, dependencies),
     ]);
+    // Wrap the promise, so that the connection is held only until the heartbeat is submitted.
     const submitted = lookups.then(([, patternSearch]) => ({
       pending: coordinator.heartbeat(
         patternSearch === undefined ? request : { ...request, patternSearch },
@@ -111,7 +110,7 @@ export function handleHeartbeat(
 }
 
 /** Creating a topic requires the CREATE permission on either the cluster or the topic. */
-function createPermissionCheck(authorizer: Authorizer, principal: string): Client['mayNotCreate'] {
+function topicCreationCheck(authorizer: Authorizer, principal: string): Client['mayNotCreate'] {
   return (names) =>
     authorizer.allows(principal, 'CREATE', 'CLUSTER', CLUSTER_RESOURCE)
       ? []

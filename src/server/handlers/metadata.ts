@@ -1,12 +1,12 @@
 import { byCodeUnits } from '../../../machines/model/ids.ts';
 import {
-  type ResourceType,
   AUTHORIZED_OPERATIONS_OMITTED,
   authorizedOperations,
   CLUSTER_RESOURCE,
+  type ResourceType,
 } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
-import { type WireErrorName, errorCode } from '../../wire/errors.ts';
+import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';

@@ -1,6 +1,6 @@
 import type { CommitRequest } from '../../../machines/state/commands.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
-import { type WireErrorName, errorCode } from '../../wire/errors.ts';
+import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';

@@ -1,5 +1,5 @@
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
-import { type WireErrorName, errorCode } from '../../wire/errors.ts';
+import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 

@@ -1,7 +1,7 @@
 /** Handlers that reject classic, consumer and share group requests in standalone mode. */
 
 import type { ResponseInput } from '../../wire/apis.ts';
-import { type WireErrorName, errorCode } from '../../wire/errors.ts';
+import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { logOncePerClient } from '../log-once-per-client.ts';

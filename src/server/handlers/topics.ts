@@ -1,8 +1,8 @@
 /** Handlers for the topic admin APIs, backed by the standalone topic catalogue. */
 
-import { type Operation, CLUSTER_RESOURCE } from '../../security/authorize.ts';
+import { CLUSTER_RESOURCE, type Operation } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
-import { type WireErrorName, errorCode } from '../../wire/errors.ts';
+import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
@@ -134,7 +134,10 @@ function findDuplicateNames(topics: readonly { readonly name: string }[]): Reado
 }
 
 function duplicateTopic(name: string): Outcome {
-  return { error: 'INVALID_REQUEST', message: `Topic ${name} appears more than once in the request` };
+  return {
+    error: 'INVALID_REQUEST',
+    message: `Topic ${name} appears more than once in the request`,
+  };
 }
 
 export function handleCreatePartitions(

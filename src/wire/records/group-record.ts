@@ -14,15 +14,15 @@ import type {
 import { Reader } from '../reader.ts';
 import { WireError } from '../wire-error.ts';
 import {
-  type RecordName,
-  type RecordType,
-  type ValueOfRecord,
   decodeRecordKey,
   decodeRecordValue,
   encodeRecordKey,
   encodeRecordValue,
   peekRecordType,
+  type RecordName,
+  type RecordType,
   recordTypeOf,
+  type ValueOfRecord,
 } from './record-types.ts';
 
 /** A serialized record. A null value is a tombstone. */

@@ -188,10 +188,10 @@ describe('group configs', () => {
     const wrong: readonly (readonly [name: string, hint: string])[] = [
       ['streams.sesion.timeout.ms', ' (did you mean streams.session.timeout.ms?)'],
       ['STREAMS.ASSIGNOR.NAME', ' (did you mean streams.assignor.name?)'],
-      ['group.streams.assignors', " (that is a broker setting; use streams.assignor.name)"],
+      ['group.streams.assignors', ' (that is a broker setting; use streams.assignor.name)'],
       [
         'group.streams.num.standby.replicas',
-        " (that is a broker setting; use streams.num.standby.replicas)",
+        ' (that is a broker setting; use streams.num.standby.replicas)',
       ],
       ['colour', ''],
     ];

@@ -204,7 +204,7 @@ describe('handleHeartbeat()', () => {
     expect(response.partitionsByUserEndpoint).to.deep.equal(ENDPOINTS);
   });
 
-  it('holds the connection until the topology\'s topic metadata is loaded', async () => {
+  it("holds the connection until the topology's topic metadata is loaded", async () => {
     const requested: (readonly string[])[] = [];
     let finishLookup = () => {};
     const { handler, calls } = setUp({

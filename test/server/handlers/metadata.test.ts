@@ -43,7 +43,7 @@ describe('handleMetadata()', () => {
   const errors = (response: Awaited<ReturnType<typeof fetchMetadata>>['response']) =>
     response.topics?.map(({ name, errorCode = 0 }) => [name, errorCode]);
 
-  it('reports this node as the only broker, controller and leader, at the listener\'s address', async () => {
+  it("reports this node as the only broker, controller and leader, at the listener's address", async () => {
     const { response, parts: dependencies } = await fetchMetadata([{ name: 'b' }]);
     const replicas = { leaderId: 1, leaderEpoch: 0, replicaNodes: [1], isrNodes: [1] };
     expect(response).to.deep.equal({

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import { errorName } from '../../../src/wire/errors.ts';
 import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import type { Authorizer } from '../../../src/security/authorize.ts';
@@ -11,6 +10,7 @@ import {
 import { createStandalone } from '../../../src/server/standalone.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
 import { apis } from '../../../src/wire/apis.ts';
+import { errorName } from '../../../src/wire/errors.ts';
 import { decodeRequestHeader, encodeRequestFrame } from '../../../src/wire/headers.ts';
 import { incoming } from '../../support/server/incoming.ts';
 import { standaloneDependencies } from '../../support/server/standalone-dependencies.ts';
