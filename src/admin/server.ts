@@ -2,6 +2,8 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from 'node:net';
 import type { Log } from '../../actors/ports.ts';
 import type { HostPort } from '../config/host-port.ts';
+import { systemClock } from '../lib/clock.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
 import { HttpError } from './http-error.ts';
 import { type AdminSources, answerAdmin, type HttpResponse } from './routes.ts';
 import type { ErrorResponse } from './views.ts';
@@ -89,7 +91,9 @@ async function answer(request: IncomingMessage, options: AdminOptions): Promise<
   try {
     refuseUnlessPlainGet(request);
     const timeoutMs = options.answerTimeoutMs ?? ANSWER_TIMEOUT_MS;
-    return await within(timeoutMs, answerAdmin(request.url ?? '/', options));
+    const pending = answerAdmin(request.url ?? '/', options);
+    const response = await withTimeout(systemClock, timeoutMs, pending);
+    return response ?? errorAnswer(503, `The request timed out after ${timeoutMs} ms`);
   } catch (error) {
     if (error instanceof HttpError) return errorAnswer(error.status, error.message);
     options.log.error({ error, url: request.url }, 'Admin request failed');
@@ -101,21 +105,6 @@ function refuseUnlessPlainGet({ method, headers }: IncomingMessage): void {
   if (method !== 'GET') throw new HttpError(405, `Method ${method} is not allowed; use GET`);
   if (headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0) {
     throw new HttpError(400, 'A GET request must not have a body');
-  }
-}
-
-async function within<T>(timeoutMs: number, work: Promise<T>): Promise<T> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(
-      () => reject(new HttpError(503, `Cannot answer within ${timeoutMs} ms`)),
-      timeoutMs,
-    );
-  });
-  try {
-    return await Promise.race([work, late]);
-  } finally {
-    clearTimeout(timer);
   }
 }
 

@@ -83,7 +83,7 @@ function unpacked(bytes: Buffer): string {
     const isTooLong = cause instanceof RangeError;
     const reason = isTooLong
       ? `the content exceeds the limit of ${PROBLEM_BYTES_MAX} bytes`
-      : reasonOf(cause);
+      : errorMessage(cause);
     throw new ProblemFileError(`gzip decompression failed: ${reason}`);
   }
 }
@@ -104,10 +104,6 @@ async function askFor({ group, admin }: { group: string; admin: HostPort }): Pro
   try {
     return readProblemFile(value);
   } catch (error) {
-    throw new CommandError(`Cannot read the problem of group "${group}": ${reasonOf(error)}`);
+    throw new CommandError(`Cannot read the problem of group "${group}": ${errorMessage(error)}`);
   }
-}
-
-function reasonOf(error: unknown): string {
-  return errorMessage(error);
 }
