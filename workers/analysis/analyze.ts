@@ -3,7 +3,7 @@ import { explainMoves } from './explain.ts';
 import { computeQualityMetrics } from './quality.ts';
 import { tallyRun } from './tally.ts';
 
-/** After a run: says why what moved is where it is, and takes its measures. */
+/** Computes the move reasons and quality metrics of a finished assignment. */
 export function analyzeAssignment(workspace: InputAndResult): void {
   const tally = tallyRun(workspace);
   explainMoves(workspace, tally);

@@ -5,20 +5,20 @@ import { decodeCustomAssignorReason, decodeReason } from './reason-codes.ts';
 
 type ReasonLookup = (partition: number) => MoveReason | undefined;
 
-/** What the reasons of one run are read from; nothing of it may change any more. */
+/** The reason codes of one run. The arrays must not be modified afterwards. */
 type Codes = {
   readonly numbering: TaskNumbering;
   readonly memberIds: readonly string[];
   readonly standbys: EncodedLists;
-  /** By task. */
+  /** Indexed by task. */
   readonly activeCodes: Uint8Array;
-  /** Beside the tasks of `standbys`. */
+  /** Parallel to `standbys.tasks`. */
   readonly standbyCodes: Uint8Array;
-  /** A user's own assignor placed the tasks. */
+  /** Whether a custom assignor produced the assignment. */
   readonly isByModule: boolean;
 };
 
-/** The reasons of a run, in codes until somebody asks. */
+/** The move reasons of one run, decoded on demand. */
 export class EncodedReasons implements MoveReasons {
   readonly #codes: Codes;
   readonly #decode: typeof decodeReason;
@@ -60,7 +60,7 @@ export class EncodedReasons implements MoveReasons {
 
 const noReason: ReasonLookup = () => undefined;
 
-/** Where a number is in an ascending part of a list; -1: nowhere. */
+/** Returns the index of the task in the sorted range [from, to), or -1. */
 function binarySearch(task: number, tasks: Int32Array, from: number, to: number): number {
   let low = from;
   let high = to - 1;

@@ -11,11 +11,9 @@ import { computeShareReasons, exceedsShare, type ShareReasons } from './share-re
 import type { Tally } from './tally.ts';
 
 /**
- * Says why each task that is new to its member is there: into `dense.activeReason`, by task, and into `dense.standbyReason`,
- * beside `dense.standbyTask`. Reads problem and result alone, so it is true whatever assignor ran; only what moved is looked
- * at closely.
- *
- * See `DEPARTURE_REASONS` and `PLACEMENT_REASONS` for what each reason promises.
+ * Writes a reason code to `activeReason` or `standbyReason` for each task that is new to its
+ * member. Reasons are inferred from the input and the result alone, so they apply to any assignor.
+ * `DEPARTURE_REASONS` and `PLACEMENT_REASONS` define their meanings.
  */
 export function explainMoves(workspace: InputAndResult, tally: Tally): void {
   const shareReasons = computeShareReasons(workspace, tally);
@@ -82,7 +80,7 @@ function explainStandbys(workspace: InputAndResult, shareReasons: ShareReasons):
   }
 }
 
-/** What the member or its process had of the task, as half of a code; 0: nothing. */
+/** Returns the placement code for the state that the member or its process had, or 0 if none. */
 function localStateReason(
   workspace: WorkspaceInput,
   task: number,
@@ -107,14 +105,14 @@ function localStateReason(
   return 0;
 }
 
-/** What it is called when the member itself had a copy, by the role of the candidate. */
+/** The placement code for a member that held a replica, by its previous role. */
 const REASON_BY_ROLE: Readonly<Record<number, number>> = {
   [CANDIDATE.standby]: PLACEMENT.hadStandby,
   [CANDIDATE.warmup]: PLACEMENT.hadWarmup,
   [CANDIDATE.secondActive]: PLACEMENT.claimed,
 };
 
-/** Why the task has a standby that it had not. */
+/** Returns the departure code for a new standby. If several apply, the lowest code wins. */
 function standbyDepartureReason(
   workspace: InputAndResult,
   task: number,
@@ -155,7 +153,7 @@ function countStandbys({ size, standby }: InputAndResult, task: number): number 
   return count;
 }
 
-/** How many actives of a subtopology members and processes had; counted when it is asked for. */
+/** Lazily counts the previous active tasks of one subtopology per member and per process. */
 class SubtopologyCounts {
   readonly #dense: InputAndResult;
   readonly #tally: Tally;
@@ -201,7 +199,7 @@ class SubtopologyCounts {
   }
 }
 
-/** Says whether every process with a fresh member has a copy of a task. */
+/** Checks whether every eligible process is assigned a replica of a task. */
 class ProcessCoverage {
   readonly #dense: InputAndResult;
   readonly #isEligible: Uint8Array;

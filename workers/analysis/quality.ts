@@ -4,16 +4,12 @@ import type { Tally } from './tally.ts';
 
 type MetricName = (typeof QUALITY_METRICS)[number];
 
-/** The places of the figures in `dense.figures`; behind them there is one per tag. */
+/** The index of each metric in `workspace.quality`. */
 const INDEX = Object.fromEntries(QUALITY_METRICS.map((name, index) => [name, index])) as Readonly<
   Record<MetricName, number>
 >;
 
-/**
- * Takes the measures of a run that is over, into `dense.figures`. One pass over tasks and candidates.
- *
- * Source: assignors 3.
- */
+/** Computes the metrics described in docs/assignors.md and writes them to `workspace.quality`. */
 export function computeQualityMetrics(workspace: InputAndResult, tally: Tally): void {
   const { quality, size, activeStart } = workspace;
   quality.fill(0);
@@ -34,7 +30,7 @@ export function computeQualityMetrics(workspace: InputAndResult, tally: Tally): 
   computeTagDiversity(workspace, tally.statefulTasks);
 }
 
-/** @param tags the names of the problem's tag keys, in their order. */
+/** Decodes `workspace.quality`. `tags` lists the problem's tag keys in their configured order. */
 export function readQualityMetrics(
   { quality }: InputAndResult,
   tags: readonly string[],
@@ -80,7 +76,7 @@ function loadSpread({
   return spreadOf(loads);
 }
 
-/** How many tasks have to leave their members, when all are to hold the whole part of an even share or one more. */
+/** Returns the fewest moves that bring all members' task counts within one of each other. */
 function minimumMoves(held: Int32Array, taskCount: number): number {
   if (held.length === 0) return 0;
   const floor = Math.floor(taskCount / held.length);
@@ -95,7 +91,10 @@ function minimumMoves(held: Int32Array, taskCount: number): number {
   return surplus - Math.min(above, taskCount - floor * held.length);
 }
 
-/** Copies built, held and kept, and states found on disk. Processes are marked with the task at hand. */
+/**
+ * Counts the replicas built, held and retained, and the on-disk states reused. The per-process
+ * arrays are stamped with the current task number, so they need no clearing between tasks.
+ */
 function countReplicas(workspace: InputAndResult): void {
   const { quality, size, subtopologyStart, stateful, active, standby, procOf, prevActive } =
     workspace;
@@ -163,7 +162,7 @@ function countReplicas(workspace: InputAndResult): void {
   quality[INDEX.statesReused] = statesReused;
 }
 
-/** Q10 of every tag; NaN where it has no meaning. */
+/** Computes the diversity of each tag key, or NaN without stateful tasks or a second tag value. */
 function computeTagDiversity(workspace: InputAndResult, statefulTasks: number): void {
   const { quality, size, subtopologyStart, stateful } = workspace;
   for (let k = 0; k < size.tagKeys; k++) {
@@ -196,7 +195,7 @@ function countValues({ size, tagValue }: WorkspaceInput, k: number): number {
   return highest + 1;
 }
 
-/** Returns 1 when the member's process brings a value that the task had not yet, else 0. */
+/** Records the member's tag value for the task. Returns 1 if the value is new, otherwise 0. */
 function countIfNewValue(
   { size, procOf, tagValue }: WorkspaceInput,
   k: number,

@@ -1,13 +1,17 @@
+/**
+ * Encodes a move reason in one byte. The high four bits say why the task left its owner, and the
+ * low four why it went to the new one. Both are numbered from 1, so 0 means that it did not move.
+ */
+
 import {
   DEPARTURE_REASONS,
   type MoveReason,
   PLACEMENT_REASONS,
 } from '../../machines/model/assignment-analysis.ts';
 
-/** A reason is eight bits: one half says why the task left, the other why it is here, both counted from 1. 0: it is not new. */
 const RADIX = 16;
 
-/** Halves of codes; a sum of one of each is a code. */
+/** A complete code is the sum of a departure code and a placement code. */
 export const DEPARTURE = numberReasons(DEPARTURE_REASONS, RADIX);
 export const PLACEMENT = numberReasons(PLACEMENT_REASONS, 1);
 
@@ -18,7 +22,7 @@ function numberReasons<K extends string>(
   return Object.fromEntries(names.map((name, i) => [name, (i + 1) * unit])) as Record<K, number>;
 }
 
-/** By code. */
+/** Indexed by code. */
 const REASONS: readonly (MoveReason | undefined)[] = Array.from(
   { length: RADIX * RADIX },
   (_, code) => {
@@ -28,7 +32,7 @@ const REASONS: readonly (MoveReason | undefined)[] = Array.from(
   },
 );
 
-/** What can be seen from before and after, whoever assigned and whatever for. */
+/** The departure reasons that assume nothing about the assignor's goals. */
 const OBSERVABLE_DEPARTURES: ReadonlySet<MoveReason['leaving']> = new Set([
   'unheard',
   'unowned',
@@ -37,21 +41,21 @@ const OBSERVABLE_DEPARTURES: ReadonlySet<MoveReason['leaving']> = new Set([
   'copyPromoted',
 ]);
 
-/** By code, of an assignor whose motives are not known. */
+/** Indexed by code. */
 const CUSTOM_ASSIGNOR_REASONS: readonly (MoveReason | undefined)[] = REASONS.map((reason) => {
   if (reason === undefined) return undefined;
   const leaving = OBSERVABLE_DEPARTURES.has(reason.leaving) ? reason.leaving : 'assignor';
   return REASONS[DEPARTURE[leaving] + PLACEMENT.assignor];
 });
 
-/** What a code of `dense.activeReason` or `dense.standbyReason` stands for; undefined: the task is not new there. */
+/** Decodes a reason code. Returns undefined if the task did not move. */
 export function decodeReason(code: number): MoveReason | undefined {
   return REASONS[code];
 }
 
 /**
- * As {@link decodeReason}, of what a user's own assignor placed. Even shares and copies that there are already are what ours
- * go by: of another it is said what was to be placed, and that it placed it.
+ * Decodes a reason code for a custom assignor. Such an assignor may not aim for balance or state
+ * reuse, so reasons based on those goals are replaced with `assignor`.
  */
 export function decodeCustomAssignorReason(code: number): MoveReason | undefined {
   return CUSTOM_ASSIGNOR_REASONS[code];

@@ -1,6 +1,6 @@
 import { at, type InputAndResult } from '../buffer/layout.ts';
 
-/** Answers how different the tags of a task's copies are. */
+/** Compares the rack tags of a task's replicas in a finished assignment. */
 export class ReplicaTags {
   readonly #dense: InputAndResult;
 
@@ -8,14 +8,14 @@ export class ReplicaTags {
     this.#dense = workspace;
   }
 
-  /** Whether the process of one of the task's standbys has a tag value that no other copy has. */
+  /** Whether the member's standby has a tag value that no other replica of the task has. */
   addsTagValue(task: number, member: number): boolean {
     const { tagKeys } = this.#dense.size;
     for (let k = 0; k < tagKeys; k++) if (this.#isNew(task, member, k, member)) return true;
     return false;
   }
 
-  /** Whether a standby's process has a tag value that no other copy has, where that of a former standby had none. */
+  /** Whether the member adds a new value for a tag key for which the former holder would not. */
   improvesDiversity(task: number, member: number, former: number): boolean {
     const { tagKeys } = this.#dense.size;
     for (let k = 0; k < tagKeys; k++) {
@@ -26,7 +26,9 @@ export class ReplicaTags {
     return false;
   }
 
-  /** Whether the member has a value of the tag that the task's copies have not, but for one of them. */
+  /**
+   * Whether the member's value for key `k` differs from that of every replica except `excluded`.
+   */
   #isNew(task: number, member: number, k: number, excluded: number): boolean {
     const { size, active, standby } = this.#dense;
     const value = this.#valueOf(member, k);

@@ -2,16 +2,20 @@ import { at, type InputAndResult, isSet } from '../buffer/layout.ts';
 import { DEPARTURE, PLACEMENT } from './reason-codes.ts';
 import type { Tally } from './tally.ts';
 
-/** How members stand to their even shares, as halves of reason codes; 0: their counts say nothing. By member. */
+/**
+ * Per member: the departure and placement codes that follow from comparing its task counts with an
+ * even share. An entry is 0 if the counts explain nothing.
+ */
 export type ShareReasons = {
-  /** Why a task with state leaves. */
+  /** Why a stateful active task would leave the member. */
   readonly statefulDeparture: Uint8Array;
-  /** Why a task without state leaves. */
+  /** Why a stateless task would leave the member. */
   readonly statelessDeparture: Uint8Array;
-  /** It has its share of actives without one more; of tasks in both roles. */
+  /** Set if one more task would exceed the member's share of active tasks. */
   readonly ownerFull: Uint8Array;
+  /** Set if one more task would exceed the member's share of active and standby tasks. */
   readonly holderFull: Uint8Array;
-  /** It would have less than its share without one of them. */
+  /** These three are set if the member would be below the respective share with one task fewer. */
   readonly statefulPlacement: Uint8Array;
   readonly statelessPlacement: Uint8Array;
   readonly standbyPlacement: Uint8Array;
@@ -80,7 +84,7 @@ export function computeShareReasons(workspace: InputAndResult, tally: Tally): Sh
   return reasons;
 }
 
-/** One task alone is above nobody's share. */
+/** A single task never counts as excess, even if the share is less than one. */
 export function exceedsShare(held: number, share: number): boolean {
   return held > Math.max(1, share);
 }

@@ -1,26 +1,26 @@
 import { at, type InputAndResult, isSet } from '../buffer/layout.ts';
 
-/** Who had how much before a run, and who has how much after it. */
+/** Task counts before and after an assignment, shared by the move reasons and quality metrics. */
 export type Tally = {
   readonly statefulTasks: number;
-  /** Actives that somebody had, and those of them that have another owner now, or none; then the same of stateful ones. */
+  /** The active tasks that had an owner. */
   readonly held: number;
+  /** The active tasks that are no longer assigned to their previous owner. */
   readonly moved: number;
   readonly statefulHeld: number;
   readonly statefulMoved: number;
-  /** Members that take part: fresh ones, and stale ones that have an active task. */
+  /** The eligible members, plus the stale members that are assigned an active task. */
   readonly participants: number;
-  /** By member: actives before. */
+  /** Per member: its active tasks before the assignment. */
   readonly heldActive: Int32Array;
   readonly heldStateful: Int32Array;
-  /** By member: actives after. */
+  /** Per member: its active tasks after the assignment. */
   readonly assignedActive: Int32Array;
   readonly assignedStateful: Int32Array;
-  /** By process: members that take part. */
+  /** Per process: its number of participants. */
   readonly procParticipants: Int32Array;
 };
 
-/** Counts what the passes that look back on a run compare. */
 export function tallyRun(workspace: InputAndResult): Tally {
   const { size, subtopologyStart, active, prevActive, isStale, procOf } = workspace;
   const heldActive = new Int32Array(size.members);

@@ -1,3 +1,8 @@
+/**
+ * The built-in assignors. See docs/assignors.md for their goals, and ../buffer/layout.ts for the
+ * arrays and terms that they share.
+ */
+
 import { ALGORITHMS, type Workspace } from '../buffer/layout.ts';
 import { assignBalanced } from './balanced/balanced.ts';
 import { assignHighlyAvailable } from './highly-available/highly-available.ts';
@@ -13,7 +18,10 @@ const IMPLEMENTATIONS: Readonly<
   kafka_sticky: assignAsKafka,
 };
 
-/** Runs the algorithm that the problem names; fills the result arrays, whatever stood in them and in the scratch. */
+/**
+ * Runs the algorithm that the problem selects and fills the result arrays. The result depends only
+ * on the input arrays, never on earlier contents of the result or scratch arrays.
+ */
 export function runAlgorithm(workspace: Workspace): void {
   const name = ALGORITHMS[workspace.stats.algorithm];
   if (name === undefined)

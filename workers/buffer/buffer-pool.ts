@@ -1,14 +1,11 @@
-/** The smallest buffer handed out, bytes. */
 const MIN_BUFFER_BYTES = 1 << 14;
 
 /**
- * Shared buffers by size class (powers of two), so that steady runs allocate nothing. Keeps at most `maxPerClass`
- * buffers per class and `maxBytes` bytes in all; what is given back beyond that is left to the collector.
+ * A pool of shared buffers in power-of-two size classes, so that repeated runs reuse memory. It
+ * retains at most `maxPerClass` buffers per class and `maxBytes` in total.
  *
- * A buffer belongs to whoever took it until it is given back. One that a lost thread may still write to is simply
- * not given back: it goes when the thread is gone.
- *
- * Source: assignors 9.2, 9.3.
+ * The caller owns a buffer until it releases it. A buffer that an unresponsive thread may still
+ * write to must not be released; it is garbage collected after that thread exits.
  */
 export class BufferPool {
   readonly #free = new Map<number, SharedArrayBuffer[]>();
@@ -21,7 +18,7 @@ export class BufferPool {
     this.#maxBytes = maxBytes;
   }
 
-  /** A buffer of at least this many bytes, with anything in it. */
+  /** Returns a buffer of at least the given size, with arbitrary contents. */
   acquire(bytes: number): SharedArrayBuffer {
     const classBytes = this.sizeClass(bytes);
     const pooled = this.#free.get(classBytes)?.pop();
@@ -30,7 +27,7 @@ export class BufferPool {
     return pooled;
   }
 
-  /** The size of the buffers that are handed out for so many bytes. */
+  /** Returns the size of the buffer that a request for `bytes` receives. */
   sizeClass(bytes: number): number {
     return Math.max(MIN_BUFFER_BYTES, 2 ** Math.ceil(Math.log2(bytes)));
   }

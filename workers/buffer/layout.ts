@@ -1,38 +1,56 @@
+/**
+ * The memory layout of an assignor run. Input, result and scratch are typed arrays in a single
+ * SharedArrayBuffer, so a worker thread can use them without copying.
+ *
+ * Tasks are numbered by (subtopology id, partition), and members and processes by id, in UTF-16
+ * code unit order. For `kafka_sticky`, members and processes follow Java's HashMap order instead.
+ * Lists of lists use compressed sparse row (CSR) form: row `i` is the range [start[i], start[i +
+ * 1]) of a second array.
+ *
+ * The assignors use these terms:
+ * - A member is eligible for new tasks unless its topology epoch is stale. A process (`proc`) is
+ *   eligible if one of its members is.
+ * - Siblings are members of the same process. They share its state directory.
+ * - A candidate (`cand`) for a task is a member, other than its active owner, that holds a replica
+ *   of the task or has its state on disk.
+ * - A tentative placement is written to the result but not yet counted, and may be reverted.
+ */
+
 import { QUALITY_METRICS } from '../../machines/model/assignment-analysis.ts';
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
 
-/** Numbers of a problem that fix the length of every array. */
+/** The dimensions of a problem, which determine the length of every array. */
 export type ProblemSizes = {
   readonly subtopologies: number;
   readonly tasks: number;
   readonly members: number;
   readonly processes: number;
-  /** Standbys asked for per stateful task; counts in the total quota. */
+  /** The configured `num.standby.replicas`. The total quota is based on this value. */
   readonly replicas: number;
-  /** Standbys a task can have at most: `replicas`, or one less than there are processes. */
+  /** The configured number of standbys, capped at `processes - 1`. */
   readonly slots: number;
   readonly tagKeys: number;
-  /** Groups of processes with equal tags; 1 without tag keys. */
+  /** The number of distinct combinations of tag values, or 1 if there are no tag keys. */
   readonly tagGroups: number;
   readonly candidates: number;
 };
 
-/** What can be run: our assignors, and Kafka's own sticky, which places tasks down to which of equals it takes. */
+/** The built-in assignors, plus an exact reproduction of Apache Kafka's sticky assignor. */
 export const ALGORITHMS = [...ASSIGNORS, 'kafka_sticky'] as const;
 
-/** Numbers of a problem that fix no length. */
+/** The header fields that do not affect the layout. */
 export type ProblemStats = {
-  /** What is to run, by its place in {@link ALGORITHMS}. */
+  /** An index into {@link ALGORITHMS}. */
   readonly algorithm: number;
-  /** Tasks that somebody has as active. */
+  /** The number of tasks that currently have an active owner. */
   readonly held: number;
-  /** Candidates that hold a copy now, in whatever role; the others have it on disk. */
+  /** The number of candidates that hold a replica. The others only have state on disk. */
   readonly copies: number;
-  /** Members with a stale topology epoch. */
+  /** The number of members with a stale topology epoch. */
   readonly stale: number;
 };
 
-/** Why a member is a candidate for a task. */
+/** Why a member is a candidate. `secondActive` means that two members claim the active task. */
 export const CANDIDATE = { standby: 0, warmup: 1, disk: 2, secondActive: 3 } as const;
 
 /** The encoded assignment problem. Only the encoder writes to it. */
@@ -211,10 +229,10 @@ const EMPTY_SIZES: ProblemSizes = {
 const EMPTY_STATS: ProblemStats = { algorithm: 0, held: 0, copies: 0, stale: 0 };
 const SIZE_FIELDS = Object.keys(EMPTY_SIZES) as (keyof ProblemSizes)[];
 const STAT_FIELDS = Object.keys(EMPTY_STATS) as (keyof ProblemStats)[];
-/** Int32 words; an even number, so that what lies behind it is aligned. */
+/** The header length in 32-bit words. It is even so that the arrays are 8-byte aligned. */
 const HEADER_WORDS = 16;
 
-/** Hands out consecutive parts of a buffer; without one it only counts their bytes. */
+/** A bump allocator over a buffer. Without a buffer, it only measures the space required. */
 class Arena {
   bytes = HEADER_WORDS * 4;
   readonly buffer: SharedArrayBuffer;
@@ -240,7 +258,7 @@ class Arena {
     return this.#measureOnly ? NO_BYTES : new Uint8Array(this.buffer, offset, length);
   }
 
-  /** Parts begin at whole words of eight bytes: shared memory is copied word by word where both ends do, else byte by byte. */
+  /** Aligns to 8 bytes, because V8 copies unaligned shared memory one byte at a time. */
   #allocate(bytes: number): number {
     const offset = this.bytes;
     this.bytes += Math.ceil(bytes / 8) * 8;
@@ -253,11 +271,6 @@ const NO_DOUBLES = new Float64Array(0);
 const NO_INTS = new Int32Array(0);
 const NO_BYTES = new Uint8Array(0);
 
-/**
- * Every array of a problem, in the order it lies in the buffer.
- * Tasks are numbered by (subtopology id, partition), members and processes by id, all in code-unit order.
- * `xStart` and `x` together are lists by row: row i is `x[xStart[i]]` up to `x[xStart[i + 1]]`.
- */
 function layOut(size: ProblemSizes, stats: ProblemStats, arena: Arena): Workspace {
   const {
     subtopologies: S,
@@ -268,8 +281,8 @@ function layOut(size: ProblemSizes, stats: ProblemStats, arena: Arena): Workspac
     tagKeys: K,
     candidates: C,
   } = size;
-  // One literal, so that all have one shape to the compiler. A copy with something added would have a shape of its own
-  // each time, and no code could be compiled for it.
+  // A single object literal gives every workspace the same V8 hidden class. Building it with
+  // spreads would create a new class each time and deoptimize the assignors.
   return {
     size,
     stats,
@@ -358,14 +371,14 @@ function layOut(size: ProblemSizes, stats: ProblemStats, arena: Arena): Workspac
   };
 }
 
-/** Bytes a problem of this size needs. */
+/** Returns the buffer size that a problem with these dimensions needs. */
 export function workspaceBytes(size: ProblemSizes): number {
   const arena = new Arena();
   layOut(size, EMPTY_STATS, arena);
   return arena.bytes;
 }
 
-/** Makes a buffer hold a problem of this size; the arrays still contain whatever was there. */
+/** Writes the header and returns views of the arrays, which are left uninitialized. */
 export function createWorkspace(
   buffer: SharedArrayBuffer,
   size: ProblemSizes,
@@ -380,7 +393,7 @@ export function createWorkspace(
   return openWorkspace(buffer);
 }
 
-/** Opens a buffer that {@link createWorkspace} made, in any thread. Refuses one that it did not make. */
+/** Opens a buffer prepared by {@link createWorkspace}, in any thread. Throws for other buffers. */
 export function openWorkspace(buffer: SharedArrayBuffer): Workspace {
   const [magic, ...words] = new Int32Array(buffer, 0, HEADER_WORDS);
   if (magic !== MAGIC)
@@ -397,12 +410,11 @@ function toRecord<K extends string>(
   return Object.fromEntries(names.map((name, i) => [name, words[i]])) as Record<K, number>;
 }
 
-/** The number at an index that is known to be inside. */
+/** Reads an element. The caller guarantees that the index is in bounds. */
 export function at(values: Int32Array, index: number): number {
   return values[index] as number;
 }
 
-/** Whether the flag at an index that is known to be inside is set. */
 export function isSet(flags: Uint8Array, index: number): boolean {
   return flags[index] === 1;
 }

@@ -1,6 +1,10 @@
+/**
+ * Selects and orders encoded tasks. Ascending task numbers are in (subtopology, partition) order;
+ * many passes need (partition, subtopology) order instead, which interleaves the subtopologies.
+ */
+
 import { at, type InputAndResult, isSet, type Workspace, type WorkspaceInput } from './layout.ts';
 
-/** Which tasks a pass is about. */
 export type TaskKind = 'stateful' | 'stateless';
 
 export function isOfKind(
@@ -19,7 +23,7 @@ export function isTaskOfKind(
   return (stateful[subtopologyOf[task] as number] === 1) === (kind === 'stateful');
 }
 
-/** Whether a task that somebody had as active is somebody else's now, or nobody's. */
+/** Whether the task had an active owner and is no longer assigned to it. */
 export function hasMoved({ active, prevActive }: InputAndResult, task: number): boolean {
   return prevActive[task] !== -1 && prevActive[task] !== active[task];
 }
@@ -34,7 +38,7 @@ export function countTasks(workspace: WorkspaceInput, kind: TaskKind): number {
   return tasks;
 }
 
-/** Visits the tasks of a kind by (subtopology, partition); for passes that no time depends on. */
+/** Visits the tasks of one kind in ascending order. Hot loops iterate inline instead. */
 export function forEachTask(
   workspace: WorkspaceInput,
   kind: TaskKind,
@@ -48,7 +52,7 @@ export function forEachTask(
   }
 }
 
-/** Lists in `rest` the tasks of a kind that have no owner yet, ascending; returns how many there are. */
+/** Writes the unassigned tasks of one kind to `unplaced`, ascending. Returns their number. */
 export function listUnplaced(workspace: Workspace, kind: TaskKind): number {
   const { size, subtopologyStart, active, unplaced } = workspace;
   let length = 0;
@@ -62,7 +66,7 @@ export function listUnplaced(workspace: Workspace, kind: TaskKind): number {
   return length;
 }
 
-/** Takes those out of `rest` that have an owner by now; returns how many are left. */
+/** Removes the tasks that now have an owner from `unplaced` and returns its new length. */
 export function dropPlaced({ unplaced, active }: Workspace, unplacedCount: number): number {
   let length = 0;
   for (let i = 0; i < unplacedCount; i++) {
@@ -72,17 +76,10 @@ export function dropPlaced({ unplaced, active }: Workspace, unplacedCount: numbe
   return length;
 }
 
-/**
- * Writes the tasks of a kind in (partition, subtopology) order into a list: goes over the partitions, and for each over
- * the subtopologies that have it.
- *
- * @returns how many tasks there are.
- *
- * Source: assignors 9.1.
- */
+/** Writes all tasks of one kind in (partition, subtopology) order and returns their number. */
 export function orderTasks(workspace: WorkspaceInput, kind: TaskKind, into: Int32Array): number {
   const { size, subtopologyStart } = workspace;
-  // The first tasks of the subtopologies that have the partition, and how many tasks those have.
+  // The first task and the task count of each subtopology that still has partitions left.
   const first = new Int32Array(size.subtopologies);
   const length = new Int32Array(size.subtopologies);
   let remaining = 0;
@@ -96,7 +93,7 @@ export function orderTasks(workspace: WorkspaceInput, kind: TaskKind, into: Int3
   let filled = 0;
   for (let partition = 0; remaining > 0; partition++) {
     if (partition === minLength) {
-      // Some end here; they are looked for only then.
+      // Remove the subtopologies that end here.
       let nextRemaining = 0;
       minLength = INT32_MAX;
       for (let i = 0; i < remaining; i++) {
@@ -115,10 +112,8 @@ export function orderTasks(workspace: WorkspaceInput, kind: TaskKind, into: Int3
 const INT32_MAX = 2 ** 31 - 1;
 
 /**
- * Puts a task behind the first `length` entries of `few`, if it is not among them. Uses `rest`, in which each task that was
- * put finds its place.
- *
- * @returns how many there are then.
+ * Appends a task to `selected` unless it is already present, and returns the new length. This is a
+ * sparse set that uses `unplaced` as its index, so it overwrites that array.
  */
 export function selectTask(
   { selected, unplaced }: Workspace,
@@ -133,9 +128,10 @@ export function selectTask(
 }
 
 /**
- * Lists the first `length` entries of `few`, different tasks of a kind, in (partition, subtopology) order. Counting sort.
+ * Sorts the first `length` tasks of `selected` into (partition, subtopology) order with a counting
+ * sort. The tasks must be distinct and of the given kind.
  *
- * @returns the list, in scratch that the next call uses.
+ * @returns A scratch array that is valid until the next selection or sort.
  */
 export function sortSelected(workspace: Workspace, length: number, kind: TaskKind): Int32Array {
   const { subtopologyStart, selected, sorted, buckets } = workspace;
@@ -179,7 +175,7 @@ function isAscending(list: Int32Array, length: number): boolean {
   return true;
 }
 
-/** Brings the tasks of each subtopology in `few` together, subtopologies ascending. */
+/** Sorts `selected` by subtopology with a counting sort. */
 function groupBySubtopology(
   { size, subtopologyOf, selected, sorted, buckets }: Workspace,
   length: number,
@@ -200,7 +196,6 @@ function groupBySubtopology(
   for (let i = 0; i < length; i++) selected[i] = sorted[i] as number;
 }
 
-/** How many tasks the largest subtopology of a kind has. */
 function maxPartitionCount(workspace: WorkspaceInput, kind: TaskKind): number {
   const { size, subtopologyStart } = workspace;
   let partitionCount = 0;

@@ -7,13 +7,12 @@ import {
 } from '../buffer/layout.ts';
 
 /**
- * Finds the first breach of the hard invariants in a result, from the lists that will be handed out, and says it in words.
- * Takes its time: it is asked where something is wrong, or where stale members make what is right depend on the task.
+ * Describes the first invariant that the per-member task lists violate, or returns undefined. This
+ * is the slow path of `findViolation`, used after the fast check fails or if any member is stale.
+ * Messages identify tasks, members and processes by their encoded numbers. The keys H1 to H7 are
+ * defined in docs/assignors.md.
  *
- * @param promisesQuotas whether H7 is asked for.
- * @returns beginning with the rule's id; undefined if the result is sound.
- *
- * Source: assignors 2 (H1 to H7), 2.1; coordination ASG-11.
+ * @param promisesQuotas Whether to check the active task quotas (H7).
  */
 export function describeViolation(
   workspace: InputAndResult,
@@ -31,7 +30,7 @@ export function describeViolation(
   );
 }
 
-/** H1: no task twice; H2; stale members keep only. */
+/** Fills `owner`. Rejects unknown and duplicate tasks, and new tasks on stale members. */
 function readActives(workspace: InputAndResult, owner: Int32Array): string | undefined {
   const { size, activeStart, activeTask, prevActive, isStale } = workspace;
   if (at(activeStart, 0) !== 0) return 'H2: list of actives does not begin at 0';
@@ -51,7 +50,7 @@ function readActives(workspace: InputAndResult, owner: Int32Array): string | und
   return undefined;
 }
 
-/** H2 to H4. */
+/** Fills `standbyProcesses`. Rejects unknown, misplaced and surplus standbys. */
 function readStandbys(
   workspace: InputAndResult,
   owner: Int32Array,
@@ -89,7 +88,7 @@ function readStandbys(
   return undefined;
 }
 
-/** H1: every task has an owner as long as someone may take new tasks; and the two forms of the result agree. */
+/** Checks that the lists match `active`, and that all tasks are owned if a member is eligible. */
 function checkOwners(workspace: InputAndResult, owner: Int32Array): string | undefined {
   const anyEligible = workspace.isStale.includes(0);
   for (let t = 0; t < workspace.size.tasks; t++) {
@@ -99,7 +98,7 @@ function checkOwners(workspace: InputAndResult, owner: Int32Array): string | und
   return undefined;
 }
 
-/** H5: the standbys asked for, or as many as there are processes that may hold one. */
+/** Checks that each task has the configured standbys, or as many as the processes allow. */
 function checkStandbyCounts(
   workspace: WorkspaceInput,
   owner: Int32Array,
@@ -126,7 +125,7 @@ function checkStandbyCounts(
   return undefined;
 }
 
-/** Processes without a fresh member that hold the task as standby, and so may keep it. */
+/** Counts the ineligible processes that already hold a standby of the task and may keep it. */
 function countStaleHolders(
   workspace: WorkspaceInput,
   t: number,
@@ -149,7 +148,7 @@ function countStaleHolders(
   return holders;
 }
 
-/** H7, which sticky promises; stale members make it impossible. */
+/** Checks the active task quotas, which cannot be guaranteed if any member is stale. */
 function checkQuotas(workspace: InputAndResult): string | undefined {
   const { size, activeStart, activeTask, subtopologyOf, stateful, subtopologyStart } = workspace;
   if (workspace.stats.stale > 0) return undefined;

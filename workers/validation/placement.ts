@@ -1,21 +1,19 @@
 import { listAll } from '../assignors/common/member-lists.ts';
 import { at, type InputAndResult, isSet, type WorkspaceInput } from '../buffer/layout.ts';
 
-/** Where every task is to be, in dense numbers: what comes of an assignor that is not one of ours. */
+/** The encoded output of a custom assignor. */
 export type Placement = {
-  /** By task: a member, or -1. */
+  /** Per task: a member, or -1. */
   readonly active: Int32Array;
-  /** By task `slots` members; the rest -1. */
+  /** Per task: `standbysPerTask` slots, each holding a member or -1. */
   readonly standby: Int32Array;
 };
 
 /**
- * Makes a placement the result of a problem, as if one of our assignors had found it. Trusts nothing of it: members that
- * are none, and standbys of stateless tasks, are refused here, everything else is for `findViolation` to find.
+ * Copies an untrusted placement into the result arrays. It checks only what is needed to build the
+ * per-member lists, so the caller must then run `findViolation`.
  *
- * @returns what is wrong with it, beginning with the rule's id; undefined if the result is filled in.
- *
- * Source: assignors 2 (H2, H4).
+ * @returns A description of the violation, or undefined if the result was written.
  */
 export function applyPlacement(
   workspace: InputAndResult,

@@ -3,13 +3,12 @@ import { countTasks } from '../buffer/task-order.ts';
 import { describeViolation } from './describe-violation.ts';
 
 /**
- * Checks a result against the hard invariants, from the lists that will be handed out, before anyone uses it. Trusts
- * nothing that the assignor computed; uses the scratch of the buffer.
+ * Validates a result against the invariants H1 to H7 of docs/assignors.md. It checks the task lists
+ * that members will receive and relies on none of the assignor's counters. A fast pass decides
+ * validity, and {@link describeViolation} produces the message.
  *
- * @param options.promisesQuotas whether H7 is asked for; sticky alone promises it.
- * @returns the first breach found, in words, beginning with the rule's id; undefined if the result is sound.
- *
- * Source: assignors 2 (H1 to H7), 2.1; coordination ASG-11. H8 is a matter of two runs.
+ * @param options.promisesQuotas Whether to check the quotas (H7), which only `sticky` guarantees.
+ * @returns A description of the first violation, or undefined if the result is valid.
  */
 export function findViolation(
   workspace: Workspace,
@@ -22,7 +21,7 @@ export function findViolation(
   );
 }
 
-/** H1 to H5. */
+/** Checks everything except the quotas, assuming that no member is stale. */
 function isValid(workspace: Workspace): boolean {
   const { size, subtopologyStart, stateful, standbyStart, standbyCursor } = workspace;
   const standbys = countTasks(workspace, 'stateful') * size.slots;
@@ -41,7 +40,7 @@ function isValid(workspace: Workspace): boolean {
     )
       return false;
   }
-  // Each list ends where the next one begins.
+  // Every member's list must have been consumed exactly.
   for (let m = 0; m < size.members; m++) if (standbyCursor[m] !== standbyStart[m + 1]) return false;
   return true;
 }
@@ -55,8 +54,9 @@ function areOffsetsValid(start: Int32Array, total: number): boolean {
 }
 
 /**
- * H1, H2. Lists have room for all tasks and no more. Each is ascending, so no task is twice in one; and each of its tasks
- * names its member as owner, so none is in two.
+ * Checks that every task is active exactly once. The lists have one entry per task in total.
+ * Strictly ascending order rules out duplicates within a list, and agreement with `active` rules
+ * out duplicates across lists.
  */
 function areActivesValid({ size, active, activeStart, activeTask }: InputAndResult): boolean {
   let from = 0;
@@ -74,8 +74,8 @@ function areActivesValid({ size, active, activeStart, activeTask }: InputAndResu
 }
 
 /**
- * H2 to H5. Task by task everyone who has a standby finds it next in its list, which `standbyCursor` says: so every place is a
- * member, and no list has anything else. And the processes of a task are different.
+ * Checks the standbys of the tasks in [from, to). Each slot must name a member whose list has that
+ * task at its cursor, and all replicas of a task must be on different processes.
  */
 function areStandbysValid(
   { size, active, standby, standbyTask, procOf, standbyCursor }: Workspace,
@@ -101,7 +101,7 @@ function areStandbysValid(
   return true;
 }
 
-/** H7. */
+/** Checks that no member exceeds its share of active tasks or of stateful active tasks. */
 function isWithinQuotas(workspace: Workspace): boolean {
   const { size, subtopologyStart, stateful, active, activeStart, statefulActiveCount } = workspace;
   const { members } = size;

@@ -1,3 +1,19 @@
+/**
+ * The `balanced` assignor distributes tasks evenly over processes, regardless of which process runs
+ * them now. Previous ownership matters only when it chooses a member within a process.
+ *
+ * 1. Give each stateful active task to the process with the fewest active tasks per member.
+ * 2. Give each standby to the least loaded process that has no replica of the task, preferring new
+ *    rack tag values. Then move standbys to correct any remaining imbalance.
+ * 3. Place the stateless tasks like the stateful ones.
+ *
+ * After each step, every process distributes its new tasks among its members.
+ *
+ * Complexity: typically O(T + C + M) for T tasks, C candidates and M members, if standbys per task
+ * and members per process are bounded. Rack awareness adds up to O(G) per standby for G tag groups.
+ * A correction pass, which is rarely needed, compares O(P²) pairs of processes.
+ */
+
 import { at, type Workspace } from '../../buffer/layout.ts';
 import { forEachTask, type TaskKind } from '../../buffer/task-order.ts';
 import { leastLoadedBy, type RunContext, startRun } from '../common/context.ts';
@@ -8,16 +24,7 @@ import { NO_NEW_VALUE, pickForDiversity } from '../standby/racks.ts';
 import { TagIndex } from '../standby/tag-index.ts';
 import { levelStandbys } from './level-standbys.ts';
 
-/**
- * The balanced assignor: tasks are dealt over the processes in their order, whoever holds them; only inside a process do
- * they stay with their member. Every task goes to the process with the least to do at that moment, which deals evenly
- * over equal processes and by their members over unequal ones. Of standbys something may be left to level: the last ones
- * may find that the process with the least to do has the task.
- *
- * Fills the result arrays of `dense`, whatever stood in them and in the scratch.
- *
- * Source: assignors 6.2, 2.1.
- */
+/** Runs the assignor and fills the result arrays. */
 export function assignBalanced(workspace: Workspace): void {
   const run = startRun(workspace);
   workspace.taskProc.fill(-1);
@@ -34,14 +41,14 @@ export function assignBalanced(workspace: Workspace): void {
   listAll(workspace);
 }
 
-/** By the least load of actives. */
+/** Gives each unassigned task to the process with the fewest active tasks per member. */
 function distributeActives(run: RunContext, kind: TaskKind): void {
   const { workspace } = run;
   const { active, taskProc, procActive, procCount } = workspace;
   const processes = leastLoadedBy(run, procActive);
   forEachTask(workspace, kind, (task) => {
     const process = at(active, task) === -1 ? processes.first() : -1;
-    // -1 where nobody is fresh.
+    // The task stays with a stale member, or no member is eligible.
     if (process === -1) return;
     taskProc[task] = process;
     procActive[process] = at(procActive, process) + 1;
@@ -49,7 +56,7 @@ function distributeActives(run: RunContext, kind: TaskKind): void {
   });
 }
 
-/** What stale members keep, then what racks ask for, then the least load of all tasks. */
+/** Keeps the standbys of stale members, then places for rack diversity, then by total load. */
 function placeStandbys(run: RunContext): void {
   const { workspace, members } = run;
   const { size, stats, procCount, groupLimit, standbyCount } = workspace;
@@ -90,7 +97,7 @@ function placeStandbys(run: RunContext): void {
   });
 }
 
-/** Above every count, also that of a stale member. */
+/** Exceeds every task count, even one that includes `STALE_OFFSET`. */
 const NO_LIMIT = 2 ** 30;
 
 function placeStandbyOnProcess(workspace: Workspace, task: number, process: number): void {

@@ -9,17 +9,16 @@ import { listStandbysByProcess } from '../common/fan-out.ts';
 import { decodeProcess, encodeProcess } from '../common/replicas.ts';
 
 /**
- * Moves standbys for which only the process is chosen to processes with less to do, as long as the one that gives has as much
- * to do without a task as the one that takes has with it. Where copies are to be spread by tags, a standby goes only to a
- * process with the same ones.
+ * Moves standbys to less loaded processes, before members are chosen for them. Greedy placement can
+ * leave an imbalance when the least loaded process already has a replica of the last tasks. A
+ * standby moves only within its tag group, which preserves rack diversity.
  *
- * Every move brings two loads nearer to each other, so it ends. As a rule there is none, which a look at each process shows.
- *
- * Source: assignors 6.2, step 2 (level).
+ * The loop terminates because every move narrows the gap between two loads. Usually nothing needs
+ * to move, which takes O(processes) to detect.
  */
 export function levelStandbys(run: RunContext): void {
   const { workspace } = run;
-  // The least load never falls: whoever cannot give to it cannot give to anybody later.
+  // A process that cannot donate to the lightest receiver cannot donate to any other.
   const lightest = findLightestReceiver(run);
   if (lightest === -1) return;
   for (let changed = true; changed; ) {
@@ -36,12 +35,12 @@ export function levelStandbys(run: RunContext): void {
   }
 }
 
-/** Whether a process has a fresh member. */
+/** Whether the process has an eligible member. */
 function isEligible({ workspace, members }: RunContext, process: number): boolean {
   return at(workspace.count, members.leastLoaded(process)) < STALE_OFFSET;
 }
 
-/** The taker that has the least to do with one task more; -1: there is none. */
+/** Returns the eligible process with the lowest load after receiving one more task, or -1. */
 function findLightestReceiver(run: RunContext): number {
   const { size, procCount, procCapacity } = run.workspace;
   let lightest = -1;
@@ -64,7 +63,7 @@ function filterProcesses(
   return matches;
 }
 
-/** Gives what one process may give to another one; returns whether that is anything. */
+/** Moves standbys while doing so improves the balance. Returns whether any moved. */
 function moveStandbys(workspace: Workspace, donor: number, receiver: number): boolean {
   const { size, standby, entry, entryStart, procCount, tagGroup } = workspace;
   if (at(tagGroup, donor) !== at(tagGroup, receiver)) return false;
@@ -72,7 +71,7 @@ function moveStandbys(workspace: Workspace, donor: number, receiver: number): bo
   for (let i = at(entryStart, donor); i < at(entryStart, donor + 1); i++) {
     if (!improvesBalance(workspace, donor, receiver)) break;
     const slot = at(entry, i);
-    // It may be given away already.
+    // The standby may already have moved to another receiver.
     if (decodeProcess(at(standby, slot)) !== donor) continue;
     if (hasReplicaOn(workspace, Math.floor(slot / size.slots), receiver)) continue;
     standby[slot] = encodeProcess(receiver);
@@ -83,7 +82,7 @@ function moveStandbys(workspace: Workspace, donor: number, receiver: number): bo
   return moved;
 }
 
-/** Whether a process has as much to do without one task as another with one more. */
+/** Whether the donor would still be at least as loaded as the receiver after moving one task. */
 function improvesBalance(
   { procCount, procCapacity }: Workspace,
   donor: number,

@@ -1,20 +1,21 @@
+/** Places tasks on their candidates: the members that already have state for them. */
+
 import { at, type Workspace, type WorkspaceInput } from '../../buffer/layout.ts';
 import { countTasks, orderTasks, sortSelected, type TaskKind } from '../../buffer/task-order.ts';
 import { lowestLimit, placeActive, quotaFor, type RunContext, updateQuotas } from './context.ts';
 import type { Quota } from './quota.ts';
 
-/** Which candidates are meant: who holds a copy now, or who has state on disk and no role. */
+/** A `replica` candidate is currently assigned the task. A `disk` candidate only has its state. */
 export type CandidateKind = 'replica' | 'disk';
 
-/** In the order of worth: whoever holds a copy goes before all who only have it on disk. */
+/** The candidate kinds in order of preference. */
 export const CANDIDATE_KINDS: readonly CandidateKind[] = ['replica', 'disk'];
 
-/** Whether a problem has candidates of a kind at all. */
 export function hasCandidates({ size, stats }: WorkspaceInput, kind: CandidateKind): boolean {
   return kind === 'replica' ? stats.copies > 0 : size.candidates > stats.copies;
 }
 
-/** Where the candidates of a kind begin in a task's list, and where they end. */
+/** Returns the index in `candMember` of the task's first candidate of the given kind. */
 export function candidatesStart(
   workspace: WorkspaceInput,
   task: number,
@@ -31,17 +32,17 @@ export function candidatesEnd(
   return (kind === 'replica' ? workspace.candDisk[task] : workspace.candStart[task + 1]) as number;
 }
 
-/** As {@link candidatesStart} and {@link candidatesEnd} for many tasks: by task. */
+/** Returns {@link candidatesStart} and {@link candidatesEnd} as arrays indexed by task. */
 export function candidateBounds(
   { stats, candStart, candDisk }: WorkspaceInput,
   kind: CandidateKind,
 ): { readonly start: Int32Array; readonly stop: Int32Array } {
   if (kind === 'replica') return { start: candStart, stop: candDisk };
-  // Without copies both begin where the list does, and one array is in the processor's cache.
+  // Without replica candidates the two arrays are equal, and reading only one saves CPU cache.
   return { start: stats.copies === 0 ? candStart : candDisk, stop: candStart.subarray(1) };
 }
 
-/** Whether a process has less to do than another, by their members. */
+/** Whether process `a` has fewer tasks per member than process `b`. */
 export function isLessLoaded(
   { procCount, procCapacity }: Workspace,
   a: number,
@@ -51,13 +52,11 @@ export function isLessLoaded(
 }
 
 /**
- * Walks a task's candidates of a kind and takes the first one with room, replaced by a later one only if that one is as
- * much caught up, and its process load and member count are both smaller. A sibling may take the place of one that has
- * no room: state belongs to a process. Processes marked with the task hold it already and do not count.
+ * Returns the best member for a task among its candidates of one kind, or -1.
  *
- * @returns a member, or -1.
- *
- * Source: assignors 4, 6.1 (step 2), section 3 (Q9).
+ * The highest-ranked candidate below the quota wins, unless a later one is at least as caught up,
+ * has fewer tasks and is in a less loaded process. State belongs to the process, so the least
+ * loaded sibling substitutes for a full candidate. Processes marked with the task are skipped.
  */
 export function findBestCandidate(
   run: RunContext,
@@ -95,12 +94,8 @@ export function findBestCandidate(
 }
 
 /**
- * Gives tasks of `rest` to their best candidates of a kind, in (partition, subtopology) order. Who has the state comes
- * first, in all tasks; only then siblings take what did not fit.
- *
- * @param unplacedCount how many tasks are in `rest`.
- *
- * Source: assignors 6.1 (step 2).
+ * Assigns unplaced tasks to their best candidates, in (partition, subtopology) order. The first
+ * pass considers only the candidates themselves. The second offers the rest to their siblings.
  */
 export function placeActivesOnCandidates(
   run: RunContext,
@@ -110,7 +105,7 @@ export function placeActivesOnCandidates(
 ): void {
   const { workspace } = run;
   const { size } = workspace;
-  // Where most tasks have candidates, who has none is passed over sooner than found.
+  // When most tasks have candidates, scanning all tasks is faster than filtering them first.
   const scanAll = size.candidates >= unplacedCount && unplacedCount === countTasks(workspace, kind);
   if (scanAll) orderTasks(workspace, kind, workspace.selected);
   const taskCount = scanAll
@@ -128,10 +123,10 @@ export function placeActivesOnCandidates(
 }
 
 /**
- * Gives tasks to the best of those candidates that have room themselves.
+ * Assigns each task to its best candidate below the quota, without considering siblings.
  *
- * @param tasks are overwritten.
- * @returns how many have candidates, but none with room, which `tasks` lists in their order then.
+ * @returns The number of tasks whose candidates are all full. These tasks are compacted, in order,
+ *   to the front of `tasks`.
  */
 function placeOnMembers(
   run: RunContext,
@@ -180,7 +175,7 @@ function placeOnMembers(
   return remaining;
 }
 
-/** Gathers in `few` the tasks of `rest` that have candidates of a kind; returns how many. */
+/** Writes the unplaced tasks that have candidates to `selected` and returns their number. */
 function selectWithCandidates(
   workspace: Workspace,
   candidateKind: CandidateKind,

@@ -5,39 +5,40 @@ import { UNMARKED } from './load-queue.ts';
 import { ProcessMembers } from './process-members.ts';
 import { Quota } from './quota.ts';
 
-/**
- * What the passes of one run share: the counters in the scratch of the problem, and the quotas.
- *
- * `dense.count` says how many tasks a member has so far. That of a stale member begins at {@link STALE_OFFSET}, above every
- * limit, so that nobody has to ask whether a member may take a task besides whether it has room.
- */
+/** The state shared by the passes of one assignor run. */
 export type RunContext = {
   readonly workspace: Workspace;
   readonly members: ProcessMembers;
   readonly statefulCount: number;
+  /** Limits the stateful active tasks per member. */
   readonly statefulQuota: Quota;
+  /** Limits all active tasks per member. */
   readonly activeQuota: Quota;
+  /** Limits the active and standby tasks per member. */
   readonly totalQuota: Quota;
-  /** How many standbys are not placed yet; counted from where they begin to be. */
+  /** The number of standbys that have yet to be placed. */
   missingStandbys: number;
-  /** Whether a process has come back with state on its disk. */
+  /** Whether a restarted process has state on disk. */
   hasRestartedProcess: boolean;
 };
 
-/** Where the count of a stale member begins; above the number of tasks there can be. */
+/**
+ * Added to the `count` of each stale member. It exceeds every quota, so a quota check also excludes
+ * stale members.
+ */
 export const STALE_OFFSET = 2 ** 29;
 
-/** The bits of `dense.count` that say how many tasks a member has, stale or not. */
+/** Removes {@link STALE_OFFSET} from a value of `count`. */
 export const COUNT_MASK = STALE_OFFSET - 1;
 
 /**
- * Clears result and scratch, and lets stale members keep their actives before anything else: up to an even share, the
- * others then share the rest. Where nobody is fresh they keep all they have.
+ * Resets the result and the counters, and computes the quotas.
  *
- * @param options.keepCurrent puts all other tasks where they are held, on no account: what has to leave is little, as a rule.
- *   Else they have no owner.
+ * Stale members first keep their active tasks up to an even share, or all of them if no member is
+ * eligible. The quotas divide the remaining tasks among the eligible members.
  *
- * Source: assignors 2.1, 6.1.
+ * @param options.keepCurrent Starts with the tasks of eligible members tentatively on their current
+ *   owners, because usually few of them move. Otherwise those tasks start unassigned.
  */
 export function startRun(workspace: Workspace, { keepCurrent = false } = {}): RunContext {
   const { size, stats } = workspace;
@@ -78,12 +79,12 @@ export function startRun(workspace: Workspace, { keepCurrent = false } = {}): Ru
   };
 }
 
-/** The quota that bounds actives while tasks of a kind are placed. */
+/** Returns the quota that applies while active tasks of the given kind are placed. */
 export function quotaFor(run: RunContext, kind: TaskKind): Quota {
   return kind === 'stateful' ? run.statefulQuota : run.activeQuota;
 }
 
-/** Puts an active on a member, on its account, that of its process and those of the quotas. */
+/** Assigns an active task and updates the member's count, its process's count and the quotas. */
 export function placeActive(run: RunContext, task: number, member: number, kind: TaskKind): void {
   const { active, count, procOf, procCount, procStateless } = run.workspace;
   active[task] = member;
@@ -95,13 +96,13 @@ export function placeActive(run: RunContext, task: number, member: number, kind:
   updateQuotas(run, load, kind);
 }
 
-/** While counts stay below this, {@link updateQuotas} has nothing to do for actives of the kind. */
+/** Returns the task count below which a hot loop can skip {@link updateQuotas}. */
 export function lowestLimit(run: RunContext, kind: TaskKind): number {
   const limit = Math.min(run.activeQuota.limit, run.totalQuota.limit);
   return kind === 'stateful' ? Math.min(run.statefulQuota.limit, limit) : limit;
 }
 
-/** Tells the quotas that a member has come to so many tasks, the last of them actives of the kind. */
+/** Records that a member has reached `count` tasks by receiving active tasks of the given kind. */
 export function updateQuotas(run: RunContext, count: number, kind: TaskKind): void {
   if (kind === 'stateful') run.statefulQuota.recordCount(count);
   run.activeQuota.recordCount(count);
@@ -109,13 +110,12 @@ export function updateQuotas(run: RunContext, count: number, kind: TaskKind): vo
 }
 
 /**
- * The processes that have a fresh member, to be used until the next ones are asked for; of equally loaded ones those with
- * fewer stateless tasks per member first.
+ * Orders the eligible processes by load. Ties go to the process with fewer stateless tasks per
+ * member. The result is valid until its scratch arrays are reused.
  *
- * @param kind what is placed as long as this is used: a stateless task changes the order of processes, all others
- *   leave it alone.
- * @param group of each process; all are in one when it is left out.
- * @param scratch other than that of the problem, where it is to be used beside another.
+ * @param kind The kind of task that the caller will place. Stateless tasks affect tie-breaking.
+ * @param group The group of each process. By default there is a single group.
+ * @param scratch Separate storage, needed to use two instances at the same time.
  */
 export function leastLoadedProcesses(
   { workspace, members }: Pick<RunContext, 'workspace' | 'members'>,
@@ -127,11 +127,8 @@ export function leastLoadedProcesses(
 }
 
 /**
- * The processes that have a fresh member, to be used until the next ones are asked for; of equally loaded ones the first.
- *
- * @param load of each process: its tasks of whatever kind.
- * @param group of each process; all are in one when it is left out.
- * @param scratch other than that of the problem, where it is to be used beside another.
+ * Like {@link leastLoadedProcesses}, but uses the given task count per process and breaks ties by
+ * process number.
  */
 export function leastLoadedBy(
   run: RunContext,
@@ -170,7 +167,8 @@ function processesByLoad(
       procGroup[p] = !isEligible ? -1 : group === undefined ? 0 : at(group, p);
     }
   }
-  // Of equal counts the one with fewer stateless tasks has more stateful ones, and keeps them.
+  // The tie-break key must stay constant while stateless tasks are placed. At equal totals, fewer
+  // stateless tasks means more stateful ones, and that number does not change.
   for (let p = 0; kind === 'stateless' && p < size.processes; p++) {
     procOrder[p] = size.tasks - (at(procCount, p) - at(procStateless, p));
   }
@@ -178,7 +176,7 @@ function processesByLoad(
     count: procCount,
     group: stats.stale > 0 ? procGroup : group,
     groupCount: group === undefined ? 1 : size.tagGroups,
-    // Processes of one member each are alike.
+    // Capacities are irrelevant when every process has one member.
     capacity: size.members === size.processes ? undefined : procCapacity,
     tie: procStateless,
     order: kind === 'stateless' ? procOrder : procStateless,

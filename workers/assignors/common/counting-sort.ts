@@ -1,13 +1,13 @@
 import { at } from '../../buffer/layout.ts';
 
-/** Room for {@link sortByKey}: as many entries as items, and more buckets than the keys' range. */
+/** `spare` needs one entry per item, and `buckets` must be longer than the range of the keys. */
 export type SortScratch = { readonly spare: Int32Array; readonly buckets: Int32Array };
 
 /**
- * Sorts the entries from `from` up to `to` of a list of items by their key, keeping the order of equals. Costs one look at
- * each where all keys are the same. Keys are 0 and above.
+ * Sorts the range [from, to) of `list` by `key[item]` with a stable counting sort. Keys must be
+ * non-negative.
  *
- * @returns whether there are different keys.
+ * @returns False if all keys are equal, in which case the range is only scanned once.
  */
 export function sortByKey(
   list: Int32Array,

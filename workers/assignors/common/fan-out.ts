@@ -1,13 +1,15 @@
+/** Distributes the tasks that an assignor has given to a process among that process's members. */
+
 import { at, type InputAndResult, type Workspace } from '../../buffer/layout.ts';
 import { forEachTask, type TaskKind } from '../../buffer/task-order.ts';
 import { type RunContext, STALE_OFFSET } from './context.ts';
 import { decodeProcess } from './replicas.ts';
 
 /**
- * Gives the actives of a kind that lie on a process (`dense.taskProc`) to its members.
+ * Chooses a member for each active task that has a process in `taskProc`.
  *
- * @param how.stays a task goes to the member that holds it now, in any role, as far as the level allows.
- * @param how.even no member gets more of a subtopology than the largest even share of fresh ones, while others can take it.
+ * @param options.sticky Prefers the member that currently holds the task in any role.
+ * @param options.balanceSubtopologies Avoids giving a member more than its share of a subtopology.
  */
 export function fanOutActives(
   { workspace }: RunContext,
@@ -17,7 +19,7 @@ export function fanOutActives(
   const { taskProc, active } = workspace;
   listByProcess(workspace, (visit) => {
     forEachTask(workspace, kind, (task) => {
-      // Actives that a stale member keeps have their owner already.
+      // Tasks that stay with a stale member already have an owner.
       if (at(active, task) === -1 && at(taskProc, task) !== -1) visit(task, at(taskProc, task));
     });
   });
@@ -32,7 +34,7 @@ export function fanOutActives(
   });
 }
 
-/** As {@link fanOutActives}, for the places in `dense.standby` that are marked with a process. */
+/** Chooses a member for each standby slot that holds an encoded process. */
 export function fanOutStandbys({ workspace }: RunContext): void {
   listStandbysByProcess(workspace);
   const { standby, size } = workspace;
@@ -44,7 +46,7 @@ export function fanOutStandbys({ workspace }: RunContext): void {
   });
 }
 
-/** Fills `entry` and `entryStart` with the places in `dense.standby` that are marked with a process. */
+/** Groups the standby slots that hold an encoded process into `entry` and `entryStart`. */
 export function listStandbysByProcess(workspace: Workspace): void {
   const { standby } = workspace;
   listByProcess(workspace, (visit) => {
@@ -60,7 +62,11 @@ function distributeAll(workspace: Workspace, spec: FanOutSpec): void {
   for (let p = 0; p < workspace.size.processes; p++) fanOut.distribute(p);
 }
 
-/** Fills `entry` and `entryStart`. @param forEachEntry calls what it is given for each entry, ascending; called twice. */
+/**
+ * Groups entries by process into `entry` and `entryStart`, using a counting sort.
+ *
+ * @param forEachEntry Visits the entries in ascending order. It is called twice.
+ */
 export function listByProcess(
   { size, entry, entryStart }: Workspace,
   forEachEntry: (visit: (entry: number, process: number) => void) => void,
@@ -81,36 +87,36 @@ export function listByProcess(
 }
 
 type FanOutSpec = {
-  /** Where the owner of an entry is written. */
+  /** Receives the member chosen for each entry. An entry is a task or a standby slot. */
   readonly owners: Int32Array;
-  /** Entries per task: an entry's task is the whole part of their quotient. */
+  /** An entry belongs to task `floor(entry / entriesPerTask)`. */
   readonly entriesPerTask: number;
   readonly sticky: boolean;
-  /** By subtopology: nobody gets more of it while others can take it. Undefined: that does not count. */
+  /** Per subtopology: a limit per member, exceeded only if no other member can take the task. */
   readonly subtopologyLimits: Int32Array | undefined;
 };
 
-/** A table with more fields than this is not worth its room: members of such a process take tasks as they come. */
+/** Subtopology limits are ignored for a process whose table of counts would exceed this size. */
 const MAX_TABLE_SIZE = 1 << 22;
 
 /**
- * Brings all fresh members of a process to the same number of tasks, or one more. Tasks stay as long as their member is
- * below the level; members below it take the others in turn; what is left then is less than one each, and goes to holders
- * at the level first.
+ * Fills the eligible members of a process to a common task count (the level), or one above it.
  *
- * Source: assignors 6.2, step 4; section 3 (Q3).
+ * 1. A task stays with its current holder while that member is below the level.
+ * 2. Members still below the level receive the other tasks round-robin.
+ * 3. The remainder is assigned one per member, again preferring current holders.
  */
 class FanOut {
   readonly #dense: Workspace;
   readonly #spec: FanOutSpec;
-  /** The members of the process at hand lie from `#first` up to `#end` in `procMember`. */
+  /** The range of `procMember` that belongs to the current process. */
   #membersStart = 0;
   #membersEnd = 0;
   #level = 0;
-  /** Entries that nobody took yet lie from `#next` up to `#rest` in `dense.entry`. */
+  /** The range of `entry` that is still unassigned. */
   #nextEntry = 0;
   #entriesEnd = 0;
-  /** Tasks that a member got in this round, by subtopology; undefined where that does not count. */
+  /** The tasks assigned so far per (member, subtopology), if subtopology limits apply. */
   #table: Int32Array | undefined;
 
   constructor(workspace: Workspace, spec: FanOutSpec) {
@@ -118,7 +124,6 @@ class FanOut {
     this.#spec = spec;
   }
 
-  /** Shares the entries of a process among its members. */
   distribute(process: number): void {
     const { entryStart, procStart, size } = this.#dense;
     this.#nextEntry = at(entryStart, process);
@@ -138,7 +143,7 @@ class FanOut {
     this.#assignRemainder();
   }
 
-  /** So many tasks every fresh member gets, with those it has. */
+  /** Returns the mean task count of the eligible members after distribution, rounded down. */
   #findLevel(): number {
     const { procMember, count } = this.#dense;
     let members = 0;
@@ -152,7 +157,7 @@ class FanOut {
     return Math.floor(tasks / members);
   }
 
-  /** @param mayKeep whether a holder that has so many tasks keeps one more. */
+  /** Assigns entries to their current holders where allowed, and compacts the remaining entries. */
   #keepOnHolders(mayKeep: (load: number) => boolean): void {
     const { count, entry, procMember } = this.#dense;
     let unplaced = this.#nextEntry;
@@ -184,7 +189,7 @@ class FanOut {
     }
   }
 
-  /** Fewer entries are left than there are members at the level. */
+  /** At this point, fewer entries remain than there are members at the level. */
   #assignRemainder(): void {
     const { entry } = this.#dense;
     while (this.#nextEntry < this.#entriesEnd) {
@@ -197,9 +202,8 @@ class FanOut {
   }
 
   /**
-   * The next member from a place on that may take one: one that keeps the subtopology even, if there is one.
-   *
-   * @param accepts whether a member that has so many tasks may; somebody has to.
+   * Searches circularly from `from` for a member whose load is accepted, preferring one within the
+   * subtopology limit. At least one member must be accepted. Returns an index into `procMember`.
    */
   #findReceiver(entry: number, from: number, accepts: (load: number) => boolean): number {
     const { count, procMember } = this.#dense;
@@ -237,7 +241,7 @@ class FanOut {
     return at(this.#dense.subtopologyOf, Math.floor(entry / this.#spec.entriesPerTask));
   }
 
-  /** The place in `procMember` of the member of this process that holds the task now, in any role; or -1. */
+  /** Returns the `procMember` index of the task's current holder in this process, or -1. */
   #holderOf(entry: number): number {
     const { prevActive, candStart, candDisk, candMember } = this.#dense;
     const task = Math.floor(entry / this.#spec.entriesPerTask);
@@ -255,7 +259,7 @@ class FanOut {
   }
 }
 
-/** By subtopology: the even share of a fresh member, rounded up, of the tasks that stale members do not keep. */
+/** Divides each subtopology's unassigned tasks by the number of eligible members, rounding up. */
 function computeSubtopologyLimits(workspace: InputAndResult, kind: TaskKind): Int32Array {
   const { size, stats, active, subtopologyOf } = workspace;
   const shares = new Int32Array(size.subtopologies);

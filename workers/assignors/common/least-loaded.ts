@@ -2,31 +2,29 @@ import { at } from '../../buffer/layout.ts';
 import { sortByKey } from './counting-sort.ts';
 import { LoadQueue, type LoadQueueScratch } from './load-queue.ts';
 
-/** What is known of the items a {@link LeastLoaded} looks at; numbers of items are indexes into all of these. */
+/** The items (usually processes) that {@link LeastLoaded} orders. Arrays are indexed by item. */
 export type LeastLoadedItems = {
-  /** Load of an item, together with its capacity. May rise at any time, never falls. */
+  /** The task count. The caller may increase it at any time but must never decrease it. */
   readonly count: Int32Array;
-  /** Group of each item; -1 leaves it out. Without it all are in group 0. */
+  /** The group, or -1 to exclude the item. By default all items are in group 0. */
   readonly group?: Int32Array | undefined;
   readonly groupCount: number;
-  /**
-   * Loads are `count` by `capacity`, compared without rounding; equal ones are told apart by `tie` by `capacity`. Without it
-   * all are the same.
-   */
+  /** The load is `count / capacity`, and `tie / capacity` breaks ties. The default is 1. */
   readonly capacity?: Int32Array | undefined;
   readonly tie: Int32Array;
-  /** Orders items of equal capacity and count as `tie` does, as long as this object is used; 0 and above. */
+  /** A constant, non-negative key that orders items of equal capacity and count as `tie` does. */
   readonly order: Int32Array;
 };
 
-/** Room to work in, dirty; whoever shares it with another {@link LeastLoaded} ends that one's use. */
+/** Uninitialized storage. Passing it to a new {@link LeastLoaded} invalidates the previous one. */
 export type LeastLoadedScratch = LoadQueueScratch;
 
 /**
- * Finds the least loaded item of a group: by load, then tie, then number. The items of a group with one capacity make a
- * {@link LoadQueue}; bins are few, and their first items are compared.
+ * A priority queue that finds the least loaded item of a group. Ties are broken by `tie`, then by
+ * item number.
  *
- * Source: assignors 8, 9.4.
+ * It keeps one {@link LoadQueue} per group and capacity. There are few distinct capacities, so a
+ * lookup simply compares the heads of the group's queues.
  */
 export class LeastLoaded {
   readonly #count: Int32Array;
@@ -35,7 +33,7 @@ export class LeastLoaded {
   readonly #dropped: Uint8Array;
   readonly #drops = { count: 0 };
   readonly #queuesByGroup: readonly LoadQueue[][];
-  /** See {@link nextRound}. */
+  /** The output of {@link nextRound}. */
   readonly round: Int32Array;
   roundFrom = 0;
   roundTo = 0;
@@ -77,23 +75,23 @@ export class LeastLoaded {
     this.#queuesByGroup = queuesByGroup;
   }
 
-  /** The bin of all items, where there is but one: it finds the same, sooner. */
+  /** The underlying queue, if there is only one. Querying it directly is equivalent and faster. */
   get singleQueue(): LoadQueue | undefined {
     const [queues] = this.#queuesByGroup;
     return this.#queuesByGroup.length === 1 && queues?.length === 1 ? queues[0] : undefined;
   }
 
-  /** The least loaded item of the group, or -1. */
+  /** Returns the least loaded item of the group, or -1. */
   first(group = 0): number {
     return this.#firstQueue(this.#queuesByGroup[group] as LoadQueue[])?.first() ?? -1;
   }
 
   /**
-   * Asks for several least loaded items at once: `round` has them from `roundFrom` up to `roundTo`, in the order in which
-   * they are to be taken. Each has to rise by one, or to be dropped, before the next round; and who asks for rounds asks
-   * for nothing else.
+   * Exposes the next least loaded items, in order, as the range [roundFrom, roundTo) of `round`.
+   * The caller must increment or drop each of them before the next call, and must not mix rounds
+   * with other queries.
    *
-   * @returns false when nobody is left.
+   * @returns False if no items remain.
    */
   nextRound(group: number): boolean {
     const queues = this.#queuesByGroup[group] as LoadQueue[];
@@ -104,13 +102,13 @@ export class LeastLoaded {
     const last = at(this.round, this.roundTo - 1);
     for (let i = 0; i < queues.length && queues.length > 1; i++) {
       const other = queues[i] as LoadQueue;
-      // Somebody of another bin may come in between.
+      // Return a single item if the head of another queue belongs inside this round.
       if (other !== best && !this.precedes(last, other.first())) this.roundTo = this.roundFrom + 1;
     }
     return true;
   }
 
-  /** The bin with the least loaded item; undefined when nobody is left. */
+  /** Returns the queue that holds the least loaded item. */
   #firstQueue(queues: LoadQueue[]): LoadQueue | undefined {
     if (queues.length < 2) return queues[0];
     let best: LoadQueue | undefined;
@@ -119,7 +117,7 @@ export class LeastLoaded {
       const queue = queues[i] as LoadQueue;
       const item = queue.first();
       if (item === -1) {
-        // Nobody comes back, so who has nobody left is asked no more.
+        // Dropped items never return, so an empty queue can be discarded.
         queues.splice(i, 1);
       } else if (least === -1 || this.precedes(item, least)) {
         least = item;
@@ -129,7 +127,7 @@ export class LeastLoaded {
     return best;
   }
 
-  /** The least loaded item of the group that does not have the mark, or -1. Marks are set in the scratch. */
+  /** Returns the least loaded item of the group whose `marks` entry differs from `mark`, or -1. */
   firstUnmarked(mark: number, group = 0): number {
     const queues = this.#queuesByGroup[group] as readonly LoadQueue[];
     let best = -1;
@@ -140,13 +138,13 @@ export class LeastLoaded {
     return best;
   }
 
-  /** Takes the item out. */
+  /** Removes the item permanently. */
   drop(item: number): void {
     this.#dropped[item] = 1;
     this.#drops.count++;
   }
 
-  /** Whether `a` is to be taken before `b`. */
+  /** Whether `a` comes before `b`. Cross-multiplication avoids rounding errors. */
   precedes(a: number, b: number): boolean {
     const capacityA = this.#capacity === undefined ? 1 : at(this.#capacity, a);
     const capacityB = this.#capacity === undefined ? 1 : at(this.#capacity, b);

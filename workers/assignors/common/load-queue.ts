@@ -1,39 +1,41 @@
 import { at, isSet } from '../../buffer/layout.ts';
 import { type SortScratch, sortByKey } from './counting-sort.ts';
 
-/** Room to work in, dirty. Bins of one user share it: each lies in the same part of `item`, `low` and `behind`. */
+/** Storage shared by several queues. Each uses its own range of `item`, `window` and `skipped`. */
 export type LoadQueueScratch = SortScratch & {
-  /** Items by bin, each bin by number. */
+  /** The items of each queue, ascending. */
   readonly item: Int32Array;
   readonly window: Int32Array;
   readonly skipped: Int32Array;
-  /** By item: who is marked with the mark asked for is passed over. */
+  /** Per item: a query skips the item if this value equals the query's mark. */
   readonly marks: Int32Array;
-  /** By item: 1 = was left behind. */
+  /** Per item: 1 if it is in the skipped list. */
   readonly isSkipped: Uint8Array;
-  /** By item: 1 = dropped, and stays so. */
+  /** Per item: 1 if it has been removed permanently. */
   readonly dropped: Uint8Array;
 };
 
-/** What the bins of one user know of their items. */
+/** The sort keys of the items, shared by all queues of one `LeastLoaded`. */
 export type LoadQueueItems = {
-  /** By item. May rise at any time, and never falls. */
+  /** Per item: the primary key. It may increase at any time but must never decrease. */
   readonly count: Int32Array;
-  /** By item: which goes first of equal counts; equal ones go by number. */
+  /** Per item: a constant tie-break key. Remaining ties are broken by item number. */
   readonly order: Int32Array;
-  /** How many items were dropped so far. */
+  /** The number of items dropped so far. */
   readonly drops: { count: number };
 };
 
 /**
- * Items that compare by their count alone; equal counts are told apart by an order that never changes.
+ * A monotone bucket queue that returns the item with the lowest count.
  *
- * Water fills the bin level by level. The low window holds the items that were at the lowest count when it was made, in
- * their order, and is read from its head on. Who has risen meanwhile is passed over, so nobody needs to say that an item
- * rose. All in the window at the end of a level are the window of the next one, until those outside are reached. Who is
- * not wanted when all others have risen is left behind, and joins the window again when it has caught up; such are few.
+ * Only the lowest bucket, called the window, is materialized. It lists the items at the current
+ * count (the level) in tie-break order. Items whose count has increased are ignored lazily, so
+ * callers need not report updates. An exhausted window is reused for the next level. It is rebuilt,
+ * in O(items), only when the level reaches the count of an item outside it.
  *
- * Source: assignors 9.4.
+ * A query can exclude marked items. If only marked items remain at the level, they move to a short
+ * skipped list so that the level can advance. Every query checks that list, and its items rejoin
+ * the window when they reach the level.
  */
 export class LoadQueue {
   readonly #items: LoadQueueItems;
@@ -42,21 +44,20 @@ export class LoadQueue {
   readonly #dropped: Uint8Array;
   readonly #marks: Int32Array;
   readonly #window: Int32Array;
-  /** Where the bin begins in the arrays. */
+  /** The range of the shared arrays that this queue uses. */
   readonly #from: number;
   readonly #to: number;
-  /** The low window; before its head everybody has risen. */
+  /** The unread range of the window. Items before `head` are above the level or dropped. */
   head: number;
   end: number;
-  /** Nobody is below it but those left behind. */
+  /** A lower bound on the count of every item that is not in the skipped list. */
   #level = -1;
-  /** Nobody is below it but those in the low window and those left behind. */
+  /** A lower bound on the count of every item in neither the window nor the skipped list. */
   #outsideMin = 0;
   #skippedEnd: number;
-  /** How many drops the low window has been told of. */
+  /** The value of `drops.count` when dropped items were last removed from the window. */
   #dropsSeen = 0;
 
-  /** The bin that lies from `from` to `to` in the arrays. */
   constructor(items: LoadQueueItems, scratch: LoadQueueScratch, from: number, to: number) {
     this.#items = items;
     this.#scratch = scratch;
@@ -72,21 +73,21 @@ export class LoadQueue {
   }
 
   /**
-   * Everybody at the lowest level, in {@link LoadQueueScratch.window} from {@link head} up to {@link end}. Each of them has to rise by
-   * one, or to be dropped, before the next round is asked for. Who asks for rounds asks for nothing with a mark.
+   * Exposes the items at the lowest level as the range [head, end) of the window. The caller must
+   * increment or drop each of them before the next call, and must not use marks.
    *
-   * @returns false when nobody is left.
+   * @returns False if no items remain.
    */
   nextRound(): boolean {
     return this.#firstInWindow(UNUSED_MARK) !== -1 || this.#advanceLevel();
   }
 
-  /** The first of the lowest, or -1 when all are dropped. */
+  /** Returns the first item, or -1 if all have been dropped. */
   first(): number {
     return this.firstUnmarked(UNUSED_MARK);
   }
 
-  /** The first of the lowest that do not have the mark, or -1. */
+  /** Returns the first item that does not have the mark, or -1. */
   firstUnmarked(mark: number): number {
     if (this.#skippedEnd === this.#from) {
       const item = this.#firstInWindow(mark);
@@ -123,7 +124,7 @@ export class LoadQueue {
         return skipped === -1 || precedes(this.#items, item, skipped) ? item : skipped;
       }
       if (skipped !== -1 && at(count, skipped) === this.#level) return skipped;
-      // Those who are still at the level have the mark.
+      // All items that remain at this level are marked.
       if (this.head < this.end) this.#moveToSkipped();
       if (!this.#advanceLevel()) return skipped;
     }
@@ -140,7 +141,7 @@ export class LoadQueue {
     return best;
   }
 
-  /** Takes those out of the low window that are still at the level. */
+  /** Moves the items that are still at the level from the window to the skipped list. */
   #moveToSkipped(): void {
     const { skipped, isSkipped } = this.#scratch;
     let end = this.head;
@@ -156,7 +157,7 @@ export class LoadQueue {
     this.end = end;
   }
 
-  /** All in the low window are above the level: goes on to the next one; false if nobody is left but those behind. */
+  /** Advances past an exhausted window. Returns false if only skipped items remain. */
   #advanceLevel(): boolean {
     this.head = this.#from;
     this.#level++;
@@ -176,7 +177,7 @@ export class LoadQueue {
     this.#dropsSeen = this.#items.drops.count;
   }
 
-  /** Those behind who are at the level now get their places in the low window. */
+  /** Inserts the skipped items that have reached the level into the window, in tie-break order. */
   #reinsertSkipped(): void {
     const { skipped, isSkipped } = this.#scratch;
     let skippedEnd = this.#from;
@@ -187,7 +188,7 @@ export class LoadQueue {
         continue;
       }
       isSkipped[item] = 0;
-      // Nobody would ever take it out of the window again.
+      // This drop is already included in #dropsSeen, so the item would never be removed again.
       if (isSet(this.#dropped, item)) continue;
       let index = this.end++;
       for (; index > this.#from; index--) {
@@ -200,7 +201,9 @@ export class LoadQueue {
     this.#skippedEnd = skippedEnd;
   }
 
-  /** Makes the low window of everybody who is not behind; false if nobody is left. */
+  /**
+   * Scans the items outside the skipped list for the lowest count. Returns false if none remain.
+   */
   #rebuildWindow(): boolean {
     const { item: items, isSkipped } = this.#scratch;
     const window = this.#window;
@@ -236,21 +239,18 @@ export class LoadQueue {
   }
 }
 
-/** By count, then by {@link winsTie}. */
 function precedes(items: LoadQueueItems, a: number, b: number): boolean {
   const difference = at(items.count, a) - at(items.count, b);
   return difference === 0 ? winsTie(items, a, b) : difference < 0;
 }
 
-/** The order of items of one count. */
 function winsTie({ order }: LoadQueueItems, a: number, b: number): boolean {
   const difference = at(order, a) - at(order, b);
   return difference === 0 ? a < b : difference < 0;
 }
 
-/** What nobody is marked with, and the mark of whoever has none. */
+/** No item has this mark, so a query with it excludes nothing. */
 const UNUSED_MARK = -2;
 export const UNMARKED = -1;
 
-/** Above every count. */
 const INT32_MAX = 2 ** 31 - 1;

@@ -1,9 +1,11 @@
+/** Inverts the per-task result into an ascending task list per member, using a counting sort. */
+
 import { at, type InputAndResult, isSet } from '../../buffer/layout.ts';
 
 /**
- * Turns members by task into ascending lists of tasks by member: `activeTask` from `active`. Counting sort.
+ * Builds `activeStart` and `activeTask` from `active`.
  *
- * @param count how many actives each member has; only the bits of `mask` count.
+ * @param count The active tasks per member. Bits outside `mask` are ignored.
  */
 export function listActives(workspace: InputAndResult, count: Int32Array, mask: number): void {
   const { size, active, activeStart, activeTask } = workspace;
@@ -13,7 +15,7 @@ export function listActives(workspace: InputAndResult, count: Int32Array, mask: 
     activeStart[m] = end;
     end += (count[m] as number) & mask;
   }
-  // Each start serves as the place for the next task of its member, and so ends as the start of the next member.
+  // Each offset serves as a write cursor and ends up at the start of the next member's list.
   for (let task = 0; task < tasks; task++) {
     const member = active[task] as number;
     if (member === -1) continue;
@@ -25,9 +27,9 @@ export function listActives(workspace: InputAndResult, count: Int32Array, mask: 
 }
 
 /**
- * As {@link listActives}, after it: `standbyTask` from `standby`.
+ * Builds `standbyStart` and `standbyTask` from `standby`. Call {@link listActives} first.
  *
- * @param count how many tasks each member has in both roles; only the bits of `mask` count.
+ * @param count The active and standby tasks per member. Bits outside `mask` are ignored.
  */
 export function listStandbys(workspace: InputAndResult, count: Int32Array, mask: number): void {
   const { size, subtopologyStart, stateful, standby, activeStart, standbyStart, standbyTask } =
@@ -58,7 +60,7 @@ export function listStandbys(workspace: InputAndResult, count: Int32Array, mask:
   shiftStarts(standbyStart);
 }
 
-/** {@link listActives} and {@link listStandbys} where nobody has counted. */
+/** Builds both lists when the task counts per member are not known. */
 export function listAll(workspace: InputAndResult): void {
   const count = new Int32Array(workspace.size.members);
   countInto(count, workspace.active);

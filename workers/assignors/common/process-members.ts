@@ -1,27 +1,26 @@
 import { at, type Workspace } from '../../buffer/layout.ts';
 
 /**
- * Finds the member of a process that has the fewest tasks, of equals the first. Water fills each process level by level:
- * a window holds the members that were at the lowest count when it was made. All in it are the window of the next level,
- * until those outside are reached.
+ * Finds the member of a process with the fewest tasks. Ties go to the lowest member number.
  *
- * Source: assignors 8, 9.4.
+ * Each process has a monotone bucket queue, like a `LoadQueue` without marks or removal. Its window
+ * lists the members at the lowest count (the level). The window is reused for the next level until
+ * that level reaches the count of a member outside it.
  */
 export class ProcessMembers {
-  /** Whether each process has but one member. */
   readonly #oneMemberPerProcess: boolean;
   readonly #count: Int32Array;
   readonly #member: Int32Array;
   readonly #start: Int32Array;
-  /** The window of a process lies where its members lie; it is read from `#head` up to `#end`. */
+  /** Laid out like `procMember`. The unread range of a process is [#head, #end). */
   readonly #window: Int32Array;
   readonly #head: Int32Array;
   readonly #end: Int32Array;
   readonly #level: Int32Array;
-  /** Nobody outside the window is below it. */
+  /** Per process: a lower bound on the count of every member outside the window. */
   readonly #outsideMin: Int32Array;
 
-  /** Counts of `dense` may rise at any time, and never fall while this is used. */
+  /** The caller may increase `workspace.count` at any time but must never decrease it. */
   constructor(workspace: Workspace) {
     this.#count = workspace.count;
     this.#member = workspace.procMember;
@@ -39,7 +38,7 @@ export class ProcessMembers {
     this.#outsideMin.fill(0);
   }
 
-  /** The member of the process with the fewest tasks; a stale one only where no member is fresh. */
+  /** Returns the member with the fewest tasks, which is stale only if all its siblings are. */
   leastLoaded(process: number): number {
     if (this.#oneMemberPerProcess) return this.#member[process] as number;
     const head = this.#head;
@@ -89,5 +88,4 @@ export class ProcessMembers {
   }
 }
 
-/** Above every count. */
 const INT32_MAX = 2 ** 31 - 1;

@@ -1,14 +1,16 @@
 /**
- * A quota that shrinks: the share of a member is the ceiling of what is left per member left. Whoever reaches it is full and
- * leaves with its share, so exactly the right number of members end at the ceiling and the rest at the floor.
+ * A per-member task limit that divides tasks evenly.
  *
- * Source: assignors 4.
+ * The limit starts at ceil(tasks / members) and drops to the floor once `tasks % members` members
+ * have reached it. With 10 tasks and 4 members, the first two members to reach 3 tasks keep them,
+ * and the limit then becomes 2.
  */
 export class Quota {
-  /** A member with fewer tasks than this may take one. 0 when there is no member left. */
+  /** A member with fewer tasks may receive another. The limit is 0 once all members are full. */
   limit = 0;
-  /** What every member left gets, and how many of them get one more. */
+  /** The share of each member that is not yet full, rounded down. */
   floor: number;
+  /** How many more members may reach `floor + 1`. */
   remainder: number;
   #members: number;
 
@@ -19,16 +21,15 @@ export class Quota {
     this.#updateLimit();
   }
 
-  /** Takes note that a member has just come to this many tasks. */
+  /** Records that a member has just reached the given task count. */
   recordCount(count: number): void {
     if (count !== this.limit) return;
     this.#members -= 1;
-    // Who leaves with the ceiling takes one of what is over; who leaves with the floor leaves the others theirs.
     if (this.remainder > 0) this.remainder -= 1;
     this.#updateLimit();
   }
 
-  /** Takes note that one of the tasks went to somebody outside the quota. */
+  /** Removes a task that was assigned to a member outside the quota. */
   removeTask(): void {
     if (this.#members === 0) return;
     if (this.remainder > 0) {

@@ -1,18 +1,23 @@
+/** Reads and writes the standby slots of a task. */
+
 import { at, CANDIDATE, isSet, type Workspace } from '../../buffer/layout.ts';
 import { forEachTask } from '../../buffer/task-order.ts';
 import type { RunContext } from './context.ts';
 
-/** What stands in `dense.standby` for a copy of which only the process is chosen yet; members are 0 and above. */
+/**
+ * Encodes a process for a standby slot whose member has not been chosen yet. The value is below -1,
+ * which distinguishes it from a member and from an empty slot.
+ */
 export function encodeProcess(process: number): number {
   return -2 - process;
 }
 
-/** The process that {@link encodeProcess} was given, or -1 when a place is empty or has its member. */
+/** Reverses {@link encodeProcess}. Returns -1 if the slot is empty or holds a member. */
 export function decodeProcess(slotValue: number): number {
   return slotValue < -1 ? -2 - slotValue : -1;
 }
 
-/** Lists the processes that hold the task so far in `holders`; returns how many they are. */
+/** Writes the processes already assigned the task to `holders` and returns their number. */
 export function listHolders(workspace: Workspace, task: number): number {
   const { size, active, procOf, holders, standby, standbyCount } = workspace;
   let holderCount = 0;
@@ -26,19 +31,13 @@ export function listHolders(workspace: Workspace, task: number): number {
   return holderCount;
 }
 
-/** Marks those processes with the task. */
+/** Marks the processes already assigned the task, so that searches for the task skip them. */
 export function markHolders(workspace: Workspace, task: number): void {
   const holderCount = listHolders(workspace, task);
   for (let i = 0; i < holderCount; i++) workspace.marks[at(workspace.holders, i)] = task;
 }
 
-/**
- * Lets stale members keep the standbys that they hold.
- *
- * @returns how many they are.
- *
- * Source: assignors 2.1.
- */
+/** Lets stale members keep their current standbys and returns the number retained. */
 export function keepStaleStandbys(run: RunContext): number {
   const { workspace } = run;
   const { size, candStart, candDisk, candMember, candRole, isStale, procOf, marks } = workspace;
@@ -59,8 +58,8 @@ export function keepStaleStandbys(run: RunContext): number {
 }
 
 /**
- * Puts a copy on a member, on its account and that of its process. Standbys that are only written down stay behind those
- * that are on an account.
+ * Assigns a final standby, marks its process, and updates the counts and the quota. The standby is
+ * inserted before the task's tentative standbys.
  */
 export function placeStandby(run: RunContext, task: number, member: number): void {
   const { size, standby, standbyCount, finalStandbyCount, procOf, procCount, count, marks } =

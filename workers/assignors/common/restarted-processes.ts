@@ -4,12 +4,11 @@ import { hasCandidates } from './candidates.ts';
 import type { RunContext } from './context.ts';
 
 /**
- * Marks in `procReturned` the processes that hold no stateful active and are all fresh: who has come back with its state on
- * disk is among them. Says in `run.returned` whether one of them has any.
+ * Flags the processes that may have restarted in `procRestarted`: those with no stateful active
+ * task and no stale member. Sets `run.hasRestartedProcess` if one of them has state on disk. The
+ * flags are meaningful only in that case.
  *
- * @param held stateful actives that each process holds.
- *
- * Source: assignors section 3 (Q9).
+ * @param held The stateful active tasks that each process currently runs.
  */
 export function findRestartedProcesses(run: RunContext, held: Int32Array): void {
   const { workspace } = run;
@@ -28,7 +27,6 @@ export function findRestartedProcesses(run: RunContext, held: Int32Array): void 
   run.hasRestartedProcess = hasStateOnRestartedDisk(workspace);
 }
 
-/** Whether a marked process has anything on disk. */
 function hasStateOnRestartedDisk({ procOf, procRestarted, diskStart }: Workspace): boolean {
   for (let m = 0; m < procOf.length; m++) {
     if (procRestarted[procOf[m] as number] !== 1) continue;
@@ -37,7 +35,7 @@ function hasStateOnRestartedDisk({ procOf, procRestarted, diskStart }: Workspace
   return false;
 }
 
-/** Gathers in `few`, in no order, the tasks that lie on the disk of a process that has come back; returns how many. */
+/** Writes the tasks to `selected`, unordered, and returns their number. */
 export function selectTasksOnRestartedDisks(workspace: Workspace): number {
   const { procOf, procRestarted, diskStart, candTask } = workspace;
   let length = 0;

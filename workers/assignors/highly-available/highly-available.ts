@@ -1,3 +1,21 @@
+/**
+ * The `highly_available` assignor balances active tasks overall, by statefulness and by
+ * subtopology, while moving little state. It runs these steps once for the stateful tasks and once
+ * for the stateless tasks:
+ *
+ * 1. Compute a target task count for each process, proportional to its eligible members.
+ * 2. Keep tasks on their current process while their subtopology stays balanced.
+ * 3. Move unowned and surplus tasks to processes that are below target and have their state.
+ * 4. Release the remaining surplus and give it to processes below target.
+ * 5. Distribute each process's tasks among its members, preferring current holders.
+ *
+ * Standbys are then placed as in `sticky`.
+ *
+ * Complexity: typically O(T + C + S·M + P log P) for T tasks, C candidates, S subtopologies, M
+ * members and P processes, if standbys per task and members per process are bounded. A task that
+ * cannot be placed evenly costs O(P). Rack awareness adds up to O(G) per standby for G tag groups.
+ */
+
 import { at, type Workspace, type WorkspaceInput } from '../../buffer/layout.ts';
 import { forEachTask, isOfKind, sortSelected, type TaskKind } from '../../buffer/task-order.ts';
 import {
@@ -14,16 +32,7 @@ import { placeStandbys } from '../standby/standbys.ts';
 import { apportionTasks, computeShares, type Shares } from './shares.ts';
 import { Spread } from './spread.ts';
 
-/**
- * The highly available assignor: as even as `balanced`, by kind, in all and by subtopology, and nearly as sticky as
- * `sticky`. Each process first gets a number of tasks that is its share; then tasks stay with it, or come to it because
- * their state is there, as far as that number and the spread of their subtopology allow; the rest is dealt. Inside a
- * process tasks stay with their member. One pass: nothing is moved twice.
- *
- * Standbys are placed as by `sticky`. Fills the result arrays of `dense`, whatever stood in them and in the scratch.
- *
- * Source: assignors 6.3, 2.1.
- */
+/** Runs the assignor and fills the result arrays. */
 export function assignHighlyAvailable(workspace: Workspace): void {
   const run = startRun(workspace);
   const shares = computeShares(workspace);
@@ -47,10 +56,14 @@ type PlacementPass = {
   readonly spread: Spread;
 };
 
-/** How many tasks a process may yet take; below zero it has to give some up. */
+/** Per process: how many more tasks it may receive. A negative value is a surplus. */
 type SpareCapacity = Int32Array;
 
-/** @param placed the actives of each process so far, without those that stale members keep; goes on. */
+/**
+ * Chooses a process for each unassigned task of the pass and writes it to `taskProc`.
+ *
+ * @param placed The active tasks per process, excluding those of stale members. Updated in place.
+ */
 function placeOnProcesses(pass: PlacementPass, placed: Int32Array): void {
   const { run, kind, shares } = pass;
   const { workspace } = run;
@@ -85,10 +98,11 @@ function placeOnProcesses(pass: PlacementPass, placed: Int32Array): void {
 }
 
 /**
- * Tasks stay where they are, as far as their subtopology stays even; a process may end with more than its share. Those
- * come last whose state lies also with a process that will get tasks: of what has to leave, they are the best to go.
+ * Keeps tasks on their current process while their subtopology stays balanced, even if the process
+ * exceeds its target. Tasks whose state is also on a process with a deficit are considered last,
+ * because they are the cheapest to move.
  *
- * @param deficit how many tasks a process will get from others.
+ * @param deficit The number of tasks that each process must gain to reach its target.
  */
 function keepOnHolders(
   { run, kind, shares, spread }: PlacementPass,
@@ -116,7 +130,7 @@ function keepOnHolders(
   }
 }
 
-/** Whether the state of a task lies with a process that will get tasks, as a copy or on disk. */
+/** Whether a process with a deficit has a replica of the task or its state on disk. */
 function hasStateOnReceiver(workspace: WorkspaceInput, task: number, deficit: Int32Array): boolean {
   const { candStart, candMember, procOf } = workspace;
   for (let c = at(candStart, task); c < at(candStart, task + 1); c++) {
@@ -125,7 +139,7 @@ function hasStateOnReceiver(workspace: WorkspaceInput, task: number, deficit: In
   return false;
 }
 
-/** Tasks that are nowhere, or on a process above its share, go to processes below it that have their state. */
+/** Moves unowned and surplus tasks to processes that have spare capacity and their state. */
 function moveToLocalState({ run, kind, spread }: PlacementPass, spare: SpareCapacity): void {
   const { workspace } = run;
   const { size, subtopologyStart, active, candMember, procOf, taskProc } = workspace;
@@ -155,7 +169,7 @@ function moveToLocalState({ run, kind, spread }: PlacementPass, spare: SpareCapa
   }
 }
 
-/** Processes above their share give up the last of their tasks, in (partition, subtopology) order. */
+/** Unassigns the last tasks, in (partition, subtopology) order, of each process above target. */
 function releaseSurplus({ run, kind }: PlacementPass, spare: SpareCapacity): void {
   const { workspace } = run;
   const { selected, taskProc } = workspace;
@@ -175,8 +189,9 @@ function releaseSurplus({ run, kind }: PlacementPass, spare: SpareCapacity): voi
 }
 
 /**
- * What is left of a subtopology goes to processes that have room: first to those with less than their whole share of it,
- * then to the least loaded that keeps it even, else to whoever makes it the least uneven.
+ * Gives each remaining task to a process with spare capacity. In order of preference, that is a
+ * process below its share of the subtopology, the least loaded process that keeps the subtopology
+ * balanced, or the process that unbalances it least.
  */
 function placeRemaining(
   { run, kind, spread }: PlacementPass,
@@ -190,7 +205,7 @@ function placeRemaining(
   for (let p = 0; p < size.processes; p++) if (at(spare, p) <= 0) processes.drop(p);
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isOfKind(workspace, s, kind)) continue;
-    // A mark of its own, which no task has.
+    // Marks processes that are full for this subtopology. The value is not a valid task number.
     const fullMark = size.tasks + s;
     let isStarted = false;
     let nextBelowFloor = 0;

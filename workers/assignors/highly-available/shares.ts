@@ -1,8 +1,8 @@
 import { at, isSet, type WorkspaceInput } from '../../buffer/layout.ts';
 
-/** Even shares of something among processes, by how many fresh members they have. */
+/** The weights by which tasks are divided among processes. */
 export type Shares = {
-  /** Fresh members of each process. */
+  /** Per process: its number of eligible members. */
   readonly members: Int32Array;
   readonly memberCount: number;
 };
@@ -17,12 +17,14 @@ export function computeShares({ size, procOf, isStale, stats }: WorkspaceInput):
 }
 
 /**
- * How many of the tasks each process is to have: the whole part of its even share, and of what is left over one more for
- * those that cannot go below it, then for those that would else have to give one up, then for the largest remainders, then for
- * those that hold most, then in their order.
+ * Returns the target task count of each process, using a variant of the largest remainder method.
  *
- * @param least what each process has for certain.
- * @param held what each process holds now.
+ * Each process gets its proportional share, rounded down. The leftover tasks go first to processes
+ * that need one to reach their minimum, then to those that would otherwise lose a task. Ties are
+ * broken by larger remainder, more current tasks and lower process number.
+ *
+ * @param minimum The tasks already placed on each process.
+ * @param held The tasks already placed on each process, plus the unplaced ones that it now runs.
  */
 export function apportionTasks(
   { members, memberCount }: Shares,

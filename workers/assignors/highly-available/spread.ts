@@ -2,20 +2,18 @@ import { at, type Workspace } from '../../buffer/layout.ts';
 import type { Shares } from './shares.ts';
 
 /**
- * Keeps the tasks of one subtopology even over processes: each has the whole part of its share, and so many of them one
- * more as that leaves over.
- *
- * Source: assignors 6.3 (step 2), section 3 (Q3).
+ * Tracks the balance of one subtopology at a time. A subtopology is balanced if every process has
+ * its proportional share of the tasks, rounded up or down.
  */
 export class Spread {
   readonly #dense: Workspace;
   readonly #shares: Shares;
-  /** Tasks of the subtopology on each process. */
+  /** Per process: its tasks of the current subtopology. */
   readonly #count: Int32Array;
   readonly #floor: Int32Array;
-  /** Whether the share is no whole number, by process. */
+  /** Per process: 1 if its share is not an integer and may therefore be rounded up. */
   readonly #isFractional: Uint8Array;
-  /** How many processes may yet go above the whole part. */
+  /** How many more processes may round their share up. */
   #extrasLeft = 0;
 
   constructor(workspace: Workspace, shares: Shares) {
@@ -26,7 +24,7 @@ export class Spread {
     this.#isFractional = new Uint8Array(workspace.size.processes);
   }
 
-  /** Turns to a subtopology; `dense.taskProc` says where its tasks are. */
+  /** Switches to a subtopology and counts its tasks from `taskProc`. */
   start(subtopology: number): void {
     const { size, subtopologyStart, taskProc, active } = this.#dense;
     const { members, memberCount } = this.#shares;
@@ -52,7 +50,7 @@ export class Spread {
     }
   }
 
-  /** Whether one more on the process keeps the subtopology even. */
+  /** Whether the process can receive another task without unbalancing the subtopology. */
   hasCapacity(process: number): boolean {
     const aboveFloor = at(this.#count, process) - at(this.#floor, process);
     return (
@@ -61,12 +59,11 @@ export class Spread {
     );
   }
 
-  /** Whether the process has less than the whole part of its share. */
   isBelowFloor(process: number): boolean {
     return at(this.#count, process) < at(this.#floor, process);
   }
 
-  /** Of the processes that have room, the one that makes the subtopology the least uneven. Looks at each. */
+  /** Scans the processes with spare capacity for the one that exceeds its share least. */
   findLeastExcess(spare: Int32Array): number {
     let best = -1;
     for (let p = 0; p < spare.length; p++) {
@@ -82,13 +79,11 @@ export class Spread {
     );
   }
 
-  /** Puts one task more on the process. */
   add(process: number): void {
     if (at(this.#count, process) >= at(this.#floor, process)) this.#extrasLeft--;
     this.#count[process] = at(this.#count, process) + 1;
   }
 
-  /** Takes one task from the process. */
   remove(process: number): void {
     this.#count[process] = at(this.#count, process) - 1;
     if (at(this.#count, process) >= at(this.#floor, process)) this.#extrasLeft++;

@@ -1,17 +1,14 @@
 /**
- * The order of things in Java's collections, as far as Kafka's assignor depends on it: of two processes that are as good
- * as each other it takes the one that its collections give first.
- *
- * Source: the contract of Java's String.hashCode and what HashMap and PriorityQueue of Java 17 do; shown against
- * Kafka itself by the differential histories.
+ * Reproduces the ordering of Java 17's HashMap and PriorityQueue, which decides ties in Apache
+ * Kafka's sticky assignor. The differential tests check the result against Kafka itself.
  */
 
 const DEFAULT_CAPACITY = 16;
 const LOAD_FACTOR = 0.75;
 
 /**
- * The keys of a HashMap in the order in which it gives them, after `put` of each, one after the other; a key that is
- * there already changes nothing. Bins of eight and more, which become trees, are taken as lists.
+ * Returns the iteration order of a default HashMap after calling `put` with each key. Java converts
+ * large bins to trees, which is not modelled here.
  */
 export function hashMapOrder(keys: readonly string[]): string[] {
   const table = new HashTable(DEFAULT_CAPACITY);
@@ -24,8 +21,8 @@ export function hashMapOrder(keys: readonly string[]): string[] {
 }
 
 /**
- * The same for `computeIfAbsent` of each on a HashMap that was made for as many entries as there are `keys`. It looks
- * whether to grow before it adds, and adds at the head of a bin.
+ * Returns the iteration order of `new HashMap(keys.length)` after calling `computeIfAbsent` with
+ * each key. Unlike `put`, that method resizes before inserting and inserts at the head of a bin.
  */
 export function computeIfAbsentOrder(keys: readonly string[]): string[] {
   const table = new HashTable(nextPowerOfTwo(keys.length));
@@ -62,7 +59,7 @@ class HashTable {
     return this.#keys.size > Math.floor(this.#bins.length * LOAD_FACTOR);
   }
 
-  /** Keys that stay together keep their order. */
+  /** Doubles the capacity. Keys that still share a bin keep their relative order. */
   double(): void {
     const keys = this.keys();
     this.#bins = emptyBins(2 * this.#bins.length);
@@ -75,7 +72,7 @@ class HashTable {
 
   #binOf(key: string): string[] {
     const hash = stringHash(key);
-    // Capacities are powers of two: the mask picks a bin.
+    // The capacity is a power of two, so the mask selects a bin.
     return this.#bins[(hash ^ (hash >>> 16)) & (this.#bins.length - 1)] as string[];
   }
 }
@@ -96,12 +93,12 @@ function stringHash(text: string): number {
   return hash;
 }
 
-/** A PriorityQueue of numbers: which of equals comes first follows from its binary heap. */
+/** A binary min-heap that breaks ties exactly as java.util.PriorityQueue does. */
 export class PriorityHeap {
   readonly #weight: (item: number) => number;
   readonly #items: number[] = [];
 
-  /** @param weight what items are compared by; may change only for an item that is not in the heap. */
+  /** @param weight The sort key. It must not change while the item is in the heap. */
   constructor(weight: (item: number) => number) {
     this.#weight = weight;
   }
@@ -123,7 +120,7 @@ export class PriorityHeap {
     items[hole] = item;
   }
 
-  /** Takes the least item out; undefined when there is none. */
+  /** Removes and returns the smallest item, or undefined if the heap is empty. */
   poll(): number | undefined {
     const items = this.#items;
     const min = items[0];

@@ -1,3 +1,19 @@
+/**
+ * Reproduces the sticky assignor of Apache Kafka 4.4.0, including its tie-breaking, so that the
+ * `kafka` profile returns identical assignments.
+ *
+ * 1. Keep each active task on its current owner while that member is below the quota.
+ * 2. Give each unassigned task to its best candidate, if that member is below the quota.
+ * 3. Give the rest to the least loaded member of the least loaded process, using binary heaps.
+ * 4. Place standbys with the same preferences, skipping processes that already have the task.
+ *
+ * Unlike `sticky`, it ignores rack tags and stale topologies, and does not balance stateful tasks
+ * separately.
+ *
+ * Complexity: O(T log T + (T + M) log M + C) for T tasks, M members and C candidates, if standbys
+ * per task are bounded.
+ */
+
 import { at, isSet, type Workspace } from '../../buffer/layout.ts';
 import { includes } from '../common/includes.ts';
 import { listAll } from '../common/member-lists.ts';
@@ -5,24 +21,20 @@ import { Quota } from '../common/quota.ts';
 import { listHolders } from '../common/replicas.ts';
 import { PriorityHeap } from './java-collections.ts';
 
-/** What the passes of one run share. */
+/** The state shared by the passes of one run. */
 type KafkaRun = {
   readonly workspace: Workspace;
-  /** All tasks by (partition, subtopology). */
+  /** All tasks in (partition, subtopology) order. */
   readonly order: readonly number[];
   readonly activeQuota: Quota;
   readonly totalQuota: Quota;
-  /** Heap of the members of each process; made when first needed, void when a member got a task past it. */
+  /** Per process: a lazily built heap of its members, discarded when a placement bypasses it. */
   readonly members: (PriorityHeap | undefined)[];
 };
 
 /**
- * Places tasks as the sticky assignor of Apache Kafka 4.4.0 does, down to which of equals it takes, so that the kafka
- * profile answers with the same tasks. Fills the result arrays of `dense`, whose members and processes must be numbered
- * in the order of Kafka's collections (`kafka-view.ts`). It takes no notice of rack tags, of state before statelessness,
- * or of stale members: for what is better there is `sticky`.
- *
- * Source: assignors 6.1; recorded and differential histories.
+ * Runs the assignor and fills the result arrays. The encoder must have numbered members and
+ * processes in the iteration order of Kafka's collections (see java-collections.ts).
  */
 export function assignAsKafka(workspace: Workspace): void {
   const { size } = workspace;
@@ -80,7 +92,7 @@ function placeActive(run: KafkaRun, task: number, member: number): void {
   run.totalQuota.recordCount(count);
 }
 
-/** @param tasks the stateful ones, by (partition, subtopology) from the last to the first. */
+/** @param tasks The stateful tasks in descending (partition, subtopology) order. */
 function placeStandbys(run: KafkaRun, tasks: readonly number[]): void {
   const { workspace, totalQuota } = run;
   const { prevActive, procOf, count, holders, size } = workspace;
@@ -108,7 +120,10 @@ function placeStandbys(run: KafkaRun, tasks: readonly number[]): void {
   }
 }
 
-/** On the least loaded process that does not hold the task. Those passed over go back after it, the last one first. */
+/**
+ * Places a standby on the least loaded process without the task, and returns whether one exists.
+ * The order in which processes return to the heap affects later ties and must match Kafka's.
+ */
 function placeOnLeastLoaded(run: KafkaRun, processes: PriorityHeap, task: number): boolean {
   const { workspace } = run;
   const holderCount = listHolders(workspace, task);
@@ -138,10 +153,10 @@ function placeStandby({ workspace, totalQuota }: KafkaRun, task: number, member:
 }
 
 /**
- * Walks a task's candidates: the first one, replaced by a later one only if that one's process load and member count are
- * both smaller. Whether it has room is the caller's to ask.
+ * Returns the highest-ranked candidate, unless a later one has both fewer tasks and a less loaded
+ * process. Returns -1 if there is none. The caller checks the quota.
  *
- * @param holderCount the first so many of `holders` are processes that hold the task already; their members do not count.
+ * @param holderCount The number of processes in `holders`. Their members are skipped.
  */
 function findBestCandidate(workspace: Workspace, task: number, holderCount: number): number {
   const { candStart, candMember, holders, procOf, procCount, procCapacity, count } = workspace;
@@ -163,7 +178,7 @@ function findBestCandidate(workspace: Workspace, task: number, holderCount: numb
   return best;
 }
 
-/** Puts one more task on a member's account, whatever the role; returns how many it has. */
+/** Increments the task counts of the member and its process. Returns the member's new count. */
 function countTask({ procOf, count, procCount }: Workspace, member: number): number {
   const process = at(procOf, member);
   const load = at(count, member) + 1;

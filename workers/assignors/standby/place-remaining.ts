@@ -2,11 +2,9 @@ import { at, isSet, type Workspace } from '../../buffer/layout.ts';
 import { leastLoadedProcesses, type RunContext } from '../common/context.ts';
 
 /**
- * Gives tasks the standbys that are missing yet, in descending (subtopology, partition) order, each to the least loaded process
- * that does not hold the task; without regard to the quota, as H5 demands. Where nobody has room a copy stays where it is, or
- * it would go to and fro between runs (P4).
- *
- * Source: assignors 6.1 (standby pass).
+ * Gives each missing standby to the least loaded process without a replica of the task, in
+ * descending (subtopology, partition) order. This pass may exceed the quota, because the configured
+ * number of standbys takes precedence over balance.
  */
 export function placeRemaining(run: RunContext): void {
   const { workspace, members } = run;
@@ -29,7 +27,8 @@ export function placeRemaining(run: RunContext): void {
         const least = processes.firstUnmarked(task);
         if (least === -1) break;
         let member = members.leastLoaded(least);
-        // Above the quota anyway: then where a copy is.
+        // If the quota must be exceeded anyway, prefer a member that has a replica. Otherwise the
+        // standby could move back and forth between runs.
         if (at(count, member) >= run.totalQuota.limit)
           member = findReplicaHolder(workspace, task, member);
         const process = at(procOf, member);
@@ -42,7 +41,7 @@ export function placeRemaining(run: RunContext): void {
   }
 }
 
-/** The first fresh member with a copy of the task whose process does not hold it yet, or else the one given. */
+/** Returns the task's first eligible replica candidate in an unmarked process, or `fallback`. */
 function findReplicaHolder(workspace: Workspace, task: number, fallback: number): number {
   const { candStart, candDisk, candMember, isStale, procOf, marks } = workspace;
   for (let c = at(candStart, task); c < at(candDisk, task); c++) {

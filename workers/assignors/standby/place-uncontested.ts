@@ -1,19 +1,19 @@
+/**
+ * Places standbys in bulk where there is no choice to make, which is the case for most tasks of a
+ * stable group. A task is contested if it has more candidates than free slots, or if one of its
+ * candidates may exceed the quota. Only contested tasks need to be sorted and placed one by one.
+ */
+
 import { at, isSet, type Workspace } from '../../buffer/layout.ts';
 import { type CandidateKind, candidateBounds } from '../common/candidates.ts';
 import type { RunContext } from '../common/context.ts';
 import { guaranteedShare } from '../common/quota.ts';
 
 /**
- * Writes standbys down where nobody contests them: with all candidates of a kind that do not hold the task yet, one of each
- * process, if all of them are wanted. What stays as it was is so placed without a look at one task after the other in
- * their order.
+ * Tentatively gives each task a standby on all its candidates of one kind, at most one per process,
+ * provided that they fit its free slots. {@link confirmTentative} must follow.
  *
- * They are on no account yet: `tentativeStandbys` says how many each member has of them, and `fixed` by task how many standbys it had
- * before. {@link confirmTentative} puts them on accounts, or takes them back.
- *
- * @returns how many tasks have more candidates than are wanted; `order` lists them.
- *
- * Source: assignors 6.1 (standby pass).
+ * @returns The number of tasks with too many candidates. They are written to `worklist`.
  */
 export function planUncontested(workspace: Workspace, kind: CandidateKind): number {
   const { size, subtopologyStart, stateful, worklist, active, procOf, candMember } = workspace;
@@ -49,7 +49,7 @@ export function planUncontested(workspace: Workspace, kind: CandidateKind): numb
         standbyCount[task] = next - first;
         continue;
       }
-      // One more than is wanted.
+      // The task has more candidates than free slots, so undo its tentative standbys.
       worklist[length++] = task;
       while (next > first + placed) {
         const member = standby[--next] as number;
@@ -61,7 +61,7 @@ export function planUncontested(workspace: Workspace, kind: CandidateKind): numb
   return length;
 }
 
-/** Strikes one standby out that is only written down; the others stay in their order. */
+/** Removes one tentative standby and preserves the order of the others. */
 export function removeTentative(workspace: Workspace, task: number, member: number): void {
   const { size, standby, standbyCount, tentativeStandbys } = workspace;
   const last = task * size.slots + at(standbyCount, task) - 1;
@@ -73,7 +73,7 @@ export function removeTentative(workspace: Workspace, task: number, member: numb
   tentativeStandbys[member] = at(tentativeStandbys, member) - 1;
 }
 
-/** Takes back the standbys of a task that are only written down. */
+/** Removes all tentative standbys of a task. */
 export function revertTentative(
   { size, standby, standbyCount, finalStandbyCount, tentativeStandbys }: Workspace,
   task: number,
@@ -89,13 +89,11 @@ export function revertTentative(
 }
 
 /**
- * Puts on accounts what {@link planUncontested} has written down, for members that have room for all that is tentativeStandbys for
- * them; takes back the standbys of tasks of which anyone has not.
+ * Reverts every task that has a tentative standby on a member that may exceed the quota, and
+ * appends it to `worklist`. Adds the remaining tentative standbys to the task counts.
  *
- * @param length how many tasks are in `order`; those that are taken back are added.
- * @returns how many there are then, in no order.
- *
- * Source: assignors 6.1 (standby pass).
+ * @param length The current length of `worklist`.
+ * @returns Its new length.
  */
 export function confirmTentative(run: RunContext, kind: CandidateKind, length: number): number {
   const { workspace, totalQuota } = run;
@@ -116,7 +114,7 @@ export function confirmTentative(run: RunContext, kind: CandidateKind, length: n
   return contested;
 }
 
-/** Negates what is tentativeStandbys for members that are not sure to get all of it; says whether there are any. */
+/** Fills `isOverQuota` and returns whether any member is flagged. */
 function markOverQuota(
   { count, tentativeStandbys, isOverQuota }: Workspace,
   guaranteed: number,
@@ -132,7 +130,7 @@ function markOverQuota(
   return anyOverQuota;
 }
 
-/** Takes back the standbys of tasks of which a member above its share was to get one. */
+/** Reverts the tasks of flagged members, appends them to `worklist` and returns its new length. */
 function revertContested(workspace: Workspace, kind: CandidateKind, length: number): number {
   const { isOverQuota, candTask, worklist } = workspace;
   const start = kind === 'replica' ? workspace.replicaStart : workspace.diskStart;
@@ -150,7 +148,7 @@ function revertContested(workspace: Workspace, kind: CandidateKind, length: numb
   return contested;
 }
 
-/** Whether a standby that is only written down is a member's for whom that would be too much. */
+/** Whether the task has a tentative standby on a member flagged in `isOverQuota`. */
 function isContested(
   { size, standby, standbyCount, finalStandbyCount, isOverQuota }: Workspace,
   task: number,

@@ -8,13 +8,12 @@ import {
 import { isOfKind } from '../../buffer/task-order.ts';
 
 /**
- * Works out how many tasks a member may come to for the sake of racks, by tag group, into `dense.groupRoom`. Where all
- * tasks need a copy in a rack, since there are no more racks than copies, its members share just that: an even share of
- * everything would leave some tasks without.
+ * Computes `groupLimit`: how many tasks a member of each tag group may hold for rack diversity.
+ * Call it after the active tasks are placed.
  *
- * Actives are placed, standbys are not. A group that no rack binds gets 0: for it the quota holds.
- *
- * Source: assignors 5, section 3 (Q10 goes before evenness).
+ * If there are no more racks than replicas per task, every rack needs a replica of every task. The
+ * members of a small rack must then exceed the quota, because diversity takes precedence over
+ * balance. A group without tag values gets 0, so only the quota applies to it.
  */
 export function computeRackLimits(workspace: Workspace): void {
   const { size, tagGroup, tagValue, groupLimit, procCount } = workspace;

@@ -2,16 +2,16 @@ import { at, type Workspace } from '../../buffer/layout.ts';
 import type { LeastLoaded } from '../common/least-loaded.ts';
 import type { ProcessMembers } from '../common/process-members.ts';
 
-/** What the rack rule needs to know of the pass it serves. */
+/** The context for choosing one rack-aware standby. */
 export type RackPass = {
   readonly workspace: Workspace;
   readonly task: number;
-  /** The first `held` entries of `dense.holders` are the processes that hold the task; they are marked with it. */
+  /** The length of `workspace.holders`. Those processes must also be marked with the task. */
   readonly holderCount: number;
-  /** Members with this many tasks have no room, unless `dense.groupRoom` allows their tag group more. */
+  /** The task limit per member. `workspace.groupLimit` may raise it for a tag group. */
   readonly limit: number;
   readonly members: ProcessMembers;
-  /** Grouped by equal tags: `dense.tagGroup`. */
+  /** The processes in load order, grouped by `workspace.tagGroup`. */
   readonly processes: LeastLoaded;
 };
 
@@ -19,13 +19,13 @@ export function limitOf({ workspace, limit }: RackPass, group: number): number {
   return Math.max(limit, at(workspace.groupLimit, group));
 }
 
-/** Whether a member of the process has room. */
+/** Whether the process has a member below the limit. */
 export function hasCapacity(pass: RackPass, process: number): boolean {
   const { count, tagGroup } = pass.workspace;
   return at(count, pass.members.leastLoaded(process)) < limitOf(pass, at(tagGroup, process));
 }
 
-/** Whether no process that holds the task has the value of this one. A missing value is never new. */
+/** Whether the process has a value for the tag key that no holder of the task has. */
 export function isNewValue(
   { workspace, holderCount }: RackPass,
   process: number,

@@ -3,28 +3,26 @@ import { STALE_OFFSET } from '../common/context.ts';
 import { hasCapacity, isNewValue, limitOf, type RackPass } from './rack-pass.ts';
 import type { TagIndex } from './tag-index.ts';
 
-/** A pass that knows a shorter way where there are many groups of equal tags; undefined where they are few. */
+/** `tagIndex` is present only if there are too many tag groups to scan for every standby. */
 export type DiversityPass = RackPass & { readonly tagIndex: TagIndex | undefined };
 
-/** No process brings a new value of the priority key. */
+/** No process adds a new value for the tag key. */
 export const NO_NEW_VALUE = -1;
-/** Some do, but none of them held the task before. */
+/** Some processes add a new value, but none of the best ones has the task's state. */
 export const NO_HOLDER = -2;
 
 /**
- * Picks the member for a task's next standby so that its process brings a new value of the priority key, and of as many
- * lower keys as can be had, the earlier the key the more it counts. Groups of processes with room go first; diversity goes
- * before evenness where none of them has it. Among the processes that do equally well: who held the task before, then the
- * least loaded one.
+ * Picks the member for a task's next standby among the processes that add a new value for a tag
+ * key. Processes with identical tags are evaluated as one group. The preferences are, in order:
  *
- * Works on groups of processes with equal tags: they pass or fail together.
+ * 1. A group with spare capacity. If there is none, diversity takes precedence over balance.
+ * 2. New values for the later tag keys, in their configured order.
+ * 3. A process that has the task's state, subject to `holderPolicy`.
+ * 4. The least loaded process.
  *
- * @param key the priority key, an index into the tag list.
- * @param holderPolicy whether those who held the task before go first among processes that do equally well, are the only ones
- *   to be taken, or are as good as any.
- * @returns a member, {@link NO_NEW_VALUE} or {@link NO_HOLDER}.
- *
- * Source: assignors 5.
+ * @param key An index into `rack.aware.assignment.tags`.
+ * @param holderPolicy Whether having the task's state is preferred, required or ignored.
+ * @returns A member, {@link NO_NEW_VALUE} or {@link NO_HOLDER}.
  */
 export function pickForDiversity(
   pass: DiversityPass,
@@ -64,10 +62,8 @@ export function pickForDiversity(
 }
 
 /**
- * Fills `groupBest` with the least loaded process of each group that brings a new value of the key; its tags stand for
- * the group's, and its room.
- *
- * @returns how many groups there are.
+ * Fills `groupBest` for the groups that add a new value for the key, and returns their number. The
+ * least loaded process of a group determines whether the group has spare capacity.
  */
 function findGroups(pass: RackPass, key: number, requireCapacity: boolean): number {
   const { workspace, processes, task } = pass;
@@ -83,7 +79,7 @@ function findGroups(pass: RackPass, key: number, requireCapacity: boolean): numb
   return groupCount;
 }
 
-/** Leaves in only the groups that have a new value of the key, if there are any. */
+/** Narrows `groupBest` to the groups with a new value for the key, unless there are none. */
 function keepGroupsWithNewValue(pass: RackPass, key: number, groupCount: number): number {
   const { groupBest, size } = pass.workspace;
   let matching = 0;
@@ -100,10 +96,11 @@ function keepGroupsWithNewValue(pass: RackPass, key: number, groupCount: number)
 }
 
 /**
- * The previous active, then the candidates by rank, if their process is in a group still in; lands on them if they have room.
+ * Returns a member of the first qualifying process that has the task's state, or -1. The previous
+ * active owner is tried first, then the candidates in rank order.
  *
- * @param key whose values, with those of lower keys, were found new at the first look; {@link USE_GROUP_BEST}: `groupBest` tells
- *   which groups are in.
+ * @param key The key passed to the preceding `TagIndex.find`, or {@link USE_GROUP_BEST} if
+ *   `groupBest` lists the qualifying groups.
  */
 function findPreviousHolder(pass: DiversityPass, key: number, requireCapacity: boolean): number {
   const { task } = pass;
@@ -129,7 +126,7 @@ function findReceiverInProcess(
   if (at(workspace.marks, process) === pass.task || !groupQualifies(pass, process, key)) return -1;
   const limit = limitOf(pass, at(workspace.tagGroup, process));
   const least = pass.members.leastLoaded(process);
-  // Of a process that is stale as a whole nobody takes a task, full or not.
+  // A process with only stale members is excluded even when capacity is not required.
   if (at(workspace.count, least) >= (requireCapacity ? limit : STALE_OFFSET)) return -1;
   return at(workspace.count, member) < limit ? member : least;
 }

@@ -6,17 +6,15 @@ import { listHolders, placeStandby } from '../common/replicas.ts';
 import { removeTentative } from './place-uncontested.ts';
 
 /**
- * Finds standbys for processes that have come back with their disks: each takes, up to its share, the tasks that lie there
- * before it is given others that it would have to build. A copy leaves for it where its process stays even: it has more
- * than its share, or can make up for it with a task whose active has moved, which may as well stay with one of its holders
- * as with another. Those tasks go to whoever is the furthest below its share then.
+ * Gives restarted processes standbys for the tasks on their disks, up to their share, so that they
+ * do not have to restore other tasks instead. It runs after `planUncontested`.
  *
- * Works on what `planUncontested` has written down of the copies, and changes it.
+ * Another process gives up a tentative standby only if it is above its share, or can replace the
+ * standby with one for a moved task (a task whose active owner changed). The standbys of moved
+ * tasks then go to the previous holders with the largest deficit.
  *
- * @param movedCount how many tasks are in `few`: those that lack standbys and whose active has moved.
- * @returns how many standbys were placed.
- *
- * Source: assignors section 3 (Q9), 6.1 (standby pass).
+ * @param movedCount The length of `selected`, which lists the moved tasks that need standbys.
+ * @returns The number of standbys placed.
  */
 export function reuseLocalState(run: RunContext, movedCount: number): number {
   const { workspace } = run;
@@ -25,7 +23,7 @@ export function reuseLocalState(run: RunContext, movedCount: number): number {
   return fillRestartedProcesses(run) + distributeMovedTasks(run, movedCount);
 }
 
-/** How many tasks each process has above its share, with the copies that are tentativeStandbys to stay; below zero it lacks some. */
+/** Fills `procSurplus`, including tentative standbys and excluding stale members. */
 function computeSurplus(
   { count, tentativeStandbys, procOf, procSurplus }: Workspace,
   floor: number,
@@ -39,7 +37,7 @@ function computeSurplus(
   }
 }
 
-/** Counts in `procPull` how many of the moved tasks in `few` may stay with each process as standbys. */
+/** Fills `procMovedTasks` from the moved tasks in `selected`. */
 function countMovedTasks(workspace: Workspace, taskCount: number): void {
   const { selected, procMovedTasks, procOf, candStart, candDisk, candMember, prevActive } =
     workspace;
@@ -55,7 +53,7 @@ function countMovedTasks(workspace: Workspace, taskCount: number): void {
   }
 }
 
-/** Gives to those who have come back what lies on their disks. */
+/** Places standbys on restarted processes that have their state. Returns the number placed. */
 function fillRestartedProcesses(run: RunContext): number {
   const { workspace, totalQuota } = run;
   const { procOf, procRestarted, procSurplus, diskStart, candTask } = workspace;
@@ -77,8 +75,8 @@ function fillRestartedProcesses(run: RunContext): number {
 }
 
 /**
- * Sees to it that a task lacks a standby for a process that does not hold it: if need be somebody who can gives up a copy
- * that is only written down.
+ * Returns whether the task has a free standby slot that the process may use. If necessary, evicts a
+ * tentative standby from a process that can spare it.
  */
 function tryFreeSlot(workspace: Workspace, task: number, process: number): boolean {
   const {
@@ -111,7 +109,7 @@ function tryFreeSlot(workspace: Workspace, task: number, process: number): boole
   return true;
 }
 
-/** A member has lost a tentativeStandbys copy; its process may land a task on it again. What a stale one has is nobody's account. */
+/** Updates the surplus and the member cursor after a member has lost a tentative standby. */
 function recordLoss(
   { count, procOf, procSurplus, procMemberCursor, procStart, indexInProcess }: Workspace,
   member: number,
@@ -123,7 +121,7 @@ function recordLoss(
   procMemberCursor[process] = Math.min(at(procMemberCursor, process), index);
 }
 
-/** Gives the moved tasks to their holders below the share, the one that is the furthest below first. */
+/** Places the standbys of moved tasks on their previous holders. Returns the number placed. */
 function distributeMovedTasks(run: RunContext, movedCount: number): number {
   const { workspace, totalQuota } = run;
   const { size, selected, standbyCount, procOf, procSurplus } = workspace;
@@ -143,7 +141,10 @@ function distributeMovedTasks(run: RunContext, movedCount: number): number {
   return placed;
 }
 
-/** Of those that ran a task or have a copy, and whose process does not hold it yet, the furthest below its share; or -1. */
+/**
+ * Considers the previous active owner and the replica candidates, except in processes that are
+ * already assigned the task. Returns -1 if none of their processes has a deficit.
+ */
 function findHolderWithLargestDeficit(workspace: Workspace, task: number): number {
   const { prevActive, candStart, candDisk, candMember, holders, procOf, procSurplus } = workspace;
   const holderCount = listHolders(workspace, task);
@@ -162,12 +163,11 @@ function findHolderWithLargestDeficit(workspace: Workspace, task: number): numbe
   }
 }
 
-/** From where on a member of each process is looked for that is below the share; {@link recordLoss} steps back. */
 function resetMemberCursors({ size, procMemberCursor, procStart }: Workspace): void {
   procMemberCursor.set(procStart.subarray(0, size.processes));
 }
 
-/** The member, or the first of its process that is below the floor; a process that lacks tasks has one. */
+/** Returns the member if it is below the floor, and otherwise its first sibling that is. */
 function findReceiverInProcess(workspace: Workspace, member: number, floor: number): number {
   const { procOf, procMember, procMemberCursor, procStart } = workspace;
   if (isBelowFloor(workspace, member, floor)) return member;

@@ -16,12 +16,16 @@ import { reuseLocalState } from './reuse-local-state.ts';
 import { TagIndex } from './tag-index.ts';
 
 /**
- * Gives every stateful task its standbys, after the actives are placed: first what stale members keep, then for the
- * diversity of racks, then on the disks of who has come back, then those of tasks whose active has moved, then where a copy
- * is, then where state is on disk, and the rest to the least loaded process that does not hold the task. Copies have the
- * first say in all tasks, so that no state on disk takes the place of one.
+ * Places the standbys for `sticky` and `highly_available`, after the active tasks. Each pass visits
+ * all tasks before the next begins, so a weaker preference cannot use up capacity that a stronger
+ * one needs. Standbys go, in order, to:
  *
- * Source: assignors 2.1, 5, 6.1 (standby pass); H3, H5.
+ * 1. Stale members that already hold them.
+ * 2. Processes that add rack diversity.
+ * 3. Restarted processes that have the state on disk.
+ * 4. The previous holders of tasks whose active owner changed.
+ * 5. Members that hold a replica, then members that have the state on disk.
+ * 6. The least loaded process without a replica of the task.
  */
 export function placeStandbys(run: RunContext): void {
   const { workspace } = run;
@@ -44,8 +48,8 @@ export function placeStandbys(run: RunContext): void {
 }
 
 /**
- * What racks ask for. Whoever held a task before has the first say in all tasks, so that a standby which is well placed
- * does not lose its room to one that comes anew.
+ * Places the standbys that add rack diversity and returns their number. The first pass accepts only
+ * previous holders, so that a new standby cannot displace a well-placed existing one.
  */
 function placeForRacks(run: RunContext): number {
   const { workspace, members, totalQuota } = run;
@@ -80,11 +84,9 @@ function placeForRacks(run: RunContext): number {
 }
 
 /**
- * Standbys of tasks whose active has moved, with regard to who ran them: first those that help somebody who has come back,
- * then where the active was, then where copies are. Their choice is smaller than that of others, whose standbys may yet go
- * to whoever took the active; so they come first, whatever was planned for them.
- *
- * @returns how many standbys were placed.
+ * Places standbys for the tasks whose active owner changed, and returns the number placed. It
+ * serves restarted processes first, then the previous active owner, then replica candidates. These
+ * tasks have the fewest options, so they take precedence over tentative standbys.
  */
 function placeForMovedActives(run: RunContext): number {
   const { workspace, totalQuota } = run;
@@ -113,7 +115,7 @@ function placeForMovedActives(run: RunContext): number {
   return placed;
 }
 
-/** Gathers in `few`, ascending, the tasks whose active has moved and that may yet get standbys; returns how many. */
+/** Writes the moved tasks that need standbys to `selected`, ascending. Returns their number. */
 function selectMovedTasks(workspace: Workspace): number {
   const { size, subtopologyStart, stateful, finalStandbyCount, selected } = workspace;
   const { slots: standbysPerTask } = size;
@@ -139,10 +141,8 @@ function placeOnCandidates(run: RunContext, task: number, kind: CandidateKind): 
 }
 
 /**
- * Where state of a kind is, in descending (partition, subtopology) order: as {@link placeOnCandidates} does, for many.
- *
- * @param taskCount how many tasks of `order` are meant.
- * @returns how many standbys were placed.
+ * Places standbys on the best candidates for the first `taskCount` tasks of `worklist`, in
+ * descending (partition, subtopology) order. Returns the number placed.
  */
 function placeContested(run: RunContext, kind: CandidateKind, taskCount: number): number {
   const { workspace } = run;

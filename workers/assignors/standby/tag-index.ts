@@ -4,38 +4,37 @@ import type { LeastLoaded, LeastLoadedScratch } from '../common/least-loaded.ts'
 import { hasCapacity, isNewValue, type RackPass } from './rack-pass.ts';
 
 /**
- * From how many groups of equal tags on it is tried to do without a look at all of them, how many processes are looked at for
- * that, and into how many parts they are told apart at most. They decide which of two ways to the same result is taken;
- * tests change them, to go both.
+ * The index is used above `groupThreshold` tag groups. It has at most `maxBuckets` buckets and
+ * examines at most `maxProbes` processes in each. The limits affect only speed, and tests vary them
+ * to verify that.
  */
 export const TAG_INDEX_LIMITS = { groupThreshold: 128, maxProbes: 16, maxBuckets: 64 };
 
 /**
- * Finds the process for a standby where there are many groups of equal tags, as with a key that tells hosts apart: nearly
- * all of them bring new values then, so that one of the first in the order of load does. Where none of those few does, all
- * groups have to be looked at.
+ * Finds a process for a rack-aware standby without scanning every tag group.
  *
- * Processes are told apart by their values of the keys that have few: a rack may be fuller than all others, and one look
- * tells whether it brings anything.
- *
- * Source: assignors 5.
+ * A high-cardinality tag such as the host name creates many groups, nearly all of which add a new
+ * value. Probing the few least loaded processes therefore usually succeeds. Processes are bucketed
+ * by their low-cardinality tags, such as the zone, so that one probe can rule out a whole zone. If
+ * the probes are inconclusive, the caller falls back to a full scan.
  */
 export class TagIndex {
   readonly #processes: LeastLoaded;
   readonly #bucketCount: number;
-  /** By key: 1 = processes of one part have one value of it. */
+  /** Per key: 1 if all processes in a bucket have the same value. */
   readonly #isBucketKey: Uint8Array;
-  /** By key: the values of processes that have a fresh member. */
+  /** Per key: its values among the eligible processes. */
   readonly #values: readonly ReadonlySet<number>[];
-  /** By key: 1 = some process may bring a new value of it. */
+  /** Per key: 1 if the current search requires a new value. */
   readonly #isRequired: Uint8Array;
-  /** Processes passed over in a look, and their marks. */
+  /** The processes that the current search has marked temporarily, and their original marks. */
   readonly #skipped: Int32Array;
   readonly #savedMarks: Int32Array;
 
   /**
-   * @param createQueues makes what finds the least loaded processes of other groups than those of equal tags, by the same order.
-   * @returns undefined where groups of equal tags are few.
+   * Returns an index, or undefined if there are few enough tag groups to scan.
+   *
+   * @param createQueues Orders the processes by the caller's measure of load, in the given groups.
    */
   static createIfNeeded(
     run: Pick<RunContext, 'workspace' | 'members'>,
@@ -69,7 +68,7 @@ export class TagIndex {
     this.#savedMarks = new Int32Array(TAG_INDEX_LIMITS.maxProbes);
   }
 
-  /** Whether some process that does not hold the task has a new value of the key. */
+  /** Whether an eligible process has a value for the key that no holder of the task has. */
   hasNewValue({ workspace, holderCount }: RackPass, key: number): boolean {
     const { tagValue, holders, size } = workspace;
     const values = this.#values[key] as ReadonlySet<number>;
@@ -86,15 +85,15 @@ export class TagIndex {
   }
 
   /**
-   * The least loaded process with room that brings a new value of the key and of as many lower ones as can be had, the
-   * earlier the key the more it counts. -1: nobody knows.
+   * Returns the least loaded process with spare capacity that adds a new value for `key` and, where
+   * possible, for each later key in order. Returns -1 if the search is inconclusive.
    */
   find(pass: RackPass, key: number): number {
     const { tagKeys } = pass.workspace.size;
     for (let k = key; k < tagKeys; k++) this.#isRequired[k] = this.hasNewValue(pass, k) ? 1 : 0;
     let best = this.#findMatch(pass, key);
     if (best !== NO_MATCH) return best;
-    // Not all at once.
+    // No process satisfies all keys at once, so add the keys greedily in priority order.
     const available = this.#isRequired.slice();
     this.#isRequired.fill(0, key + 1);
     for (let k = key; k < tagKeys; k++) {
@@ -108,7 +107,7 @@ export class TagIndex {
     return best === NO_MATCH ? -1 : best;
   }
 
-  /** Whether a process brings what one that was found by {@link find} just now does. */
+  /** Whether the process adds a new value for every key that the latest {@link find} required. */
   matches(pass: RackPass, key: number, process: number): boolean {
     for (let k = key; k < this.#isRequired.length; k++) {
       if (this.#isRequired[k] === 1 && !isNewValue(pass, process, k)) return false;
@@ -116,7 +115,7 @@ export class TagIndex {
     return true;
   }
 
-  /** The least loaded process that is as new; {@link NO_MATCH} is, or -1: nobody knows. */
+  /** Returns the least loaded matching process, {@link NO_MATCH}, or -1 if inconclusive. */
   #findMatch(pass: RackPass, key: number): number {
     let best = NO_MATCH;
     for (let bucket = 0; bucket < this.#bucketCount; bucket++) {
@@ -140,7 +139,7 @@ export class TagIndex {
         break;
       }
       if (this.matches(pass, key, process)) {
-        // Others of its group are no more asked then; where it has no room there is none, as a rule.
+        // If the least loaded match is full, the others probably are too. The full scan decides.
         if (hasCapacity(pass, process)) match = process;
         break;
       }
@@ -152,7 +151,7 @@ export class TagIndex {
     return match;
   }
 
-  /** Whether nobody of a process's part is as new. */
+  /** Whether the process fails on a tag value that its whole bucket shares. */
   #isBucketExcluded(pass: RackPass, key: number, process: number): boolean {
     for (let k = key; k < this.#isRequired.length; k++) {
       if (this.#isRequired[k] === 0 || this.#isBucketKey[k] === 0) continue;
@@ -161,7 +160,7 @@ export class TagIndex {
     return false;
   }
 
-  /** Fills in the part of each process: by all keys that make no more than {@link TAG_INDEX_LIMITS} allows. Returns how many there are. */
+  /** Buckets the processes by every key that fits `maxBuckets`. Returns the number of buckets. */
   #assignBuckets({ size, tagValue }: Workspace, bucket: Int32Array): number {
     let bucketCount = 1;
     for (let key = 0; key < size.tagKeys; key++) {
@@ -181,10 +180,10 @@ export class TagIndex {
   }
 }
 
-/** No process is as new as is asked for. */
+/** No process adds all the required values. */
 const NO_MATCH = -2;
 
-/** Bins of groups lie in that of the problem at the same time. */
+/** The index needs its own queue storage because the tag group queues occupy the workspace's. */
 function allocateScratch({ size, marks, buckets }: Workspace): LeastLoadedScratch {
   const perProcess = (): Int32Array => new Int32Array(size.processes);
   return {

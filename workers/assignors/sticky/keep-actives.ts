@@ -10,13 +10,13 @@ import { guaranteedShare } from '../common/quota.ts';
 import { shedActives } from './shed-actives.ts';
 
 /**
- * Step 1 of `sticky`, for tasks that are placed where they are held: whoever has no more than everybody is sure of keeps all
- * of it. The others hand over what somebody below the share has the state of, and keep the rest in (partition, subtopology)
- * order as far as the quota goes.
+ * Keeps active tasks on their current owners as far as the quota allows.
  *
- * @returns how many tasks of the kind have no owner then; `rest` lists them, ascending.
+ * A member within its guaranteed share keeps all its tasks. The other members first shed the tasks
+ * whose state an underloaded process has, and then keep the rest in (partition, subtopology) order
+ * until they reach the quota.
  *
- * Source: assignors 6.1.
+ * @returns The number of tasks left without an owner. They are written to `unplaced`, ascending.
  */
 export function keepActives(run: RunContext, kind: TaskKind): number {
   const { workspace } = run;
@@ -28,7 +28,7 @@ export function keepActives(run: RunContext, kind: TaskKind): number {
   return listUnplaced(workspace, kind);
 }
 
-/** Plans that members keep what they have; stale ones have kept what they may. */
+/** Fills `tentativeActives`. Stale members get 0 because `startRun` has handled their tasks. */
 function countTentativeActives(
   { tentativeActives, isStale, stats, heldStart, heldStateful }: Workspace,
   kind: TaskKind,
@@ -43,9 +43,8 @@ function countTentativeActives(
 }
 
 /**
- * Puts what is tentativeActives for a member on its account if it is sure to keep all of it, and plans no more for it.
- *
- * @returns whether there are others; what they have is negative in `tentativeActives`.
+ * Confirms the tentative tasks of each member that is within the guaranteed share. Returns whether
+ * any member still has tentative tasks.
  */
 function confirmGuaranteed(run: RunContext, kind: TaskKind): boolean {
   const { tentativeActives, count, procOf, procCount, procStateless } = run.workspace;
@@ -73,11 +72,7 @@ function confirmGuaranteed(run: RunContext, kind: TaskKind): boolean {
   return hasTentative;
 }
 
-/**
- * Takes away from members that have too many what the quota does not allow.
- *
- * @returns how many tasks that is; `rest` lists them, in no order.
- */
+/** Confirms tentative tasks one by one and unassigns those that exceed the quota. */
 function keepWithinQuota(run: RunContext, kind: TaskKind): void {
   const { workspace } = run;
   const { prevActive, active, count, procOf, procCount, procStateless } = workspace;
@@ -103,7 +98,7 @@ function keepWithinQuota(run: RunContext, kind: TaskKind): void {
   }
 }
 
-/** The tasks that members with too many hold, in (partition, subtopology) order, and with them others where they are many. */
+/** Lists the current tasks of the unconfirmed members in (partition, subtopology) order. */
 function sortTentativeActives(
   workspace: Workspace,
   kind: TaskKind,

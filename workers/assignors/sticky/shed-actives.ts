@@ -15,17 +15,14 @@ import {
 } from '../common/restarted-processes.ts';
 
 /**
- * In step 1 of `sticky`: chooses which stateful actives leave the members that have more than their share. As far as
- * there is a choice those go whose state lies with somebody below the share, and they go there. It moves nothing that
- * evenness lets stay, so a member at or below its share keeps all it has; and who comes back after a restart gets tasks
- * whose state it still has.
+ * Moves stateful active tasks from donors (members above the quota floor) to receivers (members
+ * below it) whose process has the state. It only chooses among moves that balance requires anyway.
+ * As a result, a restarted process gets back the tasks that are still on its disk.
  *
- * Members above the share are those for whom a negative number is tentativeActives; it says how many stateful actives they have, all
- * of them still placed with them and on no account.
+ * On entry, a donor's tasks are counted in `tentativeActives` rather than in `count`. That number
+ * is decremented for each task shed.
  *
- * @returns whether anything was handed over; `tentativeActives` takes it into account.
- *
- * Source: assignors 3 (lower bound of moves, Q9), 6.1.
+ * @returns Whether any task moved.
  */
 export function shedActives(run: RunContext): boolean {
   const { workspace, statefulQuota } = run;
@@ -35,12 +32,11 @@ export function shedActives(run: RunContext): boolean {
   const { floor } = statefulQuota;
   const donors = countDonors(workspace, floor);
   if (donors === 0 || !markProcessesBelowFloor(workspace, floor)) return false;
-  // Where to look for members of a process that are below the floor; they only become fewer.
+  // A member never drops back below the floor, so these cursors only advance.
   workspace.procMemberCursor.set(workspace.procStart.subarray(0, size.processes));
   const state: ShedState = {
     run,
     floor,
-    // So many may keep one more than the floor; who else is there goes down to it.
     excessAtCeiling: Math.max(0, donors - statefulQuota.remainder),
     hasShed: false,
   };
@@ -60,7 +56,7 @@ function countDonors({ tentativeActives }: Workspace, floor: number): number {
   return donors;
 }
 
-/** Marks in `procLacks` the processes that have a member below the floor; says whether there are any. */
+/** Fills `procBelowFloor` and returns whether any process is flagged. */
 function markProcessesBelowFloor(workspace: Workspace, floor: number): boolean {
   const { size, procOf, procBelowFloor } = workspace;
   let anyBelowFloor = false;
@@ -73,7 +69,6 @@ function markProcessesBelowFloor(workspace: Workspace, floor: number): boolean {
   return anyBelowFloor;
 }
 
-/** Sums up what the members of each process hold, to find those that have come back. */
 function detectRestarts(run: RunContext): void {
   const { stats, procOf, heldStateful, procHeld } = run.workspace;
   procHeld.fill(0);
@@ -87,12 +82,12 @@ function detectRestarts(run: RunContext): void {
 type ShedState = {
   readonly run: RunContext;
   readonly floor: number;
-  /** How many of those who have one more than the floor have to give it away. */
+  /** How many more donors must go down to the floor, because too few may stay at `floor + 1`. */
   excessAtCeiling: number;
   hasShed: boolean;
 };
 
-/** Members above their share give away tasks whose state lies with somebody below the floor. */
+/** Moves donors' tasks to receivers whose process is a candidate of the given kind. */
 function shedToCandidates(state: ShedState, kind: CandidateKind): void {
   const { run, floor } = state;
   const { workspace } = run;
@@ -110,8 +105,9 @@ function shedToCandidates(state: ShedState, kind: CandidateKind): void {
 }
 
 /**
- * Whoever is still above its share has nothing that anybody below has state of. For a process that has come back a sibling
- * gives away such a task in its place, and takes one of its own: state belongs to a process, so it is left where it is.
+ * Handles donors that have no task whose state a receiver has. A sibling of the donor gives one of
+ * its own tasks to a restarted process and takes one of the donor's in exchange. The second move is
+ * within a process, so it needs no state restoration.
  */
 function shedViaSiblings(state: ShedState): void {
   const { run, floor } = state;
@@ -129,7 +125,7 @@ function shedViaSiblings(state: ShedState): void {
     const end = at(entryStart, process + 1);
     let receiver = -1;
     let next = at(procCursor, process);
-    // Who found no receiver finds none later: there are only fewer.
+    // Receivers only fill up, so a task that has no receiver now need not be tried again.
     for (; next < end && receiver === -1; next++) {
       if (at(active, at(entry, next)) !== at(prevActive, at(entry, next))) continue;
       receiver = findRestartedReceiver(workspace, at(entry, next), floor);
@@ -138,7 +134,7 @@ function shedViaSiblings(state: ShedState): void {
     if (receiver === -1) continue;
     const siblingTask = at(entry, next - 1);
     const sibling = at(prevActive, siblingTask);
-    // One that is on its sibling's account already makes room for the other.
+    // The exchange leaves the count of an already confirmed sibling unchanged.
     if (at(tentativeActives, sibling) === 0) active[task] = sibling;
     else {
       placeActive(run, task, sibling, 'stateful');
@@ -149,7 +145,6 @@ function shedViaSiblings(state: ShedState): void {
   }
 }
 
-/** Whether somebody still has to give, and somebody is below the floor. */
 function canShedMore(state: ShedState): boolean {
   const { workspace } = state.run;
   let hasDonor = false;
@@ -166,7 +161,6 @@ function mustShed({ run, floor, excessAtCeiling }: ShedState, member: number): b
   return load < STALE_OFFSET && (load > floor + 1 || (load > floor && excessAtCeiling > 0));
 }
 
-/** A member above the share has one task less. */
 function recordShed(state: ShedState, member: number): void {
   const { workspace } = state.run;
   if (currentLoad(workspace, member) === state.floor + 1) state.excessAtCeiling--;
@@ -174,12 +168,12 @@ function recordShed(state: ShedState, member: number): void {
   state.hasShed = true;
 }
 
-/** How many stateful actives a member has, on its account and not; {@link STALE_OFFSET} and above if it is stale. */
+/** Returns the confirmed plus tentative tasks, including {@link STALE_OFFSET} if it applies. */
 function currentLoad({ tentativeActives, count }: Workspace, member: number): number {
   return at(count, member) + at(tentativeActives, member);
 }
 
-/** Lists by process, in `entry`, the tasks that its members have now and that lie on the disk of one that has come back. */
+/** Groups the tasks on the disks of restarted processes into `entry`, by their current process. */
 function listRestartedTasksByOwner(workspace: Workspace): void {
   const { prevActive, count, selected, procOf } = workspace;
   const length = selectTasksOnRestartedDisks(workspace);
@@ -193,7 +187,7 @@ function listRestartedTasksByOwner(workspace: Workspace): void {
   });
 }
 
-/** Gathers in `few` the tasks of members above the floor; returns how many. */
+/** Writes the stateful tasks of all donors to `selected` and returns their number. */
 function selectDonorTasks(workspace: Workspace, floor: number): number {
   const { tentativeActives, heldStart, heldTask, active, selected } = workspace;
   let length = 0;
@@ -208,7 +202,10 @@ function selectDonorTasks(workspace: Workspace, floor: number): number {
   return length;
 }
 
-/** Gathers in `few` the tasks of givers that processes with a member below the floor are candidates of; returns how many. */
+/**
+ * Writes the donors' tasks whose state a receiver's process has to `selected`. Returns their
+ * number.
+ */
 function selectSheddableTasks(workspace: Workspace, floor: number, kind: CandidateKind): number {
   const { procOf, procBelowFloor, candTask } = workspace;
   const start = kind === 'replica' ? workspace.replicaStart : workspace.diskStart;
@@ -226,7 +223,6 @@ function selectSheddableTasks(workspace: Workspace, floor: number, kind: Candida
   return length;
 }
 
-/** Whether a task is still with somebody who has more than the floor. */
 function isOnDonor(workspace: Workspace, task: number, floor: number): boolean {
   const holder = workspace.prevActive[task] as number;
   if (holder === -1 || workspace.active[task] !== holder) return false;
@@ -235,7 +231,7 @@ function isOnDonor(workspace: Workspace, task: number, floor: number): boolean {
   );
 }
 
-/** The first candidate that is below the floor, or whose process has a member that is. */
+/** Returns a receiver in the process of the highest-ranked candidate that has one, or -1. */
 function findReceiver(
   workspace: Workspace,
   task: number,
@@ -251,7 +247,7 @@ function findReceiver(
   return -1;
 }
 
-/** The member if it is below the floor, else the first of its process that is, or -1. */
+/** Returns the member if it is below the floor, otherwise its first sibling that is, or -1. */
 function findReceiverInProcess(workspace: Workspace, member: number, floor: number): number {
   const { procOf, procStart, procMember, procMemberCursor } = workspace;
   const process = procOf[member] as number;
@@ -263,7 +259,7 @@ function findReceiverInProcess(workspace: Workspace, member: number, floor: numb
   return isBelowFloor(workspace, member, floor) ? member : at(procMember, i);
 }
 
-/** As {@link findReceiver}, of processes that have come back and have the task on disk. */
+/** Like {@link findReceiver}, but considers only disk candidates in restarted processes. */
 function findRestartedReceiver(workspace: Workspace, task: number, floor: number): number {
   const { candMember, procOf, procRestarted } = workspace;
   const end = candidatesEnd(workspace, task, 'disk');
@@ -276,7 +272,7 @@ function findRestartedReceiver(workspace: Workspace, task: number, floor: number
   return -1;
 }
 
-/** Who is above the share has none of its tasks on its account yet, but will not get below the floor. */
+/** A member with tentative tasks is never below the floor, although its `count` may be. */
 function isBelowFloor(
   { tentativeActives, count }: Workspace,
   member: number,

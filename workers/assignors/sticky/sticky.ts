@@ -1,3 +1,19 @@
+/**
+ * The `sticky` assignor gives every member an even share of the active tasks and otherwise avoids
+ * moving them. It runs these steps for the stateful tasks and then for the stateless tasks:
+ *
+ * 1. Keep tasks on their current owner, up to the quota.
+ * 2. Give unassigned tasks to members below the quota that have a replica or the state on disk.
+ * 3. Give the rest to the least loaded process that has a member below the quota.
+ *
+ * Standbys are placed last (see ../standby/standbys.ts). Subtopologies are not balanced
+ * individually.
+ *
+ * Complexity: typically O(T + C + M) for T tasks, C candidates and M members, if standbys per task
+ * and members per process are bounded. Counting sorts and bucket queues avoid a logarithmic factor.
+ * Rack awareness adds up to O(G) per standby for G tag groups.
+ */
+
 import type { Workspace } from '../../buffer/layout.ts';
 import { dropPlaced, type TaskKind } from '../../buffer/task-order.ts';
 import { CANDIDATE_KINDS, hasCandidates, placeActivesOnCandidates } from '../common/candidates.ts';
@@ -15,16 +31,7 @@ import { listActives, listStandbys } from '../common/member-lists.ts';
 import { placeStandbys } from '../standby/standbys.ts';
 import { keepActives } from './keep-actives.ts';
 
-/**
- * The sticky assignor: tasks stay where they are as long as everybody gets an even share, go where their state is
- * next, and only then to whoever has least to do. Fills the result arrays of `dense`; what stood in them, and in the
- * scratch, does not matter. The same problem gives the same bytes.
- *
- * In step 3 only processes with a member below the quota are asked. Together with the shrinking quotas that makes the
- * counts per member as even as they can be, stateful and all, and costs no move: those tasks have no holder to stay with.
- *
- * Source: assignors 6.1, 2.1, section 3 (second weakness).
- */
+/** Runs the assignor and fills the result arrays. */
 export function assignSticky(workspace: Workspace): void {
   const run = startRun(workspace, { keepCurrent: true });
   for (const kind of ['stateful', 'stateless'] as const) {
@@ -37,12 +44,12 @@ export function assignSticky(workspace: Workspace): void {
   listStandbys(workspace, workspace.count, COUNT_MASK);
 }
 
-/** 2. Where its state is, in (partition, subtopology) order. Returns how many tasks are left in `rest`. */
+/** Assigns unplaced tasks to their candidates and returns the number still unplaced. */
 function placeOnLocalState(run: RunContext, kind: TaskKind, unplacedCount: number): number {
   const { workspace } = run;
   let length = unplacedCount;
   for (const candidateKind of CANDIDATE_KINDS) {
-    // State on disk is that of stateful tasks.
+    // Stateless tasks have no state on disk.
     if (length === 0 || (candidateKind === 'disk' && kind === 'stateless')) continue;
     if (!hasCandidates(workspace, candidateKind)) continue;
     placeActivesOnCandidates(run, kind, candidateKind, length);
@@ -51,17 +58,20 @@ function placeOnLocalState(run: RunContext, kind: TaskKind, unplacedCount: numbe
   return length;
 }
 
-/** 3. The rest, in (subtopology, partition) order, so that neighbours land on different processes. */
+/**
+ * Assigns the remaining tasks in (subtopology, partition) order, so that consecutive partitions go
+ * to different processes.
+ */
 function placeOnLeastLoaded(run: RunContext, kind: TaskKind, unplacedCount: number): void {
   if (unplacedCount === 0) return;
   const processes = leastLoadedProcesses(run, kind);
-  // Without a round nobody is fresh.
+  // There is no round if all members are stale.
   for (let next = 0; next < unplacedCount && processes.nextRound(0); ) {
     next = placeRound(run, kind, processes, { next, restLength: unplacedCount });
   }
 }
 
-/** Deals one round, with an eye on the quotas. Returns which task of `rest` is next. */
+/** Gives one task to each process of the current round. Returns the next index into `unplaced`. */
 function placeRound(
   run: RunContext,
   kind: TaskKind,
@@ -79,7 +89,7 @@ function placeRound(
     const member = members.leastLoaded(process);
     const load = (count[member] as number) + 1;
     if (load > quota.limit) {
-      // Room never comes back: counts rise, limits fall.
+      // Counts only rise and limits only fall, so a full process stays full.
       processes.drop(process);
       continue;
     }
