@@ -19,7 +19,6 @@ export type ExplainedMove = {
   readonly why: MoveReason;
 };
 
-/** What a run made, what it says of it, and how it is measured. */
 export type AnalyzedAssignment = {
   readonly result: AssignmentResult;
   readonly figures: QualityMetrics;
@@ -28,7 +27,7 @@ export type AnalyzedAssignment = {
 
 const buffers = new BufferPool();
 
-/** Assigns on this thread and reads all that the run says of itself. Throws what is not an assignment. */
+/** Runs the assignor and the analysis on the calling thread. Throws if the assignment fails. */
 export function assignAndAnalyze(problem: AssignmentProblem): AnalyzedAssignment {
   const encoded = encodeProblem(problem, buffers);
   const outcome = runAssignment({ buffer: encoded.dense.buffer });

@@ -1,7 +1,9 @@
+/** Measures the balance and stickiness of assignments in tests. */
+
 import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
 import { assignDirectly, assignmentMember } from './assignment.ts';
 
-/** The result by member id, whatever the order of the problem's list. */
+/** Runs the assignor and keys the result by member id, so that input order does not matter. */
 export function byMember(problem: AssignmentProblem): object {
   const { members, unassigned } = assignDirectly(problem);
   const named = problem.members.map(({ memberId }, i) => [memberId, members[i]] as const);
@@ -22,7 +24,7 @@ function statefulKeys(
   );
 }
 
-/** Stateful actives that are not on the member that holds them. */
+/** Counts the stateful active tasks that leave their current owner. */
 export function statefulMoves(held: AssignmentProblem, result: AssignmentResult): number {
   return held.members.reduce((moves, member, i) => {
     const now = new Set(statefulKeys(held, result.members[i]?.active ?? []));
@@ -30,7 +32,7 @@ export function statefulMoves(held: AssignmentProblem, result: AssignmentResult)
   }, 0);
 }
 
-/** Moves above the lower bound of assignors 3. */
+/** Counts the stateful moves beyond the minimum that balance requires. */
 export function excessStatefulMoves(held: AssignmentProblem, result: AssignmentResult): number {
   const before = held.members.map((m) => statefulKeys(held, m.active).length).sort((a, b) => b - a);
   const total = held.subtopologies.reduce((n, s) => n + (s.stateful ? s.taskCount : 0), 0);
@@ -43,7 +45,7 @@ export function excessStatefulMoves(held: AssignmentProblem, result: AssignmentR
   return statefulMoves(held, result) - (sum(before) - keepable);
 }
 
-/** Actives of each member. */
+/** Counts the active tasks of each member. */
 export function countActives(
   problem: AssignmentProblem,
   result: AssignmentResult,
@@ -68,7 +70,7 @@ export function range(from: number, to: number): number[] {
   return Array.from({ length: to - from + 1 }, (_, i) => from + i);
 }
 
-/** Nothing but actives is held, each by one member, and nobody is stale. */
+/** Reduces a problem to active tasks with one owner each, and makes all members eligible. */
 export function withActivesOnly(problem: AssignmentProblem): AssignmentProblem {
   const taken = new Set<string>();
   return {
@@ -88,7 +90,7 @@ export function withActivesOnly(problem: AssignmentProblem): AssignmentProblem {
   };
 }
 
-/** The largest spread of a subtopology's actives over members, above what its number of tasks makes necessary (Q3). */
+/** Returns the largest avoidable spread of one subtopology's active tasks over members (Q3). */
 export function subtopologyExcess(problem: AssignmentProblem, result: AssignmentResult): number {
   return Math.max(
     0,

@@ -7,7 +7,7 @@ import type { TaskOffset } from '../../../machines/model/tasks.ts';
 import type { KeyValue } from '../../../machines/model/topology.ts';
 import { applyResult, assignmentMember, assignmentProblem, tasks } from './assignment.ts';
 
-/** Numbers from a seed, the same each time. */
+/** A seeded pseudorandom number generator (Mulberry32). */
 export class SeededRandom {
   #state: number;
 
@@ -15,7 +15,7 @@ export class SeededRandom {
     this.#state = seed | 0;
   }
 
-  /** From 0 up to 1. */
+  /** Returns a number in [0, 1). */
   next(): number {
     this.#state = (this.#state + 0x6d2b79f5) | 0;
     let mixed = Math.imul(this.#state ^ (this.#state >>> 15), 1 | this.#state);
@@ -23,7 +23,7 @@ export class SeededRandom {
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 4294967296;
   }
 
-  /** A whole number, both ends included. */
+  /** Returns an integer in [low, high]. */
   between(low: number, high: number): number {
     return low + Math.floor(this.next() * (high - low + 1));
   }
@@ -46,14 +46,14 @@ export class SeededRandom {
   }
 }
 
-/** The two shapes of assignors 10.2. */
+/** A small group starts with up to 48 tasks, and a large one with up to 2,560. */
 export type ScenarioShape = 'small' | 'large';
 
 const NOT_STARTED = 2n ** 63n - 1n;
 
 /**
- * A group that lives through random changes, from one seed. `problem` is what the assignor is to be asked now;
- * `settle` takes its answer as what members hold; `change` lets something happen and says what.
+ * A group that undergoes seeded random changes. `problem` is the next assignor input, `apply`
+ * installs a result, and `change` makes one random change and records it in `history`.
  */
 export class AssignmentScenario {
   readonly random: SeededRandom;
@@ -165,7 +165,7 @@ export class AssignmentScenario {
     }
   }
 
-  /** The same problem with every list in another order. */
+  /** Returns the same problem with every list shuffled. */
   shuffled(): AssignmentProblem {
     const { random, problem } = this;
     return {
@@ -194,7 +194,7 @@ export class AssignmentScenario {
 
   #addProcess(): void {
     const { random } = this;
-    // Ids are born in no order, so that a newcomer may come before the old.
+    // The random prefix lets a new process sort before existing ones.
     const processId = `p${random.between(0, 999)}-${this.#nextId++}`;
     const isLarge = this.#shape === 'large';
     const size = isLarge
@@ -212,7 +212,7 @@ export class AssignmentScenario {
     return assignmentMember(memberId, { processId, clientTags });
   }
 
-  /** New member ids; the state of its stateful tasks is still on disk, reported by any of them. */
+  /** Replaces the members of a process. The new members report its previous tasks as on disk. */
   #restart(processId: string): void {
     const { random, problem } = this;
     const previousMembers = problem.members.filter((m) => m.processId === processId);
@@ -260,7 +260,7 @@ export class AssignmentScenario {
     return { taskOffsets, taskEndOffsets };
   }
 
-  /** Of which some may not exist. */
+  /** Picks random tasks, including some that do not exist. */
   #someTasks(count: number) {
     const bySubtopology: Record<string, number[]> = {};
     for (let i = 0; i < count; i++) {
@@ -285,7 +285,7 @@ export class AssignmentScenario {
   }
 }
 
-/** Visits the first state of a scenario and the one after each change; `visit` answers what is held then. */
+/** Visits the initial state and the state after each change, applying each returned result. */
 export function forEachState(
   seed: number,
   shape: ScenarioShape,

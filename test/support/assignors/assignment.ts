@@ -1,3 +1,5 @@
+/** Builds assignment problems and runs assignors in tests. */
+
 import type { AssignorPort } from '../../../actors/ports.ts';
 import {
   type AssignmentMember,
@@ -11,7 +13,7 @@ import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import { encodeProblem, listResult, readResult } from '../../../workers/encoding/encode.ts';
 import runAssignment from '../../../workers/thread.ts';
 
-/** A task list in few words: `0:[0,1] 1:[3]` is `{ '0': [0, 1], '1': [3] }`. */
+/** Builds a task list from partitions by subtopology, such as `{ '0': [0, 1], '1': [3] }`. */
 export function tasks(bySubtopology: Readonly<Record<string, readonly number[]>>): TaskList {
   return Object.entries(bySubtopology).map(([subtopologyId, partitions]) => ({
     subtopologyId,
@@ -19,7 +21,7 @@ export function tasks(bySubtopology: Readonly<Record<string, readonly number[]>>
   }));
 }
 
-/** A member of process P1 that holds and reports nothing, with what is said otherwise. */
+/** Creates a member that by default is in process P1 and has no tasks or offsets. */
 export function assignmentMember(
   memberId: string,
   overrides: Partial<AssignmentMember> = {},
@@ -40,7 +42,7 @@ export function assignmentMember(
   };
 }
 
-/** A problem without tasks and members, with what is said otherwise; the group's topology epoch is 1. */
+/** Creates a problem that by default is empty and has topology epoch 1. */
 export function assignmentProblem(overrides: Partial<AssignmentProblem> = {}): AssignmentProblem {
   return {
     groupId: 'g',
@@ -57,7 +59,10 @@ export function assignmentProblem(overrides: Partial<AssignmentProblem> = {}): A
 
 const buffers = new BufferPool();
 
-/** Assigns on this thread, through the very steps a pool takes; buffers come back dirty. Throws what is not an assignment. */
+/**
+ * Encodes, assigns, validates and decodes on the calling thread, reusing buffers as the pool does.
+ * Throws if the assignment fails.
+ */
 export function assignDirectly(problem: AssignmentProblem): AssignmentResult {
   const encoded = encodeProblem(problem, buffers);
   const { buffer } = encoded.dense;
@@ -70,7 +75,7 @@ export function assignDirectly(problem: AssignmentProblem): AssignmentResult {
   }
 }
 
-/** A problem's way through a pool, or what stands for one, member by member at both ends. */
+/** Runs a problem through an assignor port and returns the result as a list of members. */
 export async function assign(
   port: Pick<AssignorPort, 'assign'>,
   problem: AssignmentProblem,
@@ -79,7 +84,7 @@ export async function assign(
   return listResult(problem, await port.assign(toGroupProblem(problem), options));
 }
 
-/** The problem after its result took effect: what was assigned is what is held. */
+/** Returns the problem as it is after all members have reconciled to the result. */
 export function applyResult(
   problem: AssignmentProblem,
   result: AssignmentResult,
@@ -95,7 +100,7 @@ export function applyResult(
   };
 }
 
-/** The problem without what makes no sense: nobody claims an active of another member, nor a copy of its own active. */
+/** Removes second claims to an active task, and a member's replicas of its own active tasks. */
 export function withoutDuplicateClaims(problem: AssignmentProblem): AssignmentProblem {
   return {
     ...problem,

@@ -10,13 +10,12 @@ import {
 import { AssignorPool } from '../../../workers/pool.ts';
 import { assignmentMember, assignmentProblem } from './assignment.ts';
 
-/** Long enough for any machine, short enough to fail a test. */
+/** The deadline is generous for slow machines but still fails a test that hangs. */
 const ASSIGN_OPTIONS = { deadlineMs: 15_000 };
 const MEGABYTE = 1_024 * 1_024;
-/** Twice what a process takes that has done nothing yet. */
+/** About twice the memory of an idle child process. */
 const MEMORY_MAX_BYTES = 128 * MEGABYTE;
 
-/** Of a pool and its module. */
 type Limits = Pick<
   AssignorModulesOptions,
   'timeoutMs' | 'queueTimeoutMs' | 'waitingMax' | 'signal'
@@ -35,13 +34,13 @@ export function customAssignorProblem(groupId: string): AssignmentProblem {
   });
 }
 
-/** Pools with an assignor of the user's own, all that they start and say; to be closed. */
+/** Starts assignor pools with custom assignors and records their logs. Call `close` afterwards. */
 export class CustomAssignorFixture {
-  /** What was logged, the text first. */
+  /** The log entries as [message, fields]. */
   readonly logs: [string, object][] = [];
-  /** Of which modules a process ended while idle, with the fault. */
+  /** The assignor and fault of each child process that exited while idle. */
   readonly idleEnds: (readonly [string, ModuleFaultName])[] = [];
-  /** What the pools' clocks show. */
+  /** The time of the fake clock. */
   nowMs = 0;
   readonly #closers: (() => Promise<void>)[] = [];
   readonly #log = {
@@ -49,7 +48,7 @@ export class CustomAssignorFixture {
     info: (fields: object, text: string) => void this.logs.push([text, fields]),
   };
 
-  /** Opens modules; one that cannot be used makes it fail. */
+  /** Loads the modules. Rejects if one of them is unusable. */
   async open(
     files: Readonly<Record<string, string>>,
     limits: Omit<Limits, 'queueMax'>,
@@ -67,7 +66,10 @@ export class CustomAssignorFixture {
     return modules;
   }
 
-  /** A pool that has this text as `mine`, and assigns {@link customAssignorProblem}. */
+  /**
+   * Starts a pool with the given module source as the assignor `mine`. Returns a function that
+   * assigns {@link customAssignorProblem}.
+   */
   async start(
     folder: string,
     text: string,

@@ -1,6 +1,6 @@
 import type { LeastLoadedScratch } from '../../../workers/assignors/common/least-loaded.ts';
 
-/** Room for so many items, with something in it that nobody may trust; 1 is no mark that a test may use. */
+/** Creates scratch arrays filled with 1 to expose uninitialized reads. Do not use 1 as a mark. */
 export function dirtyScratch(length: number): LeastLoadedScratch {
   const dirty = () => new Int32Array(length).fill(1);
   return {

@@ -5,9 +5,9 @@ import type { TaskIds } from '../../../machines/model/tasks.ts';
 type Task = { readonly subtopologyId: string; readonly partition: number };
 
 /**
- * An assignor as the worked examples have it: everybody keeps its lowest active tasks up to an even share, the rest
- * is dealt in order; standbys go to the next process that has no copy. Members of another topology get nothing new,
- * standbys not at all. Small and plain, not clever.
+ * A simple, predictable assignor for tests. Each member keeps its lowest active tasks up to an even
+ * share, and the rest go to the least loaded members. A standby goes to the next process without a
+ * replica. Stale members get no new active tasks and no standbys.
  */
 export function keepingAssignor(problem: AssignmentProblem): AssignmentResult {
   const { members } = problem;
@@ -59,7 +59,7 @@ function sameTask(a: Task, b: Task): boolean {
   return a.subtopologyId === b.subtopologyId && a.partition === b.partition;
 }
 
-/** Tasks one by one as a list. */
+/** Groups individual tasks into a task list. */
 export function listOf(tasks: readonly Task[]): readonly TaskIds[] {
   return toTaskList(
     tasks.map(({ subtopologyId, partition }) => ({ subtopologyId, partitions: [partition] })),

@@ -21,8 +21,8 @@ type MemberOutcome = {
 };
 
 /**
- * Problem and result read once more, in words and with sets, slowly: what each reason of a move promises, written down
- * from `DEPARTURE_REASONS` and `PLACEMENT_REASONS` alone. Nobody may claim an active that another claims, nor a copy of what it has as active.
+ * A slow, independent oracle for move reasons, written from the definitions in `DEPARTURE_REASONS`
+ * and `PLACEMENT_REASONS`. The problem must have passed through `withoutDuplicateClaims`.
  */
 export class MovePredicates {
   readonly #problem: AssignmentProblem;
@@ -31,7 +31,6 @@ export class MovePredicates {
     string,
     { readonly subtopologyId: string; readonly stateful: boolean }
   >();
-  /** The tasks that lists name, by the list: each is asked for again and again. */
   readonly #keyCache = new WeakMap<TaskList, readonly string[]>();
 
   constructor(problem: AssignmentProblem, result: AssignmentResult) {
@@ -47,7 +46,7 @@ export class MovePredicates {
     }
   }
 
-  /** Every task that is new where it is, as `active 0_1 A`. */
+  /** Lists every task that is new to its member, formatted as `active 0_1 A`. */
   expectedMoves(): string[] {
     const moves = this.#outcomes.flatMap(({ member, assigned }) => [
       ...this.#taskKeys(assigned.active)
@@ -60,7 +59,7 @@ export class MovePredicates {
     return moves.sort();
   }
 
-  /** The first reason that is true of the move, each half in the order of its list. */
+  /** Returns the first departure reason and the first placement reason that apply to the move. */
   reasonFor({ task, role, to }: Omit<ExplainedMove, 'why'>): Partial<MoveReason> {
     const receiver = this.#outcomes.find(({ member }) => member.memberId === to);
     const leaving = DEPARTURE_REASONS.find((each) =>
@@ -281,7 +280,7 @@ export class MovePredicates {
     );
   }
 
-  /** All members of a process have the tags of the one with the smallest id. */
+  /** A process uses the tags of its member with the lowest id. */
   #tag(member: AssignmentMember | undefined, tag: string): string | undefined {
     const [first] = this.#problem.members
       .filter(({ processId }) => processId === member?.processId)

@@ -4,7 +4,7 @@ import { describeResult, type ProblemFile } from '../../../src/problem/problem-f
 import { stringifyProblem } from '../../../src/problem/write-problem-file.ts';
 import { projectRoot } from '../oracle.ts';
 
-/** What the grader makes of an answer; measures without a meaning are null. */
+/** The grader's verdict on an assignment. Metrics that do not apply are null. */
 export type Grade = {
   readonly rules: Readonly<Record<string, number>>;
   readonly q: Readonly<Record<string, number | null>>;
@@ -13,7 +13,7 @@ export type Grade = {
 
 type Grader = { grade(problemFile: ProblemFile, result: object): Grade };
 
-/** Has the grader of the assignment cells judge a result. */
+/** Loads the independent grader in test/oracle and returns a function that grades a result. */
 export async function openGrader(): Promise<
   (problem: AssignmentProblem, result: AssignmentResult) => Grade
 > {

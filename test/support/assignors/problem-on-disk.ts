@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ProblemFile } from '../../../src/problem/problem-file.ts';
 
-/** Three members; a has one stateful task too many, b and c a copy each. */
+/** Three members with one standby each. Member a has one active task too many. */
 export const SAMPLE_PROBLEM: ProblemFile = {
   cell: 'orders',
   assignor: 'sticky',
@@ -18,7 +18,7 @@ export const SAMPLE_PROBLEM: ProblemFile = {
   ],
 };
 
-/** A problem file in a folder of its own. */
+/** A problem file in a temporary directory. */
 export class ProblemOnDisk {
   readonly folder: string;
   readonly file: string;
@@ -28,14 +28,13 @@ export class ProblemOnDisk {
     this.file = join(folder, 'problem.json');
   }
 
-  /** With {@link SAMPLE_PROBLEM} in it. */
+  /** Creates the file with {@link SAMPLE_PROBLEM} as its contents. */
   static async open(): Promise<ProblemOnDisk> {
     const problem = new ProblemOnDisk(await mkdtemp(join(tmpdir(), 'headgate-')));
     problem.write(SAMPLE_PROBLEM);
     return problem;
   }
 
-  /** Puts another problem in the place of the one that is there. */
   write(problemFile: unknown): void {
     writeFileSync(this.file, JSON.stringify(problemFile));
   }

@@ -1,7 +1,7 @@
 import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
 import { listOf } from './keeping-assignor.ts';
 
-/** An assignor that gives every task to another member than last time. */
+/** Creates an assignor that moves every task to the next member on each run. */
 export function rotatingAssignor(): (problem: AssignmentProblem) => AssignmentResult {
   let runs = 0;
   return ({ members, subtopologies }) => {

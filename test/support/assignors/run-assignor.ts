@@ -7,7 +7,7 @@ import {
 } from '../../../machines/model/assignment.ts';
 import { NO_TASKS } from '../../../machines/model/tasks.ts';
 
-/** Has an assignor that takes problems member by member answer a run's. */
+/** Runs a list-based test assignor on the coordinator's `GroupProblem`. */
 export function runAssignor(
   assignor: (problem: AssignmentProblem) => AssignmentResult,
   problem: GroupProblem,

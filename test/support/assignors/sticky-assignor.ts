@@ -3,7 +3,7 @@ import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import { encodeProblem, listResult, readResult } from '../../../workers/encoding/encode.ts';
 import runAssignment from '../../../workers/thread.ts';
 
-/** Sticky, as it is, and its checker, at once and without a thread. */
+/** Runs the production sticky assignor and validator synchronously. */
 export function stickyAssignor(problem: AssignmentProblem): AssignmentResult {
   const encoded = encodeProblem({ ...problem, assignor: 'sticky' }, new BufferPool());
   const outcome = runAssignment({ buffer: encoded.dense.buffer });

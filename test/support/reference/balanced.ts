@@ -3,19 +3,16 @@ import { byCodeUnits } from '../../../machines/model/ids.ts';
 import { has, inPartitionOrder, type Task } from './common.ts';
 import { ReferenceGroup } from './group.ts';
 
-/** A task in a role that lies on a process, before one of its members is chosen. */
+/** A task assigned to a process, before a member is chosen. */
 type Placement = { readonly task: Task; readonly processId: string };
 
-/**
- * The balanced assignor as assignors 6.2, 5 and 2.1 tell it, with objects, maps and linear scans: slow, and meant to be
- * checked by reading it next to the text. The oracle for the fast one.
- */
+/** A slow, straightforward implementation of `balanced` that serves as a test oracle. */
 export function referenceBalanced(problem: AssignmentProblem): AssignmentResult {
   return new ReferenceBalanced(problem).assign();
 }
 
 class ReferenceBalanced extends ReferenceGroup {
-  /** What lies on processes, by role; it goes to members by and by. */
+  /** The active tasks, and below them the standbys, that have a process but no member yet. */
   readonly actives: Placement[] = [];
   readonly standbyProcesses = new Map<Task, string[]>();
 
@@ -33,7 +30,6 @@ class ReferenceBalanced extends ReferenceGroup {
     return this.result();
   }
 
-  /** Steps 1 and 3. */
   distributeActives(subset: readonly Task[]): void {
     for (const task of subset.filter((each) => !this.active.has(each))) {
       const processId = this.least(this.eligibleProcesses(), (p) => this.activesOn(p));
@@ -41,7 +37,7 @@ class ReferenceBalanced extends ReferenceGroup {
     }
   }
 
-  /** Step 2; the rack rule without a limit of room, and without regard to who held the task. */
+  /** Places standbys for rack diversity and then by load, ignoring quotas and local state. */
   placeStandbys(stateful: readonly Task[]): void {
     const standbysPerTask = Math.min(this.problem.numStandbyReplicas, this.processIds.length - 1);
     const holders = (task: Task): string[] => [
@@ -79,7 +75,7 @@ class ReferenceBalanced extends ReferenceGroup {
     }
   }
 
-  /** Step 2, level: over all ordered pairs, until nothing moves; with tags only between processes with the same ones. */
+  /** Moves standbys between processes with equal tags until no move improves the balance. */
   levelStandbys(stateful: readonly Task[]): void {
     const hasSameTags = (p: string, q: string): boolean =>
       this.problem.rackAwareAssignmentTags.every(
@@ -151,7 +147,7 @@ class ReferenceBalanced extends ReferenceGroup {
       list.includes(processId),
     ).length;
     const assigned = this.membersOf(processId).reduce((sum, m) => sum + this.count(m), 0);
-    // Actives that are not with a member yet: none while standbys are placed.
+    // All placed active tasks already have a member when standbys are placed.
     return assigned + replicas;
   }
 

@@ -1,7 +1,7 @@
 import { byCodeUnits } from '../../../machines/model/ids.ts';
 import type { TaskList, TaskOffset } from '../../../machines/model/tasks.ts';
 
-// What the reference assignors are written with: objects and linear scans, to be checked by reading.
+// Helpers for the reference assignors, which favour obvious correctness over speed.
 
 export type Task = {
   readonly subtopologyId: string;
@@ -10,7 +10,7 @@ export type Task = {
 };
 export const NOT_STARTED = 2n ** 63n - 1n;
 
-/** The three numbers of a shrinking quota (assignors 4). */
+/** The remaining tasks and members, and the resulting limit per member. */
 export type Quota = { tasks: number; members: number; limit: number };
 
 export function quotaOf(tasks: number, members: number): Quota {

@@ -6,7 +6,7 @@ import type {
 import { byCodeUnits } from '../../../machines/model/ids.ts';
 import { has, listOf, NOT_STARTED, offsetOf, type Task } from './common.ts';
 
-/** A group being assigned, as the reference assignors see it: everything is looked up by going over everything. */
+/** The state and queries shared by the reference assignors. Queries are linear scans. */
 export class ReferenceGroup {
   readonly problem: AssignmentProblem;
   readonly members: readonly AssignmentMember[];
@@ -39,7 +39,7 @@ export class ReferenceGroup {
     }
   }
 
-  /** Section 4, candidate rank; section 7, two members that claim the same active. */
+  /** Ranks candidates: replica holders first, then by larger offset sum, then by member id. */
   rank(task: Task, secondActives: readonly AssignmentMember[]): AssignmentMember[] {
     const holdsNow = (m: AssignmentMember): boolean =>
       secondActives.includes(m) || (task.stateful && (has(m.standby, task) || has(m.warmup, task)));
@@ -58,7 +58,7 @@ export class ReferenceGroup {
       });
   }
 
-  /** 2.1: stale members keep first, up to an even share; parts in (partition, subtopology) order. */
+  /** Lets stale members keep up to an even share. Both lists must be in partition order. */
   keepStaleActives(stateful: readonly Task[], stateless: readonly Task[]): void {
     const eligible = this.members.filter((m) => this.isEligible(m));
     const holders = this.members.filter(
@@ -87,14 +87,14 @@ export class ReferenceGroup {
     };
   }
 
-  /** The fresh member that holds the task as active, while it is not placed. */
+  /** Returns the current owner if it is eligible and the task has not been placed yet. */
   holderOf(task: Task): AssignmentMember | undefined {
     const holder = this.previousActive.get(task);
     if (this.active.has(task) || holder === undefined) return undefined;
     return this.isEligible(holder) ? holder : undefined;
   }
 
-  /** Those that hold a copy, or those that only have the task on disk. */
+  /** Returns either the replica candidates or the disk candidates. */
   candidatesOf(task: Task, replicas: boolean): AssignmentMember[] {
     return (this.candidates.get(task) ?? []).filter(
       (m) => (has(m.active, task) || has(m.standby, task) || has(m.warmup, task)) === replicas,
@@ -112,10 +112,11 @@ export class ReferenceGroup {
   }
 
   /**
-   * 6.2, step 4, for the tasks that one process gets in one round: each member to the level, who holds a task first; what is
-   * left then is less than one each.
+   * Distributes tasks among the members of a process: first up to a common level, then at most one
+   * more each.
    *
-   * @param how.even no member gets more of a subtopology than its even share over fresh members while others can take it.
+   * @param options.sticky Prefers the current holder of a task.
+   * @param options.balanceSubtopologies Avoids exceeding a member's share of a subtopology.
    */
   fanOut(
     processId: string,
@@ -186,7 +187,7 @@ export class ReferenceGroup {
     return owner !== undefined && !this.isEligible(owner);
   }
 
-  /** The member of the process that holds the task now, in any role: as active before as a copy; if it is fresh. */
+  /** Returns the task's holder in the process if it is eligible. The active owner comes first. */
   holderIn(processId: string, task: Task): AssignmentMember | undefined {
     const previous = this.previousActive.get(task);
     const holders = [...(previous ? [previous] : []), ...this.candidatesOf(task, true)];
@@ -194,7 +195,6 @@ export class ReferenceGroup {
     return holder !== undefined && this.isEligible(holder) ? holder : undefined;
   }
 
-  /** The processes that may get tasks. */
   eligibleProcesses(): string[] {
     return this.processIds.filter((p) => this.eligibleMembersOf(p).length > 0);
   }
@@ -203,7 +203,7 @@ export class ReferenceGroup {
     const [least] = this.eligibleMembersOf(processId).toSorted(
       (a, b) => this.count(a) - this.count(b),
     );
-    if (least === undefined) throw new Error(`Process "${processId}" has no fresh member`);
+    if (least === undefined) throw new Error(`Process "${processId}" has no eligible member`);
     return least;
   }
 

@@ -3,18 +3,15 @@ import { byCodeUnits } from '../../../machines/model/ids.ts';
 import { inPartitionOrder, quotaOf, recordCount, type Task } from './common.ts';
 import { ReferenceStandbys } from './standbys.ts';
 
-/**
- * The highly available assignor as assignors 6.3 and 2.1 tell it, with objects, maps and linear scans: slow, and meant to be
- * checked by reading it next to the text. The oracle for the fast one. Its standbys are placed as those of `sticky`.
- */
+/** A slow, straightforward implementation of `highly_available` that serves as a test oracle. */
 export function referenceHighlyAvailable(problem: AssignmentProblem): AssignmentResult {
   return new ReferenceHighlyAvailable(problem).assign();
 }
 
 class ReferenceHighlyAvailable extends ReferenceStandbys {
-  /** Actives that lie on processes, without those that stale members keep. */
+  /** The process chosen for each active task, excluding the tasks that stale members keep. */
   readonly processOf = new Map<Task, string>();
-  /** So many actives each process is to have at this step. */
+  /** The target number of active tasks per process in the current pass. */
   shares = new Map<string, number>();
 
   assign(): AssignmentResult {
@@ -48,7 +45,7 @@ class ReferenceHighlyAvailable extends ReferenceStandbys {
     this.placeRemaining(unplaced);
   }
 
-  /** Step 1: the whole part of each even share, and of what is left over one more where it is held, else by largest remainder. */
+  /** Rounds shares down. Leftover tasks go to current holders first, then by largest remainder. */
   apportionTasks(unplaced: readonly Task[]): Map<string, number> {
     const all = this.processOf.size + unplaced.length;
     const even = (p: string): number => all * this.eligibleMembersOf(p).length;
@@ -72,7 +69,7 @@ class ReferenceHighlyAvailable extends ReferenceStandbys {
     return shares;
   }
 
-  /** Step 2: where it is held; last what could go to somebody who lacks tasks and has its state. */
+  /** Keeps tasks on their process. Tasks whose state a receiver has are considered last. */
   keepOnHolders(unplaced: readonly Task[]): void {
     const receivers = this.processIds.filter(
       (p) => this.heldBy(p, unplaced) < (this.shares.get(p) ?? 0),
@@ -90,7 +87,7 @@ class ReferenceHighlyAvailable extends ReferenceStandbys {
     }
   }
 
-  /** Step 2: what is nowhere, or with who has too many, goes to who has room and a copy; then to who has it on disk. */
+  /** Moves unowned and surplus tasks to candidates with spare capacity. */
   moveToLocalState(unplaced: readonly Task[], replicas: boolean): void {
     for (const task of unplaced) {
       const from = this.processOf.get(task);
@@ -109,7 +106,10 @@ class ReferenceHighlyAvailable extends ReferenceStandbys {
     }
   }
 
-  /** The rest by deficit: of the subtopology, then of all, as long as it stays even; else where it is the least uneven. */
+  /**
+   * Prefers a process below its share of the subtopology, then the least loaded one that keeps the
+   * subtopology balanced, then the one that unbalances it least.
+   */
   placeRemaining(unplaced: readonly Task[]): void {
     for (const task of unplaced) {
       if (this.processOf.has(task)) continue;
@@ -133,7 +133,7 @@ class ReferenceHighlyAvailable extends ReferenceStandbys {
     }
   }
 
-  /** One more of the subtopology on the process leaves it with no more than the whole part of its share, or one above. */
+  /** Whether the process can receive the task without unbalancing its subtopology. */
   keepsEven(processId: string, task: Task, unplaced: readonly Task[]): boolean {
     const surplus = (p: string): number =>
       this.subtopologyCountOn(p, task) - this.shareFloor(p, task, unplaced);
@@ -146,7 +146,7 @@ class ReferenceHighlyAvailable extends ReferenceStandbys {
     return above < mayBeAbove;
   }
 
-  /** How far a process is above what it may have of the task's subtopology. */
+  /** Returns how far the process exceeds its rounded-up share of the task's subtopology. */
   excess(processId: string, task: Task, unplaced: readonly Task[]): number {
     const most =
       this.shareFloor(processId, task, unplaced) +
@@ -162,7 +162,7 @@ class ReferenceHighlyAvailable extends ReferenceStandbys {
     return this.scaledShare(processId, task, unplaced) % this.eligibleCount() !== 0;
   }
 
-  /** The process's share of the task's subtopology, times the fresh members there are. */
+  /** Returns the process's share of the subtopology, multiplied by the eligible member count. */
   scaledShare(processId: string, { subtopologyId }: Task, unplaced: readonly Task[]): number {
     const count = unplaced.filter((other) => other.subtopologyId === subtopologyId).length;
     return count * this.eligibleMembersOf(processId).length;
@@ -178,12 +178,12 @@ class ReferenceHighlyAvailable extends ReferenceStandbys {
     return [...this.processOf.values()].filter((p) => p === processId).length;
   }
 
-  /** Below zero: so many it has to give up. */
+  /** A negative value is a surplus. */
   spareCapacity(processId: string): number {
     return (this.shares.get(processId) ?? 0) - this.placedOn(processId);
   }
 
-  /** Actives of the process: those placed at an earlier step, and those it holds now. */
+  /** Counts the tasks placed on the process in the previous pass and the unplaced ones it runs. */
   heldBy(processId: string, unplaced: readonly Task[]): number {
     const holds = (task: Task): boolean => this.previousActive.get(task)?.processId === processId;
     const earlier = [...this.processOf].filter(([task]) => !unplaced.includes(task));

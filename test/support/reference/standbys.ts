@@ -3,14 +3,14 @@ import { byCodeUnits } from '../../../machines/model/ids.ts';
 import { has, type Quota, quotaOf, recordCount, type Task } from './common.ts';
 import { ReferenceGroup } from './group.ts';
 
-/** Who is to get standbys of a task, by task. */
+/** The tentative standbys of each task. */
 type Plans = Map<Task, AssignmentMember[]>;
 
 type Planning = { readonly plans: Plans; readonly quota: Quota };
 
-/** The standby pass of `sticky`, and how candidates and processes are compared; see {@link referenceSticky}. */
+/** The standby placement shared by the `sticky` and `highly_available` references. */
 export abstract class ReferenceStandbys extends ReferenceGroup {
-  /** Those who have the task on disk, of processes that hold no stateful active. */
+  /** Returns the disk candidates whose process has no stateful active task and no stale member. */
   restartedCandidates(task: Task): AssignmentMember[] {
     return this.candidatesOf(task, false).filter(({ processId }) => {
       const holders = [...this.previousActive].filter(([held]) => held.stateful);
@@ -85,7 +85,7 @@ export abstract class ReferenceStandbys extends ReferenceGroup {
         const replicaHolder = this.candidatesOf(task, true).find(
           (m) => this.isEligible(m) && !this.holds(m.processId, task),
         );
-        // In no quota's account: what is over has to go somewhere.
+        // These standbys bypass the quota because they must be placed regardless.
         this.standbysOf(task).push(
           this.count(least) < quota.limit ? least : (replicaHolder ?? least),
         );
@@ -99,8 +99,9 @@ export abstract class ReferenceStandbys extends ReferenceGroup {
   }
 
   /**
-   * Standbys for who has come back: what lies on its disk, as long as it lacks tasks, in place of a copy of somebody above its
-   * share or near a moved task, which goes to its holder that lacks the most.
+   * Gives restarted processes standbys for the tasks on their disks, evicting tentative standbys
+   * from processes that can spare them. The standbys of moved tasks then go to the previous holders
+   * with the largest deficit.
    */
   reuseLocalState(
     stateful: readonly Task[],
@@ -126,7 +127,7 @@ export abstract class ReferenceStandbys extends ReferenceGroup {
         (m) => this.isEligible(m) && this.count(m) + plan(m) < floor,
       );
       if (receiver === undefined)
-        throw new Error('A process that lacks tasks has nobody to take one');
+        throw new Error('A process with a deficit has no member below the floor');
       this.standbysOf(task).push(receiver);
       recordCount(quota, this.count(receiver));
     };
@@ -173,7 +174,7 @@ export abstract class ReferenceStandbys extends ReferenceGroup {
     }
   }
 
-  /** A task's candidates of a kind that do not hold it yet, one of each process, if all are wanted. */
+  /** Returns one candidate per process without the task, or none if they exceed the free slots. */
   newHolders(task: Task, replicas: boolean, standbysPerTask: number): AssignmentMember[] {
     if (replicas && this.hasMoved(task)) return [];
     const available = this.candidatesOf(task, replicas).filter(
@@ -184,7 +185,7 @@ export abstract class ReferenceStandbys extends ReferenceGroup {
     return available.length > standbysPerTask - this.standbysOf(task).length ? [] : available;
   }
 
-  /** Candidates that are all wanted are to get their tasks first, if they have room for all that they get in this way. */
+  /** Plans standbys for the tasks whose candidates all fit their free slots. */
   planUncontested(stateful: readonly Task[], standbysPerTask: number, replicas: boolean): Plans {
     return new Map(
       stateful.map((task) => [task, this.newHolders(task, replicas, standbysPerTask)]),
@@ -213,7 +214,7 @@ export abstract class ReferenceStandbys extends ReferenceGroup {
     }
   }
 
-  /** How many tasks a member of the process needs to take where all tasks need a copy in its rack. */
+  /** Returns the task limit per member that rack diversity requires for the process. */
   rackLimit(processId: string, stateful: readonly Task[]): number {
     const keys = this.problem.rackAwareAssignmentTags;
     const standbysPerTask = Math.min(this.problem.numStandbyReplicas, this.processIds.length - 1);
@@ -237,7 +238,7 @@ export abstract class ReferenceStandbys extends ReferenceGroup {
     return Math.max(0, ...limits);
   }
 
-  /** Section 5; `tags` begins with the priority key. */
+  /** Picks a member that adds a new value for `tags[0]` and, where possible, for later tags. */
   pickForDiversity(
     task: Task,
     tags: readonly string[],
@@ -255,7 +256,7 @@ export abstract class ReferenceStandbys extends ReferenceGroup {
       (p) =>
         !holders.includes(p) && this.eligibleMembersOf(p).length > 0 && isNew(p, tags[0] ?? ''),
     );
-    // Processes with the same tags have room together: that of the least loaded.
+    // The least loaded process of a tag group determines whether the group has capacity.
     const tagsOf = (p: string): string =>
       this.problem.rackAwareAssignmentTags.map((key) => this.tagOf(p, key) ?? '-').join();
     const withCapacity = available.filter((p) => {
@@ -283,7 +284,7 @@ export abstract class ReferenceStandbys extends ReferenceGroup {
     return process === undefined ? undefined : this.leastLoadedMember(process);
   }
 
-  /** 6.1, step 2; with siblings, a member without room is stood in for by the least loaded of its process. */
+  /** With `siblings`, the least loaded member of the process substitutes for a full candidate. */
   bestCandidate(
     task: Task,
     candidates: readonly AssignmentMember[],
@@ -309,7 +310,7 @@ export abstract class ReferenceStandbys extends ReferenceGroup {
     return best?.member;
   }
 
-  /** Least load, then fewer stateless tasks per capacity, then process order. */
+  /** Orders by load, then by stateless tasks per member, then by process id. */
   leastLoaded(processIds: readonly string[]): string | undefined {
     return processIds.toSorted(
       (a, b) =>

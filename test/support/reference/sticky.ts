@@ -6,10 +6,7 @@ import type {
 import { inPartitionOrder, type Quota, quotaOf, recordCount, type Task } from './common.ts';
 import { ReferenceStandbys } from './standbys.ts';
 
-/**
- * The sticky assignor as assignors 6.1 and 2.1 tell it, with objects, maps and linear scans: slow, and meant to be
- * checked by reading it next to the text. The oracle for the fast one. Takes a problem with its lists in any order.
- */
+/** A slow, straightforward implementation of `sticky` that serves as a test oracle. */
 export function referenceSticky(problem: AssignmentProblem): AssignmentResult {
   return new ReferenceSticky(problem).assign();
 }
@@ -39,8 +36,8 @@ class ReferenceSticky extends ReferenceStandbys {
   }
 
   /**
-   * Chooses who leaves the members above their share: first tasks whose copy lies with a process where somebody is below the
-   * floor, then those whose state is on disk there.
+   * Moves surplus tasks to members below the floor whose process has a replica, and then to those
+   * whose process has the state on disk.
    */
   shedActives(stateful: readonly Task[], quota: Quota, updated: readonly Quota[]): void {
     const eligible = this.members.filter((m) => this.isEligible(m));
@@ -73,8 +70,8 @@ class ReferenceSticky extends ReferenceStandbys {
         assign(task, receiver);
       }
     }
-    // Who is still above has nothing to give that lies with somebody below. For a process that has come back a sibling gives
-    // instead, and takes one of its tasks.
+    // The remaining donors have no task whose state a receiver has. A sibling gives a task to a
+    // restarted process instead and takes one of the donor's in exchange.
     for (const task of stateful) {
       const holder = this.holderOf(task);
       if (holder === undefined || plan(holder) <= floor) continue;
@@ -116,7 +113,7 @@ class ReferenceSticky extends ReferenceStandbys {
     for (const task of this.tasks.filter(
       (each) => subset.includes(each) && !this.active.has(each),
     )) {
-      // Section 3, second weakness: only processes with a member below the quota are asked.
+      // Only processes with a member below the quota are considered.
       const process = this.leastLoaded(
         this.processIds.filter((p) =>
           this.eligibleMembersOf(p).some((m) => this.count(m) < quota.limit),

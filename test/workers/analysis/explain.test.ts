@@ -15,7 +15,7 @@ const SEEDS = seeds(40);
 
 describe('explainMoves()', () => {
   for (const assignor of ['sticky', 'balanced', 'highly_available', "Kafka's sticky"] as const) {
-    it(`says the first true reason for every move of ${assignor}, and of nothing else, over random groups`, () => {
+    it(`reports the first applicable reason for exactly the moves of ${assignor}`, () => {
       const reported = { all: 0, assignor: 0 };
       for (const seed of SEEDS) {
         forEachState(seed, 'small', (scenario) => {
@@ -35,14 +35,14 @@ describe('explainMoves()', () => {
           return result;
         });
       }
-      // Where nothing can be said, the assignor is named: rarely, or the reasons miss what it does.
+      // The catch-all reason `assignor` must be rare, or the specific reasons are incomplete.
       if (!isReplay) expect(reported.assignor / reported.all).to.be.below(0.03);
     });
   }
 });
 
-describe('analysis()', () => {
-  it('says the same whatever the order of lists (P2)', () => {
+describe('analyzeAssignment()', () => {
+  it('is independent of input order (P2)', () => {
     for (const seed of SEEDS) {
       forEachState(seed, 'small', (scenario) => {
         const { result, ...reported } = assignAndAnalyze(scenario.problem);
@@ -54,13 +54,13 @@ describe('analysis()', () => {
   });
 });
 
-/** Where all members get new tasks, and nobody has a warm-up. */
+/** Makes all members eligible and removes warm-up tasks, as Kafka's algorithm requires. */
 function toKafkaProblem(problem: AssignmentProblem): AssignmentProblem {
   const members = problem.members.map((each) => ({ ...each, topologyEpoch: 1, warmup: [] }));
   return { ...problem, members, placeAsKafka: true };
 }
 
-describe('reasons of moves', () => {
+describe('move reasons', () => {
   const stateful = (taskCount: number, subtopologyId = '0') => ({
     subtopologyId,
     taskCount,
@@ -76,7 +76,7 @@ describe('reasons of moves', () => {
   });
   const zone = (value: string) => ({ clientTags: [{ key: 'zone', value }] });
 
-  /** `active 0_1 to A: leaving, landing`, in the order of tasks. */
+  /** Formats each move as `active 0_1 to A: departure, placement`, in task order. */
   function reasons(
     members: readonly AssignmentMember[],
     overrides: Partial<AssignmentProblem>,
@@ -86,7 +86,7 @@ describe('reasons of moves', () => {
     );
   }
 
-  it('unheard and unowned: whether anything of the task is in the group', () => {
+  it('reports unheard for a stateful task with no known state, and otherwise unowned', () => {
     const members = [assignmentMember('A', { processId: 'P1', ...onDisk(0) })];
     expect(reasons(members, { subtopologies: [stateful(2), stateless(1)] })).to.deep.equal([
       'active 0_0 to A: unowned, onDisk',
@@ -95,7 +95,7 @@ describe('reasons of moves', () => {
     ]);
   });
 
-  it('aboveStatefulShare and aboveShare: a newcomer gets its share', () => {
+  it('reports aboveStatefulShare and aboveShare when a member joins', () => {
     const members = [
       assignmentMember('A', { processId: 'P1', active: tasks({ 0: [0, 1, 2, 3], 1: [0, 1] }) }),
       assignmentMember('B', { processId: 'P2' }),
@@ -107,7 +107,7 @@ describe('reasons of moves', () => {
     ]);
   });
 
-  it('onDisk and processHad: who is back gets what it knows, and a sibling what its process had', () => {
+  it('reports onDisk for a restarted process and processHad for a sibling', () => {
     const members = [
       assignmentMember('A', { processId: 'P1', active: tasks({ 0: [0, 1, 2, 3] }) }),
       assignmentMember('B', { processId: 'P2', ...onDisk(0, 1) }),
@@ -123,7 +123,7 @@ describe('reasons of moves', () => {
     ]);
   });
 
-  it('hadStandby, hadWarmup, wasActive, copyPromoted, tooFewCopies: copies take over', () => {
+  it('reports the previous role when a replica is promoted or demoted', () => {
     const members = [
       assignmentMember('A', { processId: 'P1', active: tasks({ 0: [0, 1, 2, 3] }) }),
       assignmentMember('B', { processId: 'P2', standby: tasks({ 0: [0, 1] }) }),
@@ -146,7 +146,7 @@ describe('reasons of moves', () => {
     ]);
   });
 
-  it('newTags and sameTags: a standby moves to another zone', () => {
+  it('reports sameTags and newTags when a standby moves to another zone', () => {
     const members = [
       assignmentMember('A', { processId: 'P1', ...zone('a'), active: tasks({ 0: [0] }) }),
       assignmentMember('B', { processId: 'P2', ...zone('a'), standby: tasks({ 0: [0] }) }),
@@ -161,7 +161,7 @@ describe('reasons of moves', () => {
     ).to.deep.equal(['standby 0_0 to C: sameTags, newTags']);
   });
 
-  it('staleOwner: an older topology is left no more than a share', () => {
+  it('reports staleOwner when a stale member exceeds its share', () => {
     const members = [
       assignmentMember('A', { processId: 'P1', topologyEpoch: 0, active: tasks({ 1: [0, 1, 2] }) }),
       assignmentMember('B', { processId: 'P2' }),
@@ -171,7 +171,7 @@ describe('reasons of moves', () => {
     ]);
   });
 
-  it('claimed: two members say that they have it', () => {
+  it('reports claimed when two members claim the active task', () => {
     const members = [
       assignmentMember('A', { processId: 'P1', active: tasks({ 0: [0, 1] }) }),
       assignmentMember('B', { processId: 'P2', active: tasks({ 0: [1] }) }),
@@ -181,7 +181,7 @@ describe('reasons of moves', () => {
     ]);
   });
 
-  it('noOtherProcess: a small process has a copy of everything', () => {
+  it('reports noOtherProcess when a small process must hold every task', () => {
     const members = ['A', 'B', 'C', 'D'].map((memberId) =>
       assignmentMember(memberId, { processId: memberId === 'D' ? 'small' : 'big' }),
     );

@@ -13,8 +13,8 @@ import { seeds } from '../../support/seeds.ts';
 
 const SEEDS = seeds(40);
 
-describe('takeFigures()', () => {
-  it('measures a run in which a member comes back to its state on disk', () => {
+describe('computeQualityMetrics()', () => {
+  it('measures an assignment in which a member rejoins with state on disk', () => {
     const { figures } = assignAndAnalyze(
       assignmentProblem({
         subtopologies: [
@@ -64,11 +64,11 @@ describe('takeFigures()', () => {
   });
 
   for (const assignor of ['sticky', 'balanced', 'highly_available'] as const) {
-    it(`gives the numbers of the grader for ${assignor} over random groups (assignors 3)`, async () => {
+    it(`matches the independent grader for ${assignor} on random groups`, async () => {
       const grade = await openGrader();
       for (const seed of SEEDS) {
         forEachState(seed, 'small', (scenario) => {
-          // A task that two members claim, or one in two roles, the grader counts in its own way.
+          // The grader counts tasks with two owners or two roles differently.
           const problem = withoutDuplicateClaims({ ...scenario.problem, assignor });
           const { result, figures } = assignAndAnalyze(problem);
           expect(toGraderMetrics(figures)).to.deep.equal(measured(grade(problem, result)));
@@ -116,7 +116,7 @@ function measured({ q, diversity }: Grade): Record<string, unknown> {
   };
 }
 
-/** Sums in another order differ in the last digits. */
+/** Rounds away floating-point differences caused by the order of summation. */
 function rounded(value: number | null | undefined): number | null {
   return value === null || value === undefined ? null : Number(value.toFixed(9));
 }

@@ -11,13 +11,13 @@ import {
 } from '../../support/assignors/assignment.ts';
 import { spread } from '../../support/assignors/assignment-measures.ts';
 
-/** What counts of an assignment, in assignors 3: the less the better. */
+/** Quality metrics of an assignment. Lower is better. */
 type Metrics = {
   /** Spread of stateful actives over members. */
   readonly Q1: number;
   /** Spread of all actives. */
   readonly Q2: number;
-  /** Spread of the actives of a subtopology, above what its number of tasks makes necessary. */
+  /** The largest avoidable spread of one subtopology's active tasks. */
   readonly Q3: number;
   /** Stateful actives that leave their process. */
   readonly moves: number;
@@ -52,21 +52,21 @@ const tiny = fc
   );
 
 const RUNS = 1000;
-/** In which order measures count, the weightiest first. */
+/** Lexicographic objectives, with the most important metric first. */
 const ORDERS = {
   evenness: ['Q1', 'Q2'],
-  'evenness, then state that stays': ['Q1', 'Q2', 'moves'],
-  'evenness of each subtopology, then state that stays': ['Q1', 'Q2', 'Q3', 'moves'],
+  'evenness, then fewest moves': ['Q1', 'Q2', 'moves'],
+  'evenness of each subtopology, then fewest moves': ['Q1', 'Q2', 'Q3', 'moves'],
 } as const satisfies Readonly<Record<string, readonly (keyof Metrics)[]>>;
-/** How many of the problems of one seed an assignor solves as well as can be, by what counts. */
+/** Per objective: how many of the sampled problems each assignor solves optimally. */
 const BEST: Readonly<Record<string, readonly number[]>> = {
   sticky: [RUNS, 981, 969],
   balanced: [976, 782, 775],
   highly_available: [RUNS, 992, 979],
 };
 
-describe('assignors among all assignments there are (P10)', () => {
-  it('reach the best there is as often as they did', () => {
+describe('assignors compared with exhaustive search (P10)', () => {
+  it('find the optimum for the recorded number of problems', () => {
     const actual = new Map<string, number[]>(ASSIGNORS.map((assignor) => [assignor, [0, 0, 0]]));
     for (const problem of fc.sample(tiny, { seed: 7, numRuns: RUNS })) {
       const all = everyAssignment(problem).map((owners) => measure(problem, owners));
@@ -86,10 +86,10 @@ describe('assignors among all assignments there are (P10)', () => {
   });
 });
 
-/** The owner of each task, by the places of tasks and members. */
+/** The member index of each task's owner. */
 type Owners = readonly number[];
 
-/** Tries every owner for every task; a standby fits beside any choice of actives, so they need no trying. */
+/** Enumerates all active assignments. Standbys are omitted because they never constrain them. */
 function everyAssignment({ subtopologies, members }: AssignmentProblem): Owners[] {
   const taskCount = subtopologies.reduce((sum, each) => sum + each.taskCount, 0);
   const choices = Array.from({ length: members.length ** taskCount }, (_, choice) => choice);
@@ -143,7 +143,7 @@ function measure(problem: AssignmentProblem, owners: Owners): Metrics {
   };
 }
 
-/** The better of two by the first measure that tells them apart. */
+/** Returns the lexicographically better metrics. */
 function better(order: readonly (keyof Metrics)[], a: Metrics, b: Metrics): Metrics {
   const deciding = order.find((name) => a[name] !== b[name]);
   return deciding === undefined || a[deciding] < b[deciding] ? a : b;

@@ -8,7 +8,7 @@ import { assignDirectly } from '../../support/assignors/assignment.ts';
 import { forEachState } from '../../support/assignors/assignment-scenario.ts';
 import { seeds } from '../../support/seeds.ts';
 
-/** Assigns in a buffer of which every byte had this value before the problem was written into it. */
+/** Runs the assignor in a buffer that was filled with the given byte before encoding. */
 function assignIn(problem: AssignmentProblem, byte: number) {
   const buffers = new BufferPool();
   const { buffer } = encodeProblem(problem, buffers).dense;
@@ -20,10 +20,10 @@ function assignIn(problem: AssignmentProblem, byte: number) {
   return listResult(problem, readResult(encoded));
 }
 
-describe('a buffer with anything in it', () => {
+describe('leftover data in a reused buffer', () => {
   for (const assignor of ASSIGNORS) {
     for (const placeAsKafka of assignor === 'sticky' ? [false, true] : [false]) {
-      it(`does not matter to ${assignor}${placeAsKafka ? ' as Kafka places' : ''} (P8)`, () => {
+      it(`does not affect ${placeAsKafka ? 'kafka_sticky' : assignor} (P8)`, () => {
         for (const seed of seeds(15)) {
           forEachState(seed, 'small', (scenario) => {
             const { members, topologyEpoch } = scenario.problem;
@@ -31,7 +31,7 @@ describe('a buffer with anything in it', () => {
               ...scenario.problem,
               assignor,
               placeAsKafka,
-              // Kafka's own placement knows no stale members.
+              // Kafka's algorithm does not support stale members.
               members: placeAsKafka ? members.map((m) => ({ ...m, topologyEpoch })) : members,
             };
             const result = assignDirectly(problem);

@@ -23,7 +23,7 @@ const processMembers = (processId: string, members: number): AssignmentMember[] 
   );
 
 for (const assignor of ASSIGNORS) {
-  describe(`${assignor}, assignors section 7`, () => {
+  describe(`${assignor} edge cases`, () => {
     const soloMember = (id: string, over: Partial<AssignmentMember> = {}) =>
       member(id, { processId: id.toUpperCase(), ...over });
 
@@ -35,7 +35,7 @@ for (const assignor of ASSIGNORS) {
       expect(actual).to.deep.equal({ members: [NOTHING, NOTHING], unassigned: [] });
     });
 
-    it('comes to an end where processes of unlike size are left behind and fill up meanwhile', () => {
+    it('terminates when processes of different sizes fill up while in the skipped list', () => {
       const members = [
         ['m1', 'p3'],
         ['m2', 'p3'],
@@ -64,12 +64,12 @@ for (const assignor of ASSIGNORS) {
       expect(actual.members.map(activeCount)).to.deep.equal(members.map(() => 1));
     });
 
-    it('refuses tasks without members', () => {
+    it('rejects a problem with tasks but no members', () => {
       const input = problem({ assignor, subtopologies: [subtopology('0', 1, true)] });
       expect(() => assignDirectly(input)).to.throw('{"status":"noProcess"}');
     });
 
-    it('leaves unassigned what nobody may take when all are stale', () => {
+    it('leaves unowned tasks unassigned when all members are stale', () => {
       const members = [soloMember('a', { active: tasks({ '0': [1] }), topologyEpoch: 0 })];
       const input = problem({ assignor, members, subtopologies: [subtopology('0', 2, true)] });
       expect(assignDirectly(input)).to.deep.equal({
@@ -78,7 +78,7 @@ for (const assignor of ASSIGNORS) {
       });
     });
 
-    it('lets stale members keep their share, and gives them nothing', () => {
+    it('lets stale members keep their share but gives them no new tasks', () => {
       const stale = soloMember('a', {
         active: tasks({ '0': [0] }),
         standby: tasks({ '0': [1] }),
@@ -118,7 +118,7 @@ for (const assignor of ASSIGNORS) {
       for (const { standby } of assignDirectly(input).members) expect(standby).to.deep.equal([]);
     });
 
-    it('puts a copy on every process when there are too few, also a tiny one (H5)', () => {
+    it('puts a replica on every process, however small, when there are too few processes (H5)', () => {
       const input = problem({
         assignor,
         members: [...processMembers('A', 4), ...processMembers('B', 1)],
@@ -143,7 +143,7 @@ for (const assignor of ASSIGNORS) {
       expect(new Set(counts)).to.deep.equal(new Set([3]));
     });
 
-    it('ignores what is held of tasks that are gone, and state of what became stateless', () => {
+    it('ignores removed tasks and the state of tasks that became stateless', () => {
       const members = [
         soloMember('a', {
           active: tasks({ '0': [0, 9], gone: [0] }),

@@ -30,7 +30,7 @@ for (const assignor of ['balanced', 'highly_available'] as const) {
       assignor,
     });
 
-    it('keeps H1 to H6, settles, whatever the order of lists (P1, P2, P4)', () => {
+    it('satisfies H1 to H6, converges and ignores input order (P1, P2, P4)', () => {
       for (const seed of SMALL) {
         forEachState(seed, 'small', (scenario) => {
           const problem = withAssignor(scenario.problem);
@@ -45,7 +45,7 @@ for (const assignor of ['balanced', 'highly_available'] as const) {
       }
     });
 
-    it('depends on the order of ids alone, and not on tags that nobody has (P3, P6)', () => {
+    it('is unaffected by order-preserving renames and unused tag keys (P3, P6)', () => {
       for (const seed of SMALL) {
         forEachState(seed, 'small', (scenario) => {
           const problem = withAssignor(scenario.problem);
@@ -64,7 +64,7 @@ for (const assignor of ['balanced', 'highly_available'] as const) {
       }
     });
 
-    it('spreads stateful and all actives as evenly as can be over fresh members (Q1, Q2)', () => {
+    it('balances stateful and total active tasks optimally (Q1, Q2)', () => {
       for (const seed of SMALL) {
         forEachState(seed, 'small', (scenario) => {
           const owned = withActivesOnly(withAssignor(scenario.problem));
@@ -74,7 +74,7 @@ for (const assignor of ['balanced', 'highly_available'] as const) {
           const best = (counts: readonly number[]) =>
             counts.reduce((a, b) => a + b, 0) % memberCount === 0 ? 0 : 1;
           expect(spread(stateful), 'Q1').to.equal(best(stateful));
-          // Inside a process balanced evens out roles together, so that standbys may stand in for actives.
+          // Within a process, `balanced` counts both roles together, so measure without standbys.
           const alone = { ...owned, numStandbyReplicas: 0 };
           const all = countActives(
             owned,
@@ -87,7 +87,7 @@ for (const assignor of ['balanced', 'highly_available'] as const) {
       }
     });
 
-    it('keeps H1 to H6 in large groups, and settles (P1, P4)', () => {
+    it('satisfies H1 to H6 and converges in large groups (P1, P4)', () => {
       for (const seed of LARGE) {
         forEachState(seed, 'large', (scenario) => {
           const problem = withAssignor(scenario.problem);
@@ -118,8 +118,8 @@ for (const [assignor, reference] of [
   });
 }
 
-describe('highly_available beside balanced (assignors 6.3)', () => {
-  it('is as even, and moves less than a tenth of the state', () => {
+describe('highly_available compared with balanced', () => {
+  it('balances at least as well and moves less than a tenth as many stateful tasks', () => {
     const moves = { balanced: 0, highly_available: 0 };
     const excess = { balanced: 0, highly_available: 0 };
     for (const seed of SMALL) {
@@ -146,8 +146,8 @@ describe('highly_available beside balanced (assignors 6.3)', () => {
   });
 });
 
-describe('highly_available beside a stale member that holds nothing (assignors 2.1)', () => {
-  it('leaves every task where it has put it (P4)', () => {
+describe('highly_available with a stale member that has no tasks', () => {
+  it('moves nothing on a second run (P4)', () => {
     const problem = assignmentProblem({
       assignor: 'highly_available',
       subtopologies: [{ subtopologyId: '0', taskCount: 9, stateful: true }],
@@ -174,7 +174,7 @@ describe('highly_available beside a stale member that holds nothing (assignors 2
 const NONE = { Q1: 0, Q2: 0 };
 const ROUNDS_MAX = 4;
 
-/** Runs the assignor on what it gave until nothing changes. */
+/** Reruns the assignor on its own result until it is stable, for at most 10 rounds. */
 function roundsToConverge(problem: AssignmentProblem, first: AssignmentResult): number {
   let current = problem;
   let latest = first;

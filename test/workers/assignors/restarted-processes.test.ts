@@ -18,7 +18,7 @@ const PROCESSES = 8;
 const PER_PROCESS = 4;
 const TASKS = 160;
 
-/** The members of a process in one of its lives: other ids, the same disk, of which the first tells. */
+/** Creates a process with new member ids per generation. Its first member reports the disk. */
 function processOf(number: number, generation: number, disk: readonly TaskOffset[] = []) {
   return Array.from({ length: PER_PROCESS }, (_, i) =>
     member(`p${number}-${i}-life-${generation}`, {
@@ -43,7 +43,7 @@ function offsets(byName: Readonly<Record<string, bigint>>): TaskOffset[] {
   });
 }
 
-/** A small group with much on disk, of which some members may be stale. */
+/** Creates a small group with plenty of state on disk and possibly stale members. */
 function diskScenario(seed: number): AssignmentProblem {
   const random = new SeededRandom(seed);
   const partitions = Array.from({ length: random.between(2, 9) }, (_, p) => p);
@@ -72,7 +72,7 @@ function diskScenario(seed: number): AssignmentProblem {
   );
 }
 
-/** Which process has each task in a role. */
+/** Maps each task to the process that holds it in the selected role. */
 function processByTask(
   { members }: AssignmentProblem,
   rolesOf: (index: number) => TaskList,
@@ -84,7 +84,7 @@ function processByTask(
   );
 }
 
-/** A group whose process 0 left, whose tasks the others took, and that has come back with its disk. */
+/** Process p0 leaves, its tasks are reassigned, and it rejoins with its state on disk. */
 function restartScenario(): {
   readonly before: AssignmentProblem;
   readonly disk: ReadonlySet<string>;
@@ -108,9 +108,9 @@ function restartScenario(): {
   return { before: { ...current, members }, disk: new Set(disk) };
 }
 
-describe('a process that comes back with its disk (assignors Q9)', () => {
-  it('takes the task of a sibling where the member above its share has none that lies there', () => {
-    // b comes back with the state of 0_0 alone, which a1 holds; a2 is the one above its share.
+describe('a process that restarts with state on disk (Q9)', () => {
+  it('receives a task from a sibling of the overloaded member if it has only that state', () => {
+    // B has state only for 0_0, which a1 runs, but the overloaded member is a2.
     const before = problem({
       subtopologies: [{ subtopologyId: '0', taskCount: 3, stateful: true }],
       members: [
@@ -130,7 +130,7 @@ describe('a process that comes back with its disk (assignors Q9)', () => {
     expect(assignDirectly(before)).to.deep.equal(referenceSticky(before));
   });
 
-  it('takes a copy where a member that was full has room again, and gave one itself (H3)', () => {
+  it('receives a standby on a previously full member that has given one up (H3)', () => {
     const before = problem({
       assignor: 'highly_available',
       numStandbyReplicas: 1,
@@ -159,7 +159,7 @@ describe('a process that comes back with its disk (assignors Q9)', () => {
     expect(assignDirectly(before)).to.deep.equal(referenceHighlyAvailable(before));
   });
 
-  it('makes no room in a process by what a stale member of it gives up (2.1)', () => {
+  it('does not count a standby taken from a stale member as freed capacity', () => {
     const before = problem({
       numStandbyReplicas: 1,
       subtopologies: [{ subtopologyId: '0', taskCount: 4, stateful: true }],
@@ -185,7 +185,7 @@ describe('a process that comes back with its disk (assignors Q9)', () => {
     expect(assignDirectly(before)).to.deep.equal(referenceSticky(before));
   });
 
-  it('is given the same as by the reference, whoever holds something and is stale (P1, P9)', () => {
+  it('matches the reference for random ownership and stale members (P1, P9)', () => {
     for (const seed of seeds(400)) {
       const before = diskScenario(seed);
       for (const [assignor, reference] of REFERENCES) {
@@ -195,7 +195,7 @@ describe('a process that comes back with its disk (assignors Q9)', () => {
     }
   }).timeout(20_000);
 
-  it('finds the state of every active that it gets, and of as many standbys as can be', () => {
+  it('has local state for all its active tasks and as many standbys as possible', () => {
     const { before, disk } = restartScenario();
     const result: AssignmentResult = assignDirectly(before);
     const active = processByTask(before, (i) => result.members[i]?.active ?? []);
@@ -207,8 +207,8 @@ describe('a process that comes back with its disk (assignors Q9)', () => {
     expect(actives.length).to.equal(TASKS / PROCESSES);
     expect(actives.filter(([name]) => !disk.has(name))).to.deep.equal([]);
 
-    // Standbys of tasks that have moved stay with who ran them. Of the others a process gives away what it has above its
-    // share; it could give more only if it gave away a copy that nobody had, while it keeps one that lies on the disk.
+    // Moved tasks are excluded because their standbys stay with the previous owner. No process may
+    // give up a standby that needs restoring while it keeps one that p0 has on disk.
     const settled = [...standby].filter(([name]) => active.get(name) === activeBefore.get(name));
     const movedWithoutState = settled.filter(
       ([name, processId]) =>

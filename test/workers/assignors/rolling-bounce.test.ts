@@ -22,7 +22,7 @@ const SUBTOPOLOGIES = ['0', '1', '2', '3'].map((subtopologyId, s) => ({
   stateful: s % 2 === 0,
 }));
 
-/** A process of a zone in one of its lives: other member ids, the same disk. */
+/** Creates the two processes of a zone, with new member ids per generation. */
 function processOf(
   zone: string,
   generation: number,
@@ -33,7 +33,7 @@ function processOf(
       member(`${zone}${number}-${i}-life-${generation}`, {
         processId: `${zone}${number}`,
         clientTags: [{ key: 'zone', value: zone }],
-        // One of them tells of all that lies on the disk.
+        // The first member reports the offsets for the whole process.
         taskOffsets: i === 0 ? disk.filter((_, index) => index % 2 === Number(number) - 1) : [],
       }),
     ),
@@ -46,8 +46,8 @@ const statefulTasks = (list: TaskList): string[] =>
   );
 
 for (const assignor of ['sticky', 'highly_available'] as const) {
-  describe(`a rolling bounce under ${assignor} (assignors Q1, Q9, Q11)`, () => {
-    it('loses no last copy with tags set, stays even, and who comes back finds its state', () => {
+  describe(`a rolling bounce under ${assignor} (Q1, Q9, Q11)`, () => {
+    it('keeps a replica of every task, stays balanced and reuses state when zones restart', () => {
       let current = problem({
         assignor,
         subtopologies: SUBTOPOLOGIES,
@@ -62,7 +62,7 @@ for (const assignor of ['sticky', 'highly_available'] as const) {
         const replicas = current.members
           .filter((m) => !isLeaving(m))
           .flatMap(({ active, standby }) => statefulTasks([...active, ...standby]));
-        expect(new Set(replicas).size, `wave ${wave}: tasks with a copy left`).to.equal(60);
+        expect(new Set(replicas).size, `wave ${wave}: tasks with a surviving replica`).to.equal(60);
         const disk = current.members
           .filter(isLeaving)
           .flatMap(({ active, standby }) => statefulTasks([...active, ...standby]))
@@ -89,8 +89,8 @@ for (const assignor of ['sticky', 'highly_available'] as const) {
   });
 }
 
-describe('a rolling bounce without tags (assignors Q1, Q2, Q4a, Q7x, Q9)', () => {
-  it('gives who comes back all that lies on its disks, in either role, and nobody else anything to build', () => {
+describe('a rolling bounce without tags (Q1, Q2, Q4a, Q7x, Q9)', () => {
+  it('returns all on-disk tasks to restarted processes and builds no replicas elsewhere', () => {
     const subtopologies = range(0, 9).map((s) => ({
       subtopologyId: String(s),
       taskCount: 40,
@@ -137,7 +137,7 @@ describe('a rolling bounce without tags (assignors Q1, Q2, Q4a, Q7x, Q9)', () =>
         const tasks = tasksOf(settled, `p${p}`);
         return (disks[i] ?? []).filter((task) => tasks.has(task)).length;
       });
-      expect(actual, `wave ${wave}: found of ${SHARE} each`).to.deep.equal([SHARE, SHARE]);
+      expect(actual, `wave ${wave}: states reused per process`).to.deep.equal([SHARE, SHARE]);
       const built = range(0, 9)
         .filter((p) => !leaving.includes(p))
         .flatMap((p) => {
@@ -150,5 +150,5 @@ describe('a rolling bounce without tags (assignors Q1, Q2, Q4a, Q7x, Q9)', () =>
   });
 });
 
-/** Copies of stateful tasks that each of ten processes has: 200 tasks, each with one standby. */
+/** Replicas per process: 200 stateful tasks with one standby each, on ten processes. */
 const SHARE = 40;

@@ -13,12 +13,12 @@ import {
 const size = (list: TaskList): number =>
   list.reduce((sum, { partitions }) => sum + partitions.length, 0);
 
-/** Members of a process, in order; ids begin with the process's. */
+/** Creates the members of a process. Their ids start with the process id. */
 function processOf(processId: string, members: number) {
   return Array.from({ length: members }, (_, i) => member(`${processId}-${i}`, { processId }));
 }
 
-/** The problem after a settled run, with what is said otherwise. */
+/** Returns the problem after applying one assignment and then the given changes. */
 function settled(
   from: AssignmentProblem,
   change: Partial<AssignmentProblem> = {},
@@ -35,7 +35,7 @@ function activesPer(of: 'member' | 'process', from: AssignmentProblem, result: A
   return [...counts.values()];
 }
 
-/** Actives that left the member that holds them, of members that are still there. */
+/** Counts the active tasks taken from members that are still in the group. */
 function activesMoved(from: AssignmentProblem, result: AssignmentResult): number {
   return from.members.reduce((moved, { active }, i) => {
     const now = new Set(names(result.members[i]?.active ?? []));
@@ -53,10 +53,10 @@ const reports = (...partitions: readonly number[]): TaskOffset[] =>
   partitions.map((partition) => ({ subtopologyId: '0', partition, offset: 1_000n }));
 
 for (const assignor of ASSIGNORS) {
-  describe(`scenarios of placement: ${assignor}`, () => {
+  describe(`${assignor} placement scenarios`, () => {
     const stateful = (taskCount: number) => [{ subtopologyId: '0', taskCount, stateful: true }];
 
-    it('S11 A scale-out converges in one computation and stays', () => {
+    it('S11 converges in one run after a scale-out', () => {
       const members = processOf('P1', 10);
       const before = settled(problem({ assignor, subtopologies: stateful(450), members }));
       const grown = { ...before, members: [...before.members, ...processOf('P2', 10)] };
@@ -77,7 +77,7 @@ for (const assignor of ASSIGNORS) {
       }
     });
 
-    it('S11 A scale-out converges in one computation and stays: 9 tasks, two processes', () => {
+    it('S11 converges in one run with 9 tasks on two processes', () => {
       const members = [...processOf('P1', 2), ...processOf('P2', 2)];
       const input = problem({ assignor, subtopologies: stateful(9), members });
       const result = assignDirectly(input);
@@ -86,7 +86,7 @@ for (const assignor of ASSIGNORS) {
       expect(assignDirectly(applyResult(input, result))).to.deep.equal(result);
     });
 
-    it('S13 Stateful work is spread, not only the number of tasks', () => {
+    it('S13 balances stateful and stateless tasks separately', () => {
       const subtopologies = [
         { subtopologyId: '0', taskCount: 4, stateful: false },
         { subtopologyId: '1', taskCount: 4, stateful: true },
@@ -109,7 +109,7 @@ for (const assignor of ASSIGNORS) {
 
     if (assignor === 'balanced') return;
 
-    it('S12 After a full restart tasks return to where their state lies', () => {
+    it('S12 returns tasks to the processes that have their state after a full restart', () => {
       const members = [
         member('x', { processId: 'P2', taskOffsets: reports(2, 3) }),
         member('y', { processId: 'P1', taskOffsets: reports(0, 1) }),
@@ -130,7 +130,7 @@ for (const assignor of ASSIGNORS) {
       }
     });
 
-    it('S14 Scaling makes no copies that nobody asked for and moves no more than balance needs', () => {
+    it('S14 scales with the fewest moves and no extra replicas', () => {
       let current = problem({ assignor, subtopologies: stateful(6), members: processOf('A', 1) });
       const moves: number[] = [];
       for (const processes of [['A'], ['A', 'B'], ['A', 'B', 'C'], ['A', 'B'], ['A']]) {
@@ -148,7 +148,7 @@ for (const assignor of ASSIGNORS) {
       expect(moves).to.deep.equal([0, 3, 2, 0, 0]);
     });
 
-    it('S14 Scaling makes no copies that nobody asked for: a quick restart gets its standbys back', () => {
+    it('S14 returns its replicas to a process after a quick restart', () => {
       const members = ['A', 'B', 'C'].flatMap((processId) => processOf(processId, 1));
       const input = problem({
         assignor,

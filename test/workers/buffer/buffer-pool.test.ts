@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 
 describe('BufferPool', () => {
-  it('hands a buffer out again only after it was given back, in classes of powers of two', () => {
+  it('reuses a buffer only after its release and within its size class', () => {
     const buffers = new BufferPool();
     const first = buffers.acquire(20_000);
     expect(first.byteLength).to.equal(32_768);
@@ -13,7 +13,7 @@ describe('BufferPool', () => {
     expect(buffers.acquire(32_768)).to.equal(first);
   });
 
-  it('keeps no more than its bounds', () => {
+  it('retains no more buffers or bytes than its limits allow', () => {
     const few = new BufferPool({ maxPerClass: 1 });
     const [a, b] = [few.acquire(1), few.acquire(1)];
     few.release(a);

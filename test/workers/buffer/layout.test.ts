@@ -22,14 +22,14 @@ const SIZE: ProblemSizes = {
 };
 const STATS: ProblemStats = { algorithm: 0, held: 5, copies: 2, stale: 0 };
 
-/** Whether code that was compiled for one value is good for the other. */
+/** Returns a function that checks whether two objects share a V8 hidden class. */
 function haveSameShape(): (a: object, b: object) => boolean {
   setFlagsFromString('--allow-natives-syntax');
   return new Function('a', 'b', 'return %HaveSameMap(a, b)') as ReturnType<typeof haveSameShape>;
 }
 
-describe('openDense()', () => {
-  it('gives values of one shape, run after run, so that an assignor is compiled once', () => {
+describe('openWorkspace()', () => {
+  it('returns objects of one hidden class, so that the assignors stay optimized', () => {
     const buffer = new SharedArrayBuffer(workspaceBytes(SIZE));
     const created: Workspace = createWorkspace(buffer, SIZE, STATS);
     const same = haveSameShape();
@@ -37,7 +37,7 @@ describe('openDense()', () => {
     expect(all.filter((opened) => same(opened, created)).length).to.equal(40);
   });
 
-  it('gives what was created, and refuses a buffer with something else', () => {
+  it('opens an initialized buffer and rejects any other', () => {
     const buffer = new SharedArrayBuffer(workspaceBytes(SIZE));
     const created = createWorkspace(buffer, SIZE, STATS);
     created.prevActive.fill(7);

@@ -14,7 +14,7 @@ import { assignmentMember, assignmentProblem } from '../../support/assignors/ass
 
 const buffers = new BufferPool();
 
-/** Two tasks with state and one without, on three members of two processes; one standby each. */
+/** Two stateful tasks with one standby each and a stateless task, on two processes. */
 const PROBLEM = assignmentProblem({
   numStandbyReplicas: 1,
   subtopologies: [
@@ -27,12 +27,13 @@ const PROBLEM = assignmentProblem({
 });
 const TASKS = 3;
 
-describe('takePlacement()', () => {
-  it('with the checker behind it takes what is sound, and nothing else (H1 to H5)', () => {
+describe('applyPlacement()', () => {
+  it('accepts exactly the valid placements when followed by findViolation() (H1 to H5)', () => {
     const { dense: workspace } = encodeProblem(PROBLEM, buffers);
     const process = (member: number | undefined) => (member === 2 ? 1 : 0);
     const isMember = (member: number | undefined) => member === 0 || member === 1 || member === 2;
-    // The obvious way: everybody is somebody, no process has a task twice, and what has no state has no copy.
+    // A placement is valid if all members exist, no process has a task twice, and the stateless
+    // task has no standby.
     const isValid = (active: readonly number[], standby: readonly number[]) =>
       active.every(isMember) &&
       [0, 1].every((t) => isMember(standby[t]) && process(active[t]) !== process(standby[t])) &&
@@ -61,8 +62,8 @@ describe('takePlacement()', () => {
   });
 });
 
-describe('readAnswer()', () => {
-  it('reads what was written', () => {
+describe('custom assignor response decoding', () => {
+  it('round-trips every kind of response', () => {
     const ints = fc.int32Array({ minLength: TASKS, maxLength: TASKS });
     const responses: fc.Arbitrary<ModuleResponse> = fc.oneof(
       fc.constant({ kind: 'ready' as const }),
@@ -85,7 +86,7 @@ describe('readAnswer()', () => {
     );
   });
 
-  it('takes any bytes without harm', () => {
+  it('does not throw on arbitrary bytes', () => {
     const frames = fc.tuple(fc.nat({ max: 3 }), fc.uint8Array({ maxLength: 40 }));
     fc.assert(
       fc.property(frames, fc.nat({ max: 9 }), ([kind, bytes], tasks) => {

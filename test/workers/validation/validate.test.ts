@@ -7,8 +7,10 @@ import { findViolation } from '../../../workers/validation/validate.ts';
 import { assignmentMember, assignmentProblem, tasks } from '../../support/assignors/assignment.ts';
 
 /**
- * Members 0 to 5, two per process; tasks 0 to 5 stateless, 6 to 11 stateful. Member m has actives m and 6 + m, and as
- * standby the stateful task of the member two on. `break_` then breaks it.
+ * Corrupts a valid assignment and returns the violation found.
+ *
+ * There are six members, two per process. Tasks 0 to 5 are stateless and 6 to 11 stateful. Member m
+ * has the active tasks m and 6 + m, and a standby of task 6 + (m + 2) % 6.
  */
 function violationAfter(
   corrupt: (workspace: Workspace) => void,
@@ -33,7 +35,7 @@ function violationAfter(
   return findViolation(workspace);
 }
 
-/** Writes per-member lists as they are handed out, and the owners to match. */
+/** Overwrites the per-member active lists and updates `active` to match. */
 function setActives(workspace: Workspace, lists: readonly (readonly number[])[]): void {
   workspace.activeTask.set(lists.flat());
   workspace.active.fill(-1);
@@ -43,7 +45,7 @@ function setActives(workspace: Workspace, lists: readonly (readonly number[])[])
   });
 }
 
-/** As {@link setActives}; a list that does not fit the places is written all the same. */
+/** Like {@link setActives}. The lists may hold more standbys than a task has slots. */
 function setStandbys(workspace: Workspace, lists: readonly (readonly number[])[]): void {
   workspace.standbyTask.set(lists.flat());
   workspace.standby.fill(-1);
@@ -56,12 +58,12 @@ function setStandbys(workspace: Workspace, lists: readonly (readonly number[])[]
 const STANDBYS = [[8], [9], [10], [11], [6], [7]];
 
 describe('findViolation()', () => {
-  it('finds nothing in a sound result', () => {
+  it('accepts a valid result', () => {
     expect(violationAfter(() => {})).to.equal(undefined);
     expect(violationAfter(() => {}, 3)).to.equal(undefined);
   });
 
-  it('finds a task that is active nowhere, or twice (H1)', () => {
+  it('finds a task with no owner or two owners (H1)', () => {
     expect(
       violationAfter((workspace) =>
         setActives(workspace, [[0], [1, 7], [2, 8], [3, 9], [4, 10], [5, 11]]),
@@ -86,7 +88,7 @@ describe('findViolation()', () => {
     ).to.equal('H1: task 3 has two different owners');
   });
 
-  it('finds unknown tasks and lists that do not fit (H2)', () => {
+  it('finds unknown tasks and invalid list offsets (H2)', () => {
     expect(
       violationAfter((workspace) =>
         setActives(workspace, [
@@ -171,7 +173,7 @@ describe('findViolation()', () => {
     ).to.equal('ASG-11: standby 9 is new on 0');
   });
 
-  it('finds lists that differ from the places that the assignor worked with', () => {
+  it('finds per-member lists that differ from the per-task arrays', () => {
     expect(
       violationAfter((workspace) => {
         workspace.standby.set([4, 5, 0, 1, 2, 2], 6);
@@ -179,7 +181,7 @@ describe('findViolation()', () => {
     ).to.equal('H2: lists of the result differ from its places');
   });
 
-  it('finds any one number of a result that is another', () => {
+  it('detects the corruption of any single value', () => {
     const ruleIds = new Set<string>();
     for (const name of RESULT) {
       violationAfter((workspace) => {
@@ -213,7 +215,7 @@ const RESULT = [
   'standbyTask',
 ] as const;
 
-/** Places for standbys of stateless tasks are no part of the result, nor is the room of the lists behind their end. */
+/** The standby slots of stateless tasks and the tail of `standbyTask` are not in the result. */
 function isUnused(workspace: Workspace, name: (typeof RESULT)[number], i: number): boolean {
   if (name === 'standby') return i < 6;
   return name === 'standbyTask' && i >= (workspace.standbyStart[6] as number);

@@ -4,8 +4,8 @@ import { problemFromFile } from '../../../../src/problem/problem-file.ts';
 import { assignDirectly } from '../../../support/assignors/assignment.ts';
 import { forEachState } from '../../../support/assignors/assignment-scenario.ts';
 
-describe('balanced, what is left to level (assignors 6.2)', () => {
-  it('leaves no process with two tasks more than another one that could take a standby', () => {
+describe('levelStandbys()', () => {
+  it('corrects the imbalance that greedy standby placement leaves', () => {
     const problem = problemFromFile({
       cell: 'c',
       assignor: 'balanced',
@@ -18,7 +18,7 @@ describe('balanced, what is left to level (assignors 6.2)', () => {
       active[0]?.partitions,
       standby[0]?.partitions,
     ]);
-    // By load alone a would have the standbys of the second and of the third task, and c none.
+    // Greedy placement alone would give member a two standbys and member c none.
     expect(tasks).to.deep.equal([
       [[0], [2]],
       [[1], [0]],
@@ -26,7 +26,7 @@ describe('balanced, what is left to level (assignors 6.2)', () => {
     ]);
   });
 
-  it('finds nothing left to level, whatever the group', () => {
+  it('leaves no standby move that would improve the balance in random groups', () => {
     let unevenPairs = 0;
     for (let seed = 0; seed < 120; seed++) {
       forEachState(seed, 'small', ({ problem: scenario }) => {
@@ -64,7 +64,7 @@ describe('balanced, what is left to level (assignors 6.2)', () => {
         return result;
       });
     }
-    // Somewhere the one with more to do has nothing that the other one lacks.
+    // Make sure that the assertion above ran at least once.
     expect(unevenPairs).to.be.above(0);
   });
 });

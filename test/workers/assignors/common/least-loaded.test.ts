@@ -10,7 +10,7 @@ const item = fc.record({
   tie: fc.nat({ max: 2 }),
 });
 
-/** Take the least loaded, let somebody rise, drop somebody. */
+/** A query, a count increment or a removal. */
 const step = fc.record({
   kind: fc.constantFrom('first' as const, 'except' as const, 'rise' as const, 'drop' as const),
   item: fc.nat({ max: 7 }),
@@ -19,7 +19,7 @@ const step = fc.record({
 });
 
 describe('LeastLoaded', () => {
-  it('finds what a look at everything finds, whoever rises or is dropped meanwhile', () => {
+  it('matches a linear scan while items are incremented and dropped', () => {
     fc.assert(
       fc.property(
         fc.array(item, { minLength: 8, maxLength: 8 }),
@@ -67,7 +67,7 @@ describe('LeastLoaded', () => {
     );
   });
 
-  it('comes to an end when somebody is dropped who was left behind', () => {
+  it('terminates when an item in the skipped list is dropped', () => {
     const count = Int32Array.of(0, 0, 5);
     const none = new Int32Array(3);
     const scratch = dirtyScratch(3);

@@ -6,7 +6,7 @@ import { encodeProblem } from '../../../../workers/encoding/encode.ts';
 import { assignmentMember, assignmentProblem } from '../../../support/assignors/assignment.ts';
 
 describe('ProcessMembers', () => {
-  it('finds what a look at all members finds, whoever gets tasks meanwhile', () => {
+  it('matches a linear scan while task counts increase', () => {
     fc.assert(
       fc.property(
         fc.array(fc.record({ process: fc.nat({ max: 2 }), count: fc.nat({ max: 6 }) }), {
@@ -35,7 +35,7 @@ describe('ProcessMembers', () => {
             const actual = processMembers.leastLoaded(process % workspace.size.processes);
             expect(actual).to.equal(least);
             workspace.count[actual] = (workspace.count[actual] ?? 0) + 1;
-            // Others get tasks as well, past this.
+            // Counts may also increase for members that the query did not return.
             const otherMember = other % members.length;
             workspace.count[otherMember] = (workspace.count[otherMember] ?? 0) + 1;
           }

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { Quota } from '../../../../workers/assignors/common/quota.ts';
 
 describe('Quota', () => {
-  it('lets as many members as need be reach the ceiling and the rest the floor, whoever is served first', () => {
+  it('divides tasks evenly regardless of the order in which members receive them', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 6 }),
@@ -28,7 +28,7 @@ describe('Quota', () => {
     );
   });
 
-  it('is 0 when there is no member, and falls when a task goes elsewhere', () => {
+  it('has a limit of 0 without members, and lowers the limit when a task is removed', () => {
     expect(new Quota(5, 0).limit).to.equal(0);
     const quota = new Quota(5, 2);
     quota.removeTask();

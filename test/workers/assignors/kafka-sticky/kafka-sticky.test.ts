@@ -16,7 +16,10 @@ import {
 import { projectRoot } from '../../../support/oracle.ts';
 
 type ById = Readonly<Record<string, readonly number[]>>;
-/** A group, and what the sticky assignor of Apache Kafka 4.4.0 gave it (`oracle.sh assign`; test/oracle/README-assign.md). */
+/**
+ * A group and the assignment that Apache Kafka 4.4.0's sticky assignor computed for it. See
+ * test/oracle/README-assign.md for how to record one.
+ */
 type RecordedCase = {
   readonly standbys: number;
   readonly topology: readonly { id: string; tasks: number; stateful: boolean }[];
@@ -71,12 +74,12 @@ function assign({ standbys, topology, members }: RecordedCase) {
 }
 
 describe('assignAsKafka()', () => {
-  it('looks at many cells', () => expect(cases.length).to.equal(40));
+  it('loads all recorded cases', () => expect(cases.length).to.equal(40));
 
   cases.forEach((recorded, index) => {
     const { members, topology, standbys } = recorded;
     const shape = `${members.length} members, ${topology.length} subtopologies, ${standbys} standbys`;
-    it(`places cell ${index} (${shape}) as Apache Kafka 4.4.0 does`, () => {
+    it(`matches Apache Kafka 4.4.0 on case ${index} (${shape})`, () => {
       expect(assign(recorded)).to.deep.equal({
         members: members.map(({ id }) => ({
           active: tasks(recorded.assignment[id]?.active ?? {}),
@@ -89,7 +92,7 @@ describe('assignAsKafka()', () => {
 });
 
 describe('java-collections', () => {
-  it('hashMapOrder() goes by the low bits of the hash, and by arrival within a bin', () => {
+  it('hashMapOrder() orders by the low hash bits, then by insertion', () => {
     expect(hashMapOrder(['q', 'A', 'a', 'B', 'A'])).to.deep.equal(['q', 'A', 'a', 'B']);
   });
 
@@ -98,12 +101,12 @@ describe('java-collections', () => {
     expect(hashMapOrder(letters).join('')).to.equal('AaBCDEFGHIJKL1');
   });
 
-  it('computeIfAbsentOrder() sizes the table by the calls and puts the newest of a bin first', () => {
+  it('computeIfAbsentOrder() sizes the table by the key count and prepends within a bin', () => {
     expect(computeIfAbsentOrder(['p1', 'p3'])).to.deep.equal(['p3', 'p1']);
     expect(computeIfAbsentOrder(['p1', 'p3', 'p1', 'p2'])).to.deep.equal(['p1', 'p2', 'p3']);
   });
 
-  it('PriorityHeap gives the least, and of equals the one the heap has on top', () => {
+  it('PriorityHeap returns the minimum and breaks ties by heap position', () => {
     const weights = [1, 0, 0, 2];
     const heap = new PriorityHeap((item) => weights[item] ?? 0);
     for (const item of [0, 1, 2, 3]) heap.add(item);

@@ -11,7 +11,7 @@ import {
 import { forEachState } from '../../../support/assignors/assignment-scenario.ts';
 import { seeds } from '../../../support/seeds.ts';
 
-/** Members a, b, … each of a process of its own: A, B, …. */
+/** Creates members a, b, … in separate processes A, B, …. */
 function soloMembers(...overrides: readonly Partial<AssignmentMember>[]): AssignmentMember[] {
   return overrides.map((each, i) => {
     const memberId = String.fromCharCode(97 + i);
@@ -19,7 +19,7 @@ function soloMembers(...overrides: readonly Partial<AssignmentMember>[]): Assign
   });
 }
 
-describe('pickForDiversity() (assignors 5)', () => {
+describe('pickForDiversity()', () => {
   const tags = (zone?: string, cluster?: string) => ({
     clientTags: [
       ...(zone === undefined ? [] : [{ key: 'zone', value: zone }]),
@@ -51,7 +51,7 @@ describe('pickForDiversity() (assignors 5)', () => {
     expect(standbyOn(members, [])).to.deep.equal(['b']);
   });
 
-  it('lets lower keys decide among equals, and never outweigh the first', () => {
+  it('uses later keys only to break ties on the first key', () => {
     const members = soloMembers(
       { ...active, ...tags('z1', 'c1') },
       tags('z1', 'c2'),
@@ -62,7 +62,7 @@ describe('pickForDiversity() (assignors 5)', () => {
     expect(standbyOn(members.slice(0, 3), ['zone', 'cluster'])).to.deep.equal(['c']);
   });
 
-  it('gives a key up when it has no new value left, and goes on with the next', () => {
+  it('continues with the next key when a key has no unused value', () => {
     const members = soloMembers(
       { ...active, ...tags('z1', 'c1') },
       tags('z1', 'c1'),
@@ -77,7 +77,7 @@ describe('pickForDiversity() (assignors 5)', () => {
     expect(standbyOn(members, ['zone'], 2)).to.deep.equal(['b', 'c']);
   });
 
-  it('prefers the previous holder among processes that do equally well', () => {
+  it('prefers the previous holder among equally diverse processes', () => {
     const members = soloMembers({ ...active, ...tags('z1') }, tags('z2'), {
       ...tags('z2'),
       standby: tasks({ '0': [0] }),
@@ -86,8 +86,9 @@ describe('pickForDiversity() (assignors 5)', () => {
   });
 
   for (const assignor of ['sticky', 'highly_available']) {
-    it(`gives nothing new to a stale process though no group has room (2.1, ${assignor})`, () => {
-      // All are full with one task; d's tags are b's, and it alone has state of the task.
+    it(`gives a stale process no new task even if all tag groups are full (${assignor})`, () => {
+      // The quota is one task. Member d has the same tags as b and is the only one with state for
+      // 0_0.
       const members = [
         assignmentMember('a', { processId: 'A', ...tags('z1') }),
         assignmentMember('b', { processId: 'B', ...tags('z0'), active: tasks({ '0': [1] }) }),
@@ -119,7 +120,7 @@ describe('pickForDiversity() (assignors 5)', () => {
     });
   }
 
-  it('gives the same whether few processes are looked at, or all groups of equal tags', () => {
+  it('returns the same assignment with the tag index as with a full scan', () => {
     const defaults = { ...TAG_INDEX_LIMITS };
     const variants = [
       { groupThreshold: Infinity, maxProbes: 16, maxBuckets: 64 },
@@ -147,7 +148,7 @@ describe('pickForDiversity() (assignors 5)', () => {
   }).timeout(60_000);
 
   for (const keys of [['host'], ['zone', 'host'], ['host', 'zone']]) {
-    it(`asks for few of the groups of equal tags where hosts are told apart (${keys})`, () => {
+    it(`probes only a few tag groups with a per-host tag (${keys})`, () => {
       const members = Array.from({ length: 300 }, (_, i) => {
         const processId = `p${String(i).padStart(3, '0')}`;
         const clientTags = [
@@ -171,7 +172,7 @@ describe('pickForDiversity() (assignors 5)', () => {
   }
 });
 
-/** How often a method is called in the course of something. */
+/** Counts the calls to a method during `run`. */
 function countCalls<K extends string>(
   owner: Record<K, (...args: never[]) => unknown>,
   name: K,

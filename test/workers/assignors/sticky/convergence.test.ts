@@ -13,11 +13,11 @@ import { SeededRandom } from '../../../support/assignors/assignment-scenario.ts'
 import { referenceSticky } from '../../../support/reference/sticky.ts';
 import { isReplay, seeds } from '../../../support/seeds.ts';
 
-/** The last one has standbys which racks have placed, and who has come back has the tasks on disk. */
+/** Regression seed 3627 has rack-aware standbys whose state is on a restarted process's disk. */
 const SEEDS = isReplay ? seeds(1) : [...seeds(600), 3627];
 
-describe('assignSticky() where half of the processes have rack tags and sizes are uneven', () => {
-  it('comes to rest after at most 3 runs, and agrees with the reference (P4, P9)', () => {
+describe('assignSticky() with uneven processes, half of which have rack tags', () => {
+  it('converges within 3 runs and matches the reference (P4, P9)', () => {
     for (const seed of SEEDS) {
       let problem = withoutDuplicateClaims(halfTagged(new SeededRandom(seed)));
       const seen: string[] = [];
@@ -34,7 +34,7 @@ describe('assignSticky() where half of the processes have rack tags and sizes ar
   });
 });
 
-/** A group with what its members held before, in no order, and state on disk. */
+/** Creates a group with random previous ownership and state on disk. */
 function halfTagged(random: SeededRandom): AssignmentProblem {
   const subtopologies = range(0, random.between(0, 3)).map((s) => ({
     subtopologyId: String(s),

@@ -12,7 +12,7 @@ const stateful = (taskCount: number) => ({ subtopologyId: '0', taskCount, statef
 const reports = (...partitions: readonly number[]): TaskOffset[] =>
   partitions.map((partition) => ({ subtopologyId: '0', partition, offset: 9_000n }));
 
-/** Who has what, as `a: 0,1 | 2`: actives before the bar, standbys after it. */
+/** Formats each member's assignment as `member: actives | standbys`. */
 function placements(
   members: readonly AssignmentMember[],
   taskCount: number,
@@ -26,9 +26,9 @@ function placements(
   });
 }
 
-describe('assignSticky() puts tasks where their state is (assignors 3, Q9)', () => {
+describe('assignSticky() state reuse (Q9)', () => {
   it('lets a standby stay although a less loaded member has the task on disk', () => {
-    // Each gets 2 of the 8 placements. c has state of everything, and gets only the standby that b cannot keep.
+    // Each member gets 2 of the 8 replicas, although c has state for every task.
     const members = [
       member('a', { processId: 'A', active: tasks({ '0': [0, 1] }), standby: tasks({ '0': [2] }) }),
       member('b', { processId: 'B', active: tasks({ '0': [2] }), standby: tasks({ '0': [0, 1] }) }),
@@ -43,8 +43,8 @@ describe('assignSticky() puts tasks where their state is (assignors 3, Q9)', () 
     ]);
   });
 
-  it('chooses who leaves by where the state of the task lies', () => {
-    // Of the four tasks of a two have to go, and c comes back with the state of the first two.
+  it('sheds the tasks whose state the receiver has', () => {
+    // Member a must give up two of its four tasks, and c has the state of the first two.
     const members = [
       member('a', { processId: 'A', active: tasks({ '0': [0, 1, 2, 3] }) }),
       member('c', { processId: 'C', taskOffsets: reports(0, 1) }),
@@ -52,7 +52,7 @@ describe('assignSticky() puts tasks where their state is (assignors 3, Q9)', () 
     expect(placements(members, 4)).to.deep.equal(['a: 2,3 | ', 'c: 0,1 | ']);
   });
 
-  it('moves nothing for state alone', () => {
+  it('does not move tasks in a balanced group just to reuse state', () => {
     const members = [
       member('a', { processId: 'A', active: tasks({ '0': [0, 1] }) }),
       member('c', { processId: 'C', active: tasks({ '0': [2, 3] }), taskOffsets: reports(0, 1) }),
@@ -60,7 +60,7 @@ describe('assignSticky() puts tasks where their state is (assignors 3, Q9)', () 
     expect(placements(members, 4)).to.deep.equal(['a: 0,1 | ', 'c: 2,3 | ']);
   });
 
-  it('prefers a copy to state on disk among those who could take what has to leave', () => {
+  it('prefers a replica to state on disk when shedding tasks', () => {
     const members = [
       member('a', { processId: 'A', active: tasks({ '0': [0, 1, 2] }) }),
       member('b', { processId: 'B', standby: tasks({ '0': [2] }), taskOffsets: reports(0) }),
@@ -80,7 +80,7 @@ describe('assignSticky() puts tasks where their state is (assignors 3, Q9)', () 
     expect(actual).to.deep.equal(['a1: 0,1 | ', 'a2: 2,3 | ', 'b1: 6,7 | ', 'b2: 4,5 | ']);
   });
 
-  it('does not prefer a less loaded copy to one that is caught up', () => {
+  it('prefers a caught-up replica to a less loaded one', () => {
     const ends = reports(5).map((each) => ({ ...each, offset: 9_100n }));
     const members = [
       member('a', {
@@ -96,8 +96,8 @@ describe('assignSticky() puts tasks where their state is (assignors 3, Q9)', () 
   });
 });
 
-describe('findRackRoom() (assignors 3, Q10 before evenness)', () => {
-  it('lets a small rack take a copy of every task, and no more than that where racks abound', () => {
+describe('computeRackLimits() (Q10)', () => {
+  it('lets a small rack exceed the quota only if every task needs a replica there', () => {
     const zone = (value: string) => ({ clientTags: [{ key: 'zone', value }] });
     const members = ['a', 'b', 'c', 'd'].map((id, i) =>
       member(id, { processId: id.toUpperCase(), ...zone(i < 3 ? 'left' : 'right') }),

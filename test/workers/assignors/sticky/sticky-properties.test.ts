@@ -13,17 +13,17 @@ import { forEachState } from '../../../support/assignors/assignment-scenario.ts'
 import { referenceSticky } from '../../../support/reference/sticky.ts';
 import { isReplay, seeds } from '../../../support/seeds.ts';
 
-/** In the last two somebody has come back with tasks on disk of which nobody has a copy. */
+/** In the two regression seeds, a restarted process has state for tasks that have no replica. */
 const SMALL = isReplay ? seeds(1) : [...seeds(100), 1045, 1291];
 const LARGE = seeds(2);
 
 describe('assignSticky() over random groups that change', () => {
-  it('agrees with the reference, keeps H1 to H7, settles, whatever the order of lists (P1, P2, P4, P9)', () => {
+  it('matches the reference, satisfies H1 to H7, converges and ignores input order (P1, P2, P4, P9)', () => {
     let rounds = 0;
     let secondMoves = 0;
     for (const seed of SMALL) {
       forEachState(seed, 'small', (scenario) => {
-        // Every direct run is checked by findViolation(), as in production (P1).
+        // assignDirectly() validates every result with findViolation(), as production does.
         const { problem } = scenario;
         const result = assignDirectly(problem);
         expect(result, 'P9').to.deep.equal(referenceSticky(problem));
@@ -49,7 +49,7 @@ describe('assignSticky() over random groups that change', () => {
     if (!isReplay) expect(secondMoves / rounds, 'P4').to.be.at.most(0.001);
   });
 
-  it('never moves an active because of standbys, nor for tags that nobody has (P5, P6)', () => {
+  it('places active tasks independently of standbys and ignores unused tag keys (P5, P6)', () => {
     for (const seed of SMALL) {
       forEachState(seed, 'small', ({ problem }) => {
         const actives = [0, 1, 2, 3].map((numStandbyReplicas) =>
@@ -67,7 +67,7 @@ describe('assignSticky() over random groups that change', () => {
     }
   });
 
-  it('moves no more stateful actives than evenness needs, and is as even as can be (P7, Q1, Q2)', () => {
+  it('balances optimally with the fewest stateful moves (P7, Q1, Q2)', () => {
     for (const seed of SMALL) {
       forEachState(seed, 'small', ({ problem }) => {
         const owned = withActivesOnly(problem);
@@ -85,7 +85,7 @@ describe('assignSticky() over random groups that change', () => {
     }
   });
 
-  it('depends on the order of ids alone, not on the ids (P3)', () => {
+  it('is unaffected by order-preserving renames (P3)', () => {
     for (const seed of SMALL) {
       forEachState(seed, 'small', ({ problem }) => {
         const members = problem.members.map((m) => ({
@@ -99,7 +99,7 @@ describe('assignSticky() over random groups that change', () => {
     }
   });
 
-  it('keeps H1 to H7 in large groups; actives settle at once, standbys in the end (P1, P4)', () => {
+  it('satisfies H1 to H7 and converges in large groups, stateful actives in one run (P1, P4)', () => {
     for (const seed of LARGE) {
       forEachState(seed, 'large', ({ problem }) => {
         let current = problem;
@@ -112,7 +112,7 @@ describe('assignSticky() over random groups that change', () => {
           if (JSON.stringify(next) === JSON.stringify(latest)) break;
           latest = next;
         }
-        // Where tags bind a standby to a rack without room, standbys may take more rounds than three.
+        // Standbys may need more than three rounds when tags force them into a full rack.
         expect(round, 'P4: rounds to a fixed point').to.be.below(10);
         return latest;
       });

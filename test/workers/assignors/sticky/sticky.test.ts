@@ -31,7 +31,7 @@ const only = (bySubtopology: Record<string, number[]>) => ({
 const NOTHING = { active: [], standby: [] };
 const NOT_STARTED = 2n ** 63n - 1n;
 
-/** Members a, b, … each of a process of its own: A, B, …. */
+/** Creates members a, b, … in separate processes A, B, …. */
 function soloMembers(...overrides: readonly Partial<AssignmentMember>[]): AssignmentMember[] {
   return overrides.map((each, i) => {
     const memberId = String.fromCharCode(97 + i);
@@ -39,7 +39,7 @@ function soloMembers(...overrides: readonly Partial<AssignmentMember>[]): Assign
   });
 }
 
-describe('assignSticky(), assignors section 7', () => {
+describe('assignSticky() edge cases', () => {
   it('gives every member an empty list when there are no tasks', () => {
     const members = soloMembers({}, {});
     expect(assignDirectly(problem({ members }))).to.deep.equal({
@@ -52,7 +52,7 @@ describe('assignSticky(), assignors section 7', () => {
     });
   });
 
-  it('refuses tasks without members', () => {
+  it('rejects a problem with tasks but no members', () => {
     expect(() => assignDirectly(problem({ subtopologies: [stateful('0', 1)] }))).to.throw(
       '{"status":"noProcess"}',
     );
@@ -74,7 +74,7 @@ describe('assignSticky(), assignors section 7', () => {
     ]);
   });
 
-  it('takes the first of equal processes (assignors 8)', () => {
+  it('breaks ties by process order', () => {
     const members = soloMembers({ active: tasks({ '0': [1] }) }, {}, {});
     const input = problem({ subtopologies: [stateless('0', 2)], members });
     const current = only({ '0': [1] });
@@ -89,7 +89,7 @@ describe('assignSticky(), assignors section 7', () => {
     expect(result.members).to.deep.equal([only({ '0': [0] }), only({ '0': [1] })]);
   });
 
-  it('puts a copy on every process when there are too few, also a tiny one (H5)', () => {
+  it('puts a replica on every process, however small, when there are too few processes (H5)', () => {
     const members = [
       member('a1', { processId: 'A' }),
       member('a2', { processId: 'A' }),
@@ -117,9 +117,10 @@ describe('assignSticky(), assignors section 7', () => {
     expect(counts).to.deep.equal(Array(65).fill(10));
   });
 
-  it('lets the smaller member id keep an active that two claim, the other is a candidate', () => {
+  it('treats the lower member id as the owner of a task claimed twice, and the other as a candidate', () => {
     const both = { active: tasks({ '0': [0], '1': [0] }) };
-    // 1_0 is above the share of a; b is a candidate for it, c has less to do.
+    // Task 1_0 exceeds the quota of a. It goes to candidate b, although c comes first by load
+    // order.
     const result = assignDirectly(
       problem({
         members: soloMembers(both, { ...both, processId: 'Z' }, {}),
@@ -129,7 +130,7 @@ describe('assignSticky(), assignors section 7', () => {
     expect(result.members).to.deep.equal([only({ '0': [0] }), only({ '1': [0] }), NOTHING]);
   });
 
-  it('ignores what is held of tasks that are gone', () => {
+  it('ignores tasks that no longer exist', () => {
     const members = soloMembers({
       active: tasks({ '0': [0, 7], gone: [0] }),
       standby: tasks({ gone: [1] }),
@@ -160,7 +161,7 @@ describe('assignSticky(), assignors section 7', () => {
     expect(result.members).to.deep.equal([only({ '0': [0] }), only({ '0': [1] }), NOTHING]);
   });
 
-  it('prefers who holds a copy now, then the larger sum, "not started" last, then the member id', () => {
+  it('ranks candidates by replica, then offset sum ("not started" last), then member id', () => {
     const chosenOwner = (...reports: readonly Partial<AssignmentMember>[]) => {
       const result = assignDirectly(
         problem({ members: soloMembers(...reports), subtopologies: [stateful('0', 1)] }),
@@ -169,9 +170,13 @@ describe('assignSticky(), assignors section 7', () => {
     };
     const reports = (value: bigint) => ({ taskOffsets: [offset('0', 0, value)] });
     expect(chosenOwner({}, {}), 'nobody').to.equal(0);
-    expect(chosenOwner({}, reports(5n)), 'who reports').to.equal(1);
-    expect(chosenOwner(reports(5n), { standby: tasks({ '0': [0] }) }), 'who holds').to.equal(1);
-    expect(chosenOwner(reports(5n), { warmup: tasks({ '0': [0] }) }), 'who warms up').to.equal(1);
+    expect(chosenOwner({}, reports(5n)), 'state on disk').to.equal(1);
+    expect(chosenOwner(reports(5n), { standby: tasks({ '0': [0] }) }), 'standby replica').to.equal(
+      1,
+    );
+    expect(chosenOwner(reports(5n), { warmup: tasks({ '0': [0] }) }), 'warm-up replica').to.equal(
+      1,
+    );
     expect(chosenOwner(reports(5n), reports(6n)), 'larger sum').to.equal(1);
     expect(chosenOwner(reports(NOT_STARTED), reports(1n)), 'not started').to.equal(1);
     expect(chosenOwner(reports(2n ** 60n), reports(2n ** 60n + 1n)), 'exact above 2^53').to.equal(
@@ -199,7 +204,7 @@ describe('assignSticky(), assignors section 7', () => {
     expect(result.members).to.deep.equal([only({ '10': [0] }), only({ '2': [0] })]);
   });
 
-  it('answers in the order of the problem, sorted or not', () => {
+  it('returns members in input order', () => {
     const [a, b] = soloMembers({ active: tasks({ '0': [1] }) }, { active: tasks({ '0': [0] }) });
     const subtopologies = [stateful('0', 2)];
     const result = assignDirectly(
@@ -208,7 +213,7 @@ describe('assignSticky(), assignors section 7', () => {
     expect(result.members).to.deep.equal([only({ '0': [0] }), only({ '0': [1] })]);
   });
 
-  it('refuses a member that is there twice', () => {
+  it('rejects a duplicate member', () => {
     expect(() => assignDirectly(problem({ members: [member('a'), member('a')] }))).to.throw(
       'Cannot gather assignment problem: member "a" is there twice',
     );
@@ -216,7 +221,7 @@ describe('assignSticky(), assignors section 7', () => {
 });
 
 describe('assignSticky(), scenarios', () => {
-  it('gives a newcomer its share and nobody else a thing (S11)', () => {
+  it('moves only the share of a new process (S11)', () => {
     const subtopologies = [stateful('0', 450)];
     const first = problem({
       subtopologies,
@@ -296,10 +301,10 @@ describe('assignSticky(), scenarios', () => {
   });
 });
 
-describe('assignSticky(), stale members (assignors 2.1)', () => {
+describe('assignSticky() with stale members', () => {
   const stale = { topologyEpoch: 0 };
 
-  it('lets them keep their share and gives them nothing', () => {
+  it('lets them keep their share but gives them no new tasks', () => {
     const result = assignDirectly(
       problem({
         subtopologies: [stateful('0', 6)],
@@ -331,7 +336,7 @@ describe('assignSticky(), stale members (assignors 2.1)', () => {
     ]);
   });
 
-  it('leaves unassigned what nobody may take when all are stale', () => {
+  it('leaves unowned tasks unassigned when all members are stale', () => {
     const result = assignDirectly(
       problem({
         subtopologies: [stateful('0', 3)],
@@ -344,7 +349,7 @@ describe('assignSticky(), stale members (assignors 2.1)', () => {
     });
   });
 
-  it('uses only the fresh members of a mixed process', () => {
+  it('uses only the eligible members of a partly stale process', () => {
     const result = assignDirectly(
       problem({
         subtopologies: [stateful('0', 2)],
