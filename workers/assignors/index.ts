@@ -25,6 +25,6 @@ const IMPLEMENTATIONS: Readonly<
 export function runAlgorithm(workspace: Workspace): void {
   const name = ALGORITHMS[workspace.stats.algorithm];
   if (name === undefined)
-    throw new Error(`Cannot assign: no algorithm ${workspace.stats.algorithm}`);
+    throw new Error(`Cannot assign tasks: unknown algorithm index ${workspace.stats.algorithm}`);
   IMPLEMENTATIONS[name](workspace);
 }

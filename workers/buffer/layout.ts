@@ -397,7 +397,9 @@ export function createWorkspace(
 export function openWorkspace(buffer: SharedArrayBuffer): Workspace {
   const [magic, ...words] = new Int32Array(buffer, 0, HEADER_WORDS);
   if (magic !== MAGIC)
-    throw new Error(`Cannot open assignment buffer: magic ${magic}, wanted ${MAGIC}`);
+    throw new Error(
+      `Cannot open assignment buffer: found magic number ${magic}, expected ${MAGIC}`,
+    );
   const size = toRecord(SIZE_FIELDS, words);
   const stats = toRecord(STAT_FIELDS, words.slice(SIZE_FIELDS.length));
   return layOut(size, stats, new Arena(buffer));

@@ -33,18 +33,22 @@ export function describeViolation(
 /** Fills `owner`. Rejects unknown and duplicate tasks, and new tasks on stale members. */
 function readActives(workspace: InputAndResult, owner: Int32Array): string | undefined {
   const { size, activeStart, activeTask, prevActive, isStale } = workspace;
-  if (at(activeStart, 0) !== 0) return 'H2: list of actives does not begin at 0';
+  if (at(activeStart, 0) !== 0) return 'H2: the active task lists do not start at offset 0';
   for (let m = 0; m < size.members; m++) {
     const to = at(activeStart, m + 1);
-    if (to < at(activeStart, m) || to > size.tasks) return `H2: active list of ${m} ends at ${to}`;
+    if (to < at(activeStart, m) || to > size.tasks)
+      return `H2: the active task list of member ${m} ends at invalid offset ${to}`;
     let last = -1;
     for (let i = at(activeStart, m); i < to; i++) {
       const t = at(activeTask, i);
-      if (t <= last || t >= size.tasks) return `H2: active ${t} of ${m} is unknown or out of order`;
+      if (t <= last || t >= size.tasks)
+        return `H2: active task ${t} of member ${m} is unknown or out of order`;
       last = t;
-      if (at(owner, t) !== -1) return `H1: task ${t} is active on ${at(owner, t)} and ${m}`;
+      if (at(owner, t) !== -1)
+        return `H1: task ${t} is active on both members ${at(owner, t)} and ${m}`;
       owner[t] = m;
-      if (isSet(isStale, m) && at(prevActive, t) !== m) return `ASG-11: active ${t} is new on ${m}`;
+      if (isSet(isStale, m) && at(prevActive, t) !== m)
+        return `Stale topology: member ${m} cannot receive new active task ${t}`;
     }
   }
   return undefined;
@@ -57,28 +61,29 @@ function readStandbys(
   standbyProcesses: Int32Array,
 ): string | undefined {
   const { size, standbyStart, standbyTask, procOf, stateful, subtopologyOf, isStale } = workspace;
-  if (at(standbyStart, 0) !== 0) return 'H2: list of standbys does not begin at 0';
+  if (at(standbyStart, 0) !== 0) return 'H2: the standby task lists do not start at offset 0';
   for (let m = 0; m < size.members; m++) {
     const to = at(standbyStart, m + 1);
     if (to < at(standbyStart, m) || to > standbyProcesses.length)
-      return `H2: standby list of ${m} ends at ${to}`;
+      return `H2: the standby task list of member ${m} ends at invalid offset ${to}`;
     let last = -1;
     for (let i = at(standbyStart, m); i < to; i++) {
       const t = at(standbyTask, i);
       if (t <= last || t >= size.tasks)
-        return `H2: standby ${t} of ${m} is unknown or out of order`;
+        return `H2: standby task ${t} of member ${m} is unknown or out of order`;
       last = t;
       if (!isSet(stateful, at(subtopologyOf, t))) return `H4: stateless task ${t} has a standby`;
       if (isSet(isStale, m) && !heldAsStandby(workspace, t, m))
-        return `ASG-11: standby ${t} is new on ${m}`;
+        return `Stale topology: member ${m} cannot receive new standby task ${t}`;
       const process = at(procOf, m);
       const active = at(owner, t);
       if (active !== -1 && at(procOf, active) === process)
-        return `H3: task ${t} twice on ${process}`;
+        return `H3: task ${t} is assigned twice to process ${process}`;
       let slot = t * size.slots;
       const end = slot + size.slots;
       while (slot < end && at(standbyProcesses, slot) !== -1) {
-        if (at(standbyProcesses, slot) === process) return `H3: task ${t} twice on ${process}`;
+        if (at(standbyProcesses, slot) === process)
+          return `H3: task ${t} is assigned twice to process ${process}`;
         slot++;
       }
       if (slot === end) return `H5: task ${t} has more than ${size.slots} standbys`;
@@ -93,7 +98,7 @@ function checkOwners(workspace: InputAndResult, owner: Int32Array): string | und
   const anyEligible = workspace.isStale.includes(0);
   for (let t = 0; t < workspace.size.tasks; t++) {
     if (at(owner, t) !== at(workspace.active, t)) return `H1: task ${t} has two different owners`;
-    if (at(owner, t) === -1 && anyEligible) return `H1: task ${t} is active nowhere`;
+    if (at(owner, t) === -1 && anyEligible) return `H1: task ${t} has no active owner`;
   }
   return undefined;
 }
@@ -120,7 +125,7 @@ function checkStandbyCounts(
     const expected = Math.min(size.slots, available);
     let actual = 0;
     while (actual < size.slots && at(standbyProcesses, t * size.slots + actual) !== -1) actual++;
-    if (actual !== expected) return `H5: task ${t} has ${actual} standbys, wanted ${expected}`;
+    if (actual !== expected) return `H5: task ${t} has ${actual} standbys, expected ${expected}`;
   }
   return undefined;
 }
@@ -160,13 +165,14 @@ function checkQuotas(workspace: InputAndResult): string | undefined {
   const maxStateful = Math.ceil(statefulTasks / size.members);
   for (let m = 0; m < size.members; m++) {
     const count = at(activeStart, m + 1) - at(activeStart, m);
-    if (count > maxActives) return `H7: ${m} has ${count} actives, at most ${maxActives}`;
+    if (count > maxActives)
+      return `H7: member ${m} has ${count} active tasks, expected at most ${maxActives}`;
     let statefulCount = 0;
     for (let i = at(activeStart, m); i < at(activeStart, m + 1); i++) {
       if (isSet(stateful, at(subtopologyOf, at(activeTask, i)))) statefulCount++;
     }
     if (statefulCount > maxStateful)
-      return `H7: ${m} has ${statefulCount} stateful actives, at most ${maxStateful}`;
+      return `H7: member ${m} has ${statefulCount} stateful active tasks, expected at most ${maxStateful}`;
   }
   return undefined;
 }

@@ -21,7 +21,7 @@ export function applyPlacement(
 ): string | undefined {
   const { size, subtopologyOf, stateful } = workspace;
   if (active.length !== size.tasks || standby.length !== size.tasks * size.slots) {
-    return `H2: placement of ${active.length} tasks and ${standby.length} standbys, wanted ${size.tasks} and ${size.tasks * size.slots}`;
+    return `H2: the assignment has ${active.length} tasks and ${standby.length} standby slots, expected ${size.tasks} and ${size.tasks * size.slots}`;
   }
   for (let t = 0; t < size.tasks; t++) {
     const owner = at(active, t);
@@ -31,7 +31,8 @@ export function applyPlacement(
     const member = at(standby, index);
     if (member === -1) continue;
     const task = Math.floor(index / size.slots);
-    if (!isMember(workspace, member)) return `H2: standby ${task} is on unknown member ${member}`;
+    if (!isMember(workspace, member))
+      return `H2: standby task ${task} is on unknown member ${member}`;
     if (!isSet(stateful, at(subtopologyOf, task)))
       return `H4: stateless task ${task} has a standby`;
   }

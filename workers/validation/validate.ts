@@ -17,7 +17,8 @@ export function findViolation(
   if (workspace.stats.stale > 0) return describeViolation(workspace, promisesQuotas);
   if (isValid(workspace) && (!promisesQuotas || isWithinQuotas(workspace))) return undefined;
   return (
-    describeViolation(workspace, promisesQuotas) ?? 'H2: lists of the result differ from its places'
+    describeViolation(workspace, promisesQuotas) ??
+    'H2: the per-member task lists do not match the per-task assignment'
   );
 }
 

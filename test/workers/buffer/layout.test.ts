@@ -43,7 +43,7 @@ describe('openWorkspace()', () => {
     created.prevActive.fill(7);
     expect(openWorkspace(buffer)).to.deep.equal(created);
     expect(() => openWorkspace(new SharedArrayBuffer(64))).to.throw(
-      'Cannot open assignment buffer: magic 0, wanted 1212629297',
+      'Cannot open assignment buffer: found magic number 0, expected 1212629297',
     );
   });
 });

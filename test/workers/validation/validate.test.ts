@@ -68,7 +68,7 @@ describe('findViolation()', () => {
       violationAfter((workspace) =>
         setActives(workspace, [[0], [1, 7], [2, 8], [3, 9], [4, 10], [5, 11]]),
       ),
-    ).to.equal('H1: task 6 is active nowhere');
+    ).to.equal('H1: task 6 has no active owner');
     expect(
       violationAfter((workspace) =>
         setActives(workspace, [
@@ -80,7 +80,7 @@ describe('findViolation()', () => {
           [5, 11],
         ]),
       ),
-    ).to.equal('H1: task 0 is active on 0 and 1');
+    ).to.equal('H1: task 0 is active on both members 0 and 1');
     expect(
       violationAfter((workspace) => {
         workspace.active[3] = 0;
@@ -100,22 +100,22 @@ describe('findViolation()', () => {
           [5, 11],
         ]),
       ),
-    ).to.equal('H2: active 12 of 0 is unknown or out of order');
+    ).to.equal('H2: active task 12 of member 0 is unknown or out of order');
     expect(
       violationAfter((workspace) => {
         workspace.activeStart[2] = 99;
       }),
-    ).to.equal('H2: active list of 1 ends at 99');
+    ).to.equal('H2: the active task list of member 1 ends at invalid offset 99');
     expect(
       violationAfter((workspace) => setStandbys(workspace, [[-1], ...STANDBYS.slice(1)])),
-    ).to.equal('H2: standby -1 of 0 is unknown or out of order');
+    ).to.equal('H2: standby task -1 of member 0 is unknown or out of order');
   });
 
   it('finds a task twice on a process (H3)', () => {
     // Task 7 is active on member 1, of the same process as member 0.
     expect(
       violationAfter((workspace) => setStandbys(workspace, [[7], [9], [10], [11], [6], [8]])),
-    ).to.equal('H3: task 7 twice on 0');
+    ).to.equal('H3: task 7 is assigned twice to process 0');
   });
 
   it('finds a standby of a stateless task (H4)', () => {
@@ -127,7 +127,7 @@ describe('findViolation()', () => {
   it('finds too few and too many standbys (H5)', () => {
     expect(
       violationAfter((workspace) => setStandbys(workspace, [[], ...STANDBYS.slice(1)])),
-    ).to.equal('H5: task 8 has 0 standbys, wanted 1');
+    ).to.equal('H5: task 8 has 0 standbys, expected 1');
     expect(
       violationAfter((workspace) => setStandbys(workspace, [[8], [9], [10], [11], [6], [8]])),
     ).to.equal('H5: task 8 has more than 1 standbys');
@@ -138,7 +138,7 @@ describe('findViolation()', () => {
       violationAfter((workspace) =>
         setActives(workspace, [[0, 1, 6], [7], [2, 8], [3, 9], [4, 10], [5, 11]]),
       ),
-    ).to.equal('H7: 0 has 3 actives, at most 2');
+    ).to.equal('H7: member 0 has 3 active tasks, expected at most 2');
     expect(
       violationAfter((workspace) =>
         setActives(workspace, [
@@ -150,7 +150,7 @@ describe('findViolation()', () => {
           [5, 11],
         ]),
       ),
-    ).to.equal('H7: 0 has 2 stateful actives, at most 1');
+    ).to.equal('H7: member 0 has 2 stateful active tasks, expected at most 1');
   });
 
   it('finds a new task on a stale member (ASG-11)', () => {
@@ -167,10 +167,10 @@ describe('findViolation()', () => {
           ]),
         0,
       ),
-    ).to.equal('ASG-11: active 1 is new on 0');
+    ).to.equal('Stale topology: member 0 cannot receive new active task 1');
     expect(
       violationAfter((workspace) => setStandbys(workspace, [[9], [8], [10], [11], [6], [7]]), 0),
-    ).to.equal('ASG-11: standby 9 is new on 0');
+    ).to.equal('Stale topology: member 0 cannot receive new standby task 9');
   });
 
   it('finds per-member lists that differ from the per-task arrays', () => {
@@ -178,7 +178,7 @@ describe('findViolation()', () => {
       violationAfter((workspace) => {
         workspace.standby.set([4, 5, 0, 1, 2, 2], 6);
       }),
-    ).to.equal('H2: lists of the result differ from its places');
+    ).to.equal('H2: the per-member task lists do not match the per-task assignment');
   });
 
   it('detects the corruption of any single value', () => {

@@ -175,7 +175,7 @@ function findReceiverInProcess(workspace: Workspace, member: number, floor: numb
   const end = at(procStart, process + 1);
   let i = at(procMemberCursor, process);
   while (i < end && !isBelowFloor(workspace, at(procMember, i), floor)) i++;
-  invariant(i < end, 'a process that lacks tasks has a member to take one');
+  invariant(i < end, 'a process with a deficit must have a member below the quota floor');
   procMemberCursor[process] = i;
   return at(procMember, i);
 }
