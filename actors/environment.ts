@@ -18,7 +18,7 @@ import type {
 import type { Scheduler } from './runtime/scheduler.ts';
 
 /** The ports the core needs from outside, and the settings that hold for the whole process. */
-export type ShardsOptions = {
+export type ShardOptions = {
   readonly clock: Clock;
   readonly recordLog: RecordLog;
   readonly assignor: AssignorPort;
@@ -41,23 +41,23 @@ export type ShardsOptions = {
   /** `offsets.commit.timeout.ms` */
   readonly commitTimeoutMs: number;
   /** `handover.members.max` */
-  readonly hurriedMembersMax: number;
+  readonly shortIntervalMembersMax: number;
   /** `offsets.retention.check.interval.ms` */
   readonly offsetsRetentionCheckMs: number;
 };
 
 /** What every shard of a process shares. */
-export type ShardEnvironment = ShardsOptions & {
-  readonly turns: Scheduler;
+export type ShardEnvironment = ShardOptions & {
+  readonly scheduler: Scheduler;
   /** Members told the hand-over interval now, in all shards (RSP-8). */
-  readonly hurried: { count: number };
+  readonly shortIntervalMembers: { count: number };
   /** Never the same number twice (OFF-2). */
   readonly nextIncarnation: () => number;
   readonly creationFailures: (topics: readonly CreatableTopic[]) => string | undefined;
 };
 
 /** What a decision on this group may look at now. */
-export function contextOf(groupId: string, env: ShardEnvironment): DecisionContext {
+export function createDecisionContext(groupId: string, env: ShardEnvironment): DecisionContext {
   return {
     nowMs: env.clock.nowMs(),
     settings: env.settings.group(groupId),
@@ -65,7 +65,7 @@ export function contextOf(groupId: string, env: ShardEnvironment): DecisionConte
     behaviour: env.behaviour,
     topics: env.topics.view(),
     freshIncarnation: env.nextIncarnation(),
-    mayShortenInterval: env.hurried.count < env.hurriedMembersMax,
+    mayShortenInterval: env.shortIntervalMembers.count < env.shortIntervalMembersMax,
     creationFailures: env.creationFailures,
   };
 }

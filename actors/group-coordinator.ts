@@ -80,7 +80,7 @@ export interface GroupCoordinator {
    * The furthest offset that any group has committed, simple groups included, for each partition asked for. As of the
    * last commit; a shard that does not serve is left out.
    */
-  maxOffsets(asked: readonly RequestedPartitions[]): Promise<MaxOffsets>;
+  maxOffsets(requested: readonly RequestedPartitions[]): Promise<MaxOffsets>;
   /** Checks member and epoch of a fetch that is answered elsewhere; NONE, UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH or a shard error. */
   validateFetch(request: OffsetFetchRequest): Promise<ErrorName>;
   deleteOffsets(request: OffsetDeleteRequest): Promise<OffsetDeleteResponse>;

@@ -189,9 +189,9 @@ export interface RuntimeMetrics {
   /** Ms from a run's start to its outcome, and those of them on a thread, where that is known. */
   assignmentRun(outcome: 'assigned' | 'failed', ms: number, threadMs?: number): void;
   /** A target was installed whose run measured it. */
-  targetInstalled(figures: QualityMetrics): void;
+  targetInstalled(quality: QualityMetrics): void;
   /** One of our assignors assigned in place of a user's own. */
-  fallbackUsed(standIn: AssignorFallback): void;
+  fallbackUsed(fallback: AssignorFallback): void;
 }
 
 /** Events for the operator. Fields by name; the text is fixed. */

@@ -37,14 +37,14 @@ import type {
   RequestedPartitions,
 } from '../machines/state/commands.ts';
 import { heartbeatErrorResponse } from '../machines/state/commands.ts';
-import type { ShardsOptions } from './environment.ts';
+import type { ShardOptions } from './environment.ts';
 import type { GroupCoordinator, GroupView, ListFilter, ShardStatus } from './group-coordinator.ts';
 import type { GroupCommand, Query } from './shard/messages.ts';
 import type { ShardActor } from './shard/shard-actor.ts';
 import type { ShardRegistry } from './shard-registry.ts';
 
 type RouterOptions = Pick<
-  ShardsOptions,
+  ShardOptions,
   'behaviour' | 'coordinator' | 'settings' | 'topics' | 'metrics'
 >;
 
@@ -61,29 +61,29 @@ export class Router implements GroupCoordinator {
   heartbeat(request: HeartbeatRequest, client: Client): Promise<HeartbeatResponse> {
     const { groupId, memberId } = request;
     return new Promise((reply) => {
-      this.#shard(groupId).post({
+      this.#shardFor(groupId).post({
         kind: 'command',
         groupId,
         cause: request.memberEpoch < 0 ? 'leave' : request.memberEpoch === 0 ? 'join' : 'heartbeat',
         memberId,
         // Joins and leaves change the group, and start runs.
-        length: request.memberEpoch > 0 ? 'short' : 'long',
+        cost: request.memberEpoch > 0 ? 'short' : 'long',
         decide: (entry, context) => decideHeartbeat(entry, request, client, context),
-        refuse: heartbeatErrorResponse,
+        errorResponse: heartbeatErrorResponse,
         reply,
       });
     });
   }
 
   extendSession(groupId: string, memberId: string): void {
-    this.#shard(groupId).post({
+    this.#shardFor(groupId).post({
       kind: 'command',
       groupId,
       cause: 'heard',
       memberId,
-      length: 'short',
+      cost: 'short',
       decide: (entry, context) => decideExtendSession(entry, memberId, context),
-      refuse: () => undefined,
+      errorResponse: () => undefined,
       reply: () => {},
     });
   }
@@ -92,15 +92,15 @@ export class Router implements GroupCoordinator {
     const { behaviour, settings } = this.#options;
     return Promise.all(
       groupIds.map((groupId) =>
-        this.#ask<DescribedGroup>({
+        this.#queryGroup<DescribedGroup>({
           groupId,
-          of: 'committed',
-          length: 'long',
-          ask: (entry) =>
+          isolation: 'committed',
+          cost: 'long',
+          read: (entry) =>
             entry?.group === undefined
               ? describeMissing(groupId)
               : describeGroup(entry, { behaviour, settings: settings.group(groupId) }),
-          refuse: (error) => ({ ...describeMissing(groupId), error, errorMessage: null }),
+          errorResponse: (error) => ({ ...describeMissing(groupId), error, errorMessage: null }),
         }),
       ),
     );
@@ -110,80 +110,80 @@ export class Router implements GroupCoordinator {
     const { behaviour } = this.#options;
     const perShard = await Promise.all(
       this.#shards.all.map((shard) =>
-        this.#askShard<{ error: ErrorName; groups: ReturnType<typeof listGroup>[] }>(shard, {
+        this.#queryShard<{ error: ErrorName; groups: ReturnType<typeof listGroup>[] }>(shard, {
           groupId: undefined,
-          of: 'committed',
-          length: 'long',
-          ask: (slots) => ({ error: 'NONE', groups: [...slots.values()].map(listGroup) }),
-          refuse: (error) => ({ error, groups: [] }),
+          isolation: 'committed',
+          cost: 'long',
+          read: (entries) => ({ error: 'NONE', groups: [...entries.values()].map(listGroup) }),
+          errorResponse: (error) => ({ error, groups: [] }),
         }),
       ),
     );
     const groups = perShard
-      .flatMap((answer) => answer.groups)
+      .flatMap((response) => response.groups)
       .filter((listed) => listed !== undefined)
       .filter((listed) => matchesFilter(listed, filter, behaviour))
       .sort((a, b) => byCodeUnits(a.groupId, b.groupId));
-    const error = perShard.find((answer) => answer.error !== 'NONE')?.error ?? 'NONE';
+    const error = perShard.find((response) => response.error !== 'NONE')?.error ?? 'NONE';
     return { error, groups };
   }
 
   delete(groupIds: readonly string[]) {
-    type Deleted = {
+    type DeleteResult = {
       readonly groupId: string;
       readonly error: ErrorName;
       readonly message: string | null;
     };
     return Promise.all(
       [...new Set(groupIds)].map((groupId) =>
-        this.#command<Deleted>({
+        this.#sendCommand<DeleteResult>({
           groupId,
           cause: 'delete',
-          length: 'long',
+          cost: 'long',
           decide: (entry) => ({
             ...decideDelete(entry),
             reply: { kind: 'answer', value: { groupId, error: 'NONE', message: null } },
           }),
-          refuse: (error, message) => ({ groupId, error, message }),
+          errorResponse: (error, message) => ({ groupId, error, message }),
         }),
       ),
     );
   }
 
   convertToClassic(groupId: string): Promise<ErrorName> {
-    return this.#command<ErrorName>({
+    return this.#sendCommand<ErrorName>({
       groupId,
       cause: 'classic join',
-      length: 'long',
+      cost: 'long',
       decide: (entry) => ({
         ...decideConvertToClassic(entry),
         reply: { kind: 'answer', value: 'NONE' },
       }),
-      refuse: (error) => error,
+      errorResponse: (error) => error,
     });
   }
 
   async commit(request: CommitRequest): Promise<CommitResponse> {
-    const answer = await this.#command<CommitResponse>({
+    const response = await this.#sendCommand<CommitResponse>({
       groupId: request.groupId,
       cause: 'offset commit',
-      length: 'short',
+      cost: 'short',
       decide: (entry, context) => decideCommit(entry, request, context),
-      refuse: (error) => commitError(request, error),
+      errorResponse: (error) => commitErrorResponse(request, error),
     });
-    const count = countAccepted(answer);
+    const count = countAccepted(response);
     if (count > 0) this.#options.metrics.offsetsCommitted(count);
-    return answer;
+    return response;
   }
 
   validateCommit(request: CommitRequest): Promise<CommitResponse> {
     const { topics, coordinator } = this.#options;
-    return this.#ask<CommitResponse>({
+    return this.#queryGroup<CommitResponse>({
       groupId: request.groupId,
-      of: 'applied',
-      length: 'short',
-      ask: (entry) => validateCommit(entry, request, topics.view(), coordinator),
-      refuse: (error) => commitError(request, error),
+      isolation: 'applied',
+      cost: 'short',
+      read: (entry) => validateCommit(entry, request, topics.view(), coordinator),
+      errorResponse: (error) => commitErrorResponse(request, error),
     });
   }
 
@@ -191,28 +191,28 @@ export class Router implements GroupCoordinator {
     request: OffsetFetchRequest,
     options: { readonly stable: boolean },
   ): Promise<OffsetFetchResponse> {
-    return this.#ask<OffsetFetchResponse>({
+    return this.#queryGroup<OffsetFetchResponse>({
       groupId: request.groupId,
-      of: options.stable ? 'applied' : 'committed',
-      length: 'short',
-      ask: (entry) => fetchOffsets(entry, request),
+      isolation: options.stable ? 'applied' : 'committed',
+      cost: 'short',
+      read: (entry) => fetchOffsets(entry, request),
       // A stable fetch that cannot be sure answers 16: old clients retry neither 7 nor 15 here (records 5.2).
-      refuse: (error) => ({
+      errorResponse: (error) => ({
         error: error === 'COORDINATOR_NOT_AVAILABLE' ? 'NOT_COORDINATOR' : error,
         topics: [],
       }),
     });
   }
 
-  async maxOffsets(asked: readonly RequestedPartitions[]): Promise<MaxOffsets> {
+  async maxOffsets(requested: readonly RequestedPartitions[]): Promise<MaxOffsets> {
     const perShard = await Promise.all(
       this.#shards.all.map((shard) =>
-        this.#askShard<MaxOffsets>(shard, {
+        this.#queryShard<MaxOffsets>(shard, {
           groupId: undefined,
-          of: 'committed',
-          length: 'long',
-          ask: (slots) => maxOffsets(slots.values(), asked),
-          refuse: () => maxOffsets([], asked),
+          isolation: 'committed',
+          cost: 'long',
+          read: (entries) => maxOffsets(entries.values(), requested),
+          errorResponse: () => maxOffsets([], requested),
         }),
       ),
     );
@@ -220,54 +220,54 @@ export class Router implements GroupCoordinator {
   }
 
   validateFetch(request: OffsetFetchRequest): Promise<ErrorName> {
-    return this.#ask<ErrorName>({
+    return this.#queryGroup<ErrorName>({
       groupId: request.groupId,
-      of: 'applied',
-      length: 'short',
-      ask: (entry) => validateFetch(entry, request),
-      refuse: (error) => error,
+      isolation: 'applied',
+      cost: 'short',
+      read: (entry) => validateFetch(entry, request),
+      errorResponse: (error) => error,
     });
   }
 
   async deleteOffsets(request: OffsetDeleteRequest): Promise<OffsetDeleteResponse> {
-    const answer = await this.#command<OffsetDeleteResponse>({
+    const response = await this.#sendCommand<OffsetDeleteResponse>({
       groupId: request.groupId,
       cause: 'offset delete',
-      length: 'short',
+      cost: 'short',
       decide: (entry, context) => decideOffsetDelete(entry, request, context),
-      refuse: (error) => ({ error, topics: [] }),
+      errorResponse: (error) => ({ error, topics: [] }),
     });
-    const count = countAccepted(answer);
+    const count = countAccepted(response);
     if (count > 0) this.#options.metrics.offsetsDeleted(count);
-    return answer;
+    return response;
   }
 
   validateOffsetDelete(request: OffsetDeleteRequest): Promise<OffsetDeleteResponse> {
-    return this.#ask<OffsetDeleteResponse>({
+    return this.#queryGroup<OffsetDeleteResponse>({
       groupId: request.groupId,
-      of: 'applied',
-      length: 'short',
-      ask: (entry) => validateOffsetDelete(entry, request, this.#options.topics.view()),
-      refuse: (error) => ({ error, topics: [] }),
+      isolation: 'applied',
+      cost: 'short',
+      read: (entry) => validateOffsetDelete(entry, request, this.#options.topics.view()),
+      errorResponse: (error) => ({ error, topics: [] }),
     });
   }
 
   streamsGroup(groupId: string) {
-    return this.#ask<{ error: ErrorName; state: GroupState | undefined }>({
+    return this.#queryGroup<{ error: ErrorName; state: GroupState | undefined }>({
       groupId,
-      of: 'applied',
-      length: 'short',
-      ask: (entry) => ({ error: 'NONE', state: entry?.group?.state }),
-      refuse: (error) => ({ error, state: undefined }),
+      isolation: 'applied',
+      cost: 'short',
+      read: (entry) => ({ error: 'NONE', state: entry?.group?.state }),
+      errorResponse: (error) => ({ error, state: undefined }),
     });
   }
 
   topicsDeleted(topics: readonly { readonly name: string; readonly topicId: string }[]): void {
-    for (const shard of this.#shards.all) shard.tell({ kind: 'topicsDeleted', topics });
+    for (const shard of this.#shards.all) shard.notify({ kind: 'topicsDeleted', topics });
   }
 
   view(groupId: string): GroupView | undefined {
-    const entry = this.#shard(groupId).committed.get(groupId);
+    const entry = this.#shardFor(groupId).committed.get(groupId);
     return entry?.group === undefined
       ? undefined
       : { group: entry.group, transient: entry.transient };
@@ -295,37 +295,37 @@ export class Router implements GroupCoordinator {
     return this.#shards.all.map((shard) => shard.status());
   }
 
-  #shard(groupId: string): ShardActor {
+  #shardFor(groupId: string): ShardActor {
     const shard = this.#shards.all[shardOf(groupId, this.#shards.all.length)];
     if (shard === undefined) throw new Error('There are no shards');
     return shard;
   }
 
-  #command<T>(command: Omit<GroupCommand<T>, 'kind' | 'memberId' | 'reply'>): Promise<T> {
+  #sendCommand<T>(command: Omit<GroupCommand<T>, 'kind' | 'memberId' | 'reply'>): Promise<T> {
     return new Promise((reply) => {
-      const shard = this.#shard(command.groupId);
+      const shard = this.#shardFor(command.groupId);
       shard.post({ ...command, kind: 'command', memberId: null, reply });
     });
   }
 
-  #ask<T>({ ask, ...question }: GroupQuestion<T>): Promise<T> {
-    const { groupId } = question;
-    return this.#askShard(this.#shard(groupId), {
-      ...question,
-      ask: (slots) => ask(slots.get(groupId)),
+  #queryGroup<T>({ read, ...query }: GroupQuery<T>): Promise<T> {
+    const { groupId } = query;
+    return this.#queryShard(this.#shardFor(groupId), {
+      ...query,
+      read: (entries) => read(entries.get(groupId)),
     });
   }
 
-  #askShard<T>(shard: ShardActor, question: Omit<Query<T>, 'kind' | 'reply'>): Promise<T> {
+  #queryShard<T>(shard: ShardActor, query: Omit<Query<T>, 'kind' | 'reply'>): Promise<T> {
     return new Promise((reply) => {
-      shard.post({ ...question, kind: 'question', reply });
+      shard.post({ ...query, kind: 'query', reply });
     });
   }
 }
 
-type GroupQuestion<T> = Omit<Query<T>, 'kind' | 'groupId' | 'ask' | 'reply'> & {
+type GroupQuery<T> = Omit<Query<T>, 'kind' | 'groupId' | 'read' | 'reply'> & {
   readonly groupId: string;
-  readonly ask: (entry: GroupEntry | undefined) => T;
+  readonly read: (entry: GroupEntry | undefined) => T;
 };
 
 function countAccepted({ topics }: CommitResponse | OffsetDeleteResponse): number {
@@ -334,7 +334,7 @@ function countAccepted({ topics }: CommitResponse | OffsetDeleteResponse): numbe
 }
 
 /** A commit of which every partition has the same error. */
-function commitError(request: CommitRequest, error: ErrorName): CommitResponse {
+function commitErrorResponse(request: CommitRequest, error: ErrorName): CommitResponse {
   return {
     topics: request.topics.map((topic) => ({
       name: topic.name,

@@ -1,29 +1,29 @@
-import type { ShardEnvironment, ShardsOptions } from './environment.ts';
+import type { ShardEnvironment, ShardOptions } from './environment.ts';
 import { Scheduler } from './runtime/scheduler.ts';
 import { ShardActor } from './shard/shard-actor.ts';
 
 /** Shards loaded side by side. A load is disk and decoding, so a few at a time fill both. */
-const LOADS_AT_A_TIME = 4;
+const LOAD_CONCURRENCY = 4;
 
 /** All shards of the process: made, loaded, told about topics and closed together. */
 export class ShardRegistry {
   readonly all: readonly ShardActor[];
-  readonly #options: ShardsOptions;
+  readonly #options: ShardOptions;
 
-  constructor(options: ShardsOptions) {
+  constructor(options: ShardOptions) {
     this.#options = options;
     let incarnations = 0;
     const env: ShardEnvironment = {
       ...options,
-      turns: new Scheduler(options.clock, options.metrics),
-      hurried: { count: 0 },
+      scheduler: new Scheduler(options.clock, options.metrics),
+      shortIntervalMembers: { count: 0 },
       nextIncarnation: () => ++incarnations,
       creationFailures: (topics) => options.topicCreator.failures(topics),
     };
     this.all = Array.from({ length: options.shardCount }, (_, shard) => new ShardActor(shard, env));
     options.topics.onChange((names) => {
       const changed = new Set(names);
-      for (const shard of this.all) shard.tell({ kind: 'topicsChanged', names: changed });
+      for (const shard of this.all) shard.notify({ kind: 'topicsChanged', names: changed });
     });
   }
 
@@ -34,7 +34,7 @@ export class ShardRegistry {
       for (let shard = waiting.shift(); shard !== undefined; shard = waiting.shift())
         await shard.load();
     };
-    await Promise.all(Array.from({ length: LOADS_AT_A_TIME }, loadNext));
+    await Promise.all(Array.from({ length: LOAD_CONCURRENCY }, loadNext));
   }
 
   get idle(): boolean {
@@ -44,8 +44,8 @@ export class ShardRegistry {
   /** Waits until what was taken is answered, at most `graceMs`, then closes every shard. */
   async close(graceMs: number): Promise<void> {
     const { clock } = this.#options;
-    const deadline = clock.monotonicMs() + graceMs;
-    while (!this.idle && clock.monotonicMs() < deadline) {
+    const deadlineMs = clock.monotonicMs() + graceMs;
+    while (!this.idle && clock.monotonicMs() < deadlineMs) {
       await new Promise<void>((resolve) => clock.after(5, resolve));
     }
     for (const shard of this.all) shard.close();

@@ -4,19 +4,19 @@ import { Fifo } from './fifo.ts';
  * What a message takes: `short` is a matter of microseconds, whatever the size of its group; `long` may take a
  * millisecond or more.
  */
-export type Length = 'short' | 'long';
+export type MessageCost = 'short' | 'long';
 
 /** What a {@link Mailbox} has to know about what it holds. */
 export type MailboxOptions<T> = {
   /** Messages from outside that may wait. */
   readonly limit: number;
   /** Messages of one line keep their order: those of a group, as a rule. */
-  readonly lineOf: (item: T) => string | symbol;
-  readonly lengthOf: (item: T) => Length;
+  readonly queueKeyOf: (item: T) => string | symbol;
+  readonly costOf: (item: T) => MessageCost;
 };
 
 /** The messages of one line that wait: never empty. */
-type Line<T> = { readonly id: string | symbol; readonly messages: Fifo<T> };
+type GroupQueue<T> = { readonly key: string | symbol; readonly messages: Fifo<T> };
 
 /**
  * The messages of a shard that wait, a line for each group. Within a group they come out as they went in. The groups take
@@ -28,9 +28,12 @@ type Line<T> = { readonly id: string | symbol; readonly messages: Fifo<T> };
  */
 export class Mailbox<T> {
   readonly #options: MailboxOptions<T>;
-  readonly #lines = new Map<string | symbol, Line<T>>();
+  readonly #queues = new Map<string | symbol, GroupQueue<T>>();
   /** Each line once, by the length of its next message. */
-  readonly #next: Readonly<Record<Length, Fifo<Line<T>>>> = { short: new Fifo(), long: new Fifo() };
+  readonly #ready: Readonly<Record<MessageCost, Fifo<GroupQueue<T>>>> = {
+    short: new Fifo(),
+    long: new Fifo(),
+  };
   #size = 0;
 
   constructor(options: MailboxOptions<T>) {
@@ -42,8 +45,8 @@ export class Mailbox<T> {
   }
 
   /** Whether {@link take} would give a message. */
-  has(length: Length): boolean {
-    return this.#next[length].size > 0;
+  has(cost: MessageCost): boolean {
+    return this.#ready[cost].size > 0;
   }
 
   /** False when the mailbox is full: the message was not taken. */
@@ -56,43 +59,45 @@ export class Mailbox<T> {
   /** For messages from inside; never refused. */
   push(item: T): void {
     this.#size++;
-    const id = this.#options.lineOf(item);
-    const known = this.#lines.get(id);
-    if (known !== undefined) {
-      known.messages.push(item);
+    const key = this.#options.queueKeyOf(item);
+    const existing = this.#queues.get(key);
+    if (existing !== undefined) {
+      existing.messages.push(item);
       return;
     }
-    const line = { id, messages: new Fifo<T>() };
-    line.messages.push(item);
-    this.#lines.set(id, line);
-    this.#queue(line, item);
+    const queue = { key, messages: new Fifo<T>() };
+    queue.messages.push(item);
+    this.#queues.set(key, queue);
+    this.#markReady(queue, item);
   }
 
   /** The next message of this length: that of the group which waits for its turn the longest. */
-  take(length: Length): T | undefined {
-    const line = this.#next[length].take();
-    if (line === undefined) return undefined;
+  take(cost: MessageCost): T | undefined {
+    const queue = this.#ready[cost].take();
+    if (queue === undefined) return undefined;
     this.#size--;
-    const item = line.messages.take();
-    const next = line.messages.first;
-    if (next === undefined) this.#lines.delete(line.id);
-    else this.#queue(line, next);
+    const item = queue.messages.take();
+    const next = queue.messages.first;
+    if (next === undefined) this.#queues.delete(queue.key);
+    else this.#markReady(queue, next);
     return item;
   }
 
   /** Empties the mailbox and hands over what was in it, group by group. */
   drain(): T[] {
-    const rest: T[] = [];
-    for (const { messages } of this.#lines.values()) {
-      for (let item = messages.take(); item !== undefined; item = messages.take()) rest.push(item);
+    const drained: T[] = [];
+    for (const { messages } of this.#queues.values()) {
+      for (let item = messages.take(); item !== undefined; item = messages.take())
+        drained.push(item);
     }
-    this.#lines.clear();
-    for (const lines of [this.#next.short, this.#next.long]) while (lines.size > 0) lines.take();
+    this.#queues.clear();
+    for (const queues of [this.#ready.short, this.#ready.long])
+      while (queues.size > 0) queues.take();
     this.#size = 0;
-    return rest;
+    return drained;
   }
 
-  #queue(line: Line<T>, next: T): void {
-    this.#next[this.#options.lengthOf(next)].push(line);
+  #markReady(queue: GroupQueue<T>, next: T): void {
+    this.#ready[this.#options.costOf(next)].push(queue);
   }
 }

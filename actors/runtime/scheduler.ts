@@ -1,18 +1,18 @@
 import type { Clock, RuntimeMetrics } from '../ports.ts';
-import type { Length } from './mailbox.ts';
+import type { MessageCost } from './mailbox.ts';
 
 /** What takes turns. */
 export interface Schedulable {
   /** Whether it could take a message of this length now. */
-  waits(length: Length): boolean;
+  canProcess(cost: MessageCost): boolean;
   /** Takes one message of this length, if there is one. Never throws. */
-  take(length: Length): void;
+  processNext(cost: MessageCost): void;
   /** The turn in which it took messages is over. */
-  endTurn(): void;
+  endTick(): void;
 }
 
 /** So long messages of each length are taken in one turn, ms; the one at hand then is the last. */
-export const TURN_MS_MAX: Readonly<Record<Length, number>> = { short: 1, long: 0.5 };
+export const TICK_BUDGET_MS: Readonly<Record<MessageCost, number>> = { short: 1, long: 0.5 };
 
 /**
  * Shares the event loop among all shards. A turn takes short messages first, one of each shard in turn, then long ones
@@ -29,11 +29,11 @@ export class Scheduler {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'soon'>;
   readonly #metrics: Pick<RuntimeMetrics, 'processed'>;
   /** Who may have a message of that length, the one that waits for its turn the longest first. */
-  readonly #waiting: Readonly<Record<Length, Set<Schedulable>>> = {
+  readonly #ready: Readonly<Record<MessageCost, Set<Schedulable>>> = {
     short: new Set(),
     long: new Set(),
   };
-  #isPlanned = false;
+  #isTickScheduled = false;
 
   constructor(
     clock: Pick<Clock, 'monotonicMs' | 'soon'>,
@@ -44,57 +44,57 @@ export class Scheduler {
   }
 
   /** Asks for turns: to be called whenever something makes `waits` true. */
-  ask(taker: Schedulable): void {
-    this.#enter(taker);
-    this.#plan();
+  schedule(actor: Schedulable): void {
+    this.#enqueue(actor);
+    this.#scheduleTick();
   }
 
-  #enter(taker: Schedulable): void {
-    if (taker.waits('short')) this.#waiting.short.add(taker);
-    if (taker.waits('long')) this.#waiting.long.add(taker);
+  #enqueue(actor: Schedulable): void {
+    if (actor.canProcess('short')) this.#ready.short.add(actor);
+    if (actor.canProcess('long')) this.#ready.long.add(actor);
   }
 
-  #plan(): void {
-    if (this.#isPlanned || this.#waiting.short.size + this.#waiting.long.size === 0) return;
-    this.#isPlanned = true;
-    const turn: Turn = { took: new Set(), ms: 0 };
+  #scheduleTick(): void {
+    if (this.#isTickScheduled || this.#ready.short.size + this.#ready.long.size === 0) return;
+    this.#isTickScheduled = true;
+    const tick: Tick = { actors: new Set(), elapsedMs: 0 };
     // Two calls: what is answered in one leaves when it is over.
-    this.#clock.soon(() => this.#takeEach('short', turn));
+    this.#clock.soon(() => this.#runPhase('short', tick));
     this.#clock.soon(() => {
       try {
-        this.#takeEach('long', turn);
+        this.#runPhase('long', tick);
       } finally {
-        this.#end(turn);
+        this.#endTick(tick);
       }
     });
   }
 
   /** Has everybody take one message, again and again until the time is over; at least one is taken. */
-  #takeEach(length: Length, turn: Turn): void {
-    const waiting = this.#waiting[length];
-    if (waiting.size === 0) return;
+  #runPhase(cost: MessageCost, tick: Tick): void {
+    const ready = this.#ready[cost];
+    if (ready.size === 0) return;
     const startedMs = this.#clock.monotonicMs();
-    let ms = 0;
+    let elapsedMs = 0;
     // Who is put back comes last, and is come to again.
-    for (const taker of waiting) {
-      waiting.delete(taker);
-      if (!taker.waits(length)) continue;
-      turn.took.add(taker);
-      taker.take(length);
-      this.#enter(taker);
-      ms = this.#clock.monotonicMs() - startedMs;
-      if (ms >= TURN_MS_MAX[length]) break;
+    for (const actor of ready) {
+      ready.delete(actor);
+      if (!actor.canProcess(cost)) continue;
+      tick.actors.add(actor);
+      actor.processNext(cost);
+      this.#enqueue(actor);
+      elapsedMs = this.#clock.monotonicMs() - startedMs;
+      if (elapsedMs >= TICK_BUDGET_MS[cost]) break;
     }
-    turn.ms += ms;
+    tick.elapsedMs += elapsedMs;
   }
 
-  #end({ took, ms }: Turn): void {
-    this.#isPlanned = false;
-    for (const taker of took) taker.endTurn();
-    this.#metrics.processed(ms);
-    this.#plan();
+  #endTick({ actors, elapsedMs }: Tick): void {
+    this.#isTickScheduled = false;
+    for (const actor of actors) actor.endTick();
+    this.#metrics.processed(elapsedMs);
+    this.#scheduleTick();
   }
 }
 
 /** Who took messages in a turn, and how long that took. */
-type Turn = { readonly took: Set<Schedulable>; ms: number };
+type Tick = { readonly actors: Set<Schedulable>; elapsedMs: number };

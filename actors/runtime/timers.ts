@@ -1,11 +1,15 @@
 import type { Clock } from '../ports.ts';
 
 /** A timer as it fires. It counts only while {@link Timers.claim} says so. */
-export type Fired<T> = { readonly key: string; readonly generation: number; readonly what: T };
+export type FiredTimer<T> = {
+  readonly key: string;
+  readonly generation: number;
+  readonly payload: T;
+};
 
 type Entry<T> = {
   key: string;
-  what: T;
+  payload: T;
   generation: number;
   deadlineMs: number;
   /** The bucket it waits in; a later deadline leaves it there until that bucket is looked at. */
@@ -29,22 +33,22 @@ const BUCKETS_AHEAD = 6000;
  */
 export class Timers<T> {
   readonly #clock: Clock;
-  readonly #fire: (fired: Fired<T>) => void;
+  readonly #onFire: (fired: FiredTimer<T>) => void;
   readonly #entries = new Map<string, Entry<T>>();
   readonly #buckets = new Map<number, Entry<T>[]>();
   #generation = 0;
   /** Every bucket up to this one has been looked at. */
-  #looked: number;
+  #processedBucket: number;
   /** The furthest bucket that anything was put into. */
-  #last = 0;
-  #wakeAt = Number.POSITIVE_INFINITY;
+  #lastBucket = 0;
+  #wakeBucket = Number.POSITIVE_INFINITY;
   #cancelWake: (() => void) | undefined;
 
-  /** @param fire called no sooner than a deadline, at most {@link BUCKET_MS} later than a precise clock would. */
-  constructor(clock: Clock, fire: (fired: Fired<T>) => void) {
+  /** @param onFire called no sooner than a deadline, at most {@link BUCKET_MS} later than a precise clock would. */
+  constructor(clock: Clock, onFire: (fired: FiredTimer<T>) => void) {
     this.#clock = clock;
-    this.#fire = fire;
-    this.#looked = Math.floor(clock.monotonicMs() / BUCKET_MS) - 1;
+    this.#onFire = onFire;
+    this.#processedBucket = Math.floor(clock.monotonicMs() / BUCKET_MS) - 1;
   }
 
   get size(): number {
@@ -52,7 +56,7 @@ export class Timers<T> {
   }
 
   /** Entries in buckets, cancelled ones that are not forgotten yet included. */
-  get held(): number {
+  get bucketedCount(): number {
     return [...this.#buckets.values()].reduce((sum, bucket) => sum + bucket.length, 0);
   }
 
@@ -66,17 +70,17 @@ export class Timers<T> {
     return entry && Math.max(0, entry.deadlineMs - this.#clock.monotonicMs());
   }
 
-  arm(key: string, delayMs: number, what: T): void {
+  arm(key: string, delayMs: number, payload: T): void {
     const entry = this.#entries.get(key);
     if (entry !== undefined) {
-      entry.what = what;
-      this.move(key, delayMs);
+      entry.payload = payload;
+      this.reschedule(key, delayMs);
       return;
     }
     const deadlineMs = this.#clock.monotonicMs() + delayMs;
-    const made = { key, what, generation: ++this.#generation, deadlineMs, bucket: 0 };
-    this.#entries.set(key, made);
-    this.#place(made);
+    const created = { key, payload, generation: ++this.#generation, deadlineMs, bucket: 0 };
+    this.#entries.set(key, created);
+    this.#addToBucket(created);
   }
 
   /**
@@ -85,14 +89,14 @@ export class Timers<T> {
    *
    * @returns false if there is no such timer.
    */
-  move(key: string, delayMs: number): boolean {
+  reschedule(key: string, delayMs: number): boolean {
     const entry = this.#entries.get(key);
     if (entry === undefined) return false;
     entry.generation = ++this.#generation;
     entry.deadlineMs = this.#clock.monotonicMs() + delayMs;
     // One that has fired and was not claimed yet is in no bucket any more.
-    const isOut = entry.bucket <= this.#looked;
-    if (isOut || bucketOf(entry.deadlineMs) < entry.bucket) this.#place(entry);
+    const hasFired = entry.bucket <= this.#processedBucket;
+    if (hasFired || bucketOf(entry.deadlineMs) < entry.bucket) this.#addToBucket(entry);
     return true;
   }
 
@@ -101,7 +105,7 @@ export class Timers<T> {
   }
 
   /** Whether a fired timer still counts; it is then spent. */
-  claim(fired: Fired<T>): boolean {
+  claim(fired: FiredTimer<T>): boolean {
     const entry = this.#entries.get(fired.key);
     if (entry === undefined || entry.generation !== fired.generation) return false;
     this.#entries.delete(fired.key);
@@ -113,62 +117,65 @@ export class Timers<T> {
     this.#buckets.clear();
     this.#cancelWake?.();
     this.#cancelWake = undefined;
-    this.#wakeAt = Number.POSITIVE_INFINITY;
+    this.#wakeBucket = Number.POSITIVE_INFINITY;
   }
 
-  #place(entry: Entry<T>): void {
+  #addToBucket(entry: Entry<T>): void {
     const nowMs = this.#clock.monotonicMs();
-    const furthest = bucketOf(nowMs) + BUCKETS_AHEAD;
-    entry.bucket = Math.max(Math.min(bucketOf(entry.deadlineMs), furthest), this.#looked + 1);
+    const horizon = bucketOf(nowMs) + BUCKETS_AHEAD;
+    entry.bucket = Math.max(
+      Math.min(bucketOf(entry.deadlineMs), horizon),
+      this.#processedBucket + 1,
+    );
     const bucket = this.#buckets.get(entry.bucket);
     if (bucket === undefined) this.#buckets.set(entry.bucket, [entry]);
     else bucket.push(entry);
-    if (this.#last < entry.bucket) this.#last = entry.bucket;
-    this.#wakeBy(entry.bucket, nowMs);
+    if (this.#lastBucket < entry.bucket) this.#lastBucket = entry.bucket;
+    this.#scheduleWake(entry.bucket, nowMs);
   }
 
-  #wakeBy(bucket: number, nowMs: number): void {
-    if (bucket >= this.#wakeAt) return;
+  #scheduleWake(bucket: number, nowMs: number): void {
+    if (bucket >= this.#wakeBucket) return;
     this.#cancelWake?.();
-    this.#wakeAt = bucket;
+    this.#wakeBucket = bucket;
     const delayMs = Math.max(0, bucket * BUCKET_MS - nowMs);
     this.#cancelWake = this.#clock.after(delayMs, () => this.#wake());
   }
 
   #wake(): void {
-    this.#wakeAt = Number.POSITIVE_INFINITY;
+    this.#wakeBucket = Number.POSITIVE_INFINITY;
     this.#cancelWake = undefined;
     const nowMs = this.#clock.monotonicMs();
-    const due = Math.floor(nowMs / BUCKET_MS);
-    const from = this.#looked + 1;
-    this.#looked = Math.max(this.#looked, due);
+    const dueBucket = Math.floor(nowMs / BUCKET_MS);
+    const firstBucket = this.#processedBucket + 1;
+    this.#processedBucket = Math.max(this.#processedBucket, dueBucket);
     // Buckets that nobody was put into are numbers without an entry; while the clock stood still there may be many.
-    if (due - from > 2 * BUCKETS_AHEAD) {
-      for (const number of [...this.#buckets.keys()].sort((a, b) => a - b)) {
-        if (number <= due) this.#lookAt(number, nowMs);
+    if (dueBucket - firstBucket > 2 * BUCKETS_AHEAD) {
+      for (const index of [...this.#buckets.keys()].sort((a, b) => a - b)) {
+        if (index <= dueBucket) this.#processBucket(index, nowMs);
       }
     } else {
-      for (let number = from; number <= due; number++) this.#lookAt(number, nowMs);
+      for (let index = firstBucket; index <= dueBucket; index++) this.#processBucket(index, nowMs);
     }
-    for (let number = due + 1; number <= this.#last; number++) {
-      if (!this.#buckets.has(number)) continue;
-      this.#wakeBy(number, nowMs);
+    for (let index = dueBucket + 1; index <= this.#lastBucket; index++) {
+      if (!this.#buckets.has(index)) continue;
+      this.#scheduleWake(index, nowMs);
       break;
     }
   }
 
-  #lookAt(number: number, nowMs: number): void {
-    const bucket = this.#buckets.get(number);
+  #processBucket(index: number, nowMs: number): void {
+    const bucket = this.#buckets.get(index);
     if (bucket === undefined) return;
-    this.#buckets.delete(number);
-    for (const entry of bucket) this.#settle(entry, number, nowMs);
+    this.#buckets.delete(index);
+    for (const entry of bucket) this.#fireOrRequeue(entry, index, nowMs);
   }
 
-  #settle(entry: Entry<T>, bucket: number, now: number): void {
+  #fireOrRequeue(entry: Entry<T>, bucket: number, nowMs: number): void {
     // Cancelled, replaced, or moved to an earlier bucket since.
     if (this.#entries.get(entry.key) !== entry || entry.bucket !== bucket) return;
-    if (entry.deadlineMs > now) this.#place(entry);
-    else this.#fire({ key: entry.key, generation: entry.generation, what: entry.what });
+    if (entry.deadlineMs > nowMs) this.#addToBucket(entry);
+    else this.#onFire({ key: entry.key, generation: entry.generation, payload: entry.payload });
   }
 }
 

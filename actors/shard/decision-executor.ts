@@ -9,13 +9,13 @@ import type { ShardEnvironment } from '../environment.ts';
 import type { JournalEntry, PendingAnalysis } from '../ports.ts';
 import { runCooperatively } from '../runtime/run-cooperatively.ts';
 import type { Effects } from './effects.ts';
-import { journalEntry } from './journal-entry.ts';
-import { errorOfLostWrite } from './log-errors.ts';
 import type { GroupCommand } from './messages.ts';
 import type { ShardLog } from './shard-log.ts';
+import { createJournalEntry } from './journal-entry.ts';
+import { toClientError } from './log-errors.ts';
 
 /** What a decision is about, as the journal names it. */
-export type About = {
+export type DecisionOrigin = {
   readonly groupId: string;
   readonly cause: string;
   readonly memberId: string | null;
@@ -26,19 +26,19 @@ export class DecisionExecutor {
   readonly #env: ShardEnvironment;
   readonly #log: ShardLog;
   readonly #effects: Effects;
-  readonly #recordQuality: (groupId: string, found: QualityUpdate) => void;
+  readonly #recordQuality: (groupId: string, update: QualityUpdate) => void;
 
-  constructor(parts: {
+  constructor(dependencies: {
     env: ShardEnvironment;
     log: ShardLog;
     effects: Effects;
     /** Is told how good a target is that a decision installed, some time after it. */
-    recordQuality: (groupId: string, found: QualityUpdate) => void;
+    recordQuality: (groupId: string, update: QualityUpdate) => void;
   }) {
-    this.#recordQuality = parts.recordQuality;
-    this.#env = parts.env;
-    this.#log = parts.log;
-    this.#effects = parts.effects;
+    this.#recordQuality = dependencies.recordQuality;
+    this.#env = dependencies.env;
+    this.#log = dependencies.log;
+    this.#effects = dependencies.effects;
   }
 
   /**
@@ -49,11 +49,11 @@ export class DecisionExecutor {
    * @throws LogError the log would not take what it writes; nothing is applied.
    */
   execute(
-    about: About,
+    origin: DecisionOrigin,
     decision: GroupDecision<unknown>,
     analysis?: PendingAnalysis,
   ): GroupEntry | undefined {
-    const { groupId, cause, memberId } = about;
+    const { groupId, cause, memberId } = origin;
     const {
       records,
       nextEntry: folded,
@@ -70,62 +70,66 @@ export class DecisionExecutor {
       if (entry.transient !== transient) entry = { ...entry, transient };
       this.#log.put(entry);
       this.countShortIntervalMembers(before, entry);
-      if (batch !== undefined) this.#log.write(groupId, before, batch);
+      if (batch !== undefined) this.#log.addBatch(groupId, before, batch);
       if (isRebalance(cause, before, entry)) this.#env.metrics.rebalanced();
     }
     const entry = this.#log.get(groupId);
     if (because.length > 0 || pendingExplanation !== undefined) {
       const nowMs = this.#env.clock.nowMs();
-      const what = { groupId, slot: entry, cause, memberId, because, report: undefined, nowMs };
-      this.#log.remember(
+      const summary = { groupId, entry, cause, memberId, because, report: undefined, nowMs };
+      this.#log.addJournalEntry(
         pendingExplanation === undefined
-          ? journalEntry(what)
-          : { groupId, made: this.#tellOf(what, pendingExplanation, analysis) },
+          ? createJournalEntry(summary)
+          : { groupId, promise: this.#buildTargetEntry(summary, pendingExplanation, analysis) },
       );
     }
-    for (const effect of effects) this.#takeInHand(groupId, effect);
+    for (const effect of effects) this.#executeEffect(groupId, effect);
     return entry;
   }
 
   /** Sends an answer when all that was decided in its group so far is committed. */
-  answer<T>(groupId: string, to: Pick<GroupCommand<T>, 'refuse' | 'reply'>, value: T): void {
+  respond<T>(
+    groupId: string,
+    command: Pick<GroupCommand<T>, 'errorResponse' | 'reply'>,
+    value: T,
+  ): void {
     this.#log.whenCommitted(groupId, {
-      send: () => to.reply(value),
-      lose: (cause) => to.reply(to.refuse(errorOfLostWrite(cause), null)),
+      send: () => command.reply(value),
+      fail: (cause) => command.reply(command.errorResponse(toClientError(cause), null)),
     });
   }
 
   /** Keeps the count of hurried members of the process right when a group goes from one state to another (RSP-8). */
   countShortIntervalMembers(before: GroupEntry | undefined, after: GroupEntry | undefined): void {
-    this.#env.hurried.count +=
+    this.#env.shortIntervalMembers.count +=
       (after?.transient.shortIntervalMembers ?? 0) - (before?.transient.shortIntervalMembers ?? 0);
   }
 
   /** The journal entry of a target, once its run has been looked back on. */
-  async #tellOf(
-    what: Parameters<typeof journalEntry>[0],
+  async #buildTargetEntry(
+    summary: Parameters<typeof createJournalEntry>[0],
     pendingExplanation: PendingExplanation,
     analysis: PendingAnalysis | undefined,
   ): Promise<JournalEntry> {
-    const found = await analysis;
-    if (found !== undefined) {
-      const { quality: figures } = found;
+    const analysisResult = await analysis;
+    if (analysisResult !== undefined) {
+      const { quality: figures } = analysisResult;
       const { incarnation, group } = pendingExplanation;
       this.#env.metrics.targetInstalled(figures);
-      this.#recordQuality(what.groupId, { incarnation, group, figures });
+      this.#recordQuality(summary.groupId, { incarnation, group, figures });
     }
     const { because, report } = await runCooperatively(
-      explainTarget(pendingExplanation, found),
+      explainTarget(pendingExplanation, analysisResult),
       this.#env.clock,
     );
-    const lines = what.because.toSpliced(pendingExplanation.lineIndex, 0, ...because);
-    return journalEntry({ ...what, because: lines, report });
+    const lines = summary.because.toSpliced(pendingExplanation.lineIndex, 0, ...because);
+    return createJournalEntry({ ...summary, because: lines, report });
   }
 
-  #takeInHand(groupId: string, effect: Effect): void {
+  #executeEffect(groupId: string, effect: Effect): void {
     const send = () => this.#effects.execute(groupId, effect);
     // A timer and a run go back with their batch; a topic that was asked for stays (C-2).
-    if (effect.type === 'createTopics') this.#log.whenCommitted(groupId, { send, lose: () => {} });
+    if (effect.type === 'createTopics') this.#log.whenCommitted(groupId, { send, fail: () => {} });
     else send();
   }
 }

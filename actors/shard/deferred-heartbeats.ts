@@ -3,167 +3,171 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
 import { ApiError } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
-import type { HeartbeatResponse } from '../../machines/state/commands.ts';
-import { heartbeatErrorResponse } from '../../machines/state/commands.ts';
+import { type HeartbeatResponse, heartbeatErrorResponse } from '../../machines/state/commands.ts';
 import type { DeferredHeartbeat, RunOutcome } from '../../machines/state/decision.ts';
-import { contextOf, type ShardEnvironment } from '../environment.ts';
+import { type ShardEnvironment, createDecisionContext } from '../environment.ts';
 import type { PendingAnalysis } from '../ports.ts';
 import type { Timers } from '../runtime/timers.ts';
 import type { DecisionExecutor } from './decision-executor.ts';
-import { errorOfLostWrite } from './log-errors.ts';
-import { type ParkedHeartbeat, ParkedReplies } from './parked-replies.ts';
+import { ParkedReplies, type Deferral } from './parked-replies.ts';
 import type { ShardLog } from './shard-log.ts';
-import { waitKey } from './shard-timers.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
+import { toClientError } from './log-errors.ts';
+import { deferralKey } from './shard-timers.ts';
 
-type Reply = (answer: HeartbeatResponse) => void;
+type Reply = (response: HeartbeatResponse) => void;
 
 /**
  * The heartbeats of a shard whose answers wait for the run of the assignor that they started. Each is answered once:
  * when the run is over, when it waited long enough, when its member is gone, or when what it decided was lost (OFF-8).
  */
-export class HeldAnswers {
+export class DeferredHeartbeats {
   readonly #env: ShardEnvironment;
   readonly #log: ShardLog;
   readonly #timers: Timers<TimerPurpose>;
-  readonly #carrier: DecisionExecutor;
-  readonly #parked = new ParkedReplies();
+  readonly #executor: DecisionExecutor;
+  readonly #byGroup = new ParkedReplies();
 
-  constructor(parts: {
+  constructor(dependencies: {
     env: ShardEnvironment;
     log: ShardLog;
     timers: Timers<TimerPurpose>;
-    carrier: DecisionExecutor;
+    executor: DecisionExecutor;
   }) {
-    this.#env = parts.env;
-    this.#log = parts.log;
-    this.#timers = parts.timers;
-    this.#carrier = parts.carrier;
+    this.#env = dependencies.env;
+    this.#log = dependencies.log;
+    this.#timers = dependencies.timers;
+    this.#executor = dependencies.executor;
   }
 
-  hold(groupId: string, held: DeferredHeartbeat, reply: Reply): void {
+  defer(groupId: string, heartbeat: DeferredHeartbeat, reply: Reply): void {
     // Whoever waits for an earlier run waits in vain: that run was given up, or this one would not have started.
-    const earlier = this.#parked.get(groupId);
-    if (earlier !== undefined && earlier.held.run !== held.run) {
-      this.#parked.takeAny(groupId);
-      this.#answerWithout(earlier);
+    const earlier = this.#byGroup.get(groupId);
+    if (earlier !== undefined && earlier.heartbeat.run !== heartbeat.run) {
+      this.#byGroup.takeAny(groupId);
+      this.#respondWithoutTarget(earlier);
     }
-    this.#parked.park(groupId, held, reply);
-    const purpose = { type: 'answerWait', groupId, run: held.run } as const;
-    this.#timers.arm(waitKey(groupId), this.#env.coordinator.assignorResponseWaitMs, purpose);
+    this.#byGroup.park(groupId, heartbeat, reply);
+    const purpose = { type: 'deferral', groupId, run: heartbeat.run } as const;
+    this.#timers.arm(deferralKey(groupId), this.#env.coordinator.assignorResponseWaitMs, purpose);
   }
 
   /** A run ended: its target is installed, and whoever waits for it is answered in the same batch. */
-  runOver(groupId: string, outcome: RunOutcome, analysis: PendingAnalysis | undefined): void {
+  onRunFinished(groupId: string, outcome: RunOutcome, analysis: PendingAnalysis | undefined): void {
     const entry = this.#log.get(groupId);
     // Runs are numbered anew in each life of a group (OFF-2).
-    const isOfThisLife = outcome.incarnation === entry?.transient.incarnation;
-    const parked = isOfThisLife ? this.#parked.take(groupId, outcome.run) : undefined;
-    if (parked !== undefined) this.#timers.cancel(waitKey(groupId));
+    const isCurrentIncarnation = outcome.incarnation === entry?.transient.incarnation;
+    const deferral = isCurrentIncarnation ? this.#byGroup.take(groupId, outcome.run) : undefined;
+    if (deferral !== undefined) this.#timers.cancel(deferralKey(groupId));
     if (entry === undefined) {
-      if (parked !== undefined) this.#answerWithout(parked);
+      if (deferral !== undefined) this.#respondWithoutTarget(deferral);
       return;
     }
     try {
-      this.#conclude(entry, outcome, parked, analysis);
+      this.#applyOutcome(entry, outcome, deferral, analysis);
     } catch (cause) {
       const { incarnation, run } = outcome;
       this.#env.log.error({ err: cause, groupId, run }, 'Target could not be installed');
-      this.#giveUp(
+      this.#failRun(
         entry,
         { kind: 'failed', incarnation, run, reason: errorMessage(cause) },
-        parked,
+        deferral,
       );
     }
   }
 
-  #conclude(
+  #applyOutcome(
     entry: GroupEntry,
     outcome: RunOutcome,
-    parked: ParkedHeartbeat | undefined,
+    deferral: Deferral | undefined,
     analysis?: PendingAnalysis,
   ): void {
     const { groupId } = entry;
-    const decision = decideRunFinished(entry, outcome, parked?.held, contextOf(groupId, this.#env));
-    const memberId = parked?.held.request.memberId ?? null;
-    this.#carrier.execute({ groupId, cause: 'target ready', memberId }, decision, analysis);
+    const decision = decideRunFinished(
+      entry,
+      outcome,
+      deferral?.heartbeat,
+      createDecisionContext(groupId, this.#env),
+    );
+    const memberId = deferral?.heartbeat.request.memberId ?? null;
+    this.#executor.execute({ groupId, cause: 'target ready', memberId }, decision, analysis);
     const { reply } = decision;
-    if (parked === undefined) return;
-    if (reply.kind === 'answer' && reply.value !== undefined) this.#answer(parked, reply.value);
-    else this.#answerWithout(parked);
+    if (deferral === undefined) return;
+    if (reply.kind === 'answer' && reply.value !== undefined) this.#respond(deferral, reply.value);
+    else this.#respondWithoutTarget(deferral);
   }
 
   /** Nobody waits for a target that could not be installed: it is as if its run had failed, and there will be another (OFF-6). */
-  #giveUp(
+  #failRun(
     entry: GroupEntry,
     failed: Extract<RunOutcome, { kind: 'failed' }>,
-    parked: ParkedHeartbeat | undefined,
+    deferral: Deferral | undefined,
   ): void {
     try {
-      this.#conclude(entry, failed, parked);
+      this.#applyOutcome(entry, failed, deferral);
     } catch (cause) {
       this.#env.log.error({ err: cause, groupId: entry.groupId }, 'Decision failed');
-      if (parked !== undefined) {
-        this.#answer(parked, heartbeatErrorResponse('COORDINATOR_NOT_AVAILABLE', null));
+      if (deferral !== undefined) {
+        this.#respond(deferral, heartbeatErrorResponse('COORDINATOR_NOT_AVAILABLE', null));
       }
     }
   }
 
   /** The wait for this run was long enough. */
-  waitOver(groupId: string, run: number): void {
-    const parked = this.#parked.take(groupId, run);
-    if (parked !== undefined) this.#answerWithout(parked);
+  onDeferralExpired(groupId: string, run: number): void {
+    const deferral = this.#byGroup.take(groupId, run);
+    if (deferral !== undefined) this.#respondWithoutTarget(deferral);
   }
 
   /** A member that left or was fenced while its answer waited gets the answer it would get now. */
-  endWaitOfTheGone(groupId: string, entry: GroupEntry | undefined): void {
-    const parked = this.#parked.get(groupId);
-    if (parked === undefined) return;
-    const member = entry?.group?.members.get(parked.held.request.memberId);
+  respondIfMemberLeft(groupId: string, entry: GroupEntry | undefined): void {
+    const deferral = this.#byGroup.get(groupId);
+    if (deferral === undefined) return;
+    const member = entry?.group?.members.get(deferral.heartbeat.request.memberId);
     if (member !== undefined && !hasTemporarilyLeft(member)) return;
-    this.#parked.takeAny(groupId);
-    this.#timers.cancel(waitKey(groupId));
-    this.#answerWithout(parked);
+    this.#byGroup.takeAny(groupId);
+    this.#timers.cancel(deferralKey(groupId));
+    this.#respondWithoutTarget(deferral);
   }
 
   /** What the held heartbeat of this group decided was not written: its sender is told to try again. */
-  lose(groupId: string, cause: unknown): void {
-    const answer = heartbeatErrorResponse(errorOfLostWrite(cause), null);
-    for (const reply of this.#parked.takeAny(groupId)?.replies ?? []) reply(answer);
+  onRollback(groupId: string, cause: unknown): void {
+    const response = heartbeatErrorResponse(toClientError(cause), null);
+    for (const reply of this.#byGroup.takeAny(groupId)?.replies ?? []) reply(response);
   }
 
   /** The shard ends. */
   close(): void {
-    for (const { replies } of this.#parked.takeAll()) {
+    for (const { replies } of this.#byGroup.takeAll()) {
       for (const reply of replies) reply(heartbeatErrorResponse('NOT_COORDINATOR', null));
     }
   }
 
   /** Answers a parked heartbeat with what its member has, run or no run. */
-  #answerWithout(parked: ParkedHeartbeat): void {
-    const { groupId, held } = parked;
+  #respondWithoutTarget(deferral: Deferral): void {
+    const { groupId, heartbeat } = deferral;
     try {
       const decision = decideDeferralExpired(
         this.#log.get(groupId),
-        held,
-        contextOf(groupId, this.#env),
+        heartbeat,
+        createDecisionContext(groupId, this.#env),
       );
-      const { memberId } = held.request;
-      this.#carrier.execute({ groupId, cause: 'heartbeat', memberId }, decision);
-      if (decision.reply.kind === 'answer') this.#answer(parked, decision.reply.value);
+      const { memberId } = heartbeat.request;
+      this.#executor.execute({ groupId, cause: 'heartbeat', memberId }, decision);
+      if (decision.reply.kind === 'answer') this.#respond(deferral, decision.reply.value);
     } catch (cause) {
       if (cause instanceof ApiError) {
-        this.#answer(parked, heartbeatErrorResponse(cause.error, cause.text));
+        this.#respond(deferral, heartbeatErrorResponse(cause.error, cause.text));
         return;
       }
       this.#env.log.error({ err: cause, groupId }, 'Decision failed');
-      this.#answer(parked, heartbeatErrorResponse('COORDINATOR_NOT_AVAILABLE', null));
+      this.#respond(deferral, heartbeatErrorResponse('COORDINATOR_NOT_AVAILABLE', null));
     }
   }
 
-  #answer({ groupId, replies }: ParkedHeartbeat, answer: HeartbeatResponse): void {
+  #respond({ groupId, replies }: Deferral, response: HeartbeatResponse): void {
     for (const reply of replies) {
-      this.#carrier.answer(groupId, { reply, refuse: heartbeatErrorResponse }, answer);
+      this.#executor.respond(groupId, { reply, errorResponse: heartbeatErrorResponse }, response);
     }
   }
 }

@@ -4,8 +4,8 @@ import type { PatternQuery, PatternSearch, SearchOutcome } from '../../machines/
 import type { Effect } from '../../machines/state/decision.ts';
 import type { PatternsPort, TopicCreatorPort } from '../ports.ts';
 import type { Timers } from '../runtime/timers.ts';
-import type { Jobs, RunOver } from './jobs.ts';
-import { delayKey, rebalanceKey, sessionKey } from './shard-timers.ts';
+import type { Jobs, RunCallback } from './jobs.ts';
+import { initialDelayKey, rebalanceKey, sessionKey } from './shard-timers.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
 /** Carries out what a decision asks for beside records and replies: timers, runs, searches, topics. */
@@ -14,23 +14,23 @@ export class Effects {
   readonly #jobs: Jobs;
   readonly #topicCreator: TopicCreatorPort;
   readonly #patterns: PatternsPort;
-  readonly #runOver: (groupId: string, ...over: Parameters<RunOver>) => void;
-  readonly #searchOver: (groupId: string, outcome: SearchOutcome) => void;
+  readonly #onRunFinished: (groupId: string, ...result: Parameters<RunCallback>) => void;
+  readonly #onSearchFinished: (groupId: string, outcome: SearchOutcome) => void;
 
-  constructor(parts: {
+  constructor(dependencies: {
     timers: Timers<TimerPurpose>;
     jobs: Jobs;
     topicCreator: TopicCreatorPort;
     patterns: PatternsPort;
-    runOver: (groupId: string, ...over: Parameters<RunOver>) => void;
-    searchOver: (groupId: string, outcome: SearchOutcome) => void;
+    onRunFinished: (groupId: string, ...result: Parameters<RunCallback>) => void;
+    onSearchFinished: (groupId: string, outcome: SearchOutcome) => void;
   }) {
-    this.#timers = parts.timers;
-    this.#jobs = parts.jobs;
-    this.#topicCreator = parts.topicCreator;
-    this.#patterns = parts.patterns;
-    this.#runOver = parts.runOver;
-    this.#searchOver = parts.searchOver;
+    this.#timers = dependencies.timers;
+    this.#jobs = dependencies.jobs;
+    this.#topicCreator = dependencies.topicCreator;
+    this.#patterns = dependencies.patterns;
+    this.#onRunFinished = dependencies.onRunFinished;
+    this.#onSearchFinished = dependencies.onSearchFinished;
   }
 
   execute(groupId: string, effect: Effect): void {
@@ -39,7 +39,7 @@ export class Effects {
       case 'armSession': {
         const { memberId } = effect;
         const key = sessionKey(groupId, memberId);
-        if (timers.move(key, effect.delayMs)) return;
+        if (timers.reschedule(key, effect.delayMs)) return;
         timers.arm(key, effect.delayMs, { type: 'session', groupId, memberId });
         return;
       }
@@ -57,13 +57,13 @@ export class Effects {
         timers.cancel(rebalanceKey(groupId, effect.memberId));
         return;
       case 'armInitialDelay':
-        timers.arm(delayKey(groupId), effect.delayMs, { type: 'initialDelay', groupId });
+        timers.arm(initialDelayKey(groupId), effect.delayMs, { type: 'initialDelay', groupId });
         return;
       case 'cancelInitialDelay':
-        timers.cancel(delayKey(groupId));
+        timers.cancel(initialDelayKey(groupId));
         return;
       case 'startRun':
-        this.#jobs.start(effect.run, (...over) => this.#runOver(groupId, ...over));
+        this.#jobs.start(effect.run, (...result) => this.#onRunFinished(groupId, ...result));
         return;
       case 'prepareRun':
         this.#jobs.prepare(effect.problem);
@@ -81,11 +81,11 @@ export class Effects {
 
   /** Comes back exactly once, tagged as it went. */
   #search(groupId: string, { incarnation, topologyEpoch, patterns }: PatternQuery): void {
-    const over = (search: PatternSearch) =>
-      this.#searchOver(groupId, { incarnation, topologyEpoch, search });
-    this.#patterns.search(patterns).then(over, (cause: unknown) => {
+    const finish = (search: PatternSearch) =>
+      this.#onSearchFinished(groupId, { incarnation, topologyEpoch, search });
+    this.#patterns.search(patterns).then(finish, (cause: unknown) => {
       const reason = errorMessage(cause);
-      over({ kind: 'failed', reason });
+      finish({ kind: 'failed', reason });
     });
   }
 }

@@ -6,7 +6,7 @@ import type { AssignorPort, Clock, PendingAnalysis, RuntimeMetrics } from '../po
 import { runCooperatively } from '../runtime/run-cooperatively.ts';
 
 /** Takes what became of a run, and what it is looked back on with, if it is. */
-export type RunOver = (outcome: RunOutcome, analysis?: PendingAnalysis) => void;
+export type RunCallback = (outcome: RunOutcome, analysis?: PendingAnalysis) => void;
 
 /**
  * Sends runs to the assignor and brings back what became of them, tagged as they went (OFF-2). A run past its
@@ -19,16 +19,16 @@ export class Jobs {
   readonly #metrics: RuntimeMetrics;
   #inFlight = 0;
 
-  constructor(ports: {
+  constructor(dependencies: {
     assignor: AssignorPort;
     clock: Clock;
     deadlineMs: number;
     metrics: RuntimeMetrics;
   }) {
-    this.#assignor = ports.assignor;
-    this.#clock = ports.clock;
-    this.#deadlineMs = ports.deadlineMs;
-    this.#metrics = ports.metrics;
+    this.#assignor = dependencies.assignor;
+    this.#clock = dependencies.clock;
+    this.#deadlineMs = dependencies.deadlineMs;
+    this.#metrics = dependencies.metrics;
   }
 
   get inFlight(): number {
@@ -41,19 +41,19 @@ export class Jobs {
   }
 
   /** `over` is called exactly once. */
-  start(run: AssignmentRun, over: RunOver): void {
+  start(run: AssignmentRun, onFinished: RunCallback): void {
     this.#inFlight++;
-    void this.#endOf(run).then(([outcome, analysis]) => {
+    void this.#execute(run).then(([outcome, analysis]) => {
       this.#inFlight--;
-      over(outcome, analysis);
+      onFinished(outcome, analysis);
     });
   }
 
   /** Never rejects. */
-  async #endOf(run: AssignmentRun): Promise<Parameters<RunOver>> {
+  async #execute(run: AssignmentRun): Promise<Parameters<RunCallback>> {
     const startedMs = this.#clock.monotonicMs();
-    const { incarnation, run: number, groupEpoch, problem } = run;
-    const about = { incarnation, run: number };
+    const { incarnation, run: runNumber, groupEpoch, problem } = run;
+    const runId = { incarnation, run: runNumber };
     try {
       const { analysis, ...result } = await this.#assignor.assign(problem, {
         deadlineMs: this.#deadlineMs,
@@ -64,10 +64,10 @@ export class Jobs {
       if (result.fallback !== undefined) this.#metrics.fallbackUsed(result.fallback);
       const hasPendingAnalysis = analysis !== undefined;
       const assigned = { groupEpoch, problem, result, prepared, hasPendingAnalysis };
-      return [{ kind: 'assigned', ...about, ...assigned }, analysis];
+      return [{ kind: 'assigned', ...runId, ...assigned }, analysis];
     } catch (cause) {
       this.#metrics.assignmentRun('failed', this.#clock.monotonicMs() - startedMs);
-      return [{ kind: 'failed', ...about, reason: errorMessage(cause) }];
+      return [{ kind: 'failed', ...runId, reason: errorMessage(cause) }];
     }
   }
 }

@@ -3,17 +3,17 @@ import type { GroupEntry } from '../../machines/model/group.ts';
 import type { JournalEntry } from '../ports.ts';
 
 /** What the journal keeps of a decision: the group as it left it, and why. */
-export function journalEntry(decided: {
+export function createJournalEntry(summary: {
   readonly groupId: string;
   /** Undefined: the decision removed all there was. */
-  readonly slot: GroupEntry | undefined;
+  readonly entry: GroupEntry | undefined;
   readonly cause: string;
   readonly memberId: string | null;
   readonly because: readonly string[];
   readonly report: TargetReport | undefined;
   readonly nowMs: number;
 }): JournalEntry {
-  const { groupId, slot: entry, cause, memberId, because, report, nowMs } = decided;
+  const { groupId, entry, cause, memberId, because, report, nowMs } = summary;
   return {
     groupId,
     atMs: nowMs,

@@ -2,7 +2,7 @@ import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { emptyGroupEntry, newTransientState } from '../../machines/model/empty.ts';
 import { apply } from '../../machines/state/apply.ts';
 import type { ShardEnvironment } from '../environment.ts';
-import type { Slots } from './messages.ts';
+import type { GroupEntries } from './messages.ts';
 
 /**
  * Folds a shard's log into its groups. Free of side effects: timers and everything derived come afterwards (RP-6).
@@ -15,30 +15,30 @@ import type { Slots } from './messages.ts';
 export async function loadShard(
   shard: number,
   env: Pick<ShardEnvironment, 'recordLog' | 'nextIncarnation' | 'log'>,
-): Promise<Slots> {
-  let slots: Slots = PersistentMap.empty();
-  const unknown = new Map<number, number>();
+): Promise<GroupEntries> {
+  let entries: GroupEntries = PersistentMap.empty();
+  const unknownTypeCounts = new Map<number, number>();
   await env.recordLog.load(
     shard,
     (record) => {
-      const entry = apply(slots.get(record.groupId) ?? emptyGroupEntry(record.groupId), record);
-      slots =
+      const entry = apply(entries.get(record.groupId) ?? emptyGroupEntry(record.groupId), record);
+      entries =
         entry.group === undefined && entry.offsets.size === 0
-          ? slots.delete(entry.groupId)
-          : slots.set(entry.groupId, entry);
+          ? entries.delete(entry.groupId)
+          : entries.set(entry.groupId, entry);
     },
-    (recordType) => unknown.set(recordType, (unknown.get(recordType) ?? 0) + 1),
+    (recordType) => unknownTypeCounts.set(recordType, (unknownTypeCounts.get(recordType) ?? 0) + 1),
   );
-  for (const [recordType, count] of unknown) {
+  for (const [recordType, count] of unknownTypeCounts) {
     env.log.warn({ shard, recordType, count }, 'Records of an unknown type were skipped');
   }
-  for (const entry of slots.values()) {
+  for (const entry of entries.values()) {
     if (entry.group !== undefined) {
-      slots = slots.set(entry.groupId, {
+      entries = entries.set(entry.groupId, {
         ...entry,
         transient: newTransientState(env.nextIncarnation()),
       });
     }
   }
-  return slots;
+  return entries;
 }

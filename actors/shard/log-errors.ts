@@ -10,7 +10,7 @@ import { LogError } from '../ports.ts';
  *
  * Source: records-and-configs 5.2.
  */
-export function errorOfLostWrite(cause: unknown): ErrorName {
+export function toClientError(cause: unknown): ErrorName {
   if (!(cause instanceof LogError)) return 'COORDINATOR_NOT_AVAILABLE';
   switch (cause.error) {
     case 'NOT_ENOUGH_REPLICAS':

@@ -5,12 +5,12 @@ import type { GroupEntry } from '../../machines/model/group.ts';
 import type { SearchOutcome } from '../../machines/model/patterns.ts';
 import type { DecisionContext, GroupDecision, RunOutcome } from '../../machines/state/decision.ts';
 import type { PendingAnalysis } from '../ports.ts';
-import type { Length } from '../runtime/mailbox.ts';
-import type { Fired } from '../runtime/timers.ts';
+import type { MessageCost } from '../runtime/mailbox.ts';
+import type { FiredTimer } from '../runtime/timers.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
 /** Everything known in one shard, by group id. */
-export type Slots = PersistentMap<GroupEntry>;
+export type GroupEntries = PersistentMap<GroupEntry>;
 
 /** A command to one group: decided on its slot, answered once what it wrote and saw is committed. */
 export type GroupCommand<T> = {
@@ -19,51 +19,51 @@ export type GroupCommand<T> = {
   /** Named in the journal. */
   readonly cause: string;
   readonly memberId: string | null;
-  readonly length: Length;
+  readonly cost: MessageCost;
   /** Undefined: there is nothing to do, and nobody waits. */
   readonly decide: (
     entry: GroupEntry | undefined,
     context: DecisionContext,
   ) => GroupDecision<T> | undefined;
   /** The same answer as an error. */
-  readonly refuse: (error: ErrorName, text: string | null) => T;
-  readonly reply: (answer: T) => void;
+  readonly errorResponse: (error: ErrorName, text: string | null) => T;
+  readonly reply: (response: T) => void;
 };
 
 /** A question that changes nothing. */
 export type Query<T> = {
-  readonly kind: 'question';
+  readonly kind: 'query';
   /**
    * `committed`: the state of the last commit, answered at once. `applied`: everything decided so far in this group,
    * answered once that is committed (BA-4).
    */
-  readonly of: 'committed' | 'applied';
+  readonly isolation: 'committed' | 'applied';
   /** The group it is about; undefined: the whole shard. */
   readonly groupId: string | undefined;
-  readonly length: Length;
-  readonly ask: (slots: Slots) => T;
-  readonly refuse: (error: ErrorName) => T;
-  readonly reply: (answer: T) => void;
+  readonly cost: MessageCost;
+  readonly read: (entries: GroupEntries) => T;
+  readonly errorResponse: (error: ErrorName) => T;
+  readonly reply: (response: T) => void;
 };
 
 // biome-ignore lint/suspicious/noExplicitAny: a queue holds commands with answers of every type; each keeps its own.
 export type AnyCommand = GroupCommand<any>;
 // biome-ignore lint/suspicious/noExplicitAny: as above.
-export type AnyQuestion = Query<any>;
+export type AnyQuery = Query<any>;
 
 /** Everything that reaches a shard. What changes state is one of these; there is no other way in. */
 export type Message =
   | AnyCommand
-  | AnyQuestion
-  | { readonly kind: 'timer'; readonly fired: Fired<TimerPurpose> }
+  | AnyQuery
+  | { readonly kind: 'timer'; readonly fired: FiredTimer<TimerPurpose> }
   | {
-      readonly kind: 'runOver';
+      readonly kind: 'runFinished';
       readonly groupId: string;
       readonly outcome: RunOutcome;
       readonly analysis: PendingAnalysis | undefined;
     }
-  | { readonly kind: 'recordQuality'; readonly groupId: string; readonly found: QualityUpdate }
-  | { readonly kind: 'searchOver'; readonly groupId: string; readonly outcome: SearchOutcome }
+  | { readonly kind: 'recordQuality'; readonly groupId: string; readonly update: QualityUpdate }
+  | { readonly kind: 'searchFinished'; readonly groupId: string; readonly outcome: SearchOutcome }
   | { readonly kind: 'topicsChanged'; readonly names: ReadonlySet<string> }
   | {
       readonly kind: 'topicsDeleted';
@@ -72,18 +72,18 @@ export type Message =
 
 /** Lines of what is about all groups of a shard: news of topics do not wait for who asks about all groups. */
 const ALL_GROUPS = Symbol('all groups');
-const NEWS = Symbol('news of topics');
+const TOPIC_CHANGES = Symbol('news of topics');
 
 /** What this message keeps its place among: the messages of its group, or others of its kind that are about all groups. */
-export function lineOf(message: Message): string | symbol {
+export function queueKeyOf(message: Message): string | symbol {
   switch (message.kind) {
     case 'timer':
-      return message.fired.what.type === 'sweep' ? ALL_GROUPS : message.fired.what.groupId;
-    case 'question':
+      return message.fired.payload.type === 'sweep' ? ALL_GROUPS : message.fired.payload.groupId;
+    case 'query':
       return message.groupId ?? ALL_GROUPS;
     case 'topicsChanged':
     case 'topicsDeleted':
-      return NEWS;
+      return TOPIC_CHANGES;
     default:
       return message.groupId;
   }
@@ -93,11 +93,11 @@ export function lineOf(message: Message): string | symbol {
  * What a message takes. News of topics are short although they may not be: a heartbeat that comes after them is to know of
  * them.
  */
-export function lengthOf(message: Message): Length {
+export function costOf(message: Message): MessageCost {
   switch (message.kind) {
     case 'command':
-    case 'question':
-      return message.length;
+    case 'query':
+      return message.cost;
     case 'recordQuality':
     case 'topicsChanged':
     case 'topicsDeleted':

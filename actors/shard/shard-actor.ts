@@ -1,32 +1,32 @@
 import { decideExpiry, decideTopicsDeleted } from '../../machines/admin/offsets.ts';
 import { type QualityUpdate, recordQuality } from '../../machines/assignment/record-quality.ts';
 import {
-  type ShardState as Life,
   nextShardState,
   type ShardEvent,
+  type ShardState,
 } from '../../machines/charts/shard-machine.ts';
 import { ApiError } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
 import { decideSearch, decideSearchFinished } from '../../machines/topology/patterns.ts';
 import { topicsChanged } from '../../machines/topology/topics-changed.ts';
-import { contextOf, type ShardEnvironment } from '../environment.ts';
+import { type ShardEnvironment, createDecisionContext } from '../environment.ts';
 import type { ShardStatus } from '../group-coordinator.ts';
-import { type Length, Mailbox } from '../runtime/mailbox.ts';
+import { Mailbox, type MessageCost } from '../runtime/mailbox.ts';
 import type { Schedulable } from '../runtime/scheduler.ts';
 import { Timers } from '../runtime/timers.ts';
 import { DecisionExecutor } from './decision-executor.ts';
-import { HeldAnswers } from './deferred-heartbeats.ts';
 import { Effects } from './effects.ts';
 import { Jobs } from './jobs.ts';
 import { loadShard } from './loader.ts';
-import { errorOfLostWrite } from './log-errors.ts';
-import { type AnyCommand, type AnyQuestion, lengthOf, lineOf, type Message } from './messages.ts';
+import { type AnyCommand, type Message, type AnyQuery, costOf, queueKeyOf } from './messages.ts';
 import { countGroups } from './shard-groups.ts';
 import { ShardLog } from './shard-log.ts';
-import { armLoadedTimers, syncTimers } from './shard-timers.ts';
-import { decisionOfTimer } from './timer-expiry.ts';
+import { armLoadedTimers, restoreTimers } from './shard-timers.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
+import { DeferredHeartbeats } from './deferred-heartbeats.ts';
+import { toClientError } from './log-errors.ts';
+import { commandForTimer } from './timer-expiry.ts';
 
 /**
  * One shard: an actor that owns its groups. Messages are taken one at a time, when it is the shard's turn; what they decide
@@ -41,9 +41,9 @@ export class ShardActor implements Schedulable {
   readonly #log: ShardLog;
   readonly #mailbox: Mailbox<Message>;
   readonly #timers: Timers<TimerPurpose>;
-  readonly #carrier: DecisionExecutor;
-  readonly #held: HeldAnswers;
-  #life: Life = 'initial';
+  readonly #executor: DecisionExecutor;
+  readonly #deferred: DeferredHeartbeats;
+  #state: ShardState = 'initial';
 
   constructor(shard: number, env: ShardEnvironment) {
     this.shard = shard;
@@ -51,11 +51,11 @@ export class ShardActor implements Schedulable {
     this.#log = new ShardLog({
       shard,
       env,
-      committed: () => this.#askForTurn(),
-      lost: (decided, cause) => this.#lost(decided, cause),
+      onCommit: () => this.#schedule(),
+      onRollback: (discarded, cause) => this.#onRollback(discarded, cause),
     });
-    this.#mailbox = new Mailbox({ limit: env.mailboxMax, lineOf, lengthOf });
-    this.#timers = new Timers(env.clock, (fired) => this.#inside({ kind: 'timer', fired }));
+    this.#mailbox = new Mailbox({ limit: env.mailboxMax, queueKeyOf, costOf });
+    this.#timers = new Timers(env.clock, (fired) => this.#postInternal({ kind: 'timer', fired }));
     const effects = new Effects({
       timers: this.#timers,
       topicCreator: env.topicCreator,
@@ -66,100 +66,104 @@ export class ShardActor implements Schedulable {
         metrics: env.metrics,
       }),
       patterns: env.patterns,
-      runOver: (groupId, outcome, analysis) =>
-        this.#inside({ kind: 'runOver', groupId, outcome, analysis }),
-      searchOver: (groupId, outcome) => this.#inside({ kind: 'searchOver', groupId, outcome }),
+      onRunFinished: (groupId, outcome, analysis) =>
+        this.#postInternal({ kind: 'runFinished', groupId, outcome, analysis }),
+      onSearchFinished: (groupId, outcome) =>
+        this.#postInternal({ kind: 'searchFinished', groupId, outcome }),
     });
-    this.#carrier = new DecisionExecutor({
+    this.#executor = new DecisionExecutor({
       env,
       log: this.#log,
       effects,
-      recordQuality: (groupId, found) => this.#inside({ kind: 'recordQuality', groupId, found }),
+      recordQuality: (groupId, update) =>
+        this.#postInternal({ kind: 'recordQuality', groupId, update }),
     });
-    this.#held = new HeldAnswers({
+    this.#deferred = new DeferredHeartbeats({
       env,
       log: this.#log,
       timers: this.#timers,
-      carrier: this.#carrier,
+      executor: this.#executor,
     });
   }
 
-  get state(): Life {
-    return this.#life;
+  get state(): ShardState {
+    return this.#state;
   }
 
   /** Loads the shard from its log. Until it is done, everything is answered with 14 (BA-11). Never rejects. */
   async load(): Promise<void> {
-    if (!this.#enter('LOAD')) return;
+    if (!this.#transition('LOAD')) return;
     const startedMs = this.#env.clock.monotonicMs();
     try {
-      const slots = await loadShard(this.shard, this.#env);
-      if (this.#life !== 'loading') return;
-      this.#log.start(slots);
-      this.#enter('LOADED');
-      armLoadedTimers(this.#log.slots, this.#timers, (groupId) => contextOf(groupId, this.#env));
-      this.#planSweep();
-      for (const entry of this.#log.slots.values()) {
+      const entries = await loadShard(this.shard, this.#env);
+      if (this.#state !== 'loading') return;
+      this.#log.initialize(entries);
+      this.#transition('LOADED');
+      armLoadedTimers(this.#log.entries, this.#timers, (groupId) =>
+        createDecisionContext(groupId, this.#env),
+      );
+      this.#scheduleSweep();
+      for (const entry of this.#log.entries.values()) {
         if (entry.group !== undefined)
           this.#env.watcher.groupChanged(entry.groupId, entry.group.state);
       }
       const ms = this.#env.clock.monotonicMs() - startedMs;
       this.#env.metrics.loaded(ms);
-      this.#env.log.debug({ shard: this.shard, groups: slots.size, ms }, 'Shard loaded');
+      this.#env.log.debug({ shard: this.shard, groups: entries.size, ms }, 'Shard loaded');
     } catch (cause) {
       // The log may be closed under a load that nobody waits for any more.
-      if (!this.#enter('LOAD_FAILED')) return;
+      if (!this.#transition('LOAD_FAILED')) return;
       this.#env.log.error({ shard: this.shard, err: cause }, 'Shard could not be loaded');
     }
-    this.#askForTurn();
+    this.#schedule();
   }
 
   /** Takes a message from outside. What cannot be taken is answered at once with an error that clients retry. */
-  post(message: AnyCommand | AnyQuestion): void {
-    if (this.#life === 'active') {
-      if (this.#mailbox.offer(message)) this.#askForTurn();
+  post(message: AnyCommand | AnyQuery): void {
+    if (this.#state === 'active') {
+      if (this.#mailbox.offer(message)) this.#schedule();
       else
         message.reply(
-          message.refuse('COORDINATOR_LOAD_IN_PROGRESS', 'Too many requests are waiting'),
+          message.errorResponse('COORDINATOR_LOAD_IN_PROGRESS', 'Too many requests are waiting'),
         );
       return;
     }
-    const loading = this.#life === 'initial' || this.#life === 'loading';
+    const loading = this.#state === 'initial' || this.#state === 'loading';
     message.reply(
-      message.refuse(loading ? 'COORDINATOR_LOAD_IN_PROGRESS' : 'NOT_COORDINATOR', null),
+      message.errorResponse(loading ? 'COORDINATOR_LOAD_IN_PROGRESS' : 'NOT_COORDINATOR', null),
     );
   }
 
   /** Takes a message that only changes what is remembered; never refused. */
-  tell(message: Extract<Message, { kind: 'topicsChanged' | 'topicsDeleted' }>): void {
-    this.#inside(message);
+  notify(message: Extract<Message, { kind: 'topicsChanged' | 'topicsDeleted' }>): void {
+    this.#postInternal(message);
   }
 
   /** Ends the shard: what waits is answered with 16, timers stop (BA-15). */
   close(): void {
-    if (!this.#enter('CLOSE')) return;
+    if (!this.#transition('CLOSE')) return;
     this.#timers.clear();
     for (const message of this.#mailbox.drain()) {
-      if (message.kind === 'command' || message.kind === 'question') {
-        message.reply(message.refuse('NOT_COORDINATOR', null));
+      if (message.kind === 'command' || message.kind === 'query') {
+        message.reply(message.errorResponse('NOT_COORDINATOR', null));
       }
     }
-    this.#held.close();
+    this.#deferred.close();
   }
 
   /** Whether there is a message of this length that may be taken now. */
-  waits(length: Length): boolean {
-    return this.#life === 'active' && !this.#log.isFull && this.#mailbox.has(length);
+  canProcess(cost: MessageCost): boolean {
+    return this.#state === 'active' && !this.#log.isFull && this.#mailbox.has(cost);
   }
 
-  take(length: Length): void {
-    const message = this.#mailbox.take(length);
-    if (message !== undefined) this.#take(message);
+  processNext(cost: MessageCost): void {
+    const message = this.#mailbox.take(cost);
+    if (message !== undefined) this.#dispatch(message);
   }
 
   /** What the turn wrote goes to the log. */
-  endTurn(): void {
-    this.#log.endTurn();
+  endTick(): void {
+    this.#log.flush();
   }
 
   /** Whether everything handed to the log was answered. */
@@ -175,57 +179,57 @@ export class ShardActor implements Schedulable {
   status(): ShardStatus {
     return {
       shard: this.shard,
-      state: this.#life,
+      state: this.#state,
       queued: this.#mailbox.size,
       ...countGroups(this.#log.committed),
     };
   }
 
-  #enter(type: ShardEvent['type']): boolean {
-    const next = nextShardState(this.#life, { type });
-    const changed = next !== this.#life;
-    this.#life = next;
+  #transition(type: ShardEvent['type']): boolean {
+    const next = nextShardState(this.#state, { type });
+    const changed = next !== this.#state;
+    this.#state = next;
     return changed;
   }
 
-  #inside(message: Message): void {
-    if (this.#life !== 'active') return;
+  #postInternal(message: Message): void {
+    if (this.#state !== 'active') return;
     this.#mailbox.push(message);
-    this.#askForTurn();
+    this.#schedule();
   }
 
-  #askForTurn(): void {
-    this.#env.turns.ask(this);
+  #schedule(): void {
+    this.#env.scheduler.schedule(this);
   }
 
-  #take(message: Message): void {
+  #dispatch(message: Message): void {
     switch (message.kind) {
       case 'command':
-        this.#command(message);
+        this.#handleCommand(message);
         return;
-      case 'question':
-        this.#question(message);
+      case 'query':
+        this.#handleQuery(message);
         return;
       case 'timer':
-        if (this.#timers.claim(message.fired)) this.#fired(message.fired.what);
+        if (this.#timers.claim(message.fired)) this.#handleTimer(message.fired.payload);
         return;
-      case 'runOver':
-        this.#held.runOver(message.groupId, message.outcome, message.analysis);
+      case 'runFinished':
+        this.#deferred.onRunFinished(message.groupId, message.outcome, message.analysis);
         return;
       case 'recordQuality':
-        this.#recordQuality(message.groupId, message.found);
+        this.#recordQuality(message.groupId, message.update);
         return;
-      case 'searchOver':
-        this.#quietly(message.groupId, 'topics searched', null, (entry, context) =>
+      case 'searchFinished':
+        this.#decideInternally(message.groupId, 'topics searched', null, (entry, context) =>
           decideSearchFinished(entry, message.outcome, context),
         );
         return;
       case 'topicsChanged':
-        this.#topicsChanged(message.names);
+        this.#handleTopicsChanged(message.names);
         return;
       case 'topicsDeleted':
-        for (const entry of this.#log.slots.values()) {
-          this.#quietly(entry.groupId, 'topics deleted', null, (current) =>
+        for (const entry of this.#log.entries.values()) {
+          this.#decideInternally(entry.groupId, 'topics deleted', null, (current) =>
             current === undefined ? undefined : decideTopicsDeleted(current, message.topics),
           );
         }
@@ -234,59 +238,67 @@ export class ShardActor implements Schedulable {
 
   // --- commands -------------------------------------------------------------------------------------------------
 
-  #command(command: AnyCommand): void {
+  #handleCommand(command: AnyCommand): void {
     const { groupId } = command;
     try {
-      const decision = command.decide(this.#log.get(groupId), contextOf(groupId, this.#env));
+      const decision = command.decide(
+        this.#log.get(groupId),
+        createDecisionContext(groupId, this.#env),
+      );
       if (decision === undefined) return;
-      const entry = this.#carrier.execute(command, decision);
+      const entry = this.#executor.execute(command, decision);
       const { reply } = decision;
-      if (reply.kind === 'held') this.#held.hold(groupId, reply.deferred, command.reply);
-      else this.#carrier.answer(groupId, command, reply.value);
-      this.#held.endWaitOfTheGone(groupId, entry);
+      if (reply.kind === 'held') this.#deferred.defer(groupId, reply.deferred, command.reply);
+      else this.#executor.respond(groupId, command, reply.value);
+      this.#deferred.respondIfMemberLeft(groupId, entry);
     } catch (cause) {
-      this.#refuse(command, cause);
+      this.#rejectCommand(command, cause);
     }
   }
 
-  #refuse(command: AnyCommand, cause: unknown): void {
+  #rejectCommand(command: AnyCommand, cause: unknown): void {
     if (cause instanceof ApiError) {
-      this.#carrier.answer(command.groupId, command, command.refuse(cause.error, cause.text));
+      this.#executor.respond(
+        command.groupId,
+        command,
+        command.errorResponse(cause.error, cause.text),
+      );
       return;
     }
-    const error = errorOfLostWrite(cause);
+    const error = toClientError(cause);
     this.#env.log.error(
       { err: cause, groupId: command.groupId, cause: command.cause },
       'Decision failed',
     );
-    command.reply(command.refuse(error, null));
+    command.reply(command.errorResponse(error, null));
   }
 
-  #question(question: AnyQuestion): void {
+  #handleQuery(query: AnyQuery): void {
     try {
-      if (question.of === 'committed') {
-        question.reply(question.ask(this.#log.committed));
+      if (query.isolation === 'committed') {
+        query.reply(query.read(this.#log.committed));
         return;
       }
-      const value = question.ask(this.#log.slots);
-      this.#log.whenCommitted(question.groupId, {
-        send: () => question.reply(value),
-        lose: (cause) => question.reply(question.refuse(errorOfLostWrite(cause))),
+      const value = query.read(this.#log.entries);
+      this.#log.whenCommitted(query.groupId, {
+        send: () => query.reply(value),
+        fail: (cause) => query.reply(query.errorResponse(toClientError(cause))),
       });
     } catch (cause) {
-      this.#env.log.error({ err: cause, groupId: question.groupId }, 'Question failed');
-      question.reply(question.refuse('COORDINATOR_NOT_AVAILABLE'));
+      this.#env.log.error({ err: cause, groupId: query.groupId }, 'Question failed');
+      query.reply(query.errorResponse('COORDINATOR_NOT_AVAILABLE'));
     }
   }
 
   // --- what comes from inside -------------------------------------------------------------------------------------
 
-  #fired(purpose: TimerPurpose): void {
-    if (purpose.type === 'sweep') this.#sweep();
-    else if (purpose.type === 'answerWait') this.#held.waitOver(purpose.groupId, purpose.run);
+  #handleTimer(purpose: TimerPurpose): void {
+    if (purpose.type === 'sweep') this.#sweepExpiredOffsets();
+    else if (purpose.type === 'deferral')
+      this.#deferred.onDeferralExpired(purpose.groupId, purpose.run);
     else {
-      const { cause, memberId, decide } = decisionOfTimer(purpose);
-      this.#quietly(
+      const { cause, memberId, decide } = commandForTimer(purpose);
+      this.#decideInternally(
         purpose.groupId,
         cause,
         memberId,
@@ -296,7 +308,7 @@ export class ShardActor implements Schedulable {
   }
 
   /** A decision nobody waits for. */
-  #quietly(
+  #decideInternally(
     groupId: string,
     cause: string,
     memberId: string | null,
@@ -306,57 +318,63 @@ export class ShardActor implements Schedulable {
     ) => GroupDecision<unknown> | undefined,
   ): void {
     try {
-      const decision = decide(this.#log.get(groupId), contextOf(groupId, this.#env));
+      const decision = decide(this.#log.get(groupId), createDecisionContext(groupId, this.#env));
       if (decision === undefined) return;
-      const entry = this.#carrier.execute({ groupId, cause, memberId }, decision);
-      this.#held.endWaitOfTheGone(groupId, entry);
+      const entry = this.#executor.execute({ groupId, cause, memberId }, decision);
+      this.#deferred.respondIfMemberLeft(groupId, entry);
     } catch (error) {
       this.#env.log.error({ err: error, groupId, memberId, cause }, 'Decision failed');
     }
   }
 
-  #topicsChanged(names: ReadonlySet<string>): void {
-    for (const entry of this.#log.slots.values()) {
+  #handleTopicsChanged(names: ReadonlySet<string>): void {
+    for (const entry of this.#log.entries.values()) {
       const transient = topicsChanged(entry, names);
       if (transient === undefined) continue;
       this.#log.put({ ...entry, transient });
       if (!transient.patterns.due) continue;
-      this.#quietly(entry.groupId, 'topics changed', null, (current, context) =>
+      this.#decideInternally(entry.groupId, 'topics changed', null, (current, context) =>
         current === undefined ? undefined : decideSearch(current, context),
       );
     }
   }
 
-  #recordQuality(groupId: string, found: QualityUpdate): void {
+  #recordQuality(groupId: string, update: QualityUpdate): void {
     const entry = this.#log.get(groupId);
-    const transient = recordQuality(entry, found);
+    const transient = recordQuality(entry, update);
     if (entry !== undefined && transient !== undefined) this.#log.put({ ...entry, transient });
   }
 
-  #planSweep(): void {
+  #scheduleSweep(): void {
     this.#timers.arm('sweep', this.#env.offsetsRetentionCheckMs, { type: 'sweep' });
   }
 
-  #sweep(): void {
-    for (const entry of this.#log.slots.values()) {
-      this.#quietly(entry.groupId, 'expired', null, (current, context) => {
+  #sweepExpiredOffsets(): void {
+    for (const entry of this.#log.entries.values()) {
+      this.#decideInternally(entry.groupId, 'expired', null, (current, context) => {
         const decision = current && decideExpiry(current, context);
         if (decision?.reply.kind === 'answer')
           this.#env.metrics.offsetsExpired(decision.reply.value);
         return decision;
       });
     }
-    this.#planSweep();
+    this.#scheduleSweep();
   }
 
   /** Groups went back to what is committed: so do their timers, and whoever waits there is told to try again. */
-  #lost(decided: ReadonlyMap<string, GroupEntry | undefined>, cause: unknown): void {
-    for (const [groupId, was] of decided) {
+  #onRollback(discarded: ReadonlyMap<string, GroupEntry | undefined>, cause: unknown): void {
+    for (const [groupId, discardedEntry] of discarded) {
       const entry = this.#log.get(groupId);
-      this.#carrier.countShortIntervalMembers(was, entry);
-      syncTimers(groupId, entry, was, this.#timers, contextOf(groupId, this.#env));
-      this.#held.lose(groupId, cause);
+      this.#executor.countShortIntervalMembers(discardedEntry, entry);
+      restoreTimers(
+        groupId,
+        entry,
+        discardedEntry,
+        this.#timers,
+        createDecisionContext(groupId, this.#env),
+      );
+      this.#deferred.onRollback(groupId, cause);
     }
-    this.#askForTurn();
+    this.#schedule();
   }
 }

@@ -3,84 +3,84 @@ import { invariant } from '../../machines/model/errors.ts';
 import type { GroupEntry, GroupState } from '../../machines/model/group.ts';
 import { NO_PATTERNS } from '../../machines/model/patterns.ts';
 import type { JournalEntry, RecordBatch } from '../ports.ts';
-import type { Slots } from './messages.ts';
-import type { LaterEntry } from './ordered-journal.ts';
+import type { GroupEntries } from './messages.ts';
+import type { PendingEntry } from './ordered-journal.ts';
 
 /** A reply that leaves when its turn is committed, and what it becomes when the turn is lost. */
-export type ParkedReply = { readonly send: () => void; readonly lose: (cause: unknown) => void };
+export type PendingReply = { readonly send: () => void; readonly fail: (cause: unknown) => void };
 
 /** What one drain of the mailbox decided: appended together, committed together, lost together. */
-export type Turn = {
-  after: Slots;
+export type PendingWrite = {
+  after: GroupEntries;
   readonly batches: RecordBatch[];
-  readonly replies: ParkedReply[];
-  readonly journal: (JournalEntry | LaterEntry)[];
+  readonly replies: PendingReply[];
+  readonly journal: (JournalEntry | PendingEntry)[];
   /** The groups it wrote to, each as it was before its first record. */
   readonly touched: Map<string, GroupEntry | undefined>;
-  readonly handedOverAtMs: number;
+  readonly startedAtMs: number;
 };
 
 /**
  * The groups of one shard: as decided (`slots`), as committed, and the turns between the two. Values never change,
  * so the committed state is a pointer and a roll-back is another.
  */
-export class ShardState {
-  slots: Slots = PersistentMap.empty();
-  committed: Slots = PersistentMap.empty();
+export class ShardGroups {
+  entries: GroupEntries = PersistentMap.empty();
+  committed: GroupEntries = PersistentMap.empty();
   /** Oldest first; each is with the log. */
-  readonly turns: Turn[] = [];
+  readonly inFlight: PendingWrite[] = [];
   /** The newest turn that wrote to a group, for answers that must not overtake it (BA-4). */
-  readonly #lastTurn = new Map<string, Turn>();
+  readonly #lastWrite = new Map<string, PendingWrite>();
 
   get(groupId: string): GroupEntry | undefined {
-    return this.slots.get(groupId);
+    return this.entries.get(groupId);
   }
 
   /** A slot with neither group nor offsets is no slot. */
   put(entry: GroupEntry): void {
-    this.slots =
+    this.entries =
       entry.group === undefined && entry.offsets.size === 0
-        ? this.slots.delete(entry.groupId)
-        : this.slots.set(entry.groupId, entry);
+        ? this.entries.delete(entry.groupId)
+        : this.entries.set(entry.groupId, entry);
   }
 
   /** Starts the turn that the next decisions belong to. */
-  begin(nowMs: number): Turn {
+  begin(nowMs: number): PendingWrite {
     return {
-      after: this.slots,
+      after: this.entries,
       batches: [],
       replies: [],
       journal: [],
       touched: new Map(),
-      handedOverAtMs: nowMs,
+      startedAtMs: nowMs,
     };
   }
 
   /** The turn is with the log now. */
-  handOver(turn: Turn): void {
-    turn.after = this.slots;
-    this.turns.push(turn);
-    for (const groupId of turn.touched.keys()) this.#lastTurn.set(groupId, turn);
+  submit(write: PendingWrite): void {
+    write.after = this.entries;
+    this.inFlight.push(write);
+    for (const groupId of write.touched.keys()) this.#lastWrite.set(groupId, write);
   }
 
   /** The newest turn an answer about this group has to wait for; without a group: about anything. */
-  waitsFor(groupId: string | undefined): Turn | undefined {
-    return groupId === undefined ? this.turns.at(-1) : this.#lastTurn.get(groupId);
+  lastWriteTo(groupId: string | undefined): PendingWrite | undefined {
+    return groupId === undefined ? this.inFlight.at(-1) : this.#lastWrite.get(groupId);
   }
 
-  commit(turn: Turn): void {
+  commit(write: PendingWrite): void {
     invariant(
-      this.turns[0] === turn,
+      this.inFlight[0] === write,
       'turns are committed in the order they were handed over (BA-1)',
     );
-    this.turns.shift();
-    this.#forget(turn);
-    this.committed = this.turns.length === 0 ? this.slots : turn.after;
+    this.inFlight.shift();
+    this.#untrack(write);
+    this.committed = this.inFlight.length === 0 ? this.entries : write.after;
   }
 
   /** Nothing is under way: what was decided without records is as good as committed. */
-  settle(): void {
-    if (this.turns.length === 0) this.committed = this.slots;
+  commitIfIdle(): void {
+    if (this.inFlight.length === 0) this.committed = this.entries;
   }
 
   /**
@@ -89,16 +89,16 @@ export class ShardState {
    * too, and begin another incarnation: a run or a search that ended or started in what was lost is neither waited for nor
    * taken for a later one (OFF-2).
    */
-  rollBack(nextIncarnation: () => number): Turn[] {
-    const lost = this.turns.splice(0);
-    for (const turn of lost.toReversed()) {
-      for (const [groupId, entry] of turn.touched) {
-        this.slots =
-          entry === undefined ? this.slots.delete(groupId) : this.slots.set(groupId, entry);
+  rollBack(nextIncarnation: () => number): PendingWrite[] {
+    const discarded = this.inFlight.splice(0);
+    for (const write of discarded.toReversed()) {
+      for (const [groupId, entry] of write.touched) {
+        this.entries =
+          entry === undefined ? this.entries.delete(groupId) : this.entries.set(groupId, entry);
       }
     }
-    for (const groupId of new Set(lost.flatMap((turn) => [...turn.touched.keys()]))) {
-      const entry = this.slots.get(groupId);
+    for (const groupId of new Set(discarded.flatMap((write) => [...write.touched.keys()]))) {
+      const entry = this.entries.get(groupId);
       if (entry === undefined) continue;
       const incarnation = nextIncarnation();
       const { patterns } = entry.transient;
@@ -113,27 +113,27 @@ export class ShardState {
       };
       this.put({ ...entry, transient });
     }
-    this.committed = this.slots;
-    this.#lastTurn.clear();
-    return lost;
+    this.committed = this.entries;
+    this.#lastWrite.clear();
+    return discarded;
   }
 
   clear(): void {
-    this.slots = PersistentMap.empty();
+    this.entries = PersistentMap.empty();
     this.committed = PersistentMap.empty();
-    this.turns.length = 0;
-    this.#lastTurn.clear();
+    this.inFlight.length = 0;
+    this.#lastWrite.clear();
   }
 
-  #forget(turn: Turn): void {
-    for (const groupId of turn.touched.keys()) {
-      if (this.#lastTurn.get(groupId) === turn) this.#lastTurn.delete(groupId);
+  #untrack(write: PendingWrite): void {
+    for (const groupId of write.touched.keys()) {
+      if (this.#lastWrite.get(groupId) === write) this.#lastWrite.delete(groupId);
     }
   }
 }
 
 /** Counts for the gauges (MT-1, MT-3): every state is there, also with 0. */
-export function countGroups(slots: Slots): {
+export function countGroups(entries: GroupEntries): {
   groups: number;
   simpleGroups: number;
   members: number;
@@ -152,7 +152,7 @@ export function countGroups(slots: Slots): {
   let simpleGroups = 0;
   let members = 0;
   let committedOffsets = 0;
-  for (const entry of slots.values()) {
+  for (const entry of entries.values()) {
     for (const partitions of entry.offsets.values()) committedOffsets += partitions.size;
     if (entry.group === undefined) {
       simpleGroups++;

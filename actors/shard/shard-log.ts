@@ -2,14 +2,14 @@ import type { GroupEntry } from '../../machines/model/group.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
 import type { ShardEnvironment } from '../environment.ts';
 import { type JournalEntry, LogError, type RecordBatch } from '../ports.ts';
-import type { Slots } from './messages.ts';
-import { type LaterEntry, OrderedJournal } from './ordered-journal.ts';
-import { type ParkedReply, ShardState, type Turn } from './shard-groups.ts';
+import type { GroupEntries } from './messages.ts';
+import { OrderedJournal, type PendingEntry } from './ordered-journal.ts';
+import { type PendingReply, type PendingWrite, ShardGroups } from './shard-groups.ts';
 
 /** Turns with the log at a time. Beyond it the shard stops deciding, its mailbox fills, and clients are told to retry. */
-const TURNS_IN_FLIGHT_MAX = 64;
+const WRITES_IN_FLIGHT_MAX = 64;
 
-type ShardLogParts = {
+type ShardLogDependencies = {
   readonly shard: number;
   readonly env: Pick<
     ShardEnvironment,
@@ -24,9 +24,12 @@ type ShardLogParts = {
     | 'nextIncarnation'
   >;
   /** A turn is committed and its answers have left. */
-  readonly committed: () => void;
+  readonly onCommit: () => void;
   /** Groups went back to what is committed; each as it had been decided. Their answers leave after this. */
-  readonly lost: (decided: ReadonlyMap<string, GroupEntry | undefined>, cause: unknown) => void;
+  readonly onRollback: (
+    discarded: ReadonlyMap<string, GroupEntry | undefined>,
+    cause: unknown,
+  ) => void;
 };
 
 /**
@@ -36,53 +39,53 @@ type ShardLogParts = {
  * Source: records-and-configs BA-1 to BA-5, BA-9.
  */
 export class ShardLog {
-  readonly #parts: ShardLogParts;
-  readonly #state = new ShardState();
+  readonly #dependencies: ShardLogDependencies;
+  readonly #groups = new ShardGroups();
   readonly #journal: OrderedJournal;
   /** The turn at hand, once something was written in it. */
-  #turn: Turn | undefined;
+  #openWrite: PendingWrite | undefined;
 
-  constructor(parts: ShardLogParts) {
-    this.#parts = parts;
-    this.#journal = new OrderedJournal(parts.env);
+  constructor(dependencies: ShardLogDependencies) {
+    this.#dependencies = dependencies;
+    this.#journal = new OrderedJournal(dependencies.env);
   }
 
   /** Begins with what was loaded. */
-  start(slots: Slots): void {
-    this.#state.slots = slots;
-    this.#state.settle();
+  initialize(entries: GroupEntries): void {
+    this.#groups.entries = entries;
+    this.#groups.commitIfIdle();
   }
 
   /** As decided. */
-  get slots(): Slots {
-    return this.#state.slots;
+  get entries(): GroupEntries {
+    return this.#groups.entries;
   }
 
   /** As of the last commit. */
-  get committed(): Slots {
-    return this.#state.committed;
+  get committed(): GroupEntries {
+    return this.#groups.committed;
   }
 
   get isFull(): boolean {
-    return this.#state.turns.length >= TURNS_IN_FLIGHT_MAX;
+    return this.#groups.inFlight.length >= WRITES_IN_FLIGHT_MAX;
   }
 
   /** Whether everything handed over is committed or lost. */
   get isIdle(): boolean {
-    return this.#state.turns.length === 0;
+    return this.#groups.inFlight.length === 0;
   }
 
   get(groupId: string): GroupEntry | undefined {
-    return this.#state.get(groupId);
+    return this.#groups.get(groupId);
   }
 
   put(entry: GroupEntry): void {
-    this.#state.put(entry);
+    this.#groups.put(entry);
   }
 
   /** One operation's records as a batch that the log can take; throws `LogError` when it never could. */
   admit(records: readonly GroupRecord[]): RecordBatch {
-    const { shard, env } = this.#parts;
+    const { shard, env } = this.#dependencies;
     return env.recordLog.admit({ shard, timestampMs: env.clock.nowMs(), records });
   }
 
@@ -91,19 +94,19 @@ export class ShardLog {
    *
    * @param before the group as it was before it.
    */
-  write(groupId: string, before: GroupEntry | undefined, batch: RecordBatch): void {
-    this.#turn ??= this.#state.begin(this.#parts.env.clock.monotonicMs());
-    this.#turn.batches.push(batch);
-    if (!this.#turn.touched.has(groupId)) this.#turn.touched.set(groupId, before);
+  addBatch(groupId: string, before: GroupEntry | undefined, batch: RecordBatch): void {
+    this.#openWrite ??= this.#groups.begin(this.#dependencies.env.clock.monotonicMs());
+    this.#openWrite.batches.push(batch);
+    if (!this.#openWrite.touched.has(groupId)) this.#openWrite.touched.set(groupId, before);
   }
 
   /**
    * Tells the journal once the turn is committed; at once if nothing was written in it. An entry that is not made yet is
    * told when it is, and those of its group that follow after it.
    */
-  remember(entry: JournalEntry | LaterEntry): void {
-    if (this.#turn === undefined) this.#journal.tell(entry);
-    else this.#turn.journal.push(entry);
+  addJournalEntry(entry: JournalEntry | PendingEntry): void {
+    if (this.#openWrite === undefined) this.#journal.write(entry);
+    else this.#openWrite.journal.push(entry);
   }
 
   /**
@@ -111,66 +114,70 @@ export class ShardLog {
    *
    * @param groupId what it is about; undefined: everything in the shard.
    */
-  whenCommitted(groupId: string | undefined, reply: ParkedReply): void {
-    const turn = this.#turn;
-    const isOfThisTurn = turn !== undefined && (groupId === undefined || turn.touched.has(groupId));
-    const waitsFor = isOfThisTurn ? turn : this.#state.waitsFor(groupId);
-    if (waitsFor === undefined) reply.send();
-    else waitsFor.replies.push(reply);
+  whenCommitted(groupId: string | undefined, reply: PendingReply): void {
+    const write = this.#openWrite;
+    const dependsOnOpenWrite =
+      write !== undefined && (groupId === undefined || write.touched.has(groupId));
+    const dependency = dependsOnOpenWrite ? write : this.#groups.lastWriteTo(groupId);
+    if (dependency === undefined) reply.send();
+    else dependency.replies.push(reply);
   }
 
   /** Hands over what the turn wrote. */
-  endTurn(): void {
-    const turn = this.#turn;
-    this.#turn = undefined;
-    if (turn === undefined) {
-      this.#state.settle();
+  flush(): void {
+    const write = this.#openWrite;
+    this.#openWrite = undefined;
+    if (write === undefined) {
+      this.#groups.commitIfIdle();
       return;
     }
-    this.#state.handOver(turn);
-    const { env, shard } = this.#parts;
+    this.#groups.submit(write);
+    const { env, shard } = this.#dependencies;
     // Nobody waits for the log without end; what was written may still be committed later (BA-9).
     const cancelDeadline = env.clock.after(env.commitTimeoutMs, () => {
       env.log.error({ shard }, 'Records were not written in time');
       const cause = new LogError('REQUEST_TIMED_OUT', 'Writing records: not durable in time');
-      for (const reply of turn.replies.splice(0)) reply.lose(cause);
+      for (const reply of write.replies.splice(0)) reply.fail(cause);
     });
-    env.recordLog.append(turn.batches).then(
+    env.recordLog.append(write.batches).then(
       () => {
         cancelDeadline();
-        this.#commit(turn);
+        this.#commit(write);
       },
       (cause: unknown) => {
         cancelDeadline();
-        this.#lose(turn, cause);
+        this.#rollBack(write, cause);
       },
     );
   }
 
-  #commit(turn: Turn): void {
-    if (!this.#state.turns.includes(turn)) return;
-    const { env, committed } = this.#parts;
-    this.#state.commit(turn);
-    env.metrics.committed(env.clock.monotonicMs() - turn.handedOverAtMs);
-    for (const entry of turn.journal) this.#journal.tell(entry);
-    for (const groupId of turn.touched.keys()) {
-      const group = turn.after.get(groupId)?.group;
+  #commit(write: PendingWrite): void {
+    if (!this.#groups.inFlight.includes(write)) return;
+    const { env, onCommit } = this.#dependencies;
+    this.#groups.commit(write);
+    env.metrics.committed(env.clock.monotonicMs() - write.startedAtMs);
+    for (const entry of write.journal) this.#journal.write(entry);
+    for (const groupId of write.touched.keys()) {
+      const group = write.after.get(groupId)?.group;
       env.watcher.groupChanged(groupId, group?.state ?? 'Dead');
       if (group === undefined) env.assignor.forget(groupId);
     }
-    for (const reply of turn.replies) reply.send();
-    committed();
+    for (const reply of write.replies) reply.send();
+    onCommit();
   }
 
   /** Everything from the first lost turn on goes back to the last committed state (BA-3). */
-  #lose(turn: Turn, cause: unknown): void {
-    if (!this.#state.turns.includes(turn)) return;
-    const { env, shard, lost } = this.#parts;
-    const decided = this.#state.slots;
-    const turns = this.#state.rollBack(env.nextIncarnation);
-    env.log.error({ err: cause, shard, turns: turns.length }, 'Records could not be written');
-    const groupIds = new Set(turns.flatMap((each) => [...each.touched.keys()]));
-    lost(new Map([...groupIds].map((groupId) => [groupId, decided.get(groupId)])), cause);
-    for (const each of turns) for (const reply of each.replies) reply.lose(cause);
+  #rollBack(write: PendingWrite, cause: unknown): void {
+    if (!this.#groups.inFlight.includes(write)) return;
+    const { env, shard, onRollback } = this.#dependencies;
+    const discarded = this.#groups.entries;
+    const failedWrites = this.#groups.rollBack(env.nextIncarnation);
+    env.log.error(
+      { err: cause, shard, turns: failedWrites.length },
+      'Records could not be written',
+    );
+    const groupIds = new Set(failedWrites.flatMap((failed) => [...failed.touched.keys()]));
+    onRollback(new Map([...groupIds].map((groupId) => [groupId, discarded.get(groupId)])), cause);
+    for (const failed of failedWrites) for (const reply of failed.replies) reply.fail(cause);
   }
 }

@@ -2,8 +2,8 @@ import { decideLoaded } from '../../machines/heartbeat/loaded.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext } from '../../machines/state/decision.ts';
 import type { Timers } from '../runtime/timers.ts';
-import type { Slots } from './messages.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
+import type { GroupEntries } from './messages.ts';
 
 // The length in front keeps a group's id and a member's from running into those of others.
 export function sessionKey(groupId: string, memberId: string): string {
@@ -14,42 +14,43 @@ export function rebalanceKey(groupId: string, memberId: string): string {
   return `r${groupId.length}:${groupId}${memberId}`;
 }
 
-export function delayKey(groupId: string): string {
+export function initialDelayKey(groupId: string): string {
   return `d${groupId}`;
 }
 
-export function waitKey(groupId: string): string {
+export function deferralKey(groupId: string): string {
   return `w${groupId}`;
 }
 
 /** Starts the timers of a shard that was just loaded (LOAD-1). */
 export function armLoadedTimers(
-  slots: Slots,
+  entries: GroupEntries,
   timers: Timers<TimerPurpose>,
   context: (groupId: string) => DecisionContext,
 ): void {
-  for (const entry of slots.values()) armGroup(entry, timers, context(entry.groupId));
+  for (const entry of entries.values()) armGroup(entry, timers, context(entry.groupId));
 }
 
 /**
  * Brings a group's timers in step after its last changes were taken back: members that are no more lose theirs, members
  * that are there again get a whole period, as after a load.
  */
-export function syncTimers(
+export function restoreTimers(
   groupId: string,
   entry: GroupEntry | undefined,
-  decided: GroupEntry | undefined,
+  discarded: GroupEntry | undefined,
   timers: Timers<TimerPurpose>,
   context: DecisionContext,
 ): void {
-  for (const memberId of decided?.group?.members.keys() ?? []) {
+  for (const memberId of discarded?.group?.members.keys() ?? []) {
     if (entry?.group?.members.has(memberId)) continue;
     timers.cancel(sessionKey(groupId, memberId));
     timers.cancel(rebalanceKey(groupId, memberId));
   }
-  if (entry === undefined || !entry.transient.inInitialDelay) timers.cancel(delayKey(groupId));
-  else if (!timers.has(delayKey(groupId))) {
-    timers.arm(delayKey(groupId), context.settings.initialRebalanceDelayMs, {
+  if (entry === undefined || !entry.transient.inInitialDelay)
+    timers.cancel(initialDelayKey(groupId));
+  else if (!timers.has(initialDelayKey(groupId))) {
+    timers.arm(initialDelayKey(groupId), context.settings.initialRebalanceDelayMs, {
       type: 'initialDelay',
       groupId,
     });

@@ -10,7 +10,7 @@ import type { TimerPurpose } from './timer-purpose.ts';
 type GroupTimer = Extract<TimerPurpose, { type: 'session' | 'rebalance' | 'initialDelay' }>;
 
 /** What a timer of a group leads to (coordination section 10). */
-export function decisionOfTimer(purpose: GroupTimer): {
+export function commandForTimer(purpose: GroupTimer): {
   readonly cause: string;
   readonly memberId: string | null;
   readonly decide: (

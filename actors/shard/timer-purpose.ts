@@ -8,5 +8,5 @@ export type TimerPurpose =
       readonly memberEpoch: number;
     }
   | { readonly type: 'initialDelay'; readonly groupId: string }
-  | { readonly type: 'answerWait'; readonly groupId: string; readonly run: number }
+  | { readonly type: 'deferral'; readonly groupId: string; readonly run: number }
   | { readonly type: 'sweep' };

@@ -27,10 +27,10 @@ import { createDispatch, type Dispatch } from '../server/dispatch.ts';
 import { groupConfigResources } from '../server/group-config-resources.ts';
 import type { ConfigResources } from '../server/ports.ts';
 import { createStandalone } from '../server/standalone.ts';
-import { type Front, gatewayFront, standaloneFront } from './deployment-mode.ts';
 import { EffectiveGroupSettings } from './group-settings.ts';
 import { Listeners } from './listeners.ts';
 import { openStorage, type Storage } from './storage.ts';
+import { createGatewayMode, createStandaloneMode, type DeploymentMode } from './deployment-mode.ts';
 
 /** A coordinator that runs. */
 export type RunningCoordinator = {
@@ -47,7 +47,7 @@ export type RunningCoordinator = {
 };
 
 /** Runs that wait for a thread of the pool, for each of its threads. */
-const RUNS_WAITING_PER_THREAD = 1000;
+const QUEUED_RUNS_PER_THREAD = 1000;
 /** Where problems at which the assignor failed are kept, below the data folder. */
 const PROBLEMS_FOLDER = 'problems';
 /** Partitions of a topic that asks for the default. */
@@ -66,7 +66,7 @@ const DEFAULT_PARTITION_COUNT = 1;
  */
 export async function startCoordinator(
   config: Config,
-  parts: {
+  dependencies: {
     readonly log: Log;
     readonly signal?: AbortSignal | undefined;
     readonly authorizer?: Authorizer;
@@ -78,7 +78,7 @@ export async function startCoordinator(
     for (const close of closers.splice(0).reverse()) await close();
   };
   try {
-    const running = await start(config, parts, closers);
+    const running = await start(config, dependencies, closers);
     return { ...running, stop: closeAll };
   } catch (cause) {
     await closeAll();
@@ -98,7 +98,7 @@ async function start(
     memoryMaxBytes: config.assignor.moduleMemoryMaxBytes,
     signal,
     log,
-    onIdleExit: metrics.moduleEndedIdle,
+    onIdleExit: metrics.moduleExitedIdle,
   });
   closers.push(() => modules.close());
   const storage = await openStorage(config, log);
@@ -111,47 +111,52 @@ async function start(
   });
 
   // The two know each other: the gateway asks the coordinator about groups, and the coordinator looks at its topics.
-  const late: { router?: Router; dispatch?: Dispatch } = {};
-  const listeners = new Listeners({ config, dispatch: () => there(late.dispatch), metrics, log });
+  const lateBound: { router?: Router; dispatch?: Dispatch } = {};
+  const listeners = new Listeners({
+    config,
+    dispatch: () => requireStarted(lateBound.dispatch),
+    metrics,
+    log,
+  });
   const catalogue = await Catalogue.open({
     keyValues: storage.keyValues,
     random: randomBytes,
     defaultPartitionCount: DEFAULT_PARTITION_COUNT,
   });
-  const front =
+  const mode =
     config.upstream === undefined
-      ? standaloneFront({ catalogue, nodeId: storage.identity.nodeId, log })
-      : gatewayFront({
+      ? createStandaloneMode({ catalogue, nodeId: storage.identity.nodeId, log })
+      : createGatewayMode({
           config,
           upstream: config.upstream,
           addresses: storage.addresses,
-          keepUpstream: (clusterId) => storage.keepUpstream(clusterId),
+          bindToCluster: (clusterId) => storage.bindToCluster(clusterId),
           openListener: (listen, nodeId) => listeners.open(listen, nodeId),
-          coordinator: () => there(late.router),
+          coordinator: () => requireStarted(lateBound.router),
           log,
         });
-  closers.push(async () => front.close());
+  closers.push(async () => mode.close());
   const patternPool = new PatternPool({ matchesMax: config.patternTopicsMax });
   closers.push(() => patternPool.close());
-  if (config.behaviour.resolveSourceTopicRegex) warnWithoutRe2(log);
+  if (config.behaviour.resolveSourceTopicRegex) warnIfRe2Missing(log);
   const patterns = new TopicPatterns({
-    topics: front.topics,
-    match: (wanted, names) => patternPool.match(wanted, names),
+    topics: mode.topics,
+    match: (expressions, names) => patternPool.match(expressions, names),
   });
   const { shards, router } = startShards(
-    { config, log, storage, settings, front, modules, assignorThread, patterns, metrics },
+    { config, log, storage, settings, mode, modules, assignorThread, patterns, metrics },
     closers,
   );
-  late.router = router;
+  lateBound.router = router;
   // What was taken is answered before the shards close.
   closers.push(() => listeners.stop(config.stopTimeoutMs));
   metrics.watchShards(() => router.shards());
-  front.show(metrics);
+  mode.registerMetrics(metrics);
 
-  const configs = configResources(config, storage, settings);
+  const configs = createConfigResources(config, storage, settings);
   const standalone = createStandalone({
     coordinator: router,
-    topics: front.topics,
+    topics: mode.topics,
     patterns,
     catalogue,
     configs: { ...configs, topic: new TopicConfigResources(catalogue) },
@@ -162,20 +167,20 @@ async function start(
     hasUpstream: config.upstream !== undefined,
     log,
   });
-  late.dispatch = createDispatch({
-    handlers: front.handlers(standalone),
-    versions: front.versions(standalone),
+  lateBound.dispatch = createDispatch({
+    handlers: mode.handlers(standalone),
+    versions: mode.versions(standalone),
     log,
     errorCounter: metrics.server,
   });
-  const listener = await listeners.open(config.listen, front.nodeId);
-  const parts = { router, storage, metrics, front, listeners, log };
-  const admin = await startAdmin(config, parts, closers);
+  const listener = await listeners.open(config.listen, mode.nodeId);
+  const dependencies = { router, storage, metrics, mode, listeners, log };
+  const admin = await startAdmin(config, dependencies, closers);
   // Clients that come now are told to try again; a shard answers as soon as it is loaded. From then on its members'
   // sessions run (LOAD-1): not while upstream is away, when they beat and nobody may hear them.
-  const served = front.ready().then(() => shards.load());
+  const loading = mode.ready().then(() => shards.load());
   // Beside the loading of assignor modules the only waits whose end is not in our hands.
-  await unlessAborted(served, signal);
+  await unlessAborted(loading, signal);
   return {
     address: { host: listener.info.host, port: listener.info.port },
     adminAddress: admin?.address,
@@ -185,18 +190,18 @@ async function start(
   };
 }
 
-function there<T>(value: T | undefined): T {
+function requireStarted<T>(value: T | undefined): T {
   if (value === undefined) throw new Error('Asked for before it was made');
   return value;
 }
 
 function startShards(
-  parts: {
+  dependencies: {
     config: Config;
     log: Log;
     storage: Storage;
     settings: EffectiveGroupSettings;
-    front: Front;
+    mode: DeploymentMode;
     modules: AssignorModules;
     assignorThread: URL | undefined;
     patterns: TopicPatterns;
@@ -204,13 +209,13 @@ function startShards(
   },
   closers: (() => Promise<void>)[],
 ): { shards: ShardRegistry; router: Router } {
-  const { config, log, storage, settings, front, patterns, metrics } = parts;
-  const assignor = startAssignor(parts, closers);
+  const { config, log, storage, settings, mode, patterns, metrics } = dependencies;
+  const assignor = startAssignor(dependencies, closers);
   const shared = {
     behaviour: config.behaviour,
     coordinator: config.coordinator,
     settings,
-    topics: front.topics,
+    topics: mode.topics,
     metrics: metrics.runtime,
   };
   const shards = new ShardRegistry({
@@ -219,15 +224,15 @@ function startShards(
     recordLog: storage.recordLog,
     assignor,
     patterns,
-    topicCreator: front.topicCreator,
+    topicCreator: mode.topicCreator,
     journal: storage.journal,
-    watcher: front.watcher,
+    watcher: mode.watcher,
     log,
     shardCount: config.shards.count,
     mailboxMax: config.shards.mailboxMax,
     commitTimeoutMs: config.shards.commitTimeoutMs,
     assignorRunTimeoutMs: config.assignor.runTimeoutMs,
-    hurriedMembersMax: config.handoverMembersMax,
+    shortIntervalMembersMax: config.handoverMembersMax,
     offsetsRetentionCheckMs: config.shards.retentionCheckIntervalMs,
   });
   closers.push(() => shards.close(config.stopTimeoutMs));
@@ -236,7 +241,7 @@ function startShards(
 
 /** The pool; where there is a folder, problems at which it fails are kept there. */
 function startAssignor(
-  parts: {
+  dependencies: {
     readonly config: Config;
     readonly log: Log;
     readonly modules: AssignorModules;
@@ -244,7 +249,7 @@ function startAssignor(
   },
   closers: (() => Promise<void>)[],
 ): AssignorPort {
-  const { config, log, modules, assignorThread } = parts;
+  const { config, log, modules, assignorThread } = dependencies;
   const { assignor, store, stopTimeoutMs } = config;
   const folder =
     store.kind === 'memory'
@@ -257,7 +262,7 @@ function startAssignor(
   }
   const pool = new AssignorPool({
     threads: assignor.threads,
-    queueMax: assignor.threads * RUNS_WAITING_PER_THREAD,
+    queueMax: assignor.threads * QUEUED_RUNS_PER_THREAD,
     log,
     modules,
     ...(assignorThread !== undefined && { threadFile: assignorThread }),
@@ -267,7 +272,7 @@ function startAssignor(
 }
 
 /** The settings of this broker and of groups, as clients see and change them. */
-function configResources(
+function createConfigResources(
   config: Config,
   storage: Storage,
   settings: EffectiveGroupSettings,
@@ -291,11 +296,11 @@ function configResources(
 
 async function startAdmin(
   config: Config,
-  parts: {
+  dependencies: {
     router: Router;
     storage: Storage;
     metrics: Metrics;
-    front: Front;
+    mode: DeploymentMode;
     listeners: Listeners;
     log: Log;
   },
@@ -304,19 +309,19 @@ async function startAdmin(
   if (config.admin === undefined) return undefined;
   const admin = await openAdminServer({
     listen: config.admin,
-    coordinator: parts.router,
-    journal: parts.storage.journal,
-    metrics: parts.metrics,
-    upstreamReached: () => parts.front.isReachable(),
-    addresses: () => parts.listeners.addresses(),
-    log: parts.log,
+    coordinator: dependencies.router,
+    journal: dependencies.storage.journal,
+    metrics: dependencies.metrics,
+    upstreamReached: () => dependencies.mode.isReachable(),
+    addresses: () => dependencies.listeners.addresses(),
+    log: dependencies.log,
   });
   closers.push(() => admin.close());
   return admin;
 }
 
 /** Whoever installed without RE2 hears of it before an application does. */
-function warnWithoutRe2(log: Log): void {
+function warnIfRe2Missing(log: Log): void {
   loadRe2().catch((cause: unknown) => {
     const reason = errorMessage(cause);
     log.warn({ reason }, 'Source topic patterns will be refused: the package re2 is not installed');

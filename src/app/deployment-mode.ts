@@ -17,7 +17,7 @@ import type { StoredAddresses } from '../store/stored-addresses.ts';
 const CREATE_TOPICS_TIMEOUT_MS = 30_000;
 
 /** What differs between a coordinator that is the only broker its clients see, and one in front of a cluster. */
-export type Front = {
+export type DeploymentMode = {
   readonly topics: TopicsPort;
   readonly topicCreator: TopicCreatorPort;
   readonly watcher: GroupWatcher;
@@ -29,13 +29,17 @@ export type Front = {
   ready(): Promise<void>;
   isReachable(): boolean;
   /** Lets the metrics show what is this front's alone. */
-  show(metrics: Pick<Metrics, 'watchPlaceholders'>): void;
+  registerMetrics(metrics: Pick<Metrics, 'watchPlaceholders'>): void;
   close(): void;
 };
 
 /** Everything is here: topics are those of the catalogue. */
-export function standaloneFront(parts: { catalogue: Catalogue; nodeId: number; log: Log }): Front {
-  const { catalogue, nodeId, log } = parts;
+export function createStandaloneMode(dependencies: {
+  catalogue: Catalogue;
+  nodeId: number;
+  log: Log;
+}): DeploymentMode {
+  const { catalogue, nodeId, log } = dependencies;
   return {
     topics: catalogue,
     topicCreator: new TopicCreator({
@@ -54,23 +58,23 @@ export function standaloneFront(parts: { catalogue: Catalogue; nodeId: number; l
         abilities.versions,
     ready: () => Promise.resolve(),
     isReachable: () => true,
-    show() {},
+    registerMetrics() {},
     close() {},
   };
 }
 
 /** Streams groups are coordinated here, everything else is the cluster's. */
-export function gatewayFront(parts: {
+export function createGatewayMode(dependencies: {
   config: Config;
   upstream: UpstreamConfig;
   addresses: StoredAddresses;
   /** Rejects when what is kept here goes with another cluster. */
-  keepUpstream: (clusterId: string) => Promise<void>;
+  bindToCluster: (clusterId: string) => Promise<void>;
   openListener: (listen: HostPort, nodeId: number) => Promise<Listener>;
   coordinator: () => GroupCoordinator;
   log: Log;
-}): Front {
-  const { config, upstream, openListener } = parts;
+}): DeploymentMode {
+  const { config, upstream, openListener } = dependencies;
   const gateway = createGateway({
     bootstrap: upstream.bootstrapServers,
     addresses: upstream.gatewayAddresses,
@@ -79,14 +83,14 @@ export function gatewayFront(parts: {
     topicListPollMs: upstream.topicListPollMs,
     createTimeoutMs: CREATE_TOPICS_TIMEOUT_MS,
     shardCount: config.shards.count,
-    coordinator: parts.coordinator,
-    addressBook: parts.addresses,
+    coordinator: dependencies.coordinator,
+    addressBook: dependencies.addresses,
     openListener: async ({ nodeId, host, port }) => {
       const { info } = await openListener({ host: host ?? config.listen.host, port }, nodeId);
       return { host: info.host, port: info.port };
     },
     clock: systemClock,
-    log: parts.log,
+    log: dependencies.log,
     random: () => Math.random(),
   });
   return {
@@ -99,10 +103,10 @@ export function gatewayFront(parts: {
     async ready() {
       await gateway.ready({ failFast: upstream.failFast });
       const clusterId = gateway.clusterId();
-      if (clusterId !== null) await parts.keepUpstream(clusterId);
+      if (clusterId !== null) await dependencies.bindToCluster(clusterId);
     },
     isReachable: () => gateway.isReachable(),
-    show: (metrics) => metrics.watchPlaceholders(() => gateway.placeholders()),
+    registerMetrics: (metrics) => metrics.watchPlaceholders(() => gateway.placeholders()),
     close: () => gateway.close(),
   };
 }

@@ -7,7 +7,7 @@ import type { Config } from '../config/config.ts';
 import { rows, type SettingName, type SettingValues, settingNames } from '../config/definitions.ts';
 import type { ConfigOverrides } from '../store/config-overrides.ts';
 
-const INTERVAL = 'group.streams.assignment.interval.ms';
+const ASSIGNMENT_INTERVAL = 'group.streams.assignment.interval.ms';
 /** The name that stands for all brokers. */
 const ALL_BROKERS = '';
 
@@ -20,27 +20,32 @@ export class EffectiveGroupSettings implements SettingsPort {
   readonly #overrides: ConfigOverrides;
   readonly #nodeId: string;
   readonly #log: Log;
-  readonly #ofGroups = new Map<string, GroupSettings>();
+  readonly #byGroup = new Map<string, GroupSettings>();
   #broker: BrokerGroupSettings;
-  #shared: GroupSettings;
+  #defaults: GroupSettings;
 
-  constructor(parts: { config: Config; overrides: ConfigOverrides; nodeId: number; log: Log }) {
-    const { config, overrides, nodeId, log } = parts;
+  constructor(dependencies: {
+    config: Config;
+    overrides: ConfigOverrides;
+    nodeId: number;
+    log: Log;
+  }) {
+    const { config, overrides, nodeId, log } = dependencies;
     this.#config = config;
     this.#overrides = overrides;
     this.#nodeId = String(nodeId);
     this.#log = log;
-    this.#broker = this.#makeBroker();
-    this.#shared = this.#resolve(new Map());
-    for (const groupId of overrides.names('group')) this.#take(groupId);
+    this.#broker = this.#resolveBroker();
+    this.#defaults = this.#resolve(new Map());
+    for (const groupId of overrides.names('group')) this.#refreshGroup(groupId);
     overrides.onChange((kind, name) => {
-      if (kind === 'group') this.#take(name);
-      else this.#takeBroker();
+      if (kind === 'group') this.#refreshGroup(name);
+      else this.#refreshBroker();
     });
   }
 
   group(groupId: string): GroupSettings {
-    return this.#ofGroups.get(groupId) ?? this.#shared;
+    return this.#byGroup.get(groupId) ?? this.#defaults;
   }
 
   /** The broker's own values in force. */
@@ -49,26 +54,28 @@ export class EffectiveGroupSettings implements SettingsPort {
   }
 
   /** The values of the start, below the dynamic ones that were set since. */
-  #makeBroker(): BrokerGroupSettings {
+  #resolveBroker(): BrokerGroupSettings {
     const { values, group } = this.#config;
     const broker = brokerGroupSettings({ ...values, ...this.#dynamicValues() }, group);
     const { assignmentIntervalMs, assignmentIntervalMsMin, assignmentIntervalMsMax } = broker;
-    const inBounds = Math.min(
+    const clampedMs = Math.min(
       Math.max(assignmentIntervalMs, assignmentIntervalMsMin),
       assignmentIntervalMsMax,
     );
-    if (inBounds === assignmentIntervalMs) return broker;
+    if (clampedMs === assignmentIntervalMs) return broker;
     // Brought back to its bounds, not refused (BC-4).
-    this.#warn(`${INTERVAL} is ${assignmentIntervalMs}, out of bounds: ${inBounds} is used`);
-    return { ...broker, assignmentIntervalMs: inBounds };
+    this.#warn(
+      `${ASSIGNMENT_INTERVAL} is ${assignmentIntervalMs}, out of bounds: ${clampedMs} is used`,
+    );
+    return { ...broker, assignmentIntervalMs: clampedMs };
   }
 
   /** Set on this node, else on all; what a later version does not take any more counts as not set. */
   #dynamicValues(): Partial<SettingValues> {
-    const found = settingNames.flatMap((name): [SettingName, unknown][] => {
+    const entries = settingNames.flatMap((name): [SettingName, unknown][] => {
       if (!rows[name].dynamic) return [];
-      const ofNode = this.#overrides.of('broker', this.#nodeId).get(name);
-      const text = ofNode ?? this.#overrides.of('broker', ALL_BROKERS).get(name);
+      const nodeValue = this.#overrides.of('broker', this.#nodeId).get(name);
+      const text = nodeValue ?? this.#overrides.of('broker', ALL_BROKERS).get(name);
       if (text === undefined) return [];
       const parsed = rows[name].parse(text.trim());
       if (parsed !== undefined) return [[name, parsed.value]];
@@ -76,27 +83,27 @@ export class EffectiveGroupSettings implements SettingsPort {
       return [];
     });
     // Each value was made by its own row, which is what the type says.
-    return Object.fromEntries(found) as Partial<SettingValues>;
+    return Object.fromEntries(entries) as Partial<SettingValues>;
   }
 
   #warn(text: string): void {
     this.#log.warn({}, `Setting of the broker: ${text}`);
   }
 
-  #takeBroker(): void {
-    this.#broker = this.#makeBroker();
-    this.#shared = this.#resolve(new Map());
-    for (const groupId of this.#overrides.names('group')) this.#take(groupId);
+  #refreshBroker(): void {
+    this.#broker = this.#resolveBroker();
+    this.#defaults = this.#resolve(new Map());
+    for (const groupId of this.#overrides.names('group')) this.#refreshGroup(groupId);
   }
 
-  #take(groupId: string): void {
-    const own = this.#overrides.of('group', groupId);
-    if (own.size === 0) this.#ofGroups.delete(groupId);
-    else this.#ofGroups.set(groupId, this.#resolve(own, groupId));
+  #refreshGroup(groupId: string): void {
+    const overrides = this.#overrides.of('group', groupId);
+    if (overrides.size === 0) this.#byGroup.delete(groupId);
+    else this.#byGroup.set(groupId, this.#resolve(overrides, groupId));
   }
 
-  #resolve(own: ReadonlyMap<string, string>, groupId?: string): GroupSettings {
-    return resolveGroupSettings(this.#broker, own, (text) =>
+  #resolve(overrides: ReadonlyMap<string, string>, groupId?: string): GroupSettings {
+    return resolveGroupSettings(this.#broker, overrides, (text) =>
       this.#log.warn({ groupId }, `Setting of a group: ${text}`),
     );
   }

@@ -12,20 +12,25 @@ const FRAME_COMPLETION_MS = 30_000;
 
 /** The addresses of the process: one for a standalone coordinator, one more for each upstream node of a gateway. */
 export class Listeners {
-  readonly #parts: { config: Config; dispatch: () => Dispatch; metrics: Metrics; log: Log };
-  readonly #open: Listener[] = [];
+  readonly #dependencies: { config: Config; dispatch: () => Dispatch; metrics: Metrics; log: Log };
+  readonly #listeners: Listener[] = [];
   #isStopped = false;
 
-  constructor(parts: { config: Config; dispatch: () => Dispatch; metrics: Metrics; log: Log }) {
-    this.#parts = parts;
+  constructor(dependencies: {
+    config: Config;
+    dispatch: () => Dispatch;
+    metrics: Metrics;
+    log: Log;
+  }) {
+    this.#dependencies = dependencies;
   }
 
   /** Rejects with `ListenError` when the address cannot be had, or all of them are being closed. */
   async open(listen: HostPort, nodeId: ListenerInfo['nodeId']): Promise<Listener> {
-    this.#refuseIfStopped(listen);
-    const { config, dispatch, metrics, log } = this.#parts;
+    this.#throwIfStopped(listen);
+    const { config, dispatch, metrics, log } = this.#dependencies;
     const { advertised, server } = config;
-    const isFirst = this.#open.length === 0;
+    const isFirst = this.#listeners.length === 0;
     const listener = await openListener({
       host: listen.host,
       port: listen.port,
@@ -49,13 +54,13 @@ export class Listeners {
       metrics: metrics.server,
     });
     if (this.#isStopped) await listener.stop(0);
-    this.#refuseIfStopped(listen);
-    this.#open.push(listener);
+    this.#throwIfStopped(listen);
+    this.#listeners.push(listener);
     return listener;
   }
 
   /** A broker upstream may be heard of at any time. */
-  #refuseIfStopped(listen: HostPort): void {
+  #throwIfStopped(listen: HostPort): void {
     if (!this.#isStopped) return;
     const text = `Cannot listen on ${formatHostPort(listen)}: all addresses are being closed`;
     throw new ListenError('ECANCELED', text, { cause: undefined });
@@ -63,13 +68,13 @@ export class Listeners {
 
   /** All of them, as they are advertised; first the one to begin at. */
   addresses(): readonly HostPort[] {
-    return this.#open.map(({ info: { host, port } }) => ({ host, port }));
+    return this.#listeners.map(({ info: { host, port } }) => ({ host, port }));
   }
 
   /** Those that stand for upstream nodes, by node id; a node may come later. */
   nodeAddresses(): ReadonlyMap<number, HostPort> {
     const addresses = new Map<number, HostPort>();
-    for (const { info } of this.#open.slice(1)) {
+    for (const { info } of this.#listeners.slice(1)) {
       if (info.nodeId !== 'bootstrap')
         addresses.set(info.nodeId, { host: info.host, port: info.port });
     }
@@ -79,6 +84,6 @@ export class Listeners {
   /** Stops all of them, and opens none from now on. */
   async stop(graceMs: number): Promise<void> {
     this.#isStopped = true;
-    await Promise.all(this.#open.map((listener) => listener.stop(graceMs)));
+    await Promise.all(this.#listeners.map((listener) => listener.stop(graceMs)));
   }
 }

@@ -3,7 +3,7 @@ import type { JournalPort, Log, RecordLog } from '../../actors/ports.ts';
 import type { Config } from '../config/config.ts';
 import { systemClock } from '../lib/clock.ts';
 import { ConfigOverrides } from '../store/config-overrides.ts';
-import { type Identity, keepIdentity, keepUpstream } from '../store/identity.ts';
+import { bindToCluster, type Identity, loadIdentity } from '../store/identity.ts';
 import type { KeyValues } from '../store/key-values.ts';
 import { type JournalReader, LevelJournal } from '../store/level/level-journal.ts';
 import { LevelKeyValues } from '../store/level/level-key-values.ts';
@@ -20,7 +20,7 @@ export type Storage = {
   readonly identity: Identity;
   readonly addresses: StoredAddresses;
   /** Rejects with `StoreError` when the store goes with another cluster. */
-  keepUpstream(clusterId: string): Promise<void>;
+  bindToCluster(clusterId: string): Promise<void>;
   close(): Promise<void>;
 };
 
@@ -35,10 +35,10 @@ export async function openStorage(config: Config, log: Log): Promise<Storage> {
           clock: systemClock,
         });
   try {
-    const identity = await keepIdentity(keyValues, {
+    const identity = await loadIdentity(keyValues, {
       random: randomBytes,
       mode: config.upstream === undefined ? 'standalone' : 'gateway',
-      place: config.store.dataDir,
+      dataDir: config.store.dataDir,
       ...config.identity,
     });
     const recordLog = new LevelLog(keyValues, systemClock);
@@ -51,8 +51,8 @@ export async function openStorage(config: Config, log: Log): Promise<Storage> {
       overrides: await ConfigOverrides.open(keyValues),
       identity,
       addresses: new StoredAddresses(keyValues),
-      keepUpstream: (clusterId) =>
-        keepUpstream(keyValues, { clusterId, place: config.store.dataDir }),
+      bindToCluster: (clusterId) =>
+        bindToCluster(keyValues, { clusterId, dataDir: config.store.dataDir }),
       async close() {
         await journal.close();
         await recordLog.close();

@@ -7,7 +7,7 @@ export async function withTimeout<T>(
   work: Promise<T>,
 ): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
-    const stop = clock.after(timeoutMs, () => resolve(undefined));
-    work.then(resolve, reject).finally(stop);
+    const cancelTimer = clock.after(timeoutMs, () => resolve(undefined));
+    work.then(resolve, reject).finally(cancelTimer);
   });
 }

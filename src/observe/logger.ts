@@ -8,7 +8,7 @@ export type Logger = { readonly log: Log; flush(): void };
 
 const STANDARD_ERROR = 2;
 /** Log lines that nobody takes are dropped beyond this many bytes, rather than kept. */
-const HELD_BYTES_MAX = 8 * 1_024 * 1_024;
+const BUFFER_BYTES_MAX = 8 * 1_024 * 1_024;
 
 /**
  * A log on standard error: JSON lines, or text for people when `log.pretty` says so. A field named `err` or `error`
@@ -17,14 +17,14 @@ const HELD_BYTES_MAX = 8 * 1_024 * 1_024;
  * @param isTerminal what `auto` stands for.
  */
 export function createLogger(
-  { level, pretty: prettiness }: LogConfig,
+  { level, pretty: prettyMode }: LogConfig,
   { isTerminal }: { readonly isTerminal: boolean },
 ): Logger {
-  const forPeople = prettiness === 'true' || (prettiness === 'auto' && isTerminal);
+  const isPretty = prettyMode === 'true' || (prettyMode === 'auto' && isTerminal);
   // People read along, so their lines leave at once. For machines the write is taken off the event loop.
-  const destination = forPeople
+  const destination = isPretty
     ? pretty({ destination: STANDARD_ERROR, sync: true, colorize: isTerminal })
-    : pino.destination({ dest: STANDARD_ERROR, sync: false, maxLength: HELD_BYTES_MAX });
+    : pino.destination({ dest: STANDARD_ERROR, sync: false, maxLength: BUFFER_BYTES_MAX });
   const log = pino(
     {
       level,

@@ -11,7 +11,7 @@ import { SecondsHistogram, type SecondsSeries } from './seconds-histogram.ts';
 import { targetMetrics } from './target-metrics.ts';
 
 /** What the server reports: the methods of its own port of the same name. */
-type ServerNumbers = {
+type ServerMetrics = {
   connectionOpened(): void;
   connectionClosed(): void;
   connectionRefused(): void;
@@ -24,9 +24,9 @@ type ServerNumbers = {
 /** The numbers of one process and their text. */
 export type Metrics = {
   readonly runtime: RuntimeMetrics;
-  readonly server: ServerNumbers;
+  readonly server: ServerMetrics;
   /** The process of a user's own assignor ended by itself while nothing was asked of it. */
-  readonly moduleEndedIdle: (assignor: string, fault: ModuleFaultName) => void;
+  readonly moduleExitedIdle: (assignor: string, fault: ModuleFaultName) => void;
   /** Says where gauges about groups come from; they are read at every scrape. */
   watchShards(shards: () => readonly ShardStatus[]): void;
   /** As {@link watchShards}, of a gateway's groups upstream: how many are held, or why they are not. */
@@ -74,32 +74,32 @@ export function createMetrics(): Metrics {
   }).set({ version: VERSION }, 1);
   let shards: () => readonly ShardStatus[] = () => [];
   // One look per scrape: it counts every group, and all gauges show the same moment.
-  let seen: readonly ShardStatus[] = [];
-  addShardGauges(registry, () => seen);
+  let snapshot: readonly ShardStatus[] = [];
+  addShardGauges(registry, () => snapshot);
   return {
     runtime: runtimeMetrics(registry),
-    server: serverNumbers(registry),
-    moduleEndedIdle: idleEndCounter(registry),
+    server: serverMetrics(registry),
+    moduleExitedIdle: idleExitCounter(registry),
     watchShards: (source) => {
       shards = source;
     },
     watchPlaceholders: (counts) => addPlaceholderGauge(registry, counts),
     contentType: registry.contentType,
     text: () => {
-      seen = shards();
+      snapshot = shards();
       return registry.metrics();
     },
   };
 }
 
-function idleEndCounter(registry: Registry): Metrics['moduleEndedIdle'] {
-  const ends = new Counter({
+function idleExitCounter(registry: Registry): Metrics['moduleExitedIdle'] {
+  const exits = new Counter({
     name: 'assignor_idle_end_count',
     help: "Processes of a user's own assignor that ended while nothing was asked of them, by assignor and reason",
     labelNames: ['assignor', 'reason'],
     registers: [registry],
   });
-  return (assignor, reason) => ends.inc({ assignor, reason });
+  return (assignor, reason) => exits.inc({ assignor, reason });
 }
 
 function addPlaceholderGauge(
@@ -112,8 +112,8 @@ function addPlaceholderGauge(
     labelNames: ['state'],
     registers: [registry],
     collect() {
-      const now = counts();
-      for (const state of PLACEHOLDER_STATES) this.set({ state }, now.get(state) ?? 0);
+      const current = counts();
+      for (const state of PLACEHOLDER_STATES) this.set({ state }, current.get(state) ?? 0);
     },
   });
 }
@@ -122,7 +122,7 @@ function addShardGauges(registry: Registry, shards: () => readonly ShardStatus[]
   const sum = (count: (status: ShardStatus) => number) =>
     shards().reduce((total, status) => total + count(status), 0);
   const registers = [registry];
-  const single = (name: string, help: string, count: (status: ShardStatus) => number) =>
+  const addSumGauge = (name: string, help: string, count: (status: ShardStatus) => number) =>
     new Gauge({
       name,
       help,
@@ -172,10 +172,10 @@ function addShardGauges(registry: Registry, shards: () => readonly ShardStatus[]
         );
     },
   });
-  single('streams_group_member_count', 'Members of streams groups', ({ members }) => members);
+  addSumGauge('streams_group_member_count', 'Members of streams groups', ({ members }) => members);
   const offsetsHelp = 'Committed offsets held here; those of a gateway lie upstream, uncounted';
-  single('offset_count', offsetsHelp, ({ committedOffsets }) => committedOffsets);
-  single('event_queue_size', 'Messages waiting in mailboxes', ({ queued }) => queued);
+  addSumGauge('offset_count', offsetsHelp, ({ committedOffsets }) => committedOffsets);
+  addSumGauge('event_queue_size', 'Messages waiting in mailboxes', ({ queued }) => queued);
 }
 
 /** A counter whose hot side is one addition. */
@@ -200,22 +200,22 @@ function histogram(
   name: string,
   family: { help: string; labelName?: string },
 ): SecondsHistogram {
-  const made = new SecondsHistogram(name, family);
+  const created = new SecondsHistogram(name, family);
   // A registry needs `name` and `get()` alone; prom-client types the classes it ships.
-  registry.registerMetric(made as unknown as Metric);
-  return made;
+  registry.registerMetric(created as unknown as Metric);
+  return created;
 }
 
 function runtimeMetrics(registry: Registry): RuntimeMetrics {
   const seconds = (name: string, help: string) => histogram(registry, name, { help }).labelled();
-  const ran = seconds('event_processing_time_seconds', "Time of a turn of a shard's mailbox");
+  const processed = seconds('event_processing_time_seconds', "Time of a turn of a shard's mailbox");
   const committed = seconds('event_purgatory_time_seconds', 'Time from applied to committed');
   const loaded = seconds('partition_load_time_seconds', 'Time to load a shard');
   const runs = histogram(registry, 'background_processing_time_seconds', {
     help: 'Time of an assignment on its thread, or in all where that is not known, by what became of it',
     labelName: 'outcome',
   });
-  const runsBy = {
+  const runsByOutcome = {
     assigned: runs.labelled('assigned'),
     failed: runs.labelled('failed'),
   };
@@ -223,7 +223,7 @@ function runtimeMetrics(registry: Registry): RuntimeMetrics {
     'background_queue_time_seconds',
     'Time of an assignment before and after its thread',
   );
-  const standIns = new Counter({
+  const fallbacks = new Counter({
     name: 'assignor_fallback_count',
     help: "Assignments by one of Headgate's assignors in place of a user's own, by that one and what was wrong with it",
     labelNames: ['assignor', 'reason'],
@@ -238,19 +238,19 @@ function runtimeMetrics(registry: Registry): RuntimeMetrics {
     offsetsCommitted: meter(registry, 'offset_commit_count', 'Offsets in accepted commits'),
     offsetsDeleted: meter(registry, 'offset_deletion_count', 'Offsets deleted by request'),
     offsetsExpired: meter(registry, 'offset_expiration_count', 'Offsets expired'),
-    processed: (runMs) => ran.observeMs(runMs),
+    processed: (runMs) => processed.observeMs(runMs),
     committed: (waitMs) => committed.observeMs(waitMs),
     loaded: (ms) => loaded.observeMs(ms),
-    fallbackUsed: ({ insteadOf, fault }) => standIns.inc({ assignor: insteadOf, reason: fault }),
+    fallbackUsed: ({ insteadOf, fault }) => fallbacks.inc({ assignor: insteadOf, reason: fault }),
     assignmentRun: (outcome, ms, threadMs) => {
-      runsBy[outcome].observeMs(threadMs ?? ms);
+      runsByOutcome[outcome].observeMs(threadMs ?? ms);
       if (threadMs !== undefined) queued.observeMs(Math.max(0, ms - threadMs));
     },
     targetInstalled: targetMetrics(registry),
   };
 }
 
-function serverNumbers(registry: Registry): ServerNumbers {
+function serverMetrics(registry: Registry): ServerMetrics {
   let open = 0;
   new Gauge({
     name: 'connection_count',
@@ -274,8 +274,8 @@ function serverNumbers(registry: Registry): ServerNumbers {
   });
   const byKey = new Map<number, SecondsSeries>();
   const seriesOf = (apiKey: number) => {
-    const known = byKey.get(apiKey);
-    if (known !== undefined) return known;
+    const existing = byKey.get(apiKey);
+    if (existing !== undefined) return existing;
     // Keys come from the wire: those without a name share one series, so that the set stays closed.
     const name = apiByKey(apiKey)?.name;
     const series = requests.labelled(name ?? 'other');

@@ -34,11 +34,11 @@ export class SecondsHistogram {
 
   /** The series of one label value, or the only one; values are from a closed set. Keep it where it is filled often. */
   labelled(value = ''): SecondsSeries {
-    const known = this.series.get(value);
-    if (known !== undefined) return known;
-    const made = new SecondsSeries();
-    this.series.set(value, made);
-    return made;
+    const existing = this.series.get(value);
+    if (existing !== undefined) return existing;
+    const created = new SecondsSeries();
+    this.series.set(value, created);
+    return created;
   }
 
   /** What prom-client asks of a metric. */
@@ -50,14 +50,14 @@ export class SecondsHistogram {
   private *samples(): Iterable<Sample> {
     for (const [value, series] of this.series) {
       const labels = this.labelName === undefined ? {} : { [this.labelName]: value };
-      let below = 0;
-      for (const [at, bound] of [...BOUNDS_SECONDS, '+Inf'].entries()) {
-        below += series.counts[at] ?? 0;
+      let cumulative = 0;
+      for (const [index, bound] of [...BOUNDS_SECONDS, '+Inf'].entries()) {
+        cumulative += series.counts[index] ?? 0;
         const metricName = `${this.name}_bucket`;
-        yield { metricName, labels: { ...labels, le: bound }, value: below };
+        yield { metricName, labels: { ...labels, le: bound }, value: cumulative };
       }
       yield { metricName: `${this.name}_sum`, labels, value: series.sumMs / 1_000 };
-      yield { metricName: `${this.name}_count`, labels, value: below };
+      yield { metricName: `${this.name}_count`, labels, value: cumulative };
     }
   }
 }
@@ -70,9 +70,9 @@ export class SecondsSeries {
 
   observeMs(ms: number): void {
     const seconds = ms / 1_000;
-    let at = 0;
-    while (at < BOUNDS_SECONDS.length && seconds > (BOUNDS_SECONDS[at] ?? 0)) at++;
-    this.counts[at] = (this.counts[at] ?? 0) + 1;
+    let index = 0;
+    while (index < BOUNDS_SECONDS.length && seconds > (BOUNDS_SECONDS[index] ?? 0)) index++;
+    this.counts[index] = (this.counts[index] ?? 0) + 1;
     this.sumMs += ms;
   }
 }

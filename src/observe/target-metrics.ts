@@ -5,7 +5,7 @@ import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts
 const SPREAD_BOUNDS = [0, 1, 2, 5, 10, 20, 50, 100, 1_000];
 
 /** Counts what installed targets move, and how even they are: of all groups together, as groups are no closed set. */
-export function targetMetrics(registry: Registry): (figures: QualityMetrics) => void {
+export function targetMetrics(registry: Registry): (quality: QualityMetrics) => void {
   const registers = [registry];
   const counter = (name: string, help: string) => new Counter({ name, help, registers });
   const moved = counter(
@@ -20,7 +20,7 @@ export function targetMetrics(registry: Registry): (figures: QualityMetrics) => 
     'streams_group_stateful_task_move_count',
     'Moves of active tasks with state',
   );
-  const built = counter(
+  const newReplicas = counter(
     'streams_group_task_copy_count',
     'Copies of tasks with state that targets gave to processes which held none',
   );
@@ -34,12 +34,12 @@ export function targetMetrics(registry: Registry): (figures: QualityMetrics) => 
     'streams_group_stateful_task_spread',
     'Most minus least active tasks with state of a member, per target',
   );
-  return (figures) => {
-    moved.inc(figures.moved);
-    excess.inc(Math.max(0, figures.moved - figures.leastMoved));
-    statefulMoved.inc(figures.statefulMoved);
-    built.inc(figures.copiesBuilt);
-    activeSpread.observe(figures.activeSpread);
-    if (figures.statefulTasks > 0) statefulSpread.observe(figures.statefulSpread);
+  return (quality) => {
+    moved.inc(quality.moved);
+    excess.inc(Math.max(0, quality.moved - quality.leastMoved));
+    statefulMoved.inc(quality.statefulMoved);
+    newReplicas.inc(quality.copiesBuilt);
+    activeSpread.observe(quality.activeSpread);
+    if (quality.statefulTasks > 0) statefulSpread.observe(quality.statefulSpread);
   };
 }

@@ -7,9 +7,9 @@ import { SerialQueue } from './serial.ts';
 export type OverrideKind = 'broker' | 'group';
 
 /** The byte on disk is the protocol's number of the resource type. */
-const kindBytes: Readonly<Record<OverrideKind, number>> = { broker: 4, group: 32 };
+const RESOURCE_TYPES: Readonly<Record<OverrideKind, number>> = { broker: 4, group: 32 };
 
-const none: ReadonlyMap<string, string> = new Map();
+const NO_OVERRIDES: ReadonlyMap<string, string> = new Map();
 
 /** Settings as texts, by name. */
 export type Overrides = ReadonlyMap<string, string>;
@@ -44,7 +44,7 @@ export class ConfigOverrides {
 
   /** What was set on the resource; the same map until that changes, empty when there is nothing. */
   of(kind: OverrideKind, name: string): Overrides {
-    return this.#values[kind].get(name) ?? none;
+    return this.#values[kind].get(name) ?? NO_OVERRIDES;
   }
 
   /** Names of the resources that have values of their own, ascending. */
@@ -57,20 +57,20 @@ export class ConfigOverrides {
    * change between its look and the write; what it returns other than undefined is given back and nothing is changed.
    * Taking away the last value removes the resource (GC-9). Rejects with `StoreError` when it could not be kept.
    */
-  alter<TRefusal>(
+  alter<TError>(
     kind: OverrideKind,
     name: string,
     changes: ReadonlyMap<string, string | null>,
     options: {
-      readonly validate: (wanted: Overrides) => TRefusal | undefined;
+      readonly validate: (updated: Overrides) => TError | undefined;
       readonly validateOnly: boolean;
     },
-  ): Promise<TRefusal | undefined> {
+  ): Promise<TError | undefined> {
     return this.#changes.run(async () => {
-      const wanted = withChanges(this.of(kind, name), changes);
-      const refusal = options.validate(wanted);
-      if (refusal !== undefined || options.validateOnly) return refusal;
-      await this.#keep(kind, name, wanted);
+      const updated = withChanges(this.of(kind, name), changes);
+      const error = options.validate(updated);
+      if (error !== undefined || options.validateOnly) return error;
+      await this.#persist(kind, name, updated);
       for (const listener of this.#listeners) listener(kind, name);
       return undefined;
     });
@@ -81,15 +81,19 @@ export class ConfigOverrides {
     this.#listeners.push(listener);
   }
 
-  async #keep(kind: OverrideKind, name: string, wanted: Overrides): Promise<void> {
-    const key = keyOf(prefixes.overrides, Buffer.of(kindBytes[kind]), Buffer.from(name, 'utf8'));
-    if (wanted.size === 0) {
+  async #persist(kind: OverrideKind, name: string, updated: Overrides): Promise<void> {
+    const key = keyOf(
+      prefixes.overrides,
+      Buffer.of(RESOURCE_TYPES[kind]),
+      Buffer.from(name, 'utf8'),
+    );
+    if (updated.size === 0) {
       await this.#keyValues.write([{ type: 'del', key }], { sync: true });
       this.#values[kind].delete(name);
     } else {
-      const value = toJson([...wanted]);
+      const value = toJson([...updated]);
       await this.#keyValues.write([{ type: 'put', key, value }], { sync: true });
-      this.#values[kind].set(name, wanted);
+      this.#values[kind].set(name, updated);
     }
   }
 }
@@ -108,7 +112,7 @@ export function withChanges(
 }
 
 async function readKind(keyValues: KeyValues, kind: OverrideKind): Promise<Map<string, Overrides>> {
-  const prefix = keyOf(prefixes.overrides, Buffer.of(kindBytes[kind]));
+  const prefix = keyOf(prefixes.overrides, Buffer.of(RESOURCE_TYPES[kind]));
   const values = new Map<string, Overrides>();
   for await (const entries of keyValues.scan(keysUnder(prefix))) {
     for (const [key, value] of entries) {

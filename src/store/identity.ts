@@ -14,7 +14,7 @@ export type Identity = {
 };
 
 /** Node id where the settings name none. */
-const FIRST_NODE_ID = 1;
+const DEFAULT_NODE_ID = 1;
 
 /**
  * Gives the identity kept in the store, made at the first call. What the settings name goes before what was kept and
@@ -25,36 +25,37 @@ const FIRST_NODE_ID = 1;
  *
  * Source: records-and-configs 7.2, cluster.id and node.id.
  */
-export async function keepIdentity(
+export async function loadIdentity(
   keyValues: KeyValues,
   options: {
     readonly random: RandomBytes;
     readonly mode: Mode;
-    readonly place: string;
+    readonly dataDir: string;
     readonly clusterId?: string | undefined;
     readonly nodeId?: number | undefined;
   },
 ): Promise<Identity> {
-  const { mode, place } = options;
+  const { mode, dataDir } = options;
   const key = keyOf(prefixes.identity);
   const stored = await keyValues.get(key);
   // A store of before modes were kept takes the one it is opened in.
-  const kept: Partial<Identity> = stored === undefined ? {} : JSON.parse(stored.toString('utf8'));
-  if (kept.mode !== undefined && kept.mode !== mode) {
-    const reason = `it belongs to a ${kept.mode} coordinator, and this is a ${mode} one`;
-    const text = `Open the store in ${place}: ${reason}; give it a folder of its own (--data-dir)`;
+  const previous: Partial<Identity> =
+    stored === undefined ? {} : JSON.parse(stored.toString('utf8'));
+  if (previous.mode !== undefined && previous.mode !== mode) {
+    const reason = `it belongs to a ${previous.mode} coordinator, and this is a ${mode} one`;
+    const text = `Open the store in ${dataDir}: ${reason}; give it a folder of its own (--data-dir)`;
     throw new StoreError('wrongMode', text);
   }
   const identity = {
-    clusterId: options.clusterId ?? kept.clusterId ?? generateUuid(options.random),
-    nodeId: options.nodeId ?? kept.nodeId ?? FIRST_NODE_ID,
+    clusterId: options.clusterId ?? previous.clusterId ?? generateUuid(options.random),
+    nodeId: options.nodeId ?? previous.nodeId ?? DEFAULT_NODE_ID,
     mode,
   };
-  const isNew = (Object.keys(identity) as (keyof Identity)[]).some(
-    (name) => identity[name] !== kept[name],
+  const hasChanged = (Object.keys(identity) as (keyof Identity)[]).some(
+    (name) => identity[name] !== previous[name],
   );
-  if (isNew) {
-    const value = toJson({ ...kept, ...identity });
+  if (hasChanged) {
+    const value = toJson({ ...previous, ...identity });
     await keyValues.write([{ type: 'put', key, value }], { sync: true });
   }
   return identity;
@@ -66,19 +67,19 @@ export async function keepIdentity(
  * @param options.place what a refusal calls the store.
  * @throws `StoreError` `wrongCluster` for another cluster than the first; nothing was written.
  */
-export async function keepUpstream(
+export async function bindToCluster(
   keyValues: KeyValues,
-  { clusterId, place }: { readonly clusterId: string; readonly place: string },
+  { clusterId, dataDir }: { readonly clusterId: string; readonly dataDir: string },
 ): Promise<void> {
   const key = keyOf(prefixes.identity);
   const stored = await keyValues.get(key);
-  const kept = stored === undefined ? {} : JSON.parse(stored.toString('utf8'));
-  if (kept.upstream === clusterId) return;
-  if (kept.upstream !== undefined) {
-    const reason = `it goes with the cluster ${kept.upstream}, and upstream is ${clusterId}`;
-    const text = `Use the store in ${place}: ${reason}; give it a folder of its own (--data-dir)`;
+  const previous = stored === undefined ? {} : JSON.parse(stored.toString('utf8'));
+  if (previous.upstream === clusterId) return;
+  if (previous.upstream !== undefined) {
+    const reason = `it goes with the cluster ${previous.upstream}, and upstream is ${clusterId}`;
+    const text = `Use the store in ${dataDir}: ${reason}; give it a folder of its own (--data-dir)`;
     throw new StoreError('wrongCluster', text);
   }
-  const value = toJson({ ...kept, upstream: clusterId });
+  const value = toJson({ ...previous, upstream: clusterId });
   await keyValues.write([{ type: 'put', key, value }], { sync: true });
 }

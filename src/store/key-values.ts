@@ -36,11 +36,11 @@ export interface KeyValues {
 /** Every key that begins with `prefix`. */
 export function keysUnder(prefix: Buffer): KeyRange {
   const to = Buffer.from(prefix);
-  for (let at = to.length - 1; at >= 0; at--) {
-    const byte = to[at] ?? 0;
+  for (let index = to.length - 1; index >= 0; index--) {
+    const byte = to[index] ?? 0;
     if (byte < 0xff) {
-      to[at] = byte + 1;
-      return { from: prefix, to: to.subarray(0, at + 1) };
+      to[index] = byte + 1;
+      return { from: prefix, to: to.subarray(0, index + 1) };
     }
   }
   throw new RangeError(`Find the end of a prefix: ${prefix.toString('hex')} has no key after it`);

@@ -10,12 +10,12 @@ export class MemoryKeyValues implements KeyValues {
   #closed = false;
 
   async get(key: Buffer): Promise<Buffer | undefined> {
-    this.#refuseIfClosed();
+    this.#throwIfClosed();
     return this.#values.get(key.toString('latin1'));
   }
 
   async *scan(range: KeyRange, options: ScanOptions = {}): AsyncGenerator<readonly Entry[]> {
-    this.#refuseIfClosed();
+    this.#throwIfClosed();
     const from = range.from.toString('latin1');
     const to = range.to.toString('latin1');
     const keys = [...this.#values.keys()].filter((key) => key >= from && key < to).sort();
@@ -23,13 +23,13 @@ export class MemoryKeyValues implements KeyValues {
     const entries = keys
       .slice(0, options.limit ?? keys.length)
       .map((key): Entry => [Buffer.from(key, 'latin1'), this.#values.get(key) ?? Buffer.alloc(0)]);
-    for (let at = 0; at < entries.length; at += CHUNK_ENTRIES) {
-      yield entries.slice(at, at + CHUNK_ENTRIES);
+    for (let index = 0; index < entries.length; index += CHUNK_ENTRIES) {
+      yield entries.slice(index, index + CHUNK_ENTRIES);
     }
   }
 
   async write(changes: readonly Change[]): Promise<void> {
-    this.#refuseIfClosed();
+    this.#throwIfClosed();
     for (const change of changes) {
       const key = change.key.toString('latin1');
       if (change.type === 'put') this.#values.set(key, change.value);
@@ -41,7 +41,7 @@ export class MemoryKeyValues implements KeyValues {
     this.#closed = true;
   }
 
-  #refuseIfClosed(): void {
+  #throwIfClosed(): void {
     if (this.#closed) throw new StoreError('closed', 'Use the store: it is closed');
   }
 }

@@ -13,7 +13,7 @@ import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const REASON = new Error('Not wanted any more');
 
-async function listening(server: Server): Promise<number> {
+async function listen(server: Server): Promise<number> {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const address = server.address();
   return typeof address === 'object' ? (address?.port ?? 0) : 0;
@@ -29,39 +29,39 @@ describe('startCoordinator()', () => {
     inTemporaryFolder(async (folder) => {
       const sockets: Socket[] = [];
       const silent = createServer((socket) => sockets.push(socket.resume()));
-      const bootstrap = `127.0.0.1:${await listening(silent)}`;
+      const bootstrap = `127.0.0.1:${await listen(silent)}`;
       const log = new RecordingLogger();
-      const giveUp = new AbortController();
+      const controller = new AbortController();
       const config = configOf(folder, { 'upstream.bootstrap.servers': bootstrap });
-      const starting = rejectionOf(startCoordinator(config, { log, signal: giveUp.signal }));
+      const starting = rejectionOf(startCoordinator(config, { log, signal: controller.signal }));
       await until(() => sockets.some((socket) => socket.bytesRead > 0));
-      giveUp.abort(REASON);
+      controller.abort(REASON);
       expect(await starting).to.equal(REASON);
       await until(() => sockets.every((socket) => socket.destroyed));
       silent.close();
       expect(besidesRe2(log.told)).to.deep.equal([]);
       // The store is free again; but it is a gateway's.
-      const refusal = await rejectionOf(openCoordinator(folder));
-      expect(refusal).to.include({ name: 'StoreError', fault: 'wrongMode' });
+      const error = await rejectionOf(openCoordinator(folder));
+      expect(error).to.include({ name: 'StoreError', fault: 'wrongMode' });
     }));
 
   it('loads no shard before upstream is there: sessions would run out unheard (LOAD-1)', () =>
     inTemporaryFolder(async (folder) => {
       let connections = 0;
-      const away = createServer((socket) => {
+      const unavailable = createServer((socket) => {
         connections += 1;
         socket.destroy();
       });
-      const bootstrap = `127.0.0.1:${await listening(away)}`;
+      const bootstrap = `127.0.0.1:${await listen(unavailable)}`;
       const log = new RecordingLogger();
-      const giveUp = new AbortController();
+      const controller = new AbortController();
       const config = configOf(folder, { 'upstream.bootstrap.servers': bootstrap });
-      const starting = rejectionOf(startCoordinator(config, { log, signal: giveUp.signal }));
+      const starting = rejectionOf(startCoordinator(config, { log, signal: controller.signal }));
       await until(() => connections > 1);
       const debug = log.texts('debug');
-      giveUp.abort(REASON);
+      controller.abort(REASON);
       expect(await starting).to.equal(REASON);
-      away.close();
+      unavailable.close();
       expect(debug).not.to.include('Shard loaded');
     }));
 

@@ -29,28 +29,28 @@ describe('systemClock', () => {
 
   it('soon() calls back in order, and lets sockets be read before what a callback asks for', async () => {
     const order: string[] = [];
-    const note = (name: string) => () => void order.push(name);
+    const record = (name: string) => () => void order.push(name);
     systemClock.soon(() => {
       order.push('a');
-      systemClock.soon(note('after a'));
-      setImmediate(note('others'));
+      systemClock.soon(record('after a'));
+      setImmediate(record('others'));
     });
-    systemClock.soon(note('b'));
+    systemClock.soon(record('b'));
     await new Promise<void>((resolve) => systemClock.after(20, resolve));
     expect(order).to.deep.equal(['a', 'b', 'after a', 'others']);
   });
 
   it('soon() goes on behind a callback that throws', async () => {
-    const seen: string[] = [];
+    const events: string[] = [];
     const uncaught = process.listeners('uncaughtException');
     process.removeAllListeners('uncaughtException');
-    process.once('uncaughtException', (error) => seen.push(error.message));
+    process.once('uncaughtException', (error) => events.push(error.message));
     systemClock.soon(() => {
       throw new Error('thrown');
     });
-    systemClock.soon(() => seen.push('next'));
+    systemClock.soon(() => events.push('next'));
     await new Promise<void>((resolve) => systemClock.after(20, resolve));
     for (const listener of uncaught) process.on('uncaughtException', listener);
-    expect(seen).to.deep.equal(['thrown', 'next']);
+    expect(events).to.deep.equal(['thrown', 'next']);
   });
 });

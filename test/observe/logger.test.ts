@@ -4,7 +4,7 @@ import { expect } from 'chai';
 const MODULE = new URL('../../src/observe/logger.js', import.meta.url).href;
 
 /** What a process of its own writes to standard error. */
-function logged(config: object, calls: string): string {
+function captureStderr(config: object, calls: string): string {
   const script = `
     import { createLogger } from ${JSON.stringify(MODULE)};
     const { log, flush } = createLogger(${JSON.stringify(config)}, { isTerminal: false });
@@ -21,7 +21,7 @@ function logged(config: object, calls: string): string {
 
 describe('createLogger()', () => {
   it('writes one JSON object per event to standard error', () => {
-    const text = logged(
+    const text = captureStderr(
       { level: 'info', pretty: 'auto' },
       `log.debug({}, 'Hidden'); log.info({ groupId: 'g', epoch: 2n }, 'Group epoch raised');`,
     );
@@ -38,12 +38,12 @@ describe('createLogger()', () => {
   });
 
   it('writes text for people when told', () => {
-    const text = logged({ level: 'debug', pretty: 'true' }, `log.debug({ a: 1 }, 'Seen');`);
+    const text = captureStderr({ level: 'debug', pretty: 'true' }, `log.debug({ a: 1 }, 'Seen');`);
     expect(text).to.match(/^\[.*\] DEBUG: Seen\n {4}a: 1\n$/);
   });
 
   it('tells the type, message and cause of an error', () => {
-    const text = logged(
+    const text = captureStderr(
       { level: 'info', pretty: 'false' },
       `log.error({ error: new RangeError('No', { cause: new Error('Disk') }) }, 'Failed');`,
     );
@@ -54,6 +54,6 @@ describe('createLogger()', () => {
   });
 
   it('writes nothing when silent', () => {
-    expect(logged({ level: 'silent', pretty: 'false' }, `log.error({}, 'x');`)).to.equal('');
+    expect(captureStderr({ level: 'silent', pretty: 'false' }, `log.error({}, 'x');`)).to.equal('');
   });
 });

@@ -4,7 +4,7 @@ import { QUALITY_METRICS } from '../../machines/model/assignment-analysis.ts';
 import { VERSION } from '../../src/lib/version.ts';
 import { createMetrics } from '../../src/observe/metrics.ts';
 
-type FigureName = (typeof QUALITY_METRICS)[number];
+type QualityMetricName = (typeof QUALITY_METRICS)[number];
 
 const noGroups = { Empty: 0, NotReady: 0, Assigning: 0, Reconciling: 0, Stable: 0, Dead: 0 };
 
@@ -39,9 +39,9 @@ describe('createMetrics()', () => {
 
   it("counts by name and reason how often one of our assignors stood in for a user's own", async () => {
     const metrics = createMetrics();
-    const standIn = { assignor: 'sticky', insteadOf: 'mine', reason: 'anything' } as const;
+    const fallback = { assignor: 'sticky', insteadOf: 'mine', reason: 'anything' } as const;
     for (const fault of ['timeout', 'resting', 'timeout'] as const) {
-      metrics.runtime.fallbackUsed({ ...standIn, fault });
+      metrics.runtime.fallbackUsed({ ...fallback, fault });
     }
     expect(await linesOf(metrics.text(), 'assignor_fallback_count')).to.deep.equal([
       'assignor_fallback_count{assignor="mine",reason="timeout"} 2',
@@ -52,7 +52,7 @@ describe('createMetrics()', () => {
   it("counts by name and reason how often the process of a user's own assignor ended while idle", async () => {
     const metrics = createMetrics();
     for (const fault of ['ended', 'memory', 'ended'] as const) {
-      metrics.moduleEndedIdle('mine', fault);
+      metrics.moduleExitedIdle('mine', fault);
     }
     expect(await linesOf(metrics.text(), 'assignor_idle_end_count')).to.deep.equal([
       'assignor_idle_end_count{assignor="mine",reason="ended"} 2',
@@ -155,22 +155,22 @@ describe('createMetrics()', () => {
 
   it('counts what targets move, and how even they are', async () => {
     const metrics = createMetrics();
-    const figures = {
+    const quality = {
       ...(Object.fromEntries(QUALITY_METRICS.map((name) => [name, 0])) as Record<
-        FigureName,
+        QualityMetricName,
         number
       >),
       tagDiversity: [],
     };
     const stateful = { statefulTasks: 4, statefulMoved: 2, copiesBuilt: 3, statefulSpread: 1 };
     metrics.runtime.targetInstalled({
-      ...figures,
+      ...quality,
       ...stateful,
       moved: 5,
       leastMoved: 4,
       activeSpread: 2,
     });
-    metrics.runtime.targetInstalled({ ...figures, moved: 1, leastMoved: 2, activeSpread: 3 });
+    metrics.runtime.targetInstalled({ ...quality, moved: 1, leastMoved: 2, activeSpread: 3 });
     const lines = await linesOf(metrics.text(), 'streams_group(_\\w+)*_task');
     expect(lines.filter((line) => !/le="(0|1|\d\d+)"/.test(line))).to.deep.equal([
       'streams_group_task_move_count 6',

@@ -5,10 +5,10 @@ import { StoreError } from '../../src/store/store-error.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { ScriptedKeyValues } from '../support/store/scripted-key-values.ts';
 
-const welcome = { validate: () => undefined, validateOnly: false };
+const acceptAll = { validate: () => undefined, validateOnly: false };
 const set = (...pairs: [string, string | null][]) => new Map(pairs);
 
-async function everything(keyValues: KeyValues) {
+async function readAll(keyValues: KeyValues) {
   const overrides = await ConfigOverrides.open(keyValues);
   return (['broker', 'group'] as const).flatMap((kind) =>
     overrides.names(kind).map((name) => [kind, name, [...overrides.of(kind, name)]]),
@@ -19,10 +19,10 @@ describe('ConfigOverrides', () => {
   it('keeps values by resource over a restart, names of every kind apart', async () => {
     const keyValues = new ScriptedKeyValues();
     const overrides = await ConfigOverrides.open(keyValues);
-    await overrides.alter('group', '1', set(['a', '1'], ['__proto__', 'x']), welcome);
-    await overrides.alter('broker', '1', set(['b', '2']), welcome);
-    await overrides.alter('broker', '', set(['c', '3']), welcome);
-    expect(await everything(keyValues)).to.deep.equal([
+    await overrides.alter('group', '1', set(['a', '1'], ['__proto__', 'x']), acceptAll);
+    await overrides.alter('broker', '1', set(['b', '2']), acceptAll);
+    await overrides.alter('broker', '', set(['c', '3']), acceptAll);
+    expect(await readAll(keyValues)).to.deep.equal([
       ['broker', '', [['c', '3']]],
       ['broker', '1', [['b', '2']]],
       [
@@ -40,35 +40,35 @@ describe('ConfigOverrides', () => {
   it('removes a resource with its last value (GC-9)', async () => {
     const keyValues = new ScriptedKeyValues();
     const overrides = await ConfigOverrides.open(keyValues);
-    await overrides.alter('group', 'g', set(['a', '1'], ['b', '2']), welcome);
-    await overrides.alter('group', 'g', set(['a', null]), welcome);
+    await overrides.alter('group', 'g', set(['a', '1'], ['b', '2']), acceptAll);
+    await overrides.alter('group', 'g', set(['a', null]), acceptAll);
     expect(overrides.names('group')).to.deep.equal(['g']);
-    await overrides.alter('group', 'g', set(['b', null], ['never set', null]), welcome);
+    await overrides.alter('group', 'g', set(['b', null], ['never set', null]), acceptAll);
     expect(overrides.names('group')).to.deep.equal([]);
     expect([...overrides.of('group', 'g')]).to.deep.equal([]);
-    expect(await everything(keyValues)).to.deep.equal([]);
+    expect(await readAll(keyValues)).to.deep.equal([]);
   });
 
   it('alter() judges the complete set and changes nothing it refuses (GC-2)', async () => {
     const keyValues = new ScriptedKeyValues();
     const overrides = await ConfigOverrides.open(keyValues);
-    await overrides.alter('group', 'g', set(['a', '1']), welcome);
-    const seen: unknown[] = [];
-    const refusal = await overrides.alter('group', 'g', set(['b', '2']), {
-      validate: (wanted) => {
-        seen.push([...wanted]);
+    await overrides.alter('group', 'g', set(['a', '1']), acceptAll);
+    const validated: unknown[] = [];
+    const error = await overrides.alter('group', 'g', set(['b', '2']), {
+      validate: (updated) => {
+        validated.push([...updated]);
         return 'too many';
       },
       validateOnly: false,
     });
-    expect(refusal).to.equal('too many');
-    expect(seen).to.deep.equal([
+    expect(error).to.equal('too many');
+    expect(validated).to.deep.equal([
       [
         ['a', '1'],
         ['b', '2'],
       ],
     ]);
-    expect(await everything(keyValues)).to.deep.equal([['group', 'g', [['a', '1']]]]);
+    expect(await readAll(keyValues)).to.deep.equal([['group', 'g', [['a', '1']]]]);
   });
 
   it('alter() with validateOnly judges and stores nothing (GC-4)', async () => {
@@ -86,8 +86,8 @@ describe('ConfigOverrides', () => {
     await Promise.all(
       ['a', 'b', 'c'].map((name) =>
         overrides.alter('group', 'g', set([name, 'x']), {
-          validate: (wanted) => {
-            sizes.push(wanted.size);
+          validate: (updated) => {
+            sizes.push(updated.size);
             return undefined;
           },
           validateOnly: false,
@@ -100,24 +100,24 @@ describe('ConfigOverrides', () => {
   it('shows nothing that could not be kept, tells nobody, and goes on', async () => {
     const keyValues = new ScriptedKeyValues();
     const overrides = await ConfigOverrides.open(keyValues);
-    const told: string[] = [];
+    const notifications: string[] = [];
     overrides.onChange((kind, name) => {
-      told.push(`${kind} ${name}: ${[...overrides.of(kind, name)].join(' ')}`);
+      notifications.push(`${kind} ${name}: ${[...overrides.of(kind, name)].join(' ')}`);
     });
     keyValues.failNext();
-    const lost = rejectionOf(overrides.alter('group', 'g', set(['a', '1']), welcome));
-    const kept = overrides.alter('group', 'h', set(['b', '2']), welcome);
-    expect(await lost).to.be.instanceOf(StoreError);
-    await kept;
+    const failing = rejectionOf(overrides.alter('group', 'g', set(['a', '1']), acceptAll));
+    const succeeding = overrides.alter('group', 'h', set(['b', '2']), acceptAll);
+    expect(await failing).to.be.instanceOf(StoreError);
+    await succeeding;
     expect(overrides.names('group')).to.deep.equal(['h']);
-    expect(told).to.deep.equal(['group h: b,2']);
+    expect(notifications).to.deep.equal(['group h: b,2']);
   });
 
   it('of() gives the same map until the resource changes', async () => {
     const overrides = await ConfigOverrides.open(new ScriptedKeyValues());
-    await overrides.alter('group', 'g', set(['a', '1']), welcome);
+    await overrides.alter('group', 'g', set(['a', '1']), acceptAll);
     const before = overrides.of('group', 'g');
-    await overrides.alter('group', 'h', set(['a', '1']), welcome);
+    await overrides.alter('group', 'h', set(['a', '1']), acceptAll);
     expect(overrides.of('group', 'g')).to.equal(before);
     expect(overrides.of('group', 'none')).to.equal(overrides.of('broker', 'none'));
   });

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { keepIdentity, keepUpstream } from '../../src/store/identity.ts';
+import { bindToCluster, loadIdentity } from '../../src/store/identity.ts';
 import { keyOf, prefixes } from '../../src/store/layout.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
 import { generateUuid } from '../../src/store/uuid.ts';
@@ -9,27 +9,27 @@ import { rejectionOf } from '../support/rejection-of.ts';
 const zeros = (count: number) => new Uint8Array(count);
 const ones = (count: number) => new Uint8Array(count).fill(0xff);
 
-const kept = { random: zeros, mode: 'standalone', place: 'data' } as const;
+const options = { random: zeros, mode: 'standalone', dataDir: 'data' } as const;
 
 describe('keepIdentity()', () => {
   it('makes a cluster id once and keeps it', async () => {
     const keyValues = new MemoryKeyValues();
-    const first = await keepIdentity(keyValues, kept);
+    const first = await loadIdentity(keyValues, options);
     expect(first).to.deep.equal({
       clusterId: 'AAAAAAAAQACAAAAAAAAAAA',
       nodeId: 1,
       mode: 'standalone',
     });
-    expect(await keepIdentity(keyValues, { ...kept, random: ones })).to.deep.equal(first);
+    expect(await loadIdentity(keyValues, { ...options, random: ones })).to.deep.equal(first);
   });
 
   it('puts what the settings name before what was kept, and keeps that', async () => {
     const keyValues = new MemoryKeyValues();
-    await keepIdentity(keyValues, kept);
-    const named = { clusterId: 'test-cluster', nodeId: 7 };
-    const identity = { ...named, mode: 'standalone' };
-    expect(await keepIdentity(keyValues, { ...kept, ...named })).to.deep.equal(identity);
-    expect(await keepIdentity(keyValues, kept)).to.deep.equal(identity);
+    await loadIdentity(keyValues, options);
+    const configured = { clusterId: 'test-cluster', nodeId: 7 };
+    const identity = { ...configured, mode: 'standalone' };
+    expect(await loadIdentity(keyValues, { ...options, ...configured })).to.deep.equal(identity);
+    expect(await loadIdentity(keyValues, options)).to.deep.equal(identity);
   });
 });
 
@@ -40,13 +40,13 @@ describe('keepIdentity() of a store of the other mode', () => {
   ] as const) {
     it(`refuses a ${other} coordinator on the store of a ${mode} one`, async () => {
       const keyValues = new MemoryKeyValues();
-      const first = await keepIdentity(keyValues, { ...kept, mode });
-      const refused = keepIdentity(keyValues, { ...kept, mode: other, nodeId: 9 });
-      expect(await rejectionOf(refused)).to.include({
+      const first = await loadIdentity(keyValues, { ...options, mode });
+      const rejected = loadIdentity(keyValues, { ...options, mode: other, nodeId: 9 });
+      expect(await rejectionOf(rejected)).to.include({
         fault: 'wrongMode',
         message: `Open the store in data: it belongs to a ${mode} coordinator, and this is a ${other} one; give it a folder of its own (--data-dir)`,
       });
-      expect(await keepIdentity(keyValues, { ...kept, mode })).to.deep.equal(first);
+      expect(await loadIdentity(keyValues, { ...options, mode })).to.deep.equal(first);
     });
   }
 
@@ -55,28 +55,28 @@ describe('keepIdentity() of a store of the other mode', () => {
     const value = Buffer.from('{"clusterId":"old","nodeId":3}');
     await keyValues.write([{ type: 'put', key: keyOf(prefixes.identity), value }]);
     const identity = { clusterId: 'old', nodeId: 3, mode: 'gateway' };
-    expect(await keepIdentity(keyValues, { ...kept, mode: 'gateway' })).to.deep.equal(identity);
-    expect(await rejectionOf(keepIdentity(keyValues, kept))).to.include({ fault: 'wrongMode' });
+    expect(await loadIdentity(keyValues, { ...options, mode: 'gateway' })).to.deep.equal(identity);
+    expect(await rejectionOf(loadIdentity(keyValues, options))).to.include({ fault: 'wrongMode' });
   });
 });
 
 describe('keepUpstream()', () => {
   it('keeps the first cluster, beside the identity, and refuses another', async () => {
     const keyValues = new MemoryKeyValues();
-    const identity = await keepIdentity(keyValues, { ...kept, mode: 'gateway' });
-    await keepUpstream(keyValues, { clusterId: 'one', place: 'data' });
-    await keepUpstream(keyValues, { clusterId: 'one', place: 'data' });
-    const refused = keepUpstream(keyValues, { clusterId: 'two', place: 'data' });
-    const wanted = {
+    const identity = await loadIdentity(keyValues, { ...options, mode: 'gateway' });
+    await bindToCluster(keyValues, { clusterId: 'one', dataDir: 'data' });
+    await bindToCluster(keyValues, { clusterId: 'one', dataDir: 'data' });
+    const rejected = bindToCluster(keyValues, { clusterId: 'two', dataDir: 'data' });
+    const expected = {
       fault: 'wrongCluster',
       message:
         'Use the store in data: it goes with the cluster one, and upstream is two; give it a folder of its own (--data-dir)',
     };
-    expect(await rejectionOf(refused)).to.include(wanted);
-    const renamed = await keepIdentity(keyValues, { ...kept, mode: 'gateway', nodeId: 4 });
+    expect(await rejectionOf(rejected)).to.include(expected);
+    const renamed = await loadIdentity(keyValues, { ...options, mode: 'gateway', nodeId: 4 });
     expect(renamed).to.deep.equal({ ...identity, nodeId: 4 });
-    const again = keepUpstream(keyValues, { clusterId: 'two', place: 'data' });
-    expect(await rejectionOf(again)).to.include(wanted);
+    const again = bindToCluster(keyValues, { clusterId: 'two', dataDir: 'data' });
+    expect(await rejectionOf(again)).to.include(expected);
   });
 });
 

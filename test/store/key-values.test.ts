@@ -19,16 +19,16 @@ const bytes = (...values: number[]) => Buffer.from(values);
 const put = (key: Buffer, value: string) =>
   ({ type: 'put', key, value: Buffer.from(value) }) as const;
 
-async function scanned(
+async function scanAll(
   engine: KeyValues,
   range: KeyRange,
   options?: { readonly backwards?: boolean; readonly limit?: number },
 ): Promise<string[]> {
-  const found: string[] = [];
+  const pairs: string[] = [];
   for await (const entries of engine.scan(range, options)) {
-    for (const [key, value] of entries) found.push(`${key.toString('hex')}=${value}`);
+    for (const [key, value] of entries) pairs.push(`${key.toString('hex')}=${value}`);
   }
-  return found;
+  return pairs;
 }
 
 for (const [name, withEngine] of Object.entries(engines)) {
@@ -52,8 +52,8 @@ for (const [name, withEngine] of Object.entries(engines)) {
     it('write() lands in the order of the calls', () =>
       withEngine(async (engine) => {
         const key = bytes(9, 1);
-        const writes = Array.from({ length: 50 }, (_, at) =>
-          engine.write([put(key, String(at))], { sync: at % 2 === 0 }),
+        const writes = Array.from({ length: 50 }, (_, index) =>
+          engine.write([put(key, String(index))], { sync: index % 2 === 0 }),
         );
         await Promise.all(writes);
         expect((await engine.get(key))?.toString()).to.equal('49');
@@ -67,22 +67,22 @@ for (const [name, withEngine] of Object.entries(engines)) {
           { sync: false },
         );
         const range = keysUnder(bytes(9));
-        expect(await scanned(engine, range)).to.deep.equal(['09=x', '0901=x', '0980=x', '09ff=x']);
-        expect(await scanned(engine, range, { backwards: true, limit: 2 })).to.deep.equal([
+        expect(await scanAll(engine, range)).to.deep.equal(['09=x', '0901=x', '0980=x', '09ff=x']);
+        expect(await scanAll(engine, range, { backwards: true, limit: 2 })).to.deep.equal([
           '09ff=x',
           '0980=x',
         ]);
-        expect(await scanned(engine, range, { limit: 1 })).to.deep.equal(['09=x']);
+        expect(await scanAll(engine, range, { limit: 1 })).to.deep.equal(['09=x']);
       }));
 
     it('scan() gives more entries than fit one chunk, each once', () =>
       withEngine(async (engine) => {
-        const keys = Array.from({ length: 2500 }, (_, at) => bytes(9, at >> 8, at & 0xff));
+        const keys = Array.from({ length: 2500 }, (_, index) => bytes(9, index >> 8, index & 0xff));
         await engine.write(
           keys.map((key) => put(key, 'x')),
           { sync: false },
         );
-        expect(await scanned(engine, keysUnder(bytes(9)))).to.deep.equal(
+        expect(await scanAll(engine, keysUnder(bytes(9)))).to.deep.equal(
           keys.map((key) => `${key.toString('hex')}=x`),
         );
       }));
@@ -93,7 +93,7 @@ for (const [name, withEngine] of Object.entries(engines)) {
         const faults = [
           await rejectionOf(engine.get(bytes(9))),
           await rejectionOf(engine.write([], { sync: false })),
-          await rejectionOf(scanned(engine, keysUnder(bytes(9)))),
+          await rejectionOf(scanAll(engine, keysUnder(bytes(9)))),
         ];
         expect(faults.map((fault) => (fault as { fault?: string }).fault)).to.deep.equal([
           'closed',

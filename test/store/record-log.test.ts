@@ -77,9 +77,9 @@ for (const [name, withLog] of Object.entries(logs)) {
     it('append() after close() is refused with KAFKA_STORAGE_ERROR', () =>
       withLog(async (log) => {
         await log.close();
-        const refusal = await rejectionOf(log.append([batchOf(1, epochRecord('g', 1))]));
-        expect(refusal).to.be.instanceOf(LogError);
-        expect((refusal as LogError).error).to.equal('KAFKA_STORAGE_ERROR');
+        const error = await rejectionOf(log.append([batchOf(1, epochRecord('g', 1))]));
+        expect(error).to.be.instanceOf(LogError);
+        expect((error as LogError).error).to.equal('KAFKA_STORAGE_ERROR');
       }));
   });
 }
@@ -104,22 +104,25 @@ describe('LevelLog and MemoryLog', () => {
     .record({ shard: fc.nat({ max: 2 }), records: fc.array(anyRecord, { maxLength: 6 }) })
     .map(({ shard, records }) => batchOf(shard, ...records));
 
-  async function agree(keyed: RecordLog, batches: readonly RecordBatch[]): Promise<void> {
+  async function expectSameRecords(
+    keyed: RecordLog,
+    batches: readonly RecordBatch[],
+  ): Promise<void> {
     const memory = new MemoryLog();
     for (const batch of batches) void memory.append([batch]);
     await Promise.all(batches.map((batch) => keyed.append([batch])));
     for (const shard of [0, 1, 2]) {
-      const whole = compacted(await loaded(memory, shard));
+      const expected = compacted(await loaded(memory, shard));
       const records = await loaded(keyed, shard);
-      expect(records).to.have.length(whole.length);
-      expect(compacted(records)).to.deep.equal(whole);
+      expect(records).to.have.length(expected.length);
+      expect(compacted(records)).to.deep.equal(expected);
     }
   }
 
   it('a load of level is the compaction of a load of memory', () =>
     fc.assert(
       fc.asyncProperty(fc.array(anyBatch, { maxLength: 12 }), (batches) =>
-        agree(new LevelLog(new MemoryKeyValues(), promptly), batches),
+        expectSameRecords(new LevelLog(new MemoryKeyValues(), promptly), batches),
       ),
     ));
 
@@ -134,7 +137,7 @@ describe('LevelLog and MemoryLog', () => {
           await before.close();
           await first.close();
           const second = await open();
-          await agree(new LevelLog(second, promptly), batches);
+          await expectSameRecords(new LevelLog(second, promptly), batches);
           await second.close();
         }),
       ),

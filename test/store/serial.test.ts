@@ -25,8 +25,8 @@ describe('Serial', () => {
   it('refuses more than may wait, and takes more when it is done', async () => {
     const serial = new SerialQueue(2);
     const waiting = [serial.run(async () => 1), serial.run(async () => 2)];
-    const refusal = await rejectionOf(serial.run(async () => 3));
-    expect(refusal).to.be.instanceOf(StoreError).with.property('fault', 'busy');
+    const error = await rejectionOf(serial.run(async () => 3));
+    expect(error).to.be.instanceOf(StoreError).with.property('fault', 'busy');
     await Promise.all(waiting);
     expect(await serial.run(async () => 4)).to.equal(4);
   });

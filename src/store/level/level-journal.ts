@@ -12,7 +12,7 @@ export type JournalBounds = {
 };
 
 /** An entry with its place in the history of all groups: ascending, each once, with gaps within a group. */
-export type KeptEntry = JournalEntry & { readonly sequence: number };
+export type SequencedEntry = JournalEntry & { readonly sequence: number };
 
 /** What can be asked of a journal. */
 export interface JournalReader {
@@ -23,7 +23,7 @@ export interface JournalReader {
   read(
     groupId: string,
     options: { readonly limit: number; readonly after?: number },
-  ): Promise<readonly KeptEntry[]>;
+  ): Promise<readonly SequencedEntry[]>;
 }
 
 /** Entries that wait to be written; one more is dropped. */
@@ -45,7 +45,7 @@ type Totals = {
 };
 
 /** An entry's place in order of age. */
-type Aged = { readonly groupId: string; readonly atMs: number; readonly bytes: number };
+type IndexEntry = { readonly groupId: string; readonly atMs: number; readonly bytes: number };
 
 /**
  * The history of decisions, on an engine of keys and values. Writing costs the caller a push: entries go down in the
@@ -98,13 +98,13 @@ export class LevelJournal implements JournalPort, JournalReader {
       return;
     }
     this.#pending.push(entry);
-    if (this.#flushing === undefined) this.#arm();
+    if (this.#flushing === undefined) this.#scheduleFlush();
   }
 
   async read(
     groupId: string,
     { limit, after }: { readonly limit: number; readonly after?: number },
-  ): Promise<readonly KeptEntry[]> {
+  ): Promise<readonly SequencedEntry[]> {
     await this.flush();
     const prefix = groupPrefix(groupId);
     const range = keysUnder(prefix);
@@ -115,7 +115,7 @@ export class LevelJournal implements JournalPort, JournalReader {
             { ...range, from: Buffer.concat([prefix, uint64Key(after + 1)]) },
             { limit },
           );
-    const entries: KeptEntry[] = [];
+    const entries: SequencedEntry[] = [];
     for await (const chunk of scan) {
       for (const [key, value] of chunk) {
         const sequence = Number(key.readBigUInt64BE(prefix.length));
@@ -133,7 +133,7 @@ export class LevelJournal implements JournalPort, JournalReader {
     await this.#flushing;
     this.#flushing ??= this.#writePending().finally(() => {
       this.#flushing = undefined;
-      if (this.#pending.length > 0) this.#arm();
+      if (this.#pending.length > 0) this.#scheduleFlush();
     });
     await this.#flushing;
   }
@@ -144,7 +144,7 @@ export class LevelJournal implements JournalPort, JournalReader {
     await this.flush();
   }
 
-  #arm(): void {
+  #scheduleFlush(): void {
     this.#cancelTimer ??= this.#clock.after(FLUSH_AFTER_MS, () => {
       void this.flush();
     });
@@ -152,9 +152,9 @@ export class LevelJournal implements JournalPort, JournalReader {
 
   async #writePending(): Promise<void> {
     try {
-      for (let left = this.#pending.length; left > 0; left -= WRITE_MAX) {
-        const count = Math.min(left, WRITE_MAX);
-        await this.#writeSome(this.#pending.slice(0, count));
+      for (let remaining = this.#pending.length; remaining > 0; remaining -= WRITE_MAX) {
+        const count = Math.min(remaining, WRITE_MAX);
+        await this.#writeEntries(this.#pending.slice(0, count));
         this.#pending.splice(0, count);
         await this.#prune(Math.max(PRUNE_MIN, PRUNE_PER_WRITTEN * count));
       }
@@ -172,7 +172,7 @@ export class LevelJournal implements JournalPort, JournalReader {
     this.#dropped += count;
   }
 
-  async #writeSome(entries: readonly JournalEntry[]): Promise<void> {
+  async #writeEntries(entries: readonly JournalEntry[]): Promise<void> {
     const { firstSequence } = this.#totals;
     let { bytes, nextSequence } = this.#totals;
     const changes: Change[] = [];
@@ -180,42 +180,42 @@ export class LevelJournal implements JournalPort, JournalReader {
       const sequence = uint64Key(nextSequence);
       const key = Buffer.concat([groupPrefix(entry.groupId), sequence]);
       const value = toJson(entry);
-      const aged: Aged = {
+      const indexEntry: IndexEntry = {
         groupId: entry.groupId,
         atMs: entry.atMs,
         bytes: key.length + value.length,
       };
       changes.push({ type: 'put', key, value });
-      changes.push({ type: 'put', key: orderKey(nextSequence), value: toJson(aged) });
-      bytes += aged.bytes;
+      changes.push({ type: 'put', key: orderKey(nextSequence), value: toJson(indexEntry) });
+      bytes += indexEntry.bytes;
       nextSequence++;
     }
-    await this.#keep(changes, { bytes, firstSequence, nextSequence });
+    await this.#persist(changes, { bytes, firstSequence, nextSequence });
   }
 
   /** Takes away the oldest entries, as many as the bounds ask for; looks at no more than `countMax` of them. */
   async #prune(countMax: number): Promise<void> {
     let { bytes, firstSequence } = this.#totals;
     const { nextSequence } = this.#totals;
-    const goneMs = this.#clock.nowMs() - this.#bounds.retentionMs;
-    const mayStay = (atMs: number) => atMs >= goneMs && bytes <= this.#bounds.bytesMax;
-    if (mayStay(this.#oldestMs)) return;
+    const cutoffMs = this.#clock.nowMs() - this.#bounds.retentionMs;
+    const isRetained = (atMs: number) => atMs >= cutoffMs && bytes <= this.#bounds.bytesMax;
+    if (isRetained(this.#oldestMs)) return;
     const changes: Change[] = [];
-    for (const [key, value] of await this.#oldest(countMax)) {
-      const aged: Aged = JSON.parse(value.toString('utf8'));
-      this.#oldestMs = aged.atMs;
-      if (mayStay(aged.atMs)) break;
+    for (const [key, value] of await this.#readOldest(countMax)) {
+      const indexEntry: IndexEntry = JSON.parse(value.toString('utf8'));
+      this.#oldestMs = indexEntry.atMs;
+      if (isRetained(indexEntry.atMs)) break;
       const sequence = key.subarray(ORDER_PREFIX_BYTES);
-      const entryKey = Buffer.concat([groupPrefix(aged.groupId), sequence]);
+      const entryKey = Buffer.concat([groupPrefix(indexEntry.groupId), sequence]);
       changes.push({ type: 'del', key }, { type: 'del', key: entryKey });
-      bytes -= aged.bytes;
+      bytes -= indexEntry.bytes;
       firstSequence = Number(sequence.readBigUInt64BE()) + 1;
     }
-    if (changes.length > 0) await this.#keep(changes, { bytes, firstSequence, nextSequence });
+    if (changes.length > 0) await this.#persist(changes, { bytes, firstSequence, nextSequence });
   }
 
   /** In the order of age. */
-  async #oldest(limit: number): Promise<readonly Entry[]> {
+  async #readOldest(limit: number): Promise<readonly Entry[]> {
     const { firstSequence, nextSequence } = this.#totals;
     const range = { from: orderKey(firstSequence), to: orderKey(nextSequence) };
     const oldest: Entry[] = [];
@@ -223,7 +223,7 @@ export class LevelJournal implements JournalPort, JournalReader {
     return oldest;
   }
 
-  async #keep(changes: readonly Change[], totals: Totals): Promise<void> {
+  async #persist(changes: readonly Change[], totals: Totals): Promise<void> {
     const key = keyOf(prefixes.journalTotals);
     await this.#keyValues.write([...changes, { type: 'put', key, value: toJson(totals) }], {
       sync: false,

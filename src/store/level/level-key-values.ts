@@ -12,7 +12,7 @@ import { FORMAT_VERSION, keyOf, prefixes, toJson } from '../layout.ts';
 import { SerialQueue } from '../serial.ts';
 import { StoreError, singleLineMessage } from '../store-error.ts';
 import { makeFolder } from './make-folder.ts';
-import { Portion } from './portion.ts';
+import { WorkBudget } from './work-budget.ts';
 
 type Level = ClassicLevel<Buffer, Buffer>;
 
@@ -21,7 +21,7 @@ const CHUNK_ENTRIES = 100;
 const CHUNK_BYTES = 1024 * 1024;
 
 /** Handed to LevelDB, which copies it, before the event loop has its turn: a fraction of a millisecond. */
-const HANDED_OVER_AT_ONCE = { countMax: 500, bytesMax: 512 * 1024 };
+const COPY_BUDGET = { countMax: 500, bytesMax: 512 * 1024 };
 
 /** A file system that does not answer must not keep a start, or the end of it, waiting for ever. */
 const OPEN_TIMEOUT_MS = 30_000;
@@ -75,7 +75,7 @@ export class LevelKeyValues implements KeyValues {
     const opening = openChecked(options);
     if (clock === undefined) return new LevelKeyValues(await opening, { folder });
     let cancel = () => {};
-    const late = new Promise<never>((_, reject) => {
+    const timeout = new Promise<never>((_, reject) => {
       cancel = clock.after(OPEN_TIMEOUT_MS, () => {
         const reason = `it was not open within ${OPEN_TIMEOUT_MS} ms`;
         reject(new StoreError('unreadable', `Open the store in ${folder}: ${reason}`));
@@ -84,23 +84,23 @@ export class LevelKeyValues implements KeyValues {
       });
     });
     try {
-      return new LevelKeyValues(await Promise.race([opening, late]), { folder, clock });
+      return new LevelKeyValues(await Promise.race([opening, timeout]), { folder, clock });
     } finally {
       cancel();
     }
   }
 
   async get(key: Buffer): Promise<Buffer | undefined> {
-    this.#refuseIfClosed();
-    return await this.#level.get(key, encodings).catch(this.#failed('Read'));
+    this.#throwIfClosed();
+    return await this.#level.get(key, encodings).catch(this.#rethrowAs('Read'));
   }
 
   async *scan(range: KeyRange, options: ScanOptions = {}): AsyncGenerator<readonly Entry[]> {
-    this.#refuseIfClosed();
+    this.#throwIfClosed();
     const iterator = this.#iterator(range, options);
     try {
       for (;;) {
-        const chunk = await iterator.nextv(CHUNK_ENTRIES).catch(this.#failed('Read'));
+        const chunk = await iterator.nextv(CHUNK_ENTRIES).catch(this.#rethrowAs('Read'));
         if (chunk.length === 0) return;
         yield chunk;
       }
@@ -121,17 +121,17 @@ export class LevelKeyValues implements KeyValues {
       });
     } catch (thrown) {
       // While a failed write is undone the folder is not open.
-      return this.#failed('Read')(thrown);
+      return this.#rethrowAs('Read')(thrown);
     }
   }
 
   async write(changes: readonly Change[], options: { readonly sync: boolean }): Promise<void> {
-    this.#refuseIfClosed();
+    this.#throwIfClosed();
     await this.#writes.run(async () => {
       await this.#repair();
       await this.#writeAll(this.#level, changes, options).catch((thrown) => {
         this.#failedWrite = changes;
-        return this.#failed('Write')(thrown);
+        return this.#rethrowAs('Write')(thrown);
       });
     });
   }
@@ -149,18 +149,18 @@ export class LevelKeyValues implements KeyValues {
   async #repair(): Promise<void> {
     if (this.#failedWrite === undefined) return;
     try {
-      this.#undo ??= await asItWas(this.#level, this.#failedWrite);
+      this.#undo ??= await readUndoChanges(this.#level, this.#failedWrite);
       await this.#level.close();
-      this.#level = await this.#openUndone(this.#undo);
+      this.#level = await this.#reopenAndUndo(this.#undo);
       this.#failedWrite = undefined;
       this.#undo = undefined;
     } catch (thrown) {
-      this.#failed('Repair')(thrown);
+      this.#rethrowAs('Repair')(thrown);
     }
   }
 
   /** The folder anew; nobody reads from it before everything is as it was. */
-  async #openUndone(undo: readonly Change[]): Promise<Level> {
+  async #reopenAndUndo(undo: readonly Change[]): Promise<Level> {
     // A folder that was taken away is not made anew: what was answered from it would be missing without a word.
     const level = await openLevel(this.#folder, { createIfMissing: false });
     try {
@@ -183,15 +183,15 @@ export class LevelKeyValues implements KeyValues {
   ): Promise<void> {
     const batch = level.batch();
     try {
-      const handedOver = new Portion(HANDED_OVER_AT_ONCE);
+      const budget = new WorkBudget(COPY_BUDGET);
       for (const change of changes) {
-        if (handedOver.isFull) {
-          await this.#nextTurn();
-          handedOver.empty();
+        if (budget.isExhausted) {
+          await this.#yieldToEventLoop();
+          budget.reset();
         }
         if (change.type === 'put') batch.put(change.key, change.value);
         else batch.del(change.key);
-        handedOver.add(sizeOf(change));
+        budget.add(sizeOf(change));
       }
       await batch.write(options);
     } finally {
@@ -199,31 +199,31 @@ export class LevelKeyValues implements KeyValues {
     }
   }
 
-  #nextTurn(): Promise<void> {
+  #yieldToEventLoop(): Promise<void> {
     return new Promise((resolve) => {
       if (this.#clock === undefined) resolve();
       else this.#clock.soon(resolve);
     });
   }
 
-  #failed(action: string): (thrown: unknown) => never {
+  #rethrowAs(action: string): (thrown: unknown) => never {
     return (thrown) => {
       const text = `${action} the store in ${this.#folder}: ${singleLineMessage(thrown)}`;
       throw new StoreError('failed', text, { cause: thrown });
     };
   }
 
-  #refuseIfClosed(): void {
+  #throwIfClosed(): void {
     if (this.#closed) throw new StoreError('closed', 'Use the store: it is closed');
   }
 }
 
 /** A failed write never reached the engine's memory, so that still answers with the values before it. */
-async function asItWas(level: Level, changes: readonly Change[]): Promise<Change[]> {
+async function readUndoChanges(level: Level, changes: readonly Change[]): Promise<Change[]> {
   const keys = changes.map((change) => change.key);
   const values = await level.getMany(keys, encodings);
-  return keys.map((key, at) => {
-    const value = values[at];
+  return keys.map((key, index) => {
+    const value = values[index];
     return value === undefined ? { type: 'del', key } : { type: 'put', key, value };
   });
 }

@@ -1,12 +1,11 @@
-import type { Clock, RecordBatch, RecordLog } from '../../../actors/ports.ts';
-import { LogError } from '../../../actors/ports.ts';
+import { type Clock, type RecordBatch, type RecordLog, LogError } from '../../../actors/ports.ts';
 import type { GroupRecord, TargetMemberRecord } from '../../../machines/state/records.ts';
 import { decodeRecord, encodeRecord, type ForeignRecord } from '../../wire/records/group-record.ts';
 import { targetBytesMax } from '../../wire/records/target-bytes.ts';
 import { type Change, type KeyValues, keysUnder, sizeOf } from '../key-values.ts';
 import { keyOf, prefixes, uint16Key } from '../layout.ts';
 import { singleLineMessage } from '../store-error.ts';
-import { Portion } from './portion.ts';
+import { WorkBudget } from './work-budget.ts';
 
 /** Bounds of a {@link LevelLog}, in bytes of keys and values. */
 export type LevelLogBounds = {
@@ -29,7 +28,7 @@ export const defaultLevelLogBounds: LevelLogBounds = {
  * Targets made into keys and values in one go, before the event loop has its turn: a fraction of a millisecond. Only targets
  * wait for that: a decision writes few of all other records, but of these as many as its group has members.
  */
-const TARGETS_AT_ONCE = { countMax: 100, bytesMax: 256 * 1024 };
+const TARGET_ENCODING_BUDGET = { countMax: 100, bytesMax: 256 * 1024 };
 
 /** A batch on its way to keys and values of the store. */
 class AdmittedBatch implements RecordBatch {
@@ -39,7 +38,7 @@ class AdmittedBatch implements RecordBatch {
   /** As far as they are made, each in the place of its record. */
   readonly changes: (Change | undefined)[] = [];
   /** How many are not. */
-  left = 0;
+  unencodedCount = 0;
   /** Of targets that are not made yet, the most that they can be. */
   readonly bytes: number;
 
@@ -48,18 +47,18 @@ class AdmittedBatch implements RecordBatch {
     this.shard = shard;
     this.timestampMs = timestampMs;
     this.records = records;
-    const targets = new Portion(TARGETS_AT_ONCE);
+    const budget = new WorkBudget(TARGET_ENCODING_BUDGET);
     let bytes = 0;
     for (const record of records) {
-      if (isTarget(record) && targets.isFull) {
+      if (isTarget(record) && budget.isExhausted) {
         this.changes.push(undefined);
-        this.left++;
+        this.unencodedCount++;
         bytes += targetBytesMax(record);
         continue;
       }
       const change = toChange(shard, record);
       const size = sizeOf(change);
-      if (isTarget(record)) targets.add(size);
+      if (isTarget(record)) budget.add(size);
       this.changes.push(change);
       bytes += size;
     }
@@ -72,7 +71,7 @@ type Append = {
   readonly batches: readonly AdmittedBatch[];
   readonly bytes: number;
   /** Refused at the door; told in its turn, so that what is behind it falls with it. */
-  readonly refusal: LogError | undefined;
+  readonly rejection: LogError | undefined;
   readonly resolve: () => void;
   readonly reject: (error: LogError) => void;
 };
@@ -108,16 +107,16 @@ export class LevelLog implements RecordLog {
   }
 
   admit(batch: RecordBatch): RecordBatch {
-    return this.#admitted(batch);
+    return this.#admit(batch);
   }
 
   append(batches: readonly RecordBatch[]): Promise<void> {
     const shard = batches[0]?.shard;
     if (shard === undefined) return Promise.resolve();
     return new Promise((resolve, reject) => {
-      const { batches: admitted, bytes, refusal } = this.#admitAll(shard, batches);
+      const { batches: admitted, bytes, rejection } = this.#admitAll(shard, batches);
       this.#queuedBytes += bytes;
-      this.#queue.push({ shard, batches: admitted, bytes, refusal, resolve, reject });
+      this.#queue.push({ shard, batches: admitted, bytes, rejection, resolve, reject });
       if (!this.#draining) this.#startDraining();
     });
   }
@@ -151,31 +150,35 @@ export class LevelLog implements RecordLog {
   #admitAll(
     shard: number,
     batches: readonly RecordBatch[],
-  ): Pick<Append, 'batches' | 'bytes' | 'refusal'> {
-    const refuse = (refusal: LogError) => ({ batches: [], bytes: 0, refusal });
+  ): Pick<Append, 'batches' | 'bytes' | 'rejection'> {
+    const rejectWith = (rejection: LogError) => ({ batches: [], bytes: 0, rejection });
     if (this.#closed) {
-      return refuse(new LogError('KAFKA_STORAGE_ERROR', `Append to shard ${shard}: log is closed`));
+      return rejectWith(
+        new LogError('KAFKA_STORAGE_ERROR', `Append to shard ${shard}: log is closed`),
+      );
     }
     const admitted: AdmittedBatch[] = [];
     let bytes = 0;
     try {
       for (const batch of batches) {
-        const each = this.#admitted(batch);
-        admitted.push(each);
-        bytes += each.bytes;
+        const admittedBatch = this.#admit(batch);
+        admitted.push(admittedBatch);
+        bytes += admittedBatch.bytes;
       }
     } catch (thrown) {
-      return refuse(thrown instanceof LogError ? thrown : storageError('Encode records', thrown));
+      return rejectWith(
+        thrown instanceof LogError ? thrown : storageError('Encode records', thrown),
+      );
     }
     const { queuedBytesMax } = this.#bounds;
     if (this.#queuedBytes + bytes > queuedBytesMax) {
       const text = `Append to shard ${shard}: ${this.#queuedBytes} bytes are waiting, at most ${queuedBytesMax}`;
-      return refuse(new LogError('NOT_ENOUGH_REPLICAS', text));
+      return rejectWith(new LogError('NOT_ENOUGH_REPLICAS', text));
     }
-    return { batches: admitted, bytes, refusal: undefined };
+    return { batches: admitted, bytes, rejection: undefined };
   }
 
-  #admitted(batch: RecordBatch): AdmittedBatch {
+  #admit(batch: RecordBatch): AdmittedBatch {
     if (batch instanceof AdmittedBatch) return batch;
     const admitted = new AdmittedBatch(batch);
     const { batchBytesMax } = this.#bounds;
@@ -197,10 +200,10 @@ export class LevelLog implements RecordLog {
 
   async #drain(): Promise<void> {
     while (this.#queue.length > 0) {
-      const appends = await this.#encodeRest(this.#takeForOneWrite());
+      const appends = await this.#encodeRemaining(this.#takeForOneWrite());
       if (appends.length > 0) await this.#write(appends);
-      const refused = this.#queue[0]?.refusal;
-      if (refused !== undefined) this.#fail(this.#queue.splice(0, 1), refused);
+      const rejection = this.#queue[0]?.rejection;
+      if (rejection !== undefined) this.#fail(this.#queue.splice(0, 1), rejection);
     }
     this.#draining = false;
   }
@@ -210,7 +213,7 @@ export class LevelLog implements RecordLog {
     let bytes = 0;
     let count = 0;
     for (const append of this.#queue) {
-      if (append.refusal !== undefined) break;
+      if (append.rejection !== undefined) break;
       bytes += append.bytes;
       if (count > 0 && bytes > this.#bounds.writeBytesMax) break;
       count++;
@@ -223,41 +226,44 @@ export class LevelLog implements RecordLog {
    *
    * @returns the appends that can be written.
    */
-  async #encodeRest(appends: readonly Append[]): Promise<readonly Append[]> {
-    let sound = appends;
+  async #encodeRemaining(appends: readonly Append[]): Promise<readonly Append[]> {
+    let writable = appends;
     for (const append of appends) {
       const { shard, batches } = append;
-      if (batches.every(({ left }) => left === 0) || !sound.includes(append)) continue;
+      if (batches.every(({ unencodedCount }) => unencodedCount === 0) || !writable.includes(append))
+        continue;
       try {
         for (const batch of batches) await this.#encodeTargets(batch);
       } catch (thrown) {
-        const lost = sound.slice(sound.indexOf(append)).filter((each) => each.shard === shard);
-        sound = sound.filter((each) => !lost.includes(each));
-        this.#fail(lost, thrown instanceof LogError ? thrown : storageError('Encode', thrown));
+        const failed = writable
+          .slice(writable.indexOf(append))
+          .filter((other) => other.shard === shard);
+        writable = writable.filter((other) => !failed.includes(other));
+        this.#fail(failed, thrown instanceof LogError ? thrown : storageError('Encode', thrown));
       }
     }
-    return sound;
+    return writable;
   }
 
   async #encodeTargets(batch: AdmittedBatch): Promise<void> {
     const { shard, records, changes } = batch;
-    if (batch.left === 0) return;
-    await this.#nextTurn();
-    const made = new Portion(TARGETS_AT_ONCE);
-    for (const [at, record] of records.entries()) {
-      if (changes[at] !== undefined) continue;
-      if (made.isFull) {
-        await this.#nextTurn();
-        made.empty();
+    if (batch.unencodedCount === 0) return;
+    await this.#yieldToEventLoop();
+    const budget = new WorkBudget(TARGET_ENCODING_BUDGET);
+    for (const [index, record] of records.entries()) {
+      if (changes[index] !== undefined) continue;
+      if (budget.isExhausted) {
+        await this.#yieldToEventLoop();
+        budget.reset();
       }
       const change = toChange(shard, record);
-      changes[at] = change;
-      batch.left--;
-      made.add(sizeOf(change));
+      changes[index] = change;
+      batch.unencodedCount--;
+      budget.add(sizeOf(change));
     }
   }
 
-  #nextTurn(): Promise<void> {
+  #yieldToEventLoop(): Promise<void> {
     return new Promise((resolve) => this.#clock.soon(resolve));
   }
 
@@ -274,18 +280,18 @@ export class LevelLog implements RecordLog {
       this.#fail(appends, storageError('Append to the log', thrown));
       return;
     }
-    for (const append of appends) this.#leave(append).resolve();
+    for (const append of appends) this.#releaseBytes(append).resolve();
   }
 
   /** What stands behind a lost append of the same shard was decided on top of it, and falls with it. */
-  #fail(lost: readonly Append[], error: LogError): void {
-    const shards = new Set(lost.map((append) => append.shard));
-    const behind = this.#queue.filter((append) => shards.has(append.shard));
+  #fail(failed: readonly Append[], error: LogError): void {
+    const shards = new Set(failed.map((append) => append.shard));
+    const dependent = this.#queue.filter((append) => shards.has(append.shard));
     this.#queue = this.#queue.filter((append) => !shards.has(append.shard));
-    for (const append of [...lost, ...behind]) this.#leave(append).reject(error);
+    for (const append of [...failed, ...dependent]) this.#releaseBytes(append).reject(error);
   }
 
-  #leave(append: Append): Append {
+  #releaseBytes(append: Append): Append {
     this.#queuedBytes -= append.bytes;
     return append;
   }
@@ -299,9 +305,9 @@ function isTarget(record: GroupRecord): record is TargetMemberRecord {
 const shardPrefixes: Buffer[] = [];
 
 function prefixOf(shard: number): Buffer {
-  const made = shardPrefixes[shard] ?? keyOf(prefixes.records, uint16Key(shard));
-  shardPrefixes[shard] = made;
-  return made;
+  const prefix = shardPrefixes[shard] ?? keyOf(prefixes.records, uint16Key(shard));
+  shardPrefixes[shard] = prefix;
+  return prefix;
 }
 
 /** @throws LogError when the record has no form on disk. */

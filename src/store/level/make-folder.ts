@@ -9,7 +9,8 @@ import { dirname, resolve } from 'node:path';
  */
 export async function makeFolder(folder: string): Promise<void> {
   const missing: string[] = [];
-  for (let at = resolve(folder); !(await isFolder(at)); at = dirname(at)) missing.push(at);
+  for (let ancestor = resolve(folder); !(await isFolder(ancestor)); ancestor = dirname(ancestor))
+    missing.push(ancestor);
   for (const path of missing.reverse()) {
     await mkdir(path).catch((error: NodeJS.ErrnoException) => {
       // Another process may have been faster.

@@ -1,34 +1,34 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { type Length, Mailbox } from '../../../actors/runtime/mailbox.ts';
+import { Mailbox, type MessageCost } from '../../../actors/runtime/mailbox.ts';
 
-type Item = { readonly group: string; readonly length: Length; readonly nth: number };
+type Item = { readonly group: string; readonly cost: MessageCost; readonly nth: number };
 
 function mailbox(limit = 1000): Mailbox<Item> {
   return new Mailbox<Item>({
     limit,
-    lineOf: ({ group }) => group,
-    lengthOf: ({ length }) => length,
+    queueKeyOf: ({ group }) => group,
+    costOf: ({ cost }) => cost,
   });
 }
 
-function item(group: string, nth: number, length: Length = 'short'): Item {
-  return { group, length, nth };
+function item(group: string, nth: number, cost: MessageCost = 'short'): Item {
+  return { group, cost, nth };
 }
 
 /** Everything of one length, as group and number. */
-function takeAll(box: Mailbox<Item>, length: Length): string[] {
-  const taken: string[] = [];
-  for (let next = box.take(length); next !== undefined; next = box.take(length)) {
-    taken.push(`${next.group}${next.nth}`);
+function takeAll(box: Mailbox<Item>, cost: MessageCost): string[] {
+  const labels: string[] = [];
+  for (let next = box.take(cost); next !== undefined; next = box.take(cost)) {
+    labels.push(`${next.group}${next.nth}`);
   }
-  return taken;
+  return labels;
 }
 
 describe('Mailbox', () => {
   it('refuses what comes from outside when full, never what comes from inside', () => {
     const box = mailbox(2);
-    const offered = [item('a', 1), item('b', 1), item('a', 2)].map((each) => box.offer(each));
+    const offered = [item('a', 1), item('b', 1), item('a', 2)].map((message) => box.offer(message));
     expect(offered).to.deep.equal([true, true, false]);
     box.push(item('a', 3));
     expect(box.size).to.equal(3);
@@ -58,21 +58,21 @@ describe('Mailbox', () => {
 
   it('is first in, first out in each group, over any mix of putting and taking', () => {
     const groups = fc.constantFrom('a', 'b', 'c', 'd');
-    const lengths = fc.constantFrom<Length>('short', 'long');
-    const put = fc.record({ group: groups, length: lengths });
+    const costs = fc.constantFrom<MessageCost>('short', 'long');
+    const put = fc.record({ group: groups, cost: costs });
     fc.assert(
-      fc.property(fc.array(fc.oneof(put, lengths), { maxLength: 200 }), (steps) => {
+      fc.property(fc.array(fc.oneof(put, costs), { maxLength: 200 }), (steps) => {
         const box = mailbox();
         const model = new Map<string, Item[]>();
         let nth = 0;
         for (const step of steps) {
           if (typeof step !== 'string') {
-            const made = { ...step, nth: nth++ };
-            box.push(made);
-            model.set(step.group, [...(model.get(step.group) ?? []), made]);
+            const message = { ...step, nth: nth++ };
+            box.push(message);
+            model.set(step.group, [...(model.get(step.group) ?? []), message]);
             continue;
           }
-          const ready = [...model.values()].filter(([first]) => first?.length === step);
+          const ready = [...model.values()].filter(([first]) => first?.cost === step);
           expect(box.has(step)).to.equal(ready.length > 0);
           const taken = box.take(step);
           if (taken === undefined) expect(ready).to.deep.equal([]);

@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { type Fired, Timers } from '../../../actors/runtime/timers.ts';
+import { type FiredTimer, Timers } from '../../../actors/runtime/timers.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
-function timersOn(clock: ManualClock) {
+function createTimers(clock: ManualClock) {
   const fired: { key: string; atMs: number }[] = [];
-  const timers: Timers<string> = new Timers<string>(clock, (each: Fired<string>) => {
-    if (timers.claim(each)) fired.push({ key: each.what, atMs: clock.nowMs() });
+  const timers: Timers<string> = new Timers<string>(clock, (event: FiredTimer<string>) => {
+    if (timers.claim(event)) fired.push({ key: event.payload, atMs: clock.nowMs() });
   });
   return { timers, fired };
 }
@@ -14,7 +14,7 @@ function timersOn(clock: ManualClock) {
 describe('Timers', () => {
   it('fires no sooner than its deadline and at most a bucket later', async () => {
     const clock = new ManualClock(0);
-    const { timers, fired } = timersOn(clock);
+    const { timers, fired } = createTimers(clock);
     timers.arm('a', 1234, 'a');
     await clock.pass(1233);
     expect(fired).to.deep.equal([]);
@@ -24,7 +24,7 @@ describe('Timers', () => {
 
   it('arm() replaces the timer of a key, to a later and to an earlier time (TMR-1)', async () => {
     const clock = new ManualClock(0);
-    const { timers, fired } = timersOn(clock);
+    const { timers, fired } = createTimers(clock);
     timers.arm('later', 100, 'later');
     timers.arm('later', 500, 'later');
     timers.arm('sooner', 500, 'sooner');
@@ -39,28 +39,28 @@ describe('Timers', () => {
 
   it('a timer that was armed anew while its firing waited in the mailbox does not count', async () => {
     const clock = new ManualClock(0);
-    const waiting: Fired<string>[] = [];
-    const timers = new Timers<string>(clock, (each) => waiting.push(each));
+    const waiting: FiredTimer<string>[] = [];
+    const timers = new Timers<string>(clock, (event) => waiting.push(event));
     timers.arm('a', 100, 'a');
     await clock.pass(100);
     timers.arm('a', 100, 'a');
-    expect(waiting.map((each) => timers.claim(each))).to.deep.equal([false]);
+    expect(waiting.map((event) => timers.claim(event))).to.deep.equal([false]);
     await clock.pass(110);
-    expect(waiting.slice(1).map((each) => timers.claim(each))).to.deep.equal([true]);
+    expect(waiting.slice(1).map((event) => timers.claim(event))).to.deep.equal([true]);
   });
 
   it('forgets what was cancelled within a minute, however far its deadline was', async () => {
     const clock = new ManualClock(0);
-    const { timers, fired } = timersOn(clock);
+    const { timers, fired } = createTimers(clock);
     for (let n = 0; n < 100; n++) timers.arm(`${n}`, 2 ** 31 - 1, `${n}`);
     for (let n = 0; n < 100; n++) timers.cancel(`${n}`);
     await clock.pass(61_000);
-    expect([timers.held, timers.size, fired]).to.deep.equal([0, 0, []]);
+    expect([timers.bucketedCount, timers.size, fired]).to.deep.equal([0, 0, []]);
   });
 
   it('a deadline further than a minute away is kept', async () => {
     const clock = new ManualClock(0);
-    const { timers, fired } = timersOn(clock);
+    const { timers, fired } = createTimers(clock);
     timers.arm('a', 3_600_000, 'a');
     await clock.pass(3_599_999);
     expect(fired).to.deep.equal([]);
@@ -81,19 +81,19 @@ describe('Timers', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
         const clock = new ManualClock(0);
-        const { timers, fired } = timersOn(clock);
+        const { timers, fired } = createTimers(clock);
         const deadlines = new Map<string, number>();
         const due: string[] = [];
-        for (const each of steps) {
-          if (each.do === 'arm') {
-            timers.arm(`${each.key}`, each.ms, `${each.key}`);
-            deadlines.set(`${each.key}`, clock.nowMs() + each.ms);
-          } else if (each.do === 'cancel') {
-            timers.cancel(`${each.key}`);
-            deadlines.delete(`${each.key}`);
+        for (const event of steps) {
+          if (event.do === 'arm') {
+            timers.arm(`${event.key}`, event.ms, `${event.key}`);
+            deadlines.set(`${event.key}`, clock.nowMs() + event.ms);
+          } else if (event.do === 'cancel') {
+            timers.cancel(`${event.key}`);
+            deadlines.delete(`${event.key}`);
           } else {
             // Up to a bucket's end, so that the coarse clock and the list agree on what is due.
-            const endMs = Math.ceil((clock.nowMs() + each.ms) / 10) * 10;
+            const endMs = Math.ceil((clock.nowMs() + event.ms) / 10) * 10;
             await clock.pass(endMs - clock.nowMs());
             for (const [key, atMs] of [...deadlines].sort((a, b) => a[1] - b[1])) {
               if (atMs > endMs) continue;
@@ -102,7 +102,7 @@ describe('Timers', () => {
             }
           }
         }
-        expect(fired.map((each) => each.key).sort()).to.deep.equal(due.sort());
+        expect(fired.map((event) => event.key).sort()).to.deep.equal(due.sort());
         expect(timers.size).to.equal(deadlines.size);
       }),
       { numRuns: 60 },

@@ -5,8 +5,8 @@ import { MemoryKeyValues } from '../../../src/store/memory-key-values.ts';
 import { Harness, joinHeartbeat, someClient } from '../../support/actors/harness.ts';
 import {
   acknowledge,
-  allFour,
   harnessOnFaultyLog,
+  ALL_INPUT_TASKS,
 } from '../../support/actors/harness-on-faulty-log.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
 import { idleHeartbeat } from '../../support/machines/idle-heartbeat.ts';
@@ -15,14 +15,14 @@ import { ManualClock } from '../../support/manual-clock.ts';
 
 describe('ShardActor, when the log fails', () => {
   it('a lost append takes back records and memory, and answers with an error to retry (BA-3, ORD-2)', async () => {
-    const { made, log } = await harnessOnFaultyLog();
-    const first = await made.heartbeat(joinHeartbeat('g', 'A'));
-    await made.heartbeat(acknowledge('g', 'A', first));
-    const before = made.router.view('g');
+    const { harness, log } = await harnessOnFaultyLog();
+    const first = await harness.heartbeat(joinHeartbeat('g', 'A'));
+    await harness.heartbeat(acknowledge('g', 'A', first));
+    const before = harness.router.view('g');
     log.failAppend(log.appendCount + 1, 'KAFKA_STORAGE_ERROR');
-    const refused = await made.heartbeat(joinHeartbeat('g', 'B'));
-    expect(refused.error).to.equal('NOT_COORDINATOR');
-    const after = made.router.view('g');
+    const rejected = await harness.heartbeat(joinHeartbeat('g', 'B'));
+    expect(rejected.error).to.equal('NOT_COORDINATOR');
+    const after = harness.router.view('g');
     expect(after?.group).to.equal(before?.group);
     // Its topics are looked at anew, and runs of before are not waited for.
     const { incarnation, refreshDue } = after?.transient ?? {};
@@ -30,35 +30,37 @@ describe('ShardActor, when the log fails', () => {
     expect(incarnation).to.be.above(before?.transient.incarnation ?? 0);
     expect(refreshDue).to.equal(true);
     // The same join is taken up as if nothing had been.
-    const again = await made.heartbeat(joinHeartbeat('g', 'B'));
-    expect([again.error, again.memberEpoch]).to.deep.equal(['NONE', 3]);
+    const restarted = await harness.heartbeat(joinHeartbeat('g', 'B'));
+    expect([restarted.error, restarted.memberEpoch]).to.deep.equal(['NONE', 3]);
   });
 
   it('a run whose end was lost with an append is not waited for (BA-3, OFF-1)', async () => {
-    const { made, log } = await harnessOnFaultyLog({ settings: { initialRebalanceDelayMs: 3000 } });
-    const { memberEpoch } = await made.heartbeat(joinHeartbeat('g', 'A'));
+    const { harness, log } = await harnessOnFaultyLog({
+      settings: { initialRebalanceDelayMs: 3000 },
+    });
+    const { memberEpoch } = await harness.heartbeat(joinHeartbeat('g', 'A'));
     log.failAppend(log.appendCount + 1);
-    await made.clock.pass(3000);
-    const next = await made.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
-    expect([next.error, next.activeTasks]).to.deep.equal(['NONE', allFour]);
+    await harness.clock.pass(3000);
+    const next = await harness.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
+    expect([next.error, next.activeTasks]).to.deep.equal(['NONE', ALL_INPUT_TASKS]);
   });
 
   it('a run that was started in a lost append is not taken for a later one (BA-3, OFF-5)', async () => {
-    const { made, log } = await harnessOnFaultyLog();
-    const { memberEpoch } = await made.heartbeat(joinHeartbeat('g', 'A'));
-    made.assignor.hold();
+    const { harness, log } = await harnessOnFaultyLog();
+    const { memberEpoch } = await harness.heartbeat(joinHeartbeat('g', 'A'));
+    harness.assignor.hold();
     log.failAppend(log.appendCount + 1);
     // Both joins raise the epoch by one and start a run, of which only the second counts.
-    expect((await made.heartbeat(joinHeartbeat('g', 'B'))).error).to.equal(
+    expect((await harness.heartbeat(joinHeartbeat('g', 'B'))).error).to.equal(
       'COORDINATOR_NOT_AVAILABLE',
     );
-    const joining = made.router.heartbeat(joinHeartbeat('g', 'C'), someClient);
-    await made.clock.settle();
-    expect(made.assignor.runs).to.equal(3);
-    made.assignor.release();
-    await made.settle(joining);
-    await made.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
-    const targets = made.router.view('g')?.group.targets;
+    const joining = harness.router.heartbeat(joinHeartbeat('g', 'C'), someClient);
+    await harness.clock.settle();
+    expect(harness.assignor.runs).to.equal(3);
+    harness.assignor.release();
+    await harness.settle(joining);
+    await harness.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
+    const targets = harness.router.view('g')?.group.targets;
     expect([...(targets?.keys() ?? [])].sort()).to.deep.equal(['A', 'C']);
     expect(targets?.get('C')?.active).to.deep.equal([{ subtopologyId: '0', partitions: [2, 3] }]);
   });
@@ -66,107 +68,112 @@ describe('ShardActor, when the log fails', () => {
   it('whichever append is lost, every answer given still holds after a restart (fault loop)', async () => {
     let faults = 0;
     for (let nth = 1; ; nth++) {
-      const { made, log, memory } = await harnessOnFaultyLog();
+      const { harness, log, memory } = await harnessOnFaultyLog();
       log.failAppend(nth);
-      const told = new Map<string, HeartbeatResponse>();
-      const beat = async (request: ReturnType<typeof idleHeartbeat>) => {
-        const answer = await made.heartbeat(request);
-        if (answer.error !== 'NONE') return undefined;
-        if (request.memberEpoch < 0) told.delete(request.memberId);
-        else told.set(request.memberId, answer);
-        return answer;
+      const lastResponses = new Map<string, HeartbeatResponse>();
+      const heartbeat = async (request: ReturnType<typeof idleHeartbeat>) => {
+        const response = await harness.heartbeat(request);
+        if (response.error !== 'NONE') return undefined;
+        if (request.memberEpoch < 0) lastResponses.delete(request.memberId);
+        else lastResponses.set(request.memberId, response);
+        return response;
       };
-      const a = await beat(joinHeartbeat('g', 'A'));
-      if (a !== undefined) await beat(acknowledge('g', 'A', a));
-      await beat(joinHeartbeat('g', 'B'));
+      const a = await heartbeat(joinHeartbeat('g', 'A'));
+      if (a !== undefined) await heartbeat(acknowledge('g', 'A', a));
+      await heartbeat(joinHeartbeat('g', 'B'));
       const a2 =
-        told.get('A') && (await beat(idleHeartbeat('g', 'A', told.get('A')?.memberEpoch ?? 0)));
-      if (a2 !== undefined) await beat(acknowledge('g', 'A', a2));
-      await beat(joinHeartbeat('g', 'C'));
-      if (told.has('B')) await beat(idleHeartbeat('g', 'B', -1));
-      const met = log.appendCount >= nth;
-      if (met) faults++;
+        lastResponses.get('A') &&
+        (await heartbeat(idleHeartbeat('g', 'A', lastResponses.get('A')?.memberEpoch ?? 0)));
+      if (a2 !== undefined) await heartbeat(acknowledge('g', 'A', a2));
+      await heartbeat(joinHeartbeat('g', 'C'));
+      if (lastResponses.has('B')) await heartbeat(idleHeartbeat('g', 'B', -1));
+      const faultInjected = log.appendCount >= nth;
+      if (faultInjected) faults++;
 
-      const again = await new Harness({ recordLog: memory, compute: assignDirectly }).start();
-      const restored = again.router.view('g')?.group;
-      for (const [memberId, answer] of told) {
+      const restarted = await new Harness({ recordLog: memory, compute: assignDirectly }).start();
+      const restored = restarted.router.view('g')?.group;
+      for (const [memberId, response] of lastResponses) {
         expect(
           restored?.members.get(memberId)?.memberEpoch,
           `${memberId} after fault ${nth}`,
-        ).to.be.at.least(answer.memberEpoch);
+        ).to.be.at.least(response.memberEpoch);
       }
-      expect(restored).to.deep.equal(made.router.view('g')?.group);
-      if (!met) break;
+      expect(restored).to.deep.equal(harness.router.view('g')?.group);
+      if (!faultInjected) break;
     }
     expect(faults).to.be.greaterThan(5);
   });
 
   it('a removal that was not written is tried again a session later (TMR-2)', async () => {
-    const { made, log } = await harnessOnFaultyLog();
-    await made.heartbeat(joinHeartbeat('g', 'A'));
+    const { harness, log } = await harnessOnFaultyLog();
+    await harness.heartbeat(joinHeartbeat('g', 'A'));
     log.failAppend(log.appendCount + 1);
-    await made.clock.pass(46_000);
-    expect(made.router.view('g')?.group.state).to.equal('Stable');
-    await made.clock.pass(46_000);
-    expect(made.router.view('g')?.group.state).to.equal('Empty');
+    await harness.clock.pass(46_000);
+    expect(harness.router.view('g')?.group.state).to.equal('Stable');
+    await harness.clock.pass(46_000);
+    expect(harness.router.view('g')?.group.state).to.equal('Empty');
   });
 
   it('a first target that was not written is computed by the next heartbeat (TMR-2, ASG-5)', async () => {
-    const { made, log } = await harnessOnFaultyLog({ settings: { initialRebalanceDelayMs: 3000 } });
-    const { memberEpoch } = await made.heartbeat(joinHeartbeat('g', 'A'));
+    const { harness, log } = await harnessOnFaultyLog({
+      settings: { initialRebalanceDelayMs: 3000 },
+    });
+    const { memberEpoch } = await harness.heartbeat(joinHeartbeat('g', 'A'));
     log.failAppend(log.appendCount + 1);
-    await made.clock.pass(6100);
-    expect(made.router.view('g')?.group.state).to.equal('Assigning');
-    const answer = await made.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
-    expect(answer.activeTasks).to.deep.equal(allFour);
+    await harness.clock.pass(6100);
+    expect(harness.router.view('g')?.group.state).to.equal('Assigning');
+    const response = await harness.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
+    expect(response.activeTasks).to.deep.equal(ALL_INPUT_TASKS);
   });
 
   it('an initial delay that a lost deletion cancelled runs on (BA-3, TMR-2)', async () => {
-    const { made, log } = await harnessOnFaultyLog({ settings: { initialRebalanceDelayMs: 3000 } });
-    await made.heartbeat(joinHeartbeat('g', 'A'));
-    await made.heartbeat(idleHeartbeat('g', 'A', -1));
+    const { harness, log } = await harnessOnFaultyLog({
+      settings: { initialRebalanceDelayMs: 3000 },
+    });
+    await harness.heartbeat(joinHeartbeat('g', 'A'));
+    await harness.heartbeat(idleHeartbeat('g', 'A', -1));
     log.failAppend(log.appendCount + 1);
-    const [deleted] = await made.settle(made.router.delete(['g']));
+    const [deleted] = await harness.settle(harness.router.delete(['g']));
     expect(deleted?.error).to.equal('COORDINATOR_NOT_AVAILABLE');
-    const { memberEpoch, activeTasks } = await made.heartbeat(joinHeartbeat('g', 'B'));
+    const { memberEpoch, activeTasks } = await harness.heartbeat(joinHeartbeat('g', 'B'));
     expect(activeTasks).to.deep.equal([]);
-    await made.clock.pass(3000);
-    const answer = await made.heartbeat(idleHeartbeat('g', 'B', memberEpoch));
-    expect(answer.activeTasks).to.deep.equal(allFour);
+    await harness.clock.pass(3000);
+    const response = await harness.heartbeat(idleHeartbeat('g', 'B', memberEpoch));
+    expect(response.activeTasks).to.deep.equal(ALL_INPUT_TASKS);
   });
 
   it('topics are asked for when the records that want them are durable, before the answer leaves (C-2)', async () => {
-    const { made, log } = await harnessOnFaultyLog();
+    const { harness, log } = await harnessOnFaultyLog();
     const stateful = topology(
       subtopology('0', { sourceTopics: ['in'], stateChangelogTopics: [info('app-c')] }),
     );
     log.failAppend(log.appendCount + 1);
-    const lost = await made.heartbeat(joinHeartbeat('g', 'A', stateful));
-    expect([lost.error, made.created]).to.deep.equal(['COORDINATOR_NOT_AVAILABLE', []]);
+    const failed = await harness.heartbeat(joinHeartbeat('g', 'A', stateful));
+    expect([failed.error, harness.createdTopics]).to.deep.equal(['COORDINATOR_NOT_AVAILABLE', []]);
 
     log.hold();
-    const createdByThen = made.router
+    const createdByThen = harness.router
       .heartbeat(joinHeartbeat('g', 'A', stateful), someClient)
-      .then(({ error }) => [error, made.created.flat().map(({ name }) => name)]);
-    await made.clock.settle();
-    expect(made.created).to.deep.equal([]);
+      .then(({ error }) => [error, harness.createdTopics.flat().map(({ name }) => name)]);
+    await harness.clock.settle();
+    expect(harness.createdTopics).to.deep.equal([]);
     log.release();
-    expect(await made.settle(createdByThen)).to.deep.equal(['NONE', ['app-c']]);
+    expect(await harness.settle(createdByThen)).to.deep.equal(['NONE', ['app-c']]);
   });
 
   it('records that are not written in time are answered with 15, and may still come (BA-9)', async () => {
-    const { made, log } = await harnessOnFaultyLog();
+    const { harness, log } = await harnessOnFaultyLog();
     log.hold();
-    const pending = made.router.heartbeat(joinHeartbeat('g', 'A'), {
+    const pending = harness.router.heartbeat(joinHeartbeat('g', 'A'), {
       clientId: 'c',
       clientHost: '/1',
       apiVersion: 1,
     });
-    await made.clock.pass(5100);
-    expect((await made.settle(pending)).error).to.equal('COORDINATOR_NOT_AVAILABLE');
+    await harness.clock.pass(5100);
+    expect((await harness.settle(pending)).error).to.equal('COORDINATOR_NOT_AVAILABLE');
     log.release();
-    await made.clock.settle();
-    expect(made.router.view('g')?.group.members.has('A')).to.equal(true);
+    await harness.clock.settle();
+    expect(harness.router.view('g')?.group.members.has('A')).to.equal(true);
   });
 
   it('a batch that the log would never take is refused alone (BA-5)', async () => {
@@ -176,20 +183,23 @@ describe('ShardActor, when the log fails', () => {
       writeBytesMax: 1_000_000,
       queuedBytesMax: 1_000_000,
     });
-    const made = await new Harness({
+    const harness = await new Harness({
       recordLog: small,
       compute: assignDirectly,
       clock,
       shardCount: 1,
     }).start();
-    made.topics.set('in', 4);
+    harness.topics.set('in', 4);
     const huge = { ...joinHeartbeat('big', 'B'), processId: 'p'.repeat(3000) };
-    const [one, two] = [
-      made.router.heartbeat(joinHeartbeat('g', 'A'), someClient),
-      made.router.heartbeat(huge, someClient),
+    const [smallJoin, hugeJoin] = [
+      harness.router.heartbeat(joinHeartbeat('g', 'A'), someClient),
+      harness.router.heartbeat(huge, someClient),
     ];
-    const answers = await made.settle(Promise.all([one, two]));
-    expect(answers.map(({ error }) => error)).to.deep.equal(['NONE', 'COORDINATOR_NOT_AVAILABLE']);
-    expect(made.router.view('big')).to.equal(undefined);
+    const responses = await harness.settle(Promise.all([smallJoin, hugeJoin]));
+    expect(responses.map(({ error }) => error)).to.deep.equal([
+      'NONE',
+      'COORDINATOR_NOT_AVAILABLE',
+    ]);
+    expect(harness.router.view('big')).to.equal(undefined);
   });
 });

@@ -1,13 +1,13 @@
 import { expect } from 'chai';
 import type { AssignorPort, RuntimeMetrics } from '../../../actors/ports.ts';
-import { Jobs, type RunOver } from '../../../actors/shard/jobs.ts';
+import { Jobs, type RunCallback } from '../../../actors/shard/jobs.ts';
 import { PersistentMap } from '../../../machines/lib/persistent-map.ts';
 import type { RunProblem } from '../../../machines/model/assignment.ts';
 import { newGroup, newMember } from '../../../machines/model/empty.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { readRoles } from '../../support/warmup/refiner.ts';
 
-const ids = Array.from({ length: 450 }, (_, at) => `m${at}`);
+const ids = Array.from({ length: 450 }, (_, index) => `m${index}`);
 const group = {
   ...newGroup('G'),
   members: PersistentMap.from(ids.map((id) => [id, newMember(id)] as const)),
@@ -15,16 +15,16 @@ const group = {
 const result = {
   memberIds: ids,
   installed: ids.map(() => undefined),
-  targets: ids.map((_, at) => readRoles(`0:[${at}]|[]|[]`)),
+  targets: ids.map((_, index) => readRoles(`0:[${index}]|[]|[]`)),
   unassigned: [],
 };
 
 /** A clock that counts how often others had their turn. */
 class CountingClock extends ManualClock {
-  turns = 0;
+  yields = 0;
 
   override soon(callback: () => void): void {
-    this.turns++;
+    this.yields++;
     super.soon(callback);
   }
 }
@@ -38,32 +38,37 @@ async function run(assign: AssignorPort['assign']) {
   } as unknown as RuntimeMetrics;
   const assignor = { assign, prepare() {}, forget() {} };
   const jobs = new Jobs({ assignor, clock, deadlineMs: 1_000, metrics });
-  const ends: Parameters<RunOver>[0][] = [];
+  const outcomes: Parameters<RunCallback>[0][] = [];
   const problem = { group } as RunProblem;
-  jobs.start({ incarnation: 1, run: 7, groupEpoch: 2, problem }, (end) => void ends.push(end));
+  jobs.start(
+    { incarnation: 1, run: 7, groupEpoch: 2, problem },
+    (outcome) => void outcomes.push(outcome),
+  );
   expect(jobs.inFlight).to.equal(1);
   await clock.settle();
   expect(jobs.inFlight).to.equal(0);
-  return { ends, counted, turns: clock.turns };
+  return { outcomes, counted, yields: clock.yields };
 }
 
 describe('Jobs', () => {
   it('brings a result back with its target prepared, and lets others have their turn meanwhile', async () => {
-    const { ends, counted, turns } = await run(() => Promise.resolve(result));
+    const { outcomes, counted, yields } = await run(() => Promise.resolve(result));
     expect(counted).to.deep.equal(['assigned']);
-    expect(ends).to.have.length(1);
-    const [end] = ends;
-    expect(end?.kind === 'assigned' && end.prepared?.records.length).to.equal(ids.length);
-    expect(turns).to.be.greaterThan(2);
+    expect(outcomes).to.have.length(1);
+    const [outcome] = outcomes;
+    expect(outcome?.kind === 'assigned' && outcome.prepared?.records.length).to.equal(ids.length);
+    expect(yields).to.be.greaterThan(2);
   });
 
   it('brings a failure back once, with its reason, wherever it came from', async () => {
-    const refuse = () => Promise.reject(new Error('too late'));
+    const reject = () => Promise.reject(new Error('too late'));
     const broken = { ...result, targets: undefined as unknown as typeof result.targets };
-    for (const assign of [refuse, () => Promise.resolve(broken)]) {
-      const { ends, counted } = await run(assign);
+    for (const assign of [reject, () => Promise.resolve(broken)]) {
+      const { outcomes, counted } = await run(assign);
       expect(counted).to.deep.equal(['failed']);
-      expect(ends.map(({ kind, run: number }) => [kind, number])).to.deep.equal([['failed', 7]]);
+      expect(outcomes.map(({ kind, run: number }) => [kind, number])).to.deep.equal([
+        ['failed', 7],
+      ]);
     }
   });
 });

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { LogError, type LogErrorName } from '../../../actors/ports.ts';
-import { errorOfLostWrite } from '../../../actors/shard/log-errors.ts';
+import { toClientError } from '../../../actors/shard/log-errors.ts';
 import type { ErrorName } from '../../../machines/model/errors.ts';
 
 describe('errorOfLostWrite()', () => {
-  const rows: Readonly<Record<LogErrorName, ErrorName>> = {
+  const expected: Readonly<Record<LogErrorName, ErrorName>> = {
     NOT_ENOUGH_REPLICAS: 'COORDINATOR_NOT_AVAILABLE',
     REQUEST_TIMED_OUT: 'COORDINATOR_NOT_AVAILABLE',
     MESSAGE_TOO_LARGE: 'COORDINATOR_NOT_AVAILABLE',
@@ -15,11 +15,11 @@ describe('errorOfLostWrite()', () => {
   };
 
   it('makes an error that clients retry of every error of the log (records-and-configs 5.2)', () => {
-    const told = Object.keys(rows).map((name) => [
+    const actual = Object.keys(expected).map((name) => [
       name,
-      errorOfLostWrite(new LogError(name as LogErrorName, 'no')),
+      toClientError(new LogError(name as LogErrorName, 'no')),
     ]);
-    expect(Object.fromEntries(told)).to.deep.equal(rows);
-    expect(errorOfLostWrite(new Error('no'))).to.equal('COORDINATOR_NOT_AVAILABLE');
+    expect(Object.fromEntries(actual)).to.deep.equal(expected);
+    expect(toClientError(new Error('no'))).to.equal('COORDINATOR_NOT_AVAILABLE');
   });
 });

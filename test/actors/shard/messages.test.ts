@@ -1,28 +1,28 @@
 import { expect } from 'chai';
 import { Mailbox } from '../../../actors/runtime/mailbox.ts';
-import { lengthOf, lineOf, type Message } from '../../../actors/shard/messages.ts';
+import { costOf, type Message, queueKeyOf } from '../../../actors/shard/messages.ts';
 
-function question(groupId: string | undefined, length: 'short' | 'long'): Message {
+function query(groupId: string | undefined, cost: 'short' | 'long'): Message {
   return {
-    kind: 'question',
-    of: 'applied',
+    kind: 'query',
+    isolation: 'applied',
     groupId,
-    length,
-    ask: () => undefined,
-    refuse: () => undefined,
+    cost,
+    read: () => undefined,
+    errorResponse: () => undefined,
     reply: () => {},
   };
 }
 
 describe('messages of a shard', () => {
   it('come after the news of topics that came before them, whoever asks about all groups', () => {
-    const box = new Mailbox<Message>({ limit: 10, lineOf, lengthOf });
-    const list = question(undefined, 'long');
-    const news: Message = { kind: 'topicsChanged', names: new Set(['t']) };
-    const later = question('g', 'short');
-    for (const each of [list, news, later]) box.push(each);
+    const box = new Mailbox<Message>({ limit: 10, queueKeyOf, costOf });
+    const list = query(undefined, 'long');
+    const topicChange: Message = { kind: 'topicsChanged', names: new Set(['t']) };
+    const later = query('g', 'short');
+    for (const message of [list, topicChange, later]) box.push(message);
     expect([box.take('short'), box.take('short'), box.take('short')]).to.deep.equal([
-      news,
+      topicChange,
       later,
       undefined,
     ]);

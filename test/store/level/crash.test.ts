@@ -8,7 +8,7 @@ import type { GroupRecord } from '../../../machines/state/records.ts';
 import { LevelKeyValues } from '../../../src/store/level/level-key-values.ts';
 import { LevelLog } from '../../../src/store/level/level-log.ts';
 import { promptly } from '../../support/promptly.ts';
-import { stormGroups } from '../../support/store/store-process.ts';
+import { BATCH_GROUPS } from '../../support/store/store-process.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
 
 const storeProcess = fileURLToPath(
@@ -17,27 +17,24 @@ const storeProcess = fileURLToPath(
 const SHARDS = 8;
 
 /** Kills a storm with SIGKILL once it has said `lineCount` lines; gives all it said, by shard the last epoch. */
-async function killedStorm(
-  folder: string,
-  lineCount: number,
-): Promise<ReadonlyMap<number, number>> {
+async function killWriter(folder: string, lineCount: number): Promise<ReadonlyMap<number, number>> {
   const child = spawn(process.execPath, [storeProcess, 'storm', folder, String(SHARDS)], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const exited = once(child, 'exit');
-  const answered = new Map<number, number>();
+  const acknowledged = new Map<number, number>();
   let lines = 0;
   for await (const line of createInterface({ input: child.stdout })) {
     const [shard = Number.NaN, epoch = Number.NaN] = line.split(' ').map(Number);
-    answered.set(shard, epoch);
+    acknowledged.set(shard, epoch);
     lines++;
     if (lines === lineCount) child.kill('SIGKILL');
   }
   expect(await exited).to.deep.equal([null, 'SIGKILL']);
-  return answered;
+  return acknowledged;
 }
 
-async function kept(folder: string, shard: number): Promise<GroupRecord[]> {
+async function loadRecords(folder: string, shard: number): Promise<GroupRecord[]> {
   const keyValues = await LevelKeyValues.open({ folder, shardCount: 50 });
   const records: GroupRecord[] = [];
   await new LevelLog(keyValues, promptly).load(
@@ -59,11 +56,11 @@ describe('LevelLog and the end of its process', () => {
   it('keeps every append it answered, and batches whole, through ten kills (BA-1)', () =>
     inTemporaryFolder(async (folder) => {
       for (const lineCount of [1, 2, 3, 10, 47, 100, 333, 400, 901, 1000]) {
-        const answered = await killedStorm(folder, lineCount);
-        expect(answered.size).to.be.greaterThan(0);
-        for (const [shard, epoch] of answered) {
-          const epochs = epochsOf(await kept(folder, shard));
-          expect(epochs).to.deep.equal(stormGroups.map(() => epochs[0]));
+        const acknowledged = await killWriter(folder, lineCount);
+        expect(acknowledged.size).to.be.greaterThan(0);
+        for (const [shard, epoch] of acknowledged) {
+          const epochs = epochsOf(await loadRecords(folder, shard));
+          expect(epochs).to.deep.equal(BATCH_GROUPS.map(() => epochs[0]));
           expect(epochs[0]).to.be.at.least(epoch);
         }
       }
@@ -76,17 +73,17 @@ describe('LevelKeyValues and a write that the disk refuses', () => {
     return inTemporaryFolder(async (folder) => {
       const command = `ulimit -f 100; exec "${process.execPath}" "${storeProcess}" starve "${folder}"`;
       const { stdout } = await promisify(execFile)('sh', ['-c', command]);
-      const said = stdout.trim().split('\n');
-      const refusals = said.filter((line) => line.startsWith('lost'));
-      expect(refusals).to.have.length(1);
-      expect(said.slice(-4).map((line) => line.split(' ')[0])).to.deep.equal([
+      const lines = stdout.trim().split('\n');
+      const failures = lines.filter((line) => line.startsWith('lost'));
+      expect(failures).to.have.length(1);
+      expect(lines.slice(-4).map((line) => line.split(' ')[0])).to.deep.equal([
         'lost',
         'kept',
         'kept',
         'kept',
       ]);
-      const last = Number(said.at(-1)?.split(' ')[1]);
-      expect(epochsOf(await kept(folder, 0))).to.deep.equal([last]);
+      const last = Number(lines.at(-1)?.split(' ')[1]);
+      expect(epochsOf(await loadRecords(folder, 0))).to.deep.equal([last]);
     });
   });
 });

@@ -10,7 +10,7 @@ import { RecordingLogger } from '../../support/recording-logger.ts';
 import { ScriptedKeyValues } from '../../support/store/scripted-key-values.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
 
-const roomy: JournalBounds = { retentionMs: 1e9, bytesMax: 1e9 };
+const LARGE_BOUNDS: JournalBounds = { retentionMs: 1e9, bytesMax: 1e9 };
 
 function entry(groupId: string, groupEpoch: number, atMs = 0): JournalEntry {
   return {
@@ -29,7 +29,7 @@ async function setUp(options: { bounds?: JournalBounds; keyValues?: KeyValues } 
   const clock = new ManualClock(0);
   const log = new RecordingLogger();
   const keyValues = options.keyValues ?? new ScriptedKeyValues();
-  const bounds = options.bounds ?? roomy;
+  const bounds = options.bounds ?? LARGE_BOUNDS;
   const journal = await LevelJournal.open({ keyValues, clock, log, bounds });
   const epochs = async (groupId: string, limit = 100_000) =>
     (await journal.read(groupId, { limit })).map(({ groupEpoch }) => groupEpoch);
@@ -39,9 +39,9 @@ async function setUp(options: { bounds?: JournalBounds; keyValues?: KeyValues } 
 /** All that the journal keeps under its two prefixes, in entries and in bytes of keys and values. */
 async function contents(keyValues: KeyValues): Promise<{ entries: number; order: number }> {
   const count = async (prefix: number) => {
-    let found = 0;
-    for await (const entries of keyValues.scan(keysUnder(keyOf(prefix)))) found += entries.length;
-    return found;
+    let total = 0;
+    for await (const entries of keyValues.scan(keysUnder(keyOf(prefix)))) total += entries.length;
+    return total;
   };
   return { entries: await count(prefixes.journal), order: await count(prefixes.journalOrder) };
 }
@@ -73,8 +73,8 @@ describe('LevelJournal', () => {
   it('keeps apart groups whose names begin alike or are empty', async () => {
     const { journal, epochs } = await setUp();
     const names = ['', 'a', 'aa', 'a\u0000', 'ä', 'a'.repeat(300)];
-    for (const [at, name] of names.entries()) journal.write(entry(name, at));
-    for (const [at, name] of names.entries()) expect(await epochs(name)).to.deep.equal([at]);
+    for (const [index, name] of names.entries()) journal.write(entry(name, index));
+    for (const [index, name] of names.entries()) expect(await epochs(name)).to.deep.equal([index]);
   });
 
   it('write() writes nothing itself; the entries of a tenth of a second go down together, unsynced', async () => {
@@ -117,14 +117,17 @@ describe('LevelJournal', () => {
     const before = await setUp({ keyValues });
     for (let epoch = 0; epoch < 120; epoch++) before.journal.write(entry('g', epoch));
     await before.journal.close();
-    const { journal, epochs } = await setUp({ keyValues, bounds: { ...roomy, bytesMax: 2_000 } });
+    const { journal, epochs } = await setUp({
+      keyValues,
+      bounds: { ...LARGE_BOUNDS, bytesMax: 2_000 },
+    });
     const oldest: (number | undefined)[] = [];
     for (const epoch of [120, 121, 122, 123]) {
       journal.write(entry('g', epoch));
       oldest.push((await epochs('g'))[0]);
     }
-    const kept = await epochs('g');
-    expect(oldest).to.deep.equal([50, 100, 123 - kept.length, 124 - kept.length]);
+    const retained = await epochs('g');
+    expect(oldest).to.deep.equal([50, 100, 123 - retained.length, 124 - retained.length]);
     expect(journal.bytes).to.be.within(1, 2_000);
   });
 
@@ -160,7 +163,7 @@ describe('LevelJournal', () => {
 
   it('prunes the oldest entries of all groups beyond journal.max.bytes', async () => {
     const keyValues = new ScriptedKeyValues();
-    const bounds = { ...roomy, bytesMax: 2_000 };
+    const bounds = { ...LARGE_BOUNDS, bytesMax: 2_000 };
     const { journal, epochs } = await setUp({ keyValues, bounds });
     for (let epoch = 0; epoch < 40; epoch++) {
       journal.write(entry(epoch % 2 === 0 ? 'even' : 'odd', epoch));
@@ -168,16 +171,21 @@ describe('LevelJournal', () => {
       expect(journal.bytes).to.be.at.most(2_000);
     }
     const [even, odd] = [await epochs('even'), await epochs('odd')];
-    const left = [...even, ...odd].sort((a, b) => a - b);
-    expect(left).to.deep.equal(
-      Array.from({ length: left.length }, (_, at) => 40 - left.length + at),
+    const retained = [...even, ...odd].sort((a, b) => a - b);
+    expect(retained).to.deep.equal(
+      Array.from({ length: retained.length }, (_, index) => 40 - retained.length + index),
     );
-    expect(left.length).to.be.greaterThan(3);
-    expect(await contents(keyValues)).to.deep.equal({ entries: left.length, order: left.length });
+    expect(retained.length).to.be.greaterThan(3);
+    expect(await contents(keyValues)).to.deep.equal({
+      entries: retained.length,
+      order: retained.length,
+    });
   });
 
   it('prunes entries older than journal.retention.ms', async () => {
-    const { clock, journal, epochs } = await setUp({ bounds: { ...roomy, retentionMs: 1_000 } });
+    const { clock, journal, epochs } = await setUp({
+      bounds: { ...LARGE_BOUNDS, retentionMs: 1_000 },
+    });
     journal.write(entry('g', 1, clock.nowMs()));
     await clock.pass(600);
     journal.write(entry('g', 2, clock.nowMs()));
@@ -188,9 +196,9 @@ describe('LevelJournal', () => {
 
   it('goes on after a restart: sequence, size and pruning', () =>
     inTemporaryFolder(async (folder) => {
-      const bounds = { ...roomy, bytesMax: 2_000 };
+      const bounds = { ...LARGE_BOUNDS, bytesMax: 2_000 };
       let sequence = -1;
-      for (let life = 0; life < 3; life++) {
+      for (let restart = 0; restart < 3; restart++) {
         const keyValues = await LevelKeyValues.open({ folder, shardCount: 1 });
         const { journal } = await setUp({ keyValues, bounds });
         for (let epoch = 0; epoch < 10; epoch++) journal.write(entry('g', epoch));

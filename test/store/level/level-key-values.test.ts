@@ -17,7 +17,7 @@ const storeProcess = fileURLToPath(
   new URL('../../support/store/store-process.js', import.meta.url),
 );
 
-async function apiErrorOf(folder: string, shardCount: number): Promise<[string, string]> {
+async function openError(folder: string, shardCount: number): Promise<[string, string]> {
   const thrown = await rejectionOf(LevelKeyValues.open({ folder, shardCount }));
   if (!(thrown instanceof StoreError)) throw thrown;
   expect(thrown.message).not.to.include('\n');
@@ -40,7 +40,7 @@ describe('LevelKeyValues.open()', () => {
   it('refuses by name a folder of another number of shards (LG-2)', () =>
     inTemporaryFolder(async (folder) => {
       await (await LevelKeyValues.open({ folder, shardCount: 50 })).close();
-      expect(await apiErrorOf(folder, 12)).to.deep.equal([
+      expect(await openError(folder, 12)).to.deep.equal([
         'wrongShardCount',
         `Open the store in ${folder}: it was made with offsets.topic.num.partitions=50, not 12`,
       ]);
@@ -53,7 +53,7 @@ describe('LevelKeyValues.open()', () => {
       const value = Buffer.from('{"format":2,"shards":50}');
       await store.write([{ type: 'put', key: Buffer.of(0), value }], { sync: true });
       await store.close();
-      expect(await apiErrorOf(folder, 50)).to.deep.equal([
+      expect(await openError(folder, 50)).to.deep.equal([
         'newerFormat',
         `Open the store in ${folder}: its format is 2, this build knows up to 1`,
       ]);
@@ -64,7 +64,7 @@ describe('LevelKeyValues.open()', () => {
       const other = new ClassicLevel(folder);
       await other.put('key', 'theirs');
       await other.close();
-      expect(await apiErrorOf(folder, 50)).to.deep.equal([
+      expect(await openError(folder, 50)).to.deep.equal([
         'foreign',
         `Open the store in ${folder}: it holds other data`,
       ]);
@@ -77,7 +77,7 @@ describe('LevelKeyValues.open()', () => {
     inTemporaryFolder(async (parent) => {
       const file = join(parent, 'file');
       await writeFile(file, 'not a folder');
-      expect((await apiErrorOf(file, 50))[0]).to.equal('unreadable');
+      expect((await openError(file, 50))[0]).to.equal('unreadable');
     }));
 
   it('refuses a folder that another process holds, until that lets go', () =>
@@ -111,17 +111,17 @@ describe('LevelKeyValues.scan()', () => {
 });
 
 describe('LevelKeyValues.write()', () => {
-  for (const [what, count, valueBytes, turnsWanted] of [
+  for (const [label, count, valueBytes, expectedYields] of [
     ['many changes', 1_001, 1, 2],
     ['large changes', 5, 300 * 1024, 2],
   ] as const) {
-    it(`makes ${what} some at a time, lets others have the event loop in between, and writes all`, () =>
+    it(`makes ${label} some at a time, lets others have the event loop in between, and writes all`, () =>
       inTemporaryFolder(async (folder) => {
-        let turns = 0;
+        let yields = 0;
         const clock: Pick<Clock, 'after' | 'soon'> = {
           after: () => () => undefined,
           soon: (callback) => {
-            turns++;
+            yields++;
             setImmediate(callback);
           },
         };
@@ -133,13 +133,13 @@ describe('LevelKeyValues.write()', () => {
         }));
         const last: Change = { type: 'del', key: Buffer.of(0x10, 0, 0) };
         await store.write([...changes, last], { sync: true });
-        const kept: Change[] = [];
+        const stored: Change[] = [];
         for await (const entries of store.scan(keysUnder(Buffer.of(0x10)))) {
-          for (const [key, value] of entries) kept.push({ type: 'put', key, value });
+          for (const [key, value] of entries) stored.push({ type: 'put', key, value });
         }
         await store.close();
-        expect(kept).to.deep.equal(changes.slice(1));
-        expect(turns).to.equal(turnsWanted);
+        expect(stored).to.deep.equal(changes.slice(1));
+        expect(yields).to.equal(expectedYields);
       }));
   }
 

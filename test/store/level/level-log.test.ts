@@ -49,7 +49,7 @@ function setUp(bounds: Partial<LevelLogBounds> = {}, clock: Pick<Clock, 'soon'> 
 }
 
 /** Until the write that the first append began is under way. */
-const turn = () => new Promise((resolve) => setImmediate(resolve));
+const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('LevelLog.append()', () => {
   it('writes what all shards append in one turn in one synced write', async () => {
@@ -64,19 +64,19 @@ describe('LevelLog.append()', () => {
     const { keyValues, append } = setUp();
     keyValues.hold();
     const first = append(1, 1);
-    await turn();
-    const others = Array.from({ length: 99 }, (_, at) => append(at % 5, at));
+    await nextIteration();
+    const others = Array.from({ length: 99 }, (_, index) => append(index % 5, index));
     keyValues.release();
     await Promise.all([first, ...others]);
     expect(keyValues.writes.map(({ changes }) => changes.length)).to.deep.equal([1, 99]);
   });
 
   it('parts what is more than one write takes, in order', async () => {
-    const one = setUp();
-    await one.append(1, 1);
-    const size = one.keyValues.writes[0]?.changes[0];
-    if (size?.type !== 'put') throw new Error('Expected a put');
-    const writeBytesMax = 2 * (size.key.length + size.value.length);
+    const probe = setUp();
+    await probe.append(1, 1);
+    const change = probe.keyValues.writes[0]?.changes[0];
+    if (change?.type !== 'put') throw new Error('Expected a put');
+    const writeBytesMax = 2 * (change.key.length + change.value.length);
     const { keyValues, append, epochOf } = setUp({ writeBytesMax });
     await Promise.all([1, 2, 3, 4, 5].map((epoch) => append(1, epoch)));
     expect(keyValues.writes.map(({ changes }) => changes.length)).to.deep.equal([2, 2, 1]);
@@ -87,12 +87,15 @@ describe('LevelLog.append()', () => {
     const { keyValues, append, epochOf } = setUp();
     keyValues.hold();
     keyValues.failNext();
-    const inIt = [append(1, 1), append(2, 1)];
-    await turn();
-    const behind = [append(1, 2), append(3, 1), append(2, 2), append(1, 3)];
+    const inFailedWrite = [append(1, 1), append(2, 1)];
+    await nextIteration();
+    const queued = [append(1, 2), append(3, 1), append(2, 2), append(1, 3)];
     keyValues.release();
-    expect(await Promise.all(inIt)).to.deep.equal(['KAFKA_STORAGE_ERROR', 'KAFKA_STORAGE_ERROR']);
-    expect(await Promise.all(behind)).to.deep.equal([
+    expect(await Promise.all(inFailedWrite)).to.deep.equal([
+      'KAFKA_STORAGE_ERROR',
+      'KAFKA_STORAGE_ERROR',
+    ]);
+    expect(await Promise.all(queued)).to.deep.equal([
       'KAFKA_STORAGE_ERROR',
       'kept',
       'KAFKA_STORAGE_ERROR',
@@ -130,23 +133,23 @@ describe('LevelLog.append()', () => {
     expect(await append(1, 2)).to.equal('kept');
   });
 
-  for (const [what, records, turnsWanted] of [
+  for (const [label, records, expectedYields] of [
     ['many targets', targetRecords(1_000), 10],
     ['large targets', targetRecords(20, 20_000), 5],
   ] as const) {
-    it(`makes ${what} some at a time, and lets others have the event loop in between`, async () => {
-      const turns: (() => void)[] = [];
-      const { keyValues, log } = setUp({}, { soon: (callback) => turns.push(callback) });
+    it(`makes ${label} some at a time, and lets others have the event loop in between`, async () => {
+      const scheduled: (() => void)[] = [];
+      const { keyValues, log } = setUp({}, { soon: (callback) => scheduled.push(callback) });
       const appended = log.append([batchOf(1, ...records)]);
-      let turnsTaken = 0;
+      let yields = 0;
       while (keyValues.writes.length === 0) {
-        const callbacks = turns.splice(0);
-        turnsTaken += callbacks.length;
+        const callbacks = scheduled.splice(0);
+        yields += callbacks.length;
         for (const callback of callbacks) callback();
-        await turn();
+        await nextIteration();
       }
       await appended;
-      expect(turnsTaken).to.equal(turnsWanted);
+      expect(yields).to.equal(expectedYields);
       expect(keyValues.writes.map(({ changes }) => changes.length)).to.deep.equal([records.length]);
       const loaded: GroupRecord[] = [];
       await log.load(
@@ -184,12 +187,12 @@ describe('LevelLog.append()', () => {
   it('refuses with an error that clients retry when too much waits, and recovers', async () => {
     const { keyValues, append, epochOf } = setUp({ queuedBytesMax: 100 });
     keyValues.hold();
-    const outcomes = Array.from({ length: 20 }, (_, at) => append(at, 1));
-    await turn();
+    const outcomes = Array.from({ length: 20 }, (_, index) => append(index, 1));
+    await nextIteration();
     keyValues.release();
-    const told = await Promise.all(outcomes);
-    expect(new Set(told)).to.deep.equal(new Set(['kept', 'NOT_ENOUGH_REPLICAS']));
-    expect(told.indexOf('NOT_ENOUGH_REPLICAS')).to.be.greaterThan(told.lastIndexOf('kept'));
+    const results = await Promise.all(outcomes);
+    expect(new Set(results)).to.deep.equal(new Set(['kept', 'NOT_ENOUGH_REPLICAS']));
+    expect(results.indexOf('NOT_ENOUGH_REPLICAS')).to.be.greaterThan(results.lastIndexOf('kept'));
     expect(await append(19, 2)).to.equal('kept');
     expect(await epochOf(19)).to.deep.equal([2]);
   });
@@ -209,8 +212,8 @@ describe('LevelLog.append()', () => {
         pendingRevocation: tasks,
       },
     };
-    const refusal = await rejectionOf(log.append([batchOf(1, record)]));
-    expect(refusal).to.be.instanceOf(LogError).with.property('error', 'UNKNOWN_SERVER_ERROR');
+    const error = await rejectionOf(log.append([batchOf(1, record)]));
+    expect(error).to.be.instanceOf(LogError).with.property('error', 'UNKNOWN_SERVER_ERROR');
     expect(await append(1, 1)).to.equal('kept');
   });
 });
@@ -248,25 +251,25 @@ describe('LevelLog.load()', () => {
     expect(seen).to.deep.equal([18, epochRecord('g1', 7), 99]);
   });
 
-  for (const [what, recordType, value] of [
+  for (const [label, recordType, value] of [
     ['a known record that does not parse', 17, [0, 0, 1]],
     ['a known record of an unsupported version', 17, [0, 9, 0, 0, 0, 1]],
   ] as const) {
-    it(`rejects for ${what} (LG-6)`, async () => {
+    it(`rejects for ${label} (LG-6)`, async () => {
       const { keyValues, log } = setUp();
       await keyValues.write(
         [{ type: 'put', key: keyOfType(recordType), value: Buffer.from(value) }],
         { sync: true },
       );
-      const refusal = await rejectionOf(
+      const error = await rejectionOf(
         log.load(
           1,
           () => undefined,
           () => undefined,
         ),
       );
-      expect(refusal).to.be.instanceOf(LogError).with.property('error', 'KAFKA_STORAGE_ERROR');
-      expect(String(refusal)).to.match(/Load shard 1: /);
+      expect(error).to.be.instanceOf(LogError).with.property('error', 'KAFKA_STORAGE_ERROR');
+      expect(String(error)).to.match(/Load shard 1: /);
     });
   }
 });

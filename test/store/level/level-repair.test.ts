@@ -34,7 +34,7 @@ async function withFailingEngine(
   work: () => Promise<void>,
 ): Promise<void> {
   const { open, batch, getMany } = engine;
-  const lost: Entry[] = [];
+  const failedEntries: Entry[] = [];
   let writesBegun = 0;
   let readsToFail = readsFailing;
   engine.batch = function (this: typeof engine) {
@@ -44,7 +44,7 @@ async function withFailingEngine(
     const write = chained.write.bind(chained);
     if (nth === 0) {
       chained.put = (...entry: Entry) => {
-        lost.push(entry);
+        failedEntries.push(entry);
         return chained;
       };
     }
@@ -61,9 +61,9 @@ async function withFailingEngine(
   };
   engine.open = async function (this: typeof engine) {
     await open.apply(this);
-    const again = batch.apply(this);
-    for (const [key, value] of lost.splice(0)) again.put(key, value);
-    await again.write();
+    const replay = batch.apply(this);
+    for (const [key, value] of failedEntries.splice(0)) replay.put(key, value);
+    await replay.write();
   };
   try {
     await work();
@@ -72,11 +72,11 @@ async function withFailingEngine(
   }
 }
 
-async function keptIn(folder: string): Promise<string | undefined> {
+async function readAfterReopen(folder: string): Promise<string | undefined> {
   const store = await LevelKeyValues.open({ folder, shardCount: 50 });
-  const kept = await store.get(KEY);
+  const value = await store.get(KEY);
   await store.close();
-  return kept?.toString();
+  return value?.toString();
 }
 
 describe('LevelKeyValues after a failed write', () => {
@@ -88,14 +88,14 @@ describe('LevelKeyValues after a failed write', () => {
         const other = [{ type: 'put', key: Buffer.of(0x10, 2), value: KEY }] as const;
         await withFailingEngine({ readsFailing }, async () => {
           await rejectionOf(store.write(put('lost'), { sync: true }));
-          for (let at = 0; at < readsFailing; at++) {
+          for (let index = 0; index < readsFailing; index++) {
             await rejectionOf(store.write(other, { sync: true }));
           }
           await store.write(other, { sync: true });
           expect((await store.get(KEY))?.toString()).to.equal('first');
           await store.close();
         });
-        expect(await keptIn(folder)).to.equal('first');
+        expect(await readAfterReopen(folder)).to.equal('first');
       }));
   }
 
@@ -125,8 +125,8 @@ describe('LevelKeyValues after a failed write', () => {
       const other = [{ type: 'put', key: Buffer.of(0x10, 2), value: KEY }] as const;
       await withFailingEngine({ undosFailing: 1 }, async () => {
         await rejectionOf(store.write(put('lost'), { sync: true }));
-        const refused = await rejectionOf(store.write(other, { sync: true }));
-        expect(String(refused)).to.match(/Repair the store in .*: told to fail$/);
+        const rejected = await rejectionOf(store.write(other, { sync: true }));
+        expect(String(rejected)).to.match(/Repair the store in .*: told to fail$/);
         await store.write(other, { sync: true });
         expect((await store.get(KEY))?.toString()).to.equal('first');
         await store.close();
@@ -140,7 +140,7 @@ describe('LevelKeyValues after a failed write', () => {
       await withFailingEngine({}, async () => {
         await rejectionOf(store.write(put('lost'), { sync: true }));
         await store.close();
-        expect(await keptIn(folder)).to.equal('first');
+        expect(await readAfterReopen(folder)).to.equal('first');
       });
     }));
 });

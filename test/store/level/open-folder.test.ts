@@ -6,7 +6,7 @@ import { promptly } from '../../support/promptly.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
 
-async function apiErrorOf(folder: string): Promise<string> {
+async function openError(folder: string): Promise<string> {
   const thrown = await rejectionOf(LevelKeyValues.open({ folder, shardCount: 50 }));
   return thrown instanceof Error ? `${thrown.name}: ${thrown.message}` : String(thrown);
 }
@@ -17,7 +17,7 @@ describe('LevelKeyValues.open() of a folder that cannot be had', () => {
       const file = join(parent, 'file');
       await writeFile(file, 'not a folder');
       for (const folder of [file, join(file, 'deep', 'down')]) {
-        expect(await apiErrorOf(folder)).to.equal(
+        expect(await openError(folder)).to.equal(
           `StoreError: Open the store in ${folder}: ${file} is a file, not a folder`,
         );
       }
@@ -26,7 +26,7 @@ describe('LevelKeyValues.open() of a folder that cannot be had', () => {
   it('ends where the system makes no folders', async function () {
     if (process.platform !== 'linux') this.skip();
     const start = 'StoreError: Open the store in /proc/headgate/data: ';
-    expect(await apiErrorOf('/proc/headgate/data')).to.match(new RegExp(`^${start}ENOENT`));
+    expect(await openError('/proc/headgate/data')).to.match(new RegExp(`^${start}ENOENT`));
   });
 
   it('gives up after 30 s', () =>

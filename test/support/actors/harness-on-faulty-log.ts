@@ -9,20 +9,24 @@ import { Harness, type HarnessOptions } from './harness.ts';
 export async function harnessOnFaultyLog(options: Partial<HarnessOptions> = {}) {
   const memory = new MemoryLog();
   const log = new FaultyLog(memory);
-  const made = await new Harness({ recordLog: log, compute: assignDirectly, ...options }).start();
-  made.topics.set('in', 4);
-  return { made, log, memory };
+  const harness = await new Harness({
+    recordLog: log,
+    compute: assignDirectly,
+    ...options,
+  }).start();
+  harness.topics.set('in', 4);
+  return { harness, log, memory };
 }
 
 /** A member confirms the tasks it was just given. */
-export function acknowledge(groupId: string, memberId: string, answer: HeartbeatResponse) {
+export function acknowledge(groupId: string, memberId: string, response: HeartbeatResponse) {
   return {
-    ...idleHeartbeat(groupId, memberId, answer.memberEpoch),
-    activeTasks: answer.activeTasks ?? [],
-    standbyTasks: answer.standbyTasks ?? [],
-    warmupTasks: answer.warmupTasks ?? [],
+    ...idleHeartbeat(groupId, memberId, response.memberEpoch),
+    activeTasks: response.activeTasks ?? [],
+    standbyTasks: response.standbyTasks ?? [],
+    warmupTasks: response.warmupTasks ?? [],
   };
 }
 
 /** All tasks of `in`. */
-export const allFour = [{ subtopologyId: '0', partitions: [0, 1, 2, 3] }];
+export const ALL_INPUT_TASKS = [{ subtopologyId: '0', partitions: [0, 1, 2, 3] }];

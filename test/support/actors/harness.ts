@@ -38,7 +38,7 @@ import { RecordingLogger } from '../recording-logger.ts';
 export class FakeTopics implements TopicsPort {
   #topics = new Map<string, TopicMetadata>();
   #listeners: ((names: readonly string[]) => void)[] = [];
-  #made = 0;
+  #createdCount = 0;
   #version = 0;
 
   view() {
@@ -67,7 +67,8 @@ export class FakeTopics implements TopicsPort {
     const next = new Map(this.#topics);
     if (partitionCount === 0) next.delete(name);
     else {
-      const topicId = next.get(name)?.topicId ?? `${String(++this.#made).padStart(21, '0')}A`;
+      const topicId =
+        next.get(name)?.topicId ?? `${String(++this.#createdCount).padStart(21, '0')}A`;
       const racks = Array.from({ length: partitionCount }, () => []);
       next.set(name, { name, topicId, partitionCount, racks });
     }
@@ -104,7 +105,7 @@ export class ManualAssignor implements AssignorPort {
   /** Lets the runs that wait finish, and those that follow. */
   release(): void {
     this.#held = false;
-    for (const go of this.#waiting.splice(0)) go();
+    for (const resume of this.#waiting.splice(0)) resume();
   }
 
   failNext(error: Error): void {
@@ -146,17 +147,17 @@ export class FakePatterns implements PatternsPort {
 
   /** Lets the results that wait come back, and those that follow. */
   release(): void {
-    for (const go of this.#waiting ?? []) go();
+    for (const resume of this.#waiting ?? []) resume();
     this.#waiting = undefined;
   }
 
   async search(patterns: readonly string[]): Promise<PatternSearch> {
     this.searches.push(patterns);
-    const found = this.find(patterns);
+    const result = this.find(patterns);
     if (this.#waiting !== undefined) {
       await new Promise<void>((resolve) => this.#waiting?.push(resolve));
     }
-    return found;
+    return result;
   }
 
   /** What a search would come to now. */
@@ -202,7 +203,7 @@ export class Harness {
   readonly assignor: ManualAssignor;
   readonly log = new RecordingLogger();
   readonly journal: JournalEntry[] = [];
-  readonly created: (readonly CreatableTopic[])[] = [];
+  readonly createdTopics: (readonly CreatableTopic[])[] = [];
   readonly states: [string, string][] = [];
   readonly shards: ShardRegistry;
   readonly router: Router;
@@ -243,7 +244,7 @@ export class Harness {
       assignor: this.assignor,
       patterns: this.patterns,
       topicCreator: {
-        create: (topics) => this.created.push(topics),
+        create: (topics) => this.createdTopics.push(topics),
         failures: () => undefined,
       },
       journal: { write: (entry) => this.journal.push(entry) },
@@ -253,7 +254,7 @@ export class Harness {
       mailboxMax: options.mailboxMax ?? 10_000,
       assignorRunTimeoutMs: 30_000,
       commitTimeoutMs: 5000,
-      hurriedMembersMax: 1000,
+      shortIntervalMembersMax: 1000,
       offsetsRetentionCheckMs: 600_000,
     });
     this.router = new Router(this.shards, shared);
@@ -266,10 +267,10 @@ export class Harness {
 
   /** Waits for something that needs turns to end; time stands still. */
   async settle<T>(pending: Promise<T>): Promise<T> {
-    const gone = Symbol('gone');
+    const unsettled = Symbol('gone');
     await this.clock.settle();
-    const first = await Promise.race([pending, Promise.resolve(gone)]);
-    if (first === gone) throw new Error('Not answered although nothing is left to do');
+    const first = await Promise.race([pending, Promise.resolve(unsettled)]);
+    if (first === unsettled) throw new Error('Not answered although nothing is left to do');
     return first as T;
   }
 

@@ -5,7 +5,7 @@ import { MemoryLog } from './memory-log.ts';
 export class AppendsLog implements RecordLog {
   readonly appends: (readonly RecordBatch[])[] = [];
   readonly #memory: MemoryLog;
-  #isDead = false;
+  #isClosed = false;
 
   constructor(before: readonly RecordBatch[]) {
     this.#memory = new MemoryLog(before);
@@ -20,7 +20,7 @@ export class AppendsLog implements RecordLog {
   }
 
   async append(batches: readonly RecordBatch[]): Promise<void> {
-    if (this.#isDead) return new Promise(() => {});
+    if (this.#isClosed) return new Promise(() => {});
     this.appends.push(batches);
     return this.#memory.append(batches);
   }
@@ -30,6 +30,6 @@ export class AppendsLog implements RecordLog {
   }
 
   async close(): Promise<void> {
-    this.#isDead = true;
+    this.#isClosed = true;
   }
 }

@@ -1,5 +1,9 @@
-import type { LogErrorName, RecordBatch, RecordLog } from '../../../actors/ports.ts';
-import { LogError } from '../../../actors/ports.ts';
+import {
+  type LogErrorName,
+  type RecordBatch,
+  type RecordLog,
+  LogError,
+} from '../../../actors/ports.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 
 type Append = {
@@ -19,8 +23,8 @@ export class FaultyLog implements RecordLog {
   #queue: Append[] = [];
   #held = false;
   #draining = false;
-  #called = 0;
-  #refusesTarget = false;
+  #appendCount = 0;
+  #rejectsTarget = false;
 
   constructor(inner: RecordLog) {
     this.#inner = inner;
@@ -28,7 +32,7 @@ export class FaultyLog implements RecordLog {
 
   /** How often `append` was called. */
   get appendCount(): number {
-    return this.#called;
+    return this.#appendCount;
   }
 
   /** How many appends wait behind {@link hold}. */
@@ -53,21 +57,21 @@ export class FaultyLog implements RecordLog {
   }
 
   /** The next batch with a target in it is refused at the door. */
-  refuseNextTarget(): void {
-    this.#refusesTarget = true;
+  rejectNextTarget(): void {
+    this.#rejectsTarget = true;
   }
 
   admit(batch: RecordBatch): RecordBatch {
-    if (this.#refusesTarget && batch.records.some(({ type }) => type === 'targetMember')) {
-      this.#refusesTarget = false;
+    if (this.#rejectsTarget && batch.records.some(({ type }) => type === 'targetMember')) {
+      this.#rejectsTarget = false;
       throw new LogError('MESSAGE_TOO_LARGE', 'A batch of 9 bytes, at most 8');
     }
     return this.#inner.admit(batch);
   }
 
   append(batches: readonly RecordBatch[]): Promise<void> {
-    this.#called++;
-    const number = this.#called;
+    this.#appendCount++;
+    const number = this.#appendCount;
     return new Promise((resolve, reject) => {
       this.#queue.push({ number, batches, resolve, reject });
       void this.#drain();
@@ -104,8 +108,8 @@ export class FaultyLog implements RecordLog {
 
   #fail(first: Append, error: LogError): void {
     const shard = first.batches[0]?.shard;
-    const lost = this.#queue.filter((append) => append.batches[0]?.shard === shard);
+    const dependent = this.#queue.filter((append) => append.batches[0]?.shard === shard);
     this.#queue = this.#queue.filter((append) => append.batches[0]?.shard !== shard);
-    for (const append of [first, ...lost]) append.reject(error);
+    for (const append of [first, ...dependent]) append.reject(error);
   }
 }

@@ -17,37 +17,38 @@ export function foldAppends(
     readonly appends: readonly (readonly RecordBatch[])[];
   },
 ): ReadonlyMap<string, readonly (Group | undefined)[]> {
-  const slots = new Map<string, GroupEntry>();
+  const entries = new Map<string, GroupEntry>();
   const appended = log.appends.flat().length;
-  for (const batch of log.batches.slice(0, log.batches.length - appended)) fold(slots, batch);
-  const folded = new Map(groupIds.map((groupId) => [groupId, [slots.get(groupId)?.group]]));
+  for (const batch of log.batches.slice(0, log.batches.length - appended)) fold(entries, batch);
+  const folded = new Map(groupIds.map((groupId) => [groupId, [entries.get(groupId)?.group]]));
   for (const append of log.appends) {
-    for (const batch of append) fold(slots, batch);
+    for (const batch of append) fold(entries, batch);
     const touched = append.flatMap(({ records }) => records.map(({ groupId }) => groupId));
-    for (const groupId of new Set(touched)) folded.get(groupId)?.push(slots.get(groupId)?.group);
+    for (const groupId of new Set(touched)) folded.get(groupId)?.push(entries.get(groupId)?.group);
   }
   return folded;
 }
 
 /** One decision. A group that was deleted and made anew in one append is another life. */
-function fold(slots: Map<string, GroupEntry>, { records }: RecordBatch): void {
-  const before = new Map(slots);
+function fold(entries: Map<string, GroupEntry>, { records }: RecordBatch): void {
+  const before = new Map(entries);
   for (const record of records) {
-    const slot = slots.get(record.groupId) ?? emptyGroupEntry(record.groupId);
-    slots.set(record.groupId, apply(slot, record));
+    const entry = entries.get(record.groupId) ?? emptyGroupEntry(record.groupId);
+    entries.set(record.groupId, apply(entry, record));
   }
-  for (const [groupId, { group }] of slots) {
-    const was = before.get(groupId)?.group;
-    if (group !== undefined && was !== undefined && group !== was) refuseFallenEpochs(was, group);
+  for (const [groupId, { group }] of entries) {
+    const previous = before.get(groupId)?.group;
+    if (group !== undefined && previous !== undefined && group !== previous)
+      expectMonotonicEpochs(previous, group);
   }
 }
 
-function refuseFallenEpochs(before: Group, after: Group): void {
+function expectMonotonicEpochs(before: Group, after: Group): void {
   expect(after.groupEpoch, 'group epoch').to.be.at.least(before.groupEpoch);
   expect(after.assignmentEpoch, 'assignment epoch').to.be.at.least(before.assignmentEpoch);
   expect(after.assignmentEpoch).to.be.at.most(after.groupEpoch);
   for (const { memberId, memberEpoch } of after.members.values()) {
-    const was = before.members.get(memberId)?.memberEpoch ?? 0;
-    expect(memberEpoch, `epoch of ${memberId}`).to.be.at.least(was);
+    const previous = before.members.get(memberId)?.memberEpoch ?? 0;
+    expect(memberEpoch, `epoch of ${memberId}`).to.be.at.least(previous);
   }
 }

@@ -51,7 +51,7 @@ const activeTasks = fc.constantFrom(
   [],
   [{ subtopologyId: '0', partitions: [0, 1], assignmentEpochs: [2, 3] }],
 );
-const held = fc.record({ active: activeTasks, standby: tasks, warmup: tasks });
+const ownedTasks = fc.record({ active: activeTasks, standby: tasks, warmup: tasks });
 const topicInfo = fc.record({
   name: text,
   partitions: epoch,
@@ -117,8 +117,8 @@ export const anyRecord: fc.Arbitrary<GroupRecord> = fc.oneof(
         memberEpoch: epoch,
         previousMemberEpoch: epoch,
         state: fc.constantFrom('stable', 'unrevokedTasks', 'unreleasedTasks'),
-        assigned: held,
-        pendingRevocation: held,
+        assigned: ownedTasks,
+        pendingRevocation: ownedTasks,
       }),
     ),
   }),

@@ -15,24 +15,24 @@ import { batchOf, epochRecord } from './group-records.ts';
  */
 
 /** What one batch of a storm writes: all of it bears the same epoch. */
-export const stormGroups = ['a', 'b', 'c'];
+export const BATCH_GROUPS = ['a', 'b', 'c'];
 
 const shardCount = 50;
 
-function say(line: string): void {
+function print(line: string): void {
   writeSync(1, `${line}\n`);
 }
 
 async function open(folder: string): Promise<void> {
   try {
     await LevelKeyValues.open({ folder, shardCount });
-    say('opened');
+    print('opened');
   } catch (thrown) {
-    say(thrown instanceof StoreError ? `${thrown.fault} ${thrown.message}` : String(thrown));
+    print(thrown instanceof StoreError ? `${thrown.fault} ${thrown.message}` : String(thrown));
   }
 }
 
-async function storm(folder: string, shards: number): Promise<void> {
+async function appendUntilKilled(folder: string, shards: number): Promise<void> {
   const log = new LevelLog(await LevelKeyValues.open({ folder, shardCount }), promptly);
   const appendForever = async (shard: number): Promise<void> => {
     let epoch = 0;
@@ -45,15 +45,15 @@ async function storm(folder: string, shards: number): Promise<void> {
     );
     for (;;) {
       epoch++;
-      const records = stormGroups.map((groupId) => epochRecord(groupId, epoch));
+      const records = BATCH_GROUPS.map((groupId) => epochRecord(groupId, epoch));
       await log.append([batchOf(shard, ...records)]);
-      say(`${shard} ${epoch}`);
+      print(`${shard} ${epoch}`);
     }
   };
   await Promise.all(Array.from({ length: shards }, (_, shard) => appendForever(shard)));
 }
 
-async function starve(folder: string): Promise<void> {
+async function appendPastFailure(folder: string): Promise<void> {
   const log = new LevelLog(await LevelKeyValues.open({ folder, shardCount }), promptly);
   const metadata = 'x'.repeat(3_000);
   const append = (epoch: number) =>
@@ -76,11 +76,11 @@ async function starve(folder: string): Promise<void> {
       ])
       .then(
         () => {
-          say(`kept ${epoch}`);
+          print(`kept ${epoch}`);
           return true;
         },
         () => {
-          say(`lost ${epoch}`);
+          print(`lost ${epoch}`);
           return false;
         },
       );
@@ -92,6 +92,6 @@ async function starve(folder: string): Promise<void> {
 const [, program, mode, folder = '', shards = '0'] = process.argv;
 if (program === import.meta.filename) {
   if (mode === 'open') await open(folder);
-  if (mode === 'storm') await storm(folder, Number(shards));
-  if (mode === 'starve') await starve(folder);
+  if (mode === 'storm') await appendUntilKilled(folder, Number(shards));
+  if (mode === 'starve') await appendPastFailure(folder);
 }

@@ -1,20 +1,20 @@
-/** Bounds of a {@link Portion}. */
-export type PortionBounds = { readonly countMax: number; readonly bytesMax: number };
+/** Bounds of a {@link WorkBudget}. */
+export type WorkBudgetBounds = { readonly countMax: number; readonly bytesMax: number };
 
 /**
  * What is done of a long piece of work in one go, before the event loop has its turn: full once it has so many things,
  * or things of so many bytes, whichever comes first.
  */
-export class Portion {
-  readonly #bounds: PortionBounds;
+export class WorkBudget {
+  readonly #bounds: WorkBudgetBounds;
   #count = 0;
   #bytes = 0;
 
-  constructor(bounds: PortionBounds) {
+  constructor(bounds: WorkBudgetBounds) {
     this.#bounds = bounds;
   }
 
-  get isFull(): boolean {
+  get isExhausted(): boolean {
     return this.#count >= this.#bounds.countMax || this.#bytes >= this.#bounds.bytesMax;
   }
 
@@ -24,7 +24,7 @@ export class Portion {
   }
 
   /** Begins the next one. */
-  empty(): void {
+  reset(): void {
     this.#count = 0;
     this.#bytes = 0;
   }
