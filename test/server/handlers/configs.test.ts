@@ -216,7 +216,7 @@ describe('handleDescribeConfigs()', () => {
     };
     const tooLong = [
       42,
-      `Cannot alter configs: ${INTERVAL} is "5001", expected no more than group.streams.max.assignment.interval.ms (5000)`,
+      `Cannot alter configs: ${INTERVAL} is "5001", expected at most group.streams.max.assignment.interval.ms (5000)`,
     ];
     expect(await alterOne('1', '5001')).to.deep.equal(tooLong);
     expect(await alterOne('', '5001')).to.deep.equal(tooLong);
