@@ -9,7 +9,7 @@ import { LevelLog } from '../../src/store/level/level-log.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
 import { Harness, someClient } from '../support/actors/harness.ts';
 import { assignDirectly } from '../support/assignors/assignment.ts';
-import { rotatingAssignor } from '../support/assignors/restless-assignor.ts';
+import { rotatingAssignor } from '../support/assignors/rotating-assignor.ts';
 import { OwnershipChecker } from '../support/machines/ownership-checker.ts';
 import { plainGroup, slowHolders, slowState } from '../support/machines/plain-group.ts';
 import { SimulatedMember } from '../support/machines/simulated-member.ts';
