@@ -11,12 +11,12 @@ import { plain, refineSoundly } from '../support/warmup/refiner.ts';
 import { checkRefinement } from '../support/warmup/refiner-invariants.ts';
 
 /**
- * Holds every refinement of a coordinator to the laws, and to what is found from all members, their reports read backwards
- * (P11). To be called after each decision.
+ * Checks each of a coordinator's refinements against the invariants, and against a full refinement
+ * of all members with their reports reversed. Call `check` after every decision.
  */
 export class RefinementWatch {
   #last: CachedRefinement | undefined;
-  /** How many refinements were held to the laws in which tasks move. */
+  /** The number of checked refinements in which tasks moved. */
   checked = 0;
 
   look({ transient }: GroupEntry): void {
@@ -27,13 +27,14 @@ export class RefinementWatch {
     const input = inputOf(derived, transient.members, before?.refinement.waits ?? UNREFINED.waits);
     checkRefinement(input, derived.refinement);
     const [found, again] = [plain(derived.refinement), plain(refineSoundly(input))];
-    // Where they differ, chai says how.
-    if (!isDeepStrictEqual(found, again)) expect(found, 'P11').to.deep.equal(again);
+    // Chai's comparison is slow, so use it only to print the diff.
+    if (!isDeepStrictEqual(found, again))
+      expect(found, 'the cached refinement must equal a full refinement').to.deep.equal(again);
     this.checked++;
   }
 }
 
-/** What the refinement follows from, told of every member and backwards. */
+/** Rebuilds the refiner's input with all members and with their offset lists reversed. */
 function inputOf(
   { members, targets, configured, limits }: CachedRefinement,
   heard: GroupEntry['transient']['members'],

@@ -1,7 +1,9 @@
 import { taskKey } from '../../machines/model/task-list.ts';
 import type { Scenario, SimulatedTask } from './generate-scenario.ts';
 
-/** The truth about the state of tasks: how long changelogs are, and how much of them each process has on its disk. */
+/**
+ * The simulation's ground truth: the length of each changelog and each process's position in it.
+ */
 export class Disks {
   readonly tasks: ReadonlyMap<string, SimulatedTask>;
   readonly #ends = new Map<string, number>();
@@ -18,7 +20,7 @@ export class Disks {
     return this.tasks.get(task)?.isStateful === true;
   }
 
-  /** Nothing was ever written to it, nor will be. */
+  /** Whether the task's changelog is permanently empty. */
   isEmpty(task: string): boolean {
     const { records = 0, writeRate = 0 } = this.tasks.get(task) ?? {};
     return records + writeRate === 0;
@@ -28,35 +30,35 @@ export class Disks {
     return this.#ends.get(task) ?? 0;
   }
 
-  /** Undefined: the process has nothing of it. */
+  /** Returns undefined if the process has no state for the task. */
   positionOn(processId: string, task: string): number | undefined {
     return this.#positions.get(processId)?.get(task);
   }
 
-  /** How much a process has to restore. */
+  /** Returns the number of records that the process has left to restore. */
   lagOn(processId: string, task: string): number {
     return this.endOf(task) - (this.positionOn(processId, task) ?? 0);
   }
 
-  /** The tasks of which a process has something. */
+  /** Returns the tasks for which the process has state. */
   tasksOn(processId: string): Iterable<string> {
     return this.#positions.get(processId)?.keys() ?? [];
   }
 
-  /** A tick of restoration. */
+  /** Restores the task for one tick. */
   restore(processId: string, task: string): void {
     const position = (this.positionOn(processId, task) ?? 0) + this.#restoreRate;
     this.#put(processId, task, Math.min(position, this.endOf(task)));
   }
 
-  /** A tick of processing by a process that is at the end. */
+  /** Processes a fully restored task for one tick, which extends its changelog. */
   write(processId: string, task: string): void {
     const end = this.endOf(task) + (this.tasks.get(task)?.writeRate ?? 0);
     this.#ends.set(task, end);
     this.#put(processId, task, end);
   }
 
-  /** The machine is gone, with all that it had. */
+  /** Discards all state of a process, as if its machine were lost. */
   lose(processId: string): void {
     this.#positions.delete(processId);
   }

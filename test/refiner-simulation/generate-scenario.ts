@@ -1,6 +1,6 @@
 import { Chance } from '../differential/chance.ts';
 
-/** How large scenarios are; both bounds included. */
+/** Inclusive size ranges for generated scenarios. */
 export type Shape = {
   readonly subtopologies: readonly [number, number];
   readonly partitions: readonly [number, number];
@@ -9,7 +9,7 @@ export type Shape = {
   readonly episodes: readonly [number, number];
 };
 
-/** The sizes of assignors 10.3. */
+/** `CI` is the default. `LARGE` is for manual runs. */
 export const SHAPES = {
   CI: {
     subtopologies: [1, 3],
@@ -27,45 +27,45 @@ export const SHAPES = {
   },
 } as const satisfies Readonly<Record<string, Shape>>;
 
-/** Something happens to the group; then it is left alone until it rests. */
+/** A change to the group. After each episode of events, the group runs until it converges. */
 export type Event =
   | { readonly type: 'join'; readonly processId: string; readonly memberIds: readonly string[] }
   | { readonly type: 'leave'; readonly memberIds: readonly string[] }
-  /** All members of a process come back under new ids, with what is on its disk. */
+  /** All members of a process rejoin with new ids. The state on disk is kept. */
   | { readonly type: 'restart'; readonly processId: string; readonly memberIds: readonly string[] }
   | { readonly type: 'standbys'; readonly count: number }
   | { readonly type: 'budget'; readonly warmups: number }
-  /** The coordinator forgets what it has beside its log: offsets, and the intermediate assignment. */
+  /** The coordinator loses its transient state, including the intermediate assignment. */
   | { readonly type: 'failOver' }
-  /** A target that is sound and nothing else. */
+  /** A random but valid target is installed. */
   | { readonly type: 'reshuffle'; readonly seed: number }
-  /** A target is computed, then members leave, then it is installed. */
+  /** Members leave between the computation and the installation of a target. */
   | { readonly type: 'lateTarget'; readonly seed: number; readonly memberIds: readonly string[] };
 
 export type SimulatedTask = {
   readonly subtopologyId: string;
   readonly partition: number;
   readonly isStateful: boolean;
-  /** Records of its changelog at the beginning; one in five never has any. */
+  /** The initial changelog length. One in five changelogs is permanently empty. */
   readonly records: number;
-  /** Records a tick while it is processed. */
+  /** Records written per tick while the task is running. */
   readonly writeRate: number;
 };
 
-/** Everything that is to happen to one group, drawn from a seed. */
+/** The configuration and event history of one simulated group. */
 export type Scenario = {
   readonly seed: number;
   readonly tasks: readonly SimulatedTask[];
-  /** Records of one task that a member restores in a tick. */
+  /** Records restored per task and tick. */
   readonly restoreRate: number;
   readonly acceptableRecoveryLag: number;
   readonly warmups: number;
   readonly standbys: number;
-  /** The first is the beginning. */
+  /** The first episode creates the group. */
   readonly episodes: readonly (readonly Event[])[];
 };
 
-/** Draws a scenario: the same seed and shape give the same. */
+/** Generates a scenario deterministically from a seed and a shape. */
 export function drawScenario(seed: number, shape: Shape): Scenario {
   const chance = new Chance(seed);
   const tasks = drawTasks(chance, shape);
@@ -122,7 +122,7 @@ function drawEvent(chance: Chance, cast: Cast): Event {
   return { type: 'lateTarget', seed, memberIds: leaving.memberIds };
 }
 
-/** Who is in the group while its history is drawn. */
+/** Tracks the group's membership while events are generated. */
 class Cast {
   readonly #chance: Chance;
   readonly #shape: Shape;
@@ -142,7 +142,7 @@ class Cast {
     return { type: 'join', processId, memberIds };
   }
 
-  /** Undefined: it is the last one. */
+  /** Returns undefined if only one process is left. */
   removeProcess(): Event | undefined {
     if (this.#processes.size < 2) return undefined;
     const [processId, memberIds] = this.#anyProcess();
@@ -164,7 +164,7 @@ class Cast {
     return { type: 'join', processId, memberIds };
   }
 
-  /** Undefined: it is the last one. */
+  /** Returns undefined if only one member is left. */
   removeMember(): Extract<Event, { type: 'leave' }> | undefined {
     if ([...this.#processes.values()].flat().length < 2) return undefined;
     const [processId, members] = this.#anyProcess();

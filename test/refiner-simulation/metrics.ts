@@ -1,20 +1,20 @@
-/** How a group fared, by the truth about its state and not by what the refiner believes (assignors 3, 10.3). */
+/** The results of a simulation, measured against the ground truth instead of reported offsets. */
 export type Measures = {
-  /** Stateful tasks given to a process that had to restore more than the acceptable lag before it could process them. */
+  /** Stateful tasks assigned to a process whose lag exceeded the acceptable lag. */
   coldHandovers: number;
-  /** Those of them whose state no other process in the group was near to. */
+  /** Cold handovers in which no process in the group was caught up. */
   unavoidable: number;
-  /** Those of them whose state some process was near to, but only on its disk. */
+  /** Cold handovers in which the only caught-up state was on disk, not in an assigned task. */
   diskOnly: number;
-  /** Tasks that nobody processed, summed over ticks. */
+  /** Tasks that were not running, summed over all ticks. */
   taskTicksNotProcessing: number;
   ticks: number;
   refinementSteps: number;
-  /** The most at any time. */
+  /** The peak number of concurrent warm-ups. */
   warmupsMax: number;
-  /** The most copies that one task had at any time, beside its active one and its standbys. */
+  /** The peak number of replicas of one task beyond its configured standbys. */
   extraCopiesMax: number;
-  /** Warm-ups that were taken away without a promotion. */
+  /** Warm-ups that were revoked without being promoted. */
   wastedWarmups: number;
 };
 
@@ -30,7 +30,7 @@ export const NO_MEASURES: Measures = {
   wastedWarmups: 0,
 };
 
-/** What several groups came to: sums, and of what is a most, the most. */
+/** Aggregates several simulations: the maximum for `...Max` fields and the sum for the rest. */
 export function sumMeasures(all: readonly Measures[]): Measures {
   const sum = { ...NO_MEASURES };
   for (const one of all) {

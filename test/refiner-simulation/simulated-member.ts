@@ -8,14 +8,14 @@ import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
 import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import type { Disks } from './disks.ts';
 
-/** A client as the released one is: it does at once what it is told, and reports what is news (WU, "what it sends"). */
+/** Models a Kafka Streams client that applies assignments at once and sends only changed fields. */
 export class SimulatedMember {
   readonly memberId: string;
   readonly processId: string;
-  /** 0: it is to join. */
+  /** 0 until the member has joined. */
   epoch = 0;
   has: TasksByRole = NO_TASKS_BY_ROLE;
-  /** Sent with the next heartbeat; another one asks for a new target. */
+  /** Sent with the next heartbeat. Changing the rack triggers a new target. */
   rackId: string | null = null;
   readonly #topology: Topology;
   readonly #disks: Disks;
@@ -31,7 +31,7 @@ export class SimulatedMember {
     this.#disks = disks;
   }
 
-  /** @param isHeld whether a member of its process has a task. */
+  /** @param isHeld Whether any member of this process holds the task. */
   request(isHeld: (task: string) => boolean): HeartbeatRequest {
     const { offsets, ends } = this.#reports(isHeld);
     const reported = {
@@ -65,7 +65,7 @@ export class SimulatedMember {
     };
   }
 
-  /** Another coordinator answers: it is told everything again. */
+  /** Makes the next heartbeat resend tasks and offsets, as after a coordinator failover. */
   meetCoordinator(): void {
     this.#said = undefined;
     this.#saidOffsets = '';
@@ -76,7 +76,7 @@ export class SimulatedMember {
     return idleHeartbeat(GROUP_ID, this.memberId, -1);
   }
 
-  /** @returns the tasks it had before, if it was told others. */
+  /** Applies a response. Returns the previous tasks if the response contained an assignment. */
   read(answer: HeartbeatResponse): TasksByRole | undefined {
     if (answer.error !== 'NONE') throw new Error(`${this.memberId}: ${answer.errorMessage}`);
     this.epoch = answer.memberEpoch;
@@ -96,14 +96,14 @@ export class SimulatedMember {
     return this.#running.has(task);
   }
 
-  /** A tick of what runs. */
+  /** Processes the running tasks for one tick. */
   process(): void {
     for (const task of this.#running) {
       if (this.#disks.isStateful(task)) this.#disks.write(this.processId, task);
     }
   }
 
-  /** A tick of what does not run: copies go on only when no active task is to be restored. */
+  /** Restores for one tick. Replicas advance only once all active tasks are restored. */
   restore(): void {
     const restoring = keysOf(this.has.active).filter((task) => !this.#running.has(task));
     for (const task of restoring) {
@@ -129,7 +129,7 @@ export class SimulatedMember {
       const offset = BigInt(this.#disks.positionOn(processId, task) ?? 0);
       offsets.push({ subtopologyId, partition, offset });
       if (!isOpen) return;
-      // Of a changelog that is empty no client tells the end.
+      // Clients report an unknown end offset for an empty changelog.
       const end = this.#disks.isEmpty(task) ? NOT_STARTED : BigInt(this.#disks.endOf(task));
       ends.push({ subtopologyId, partition, offset: end });
     };
@@ -141,7 +141,7 @@ export class SimulatedMember {
     return { offsets, ends };
   }
 
-  /** A list is sent when it differs from the one sent last. */
+  /** Returns the list if it differs from the one last sent, and null otherwise. */
   #news(list: 'offsets' | 'ends', now: readonly TaskOffset[]): readonly TaskOffset[] | null {
     const text = now.map((one) => `${one.subtopologyId}_${one.partition}:${one.offset}`).join();
     const known = list === 'offsets' ? this.#saidOffsets : this.#saidEnds;
@@ -151,7 +151,7 @@ export class SimulatedMember {
   }
 }
 
-/** The names of the tasks of a list. */
+/** Returns the task ids in a list. */
 export function keysOf(tasks: TaskList): readonly string[] {
   const keys: string[] = [];
   forEachTask(tasks, (subtopologyId, partition) => keys.push(taskKey(subtopologyId, partition)));

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { drawScenario, SHAPES, type Shape } from './generate-scenario.ts';
 import { RefinementWatch } from './check-invariants.ts';
+import { drawScenario, SHAPES, type Shape } from './generate-scenario.ts';
 import { type Measures, sumMeasures } from './metrics.ts';
 import { simulate } from './simulation.ts';
 
@@ -15,8 +15,8 @@ const seeds =
   seed === undefined ? Array.from({ length: scenarios }, (_, at) => at + 1) : [Number(seed)];
 const isWhole = seed === undefined && shapeName === 'CI';
 
-describe('the refiner, by the truth about the state of tasks (assignors 10.3)', () => {
-  it('holds to its laws, comes to an end without ping-pong, and spares tasks their restoration (P11, P12)', function () {
+describe('refiner simulation', () => {
+  it('keeps its invariants, converges without moving tasks back and reduces cold handovers (P11, P12)', function () {
     this.timeout(isWhole ? 60_000 : 0);
     const watch = { checked: 0 };
     const plain: Measures[] = [];
@@ -26,7 +26,7 @@ describe('the refiner, by the truth about the state of tasks (assignors 10.3)', 
       plain.push(simulate(scenario, false).measures);
       const laws = new RefinementWatch();
       const { measures, pingPongs } = simulate(scenario, true, (slot) => laws.look(slot));
-      expect(pingPongs, `P12: seed ${each}`).to.deep.equal([]);
+      expect(pingPongs, `tasks that moved back with seed ${each}`).to.deep.equal([]);
       watch.checked += laws.checked;
       refined.push(measures);
     }
@@ -36,12 +36,14 @@ describe('the refiner, by the truth about the state of tasks (assignors 10.3)', 
       return;
     }
     expect(watch.checked).to.be.greaterThan(1_000);
+    // Steps are counted from journal text, so a reworded line would otherwise go unnoticed.
+    expect(totals.refined.refinementSteps).to.be.greaterThan(0);
     holdTo(totals.plain, PLAIN);
     holdTo(totals.refined, REFINED);
   });
 });
 
-/** What it came to when it was written down. */
+/** Recorded totals without and with the refiner. */
 const PLAIN: Measures = {
   coldHandovers: 320,
   unavoidable: 51,
@@ -65,7 +67,7 @@ const REFINED: Measures = {
   wastedWarmups: 28,
 };
 
-/** No more than 5 % above that. */
+/** Allows sums to exceed the recorded totals by 5%. Peaks must not exceed them at all. */
 function holdTo(totals: Measures, pinned: Measures): void {
   for (const name of Object.keys(pinned) as (keyof Measures)[]) {
     const isMost = name.endsWith('Max');

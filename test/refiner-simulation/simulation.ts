@@ -11,26 +11,26 @@ import { type Measures, NO_MEASURES } from './metrics.ts';
 import { keysOf, SimulatedMember } from './simulated-member.ts';
 import { syntheticAssignor } from './synthetic-assignor.ts';
 
-/** A tick is a heartbeat of every member, and one step of processing and restoration. */
+/** In one tick, every member heartbeats, processes and restores. */
 const TICK_MS = 5_000;
-/** An episode that takes longer does not come to an end (P12). */
+/** An episode that takes more ticks is considered not to converge. */
 const TICKS_MAX = 4_000;
-/** A client that is told other tasks heartbeats again at once; it is through with what it is told in fewer. */
+/** Bounds the heartbeats that a client sends in a row, one after each assignment change. */
 const BEATS_PER_TICK_MAX = 4;
 const CLIENT = { clientId: 'c', clientHost: '/1.1.1.1', apiVersion: 1 };
 
 export type Simulated = {
   readonly measures: Measures;
-  /** Tasks that came back to a member they had left while the target was the same. */
+  /** Tasks that returned to a previous holder under the same target. */
   readonly pingPongs: readonly string[];
 };
 
 /**
- * Lets a group live through a scenario, decided by the coordinator itself.
+ * Runs a scenario against the real coordinator logic.
  *
- * @param refines whether targets are refined; else tasks go to their owners at once.
- * @param onHeartbeat told after every heartbeat, and after a run that ends late.
- * @throws Error an episode does not come to an end.
+ * @param useRefiner If false, tasks go directly to their target owners.
+ * @param onHeartbeat Called after every heartbeat and after a delayed assignor run.
+ * @throws If an episode does not converge.
  */
 export function simulate(
   scenario: Scenario,
@@ -41,7 +41,7 @@ export function simulate(
   scenario.episodes.forEach((events, at) => {
     for (const event of events) simulation.happen(event);
     simulation.settle(`seed ${scenario.seed}, episode ${at}: ${JSON.stringify(events)}`);
-    // Nobody can do anything about the beginning: there is no state yet.
+    // Exclude the first episode: no state exists yet, so cold starts are unavoidable.
     if (at === 0) Object.assign(simulation.measures, NO_MEASURES);
   });
   return simulation;
@@ -55,10 +55,12 @@ class Simulation implements Simulated {
   readonly #members = new Map<string, SimulatedMember>();
   readonly #topology;
   readonly #onHeartbeat: (slot: GroupEntry) => void;
-  /** Members that had a task in any role when this tick began, and the one before. */
+  /**
+   * The members that held each task in any role, at the start of this tick and the previous one.
+   */
   #holders: ReadonlyMap<string, ReadonlySet<SimulatedMember>> = new Map();
   #holdersBefore: ReadonlyMap<string, ReadonlySet<SimulatedMember>> = new Map();
-  /** Members that ran each task since there is the present target. */
+  /** The members that have run each task under the current target. */
   readonly #runners = new Map<string, string[]>();
   #racks = 0;
 
@@ -119,13 +121,13 @@ class Simulation implements Simulated {
     }
   }
 
-  /** Ticks until every member has what the target gives it and every task is processed. */
+  /** Ticks until every member has reached its target and every task is running. */
   settle(what: string): void {
     for (let tick = 0; tick < TICKS_MAX; tick++) {
       this.#tick();
       if (this.#isAtRest()) return;
     }
-    throw new Error(`No rest in ${TICKS_MAX} ticks: ${what}`);
+    throw new Error(`The group did not converge in ${TICKS_MAX} ticks: ${what}`);
   }
 
   #tick(): void {
@@ -134,7 +136,7 @@ class Simulation implements Simulated {
     this.#holdersBefore = this.#holders;
     this.#holders = this.#whoHolds();
     for (const member of [...this.#members.values()]) this.#hear(member);
-    // What was written is there when copies fetch: a member reports the end that it knows.
+    // Process before restoring, so that replicas see the records written in this tick.
     for (const member of this.#members.values()) member.process();
     for (const member of this.#members.values()) member.restore();
     this.#measure();
@@ -147,14 +149,14 @@ class Simulation implements Simulated {
     }
   }
 
-  /** @returns whether the member was told other tasks. */
+  /** Sends one heartbeat and returns whether the member's tasks changed. */
   #beat(member: SimulatedMember): boolean {
     const { processId } = member;
     const isHeld = (task: string): boolean => this.#holds(processId, task);
     return this.#take(member, this.#send(member.request(isHeld)));
   }
 
-  /** A member reads its answer, unless that waits. @returns as {@link #beat}. */
+  /** Delivers the response, unless it is deferred. Returns whether the member's tasks changed. */
   #take(member: SimulatedMember, { answer, because }: Outcome): boolean {
     this.#note(because);
     if (answer === undefined) return false;
@@ -181,7 +183,7 @@ class Simulation implements Simulated {
   #note(because: readonly string[]): void {
     const isSaid = (start: string): boolean => because.some((words) => words.startsWith(start));
     if (isSaid('Target of epoch')) this.#runners.clear();
-    if (isSaid('Warm-ups move on')) this.measures.refinementSteps++;
+    if (isSaid('The warm-up plan changed')) this.measures.refinementSteps++;
   }
 
   #noteRunner(member: SimulatedMember, task: string): void {
@@ -279,16 +281,16 @@ class Simulation implements Simulated {
     this.#join(processId, memberIds);
   }
 
-  /** @returns its process. */
+  /** Makes a member leave and returns its process id. */
   #dismiss(memberId: string): string {
     const member = this.#members.get(memberId);
-    if (member === undefined) throw new Error(`There is no member ${memberId} to leave`);
+    if (member === undefined) throw new Error(`Cannot remove unknown member ${memberId}`);
     this.#members.delete(memberId);
     if (member.epoch > 0) this.#note(this.#send(member.leave()).because);
     return member.processId;
   }
 
-  /** A target is drawn; somebody leaves before it is there. */
+  /** Starts a random assignment and removes members before it is installed. */
   #retargetLate(seed: number, leaving: readonly string[]): void {
     const coordinator = this.#coordinator;
     const asking = [...this.#members.values()].find(({ memberId }) => !leaving.includes(memberId));
@@ -306,7 +308,7 @@ class Simulation implements Simulated {
     coordinator.assignor = stickyAssignor;
   }
 
-  /** A member is in another rack now, which asks for a target, and that is drawn. */
+  /** Triggers a random assignment by changing a member's rack. */
   #retarget(seed: number, asking = [...this.#members.values()][0]): void {
     if (asking === undefined) return;
     this.#coordinator.assignor = syntheticAssignor(seed);

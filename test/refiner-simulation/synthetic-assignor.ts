@@ -4,7 +4,7 @@ import { listOf } from '../support/assignors/keeping-assignor.ts';
 
 type Task = { readonly subtopologyId: string; readonly partition: number };
 
-/** Gives a target that breaks no invariant and follows no other thought: who gets what is drawn. */
+/** Returns an assignor that places tasks at random, subject only to the hard invariants. */
 export function syntheticAssignor(seed: number): (problem: AssignmentProblem) => AssignmentResult {
   return ({ members, subtopologies, numStandbyReplicas }) => {
     const chance = new Chance(seed);

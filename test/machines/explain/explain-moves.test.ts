@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { type AnalyzedRun, explainMoves } from '../../../machines/explain/explain-moves.ts';
 import {
   type MoveReason,
   type MoveReasons,
@@ -12,7 +13,6 @@ import type { Member } from '../../../machines/model/member.ts';
 import { withEpoch } from '../../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE, type TasksByRole } from '../../../machines/model/tasks.ts';
 import { toEnd } from '../../support/machines/to-end.ts';
-import { type AnalyzedRun, explainMoves } from '../../../machines/explain/explain-moves.ts';
 
 function active(...partitions: number[]): TasksByRole {
   return { ...NO_TASKS_BY_ROLE, active: [{ subtopologyId: '0', partitions }] };
@@ -49,62 +49,62 @@ function said(...changes: readonly TargetChange[]): readonly string[] {
 const none = NO_TASKS_BY_ROLE;
 const upTo = (count: number) => Array.from({ length: count }, (_, at) => at);
 
-describe('tellMoves()', () => {
-  it('says in one line what goes the same way', () => {
+describe('explainMoves()', () => {
+  it('writes one line for tasks with the same source and destination', () => {
     expect(said(change('A', none, active(0, 1, 2)), change('B', none, active(3)))).to.deep.equal([
-      '0_0, 0_1, 0_2 go to A',
-      '0_3 goes to B',
+      '0_0, 0_1, 0_2 are assigned to A',
+      '0_3 is assigned to B',
     ]);
   });
 
-  it('has a line for each former owner, and one for those that had none', () => {
+  it('writes one line per previous owner, and one for tasks that had none', () => {
     expect(
       said(
         change('A', active(0, 1, 2), active(0)),
         change('B', active(3), none),
         change('C', none, active(1, 2, 3, 4)),
       ),
-    ).to.deep.equal(['0_1, 0_2 move from A to C', '0_3 moves from B to C', '0_4 goes to C']);
+    ).to.deep.equal(['0_1, 0_2 move from A to C', '0_3 moves from B to C', '0_4 is assigned to C']);
   });
 
-  it('says what is taken from a member without going to another', () => {
+  it('reports tasks that are removed without a new owner', () => {
     expect(said(change('A', active(0, 1, 2), none), change('B', none, active(2)))).to.deep.equal([
       '0_2 moves from A to B',
-      '0_0, 0_1 are taken from A',
+      '0_0, 0_1 are removed from A',
     ]);
-    expect(said(change('A', active(0), none))).to.deep.equal(['0_0 is taken from A']);
+    expect(said(change('A', active(0), none))).to.deep.equal(['0_0 is removed from A']);
   });
 
-  it('says where copies are to be', () => {
+  it('reports new standbys', () => {
     expect(said(change('A', none, standby(0)), change('B', none, standby(1, 2)))).to.deep.equal([
-      'standby of 1_0 goes to A',
-      'standbys of 1_1, 1_2 go to B',
+      'standby of 1_0 is assigned to A',
+      'standbys of 1_1, 1_2 are assigned to B',
     ]);
   });
 
-  it('says whose place a copy takes, and where there are to be fewer', () => {
+  it('pairs new standbys with revoked ones and reports the rest as removed', () => {
     expect(
       said(change('A', standby(0, 1, 2), none), change('B', none, standby(0, 1))),
     ).to.deep.equal([
       'standbys of 1_0, 1_1 move from A to B',
-      'standby of 1_2 is taken from A: there are to be fewer',
+      'standby of 1_2 is removed from A: the new target has fewer standbys',
     ]);
   });
 
-  it('says so when nothing moves', () => {
-    expect(said(change('A', none, none))).to.deep.equal(['nothing moves']);
+  it('reports that no tasks move', () => {
+    expect(said(change('A', none, none))).to.deep.equal(['no tasks move']);
   });
 
   it('names at most 20 tasks in a line and has at most 20 lines, with a count of the rest', () => {
     const [many] = said(change('A', none, active(...upTo(25))));
-    expect(many).to.match(/^0_0, .*, 0_19 and 5 more go to A$/);
+    expect(many).to.match(/^0_0, .*, 0_19 and 5 more are assigned to A$/);
     const lines = said(...upTo(22).map((at) => change(`M${at}`, none, active(at))));
-    expect(lines.slice(19)).to.deep.equal(['0_19 goes to M19', 'and 2 more moves']);
+    expect(lines.slice(19)).to.deep.equal(['0_19 is assigned to M19', 'and 2 more moves']);
   });
 });
 
-describe('tellMoves() of a run that tells why', () => {
-  /** A was alone with 0_0 to 0_4 and 1_0; B came with 0_4 on disk. Five tasks have state, three standbys are wanted. */
+describe('explainMoves() with an assignment analysis', () => {
+  /** Two members share six tasks, five of them stateful, so the stateful quota is 2.5. */
   const figures = {
     ...Object.fromEntries(QUALITY_METRICS.map((name) => [name, 0])),
     tasks: 6,
@@ -126,17 +126,17 @@ describe('tellMoves() of a run that tells why', () => {
     forStandbys: (memberId) => () => (memberId === 'B' ? copy : undefined),
   });
 
-  it('has a line for each way and reason, with numbers where they say more', () => {
+  it('writes one line per source, destination and reason, and includes the quota', () => {
     const changes = [
       change('A', active(0, 1, 2, 3, 4), active(1)),
       change('B', none, { ...active(2, 3, 4), standby: standby(1, 2).standby }),
     ];
     expect(tell(changes, run)).to.deep.equal({
       lines: [
-        '0_2, 0_3 move from A to B: their owner had more than an even share of tasks with state (2.5); B needs them for an even share',
-        '0_4 moves from A to B: its owner had more than an even share of tasks with state (2.5); the process of B has its state on disk',
-        '0_0 is taken from A',
-        'standbys of 1_1, 1_2 go to B: there were too few standbys; sticky placed them',
+        '0_2, 0_3 move from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); B was below its quota',
+        '0_4 moves from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); the process of B has the state on disk',
+        '0_0 is removed from A',
+        'standbys of 1_1, 1_2 are assigned to B: more standbys were needed; placed by the sticky assignor',
       ],
       report: {
         assignor: 'sticky',
@@ -147,7 +147,7 @@ describe('tellMoves() of a run that tells why', () => {
             from: 'A',
             to: 'B',
             reason: toShare,
-            said: 'moves from A to B: its owner had more than an even share of tasks with state (2.5); B needs it for an even share',
+            said: 'moves from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); B was below its quota',
             tasks: ['0_2', '0_3'],
           },
           {
@@ -155,7 +155,7 @@ describe('tellMoves() of a run that tells why', () => {
             from: 'A',
             to: 'B',
             reason: toDisk,
-            said: 'moves from A to B: its owner had more than an even share of tasks with state (2.5); the process of B has its state on disk',
+            said: 'moves from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); the process of B has the state on disk',
             tasks: ['0_4'],
           },
           {
@@ -163,7 +163,7 @@ describe('tellMoves() of a run that tells why', () => {
             from: 'A',
             to: null,
             reason: null,
-            said: 'is taken from A',
+            said: 'is removed from A',
             tasks: ['0_0'],
           },
           {
@@ -171,7 +171,7 @@ describe('tellMoves() of a run that tells why', () => {
             from: null,
             to: 'B',
             reason: copy,
-            said: 'goes to B: there were too few standbys; sticky placed it',
+            said: 'is assigned to B: more standbys were needed; placed by the sticky assignor',
             tasks: ['1_1', '1_2'],
           },
         ],
@@ -180,27 +180,27 @@ describe('tellMoves() of a run that tells why', () => {
     });
   });
 
-  it('says so when the target has come to who has the task already, and nothing where nothing is known', () => {
+  it('notes that the new owner already has a task, and omits an unknown reason', () => {
     const changes = [change('A', active(0), none), change('B', none, active(0))];
     const holder = {
       ...newMember('B'),
       assigned: { ...none, active: withEpoch(active(0).active, 2) },
     };
     expect(tell(changes, run, holder).lines).to.deep.equal([
-      '0_0 moves from A to B: B has it already',
+      '0_0 moves from A to B: B already has it',
     ]);
     expect(tell(changes, run, newMember('B')).lines).to.deep.equal(['0_0 moves from A to B']);
   });
 
-  it('gives the journal the first 200 tasks, and how many more there are', () => {
+  it('reports the first 200 moved tasks and counts the rest', () => {
     const { report } = tell([change('A', none, active(...upTo(230)))], run);
     expect(report?.moves.map(({ tasks }) => tasks.length)).to.deep.equal([1, 199]);
     expect(report?.movesLeftOut).to.equal(30);
   });
 
-  it('tells of a run that moves nothing', () => {
+  it('returns a report even if no tasks move', () => {
     expect(tell([change('A', none, none)], run)).to.deep.equal({
-      lines: ['nothing moves'],
+      lines: ['no tasks move'],
       report: { assignor: 'sticky', figures, moves: [], movesLeftOut: 0 },
     });
   });

@@ -6,7 +6,7 @@ import type { TaskMove } from '../../../machines/model/refinement.ts';
 
 type Staged = Extract<TaskMove, { kind: 'staged' }>;
 
-/** A task that stays with A until something of B is caught up. */
+/** Builds a move that keeps a task on A until B has caught up. */
 function staged(partition: number, change: Partial<Staged> = {}): TaskMove {
   const way = { holder: 'A', owner: 'B', runner: 'A' };
   return {
@@ -32,7 +32,7 @@ function said(moves: readonly TaskMove[], before: readonly TaskMove[] = []): rea
 }
 
 describe('explainRefinement()', () => {
-  it('says in one line what is the same of many tasks, lags where it tells them', () => {
+  it('groups tasks with the same explanation, comparing lags only if they are displayed', () => {
     const moves = [
       staged(0, { warming: 'warmup', lag: 50_000n }),
       staged(1),
@@ -43,14 +43,14 @@ describe('explainRefinement()', () => {
       staged(6, { runner: 'C' }),
     ];
     expect(said(moves)).to.deep.equal([
-      'Warm-ups of epoch 7: 0_0, 0_2 stay with A until a warm-up on B is within 10000 (is 50000)',
-      'Warm-ups of epoch 7: 0_1, 0_5 stay with A until a warm-up is free for B (of 2)',
-      'Warm-ups of epoch 7: 0_3, 0_4 stay with A until a warm-up on B is within 10000 (is 0)',
-      'Warm-ups of epoch 7: 0_6 runs on C, whose copy is caught up, until a warm-up is free for B (of 2)',
+      'Warm-ups of epoch 7: 0_0, 0_2 stay with A until the warm-up on B catches up (lag 50000, acceptable lag 10000)',
+      'Warm-ups of epoch 7: 0_1, 0_5 stay with A until a warm-up slot is free for B (num.warmup.replicas is 2)',
+      'Warm-ups of epoch 7: 0_3, 0_4 stay with A until the warm-up on B catches up (lag 0, acceptable lag 10000)',
+      'Warm-ups of epoch 7: 0_6 runs on C, which has a caught-up replica, until a warm-up slot is free for B (num.warmup.replicas is 2)',
     ]);
   });
 
-  it('says nothing of a task of which the same was said before, but for numbers', () => {
+  it('skips tasks whose outcome is unchanged, even if the lag differs', () => {
     const before = [staged(1), staged(2, { warming: 'warmup' }), staged(4), staged(9)];
     const moves = [
       staged(0),
@@ -61,12 +61,12 @@ describe('explainRefinement()', () => {
       { ...staged(9, { subtopologyId: '1' }) },
     ];
     expect(said(moves, before)).to.deep.equal([
-      'Warm-ups of epoch 7: 0_0, 0_2, 0_3, 1_9 stay with A until a warm-up is free for B (of 2)',
-      'Warm-ups of epoch 7: 0_4 stays with A until a warm-up is free for C (of 2)',
+      'Warm-ups of epoch 7: 0_0, 0_2, 0_3, 1_9 stay with A until a warm-up slot is free for B (num.warmup.replicas is 2)',
+      'Warm-ups of epoch 7: 0_4 stays with A until a warm-up slot is free for C (num.warmup.replicas is 2)',
     ]);
   });
 
-  it('says nothing that the target does not say: who gets a task that nobody had, or within a process', () => {
+  it('skips cold grants of unowned tasks and moves within a process', () => {
     const granted = { subtopologyId: '0', owner: 'B', lag: undefined, kind: 'granted' } as const;
     const moves: readonly TaskMove[] = [
       { ...granted, partition: 0, holder: undefined, reason: 'cold' },
@@ -75,17 +75,17 @@ describe('explainRefinement()', () => {
       { ...granted, partition: 3, holder: 'A', reason: 'cold' },
     ];
     expect(said(moves)).to.deep.equal([
-      'Warm-ups of epoch 7: 0_2 goes to B: the process of B has state of it on disk',
-      'Warm-ups of epoch 7: 0_3 moves from A to B: nobody has a copy that is caught up',
+      'Warm-ups of epoch 7: 0_2 is assigned to B: the process of B has the state on disk',
+      'Warm-ups of epoch 7: 0_3 moves from A to B: warm-up skipped, because no member has a caught-up replica',
     ]);
   });
 
-  it('says twenty lines, and how many more tasks there are', () => {
+  it('writes at most 20 lines and counts the remaining tasks', () => {
     const moves = Array.from({ length: 60 }, (_, at) => staged(at, { owner: `B${at % 30}` }));
     const words = said(moves);
     expect(words.length).to.equal(21);
     expect(words[0]).to.equal(
-      'Warm-ups of epoch 7: 0_0, 0_30 stay with A until a warm-up is free for B0 (of 2)',
+      'Warm-ups of epoch 7: 0_0, 0_30 stay with A until a warm-up slot is free for B0 (num.warmup.replicas is 2)',
     );
     expect(words[20]).to.equal('Warm-ups of epoch 7: and 20 more moves');
   });

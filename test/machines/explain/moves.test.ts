@@ -12,7 +12,7 @@ const TASKS = ['0', '1'].flatMap((subtopologyId) =>
   [0, 1, 2].map((partition) => ({ subtopologyId, partitions: [partition] })),
 );
 
-/** Who is to have each task: one member or nobody as active, any others as standby. */
+/** Generates a target: each task has at most one active owner and any number of standbys. */
 const target = fc.array(
   fc.record({
     active: fc.option(fc.constantFrom(...MEMBERS), { nil: undefined }),
@@ -44,7 +44,7 @@ function changesOf(before: Target, after: Target): TargetChange[] {
   }));
 }
 
-/** `active 0_1 A B`, for each task. */
+/** Formats each moved task as `active 0_1 A B`. */
 function linesOf(ways: readonly MoveGroup[]): string[] {
   return ways.flatMap(({ role, from, to, tasks }) =>
     tasks.flatMap(({ subtopologyId, partitions }) =>
@@ -85,14 +85,14 @@ describe('findMoves()', () => {
         const lines = linesOf(ways);
         expect(lines.sort()).to.deep.equal(expectedMoves(before, after).sort());
         expect(taskCount).to.equal(lines.length);
-        // One way for all tasks that go it.
+        // No two groups have the same role, source and destination.
         const names = ways.map(({ role, from, to }) => `${role} ${from} ${to}`);
         expect(new Set(names).size).to.equal(names.length);
       }),
     );
   });
 
-  it('stops after every hundred changes, so that others have their turn', () => {
+  it('yields after every 100 changes', () => {
     const changes = Array.from({ length: 250 }, (_, nth) => ({
       memberId: `m${nth}`,
       before: NO_TASKS_BY_ROLE,
@@ -100,11 +100,11 @@ describe('findMoves()', () => {
     }));
     const { result, stops } = toEnd(findMoves(changes, nothing, { groups: 1, tasks: 1 }));
     expect(result.taskCount).to.equal(250);
-    // Six walks through the changes.
+    // Each of the six passes over the changes yields twice.
     expect(stops).to.equal(6 * 2);
   });
 
-  it('stops telling when there is enough, at the end of a member, and counts on', () => {
+  it('stops collecting once both limits are reached, but still counts every move', () => {
     fc.assert(
       fc.property(target, target, fc.nat(6), fc.nat(8), (before, after, ways, tasks) => {
         const changes = changesOf(before, after);
@@ -120,7 +120,7 @@ describe('findMoves()', () => {
     );
   });
 
-  it('parts the tasks of a way by reason, and asks for none that is not told', () => {
+  it('splits groups by reason and looks up no reasons beyond the limits', () => {
     const owners = TASKS.map((_, t) => ({ active: t === 5 ? 'B' : 'A', standby: [] }));
     const changes = changesOf([], owners);
     const even = { leaving: 'unheard', landing: 'belowShare' } as const;

@@ -22,75 +22,75 @@ describe('reasonText()', () => {
       ),
     );
 
-  it('says that the owner left where that is known', () => {
+  it('mentions that the previous owner left, if that is known', () => {
     const words = (leaving: (typeof DEPARTURE_REASONS)[number]) =>
       reasonText(
         { leaving, landing: 'belowShare' },
         { ...context, isSingular: true, hasLeft: true },
       );
     expect([words('unowned'), words('unheard')]).to.deep.equal([
-      'its owner left; B needs it for an even share',
-      'its owner left, and no member reports state of it; B needs it for an even share',
+      'the previous owner left; B was below its quota',
+      'the previous owner left and no member reported local state; B was below its quota',
     ]);
   });
 
-  it('says why one task left, and why several did', () => {
+  it('formats every departure reason in singular and plural', () => {
     expect(leftWords(true)).to.deep.equal([
-      'no member was assigned it, or reports state of it',
-      'no member was assigned it',
-      'its owner has an older topology',
-      'its owner had more than an even share of tasks with state (10.4)',
-      'its owner had more than an even share of tasks (20)',
-      'the process of its owner had more than an even share',
-      'its owner had more than an even share of the subtopology',
-      'its owner has an even share (20) without it',
-      'there were too few standbys',
-      'a process with a standby runs it now',
-      'a standby was no different from the other copies by its tags',
-      'who had a standby has an even share of all tasks without it',
-      'sticky placed it anew',
+      'it had no owner and no member reported local state',
+      'it had no owner',
+      'the previous owner has a stale topology',
+      'the previous owner exceeded its quota of stateful active tasks (10.4)',
+      'the previous owner exceeded its quota of active tasks (20)',
+      'the process of the previous owner exceeded its task quota',
+      'the previous owner or its process exceeded its quota for this subtopology',
+      'the previous owner has reached its quota of active tasks (20)',
+      'more standbys were needed',
+      'a standby was promoted to active',
+      'the previous standby shared a tag value with another replica',
+      'the previous standby owner has reached its task quota',
+      'reassigned by the sticky assignor',
     ]);
     expect(leftWords(false)).to.deep.equal([
-      'no member was assigned them, or reports state of them',
-      'no member was assigned them',
-      'their owner has an older topology',
-      'their owner had more than an even share of tasks with state (10.4)',
-      'their owner had more than an even share of tasks (20)',
-      'the process of their owner had more than an even share',
-      'their owner had more than an even share of the subtopology',
-      'their owner has an even share (20) without them',
-      'there were too few standbys',
-      'processes with standbys run them now',
-      'a standby was no different from the other copies by its tags',
-      'who had a standby has an even share of all tasks without them',
-      'sticky placed them anew',
+      'they had no owner and no member reported local state',
+      'they had no owner',
+      'the previous owner has a stale topology',
+      'the previous owner exceeded its quota of stateful active tasks (10.4)',
+      'the previous owner exceeded its quota of active tasks (20)',
+      'the process of the previous owner exceeded its task quota',
+      'the previous owner or its process exceeded its quota for this subtopology',
+      'the previous owner has reached its quota of active tasks (20)',
+      'more standbys were needed',
+      'standbys were promoted to active',
+      'the previous standby shared a tag value with another replica',
+      'the previous standby owner has reached its task quota',
+      'reassigned by the sticky assignor',
     ]);
   });
 
-  it('says why one task is here, and why several are', () => {
+  it('formats every placement reason in singular and plural', () => {
     expect(landedWords(true)).to.deep.equal([
-      'B had it as active',
+      'B was the active owner',
       'B had a standby',
       'B had a warm-up',
-      'B says that it had it',
-      'the process of B had it',
-      'the process of B has its state on disk',
-      'B has a tag value that no other copy has',
-      'B needs it for an even share',
-      'every process has a copy',
-      'sticky placed it',
+      'B was one of several active owners',
+      'another member in the process of B had it',
+      'the process of B has the state on disk',
+      'B has a tag value that no other replica has',
+      'B was below its quota',
+      'every other eligible process already has a replica',
+      'placed by the sticky assignor',
     ]);
     expect(landedWords(false)).to.deep.equal([
-      'B had them as active',
+      'B was the active owner',
       'B had standbys',
       'B had warm-ups',
-      'B says that it had them',
-      'the process of B had them',
-      'the process of B has their state on disk',
-      'B has a tag value that no other copy has',
-      'B needs them for an even share',
-      'every process has a copy',
-      'sticky placed them',
+      'B was one of several active owners',
+      'another member in the process of B had them',
+      'the process of B has the state on disk',
+      'B has a tag value that no other replica has',
+      'B was below its quota',
+      'every other eligible process already has a replica',
+      'placed by the sticky assignor',
     ]);
   });
 });

@@ -2,15 +2,15 @@ import { expect } from 'chai';
 import { fallbackText, MODULE_FAULTS } from '../../../machines/model/assignors.ts';
 
 describe('fallbackText()', () => {
-  it('says of each fault whether the assignor failed, was not asked or is not there', () => {
+  it('describes each fault as a failed, skipped or unregistered assignor', () => {
     const texts = MODULE_FAULTS.map((fault) =>
-      fallbackText({ assignor: 'sticky', insteadOf: 'mine', fault, reason: 'So it is' }),
+      fallbackText({ assignor: 'sticky', insteadOf: 'mine', fault, reason: 'details' }),
     );
-    const because = (what: string) => `Assigned by sticky, because ${what}: So it is`;
+    const because = (what: string) => `Assigned by sticky, because ${what}: details`;
     expect(texts).to.deep.equal([
-      ...Array(7).fill(because('the own assignor mine failed')),
-      ...Array(2).fill(because('the own assignor mine was not asked')),
-      because('the assignor mine that the group selects is missing'),
+      ...Array(7).fill(because('the custom assignor mine failed')),
+      ...Array(2).fill(because('the custom assignor mine was skipped')),
+      because('the configured assignor mine is not registered'),
     ]);
   });
 });

@@ -12,14 +12,14 @@ import { listOf } from '../../support/assignors/keeping-assignor.ts';
 
 const IDS = ['0', '1', '10'];
 
-/** Three subtopologies of this many tasks each. */
+/** Numbers three subtopologies with `taskCount` tasks each. */
 function numberingOf(taskCount: number): TaskNumbering {
   return new TaskNumbers(
     IDS.map((subtopologyId) => ({ subtopologyId, taskCount, stateful: true })),
   );
 }
 
-/** A target whose lists begin somewhere in longer ones. */
+/** Encodes a target in the second row, so that it does not start at index 0. */
 function numbered(numbering: TaskNumbering, active: number[], standby: number[]): EncodedTasks {
   const list = (own: number[]) => ({
     start: Int32Array.of(0, 2, 2 + own.length),
@@ -28,7 +28,7 @@ function numbered(numbering: TaskNumbering, active: number[], standby: number[])
   return new EncodedTasks(new EncodedTargets(numbering, list(active), list(standby)), 1);
 }
 
-/** The same as plain lists. */
+/** Builds the same target as plain lists. */
 function plain(taskCount: number, active: number[], standby: number[]): TasksByRole {
   const list = (own: number[]) =>
     listOf(
@@ -45,7 +45,7 @@ const own = fc
   .map((tasks) => tasks.sort((a, b) => a - b));
 
 describe('EncodedTasks', () => {
-  it('reads like plain lists, whoever looks', () => {
+  it('behaves like plain lists when read, serialized, counted or detached', () => {
     fc.assert(
       fc.property(own, own, (active, standby) => {
         const tasks = numbered(numberingOf(3), active, standby);
@@ -67,7 +67,7 @@ describe('EncodedTasks', () => {
     );
   });
 
-  it('is the same as what holds the same tasks, in numbers of its own, of others, or in lists', () => {
+  it('compares by tasks against any numbering and against plain lists', () => {
     const numbering = numberingOf(3);
     fc.assert(
       fc.property(own, own, own, own, fc.boolean(), (active, standby, other, others, equal) => {
@@ -84,7 +84,7 @@ describe('EncodedTasks', () => {
           expect(sameTasksByRole(a, b)).to.equal(isSame);
           expect(sameTasksByRole(b, a)).to.equal(isSame);
         }
-        // With more tasks per subtopology the same number is another task.
+        // With more tasks per subtopology, the same number denotes a different task.
         const grown = numberingOf(9);
         expect(sameTasksByRole(a, numbered(grown, active, standby))).to.equal(
           [...active, ...standby].every((task) => task < 3),

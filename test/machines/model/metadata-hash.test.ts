@@ -9,7 +9,7 @@ const topic = {
   racks: [['a', 'b'], []],
 };
 
-describe('metadata hash (records-and-configs 17.7)', () => {
+describe('metadata hash', () => {
   it("topicHash() gives Kafka's hash of a topic", () => {
     expect(topicHash(topic)).to.equal(2277671750663821025n);
   });
@@ -36,7 +36,7 @@ describe('metadata hash (records-and-configs 17.7)', () => {
     expect(hashes.size).to.equal(5);
   });
 
-  it('xxh3() agrees with an independent implementation on both sides of every length step', () => {
+  it('xxh3() matches an independent implementation at every length boundary', () => {
     const known: readonly [length: number, hash: bigint][] = [
       [0, 0x2d06800538d394c2n],
       [1, 0x4c5cca45d0f4811fn],

@@ -24,12 +24,12 @@ function memberOf(
   taskEndOffsets: readonly TaskOffset[],
 ): RefinerMember {
   const [member] = refinerInput({ A: { has: '0:[0-3];1:[0]|0:[4]' } }).members;
-  if (member === undefined) throw new Error('There is one member');
+  if (member === undefined) throw new Error('Expected one member');
   return { ...member, taskOffsets, taskEndOffsets };
 }
 
 describe('sumRestoringLags()', () => {
-  it('is the sum over active tasks that are reported with an end, of those that lag too much', () => {
+  it('sums the lags of active tasks that have an end offset and exceed the acceptable lag', () => {
     fc.assert(
       fc.property(reports, reports, (offsets, ends) => {
         const member = memberOf(offsets, ends);
@@ -48,7 +48,7 @@ describe('sumRestoringLags()', () => {
     );
   });
 
-  it('reads each report once, however many there are', () => {
+  it('reads each reported offset only once', () => {
     let reads = 0;
     const many = (from: bigint) =>
       Array.from({ length: 2_000 }, (_, at) => ({

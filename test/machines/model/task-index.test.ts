@@ -8,7 +8,7 @@ describe('TaskIndex', () => {
     { subtopologyId: '2', taskCount: 3, stateful: true },
   ]);
 
-  it('gives stateful tasks their places, and none to what a report makes up', () => {
+  it('indexes stateful tasks and returns undefined for stateless or unknown ones', () => {
     expect([
       places.indexOf('0', 1),
       places.indexOf('2', 0),

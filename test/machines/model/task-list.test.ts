@@ -1,8 +1,10 @@
 import { expect } from 'chai';
+import fc from 'fast-check';
 import {
   areDisjoint,
   countTasks,
   forEachTask,
+  formatTasks,
   hasTask,
   intersectTasks,
   isSubset,
@@ -15,10 +17,8 @@ import {
   unionTasks,
   withEpoch,
   withoutEpochs,
-  formatTasks,
 } from '../../../machines/model/task-list.ts';
 import type { ActiveTaskList, TaskIds, TaskList } from '../../../machines/model/tasks.ts';
-import fc from 'fast-check';
 
 const sent = fc.array(
   fc.record({
@@ -28,7 +28,7 @@ const sent = fc.array(
   { maxLength: 4 },
 );
 
-/** The same as sets of names, where nothing can go wrong. */
+/** The reference model: a plain set of task ids. */
 function names(tasks: readonly TaskIds[]): Set<string> {
   return new Set(
     tasks.flatMap(({ subtopologyId, partitions }) =>
@@ -47,7 +47,7 @@ function checkOrder(tasks: TaskList): void {
 }
 
 describe('task lists', () => {
-  it('are sets in a fixed order, whatever came in (SC-9)', () => {
+  it('are sorted and deduplicated for any input (SC-9)', () => {
     fc.assert(
       fc.property(sent, (tasks) => {
         const list = toTaskList(tasks);
@@ -105,18 +105,18 @@ describe('task lists', () => {
     );
   });
 
-  it('tell apart the same tasks since other epochs', () => {
+  it('differ if the same active tasks have different epochs', () => {
     const tasks = toTaskList([{ subtopologyId: '0', partitions: [1] }]);
     expect(sameActiveTasks(withEpoch(tasks, 1), withEpoch(tasks, 2))).to.equal(false);
   });
 
-  it('nameTasks() names some and counts the rest', () => {
+  it('are formatted up to a limit, with a count of the rest', () => {
     const tasks = toTaskList([{ subtopologyId: '0', partitions: [0, 1, 2, 3] }]);
     expect(formatTasks(tasks, 2)).to.equal('0_0, 0_1 and 2 more');
     expect(formatTasks(tasks)).to.equal('0_0, 0_1, 0_2, 0_3');
   });
 
-  it('of many subtopologies are held against each other in few steps', () => {
+  it('are compared in O(n log n) for n subtopologies', () => {
     let reads = 0;
     const many = (partition: number) =>
       Array.from({ length: 4_096 }, (_, at) => ({
@@ -130,7 +130,7 @@ describe('task lists', () => {
       true,
       false,
     ]);
-    // At most 13 looks for each, two reads a look.
+    // Each binary search takes at most 13 probes, with two reads per probe.
     expect(reads).to.be.below(2 * 4_096 * 30);
   });
 });

@@ -20,13 +20,13 @@ const MEMBERS = ['A1', 'A2', 'B1', 'B2', 'C', 'D', 'E', 'F', 'G', 'H', 'I', 'J']
 
 const anyone = fc.nat({ max: MEMBERS.length - 1 });
 const rarely = fc.option(anyone, { freq: 1, nil: undefined });
-/** Who runs a task and is to run it, who has a copy and is to have one, and what those say; members by number. */
+/** Generates a task's current and target placement and its reported lag. Members are indexes. */
 const task = fc.record({
   holder: fc.oneof(
     { weight: 9, arbitrary: anyone },
     { weight: 1, arbitrary: fc.constant(undefined) },
   ),
-  /** A second one, as only a log that is not ours knows it. */
+  /** A second holder, which only a log written by another coordinator can contain. */
   claimant: fc.oneof(
     { weight: 30, arbitrary: fc.constant(undefined) },
     { weight: 1, arbitrary: anyone },
@@ -91,7 +91,7 @@ function sketchesOf(tasks: readonly Task[]): Readonly<Record<string, Sketch>> {
   );
 }
 
-/** Who matters in the group with these members. */
+/** Builds a group from the members and returns the affected ones. */
 function mattersIn(members: readonly RefinerMember[]): AffectedMembers {
   const records = members.flatMap(({ memberId, processId, assigned, target }): GroupRecord[] => {
     const { active, standby, warmup } = assigned;
@@ -109,7 +109,7 @@ function mattersIn(members: readonly RefinerMember[]): AffectedMembers {
     ];
   });
   const { group } = records.reduce(apply, emptyGroupEntry('G'));
-  if (group === undefined) throw new Error('Records of members make a group');
+  if (group === undefined) throw new Error('Expected the records to create a group');
   const subtopology = {
     subtopologyId: '0',
     taskCount: TASKS,
@@ -128,8 +128,8 @@ function mattersIn(members: readonly RefinerMember[]): AffectedMembers {
   });
 }
 
-describe('whoMatters()', () => {
-  it('names everybody on whom a refinement depends', () => {
+describe('findAffectedMembers()', () => {
+  it('selects members that yield the same refinement as the whole group', () => {
     const seen = { whole: 0, part: 0, nobody: 0 };
     fc.assert(
       fc.property(fc.array(task, { minLength: TASKS, maxLength: TASKS }), (tasks) => {
@@ -150,7 +150,7 @@ describe('whoMatters()', () => {
     expect(seen.nobody).to.be.greaterThan(20);
   });
 
-  it('names nobody where nobody has anything: every task goes to its owner, whatever is on disk', () => {
+  it('selects no members if none holds a task, regardless of state on disk', () => {
     const unheld = task.map((one) => ({
       ...one,
       holder: undefined,

@@ -28,7 +28,7 @@ const saying = (...offsets: readonly bigint[]) =>
 const offsets = saying(0n, 50n, 5_000n, 9_950n, 10_000n, NOT_STARTED);
 const ends = saying(10_000n, NOT_STARTED, NOT_STARTED);
 
-/** A member says something, and sometimes the refinement is asked for then. */
+/** Generates a member's report, optionally followed by a refinement. */
 const event = fc.record({
   member: fc.nat({ max: PROCESSES.length - 1 }),
   taskOffsets: offsets,
@@ -39,11 +39,11 @@ const event = fc.record({
 });
 type Event = typeof event extends fc.Arbitrary<infer T> ? T : never;
 
-/** What a coordinator keeps between two refinements. */
+/** The state that the coordinator keeps between refinements. */
 type Kept = {
   readonly input: RefinerInput;
   readonly refined: RefinerResult;
-  /** Who said something that counts since. */
+  /** The members that have sent a relevant report since the last refinement. */
   readonly reporters: ReadonlyMap<string, RefinerMember>;
 };
 
@@ -51,7 +51,7 @@ function hear(kept: Kept, { member, afterMs, ...said }: Event): Kept {
   const { input, refined } = kept;
   const nowMs = input.nowMs + afterMs;
   const before = input.members[member];
-  if (before === undefined) throw new Error('There are as many members as processes');
+  if (before === undefined) throw new Error('Member index out of range');
   const { taskOffsets, taskEndOffsets, reportsOffsets } = said;
   const after = {
     ...before,
@@ -84,12 +84,12 @@ function ask({ input, refined, reporters }: Kept): Kept {
   return { input, refined: again ?? anew, reporters: new Map() };
 }
 
-describe('refineAgain()', () => {
-  it('gives what refine() gives of all members, after any reports and at any time (WU-2)', () => {
+describe('refineIncrementally()', () => {
+  it('matches a full refinement after any sequence of reports and delays (WU-2)', () => {
     const seen = new Set<string>();
     fc.assert(
       fc.property(start, fc.array(event, { minLength: 1, maxLength: 12 }), (given, events) => {
-        // Without tasks that nobody has nor is to have.
+        // Exclude tasks that have neither a holder nor a target owner.
         const subtopologies = [
           { subtopologyId: '0', taskCount: given.tasks.length, stateful: true },
         ];

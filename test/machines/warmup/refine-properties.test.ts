@@ -17,7 +17,7 @@ import { plain, refinedSoundly, refineSoundly } from '../../support/warmup/refin
 import { checkRefinement } from '../../support/warmup/refiner-invariants.ts';
 import { inputOf, LAG, PROCESSES, STATEFUL, start } from '../../support/warmup/refiner-states.ts';
 
-/** The members when all of them have reconciled to a refinement, with the lag each copy then has. */
+/** Returns the members after reconciling to a refinement, with replica lags from `lagOf`. */
 function reconciled(
   { members }: RefinerInput,
   { slices }: Refinement,
@@ -39,7 +39,11 @@ function reconciled(
   });
 }
 
-/** Refines and reconciles until nothing changes; every step is held to the laws. @returns how many steps that took. */
+/**
+ * Refines and reconciles until the target is reached, checking the invariants at every step.
+ *
+ * @returns The number of steps.
+ */
 function run(
   from: RefinerInput,
   lagOf: (round: number, key: string) => bigint | undefined,
@@ -55,14 +59,16 @@ function run(
     const isHome = members.every(({ assigned, target }) => sameTasksByRole(assigned, target));
     if (isHome) {
       for (const [key, past] of holders) {
-        expect(new Set(past).size, `${key} never goes back: ${past}`).to.equal(past.length);
-        expect(past.length, `${key} moves twice at most: ${past}`).to.be.at.most(3);
+        expect(new Set(past).size, `${key} must not return to a previous holder: ${past}`).to.equal(
+          past.length,
+        );
+        expect(past.length, `${key} must move at most twice: ${past}`).to.be.at.most(3);
       }
       return round;
     }
     input = { ...input, members, waits: refinement.waits, nowMs: input.nowMs + stepMs };
   }
-  throw new Error('The target is not reached in 100 steps');
+  throw new Error('The target was not reached in 100 steps');
 }
 
 function noteHolders(holders: Map<string, string[]>, members: readonly RefinerMember[]): void {
@@ -76,8 +82,8 @@ function noteHolders(holders: Map<string, string[]>, members: readonly RefinerMe
   }
 }
 
-describe('refine(): laws', () => {
-  it('holds H9 to H19 in any sound state', () => {
+describe('refine(): properties', () => {
+  it('satisfies invariants H9 to H19 for any valid input', () => {
     fc.assert(
       fc.property(start, (given) => {
         const input = inputOf(given);
@@ -87,7 +93,7 @@ describe('refine(): laws', () => {
     );
   });
 
-  it('gives the same whatever the order of members and reports, and twice', () => {
+  it('is deterministic and independent of the order of members and reports', () => {
     fc.assert(
       fc.property(start, (given) => {
         const input = inputOf(given);
@@ -108,7 +114,7 @@ describe('refine(): laws', () => {
     );
   });
 
-  it('gives the same from what is known of an earlier survey', () => {
+  it('returns the same result when it reuses a previous index', () => {
     fc.assert(
       fc.property(
         start,
@@ -119,7 +125,7 @@ describe('refine(): laws', () => {
           const before = inputOf(first);
           const other = inputOf(second);
           const { subtopologies } = before;
-          // Some members are as they were, some have and are to have something else, and they come in another order.
+          // Change the tasks of some members, then reorder the members and drop some.
           const mixed = before.members.map((member, at) =>
             changes[at] === true ? (other.members[at] ?? member) : member,
           );
@@ -140,7 +146,7 @@ describe('refine(): laws', () => {
     );
   });
 
-  it('knows who has a slice, and how many tasks more or less it has, without making it (WU-15)', () => {
+  it('computes slice presence and active task surplus consistently with the built slice (WU-15)', () => {
     fc.assert(
       fc.property(start, (given) => {
         const { state: basis, refinement } = refinedSoundly(inputOf(given));
@@ -157,7 +163,7 @@ describe('refine(): laws', () => {
     );
   });
 
-  it('gives the same whatever a member reports that makes no difference (WU-2)', () => {
+  it('is unaffected by reports that isReportRelevant() rejects (WU-2)', () => {
     let unwatched = 0;
     const reports = fc.uniqueArray(
       fc.record({
@@ -170,12 +176,12 @@ describe('refine(): laws', () => {
     const which = fc.nat({ max: PROCESSES.length - 1 });
     fc.assert(
       fc.property(start, which, reports, reports, (given, at, taskOffsets, taskEndOffsets) => {
-        // Without tasks that nobody has nor is to have, which are watched too.
+        // Exclude tasks with neither a holder nor a target owner: they also count as movements.
         const taskCount = given.tasks.length;
         const subtopologies = [{ subtopologyId: '0', taskCount, stateful: true }];
         const input = { ...inputOf(given), subtopologies };
         const before = input.members[at];
-        if (before === undefined) throw new Error('There are as many members as processes');
+        if (before === undefined) throw new Error('Member index out of range');
         const after = { ...before, taskOffsets, taskEndOffsets, reportedAtMs: 5_000 };
         const { refinement, state: basis } = refinedSoundly(input);
         if (basis !== undefined && isReportRelevant(basis.index, before, after, LAG)) return;
@@ -188,12 +194,13 @@ describe('refine(): laws', () => {
     expect(unwatched).to.be.greaterThan(100);
   });
 
-  it('reaches the target in as many steps as the budget asks for when copies catch up, and no task goes back', () => {
+  it('reaches the target in a number of steps bounded by the slots if replicas catch up', () => {
     fc.assert(
       fc.property(start, (given) => {
         const input = inputOf(given);
         const steps = run(input, () => 0n, 1000);
-        // Per round of warm-ups one step to plant and one to grant; one more for what was unheard of.
+        // Each round takes one step to start warm-ups and one to grant. The constant allows for
+        // members that have not reported yet.
         const rounds = Math.ceil(given.tasks.length / given.warmupsMax);
         expect(steps).to.be.at.most(2 * rounds + 3);
       }),
@@ -201,7 +208,7 @@ describe('refine(): laws', () => {
     );
   });
 
-  it('reaches the target whatever lags are reported, and no task goes back', () => {
+  it('reaches the target for any reported lags without moving a task back', () => {
     const lags = fc.array(fc.option(fc.bigInt({ min: -1n, max: 300n }), { nil: undefined }), {
       minLength: 20,
       maxLength: 20,
@@ -216,7 +223,7 @@ describe('refine(): laws', () => {
     );
   });
 
-  it('reaches the target when nothing is ever reported, because waits end', () => {
+  it('reaches the target without any reports, because waits time out', () => {
     fc.assert(
       fc.property(start, (given) => {
         run(inputOf(given), () => undefined, 200_000);

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { refined } from '../../support/warmup/refiner.ts';
 
-describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
-  it('takes warm-ups up to the budget; the rest waits for a place', () => {
+describe('refine(): warm-up slots (WU-11, WU-12)', () => {
+  it('starts one warm-up per slot and makes the other tasks wait', () => {
     expect(
       refined({ A: { has: '0:[0-4]', target: '0:[0]' }, B: { target: '0:[1-4]' } }),
     ).to.deep.equal({
@@ -16,7 +16,7 @@ describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
     });
   });
 
-  it('keeps a warm-up under way before it plants a new one', () => {
+  it('prefers a started warm-up to a new one', () => {
     const { slices } = refined(
       {
         A: { has: '0:[0-4]', target: '0:[0]' },
@@ -27,7 +27,7 @@ describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
     expect(slices['B']).to.equal('[]|[]|0:[3]');
   });
 
-  it('revokes what has no place any more when the budget shrinks', () => {
+  it('revokes excess warm-ups when the number of slots is reduced', () => {
     const { slices } = refined(
       {
         A: { has: '0:[0-2]', target: '0:[0]' },
@@ -38,7 +38,7 @@ describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
     expect(slices['B']).to.equal('[]|[]|0:[1]');
   });
 
-  it('lets a standby of the owner warm it, free of charge (BORROW)', () => {
+  it('uses a standby on the target owner as the warm-up, without a slot', () => {
     const { slices, moves } = refined(
       {
         A: { has: '0:[0-2]', target: '0:[0]|0:[1]' },
@@ -50,7 +50,7 @@ describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
     expect(slices).to.deep.equal({ A: '0:[0-2]|[]|[]', B: '[]|0:[1]|0:[2]' });
   });
 
-  it('moves a sibling’s standby over while there is a place, else leaves it where it is (SIBLING_MOVE)', () => {
+  it('replaces a standby elsewhere in the target process with a warm-up only if a slot is free', () => {
     const threads = {
       A: { has: '0:[1]' },
       B1: { process: 'pB', target: '0:[1]' },
@@ -71,7 +71,7 @@ describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
     });
   });
 
-  it('moves a warm-up to the owner when it is on another member of its process (KEEP, H11)', () => {
+  it('moves a warm-up to the target owner from another member of its process (H11)', () => {
     const { slices } = refined({
       A: { has: '0:[1]' },
       B1: { process: 'pB', target: '0:[1]' },
@@ -80,7 +80,7 @@ describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
     expect(slices).to.deep.equal({ A: '0:[1]|[]|[]', B1: '[]|[]|0:[1]', B2: '[]|[]|[]' });
   });
 
-  it('prefers owners that can progress to those that restore an active task (tiers)', () => {
+  it('prefers target owners that are not restoring an active task', () => {
     const { slices } = refined(
       {
         A: { has: '0:[0-3]', target: '0:[2-3]' },
@@ -93,7 +93,7 @@ describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
     expect(slices['C']).to.equal('0:[6-7]|[]|0:[1]');
   });
 
-  it('drops a warm-up that has not begun, on an owner that must restore, for one that can progress', () => {
+  it('drops an unstarted warm-up on a blocked member in favour of an unblocked member', () => {
     const crowd = (has: string, says: string) =>
       refined(
         {
@@ -103,7 +103,7 @@ describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
         },
         { warmupsMax: 1 },
       ).slices;
-    // The place is free when the warm-up is gone.
+    // The slot becomes free only after the warm-up has been revoked.
     expect(crowd('0:[5]|[]|0:[0]', '')).to.include({ B: '0:[5]|[]|[]', C: '[]|[]|[]' });
     expect(crowd('0:[5]', '')).to.include({ B: '0:[5]|[]|[]', C: '[]|[]|0:[1]' });
     expect(crowd('0:[5]|[]|0:[0]', ',0_0:1/5000')).to.include({
@@ -112,7 +112,7 @@ describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
     });
   });
 
-  it('plants nothing in the place of a warm-up that waits for its promotion, or is to go', () => {
+  it('does not reuse the slot of a warm-up that is being promoted or revoked', () => {
     const waits = {
       A: { has: '0:[0-2]', target: '0:[0]' },
       B: { has: '[]|[]|0:[1]', target: '0:[1-2]', says: '0_1:1000/1000' },
@@ -128,7 +128,7 @@ describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
     expect(refined(owes, { warmupsMax: 1 }).slices['B']).to.equal('[]|[]|[]');
   });
 
-  it('counts a task granted now that must be restored against its owner', () => {
+  it('treats a member as blocked if it is granted a task that it must restore', () => {
     const { slices } = refined(
       {
         A: { has: '0:[0-3]', target: '0:[2-3]' },
@@ -141,7 +141,7 @@ describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
     expect(slices['C']).to.equal('0:[6-7]|[]|0:[1]');
   });
 
-  it('prefers the lighter process to move to, then the heavier one to move from, then the order of tasks', () => {
+  it('prefers the least loaded target process, then the most loaded source process', () => {
     const lighter = refined(
       {
         A: { has: '0:[0-3]', target: '0:[2-3]' },
@@ -162,7 +162,7 @@ describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
     expect(heavier.slices['C']).to.equal('[]|[]|0:[1]');
   });
 
-  it('spreads what it plants: each plant makes its process heavier', () => {
+  it('spreads warm-ups by counting each one toward the load of its process', () => {
     const { slices } = refined({
       A: { has: '0:[0-3]' },
       B: { target: '0:[0-1]' },
@@ -172,7 +172,7 @@ describe('refine(): what warms a staged task (WU-11, WU-12)', () => {
   });
 });
 
-describe('refine(): standbys that wait (WU-13)', () => {
+describe('refine(): withheld standbys (WU-13)', () => {
   it('withholds the standby of the process that still runs the task', () => {
     const { slices } = refined({
       A1: { process: 'pA', has: '0:[0]' },
@@ -182,7 +182,7 @@ describe('refine(): standbys that wait (WU-13)', () => {
     expect(slices).to.deep.equal({ A1: '0:[0]|[]|[]', A2: '[]|[]|[]', B: '[]|[]|0:[0]' });
   });
 
-  it('withholds one relocated standby of a task whose own is borrowed, the first by member id', () => {
+  it('withholds the first relocated standby while an old standby serves as the warm-up', () => {
     const { slices } = refined({
       A: { has: '0:[0]' },
       B: { has: '[]|0:[0]', target: '0:[0]' },
@@ -197,7 +197,7 @@ describe('refine(): standbys that wait (WU-13)', () => {
     });
   });
 
-  it('withholds none that is in its place already', () => {
+  it('does not withhold a standby that the member already has', () => {
     const { slices } = refined({
       A: { has: '0:[0]' },
       B: { has: '[]|0:[0]', target: '0:[0]' },

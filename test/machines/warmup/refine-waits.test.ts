@@ -18,14 +18,14 @@ const WAIT = {
 };
 
 describe('refine(): versions and waits (WU-16)', () => {
-  it('S20 grants at once what goes to a member that never reports its copies', () => {
+  it('S20 grants a task immediately if the target owner does not report offsets', () => {
     expect(handOver({ reportsOffsets: 'no' })).to.deep.equal({
       slices: { A: '0:[0]|[]|[]', B: '0:[1]|[]|[]' },
       moves: ['0_1 to B, neverReports'],
     });
   });
 
-  it('plants nothing on a member not heard of since a load, but lets it keep what its process has', () => {
+  it('starts no warm-up before the first heartbeat after a load, but keeps existing replicas', () => {
     expect(handOver({ reportsOffsets: 'unknown' })).to.deep.equal({
       slices: { A: '0:[0-1]|[]|[]', B: '[]|[]|[]' },
       moves: ['0_1 stays A, unheard'],
@@ -42,7 +42,7 @@ describe('refine(): versions and waits (WU-16)', () => {
     expect(sibling.slices).to.deep.equal({ A: '0:[1]|[]|[]', B1: '[]|[]|[]', B2: '[]|0:[1]|[]' });
   });
 
-  /** Refines again and again, as time goes by and B says what it says of its warm-up of 0_1. */
+  /** Refines after each of B's reports for 0_1. Returns each outcome and its expiry time. */
   function history(...beats: readonly (readonly [atMs: number, says: string, has?: string])[]) {
     let waits: RefinerInput['waits'] = new Map();
     return beats.map(([nowMs, says, has = '[]|[]|0:[1]']) => {
@@ -58,7 +58,7 @@ describe('refine(): versions and waits (WU-16)', () => {
   const staged = (expiresAtMs: number) => ['stays A, warmup', expiresAtMs];
   const waited = ['to B, waited', Number.POSITIVE_INFINITY];
 
-  it('ends the wait for a copy of which nothing is heard', () => {
+  it('times out a replica that is never reported', () => {
     expect(history([5, ''], [500, ''], [1004, ''], [1005, '']).slice(1)).to.deep.equal([
       staged(1005),
       staged(1005),
@@ -66,7 +66,7 @@ describe('refine(): versions and waits (WU-16)', () => {
     ]);
   });
 
-  it('goes on waiting while the copy gets closer, and no longer', () => {
+  it('extends the wait only while the lag decreases', () => {
     expect(
       history(
         [0, '0_1:0/5000'],
@@ -78,13 +78,13 @@ describe('refine(): versions and waits (WU-16)', () => {
     ).to.deep.equal([staged(1000), staged(1900), staged(2800), staged(2800), waited]);
   });
 
-  it('does not take for progress what only creeps, or comes back to where it was', () => {
+  it('does not count improvements within the acceptable lag as progress', () => {
     expect(
       history([0, '0_1:0/5000'], [300, '0_1:1/5000'], [600, '0_1:2/5000'], [1000, '0_1:3/5000']),
     ).to.deep.equal([staged(1000), staged(1000), staged(1000), waited]);
   });
 
-  /** As history, with the time at which B last said something, if that is not now. */
+  /** Like `history`, but without a wait limit and with an optional earlier report time. */
   function endless(
     ...beats: readonly (readonly [atMs: number, says: string, saidAtMs?: number])[]
   ) {
@@ -100,7 +100,7 @@ describe('refine(): versions and waits (WU-16)', () => {
   const never = Number.POSITIVE_INFINITY;
   const atRest = ['to B, atRest', never];
 
-  it('grants a task whose copy stands still without an end: one of its changelogs is empty', () => {
+  it('grants a task whose replica is idle and has an unknown end offset', () => {
     const [at0, at90] = [`0_1:0/${NOT_STARTED}`, `0_1:90/${NOT_STARTED}`];
     expect(endless([5000, ''], [14_999, at0], [15_000, at0])).to.deep.equal([
       staged(never),
@@ -108,20 +108,20 @@ describe('refine(): versions and waits (WU-16)', () => {
       atRest,
     ]);
     expect(endless([5000, ''], [15_000, at90]).at(-1)).to.deep.equal(atRest);
-    // Had it changed, the member would have said so.
+    // Silence for a whole report interval means that the offset has not changed.
     expect(
       endless([5000, ''], [6000, at90], [19_999, at90, 6000], [20_000, at90, 6000]),
     ).to.deep.equal([staged(never), staged(20_000), staged(20_000), atRest]);
   });
 
-  it('waits for a copy without an end while it gets ahead, and measures anew from there', () => {
+  it('restarts the idle timer when a replica with an unknown end offset advances', () => {
     const says = (offset: number) => `0_1:${offset}/${NOT_STARTED}`;
     expect(
       endless([0, ''], [20_000, says(101)], [29_999, says(202)], [40_000, says(302)]),
     ).to.deep.equal([staged(never), staged(35_000), staged(44_999), atRest]);
   });
 
-  it('takes no copy for one at rest that has not started, or waits for active tasks', () => {
+  it('does not treat an unstarted or blocked replica as idle', () => {
     const unknown = `0_1:${NOT_STARTED}/${NOT_STARTED}`;
     expect(endless([0, ''], [60_000, unknown]).at(-1)).to.deep.equal(staged(never));
     expect(endless([0, ''], [60_000, '0_1:0']).at(-1)).to.deep.equal(staged(never));
@@ -138,7 +138,7 @@ describe('refine(): versions and waits (WU-16)', () => {
     ).to.deep.equal([staged(never), staged(75_001), staged(75_001), atRest]);
   });
 
-  it('goes on waiting while the owner restores its own active tasks first', () => {
+  it('extends the wait while the target owner makes progress restoring active tasks', () => {
     const restoring = '0:[7]|[]|0:[1]';
     const owner = (says: string, nowMs: number, waits: RefinerInput['waits']) => {
       const sketches = { A: { has: '0:[1]' }, B: { has: restoring, target: '0:[1,7]', says } };
@@ -155,7 +155,7 @@ describe('refine(): versions and waits (WU-16)', () => {
     ]);
   });
 
-  it('begins to wait when the copy is there, not while the task waits for its turn', () => {
+  it('starts the wait when the replica exists, not while the task waits for a slot', () => {
     expect(history([0, '', '[]'], [5000, '', '[]'], [6000, ''], [7000, ''])).to.deep.equal([
       staged(Number.POSITIVE_INFINITY),
       staged(Number.POSITIVE_INFINITY),
@@ -164,7 +164,7 @@ describe('refine(): versions and waits (WU-16)', () => {
     ]);
   });
 
-  it('begins anew for another process, and when the clock went back', () => {
+  it('restarts the wait if the target process changes or the clock moves backward', () => {
     expect(history([5000, ''], [100, ''], [1099, '']).at(-1)).to.deep.equal(staged(1100));
     const waits = new Map([['0', [undefined, { ...WAIT, processId: 'pX', minLag: 5n }]]]);
     expect(
@@ -172,7 +172,7 @@ describe('refine(): versions and waits (WU-16)', () => {
     ).to.deep.equal(['0_1 stays A, warmup']);
   });
 
-  it('waits without bound where none is set', () => {
+  it('waits indefinitely if the limit is 0', () => {
     const waits = new Map([['0', [undefined, WAIT]]]);
     expect(
       handOver({ has: '[]|[]|0:[1]' }, { waits, nowMs: 1e12, waitMaxMs: 0 }).moves,

@@ -3,7 +3,7 @@ import { findMovements, loadOf } from '../../../machines/warmup/find-movements.t
 import { handOver, NOT_STARTED, refined, refinerInput } from '../../support/warmup/refiner.ts';
 
 describe('refine(): which tasks move (WU-8, WU-9)', () => {
-  it('gives the target where every stateful task is with its owner, and stateless ones at once (WU-8, H17)', () => {
+  it('returns the target unchanged if no stateful active task moves (WU-8, H17)', () => {
     const { slices, moves } = refined({
       A: { has: '0:[0];1:[0-1]', target: '0:[0];1:[0]' },
       B: { has: '0:[1]|[]|0:[5]', target: '0:[1];1:[1]|0:[0]', says: '0_5:0/900' },
@@ -12,14 +12,14 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
     expect(moves).to.deep.equal([]);
   });
 
-  it('keeps a task with its holder and plants a warm-up on its owner (WU-9.4, WU-11)', () => {
+  it('keeps a task on its holder and starts a warm-up on the target owner (WU-9.4, WU-11)', () => {
     expect(handOver({})).to.deep.equal({
       slices: { A: '0:[0-1]|[]|[]', B: '[]|[]|0:[1]' },
       moves: ['0_1 stays A, warmup'],
     });
   });
 
-  it('grants a task whose copy on the process of its owner is caught up, the bound included (WU-9.3, X13)', () => {
+  it('grants a task once a replica on the target process has at most the acceptable lag (WU-9.3, X13)', () => {
     const granted = {
       slices: { A: '0:[0]|[]|[]', B: '0:[1]|[]|[]' },
       moves: ['0_1 to B, caughtUp'],
@@ -37,14 +37,14 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
     expect(sibling.moves).to.deep.equal(['0_1 to B1, caughtUp']);
   });
 
-  it('takes an offset without an end, or of a restoration not started, for unknown (WU-6, OFS-3)', () => {
+  it('treats the lag as unknown without an end offset or before restoration starts (WU-6, OFS-3)', () => {
     const staged = ['0_1 stays A, warmup'];
     for (const says of ['0_1:1000', `0_1:${NOT_STARTED}/${NOT_STARTED}`, `0_1:5/${NOT_STARTED}`]) {
       expect(handOver({ has: '[]|[]|0:[1]', says }).moves, says).to.deep.equal(staged);
     }
   });
 
-  it('compares offsets digit by digit (S17)', () => {
+  it('compares offsets with full 64-bit precision (S17)', () => {
     const moveAt = (says: string) => handOver({ has: '[]|[]|0:[1]', says }).moves;
     expect(moveAt('0_1:9007199254740892/9007199254740993')).to.deep.equal(['0_1 stays A, warmup']);
     expect(moveAt('0_1:9007199254740893/9007199254740993')).to.deep.equal(['0_1 to B, caughtUp']);
@@ -53,7 +53,7 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
     ]);
   });
 
-  it('moves a task inside a process at once, whatever is reported (WU-9.3)', () => {
+  it('moves a task within a process immediately (WU-9.3)', () => {
     const { moves, slices } = refined({
       A1: { process: 'pA', has: '0:[0]' },
       A2: { process: 'pA', target: '0:[0]' },
@@ -62,7 +62,7 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
     expect(slices).to.deep.equal({ A1: '[]|[]|[]', A2: '0:[0]|[]|[]' });
   });
 
-  it('leaves a task whose owner is gone where it is, or with a caught-up copy, and warms nothing (WU-9.2)', () => {
+  it('runs a task without a target owner on its holder or a caught-up replica (WU-9.2)', () => {
     expect(refined({ A: { has: '0:[0]' } })).to.deep.equal({
       slices: { A: '0:[0]|[]|[]' },
       moves: ['0_0 stays A, ownerGone'],
@@ -78,7 +78,7 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
     expect(refined({ A: copies.A })).to.deep.equal({ slices: { A: '[]|0:[0]|[]' }, moves: [] });
   });
 
-  it('gives a task that nobody holds to the process that has it on disk (WU-9.5)', () => {
+  it('grants a task without a holder if the target process has its state on disk (WU-9.5)', () => {
     const { moves } = refined({
       A: { has: '[]|0:[0]', target: '[]|0:[0]', says: '0_0:1000/1000' },
       B: { target: '0:[0]', says: '0_0:10' },
@@ -86,7 +86,7 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
     expect(moves).to.deep.equal(['0_0 to B, onDisk']);
   });
 
-  it('has the best caught-up copy run what nobody runs: no standby of the target, then least load, then id (WU-9.6, WU-10)', () => {
+  it('picks the interim replica by avoiding target standbys, then by load, then by id (WU-9.6, WU-10)', () => {
     const crowd = {
       A: { has: '[]|0:[0]', target: '[]|0:[0]', says: '0_0:1000/1000' },
       B: { has: '[]|0:[0,3-4]', target: '[]|0:[3-4]', says: '0_0:1000/1000' },
@@ -107,24 +107,24 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
     expect(C.says).to.equal(D.says);
   });
 
-  it('grants cold what nobody runs and nobody has a copy of (WU-9.6)', () => {
+  it('grants a task that has no holder and no replica (WU-9.6)', () => {
     expect(refined({ A: {}, B: { target: '0:[0]' } }).moves).to.deep.equal(['0_0 to B, cold']);
   });
 
-  it('takes a holder that restores for one that does not run the task, unless it is caught up (WU-6, WU-9.6, X18)', () => {
+  it('does not keep a task on a restoring holder unless the holder is caught up (WU-6, WU-9.6, X18)', () => {
     const from = (says: string) => handOver({}, {}, { has: '0:[0-1]', says }).moves;
     expect(from('0_1:10/1000')).to.deep.equal(['0_1 to B, cold']);
     expect(from('0_1:950/1000')).to.deep.equal(['0_1 stays A, warmup']);
     expect(from('0_1:1000/1000')).to.deep.equal(['0_1 stays A, warmup']);
   });
 
-  it('takes an offset without an end for one that a running task left behind', () => {
+  it('ignores the offset of a holder as stale if it has no end offset', () => {
     expect(handOver({}, {}, { has: '0:[0-1]', says: '0_1:10' }).moves).to.deep.equal([
       '0_1 stays A, warmup',
     ]);
   });
 
-  it('of two members that hold a task sees the one with the lower id', () => {
+  it('uses the lower member id if a task has two holders', () => {
     const { moves } = refined({
       A: { has: '0:[0]' },
       B: { has: '0:[0]' },
@@ -142,7 +142,7 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
 });
 
 describe('loadOf()', () => {
-  it('counts the load of a process per member, stateful tasks in all roles (WU-7)', () => {
+  it('divides the stateful tasks of a process, in all roles, by its member count (WU-7)', () => {
     const survey = findMovements(
       refinerInput({
         A1: { process: 'pA', has: '0:[0-2];1:[0-7]|0:[3]|0:[4]' },

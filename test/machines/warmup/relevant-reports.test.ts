@@ -9,8 +9,8 @@ const of = (partition: number): readonly TaskOffset[] => [
   { subtopologyId: '0', partition, offset: 0n },
 ];
 
-describe('makesDifference() (WU-2)', () => {
-  it('counts reports of tasks that move, and what those have to restore whom they move to', () => {
+describe('isReportRelevant() (WU-2)', () => {
+  it('accepts reports about moving tasks or the restoring lag of a target owner', () => {
     const input = refinerInput(
       {
         A: { has: '0:[0-1]', target: '0:[0]' },
@@ -19,10 +19,10 @@ describe('makesDifference() (WU-2)', () => {
       { subtopologies: [{ subtopologyId: '0', taskCount: 3, stateful: true }] },
     );
     const { state: basis } = refinedSoundly(input);
-    if (basis === undefined) throw new Error('A task moves');
+    if (basis === undefined) throw new Error('Expected a movement');
     const counts = (memberId: string, change: Partial<Reporter>) => {
       const before = input.members.find((each) => each.memberId === memberId);
-      if (before === undefined) throw new Error(`There is no member ${memberId}`);
+      if (before === undefined) throw new Error(`Unknown member ${memberId}`);
       return isReportRelevant(basis.index, before, { ...before, ...change }, 100n);
     };
     const restores = (partition: number) => readReports(`0_${partition}:0/5000`);
@@ -43,8 +43,8 @@ describe('makesDifference() (WU-2)', () => {
   });
 });
 
-describe('a report in a group where one task moves', () => {
-  it('has the refinement found anew only when it can make a difference', () => {
+describe('the cached refinement', () => {
+  it('is updated only after a relevant report', () => {
     const stage = new GroupFixture({ in: 4, topology: 'T' });
     const { coordinator } = stage;
     coordinator.settings = { ...coordinator.settings, numWarmupReplicas: 2 };
@@ -68,7 +68,7 @@ describe('a report in a group where one task moves', () => {
       isKeptAfter('A', left(0)),
       isKeptAfter('A', restores(0)),
       isKeptAfter('B', left(0)),
-      // Nobody waits for what A has of them, as long as it runs them.
+      // The holder's offsets are irrelevant while it is running the task.
       isKeptAfter('A', left(2)),
       isKeptAfter('A', left(0)),
     ]).to.deep.equal([true, true, true, true, true]);

@@ -8,7 +8,7 @@ import { readTasks, writeTasks } from '../../support/machines/task-notation.ts';
 
 const MAX = 2n ** 63n - 1n;
 
-/** TOPO-T over `in(4)` with so many warm-ups; the usual assignor of tests unless `sticky`. */
+/** Creates a group with four stateful tasks and the given number of warm-up slots. */
 function stageWith(warmups: number, assignor?: 'sticky'): GroupFixture {
   const stage = new GroupFixture({ in: 4, topology: 'T' });
   const { coordinator } = stage;
@@ -17,7 +17,7 @@ function stageWith(warmups: number, assignor?: 'sticky'): GroupFixture {
   return stage;
 }
 
-/** What a heartbeat says of one task. */
+/** Builds the heartbeat fields that report one task's offsets. */
 function report(
   partition: number,
   offset: bigint,
@@ -31,12 +31,12 @@ const groupOf = (stage: GroupFixture) => stage.coordinator.slot.group;
 const warmupsOf = (stage: GroupFixture, name: string) => writeTasks(stage.member(name).told.warmup);
 const activeOf = (stage: GroupFixture, name: string) => writeTasks(stage.member(name).told.active);
 
-/** Records of the targets so far; none are added by a refinement step. */
+/** Counts the target records written so far. Advancing warm-ups must not add any. */
 const targetsWritten = (stage: GroupFixture) =>
   stage.coordinator.log.filter(({ type }) => type === 'targetMember').length;
 
-describe('scenarios WU: warm-ups', () => {
-  it('S15 A warm-up under way is not thrown away by a new computation', () => {
+describe('warm-up scenarios', () => {
+  it('S15 keeps a started warm-up when a new target is computed', () => {
     const stage = stageWith(1, 'sticky');
     stage.join('A');
     stage.settle('A');
@@ -53,7 +53,7 @@ describe('scenarios WU: warm-ups', () => {
     expect(activeOf(stage, 'A')).to.equal('0:[0-3]');
   });
 
-  it('S17 Offsets are exact 64-bit numbers', () => {
+  it('S17 handles offsets as exact 64-bit integers', () => {
     const stage = stageWith(1);
     const { coordinator } = stage;
     coordinator.settings = { ...coordinator.settings, acceptableRecoveryLag: 500n };
@@ -82,7 +82,7 @@ describe('scenarios WU: warm-ups', () => {
     expect(hears(9_007_199_254_740_992n, 9_007_199_254_741_492n), '500').to.equal(staged + 1);
   });
 
-  it('S18 No report raises the epoch but one that shows a copy caught up', () => {
+  it('S18 bumps the epoch only for a report that shows a caught-up replica', () => {
     const stage = stageWith(1);
     stage.join('A');
     stage.settle('A');
@@ -98,14 +98,14 @@ describe('scenarios WU: warm-ups', () => {
     ];
     for (const each of reports) stage.beat('B', 'silent', { with: each });
     expect(groupOf(stage)?.groupEpoch).to.equal(epoch);
-    // The end is still the one reported before: each list stands for itself.
+    // The lists are updated independently, so the previous end offset still applies.
     stage.beat('B', 'silent', {
       with: { taskOffsets: report(2, 10_000n, 0n).with.taskOffsets ?? null },
     });
     expect(groupOf(stage)?.groupEpoch).to.equal(epoch + 1);
   });
 
-  it('S19 A caught-up warm-up raises the epoch once, however often it is reported', () => {
+  it('S19 bumps the epoch once for a caught-up warm-up, however often it is reported', () => {
     const stage = stageWith(1);
     let runs = 0;
     const { assignor } = stage.coordinator;
@@ -126,7 +126,7 @@ describe('scenarios WU: warm-ups', () => {
       `A ${epoch} 0:[0-3]|[]`,
       `B ${epoch + 1} []|[]`,
     ]);
-    // A hears of it, lets go and says so; B is promoted in place, and the next warm-up starts.
+    // A revokes the task and confirms. B's warm-up is promoted, and the next one starts.
     stage.beat('A');
     stage.beat('A', 'told');
     stage.beat('B', 'silent', report(2, 20_000n, 20_000n));
@@ -142,7 +142,7 @@ describe('scenarios WU: warm-ups', () => {
     expect([runs, targetsWritten(stage)]).to.deep.equal([runsBefore, targetsBefore]);
   });
 
-  it('S20 Version 0 members get no warm-ups: their moves are granted without staging (step 2)', () => {
+  it('S20 grants tasks to version 0 members without warm-ups', () => {
     const stage = stageWith(2);
     const warmups: (HeartbeatResponse['warmupTasks'] | undefined)[] = [];
     stage.join('B');
@@ -157,7 +157,7 @@ describe('scenarios WU: warm-ups', () => {
     expect([activeOf(stage, 'A'), activeOf(stage, 'B')]).to.deep.equal(['0:[2-3]', '0:[0-1]']);
   });
 
-  it('S39 Warm-ups and standbys are listed as standby partitions', () => {
+  it('S39 lists warm-ups and standbys as standby partitions', () => {
     const stage = stageWith(1);
     const { coordinator } = stage;
     coordinator.settings = { ...coordinator.settings, numStandbyReplicas: 1 };

@@ -9,7 +9,7 @@ import { slicesOf } from './refiner.ts';
 
 type Place = { readonly member: RefinerMember; readonly role: Role };
 
-/** Who has each task in which role, read slowly from what `tasksOf` gives. */
+/** Maps each task to the members that have it and their roles. */
 export function placesOf(
   members: readonly RefinerMember[],
   tasksOf: (member: RefinerMember) => TasksByRole,
@@ -29,7 +29,7 @@ export function placesOf(
 const inRole = (places: readonly Place[] | undefined, role: Role): readonly RefinerMember[] =>
   (places ?? []).filter((place) => place.role === role).map(({ member }) => member);
 
-/** How far a member says a task is behind, and whether that is caught up; read slowly. */
+/** A deliberately naive lag check, independent of the refiner's own. */
 function isCaughtUp(input: RefinerInput, member: RefinerMember, key: string): boolean {
   const find = (list: RefinerMember['taskOffsets']) =>
     list.find((each) => taskKey(each.subtopologyId, each.partition) === key)?.offset;
@@ -42,12 +42,12 @@ function isCaughtUp(input: RefinerInput, member: RefinerMember, key: string): bo
   return end - offset <= input.acceptableRecoveryLag;
 }
 
-/** As an assertion, but cheap where it holds: there are a hundred thousands of them. */
+/** Asserts with a lazily built message, because this runs hundreds of thousands of times. */
 function hold(isSo: boolean, law: () => string): void {
   if (!isSo) expect.fail(law());
 }
 
-/** Holds the laws H9 to H19 of assignors section 2 to one refinement. */
+/** Checks a refinement against the refiner's invariants. Each assertion message states one. */
 export function checkRefinement(input: RefinerInput, refinement: Refinement): void {
   const { members, warmupsMax } = input;
   const stateful = new Set(
@@ -66,7 +66,7 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
   for (const { memberId, target } of members) {
     const slice = refinement.slices.get(memberId);
     const isOff = slice === undefined || !sameTasksByRole(slice, target);
-    hold(isOff, () => `${memberId} has a slice only if that is not its target`);
+    hold(isOff, () => `${memberId} must have a slice only if it differs from the target`);
   }
   let warmups = 0;
   let planted = 0;
@@ -74,26 +74,31 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
   for (const key of new Set([...wanted.keys(), ...given.keys()])) {
     const [owner, ...more] = inRole(wanted.get(key), 'active');
     const [runner, ...others] = inRole(given.get(key), 'active');
-    hold(more.length === 0, () => `the input is sound: ${key}`);
-    hold(others.length === 0, () => `H9: ${key} is active once`);
-    // Who has a task that is nobody's by the target goes on with it (WU-9.2).
-    hold(owner === undefined || runner !== undefined, () => `H9: ${key} is active if it is to be`);
+    hold(more.length === 0, () => `${key} must have at most one target owner`);
+    hold(others.length === 0, () => `${key} must be active on at most one member`);
+    // The converse does not hold: a holder keeps running a task that has no target owner.
+    hold(
+      owner === undefined || runner !== undefined,
+      () => `${key} has a target owner and must be active`,
+    );
     if (!isStateful(key)) {
-      expect(given.get(key), `H12: ${key}`).to.deep.equal(wanted.get(key));
+      expect(given.get(key), `stateless task ${key} must follow the target`).to.deep.equal(
+        wanted.get(key),
+      );
       continue;
     }
     const places = given.get(key) ?? [];
     const holdersBefore = now.get(key);
     const processes = places.map(({ member }) => member.processId);
     const isAlone = new Set(processes).size === processes.length;
-    hold(isAlone, () => `H10: a process has one copy of ${key}`);
+    hold(isAlone, () => `${key} must appear at most once per process`);
     for (const member of inRole(places, 'warmup')) {
       warmups++;
-      // Between members of one process a warm-up moves over: there is one at a time (BLK-W).
+      // A warm-up that moves within a process is not new: the old one is revoked first.
       const { processId } = member;
       if (!inRole(holdersBefore, 'warmup').some((each) => each.processId === processId)) planted++;
-      hold(member === owner, () => `H11: ${key} is warmed on its owner`);
-      hold(runner !== owner, () => `H11: ${key} is not warmed where it runs`);
+      hold(member === owner, () => `the warm-up of ${key} must be on the target owner`);
+      hold(runner !== owner, () => `${key} must have no warm-up once it is granted`);
     }
     const holders = holdersBefore ?? [];
     if (runner !== owner) {
@@ -101,15 +106,21 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
       const isCopy = holders.some(({ member, role }) => member === runner && role !== 'active');
       const mayRun =
         runner === holder || (isCopy && runner !== undefined && isCaughtUp(input, runner, key));
-      hold(mayRun, () => `H13, H14: ${key} stays where its state is`);
+      hold(mayRun, () => `staged task ${key} must run on its holder or a caught-up replica`);
     }
     const standbys = inRole(places, 'standby');
     const standbysWanted = inRole(wanted.get(key), 'standby');
     for (const member of standbys) {
       const isCopy = holders.some((place) => place.member === member && place.role !== 'active');
-      hold(isCopy || standbysWanted.includes(member), () => `H13: standby of ${key}`);
+      hold(
+        isCopy || standbysWanted.includes(member),
+        () => `a standby of ${key} must be an existing replica or in the target`,
+      );
     }
-    hold(standbys.length <= standbysWanted.length + 1, () => `H18: standbys of ${key}`);
+    hold(
+      standbys.length <= standbysWanted.length + 1,
+      () => `${key} must have at most one extra standby`,
+    );
     const move = moves.get(key);
     if (move?.kind === 'staged' && move.warming === 'noRoom') isOneParked = true;
     if (move?.kind === 'granted' && move.reason === 'caughtUp') {
@@ -119,28 +130,35 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
           member.processId === owner?.processId &&
           isCaughtUp(input, member, key),
       );
-      hold(isReady, () => `H15: ${key} is granted because of a copy`);
+      hold(isReady, () => `${key} must have a caught-up replica on the target process`);
     }
-    // The KIP: a caught-up warm-up becomes active or standby, or goes (WU-18).
+    // KIP-1071: a caught-up warm-up becomes active or standby, or is revoked.
     const ready = inRole(holders, 'warmup').filter((member) => isCaughtUp(input, member, key));
     for (const member of ready) {
       const still = inRole(places, 'warmup').includes(member);
-      hold(!still, () => `WU-18: a caught-up warm-up of ${key} stays none`);
+      hold(!still, () => `a caught-up warm-up of ${key} must not remain a warm-up`);
     }
   }
-  expect(warmups, 'H11: the budget').to.be.at.most(warmupsMax);
-  // A warm-up that is to go, or to be promoted, takes its place until then.
+  expect(warmups, 'warm-ups must fit in the slots').to.be.at.most(warmupsMax);
+  // A warm-up occupies its slot until it has been revoked or promoted.
   const there = [...now.keys()]
     .filter(isStateful)
     .reduce((sum, key) => sum + inRole(now.get(key), 'warmup').length, 0);
-  if (planted > 0) expect(there + planted, 'H11: the budget').to.be.at.most(warmupsMax);
-  if (isOneParked) expect(there + planted, 'H16: the budget is used').to.be.at.least(warmupsMax);
+  if (planted > 0)
+    expect(there + planted, 'new warm-ups must fit in the free slots').to.be.at.most(warmupsMax);
+  if (isOneParked)
+    expect(there + planted, 'a task may wait only if all slots are used').to.be.at.least(
+      warmupsMax,
+    );
   const isAtHome = [...given.keys(), ...wanted.keys()].every((key) => {
     const [owner] = inRole(wanted.get(key), 'active');
     return !isStateful(key) || inRole(now.get(key), 'active')[0] === owner;
   });
   if (isAtHome) {
     const target = slicesOf(input, { ...refinement, slices: new Map() });
-    expect(slicesOf(input, refinement), 'H17').to.deep.equal(target);
+    expect(
+      slicesOf(input, refinement),
+      'without movements, the slices must equal the target',
+    ).to.deep.equal(target);
   }
 }

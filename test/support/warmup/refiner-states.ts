@@ -1,16 +1,18 @@
+/** Generates random valid refiner inputs for property tests. */
+
 import fc from 'fast-check';
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
 import type { Role, TaskOffset, TasksByRole } from '../../../machines/model/tasks.ts';
 import type { RefinerInput } from '../../../machines/warmup/refine.ts';
 import { listOf } from '../assignors/keeping-assignor.ts';
 
-/** By member. */
+/** The process of each member. */
 export const PROCESSES = ['pA', 'pA', 'pB', 'pB', 'pC', 'pD'];
-/** How many stateful tasks there are. */
+/** The number of stateful tasks. */
 export const STATEFUL = 7;
 export const LAG = 100n;
 
-/** Per task and process: what it has now, what the target gives it, which of its members; and what it reports. */
+/** One task on one process: its current and target role and member, and its reported lag. */
 const spot = fc.record({
   now: fc.constantFrom<Role | undefined>(undefined, undefined, 'active', 'standby', 'warmup'),
   next: fc.constantFrom<Role | undefined>(undefined, undefined, 'active', 'standby'),
@@ -30,7 +32,7 @@ const spot = fc.record({
 });
 type Spot = typeof spot extends fc.Arbitrary<infer T> ? T : never;
 
-/** A state of a group in short. */
+/** A compact group state, which {@link inputOf} expands. */
 export const start = fc.record({
   tasks: fc.array(fc.tuple(spot, spot, spot, spot), { minLength: 1, maxLength: STATEFUL }),
   versions: fc.array(
@@ -44,7 +46,10 @@ export const start = fc.record({
 });
 export type Start = typeof start extends fc.Arbitrary<infer T> ? T : never;
 
-/** A sound state: a task is active once at most and wanted active once exactly, a process has one copy of it. */
+/**
+ * Builds a valid input. Each task has at most one holder and exactly one target owner, and appears
+ * at most once per process.
+ */
 export function inputOf({ tasks, versions, warmupsMax }: Start): RefinerInput {
   const empty = () => ({ active: [], standby: [], warmup: [] }) as Record<Role, Task[]>;
   const members = PROCESSES.map(() => ({

@@ -1,3 +1,5 @@
+/** A compact text notation for refiner inputs and results. */
+
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
 import type { Refinement, TaskMove } from '../../../machines/model/refinement.ts';
 import { taskKey } from '../../../machines/model/task-list.ts';
@@ -5,7 +7,7 @@ import type { TaskOffset, TasksByRole } from '../../../machines/model/tasks.ts';
 import { type RefinerInput, type RefinerResult, refine } from '../../../machines/warmup/refine.ts';
 import { readTasks, writeTasks } from '../machines/task-notation.ts';
 
-/** `active|standby|warmup` as `0:[0-2]|[]|[]`; what is left out is empty. */
+/** Parses `active|standby|warmup`, such as `0:[0-2]|[]|[]`. Omitted roles are empty. */
 export function readRoles(text = '[]'): TasksByRole {
   const [active = '[]', standby = '[]', warmup = '[]'] = text.split('|');
   return { active: readTasks(active), standby: readTasks(standby), warmup: readTasks(warmup) };
@@ -15,7 +17,7 @@ export function writeRoles({ active, standby, warmup }: TasksByRole): string {
   return [active, standby, warmup].map(writeTasks).join('|');
 }
 
-/** `0_2:500/20000,0_3:100`: offsets, and ends where there is one. */
+/** Parses `task:offset/endOffset` entries, such as `0_2:500/20000,0_3:100`. The end is optional. */
 export function readReports(text = ''): Pick<RefinerMember, 'taskOffsets' | 'taskEndOffsets'> {
   const taskOffsets: TaskOffset[] = [];
   const taskEndOffsets: TaskOffset[] = [];
@@ -29,7 +31,7 @@ export function readReports(text = ''): Pick<RefinerMember, 'taskOffsets' | 'tas
   return { taskOffsets, taskEndOffsets };
 }
 
-/** A member of a refiner's input in short. */
+/** A member in the notation of {@link readRoles} and {@link readReports}. */
 export type Sketch = {
   readonly process?: string;
   readonly has?: string;
@@ -40,7 +42,7 @@ export type Sketch = {
   readonly reportsOffsets?: RefinerMember['reportsOffsets'];
 };
 
-/** An input with one stateful subtopology `0` of eight tasks and a stateless `1`, two warm-ups, lag 100. */
+/** Builds an input. By default, subtopology `0` is stateful and `1` is stateless. */
 export function refinerInput(
   sketches: Readonly<Record<string, Sketch>>,
   options: Partial<RefinerInput> = {},
@@ -83,7 +85,7 @@ export function slicesOf(input: RefinerInput, { slices }: Refinement): Record<st
   );
 }
 
-/** What became of each task: `0_2 stays A, warmup` or `0_2 to B, caughtUp`. */
+/** Formats each move, such as `0_2 stays A, warmup` or `0_2 to B, caughtUp`. */
 export function movesOf({ moves }: Refinement): readonly string[] {
   return moves.map((move) => {
     const task = taskKey(move.subtopologyId, move.partition);
@@ -97,19 +99,20 @@ function wordsOf(move: TaskMove): string {
   return `${verb} ${move.runner}, ${move.warming}`;
 }
 
-/** Refines; fails where the refiner found that it would lose or double a task (WU-15). */
+/** Refines, and throws if the refiner detects a lost or duplicated active task. */
 export function refineSoundly(input: RefinerInput): Refinement {
   return refinedSoundly(input).refinement;
 }
 
-/** Likewise, with what it was derived from. */
+/** Like {@link refineOrThrow}, but also returns the refiner's state. */
 export function refinedSoundly(input: RefinerInput): RefinerResult {
   const refined = refine(input);
-  if (refined === undefined) throw new Error('The refiner broke WU-15');
+  if (refined === undefined)
+    throw new Error('The refinement would lose or duplicate an active task');
   return refined;
 }
 
-/** A refinement to be compared with others: every slice is made. */
+/** Evaluates all lazy parts of a refinement for a deep comparison. */
 export function plain({ slices, ...rest }: Refinement): object {
   const { moves, waits, expiresAtMs: expiresAtMs } = rest;
   return {
@@ -120,10 +123,10 @@ export function plain({ slices, ...rest }: Refinement): object {
   };
 }
 
-/** The offset and end of a copy whose restoration has not started. */
+/** The offset that a replica reports before its restoration starts. */
 export const NOT_STARTED = 2n ** 63n - 1n;
 
-/** Refines and gives slices and moves as text. */
+/** Refines and returns the slices and moves as text. */
 export function refined(
   sketches: Readonly<Record<string, Sketch>>,
   options?: Partial<RefinerInput>,
@@ -133,7 +136,7 @@ export function refined(
   return { slices: slicesOf(input, refinement), moves: movesOf(refinement) };
 }
 
-/** A runs 0_0 and 0_1; 0_1 is to go to B, of whom this much is known. */
+/** Refines a group in which A runs 0_0 and 0_1, and the target moves 0_1 to B. */
 export function handOver(b: Sketch, options?: Partial<RefinerInput>, a: Sketch = {}) {
   return refined(
     {
