@@ -9,7 +9,7 @@ import { createLogger } from './observe/logger.ts';
 // the old generation. Every later heartbeat would then leave garbage that needs a full collection.
 setFlagsFromString('--no-allocation-site-pretenuring');
 
-const LINGER_MS = 2_000;
+const EXIT_GRACE_MS = 2_000;
 
 // Exit quietly when a reader such as `head` closes the pipe.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
@@ -38,4 +38,4 @@ const code = await runCommand(process.argv.slice(2), {
 });
 process.exitCode = code;
 // Force the exit if a hung system call keeps the process alive after the command has finished.
-setTimeout(() => process.exit(), LINGER_MS).unref();
+setTimeout(() => process.exit(), EXIT_GRACE_MS).unref();

@@ -2,7 +2,7 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { loadRe2 } from '../../workers/regex/re2.ts';
 import { HttpError } from './http-error.ts';
 
-const LETTERS_MAX = 256;
+const PATTERN_LENGTH_MAX = 256;
 
 /**
  * Compiles a user's regular expression into a predicate. RE2 matches in linear time, so a pattern
@@ -12,10 +12,10 @@ const LETTERS_MAX = 256;
  */
 export async function compilePattern(pattern: string | null): Promise<(text: string) => boolean> {
   if (pattern === null || pattern === '') return () => true;
-  if (pattern.length > LETTERS_MAX) {
+  if (pattern.length > PATTERN_LENGTH_MAX) {
     throw new HttpError(
       400,
-      `The pattern has ${pattern.length} characters; the limit is ${LETTERS_MAX}`,
+      `The pattern has ${pattern.length} characters; the limit is ${PATTERN_LENGTH_MAX}`,
     );
   }
   const RE2 = await loadRe2().catch((cause: unknown) => {

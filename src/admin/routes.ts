@@ -8,7 +8,7 @@ import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { VERSION } from '../lib/version.ts';
 import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
 import { HttpError } from './http-error.ts';
-import { namesWord } from './names-word.ts';
+import { containsWord } from './names-word.ts';
 import { compilePattern } from './pattern.ts';
 import {
   chartMarks,
@@ -42,12 +42,15 @@ export type HttpResponse = {
   readonly body: string;
 };
 
-type Asked = { readonly path: readonly string[]; readonly query: URLSearchParams };
+type RouteRequest = { readonly path: readonly string[]; readonly query: URLSearchParams };
 type Route = {
   /** Path segments. `*` matches any single segment. */
   readonly path: readonly string[];
-  readonly about: string;
-  readonly answer: (asked: Asked, sources: AdminSources) => HttpResponse | Promise<HttpResponse>;
+  readonly description: string;
+  readonly handle: (
+    request: RouteRequest,
+    sources: AdminSources,
+  ) => HttpResponse | Promise<HttpResponse>;
 };
 
 const GROUPS_LIMIT = 1_000;
@@ -58,36 +61,38 @@ const JOURNAL_LIMIT_MAX = 1_000;
 const JOURNAL_SEARCHED_MAX = 10_000;
 
 const routes: readonly Route[] = [
-  { path: ['metrics'], about: 'Prometheus metrics', answer: answerMetrics },
-  { path: ['health', 'live'], about: 'liveness check', answer: () => json({ live: true }) },
-  { path: ['health', 'ready'], about: 'readiness check', answer: answerReady },
-  { path: ['status'], about: 'version and advertised addresses', answer: answerStatus },
+  { path: ['metrics'], description: 'Prometheus metrics', handle: handleMetrics },
+  { path: ['health', 'live'], description: 'liveness check', handle: () => json({ live: true }) },
+  { path: ['health', 'ready'], description: 'readiness check', handle: handleReady },
+  { path: ['status'], description: 'version and advertised addresses', handle: handleStatus },
   {
     path: ['groups'],
-    about: 'list of streams groups (parameters: match, after, limit)',
-    answer: answerGroups,
+    description: 'list of streams groups (parameters: match, after, limit)',
+    handle: handleGroups,
   },
-  { path: ['groups', '*', 'state'], about: 'current state of a group', answer: answerState },
+  { path: ['groups', '*', 'state'], description: 'current state of a group', handle: handleState },
   {
     path: ['groups', '*', 'problem'],
-    about: 'current assignor input of a group, as a problem file',
-    answer: answerProblem,
+    description: 'current assignor input of a group, as a problem file',
+    handle: handleProblem,
   },
   {
     path: ['groups', '*', 'journal'],
-    about: 'decisions about a group and their reasons (parameters: word, match, limit)',
-    answer: answerJournal,
+    description: 'decisions about a group and their reasons (parameters: word, match, limit)',
+    handle: handleJournal,
   },
   {
     path: ['charts', '*'],
-    about: `state machine diagram: {${charts.map(({ name }) => name).join(',')}}.{svg,json} (parameter: group)`,
-    answer: answerChart,
+    description: `state machine diagram: {${charts.map(({ name }) => name).join(',')}}.{svg,json} (parameter: group)`,
+    handle: handleChart,
   },
-  { path: [], about: 'this list', answer: () => json({ paths: index() }) },
+  { path: [], description: 'this list', handle: () => json({ paths: listRoutes() }) },
 ];
 
-function index(): Readonly<Record<string, string>> {
-  return Object.fromEntries(routes.map(({ path, about }) => [`/${path.join('/')}`, about]));
+function listRoutes(): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    routes.map(({ path, description }) => [`/${path.join('/')}`, description]),
+  );
 }
 
 /**
@@ -96,19 +101,22 @@ function index(): Readonly<Record<string, string>> {
  * @param url The raw path and query.
  * @throws {HttpError} If the request is invalid or the resource is unavailable.
  */
-export async function answerAdmin(url: string, sources: AdminSources): Promise<HttpResponse> {
+export async function handleAdminRequest(
+  url: string,
+  sources: AdminSources,
+): Promise<HttpResponse> {
   const { path, query } = parseUrl(url);
   const route = routes.find(
     (candidate) =>
       candidate.path.length === path.length &&
-      candidate.path.every((segment, at) => segment === '*' || segment === path[at]),
+      candidate.path.every((segment, index) => segment === '*' || segment === path[index]),
   );
   if (route === undefined)
     throw new HttpError(404, `Unknown path ${url}. GET / lists the available paths.`);
-  return route.answer({ path, query }, sources);
+  return route.handle({ path, query }, sources);
 }
 
-function parseUrl(url: string): Asked {
+function parseUrl(url: string): RouteRequest {
   const [path = '', ...query] = url.split('?');
   try {
     return {
@@ -122,25 +130,28 @@ function parseUrl(url: string): Asked {
   }
 }
 
-async function answerMetrics(_: Asked, { metrics }: AdminSources): Promise<HttpResponse> {
+async function handleMetrics(_: RouteRequest, { metrics }: AdminSources): Promise<HttpResponse> {
   return { status: 200, contentType: metrics.contentType, body: await metrics.text() };
 }
 
-function answerReady(_: Asked, { coordinator, upstreamReached }: AdminSources): HttpResponse {
+function handleReady(
+  _: RouteRequest,
+  { coordinator, upstreamReached }: AdminSources,
+): HttpResponse {
   const view = readyView(coordinator.shards(), { upstreamReached: upstreamReached() });
   return { ...json(view), status: view.ready ? 200 : 503 };
 }
 
-function answerStatus(_: Asked, { addresses }: AdminSources): HttpResponse {
-  const answer: StatusResponse = { version: VERSION, addresses: addresses().map(formatHostPort) };
-  return json(answer);
+function handleStatus(_: RouteRequest, { addresses }: AdminSources): HttpResponse {
+  const response: StatusResponse = { version: VERSION, addresses: addresses().map(formatHostPort) };
+  return json(response);
 }
 
-async function answerGroups(
-  { query }: Asked,
+async function handleGroups(
+  { query }: RouteRequest,
   { coordinator }: AdminSources,
 ): Promise<HttpResponse> {
-  const limit = limitOf(query, { usual: GROUPS_LIMIT, max: GROUPS_LIMIT_MAX });
+  const limit = parseLimit(query, { defaultLimit: GROUPS_LIMIT, max: GROUPS_LIMIT_MAX });
   const matches = await compilePattern(query.get('match'));
   const after = query.get('after');
   const ids = coordinator.groupIds().filter((id) => matches(id));
@@ -149,21 +160,21 @@ async function answerGroups(
     .slice(0, limit)
     .map((id) => coordinator.view(id))
     .filter((view) => view !== undefined);
-  const answer: GroupsResponse = { total: ids.length, groups: groups.map(summaryView) };
-  return json(answer);
+  const response: GroupsResponse = { total: ids.length, groups: groups.map(summaryView) };
+  return json(response);
 }
 
-function answerState({ path }: Asked, sources: AdminSources): HttpResponse {
-  return json(stateView(viewOf(path[1] ?? '', sources)));
+function handleState({ path }: RouteRequest, sources: AdminSources): HttpResponse {
+  return json(stateView(requireGroup(path[1] ?? '', sources)));
 }
 
 /** Serializes the problem in chunks, so that a large group does not block the event loop. */
-async function answerProblem(
-  { path }: Asked,
+async function handleProblem(
+  { path }: RouteRequest,
   { coordinator }: AdminSources,
 ): Promise<HttpResponse> {
   const groupId = path[1] ?? '';
-  viewOf(groupId, { coordinator });
+  requireGroup(groupId, { coordinator });
   const problem = coordinator.problem(groupId);
   if (problem === undefined) {
     const text = `Cannot export the problem of group "${groupId}": its topology is not ready`;
@@ -175,31 +186,37 @@ async function answerProblem(
 }
 
 /** Also serves deleted groups, because journal entries outlive their group. */
-async function answerJournal({ path, query }: Asked, sources: AdminSources): Promise<HttpResponse> {
+async function handleJournal(
+  { path, query }: RouteRequest,
+  sources: AdminSources,
+): Promise<HttpResponse> {
   const groupId = path[1] ?? '';
-  const limit = limitOf(query, { usual: JOURNAL_LIMIT, max: JOURNAL_LIMIT_MAX });
+  const limit = parseLimit(query, { defaultLimit: JOURNAL_LIMIT, max: JOURNAL_LIMIT_MAX });
   const pattern = query.get('match');
   const word = query.get('word') ?? '';
   const matches = await compilePattern(pattern);
-  const read = pattern === null && word === '' ? limit : JOURNAL_SEARCHED_MAX;
-  const entries = await sources.journal.read(groupId, { limit: read });
-  const found = entries.filter((entry) =>
-    textsOf(entry).some((text) => namesWord(text, word) && matches(text)),
+  const readLimit = pattern === null && word === '' ? limit : JOURNAL_SEARCHED_MAX;
+  const entries = await sources.journal.read(groupId, { limit: readLimit });
+  const matching = entries.filter((entry) =>
+    searchableTexts(entry).some((text) => containsWord(text, word) && matches(text)),
   );
   if (entries.length === 0 && sources.coordinator.view(groupId) === undefined) {
     throw new HttpError(404, `Cannot find group "${groupId}" or any journal entries for it`);
   }
-  const answer: JournalResponse = { groupId, entries: found.slice(-limit) };
-  return json(answer);
+  const response: JournalResponse = { groupId, entries: matching.slice(-limit) };
+  return json(response);
 }
 
 /** Includes the report's moves, because the explanation may mention only some of the tasks. */
-function textsOf({ cause, memberId, because, report }: JournalEntry): readonly string[] {
+function searchableTexts({ cause, memberId, because, report }: JournalEntry): readonly string[] {
   const moves = report?.moves.flatMap(({ said, tasks }) => [said, ...tasks]) ?? [];
   return [cause, memberId ?? '', ...because, ...moves];
 }
 
-async function answerChart({ path, query }: Asked, sources: AdminSources): Promise<HttpResponse> {
+async function handleChart(
+  { path, query }: RouteRequest,
+  sources: AdminSources,
+): Promise<HttpResponse> {
   const [, name, format] = /^(\w+)\.(svg|json)$/.exec(path[1] ?? '') ?? [];
   const chart = charts.find((candidate) => candidate.name === name);
   if (chart === undefined) {
@@ -210,31 +227,34 @@ async function answerChart({ path, query }: Asked, sources: AdminSources): Promi
     );
   }
   const groupId = query.get('group');
-  const model = readChartModel(chart, groupId === null ? {} : marksOf(chart, groupId, sources));
+  const model = readChartModel(chart, groupId === null ? {} : liveMarks(chart, groupId, sources));
   return format === 'json'
     ? json(model)
     : { status: 200, contentType: 'image/svg+xml', body: await renderChart(model, 'svg') };
 }
 
-function marksOf(chart: Chart, groupId: string, sources: AdminSources) {
+function liveMarks(chart: Chart, groupId: string, sources: AdminSources) {
   const shards = sources.coordinator.shards();
-  const number = shardOf(groupId, Math.max(1, shards.length));
-  const shard = shards.find((status) => status.shard === number);
-  return chartMarks(chart.name, viewOf(groupId, sources), shard);
+  const shardId = shardOf(groupId, Math.max(1, shards.length));
+  const shard = shards.find((status) => status.shard === shardId);
+  return chartMarks(chart.name, requireGroup(groupId, sources), shard);
 }
 
-function viewOf(groupId: string, { coordinator }: Pick<AdminSources, 'coordinator'>): GroupView {
+function requireGroup(
+  groupId: string,
+  { coordinator }: Pick<AdminSources, 'coordinator'>,
+): GroupView {
   const view = coordinator.view(groupId);
   if (view === undefined) throw new HttpError(404, `Cannot find streams group "${groupId}"`);
   return view;
 }
 
-function limitOf(
+function parseLimit(
   query: URLSearchParams,
-  { usual, max }: { readonly usual: number; readonly max: number },
+  { defaultLimit, max }: { readonly defaultLimit: number; readonly max: number },
 ): number {
   const text = query.get('limit');
-  if (text === null) return usual;
+  if (text === null) return defaultLimit;
   const limit = /^\d{1,9}$/.test(text) ? Number(text) : 0;
   if (limit < 1 || limit > max) {
     throw new HttpError(400, `Invalid limit "${text}": expected an integer from 1 to ${max}`);

@@ -5,7 +5,7 @@ import type { HostPort } from '../config/host-port.ts';
 import { systemClock } from '../lib/clock.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { HttpError } from './http-error.ts';
-import { type AdminSources, answerAdmin, type HttpResponse } from './routes.ts';
+import { type AdminSources, type HttpResponse, handleAdminRequest } from './routes.ts';
 import type { ErrorResponse } from './views.ts';
 
 export type AdminOptions = AdminSources & {
@@ -13,7 +13,7 @@ export type AdminOptions = AdminSources & {
   readonly listen: HostPort;
   readonly log: Log;
   /** A request that takes longer receives a 503 response. */
-  readonly answerTimeoutMs?: number;
+  readonly responseTimeoutMs?: number;
 };
 
 export interface AdminServer {
@@ -27,7 +27,7 @@ export class AdminListenError extends Error {
   override readonly name = 'AdminListenError';
 }
 
-const ANSWER_TIMEOUT_MS = 10_000;
+const RESPONSE_TIMEOUT_MS = 10_000;
 const HEADERS_TIMEOUT_MS = 5_000;
 const KEEP_ALIVE_MS = 5_000;
 const HEADER_BYTES_MAX = 8 * 1_024;
@@ -52,7 +52,7 @@ export async function openAdminServer(options: AdminOptions): Promise<AdminServe
       keepAliveTimeout: KEEP_ALIVE_MS,
     },
     (request, response) => {
-      void answer(request, options).then((made) => write(request, response, made));
+      void handleRequest(request, options).then((result) => write(request, response, result));
     },
   );
   server.maxConnections = CONNECTIONS_MAX;
@@ -77,9 +77,9 @@ function listen(server: Server, { host, port }: HostPort): Promise<void> {
 
 function close(server: Server): Promise<void> {
   return new Promise((resolve) => {
-    const cut = setTimeout(() => server.closeAllConnections(), CLOSE_GRACE_MS);
+    const graceTimer = setTimeout(() => server.closeAllConnections(), CLOSE_GRACE_MS);
     server.close(() => {
-      clearTimeout(cut);
+      clearTimeout(graceTimer);
       resolve();
     });
     server.closeIdleConnections();
@@ -87,28 +87,31 @@ function close(server: Server): Promise<void> {
 }
 
 /** Never rejects: every failure becomes an error response. */
-async function answer(request: IncomingMessage, options: AdminOptions): Promise<HttpResponse> {
+async function handleRequest(
+  request: IncomingMessage,
+  options: AdminOptions,
+): Promise<HttpResponse> {
   try {
-    refuseUnlessPlainGet(request);
-    const timeoutMs = options.answerTimeoutMs ?? ANSWER_TIMEOUT_MS;
-    const pending = answerAdmin(request.url ?? '/', options);
+    validateRequest(request);
+    const timeoutMs = options.responseTimeoutMs ?? RESPONSE_TIMEOUT_MS;
+    const pending = handleAdminRequest(request.url ?? '/', options);
     const response = await withTimeout(systemClock, timeoutMs, pending);
-    return response ?? errorAnswer(503, `The request timed out after ${timeoutMs} ms`);
+    return response ?? errorResponse(503, `The request timed out after ${timeoutMs} ms`);
   } catch (error) {
-    if (error instanceof HttpError) return errorAnswer(error.status, error.message);
+    if (error instanceof HttpError) return errorResponse(error.status, error.message);
     options.log.error({ error, url: request.url }, 'Admin request failed');
-    return errorAnswer(500, 'Internal error; see the coordinator log');
+    return errorResponse(500, 'Internal error; see the coordinator log');
   }
 }
 
-function refuseUnlessPlainGet({ method, headers }: IncomingMessage): void {
+function validateRequest({ method, headers }: IncomingMessage): void {
   if (method !== 'GET') throw new HttpError(405, `Method ${method} is not allowed; use GET`);
   if (headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0) {
     throw new HttpError(400, 'A GET request must not have a body');
   }
 }
 
-function errorAnswer(status: number, error: string): HttpResponse {
+function errorResponse(status: number, error: string): HttpResponse {
   const body: ErrorResponse = { error };
   const contentType = 'application/json; charset=utf-8';
   return { status, contentType, body: `${JSON.stringify(body)}\n` };
@@ -120,16 +123,16 @@ function write(
   { status, contentType, body }: HttpResponse,
 ): void {
   // A rejected request may have an unread body, so its connection must not be reused.
-  const refused = status === 400 || status === 405;
+  const shouldClose = status === 400 || status === 405;
   response.writeHead(status, {
     'content-type': contentType,
     'content-length': Buffer.byteLength(body),
     'cache-control': 'no-store',
     'x-content-type-options': 'nosniff',
-    ...(refused ? { connection: 'close' } : {}),
+    ...(shouldClose ? { connection: 'close' } : {}),
     ...(status === 405 ? { allow: 'GET' } : {}),
   });
   response.end(body, () => {
-    if (refused) request.destroy();
+    if (shouldClose) request.destroy();
   });
 }

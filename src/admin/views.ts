@@ -21,7 +21,7 @@ import {
 import type { KeyValue, TopologyProblem } from '../../machines/model/topology.ts';
 import type { GroupTransientState } from '../../machines/model/transient-state.ts';
 import { findMissingTags, type MissingTag, storedTags } from '../../machines/state/client-tags.ts';
-import { eachTask, type WaitingFor, Waits } from './waiting-for.ts';
+import { PendingTasks, taskIds, type WaitingFor } from './waiting-for.ts';
 
 /** One entry of `/groups`. */
 export type GroupSummary = {
@@ -159,7 +159,7 @@ export function summaryView({ group }: GroupView): GroupSummary {
 export function stateView({ group, transient }: GroupView): GroupStateResponse {
   const { groupId, state, groupEpoch, assignmentEpoch } = group;
   const members = [...group.members.values()].sort((a, b) => byCodeUnits(a.memberId, b.memberId));
-  const waits = new Waits(group, transient);
+  const pendingTasks = new PendingTasks(group, transient);
   return {
     groupId,
     state,
@@ -173,20 +173,20 @@ export function stateView({ group, transient }: GroupView): GroupStateResponse {
     targetFigures: transient.targetQuality ?? null,
     topology: topologyView(group, transient),
     lackedTags: findMissingTags(members, storedTags(group.lastAssignmentConfigs)),
-    members: members.map((member) => memberView(member, group, transient, waits)),
+    members: members.map((member) => memberView(member, group, transient, pendingTasks)),
     pending: {
       initialDelay: transient.inInitialDelay,
       assignmentOfEpoch: transient.run?.groupEpoch ?? null,
       assignmentFailedAtMs: transient.runFailedAtMs ?? null,
       topicsChanged: transient.refreshDue,
-      staged: waits.staged.map(stagedTask),
+      staged: pendingTasks.staged.map(stagedTask),
       shutdownBy: transient.shutdownRequestedBy ?? null,
     },
     endpointEpoch: transient.endpointEpoch,
   };
 }
 
-function stagedTask(move: Waits['staged'][number]): StagedTask {
+function stagedTask(move: PendingTasks['staged'][number]): StagedTask {
   const { subtopologyId, partition, runner, owner = null, warming, lag } = move;
   const task = taskKey(subtopologyId, partition);
   return { task, runner, owner, warming, lag: lag === undefined ? null : String(lag) };
@@ -196,11 +196,11 @@ function memberView(
   member: Member,
   group: Group,
   transient: GroupTransientState,
-  waits: Waits,
+  pendingTasks: PendingTasks,
 ): MemberView {
   const { memberId, assigned, pendingRevocation } = member;
   const target = group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
-  const known = transient.members.get(memberId);
+  const memberTransient = transient.members.get(memberId);
   return {
     memberId,
     state: member.state,
@@ -218,10 +218,10 @@ function memberView(
     assigned: taskNames(assigned),
     pendingRevocation: taskNames(pendingRevocation),
     target: taskNames(target),
-    waitingFor: waits.of(member),
-    taskOffsets: offsetsByTask(known?.taskOffsets ?? []),
-    taskEndOffsets: offsetsByTask(known?.taskEndOffsets ?? []),
-    hurried: known?.onShortInterval ?? false,
+    waitingFor: pendingTasks.forMember(member),
+    taskOffsets: offsetsByTask(memberTransient?.taskOffsets ?? []),
+    taskEndOffsets: offsetsByTask(memberTransient?.taskEndOffsets ?? []),
+    hurried: memberTransient?.onShortInterval ?? false,
   };
 }
 
@@ -231,7 +231,7 @@ function topologyView(
 ): TopologyView | null {
   if (topology === undefined) return null;
   const { configured } = transient;
-  const decided = new Map(
+  const resolved = new Map(
     configured?.subtopologies.map((subtopology) => [subtopology.subtopologyId, subtopology]),
   );
   const names = (topics: readonly { readonly name: string }[]) => topics.map(({ name }) => name);
@@ -239,13 +239,13 @@ function topologyView(
     epoch: topology.epoch,
     ready: validatedTopologyEpoch === topology.epoch,
     problem: configured?.problem ?? null,
-    subtopologies: topology.subtopologies.map((sent) => ({
-      subtopologyId: sent.subtopologyId,
-      tasks: decided.get(sent.subtopologyId)?.taskCount ?? null,
-      stateful: sent.stateChangelogTopics.length > 0,
-      sourceTopics: sent.sourceTopics,
-      repartitionTopics: names(sent.repartitionSourceTopics),
-      changelogTopics: names(sent.stateChangelogTopics),
+    subtopologies: topology.subtopologies.map((subtopology) => ({
+      subtopologyId: subtopology.subtopologyId,
+      tasks: resolved.get(subtopology.subtopologyId)?.taskCount ?? null,
+      stateful: subtopology.stateChangelogTopics.length > 0,
+      sourceTopics: subtopology.sourceTopics,
+      repartitionTopics: names(subtopology.repartitionSourceTopics),
+      changelogTopics: names(subtopology.stateChangelogTopics),
     })),
   };
 }
@@ -286,9 +286,11 @@ function memberMarks({ members }: Group): Readonly<Record<string, string>> {
     byState.set(member.state, [...(byState.get(member.state) ?? []), member]);
   }
   return Object.fromEntries(
-    [...byState].map(([state, there]) => [
+    [...byState].map(([state, membersInState]) => [
       state,
-      there.length === 1 ? (there[0]?.memberId ?? '') : `${there.length} members`,
+      membersInState.length === 1
+        ? (membersInState[0]?.memberId ?? '')
+        : `${membersInState.length} members`,
     ]),
   );
 }
@@ -303,9 +305,9 @@ function descriptionState(group: Group): 'none' | 'uncertain' | 'stored' | 'refu
 
 function taskNames(tasks: TasksByRole): TaskNames {
   return {
-    active: eachTask(tasks.active),
-    standby: eachTask(tasks.standby),
-    warmup: eachTask(tasks.warmup),
+    active: taskIds(tasks.active),
+    standby: taskIds(tasks.standby),
+    warmup: taskIds(tasks.warmup),
   };
 }
 

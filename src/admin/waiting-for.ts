@@ -29,21 +29,21 @@ export type WaitingFor = {
 type StagedMove = Extract<TaskMove, { readonly kind: 'staged' }>;
 
 /** A member's ownership of a task, which lasts until the member confirms the revocation. */
-type Holding = { readonly member: Member; readonly role: Role; readonly isGivenUp: boolean };
+type Ownership = { readonly member: Member; readonly role: Role; readonly isRevoking: boolean };
 
 /**
  * Explains which tasks each member is waiting for. It indexes the task owners once, because
  * scanning the members for each task would take O(tasks * members) time.
  */
-export class Waits {
+export class PendingTasks {
   readonly #group: Group;
   readonly #refinement: Pick<Refinement, 'slices' | 'moves'>;
-  readonly #holdings: ReadonlyMap<string, readonly Holding[]>;
+  readonly #owners: ReadonlyMap<string, readonly Ownership[]>;
 
   constructor(group: Group, transient: GroupTransientState) {
     this.#group = group;
-    this.#refinement = refinementInForce(group, transient);
-    this.#holdings = holdingsByTask(group.members.values());
+    this.#refinement = currentRefinement(group, transient);
+    this.#owners = indexOwners(group.members.values());
   }
 
   /** The task moves that are waiting for a warm-up. */
@@ -52,30 +52,30 @@ export class Waits {
   }
 
   /** Returns the member's pending tasks, ordered by role and then by task. */
-  of(member: Member): readonly WaitingFor[] {
+  forMember(member: Member): readonly WaitingFor[] {
     const { memberId, assigned } = member;
     const target = this.#group.targets.get(memberId) ?? NO_TASKS_BY_ROLE;
-    const slice = this.#refinement.slices.get(memberId) ?? target;
+    const intermediate = this.#refinement.slices.get(memberId) ?? target;
     return ROLES.flatMap((role) => {
-      const has = new Set(eachTask(assigned[role]));
-      const isToHave = new Set(eachTask(slice[role]));
-      return eachTask(target[role])
-        .filter((task) => !has.has(task))
+      const assignedIds = new Set(taskIds(assigned[role]));
+      const intermediateIds = new Set(taskIds(intermediate[role]));
+      return taskIds(target[role])
+        .filter((task) => !assignedIds.has(task))
         .map((task): WaitingFor => {
-          if (!isToHave.has(task)) return { task, role, until: 'staged', heldBy: [] };
-          const heldBy = this.#blockersOf(task, member, role);
+          if (!intermediateIds.has(task)) return { task, role, until: 'staged', heldBy: [] };
+          const heldBy = this.#findBlockers(task, member, role);
           return { task, role, until: heldBy.length > 0 ? 'held' : 'heartbeat', heldBy };
         });
     });
   }
 
   /** Applies the rule of `isBlocked`, but returns the blocking members. */
-  #blockersOf(task: string, { memberId, processId }: Member, role: Role): WaitingFor['heldBy'] {
-    const blockers = (this.#holdings.get(task) ?? []).filter(
-      ({ member, role: held, isGivenUp }) => {
+  #findBlockers(task: string, { memberId, processId }: Member, role: Role): WaitingFor['heldBy'] {
+    const blockers = (this.#owners.get(task) ?? []).filter(
+      ({ member, role: heldRole, isRevoking }) => {
         // A member can change the role of its own task without revoking it.
-        if (member.memberId === memberId) return isGivenUp;
-        return member.processId === processId || (role === 'active' && held === 'active');
+        if (member.memberId === memberId) return isRevoking;
+        return member.processId === processId || (role === 'active' && heldRole === 'active');
       },
     );
     return blockers.map(({ member }) => ({
@@ -86,7 +86,7 @@ export class Waits {
 }
 
 /** Prefers the latest refinement, whose lags are newer than the intermediate assignment's. */
-function refinementInForce(
+function currentRefinement(
   { targets, assignmentEpoch }: Group,
   { cachedRefinement: derived, intermediate }: GroupTransientState,
 ): Pick<Refinement, 'slices' | 'moves'> {
@@ -94,27 +94,27 @@ function refinementInForce(
   return intermediate?.assignmentEpoch === assignmentEpoch ? intermediate.refinement : UNREFINED;
 }
 
-function holdingsByTask(members: Iterable<Member>): ReadonlyMap<string, readonly Holding[]> {
-  const holdings = new Map<string, Holding[]>();
-  const note = (member: Member, tasks: TasksByRole, isGivenUp: boolean): void => {
+function indexOwners(members: Iterable<Member>): ReadonlyMap<string, readonly Ownership[]> {
+  const owners = new Map<string, Ownership[]>();
+  const addTasks = (member: Member, tasks: TasksByRole, isRevoking: boolean): void => {
     for (const role of ROLES) {
-      for (const task of eachTask(tasks[role])) {
-        const there = holdings.get(task);
-        const holding = { member, role, isGivenUp };
-        if (there === undefined) holdings.set(task, [holding]);
-        else there.push(holding);
+      for (const task of taskIds(tasks[role])) {
+        const existing = owners.get(task);
+        const ownership = { member, role, isRevoking };
+        if (existing === undefined) owners.set(task, [ownership]);
+        else existing.push(ownership);
       }
     }
   };
   for (const member of members) {
-    note(member, member.assigned, false);
-    note(member, member.pendingRevocation, true);
+    addTasks(member, member.assigned, false);
+    addTasks(member, member.pendingRevocation, true);
   }
-  return holdings;
+  return owners;
 }
 
 /** Flattens a task list into ids such as `0_2`, preserving the order. */
-export function eachTask(list: TaskList): readonly string[] {
+export function taskIds(list: TaskList): readonly string[] {
   return list.flatMap(({ subtopologyId, partitions }) =>
     partitions.map((partition) => taskKey(subtopologyId, partition)),
   );

@@ -1,13 +1,19 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { type AssignorModule, modulesOf } from '../config/assignor-modules.ts';
+import { type AssignorModule, parseModuleEntries } from '../config/assignor-modules.ts';
 import type { HostPort } from '../config/host-port.ts';
 import type { NewMember, ProblemEdits } from '../problem/edit-problem.ts';
 import { PROBLEM_STANDBYS_MAX, TAG_KEYS_MAX } from '../problem/read-problem-file.ts';
 import { INT64_MAX } from '../problem/shape.ts';
 import { assign } from './assign.ts';
-import { runAssignCells } from './bench.ts';
+import { runAssignBatch } from './bench.ts';
 import type { CommandIo } from './command-io.ts';
-import { adminOption, collecting, digitsUpTo, RepeatableOption, wholeNumber } from './flags.ts';
+import {
+  adminOption,
+  boundedIntegerParser,
+  listOption,
+  parsePositiveInteger,
+  RepeatableOption,
+} from './flags.ts';
 
 type Flags = {
   readonly problem?: string;
@@ -33,8 +39,8 @@ type Flags = {
   readonly measure?: string;
 };
 
-const MOVES_LIMIT = 50;
-const NOT_WITH_CELLS: (keyof Flags)[] = [
+const DEFAULT_MOVES_LIMIT = 50;
+const NON_BATCH_FLAGS: (keyof Flags)[] = [
   'problem',
   'group',
   'assignor',
@@ -50,7 +56,7 @@ const NOT_WITH_CELLS: (keyof Flags)[] = [
   'removeMember',
   'addMember',
 ];
-const ONLY_WITH_CELLS = ['once', 'assignment', 'warm', 'measure'] as const;
+const BATCH_ONLY_FLAGS = ['once', 'assignment', 'warm', 'measure'] as const;
 const EXAMPLES = `
 Examples:
   Show what a rebalance would move now:
@@ -67,7 +73,7 @@ Examples:
     headgate assign --problem headgate-data/problems/FILE.json`;
 
 /** Registers `headgate assign` and its options. */
-export function addAssign(program: Command, io: CommandIo): void {
+export function addAssignCommand(program: Command, io: CommandIo): void {
   const command = program
     .command('assign')
     .description('simulate an assignment and show which tasks would move')
@@ -77,22 +83,22 @@ export function addAssign(program: Command, io: CommandIo): void {
     )
     .option('--group <id>', 'read a live group from the admin API')
     .addOption(adminOption())
-    .addOption(collecting('--assignor <name>', 'run this assignor (repeatable)'))
-    .addOption(repeated('--module <name=path>', 'load a custom assignor', readModules))
+    .addOption(listOption('--assignor <name>', 'run this assignor (repeatable)'))
+    .addOption(repeatableOption('--module <name=path>', 'load a custom assignor', parseModule))
     .option('--compare', 'compare all assignors, or those given with --assignor')
     .option('--json', 'print JSON instead of tables')
     .option(
       '--limit <number>',
       'maximum number of moves to show; --json shows all',
-      wholeNumber,
-      MOVES_LIMIT,
+      parsePositiveInteger,
+      DEFAULT_MOVES_LIMIT,
     )
     .option('--write <file>', 'save the problem, including simulated changes');
-  addEdits(command);
-  addCells(command);
+  addEditOptions(command);
+  addBatchOptions(command);
   command.addHelpText('after', EXAMPLES).action((flags: Flags) => {
-    if (flags.cells === true) return runCells(flags);
-    const misplaced = ONLY_WITH_CELLS.find((flag) => flags[flag] !== undefined);
+    if (flags.cells === true) return runBatch(flags);
+    const misplaced = BATCH_ONLY_FLAGS.find((flag) => flags[flag] !== undefined);
     if (misplaced !== undefined) {
       return command.error(`error: option '--${misplaced}' requires --cells`);
     }
@@ -109,46 +115,50 @@ export function addAssign(program: Command, io: CommandIo): void {
 }
 
 /** Adds the options that modify the problem, in the order in which they are applied. */
-function addEdits(command: Command): void {
+function addEditOptions(command: Command): void {
   command
     .optionsGroup('Simulated changes:')
     .option(
       '--standbys <number>',
       'set the number of standby replicas per stateful task',
-      digitsUpTo(PROBLEM_STANDBYS_MAX),
+      boundedIntegerParser(PROBLEM_STANDBYS_MAX),
     )
-    .option('--tags <tag,..>', 'set the rack-aware assignment tags', readTags)
-    .option('--lag <number>', 'set the acceptable recovery lag', digitsUpTo(INT64_MAX))
+    .option('--tags <tag,..>', 'set the rack-aware assignment tags', parseTags)
+    .option('--lag <number>', 'set the acceptable recovery lag', boundedIntegerParser(INT64_MAX))
     .addOption(
-      repeated('--tasks <subtopology=number>', 'set the task count of a subtopology', readTasks),
+      repeatableOption(
+        '--tasks <subtopology=number>',
+        'set the task count of a subtopology',
+        parseTaskCount,
+      ),
     )
-    .addOption(collecting('--remove-process <id>', 'remove a process and its members (repeatable)'))
-    .addOption(collecting('--remove-member <id>', 'remove a member (repeatable)'))
+    .addOption(listOption('--remove-process <id>', 'remove a process and its members (repeatable)'))
+    .addOption(listOption('--remove-member <id>', 'remove a member (repeatable)'))
     .addOption(
-      repeated(
+      repeatableOption(
         '--add-member [id@process,tag=value,..]',
         'add a member; the id, process and tags are optional',
-        readNewMember,
+        parseNewMember,
       ).preset(''),
     );
 }
 
-function repeated<T>(
+function repeatableOption<T>(
   flags: string,
-  about: string,
-  read: (text: string, before: T | undefined) => T,
+  description: string,
+  parse: (text: string, previous: T | undefined) => T,
 ): RepeatableOption {
-  return new RepeatableOption(flags, `${about} (repeatable)`).argParser(read);
+  return new RepeatableOption(flags, `${description} (repeatable)`).argParser(parse);
 }
 
-function addCells(command: Command): void {
+function addBatchOptions(command: Command): void {
   command
     .optionsGroup('Batch timing:')
     .addOption(
       new Option(
         '--cells',
         'read one JSON problem per line from standard input and print timings',
-      ).conflicts(NOT_WITH_CELLS),
+      ).conflicts(NON_BATCH_FLAGS),
     )
     .option('--once', 'with --cells, print each assignment without timing it')
     .option('--assignment', 'with --cells, print the assignment as well as the timings')
@@ -169,7 +179,7 @@ function run(flags: Flags, io: CommandIo): Promise<void> {
   };
   return assign(
     {
-      from: problem === undefined ? { group: group ?? '', admin } : { file: problem },
+      source: problem === undefined ? { group: group ?? '', admin } : { file: problem },
       edits,
       ...(assignor !== undefined && { assignors: assignor }),
       modules: flags.module ?? [],
@@ -182,8 +192,8 @@ function run(flags: Flags, io: CommandIo): Promise<void> {
   );
 }
 
-function runCells({ once, assignment, warm, measure }: Flags): Promise<void> {
-  return runAssignCells([
+function runBatch({ once, assignment, warm, measure }: Flags): Promise<void> {
+  return runAssignBatch([
     ...(once === true ? ['--once'] : []),
     ...(assignment === true ? ['--assignment'] : []),
     ...(warm === undefined ? [] : ['--warm', warm]),
@@ -191,10 +201,10 @@ function runCells({ once, assignment, warm, measure }: Flags): Promise<void> {
   ]);
 }
 
-function readTags(text: string): readonly string[] {
+function parseTags(text: string): readonly string[] {
   if (text.trim() === '') return [];
   const tags = text.split(',').map((tag) => tag.trim());
-  if (tags.includes('') || tags.length > TAG_KEYS_MAX || hasRepeats(tags)) {
+  if (tags.includes('') || tags.length > TAG_KEYS_MAX || hasDuplicates(tags)) {
     throw new InvalidArgumentError(
       `Expected a comma-separated list of at most ${TAG_KEYS_MAX} unique, non-empty names.`,
     );
@@ -202,25 +212,25 @@ function readTags(text: string): readonly string[] {
   return tags;
 }
 
-function hasRepeats(names: readonly string[]): boolean {
+function hasDuplicates(names: readonly string[]): boolean {
   return new Set(names).size < names.length;
 }
 
-function readTasks(
+function parseTaskCount(
   text: string,
-  before: NonNullable<ProblemEdits['tasks']> = [],
+  previous: NonNullable<ProblemEdits['tasks']> = [],
 ): NonNullable<ProblemEdits['tasks']> {
   const [, id, tasks] = /^(.+)=(\d{1,9})$/s.exec(text) ?? [];
   if (id === undefined) throw new InvalidArgumentError('Expected SUBTOPOLOGY=NUMBER.');
-  return [...before, { id, tasks: Number(tasks) }];
+  return [...previous, { id, tasks: Number(tasks) }];
 }
 
-function readNewMember(text: string, before: readonly NewMember[] = []): readonly NewMember[] {
+function parseNewMember(text: string, previous: readonly NewMember[] = []): readonly NewMember[] {
   const [name = '', ...tagTexts] = text.split(',');
   const tags = tagTexts.map((tag) => /^([^=]+)=(.*)$/s.exec(tag)?.slice(1) ?? []);
-  const at = name.lastIndexOf('@');
-  const isProcessMissing = at !== -1 && at === name.length - 1;
-  if (isProcessMissing || tags.some((parts) => parts.length === 0)) {
+  const separator = name.lastIndexOf('@');
+  const isProcessMissing = separator !== -1 && separator === name.length - 1;
+  if (isProcessMissing || tags.some((pair) => pair.length === 0)) {
     throw new InvalidArgumentError('Expected [ID][@PROCESS][,TAG=VALUE,..].');
   }
   const [, tagLike] = /^(?:.*@)?(.*=.*)$/s.exec(name) ?? [];
@@ -229,24 +239,25 @@ function readNewMember(text: string, before: readonly NewMember[] = []): readonl
       `Expected [ID][@PROCESS][,TAG=VALUE,..]. Put a comma before each tag, as in NAME,${tagLike}.`,
     );
   }
-  if (hasRepeats(tags.map(([tag = '']) => tag))) {
+  if (hasDuplicates(tags.map(([tag = '']) => tag))) {
     throw new InvalidArgumentError('Each tag may be given only once.');
   }
-  const [id, process] = at === -1 ? [name, ''] : [name.slice(0, at), name.slice(at + 1)];
+  const [id, process] =
+    separator === -1 ? [name, ''] : [name.slice(0, separator), name.slice(separator + 1)];
   const added = {
     id: id || undefined,
     process: process || undefined,
     tags: tags.length === 0 ? undefined : Object.fromEntries(tags),
   };
-  return [...before, added];
+  return [...previous, added];
 }
 
-function readModules(
+function parseModule(
   text: string,
-  before: readonly AssignorModule[] = [],
+  previous: readonly AssignorModule[] = [],
 ): readonly AssignorModule[] {
-  const entries = [...before.map(({ name, file }) => `${name}=${file}`), text];
-  const { modules, fault } = modulesOf(entries);
-  if (fault !== undefined) throw new InvalidArgumentError(`${fault}.`);
+  const entries = [...previous.map(({ name, file }) => `${name}=${file}`), text];
+  const { modules, error } = parseModuleEntries(entries);
+  if (error !== undefined) throw new InvalidArgumentError(`${error}.`);
   return modules;
 }

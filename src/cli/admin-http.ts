@@ -14,24 +14,26 @@ type HttpResponse = { readonly status: number; readonly body: string };
  * @param path The path and query, already percent-encoded.
  * @throws {CommandError} If the server is unreachable, times out or returns an error.
  */
-export async function askAdmin<T>(admin: HostPort, path: string): Promise<T> {
-  const { status, body: json } = await getWithin(admin, path);
-  const body = parsed(json);
+export async function fetchAdmin<T>(admin: HostPort, path: string): Promise<T> {
+  const { status, body: json } = await getWithTimeout(admin, path);
+  const body = tryParseJson(json);
   if (status === 200 && body !== undefined) return body as T;
-  const reason = isErrorAnswer(body)
+  const reason = isErrorResponse(body)
     ? body.error
     : `Unexpected response with HTTP status ${status}`;
   throw new CommandError(`${reason} (--admin ${formatHostPort(admin)})`);
 }
 
-async function getWithin(admin: HostPort, path: string): Promise<HttpResponse> {
+async function getWithTimeout(admin: HostPort, path: string): Promise<HttpResponse> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   try {
     return await get(admin, path, signal);
   } catch (error) {
-    const reason = signal.aborted ? `no response within ${TIMEOUT_MS} ms` : reasonOf(error);
-    const place = formatHostPort(admin);
-    throw new CommandError(`Cannot reach the admin server at ${place}: ${reason} (--admin)`);
+    const reason = signal.aborted
+      ? `no response within ${TIMEOUT_MS} ms`
+      : describeConnectionError(error);
+    const address = formatHostPort(admin);
+    throw new CommandError(`Cannot reach the admin server at ${address}: ${reason} (--admin)`);
   }
 }
 
@@ -41,16 +43,16 @@ async function get(
   path: string,
   signal: AbortSignal,
 ): Promise<HttpResponse> {
-  const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request({ host, port, path, signal, agent: false }, resolve).once('error', reject).end();
   });
-  const body = await text(answer).catch((cause: unknown) => {
+  const body = await text(response).catch((cause: unknown) => {
     throw new Error('the connection closed before the response was complete', { cause });
   });
-  return { status: answer.statusCode ?? 0, body };
+  return { status: response.statusCode ?? 0, body };
 }
 
-function parsed(json: string): unknown {
+function tryParseJson(json: string): unknown {
   try {
     return JSON.parse(json);
   } catch {
@@ -64,13 +66,13 @@ const REASONS: Readonly<Record<string, string>> = {
   ECONNRESET: 'the server did not send an HTTP response',
 };
 
-function reasonOf(error: unknown): string {
+function describeConnectionError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = 'code' in error ? String(error.code) : '';
   if (code.startsWith('HPE_')) return 'the server did not send an HTTP response';
   return REASONS[code] ?? error.message;
 }
 
-function isErrorAnswer(body: unknown): body is ErrorResponse {
+function isErrorResponse(body: unknown): body is ErrorResponse {
   return typeof body === 'object' && body !== null && 'error' in body;
 }

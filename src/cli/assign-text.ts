@@ -5,12 +5,12 @@ import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
 import type { DropReason, Move } from '../problem/moves.ts';
 import type { ProblemFile } from '../problem/problem-file.ts';
-import { plainEntry } from './plain-text.ts';
-import { countOf } from './quality-text.ts';
-import { table } from './table.ts';
+import { escapeLine } from './plain-text.ts';
+import { pluralize } from './quality-text.ts';
+import { formatTable } from './table.ts';
 
 /** The result of one assignor. The field names are public keys of `assign --json`. */
-export type Found = {
+export type AssignorSuccess = {
   readonly assignor: string;
   readonly moves: readonly Move[];
   readonly figures: QualityMetrics;
@@ -24,10 +24,12 @@ export type Found = {
   readonly standbysMissing: number;
 };
 
-export type Answer = Found | { readonly assignor: string; readonly error: string };
+export type AssignorResult =
+  | AssignorSuccess
+  | { readonly assignor: string; readonly error: string };
 
 /** Builds the `problem` object of `assign --json`. The public key `cell` is the problem's name. */
-export function summaryOf({
+export function summarizeProblem({
   cell,
   assignor,
   group,
@@ -50,64 +52,64 @@ export function summaryOf({
 }
 
 /** Formats the problem's name and size, and the failure that caused it to be saved, if any. */
-export function headText(cell: ProblemFile): string {
-  const { group, dump, configs, tasks, members, processes } = summaryOf(cell);
-  const name = group === null ? `Problem ${cell.cell}` : `Group ${group.id}`;
+export function formatProblemHeader(problem: ProblemFile): string {
+  const { group, dump, configs, tasks, members, processes } = summarizeProblem(problem);
+  const name = group === null ? `Problem ${problem.cell}` : `Group ${group.id}`;
   const epoch = group?.epoch === undefined ? '' : ` at epoch ${group.epoch}`;
   const standbys = configs.numStandbyReplicas ?? 0;
   const sizes = [
-    countOf(tasks, 'task'),
-    countOf(standbys, 'standby replica'),
-    `${countOf(members, 'member')} in ${countOf(processes, 'process', 'processes')}`,
+    pluralize(tasks, 'task'),
+    pluralize(standbys, 'standby replica'),
+    `${pluralize(members, 'member')} in ${pluralize(processes, 'process', 'processes')}`,
   ].join(', ');
   const detail = dump?.detail === undefined ? '' : `: ${dump.detail}`;
-  const isKept = dump !== null && dump.why !== 'asked';
-  const why = isKept
-    ? `${plainEntry(`${plainEntry(`Saved at ${dump.at} after an assignor failure (${dump.why})${detail}`)}\n`)}\n`
+  const isFromFailure = dump !== null && dump.why !== 'asked';
+  const failureLine = isFromFailure
+    ? `${escapeLine(`${escapeLine(`Saved at ${dump.at} after an assignor failure (${dump.why})${detail}`)}\n`)}\n`
     : '';
-  return `${plainEntry(name)}${epoch}: ${sizes}\n${why}`;
+  return `${escapeLine(name)}${epoch}: ${sizes}\n${failureLine}`;
 }
 
 /**
  * Formats the moves and quality metrics of one assignor, or a comparison of several followed by
  * their failures. If the only assignor failed, the text is empty and the caller reports the error.
  */
-export function answersText(answers: readonly Answer[], limit: number): string {
-  const found = answers.filter((answer) => 'figures' in answer);
-  const [only] = found;
-  if (answers.length === 1) {
-    return only === undefined ? '' : `${movesText(only, limit)}\n${comparison(found)}`;
+export function formatResults(results: readonly AssignorResult[], limit: number): string {
+  const successes = results.filter((result) => 'figures' in result);
+  const [only] = successes;
+  if (results.length === 1) {
+    return only === undefined ? '' : `${formatMoves(only, limit)}\n${formatMetrics(successes)}`;
   }
-  const failed = answers.flatMap((answer) =>
-    'error' in answer ? [`${plainEntry(`${answer.assignor}: ${answer.error}`)}\n`] : [],
+  const failed = results.flatMap((result) =>
+    'error' in result ? [`${escapeLine(`${result.assignor}: ${result.error}`)}\n`] : [],
   );
-  return [...(found.length > 0 ? [comparison(found)] : []), failed.join('')]
+  return [...(successes.length > 0 ? [formatMetrics(successes)] : []), failed.join('')]
     .filter((part) => part !== '')
     .join('\n');
 }
 
-function movesText({ assignor, moves, figures }: Found, limit: number): string {
+function formatMoves({ assignor, moves, figures }: AssignorSuccess, limit: number): string {
   if (moves.length === 0) return 'No tasks would move\n';
   const shares = {
     statefulShare: figures.statefulTasks / figures.sharers,
     activeShare: figures.tasks / figures.sharers,
   };
-  const whyOf = ({ to, hasLeft, reason, dropped, isUnderWay }: Move): string => {
-    if (dropped !== null) return DROPPED[dropped];
+  const explainMove = ({ to, hasLeft, reason, dropped, isUnderWay }: Move): string => {
+    if (dropped !== null) return DROP_REASONS[dropped];
     if (reason === null || to === null) return '';
-    const words = reasonText(reason, { ...shares, assignor, to, isSingular: true, hasLeft });
-    return isUnderWay ? `already in progress: ${words}` : words;
+    const explanation = reasonText(reason, { ...shares, assignor, to, isSingular: true, hasLeft });
+    return isUnderWay ? `already in progress: ${explanation}` : explanation;
   };
   const rows = moves.slice(0, limit).map((move) => {
     const { task, role, from, hasLeft, to } = move;
-    return [task, role, `${from ?? '-'}${hasLeft ? ' (left)' : ''}`, to ?? '-', whyOf(move)];
+    return [task, role, `${from ?? '-'}${hasLeft ? ' (left)' : ''}`, to ?? '-', explainMove(move)];
   });
-  const more = moves.length - rows.length;
-  const rest = more > 0 ? `and ${more} more (use --limit or --json to see them)\n` : '';
-  return table(['TASK', 'ROLE', 'FROM', 'TO', 'REASON'], rows) + rest;
+  const omitted = moves.length - rows.length;
+  const footer = omitted > 0 ? `and ${omitted} more (use --limit or --json to see them)\n` : '';
+  return formatTable(['TASK', 'ROLE', 'FROM', 'TO', 'REASON'], rows) + footer;
 }
 
-const DROPPED: Readonly<Record<DropReason, string>> = {
+const DROP_REASONS: Readonly<Record<DropReason, string>> = {
   heldTwice: 'the task is active on several members and only one keeps it',
   runsThere: 'its process has another replica of the task',
   stateless: 'stateless tasks have no standbys',
@@ -116,122 +118,124 @@ const DROPPED: Readonly<Record<DropReason, string>> = {
 };
 
 /** Formats a table with one column per assignor and one row per metric that applies. */
-function comparison(found: readonly Found[]): string {
-  const rows = MEASURES.filter(({ isAbout = always }) => found.some(isAbout)).map(
-    ({ name, best, tell }) => [name, ...found.map(tell), best],
+function formatMetrics(successes: readonly AssignorSuccess[]): string {
+  const rows = METRIC_ROWS.filter(({ appliesTo = always }) => successes.some(appliesTo)).map(
+    ({ name, best, format }) => [name, ...successes.map(format), best],
   );
-  const tags = found[0]?.figures.tagDiversity ?? [];
-  const diversity = tags.map(({ tag }, at) => [
+  const tags = successes[0]?.figures.tagDiversity ?? [];
+  const diversity = tags.map(({ tag }, index) => [
     `replica diversity by ${tag} (Q10)`,
-    ...found.map(({ figures }) => share(figures.tagDiversity[at]?.diversity ?? null)),
+    ...successes.map(({ figures }) =>
+      formatDecimal(figures.tagDiversity[index]?.diversity ?? null),
+    ),
     '1',
   ]);
-  const headings = ['METRIC', ...found.map(({ assignor }) => assignor), 'BEST'];
-  return table(headings, [...rows, ...diversity]);
+  const headings = ['METRIC', ...successes.map(({ assignor }) => assignor), 'BEST'];
+  return formatTable(headings, [...rows, ...diversity]);
 }
 
-type Measure = {
+type MetricRow = {
   readonly name: string;
   readonly best: string;
-  readonly tell: (answer: Found) => string;
+  readonly format: (result: AssignorSuccess) => string;
   /** If omitted, the metric always applies. */
-  readonly isAbout?: (answer: Found) => boolean;
+  readonly appliesTo?: (result: AssignorSuccess) => boolean;
 };
 
 const always = () => true;
-const hasState = ({ figures }: Found) => figures.statefulTasks > 0;
-const hadOwners = ({ figures }: Found) => figures.held > 0;
-const hadOwnersOfState = ({ figures }: Found) => figures.statefulHeld > 0;
+const isStateful = ({ figures }: AssignorSuccess) => figures.statefulTasks > 0;
+const hadOwners = ({ figures }: AssignorSuccess) => figures.held > 0;
+const hadStatefulOwners = ({ figures }: AssignorSuccess) => figures.statefulHeld > 0;
 
-const MEASURES: readonly Measure[] = [
+const METRIC_ROWS: readonly MetricRow[] = [
   {
     name: 'active tasks moved',
     best: 'the minimum',
-    tell: ({ figures: { moved, held } }) => `${moved} of ${held}`,
-    isAbout: hadOwners,
+    format: ({ figures: { moved, held } }) => `${moved} of ${held}`,
+    appliesTo: hadOwners,
   },
   {
     name: '  minimum for balance',
     best: '',
-    tell: ({ figures }) => String(figures.leastMoved),
-    isAbout: hadOwners,
+    format: ({ figures }) => String(figures.leastMoved),
+    appliesTo: hadOwners,
   },
   {
     name: 'stateful active tasks moved',
     best: 'the minimum',
-    tell: ({ figures: { statefulMoved, statefulHeld } }) => `${statefulMoved} of ${statefulHeld}`,
-    isAbout: hadOwnersOfState,
+    format: ({ figures: { statefulMoved, statefulHeld } }) => `${statefulMoved} of ${statefulHeld}`,
+    appliesTo: hadStatefulOwners,
   },
   {
     name: '  minimum for balance',
     best: '',
-    tell: ({ figures }) => String(figures.leastStatefulMoved),
-    isAbout: hadOwnersOfState,
+    format: ({ figures }) => String(figures.leastStatefulMoved),
+    appliesTo: hadStatefulOwners,
   },
   {
     name: 'active tasks without a previous owner',
     best: '',
-    tell: ({ activesUnowned }) => String(activesUnowned),
+    format: ({ activesUnowned }) => String(activesUnowned),
   },
   {
     name: 'standby tasks moved',
     best: 'low',
-    tell: ({ standbysMoved }) => String(standbysMoved),
-    isAbout: hasState,
+    format: ({ standbysMoved }) => String(standbysMoved),
+    appliesTo: isStateful,
   },
   {
     name: 'standby tasks without a previous owner',
     best: '',
-    tell: ({ standbysUnowned }) => String(standbysUnowned),
-    isAbout: hasState,
+    format: ({ standbysUnowned }) => String(standbysUnowned),
+    appliesTo: isStateful,
   },
   {
     name: 'standby tasks missing',
     best: '0',
-    tell: ({ standbysMissing }) => String(standbysMissing),
-    isAbout: hasState,
+    format: ({ standbysMissing }) => String(standbysMissing),
+    appliesTo: isStateful,
   },
   {
     name: 'replicas to build',
     best: 'low',
-    tell: ({ figures }) => String(figures.copiesBuilt),
-    isAbout: hasState,
+    format: ({ figures }) => String(figures.copiesBuilt),
+    appliesTo: isStateful,
   },
   {
     name: 'replicas kept (Q8)',
     best: 'all',
-    tell: ({ figures: { copiesKept, copiesHeld } }) => `${copiesKept} of ${copiesHeld}`,
-    isAbout: ({ figures }) => figures.copiesHeld > 0,
+    format: ({ figures: { copiesKept, copiesHeld } }) => `${copiesKept} of ${copiesHeld}`,
+    appliesTo: ({ figures }) => figures.copiesHeld > 0,
   },
   {
     name: 'on-disk states reused (Q9)',
     best: 'all',
-    tell: ({ figures: { statesReused, statesOnDisk } }) => `${statesReused} of ${statesOnDisk}`,
-    isAbout: ({ figures }) => figures.statesOnDisk > 0,
+    format: ({ figures: { statesReused, statesOnDisk } }) => `${statesReused} of ${statesOnDisk}`,
+    appliesTo: ({ figures }) => figures.statesOnDisk > 0,
   },
   {
     name: 'stateful active task spread (Q1)',
     best: '0 or 1',
-    tell: ({ figures }) => String(figures.statefulSpread),
-    isAbout: hasState,
+    format: ({ figures }) => String(figures.statefulSpread),
+    appliesTo: isStateful,
   },
   {
     name: 'active task spread (Q2)',
     best: '0 or 1',
-    tell: ({ figures }) => String(figures.activeSpread),
+    format: ({ figures }) => String(figures.activeSpread),
   },
   {
     name: 'process load spread (Q4b)',
     best: 'low',
-    tell: ({ figures }) => share(figures.loadSpread),
+    format: ({ figures }) => formatDecimal(figures.loadSpread),
   },
   {
     name: 'unassigned tasks',
     best: '0',
-    tell: ({ figures }) => String(figures.unassigned),
+    format: ({ figures }) => String(figures.unassigned),
   },
 ];
 
-function share(value: number | null): string {
+function formatDecimal(value: number | null): string {
   return value === null ? '-' : String(Math.round(value * 1000) / 1000);
 }

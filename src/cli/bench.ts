@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { CommandError, WRONGLY_ASKED } from './command-io.ts';
+import { CommandError, EXIT_USAGE } from './command-io.ts';
 
 /** The help text of each benchmark, by name. */
 export const BENCHMARKS: Readonly<Record<string, string>> = {
@@ -17,7 +17,7 @@ export async function runBenchmark(name: string, args: readonly string[]): Promi
 }
 
 /** Runs `assign --cells` in a child process that shares standard input and output. */
-export async function runAssignCells(args: readonly string[]): Promise<void> {
+export async function runAssignBatch(args: readonly string[]): Promise<void> {
   await runProgram('assign-cells', args);
 }
 
@@ -30,9 +30,9 @@ async function runProgram(name: string, args: readonly string[]): Promise<void> 
     child.once('error', reject);
     child.once('exit', (code, signal) => resolve(code ?? signal));
   });
-  if (outcome === WRONGLY_ASKED) {
+  if (outcome === EXIT_USAGE) {
     throw new CommandError(`Invalid arguments for ${name}. Use --help to list the options.`, {
-      exitCode: WRONGLY_ASKED,
+      exitCode: EXIT_USAGE,
     });
   }
   if (outcome !== 0) throw new CommandError(`Benchmark ${name} failed (exit status ${outcome})`);

@@ -50,7 +50,7 @@ export function codecKeys(): number[] {
   return Object.values(apis)
     .filter((api) => api.request !== undefined)
     .map((api) => api.key)
-    .sort((one, other) => one - other);
+    .sort((a, b) => a - b);
 }
 
 /**
@@ -67,110 +67,115 @@ export async function runCodec(input: Readable, output: Writable): Promise<void>
 /** Evaluates one query. A failure is returned as `{error: {class, message}}` and never thrown. */
 export function answerLine(line: string): JsonObject {
   try {
-    const question: Json = JSON.parse(line);
-    if (!isObject(question)) throw new WireError('Expected a JSON object', 0);
-    const answer = answerTo(question);
-    return question['id'] === undefined ? answer : { id: question['id'], ...answer };
+    const query: Json = JSON.parse(line);
+    if (!isObject(query)) throw new WireError('Expected a JSON object', 0);
+    const result = evaluate(query);
+    return query['id'] === undefined ? result : { id: query['id'], ...result };
   } catch (error) {
     const { name, message } = error instanceof Error ? error : new Error(String(error));
     return { error: { class: name, message } };
   }
 }
 
-function answerTo(question: JsonObject): JsonObject {
-  switch (question['op']) {
+function evaluate(query: JsonObject): JsonObject {
+  switch (query['op']) {
     case 'decode':
-      return decode(question);
+      return decode(query);
     case 'encode':
-      return { hex: encode(question).toString('hex') };
+      return { hex: encode(query).toString('hex') };
     case 'record':
-      return record(question);
+      return decodeRecord(query);
     case 'partition': {
-      const groupId = text(question, 'groupId');
-      const partition = shardOf(groupId, whole(question, 'partitions'));
+      const groupId = readString(query, 'groupId');
+      const partition = shardOf(groupId, readInteger(query, 'partitions'));
       return { hash: javaHashCode(groupId), partition };
     }
     case 'murmur2': {
-      const key = bytes(question, 'hex');
+      const key = readHex(query, 'hex');
       return {
         hash: murmur2(key),
-        partition: partitionOfKey(key, whole(question, 'partitions', 1)),
+        partition: partitionOfKey(key, readInteger(query, 'partitions', 1)),
       };
     }
     case 'crc32c':
-      return { crc: crc32c(bytes(question, 'hex')) };
+      return { crc: crc32c(readHex(query, 'hex')) };
     case 'topicHash':
-      return { hash: topicHash(topicOf(question['topic'])).toString() };
+      return { hash: topicHash(parseTopic(query['topic'])).toString() };
     case 'groupHash': {
-      const hashes = Object.entries(objectOf(question['topics']));
+      const hashes = Object.entries(asObject(query['topics']));
       return {
         hash: groupHash(new Map(hashes.map(([name, hash]) => [name, bigintOf(hash)]))).toString(),
       };
     }
     case 'metadataHash': {
-      const topics = listOf(question['topics']).map(topicOf);
+      const topics = asArray(query['topics']).map(parseTopic);
       const hashes = new Map(topics.map((topic) => [topic.name, topicHash(topic)]));
-      const each = [...hashes].map(([name, hash]): [string, Json] => [name, hash.toString()]);
-      return { topics: Object.fromEntries(each), hash: groupHash(hashes).toString() };
+      const entries = [...hashes].map(([name, hash]): [string, Json] => [name, hash.toString()]);
+      return { topics: Object.fromEntries(entries), hash: groupHash(hashes).toString() };
     }
     default:
-      throw new WireError(`Unknown op: ${JSON.stringify(question['op'])}`, 0);
+      throw new WireError(`Unknown op: ${JSON.stringify(query['op'])}`, 0);
   }
 }
 
-function decode(question: JsonObject): JsonObject {
-  const hex = bytes(question, 'hex');
+function decode(query: JsonObject): JsonObject {
+  const hex = readHex(query, 'hex');
   const reader = new Reader(hex);
-  switch (question['kind']) {
+  switch (query['kind']) {
     case 'request': {
-      const name = apiNameOf(question['api']);
-      const version = whole(question, 'version');
-      return shown(apis[name].request, version, decodeRequest(name, version, reader), reader);
+      const name = resolveApiName(query['api']);
+      const version = readInteger(query, 'version');
+      return messageJson(apis[name].request, version, decodeRequest(name, version, reader), reader);
     }
     case 'response': {
-      const name = apiNameOf(question['api']);
-      const version = whole(question, 'version');
-      return shown(apis[name].response, version, decodeResponse(name, version, reader), reader);
+      const name = resolveApiName(query['api']);
+      const version = readInteger(query, 'version');
+      return messageJson(
+        apis[name].response,
+        version,
+        decodeResponse(name, version, reader),
+        reader,
+      );
     }
     case 'request-header': {
-      const header = readRequestHeader(reader, whole(question, 'version') === 2 ? 2 : 1);
-      return { json: headerJson(header), ...leftIn(reader) };
+      const header = readRequestHeader(reader, readInteger(query, 'version') === 2 ? 2 : 1);
+      return { json: headerJson(header), ...trailingBytes(reader) };
     }
     case 'response-header': {
       const { correlationId } = readResponseHeader(
         reader,
-        whole(question, 'version') === 1 ? 1 : 0,
+        readInteger(query, 'version') === 1 ? 1 : 0,
       );
-      return { json: { correlationId }, ...leftIn(reader) };
+      return { json: { correlationId }, ...trailingBytes(reader) };
     }
     case 'request-frame':
       return decodeRequestFrame(hex);
     case 'response-frame':
-      return decodeResponseFrame(hex, question);
+      return decodeResponseFrame(hex, query);
     case 'record-key':
       return decodeKey(reader);
     case 'record-value': {
-      const recordType = recordTypeNamed(question['record']);
+      const recordType = resolveRecordType(query['record']);
       const { version, value } = decodeRecordValue(recordType.name, reader);
-      return { version, ...shown(recordType.value, version, value, reader) };
+      return { version, ...messageJson(recordType.value, version, value, reader) };
     }
     case 'batches':
       return { json: decodeRecordBatches(hex).map(batchToJson) };
     default:
-      throw new WireError(`Unknown kind: ${JSON.stringify(question['kind'])}`, 0);
+      throw new WireError(`Unknown kind: ${JSON.stringify(query['kind'])}`, 0);
   }
 }
 
-function shown(
-  of: AnyMessage | undefined,
+function messageJson(
+  message: AnyMessage | undefined,
   version: number,
   value: object,
   reader: Reader,
 ): JsonObject {
-  return { json: toJson(of?.fields ?? {}, version, value), ...leftIn(reader) };
+  return { json: toJson(message?.fields ?? {}, version, value), ...trailingBytes(reader) };
 }
 
-function leftIn(reader: Reader): JsonObject {
+function trailingBytes(reader: Reader): JsonObject {
   return reader.remaining > 0 ? { left: reader.remaining } : {};
 }
 
@@ -190,17 +195,17 @@ function decodeRequestFrame(stream: Buffer): JsonObject {
   const header = readRequestHeader(reader);
   const api = apiByKey(header.apiKey);
   if (api === undefined) throw new WireError(`Unknown API key ${header.apiKey}`, 0);
-  const about = { api: api.name, version: header.apiVersion, header: headerJson(header) };
+  const summary = { api: api.name, version: header.apiVersion, header: headerJson(header) };
   const isKnown = header.apiVersion >= api.minVersion && header.apiVersion <= api.maxVersion;
   // A broker responds to an unsupported ApiVersions version without reading the body.
-  if (api.name === 'ApiVersions' && !isKnown) return { ...about, unsupportedVersion: true };
+  if (api.name === 'ApiVersions' && !isKnown) return { ...summary, unsupportedVersion: true };
   const value = decodeRequest(api.name, header.apiVersion, reader);
-  return { ...about, ...shown(api.request, header.apiVersion, value, reader) };
+  return { ...summary, ...messageJson(api.request, header.apiVersion, value, reader) };
 }
 
-function decodeResponseFrame(stream: Buffer, question: JsonObject): JsonObject {
-  const name = apiNameOf(question['api']);
-  const version = whole(question, 'version');
+function decodeResponseFrame(stream: Buffer, query: JsonObject): JsonObject {
+  const name = resolveApiName(query['api']);
+  const version = readInteger(query, 'version');
   const [frame] = new FrameSplitter().push(stream);
   if (frame === undefined) return { incomplete: true };
   const reader = new Reader(frame);
@@ -211,84 +216,83 @@ function decodeResponseFrame(stream: Buffer, question: JsonObject): JsonObject {
     api: name,
     version,
     header: { correlationId },
-    ...shown(apis[name].response, version, value, reader),
+    ...messageJson(apis[name].response, version, value, reader),
   };
 }
 
-function encode(question: JsonObject): Buffer {
-  const { json } = question;
+function encode(query: JsonObject): Buffer {
+  const { json } = query;
   const writer = new Writer();
-  switch (question['kind']) {
+  switch (query['kind']) {
     case 'request': {
-      const name = apiNameOf(question['api']);
+      const name = resolveApiName(query['api']);
       const body = fromJson(apis[name].request?.fields ?? {}, json);
-      encodeRequest(name, whole(question, 'version'), body, writer);
+      encodeRequest(name, readInteger(query, 'version'), body, writer);
       return writer.finish();
     }
     case 'response': {
-      const name = apiNameOf(question['api']);
+      const name = resolveApiName(query['api']);
       const body = fromJson(apis[name].response.fields, json);
-      encodeResponse(name, whole(question, 'version'), body, writer);
+      encodeResponse(name, readInteger(query, 'version'), body, writer);
       return writer.finish();
     }
     case 'request-header': {
-      const header = objectOf(json);
-      const apiKey = whole(header, 'requestApiKey');
-      const apiVersion = whole(header, 'requestApiVersion');
-      const version = whole(question, 'version') === 2 ? 2 : 1;
-      writeRequestHeader(writer, { apiKey, apiVersion, ...idsOf(header) }, version);
+      const header = asObject(json);
+      const apiKey = readInteger(header, 'requestApiKey');
+      const apiVersion = readInteger(header, 'requestApiVersion');
+      const version = readInteger(query, 'version') === 2 ? 2 : 1;
+      writeRequestHeader(writer, { apiKey, apiVersion, ...readHeaderIds(header) }, version);
       return writer.finish();
     }
     case 'response-header': {
-      const version = whole(question, 'version') === 1 ? 1 : 0;
-      writeResponseHeader(writer, whole(objectOf(json), 'correlationId'), version);
+      const version = readInteger(query, 'version') === 1 ? 1 : 0;
+      writeResponseHeader(writer, readInteger(asObject(json), 'correlationId'), version);
       return writer.finish();
     }
     case 'request-frame': {
-      const name = apiNameOf(question['api']);
+      const name = resolveApiName(query['api']);
       const body = fromJson(apis[name].request?.fields ?? {}, json);
-      const ids = idsOf(objectOf(question['header']));
-      return encodeRequestFrame(name, whole(question, 'version'), ids, body);
+      const ids = readHeaderIds(asObject(query['header']));
+      return encodeRequestFrame(name, readInteger(query, 'version'), ids, body);
     }
     case 'response-frame': {
-      const name = apiNameOf(question['api']);
+      const name = resolveApiName(query['api']);
       const body = fromJson(apis[name].response.fields, json);
-      const correlationId = whole(objectOf(question['header']), 'correlationId');
-      return encodeResponseFrame(name, whole(question, 'version'), correlationId, body);
+      const correlationId = readInteger(asObject(query['header']), 'correlationId');
+      return encodeResponseFrame(name, readInteger(query, 'version'), correlationId, body);
     }
     case 'record-key': {
-      const { name, key } = recordTypeNamed(question['record']);
+      const { name, key } = resolveRecordType(query['record']);
       return encodeRecordKey(name, fromJson(key.fields, json));
     }
     case 'record-value': {
-      const { name, value } = recordTypeNamed(question['record']);
-      const version = whole(question, 'version', value.maxVersion);
+      const { name, value } = resolveRecordType(query['record']);
+      const version = readInteger(query, 'version', value.maxVersion);
       return encodeRecordValue(name, version, fromJson(value.fields, json));
     }
     case 'batches':
-      return encodeRecordBatches(listOf(json).map(batchFromJson));
+      return encodeRecordBatches(asArray(json).map(batchFromJson));
     default:
-      throw new WireError(`Unknown kind: ${JSON.stringify(question['kind'])}`, 0);
+      throw new WireError(`Unknown kind: ${JSON.stringify(query['kind'])}`, 0);
   }
 }
 
-function idsOf(header: JsonObject): Pick<RequestHeader, 'correlationId' | 'clientId'> {
-  const clientId = header['clientId'] === null ? null : text(header, 'clientId');
-  return { correlationId: whole(header, 'correlationId'), clientId };
+function readHeaderIds(header: JsonObject): Pick<RequestHeader, 'correlationId' | 'clientId'> {
+  const clientId = header['clientId'] === null ? null : readString(header, 'clientId');
+  return { correlationId: readInteger(header, 'correlationId'), clientId };
 }
 
 /** Decodes a record as the shard loader does, distinguishing unknown types from corrupt data. */
-function record(question: JsonObject): JsonObject {
-  const { type, record: name, json } = decodeKey(new Reader(bytes(question, 'key')));
-  const about = { type, record: name, key: json } as JsonObject;
-  if (question['value'] === null || question['value'] === undefined)
-    return { ...about, value: null };
-  const recordType = recordTypeNamed(name);
+function decodeRecord(query: JsonObject): JsonObject {
+  const { type, record: name, json } = decodeKey(new Reader(readHex(query, 'key')));
+  const summary = { type, record: name, key: json } as JsonObject;
+  if (query['value'] === null || query['value'] === undefined) return { ...summary, value: null };
+  const recordType = resolveRecordType(name);
   const { version, value } = decodeRecordValue(
     recordType.name,
-    new Reader(bytes(question, 'value')),
+    new Reader(readHex(query, 'value')),
   );
-  return { ...about, version, value: toJson(recordType.value.fields, version, value) };
+  return { ...summary, version, value: toJson(recordType.value.fields, version, value) };
 }
 
 class UnknownRecordType extends Error {
@@ -300,64 +304,64 @@ function decodeKey(reader: Reader): JsonObject {
   const recordType = recordTypeOf(type);
   if (recordType === undefined) throw new UnknownRecordType(`Unknown record type ${type}`);
   const { name, key } = recordType;
-  return { type, record: name, ...shown(key, 0, decodeRecordKey(name, reader), reader) };
+  return { type, record: name, ...messageJson(key, 0, decodeRecordKey(name, reader), reader) };
 }
 
 /** Resolves an API given by name (`ApiVersions` or `API_VERSIONS`) or by numeric key. */
-function apiNameOf(json: Json | undefined): ApiName {
-  const wanted = typeof json === 'number' ? apiByKey(json)?.name : json;
-  const plain = String(wanted).replaceAll('_', '').toLowerCase();
-  const api = Object.values(apis).find(({ name }) => name.toLowerCase() === plain);
+function resolveApiName(json: Json | undefined): ApiName {
+  const requested = typeof json === 'number' ? apiByKey(json)?.name : json;
+  const normalized = String(requested).replaceAll('_', '').toLowerCase();
+  const api = Object.values(apis).find(({ name }) => name.toLowerCase() === normalized);
   if (api === undefined) throw new WireError(`Unknown API ${JSON.stringify(json)}`, 0);
   return api.name;
 }
 
-function recordTypeNamed(json: Json | undefined): RecordType {
-  const found =
+function resolveRecordType(json: Json | undefined): RecordType {
+  const recordType =
     typeof json === 'number'
       ? recordTypeOf(json)
       : Object.values(recordTypes).find(({ name }) => name === json);
-  if (found === undefined)
+  if (recordType === undefined)
     throw new UnknownRecordType(`Unknown record type ${JSON.stringify(json)}`);
-  return found;
+  return recordType;
 }
 
-function topicOf(json: Json | undefined): TopicMetadata {
-  const topic = objectOf(json);
-  const racks = listOf(topic['racks']).map((partition) => listOf(partition).map(String));
+function parseTopic(json: Json | undefined): TopicMetadata {
+  const topic = asObject(json);
+  const racks = asArray(topic['racks']).map((partition) => asArray(partition).map(String));
   return {
-    name: text(topic, 'name'),
-    topicId: text(topic, 'id'),
+    name: readString(topic, 'name'),
+    topicId: readString(topic, 'id'),
     partitionCount: racks.length,
     racks,
   };
 }
 
-function objectOf(json: Json | undefined): JsonObject {
+function asObject(json: Json | undefined): JsonObject {
   if (!isObject(json)) throw new WireError(`Expected an object, found ${JSON.stringify(json)}`, 0);
   return json;
 }
 
-function listOf(json: Json | undefined): readonly Json[] {
+function asArray(json: Json | undefined): readonly Json[] {
   if (!Array.isArray(json))
     throw new WireError(`Expected an array, found ${JSON.stringify(json)}`, 0);
   return json;
 }
 
-function text(of: JsonObject, name: string): string {
-  const value = of[name] ?? '';
+function readString(object: JsonObject, name: string): string {
+  const value = object[name] ?? '';
   if (typeof value !== 'string') throw new WireError('Expected a string', 0).prependPath(name);
   return value;
 }
 
-function whole(of: JsonObject, name: string, absent = 0): number {
-  const value = of[name] ?? absent;
+function readInteger(object: JsonObject, name: string, defaultValue = 0): number {
+  const value = object[name] ?? defaultValue;
   if (!Number.isSafeInteger(value)) throw new WireError('Expected an integer', 0).prependPath(name);
   return Number(value);
 }
 
-function bytes(of: JsonObject, name: string): Buffer {
-  const hex = text(of, name);
+function readHex(object: JsonObject, name: string): Buffer {
+  const hex = readString(object, name);
   if (!/^([0-9a-f]{2})*$/i.test(hex))
     throw new WireError('Expected hexadecimal bytes', 0).prependPath(name);
   return Buffer.from(hex, 'hex');

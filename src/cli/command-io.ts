@@ -30,7 +30,7 @@ export type CommandIo = {
   /** If the signal aborts during startup, closes everything and rejects with its reason. */
   readonly startCoordinator: (
     config: Config,
-    parts: { readonly log: Log; readonly signal?: AbortSignal },
+    options: { readonly log: Log; readonly signal?: AbortSignal },
   ) => Promise<Started>;
   /** Registers a listener for SIGINT and SIGTERM. */
   readonly onStop: (listener: () => void) => void;
@@ -50,4 +50,4 @@ export class CommandError extends Error {
 }
 
 /** The exit code for invalid arguments or settings. */
-export const WRONGLY_ASKED = 2;
+export const EXIT_USAGE = 2;

@@ -7,19 +7,19 @@ import { resolveConfig } from '../config/resolve.ts';
 import { errorName } from '../wire/errors.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
 import { stopSignal } from './stop-signal.ts';
-import { table } from './table.ts';
-import { askWhy, whyText } from './why.ts';
+import { formatTable } from './table.ts';
+import { fetchJournal, formatJournal } from './why.ts';
 
 const CLIENT_ID = 'headgate-demo';
 const GROUP = 'orders';
-const SOURCE = 'clicks';
+const SOURCE_TOPIC = 'clicks';
 const PARTITIONS = 6;
 /** A round is one heartbeat from each member. A rebalance of this size takes four or five. */
 const ROUNDS_MAX = 50;
 const JOURNAL_LIMIT = 1_000;
 
 /** Errors after which a member has lost its tasks and must rejoin. */
-const MUST_JOIN_AGAIN: ReadonlySet<string> = new Set(['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH']);
+const REJOIN_ERRORS: ReadonlySet<string> = new Set(['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH']);
 
 /** Uses free ports and disables the rebalance delays, so that the demo finishes quickly. */
 const SETTINGS = {
@@ -33,7 +33,7 @@ const SETTINGS = {
   'group.streams.assignment.interval.ms': '0',
 };
 
-type Places = { readonly address: HostPort; readonly adminAddress: HostPort };
+type Addresses = { readonly address: HostPort; readonly adminAddress: HostPort };
 
 export type DemoFlags = { readonly keep?: true };
 
@@ -46,53 +46,53 @@ export type DemoFlags = { readonly keep?: true };
 export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
   const { config } = resolveConfig({ flags: SETTINGS });
   const { log, flush } = io.createLogger(config.log, io);
-  const started = await io.startCoordinator(config, { log });
+  const coordinator = await io.startCoordinator(config, { log });
   try {
-    const { address, adminAddress } = started;
+    const { address, adminAddress } = coordinator;
     if (adminAddress === undefined) throw new CommandError('The demo requires the admin server');
     const connection = await ClientConnection.open(address, { clientId: CLIENT_ID });
     try {
-      const played = await play(connection, { address, adminAddress }, io);
+      const scenario = await runScenario(connection, { address, adminAddress }, io);
       if (keep !== true) return;
       const signal = stopSignal(io);
-      io.out(whatToTry({ address, adminAddress }, played.moved));
-      await keepAlive(played.members, signal, io);
+      io.out(formatSuggestions({ address, adminAddress }, scenario.movedTask));
+      await keepAlive(scenario.members, signal, io);
     } finally {
       connection.close();
     }
   } finally {
-    await started.stop();
+    await coordinator.stop();
     flush();
   }
 }
 
 /** Runs and prints the scenario. Returns the remaining members and a task that moved. */
-async function play(
+async function runScenario(
   connection: ClientConnection,
-  { address, adminAddress }: Places,
+  { address, adminAddress }: Addresses,
   io: CommandIo,
-): Promise<{ readonly members: readonly ScriptedMember[]; readonly moved: string }> {
+): Promise<{ readonly members: readonly ScriptedMember[]; readonly movedTask: string }> {
   io.out(`Started an in-memory coordinator on ${formatHostPort(address)}.\n`);
-  await createSource(address);
+  await createSourceTopic(address);
   io.out(
-    `Topic "${SOURCE}" has ${PARTITIONS} partitions. Group "${GROUP}" reads it with a stateless topology.\n`,
+    `Topic "${SOURCE_TOPIC}" has ${PARTITIONS} partitions. Group "${GROUP}" reads it with a stateless topology.\n`,
   );
   const members: ScriptedMember[] = [];
   for (const memberId of ['alpha', 'beta', 'gamma']) {
     const member = newMember(connection, memberId);
     expectAccepted(await member.join(), `join the group as ${memberId}`);
     members.push(member);
-    await settle(members);
+    await reconcile(members);
     io.out(`\n${memberId} joined:\n${tasksTable(members)}`);
   }
-  const [moved = ''] = tasksOf(members.at(-1));
+  const [movedTask = ''] = activeTaskIds(members.at(-1));
   const [first, ...others] = members;
   if (first !== undefined) expectAccepted(await first.leave(), 'leave the group');
-  await settle(others);
+  await reconcile(others);
   io.out(`\nalpha left:\n${tasksTable(others)}`);
-  const { entries } = await askWhy(GROUP, { admin: adminAddress, limit: JOURNAL_LIMIT });
-  io.out(`\nJournal (headgate groups why ${GROUP}):\n\n${whyText(entries)}`);
-  return { members: others, moved };
+  const { entries } = await fetchJournal(GROUP, { admin: adminAddress, limit: JOURNAL_LIMIT });
+  io.out(`\nJournal (headgate groups why ${GROUP}):\n\n${formatJournal(entries)}`);
+  return { members: others, movedTask };
 }
 
 /** Sends heartbeats at the coordinator's interval until the signal aborts. */
@@ -103,7 +103,7 @@ async function keepAlive(
 ): Promise<void> {
   while (!signal.aborted) {
     let intervalMs = 0;
-    for (const member of members) intervalMs = await keepUp(member);
+    for (const member of members) intervalMs = await heartbeatOrRejoin(member);
     await pause(intervalMs, signal, io);
   }
 }
@@ -112,12 +112,12 @@ async function keepAlive(
  * Sends one heartbeat and returns the heartbeat interval in milliseconds. Rejoins if the member was
  * removed, for example while the machine was suspended.
  */
-async function keepUp(member: ScriptedMember): Promise<number> {
-  let answer = await member.heartbeat();
-  if (MUST_JOIN_AGAIN.has(errorName(answer.errorCode))) answer = await member.join();
-  expectAccepted(answer, `send a heartbeat for ${member.memberId}`);
+async function heartbeatOrRejoin(member: ScriptedMember): Promise<number> {
+  let response = await member.heartbeat();
+  if (REJOIN_ERRORS.has(errorName(response.errorCode))) response = await member.join();
+  expectAccepted(response, `send a heartbeat for ${member.memberId}`);
   if (member.assigned !== member.owned) member.applyAssignment();
-  return answer.heartbeatIntervalMs;
+  return response.heartbeatIntervalMs;
 }
 
 /** Resolves after the delay, or earlier if the signal aborts. */
@@ -135,7 +135,7 @@ function pause(ms: number, signal: AbortSignal, { after }: CommandIo): Promise<v
 }
 
 /** @param task A task that moved between members, so that its journal is worth reading. */
-function whatToTry({ address, adminAddress }: Places, task: string): string {
+function formatSuggestions({ address, adminAddress }: Addresses, task: string): string {
   const admin = `--admin ${formatHostPort(adminAddress)}`;
   const lines = [
     '',
@@ -147,10 +147,10 @@ function whatToTry({ address, adminAddress }: Places, task: string): string {
   return lines.map((line) => `${line}\n`).join('');
 }
 
-async function createSource(address: HostPort): Promise<void> {
+async function createSourceTopic(address: HostPort): Promise<void> {
   const admin = await AdminClient.connect([address], { clientId: CLIENT_ID });
   try {
-    await admin.createTopic(SOURCE, PARTITIONS);
+    await admin.createTopic(SOURCE_TOPIC, PARTITIONS);
   } finally {
     admin.close();
   }
@@ -161,21 +161,22 @@ function newMember(connection: ClientConnection, memberId: string): ScriptedMemb
     groupId: GROUP,
     memberId,
     processId: `process-of-${memberId}`,
-    topology: { epoch: 0, subtopologies: [{ subtopologyId: '0', sourceTopics: [SOURCE] }] },
+    topology: { epoch: 0, subtopologies: [{ subtopologyId: '0', sourceTopics: [SOURCE_TOPIC] }] },
   });
 }
 
 /** Sends heartbeats and applies the responses until no assignment or member epoch changes. */
-async function settle(members: readonly ScriptedMember[]): Promise<void> {
+async function reconcile(members: readonly ScriptedMember[]): Promise<void> {
   for (let round = 0; round < ROUNDS_MAX; round++) {
-    let isCalm = true;
+    let isStable = true;
     for (const member of members) {
-      const before = member.memberEpoch;
+      const previousEpoch = member.memberEpoch;
       expectAccepted(await member.heartbeat(), `send a heartbeat for ${member.memberId}`);
-      if (member.assigned !== member.owned || member.memberEpoch !== before) isCalm = false;
+      if (member.assigned !== member.owned || member.memberEpoch !== previousEpoch)
+        isStable = false;
       if (member.assigned !== member.owned) member.applyAssignment();
     }
-    if (isCalm) return;
+    if (isStable) return;
   }
   throw new CommandError(`The group did not stabilize within ${ROUNDS_MAX} heartbeat rounds`);
 }
@@ -184,13 +185,13 @@ function tasksTable(members: readonly ScriptedMember[]): string {
   const rows = members.map((member) => [
     `  ${member.memberId}`,
     String(member.memberEpoch),
-    tasksOf(member).join(' ') || '-',
+    activeTaskIds(member).join(' ') || '-',
   ]);
-  return table(['  MEMBER', 'EPOCH', 'TASKS'], rows);
+  return formatTable(['  MEMBER', 'EPOCH', 'TASKS'], rows);
 }
 
 /** Returns the ids of a member's active tasks, such as `0_3`. */
-function tasksOf(member: ScriptedMember | undefined): readonly string[] {
+function activeTaskIds(member: ScriptedMember | undefined): readonly string[] {
   return (member?.owned.activeTasks ?? []).flatMap(({ subtopologyId, partitions }) =>
     partitions.map((partition) => taskKey(subtopologyId, partition)),
   );

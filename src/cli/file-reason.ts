@@ -1,12 +1,12 @@
 /** Short descriptions of common file system errors. Other errors use their own message. */
 
-const READING: Readonly<Record<string, string>> = {
+const READ_ERRORS: Readonly<Record<string, string>> = {
   ENOENT: 'no such file',
   ENOTDIR: 'no such file',
   EISDIR: 'it is a directory',
   EACCES: 'permission denied',
 };
-const WRITING: Readonly<Record<string, string>> = {
+const WRITE_ERRORS: Readonly<Record<string, string>> = {
   ENOENT: 'no such directory',
   ENOTDIR: 'no such directory',
   EISDIR: 'it is a directory',
@@ -14,16 +14,16 @@ const WRITING: Readonly<Record<string, string>> = {
   ENOSPC: 'no space left on device',
 };
 
-export function whyUnreadable(error: unknown): string {
-  return reasonOf(error, READING);
+export function describeReadError(error: unknown): string {
+  return describeError(error, READ_ERRORS);
 }
 
-export function whyUnwritable(error: unknown): string {
-  return reasonOf(error, WRITING);
+export function describeWriteError(error: unknown): string {
+  return describeError(error, WRITE_ERRORS);
 }
 
-function reasonOf(error: unknown, words: Readonly<Record<string, string>>): string {
+function describeError(error: unknown, descriptions: Readonly<Record<string, string>>): string {
   if (!(error instanceof Error)) return String(error);
   const code = 'code' in error ? String(error.code) : '';
-  return words[code] ?? error.message;
+  return descriptions[code] ?? error.message;
 }

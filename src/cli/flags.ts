@@ -3,28 +3,28 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type HostPort, parseHostPort } from '../config/host-port.ts';
 
-const ADMIN: HostPort = { host: '127.0.0.1', port: 10_093 };
+const DEFAULT_ADMIN: HostPort = { host: '127.0.0.1', port: 10_093 };
 
 /** Creates a repeatable option whose value is the list of its arguments, or undefined if unused. */
-export function collecting(flags: string, about: string): RepeatableOption {
-  return new RepeatableOption(flags, about).argParser(
-    (value: string, before: readonly string[] = []) => [...before, value],
+export function listOption(flags: string, description: string): RepeatableOption {
+  return new RepeatableOption(flags, description).argParser(
+    (value: string, previous: readonly string[] = []) => [...previous, value],
   );
 }
 
 export function adminOption(): Option {
   return new Option('--admin <host:port>', 'address of the admin API')
-    .argParser(readHostPort)
-    .default(ADMIN, `${ADMIN.host}:${ADMIN.port}`);
+    .argParser(parseAddress)
+    .default(DEFAULT_ADMIN, `${DEFAULT_ADMIN.host}:${DEFAULT_ADMIN.port}`);
 }
 
-export function readHostPort(text: string): HostPort {
-  const place = parseHostPort(text.trim());
-  if (place === undefined) throw new InvalidArgumentError('Expected host:port.');
-  return place;
+export function parseAddress(text: string): HostPort {
+  const address = parseHostPort(text.trim());
+  if (address === undefined) throw new InvalidArgumentError('Expected host:port.');
+  return address;
 }
 
-export function wholeNumber(text: string): number {
+export function parsePositiveInteger(text: string): number {
   const number = /^\d{1,9}$/.test(text) ? Number(text) : 0;
   if (number === 0) throw new InvalidArgumentError('Expected an integer from 1 to 999999999.');
   return number;
@@ -33,7 +33,7 @@ export function wholeNumber(text: string): number {
 /**
  * Creates a parser for integers from 0 to `max`. It returns a string to keep int64 values exact.
  */
-export function digitsUpTo(max: number | bigint): (text: string) => string {
+export function boundedIntegerParser(max: number | bigint): (text: string) => string {
   return (text) => {
     if (/^\d{1,19}$/.test(text) && BigInt(text) <= max) return text;
     throw new InvalidArgumentError(`Expected an integer from 0 to ${max}.`);
@@ -47,15 +47,15 @@ export class RepeatableOption extends Option {}
  * Makes a command and its subcommands reject a single-valued option that is given twice. By
  * default, Commander silently keeps the last value.
  */
-export function refuseSecondValues(command: Command): void {
+export function rejectDuplicateOptions(command: Command): void {
   for (const option of command.options) {
-    const takesOne = option.required || option.optional;
-    if (!takesOne || option instanceof RepeatableOption) continue;
+    const takesValue = option.required || option.optional;
+    if (!takesValue || option instanceof RepeatableOption) continue;
     let isGiven = false;
     command.on(`option:${option.name()}`, () => {
       if (isGiven) command.error(`error: option '${option.flags}' may be given only once`);
       isGiven = true;
     });
   }
-  for (const below of command.commands) refuseSecondValues(below);
+  for (const subcommand of command.commands) rejectDuplicateOptions(subcommand);
 }

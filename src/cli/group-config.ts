@@ -2,11 +2,11 @@ import type { AdminClient } from '../client/admin.ts';
 import { ClientError } from '../client/client-error.ts';
 import { nearestName } from '../config/nearest-name.ts';
 import { CommandError } from './command-io.ts';
-import type { Printing } from './groups.ts';
-import { jsonText, table } from './table.ts';
+import type { OutputOptions } from './groups.ts';
+import { formatJson, formatTable } from './table.ts';
 
 /** The GROUP config resource also holds the settings of other group types, which are not shown. */
-const OURS = 'streams.';
+const STREAMS_PREFIX = 'streams.';
 
 const ASSIGNOR_NAME = 'streams.assignor.name';
 
@@ -38,30 +38,37 @@ export type GroupConfigFlags = {
 export async function configureGroup(
   client: AdminClient,
   groupId: string,
-  { set, unset, json, io }: Printing & GroupConfigFlags,
+  { set, unset, json, io }: OutputOptions & GroupConfigFlags,
 ): Promise<void> {
-  const changes = changesOf(set, unset);
-  refuseUnknown(unset, new Set((await client.groupConfigs(groupId)).map(({ name }) => name)));
+  const changes = parseChanges(set, unset);
+  validateSettingNames(
+    unset,
+    new Set((await client.groupConfigs(groupId)).map(({ name }) => name)),
+  );
   if (changes.size > 0) await client.alterGroupConfigs(groupId, changes);
   const configs = (await client.groupConfigs(groupId))
-    .filter(({ name }) => name.startsWith(OURS))
+    .filter(({ name }) => name.startsWith(STREAMS_PREFIX))
     .map(({ name, value, source }) => ({
       name,
       value,
       source: SOURCES.get(source) ?? { json: String(source), label: String(source) },
     }));
-  const shown = withAssignorInUse(configs, await assignorInUse(client, groupId));
-  if (json) io.out(jsonText(shown.map((entry) => ({ ...entry, source: entry.source.json }))));
+  const entries = withAssignorInUse(configs, await fetchAssignorInUse(client, groupId));
+  if (json) io.out(formatJson(entries.map((entry) => ({ ...entry, source: entry.source.json }))));
   else {
-    const lines = shown.map(({ name, value, source }) => [name, value || '-', source.label]);
-    io.out(table(['SETTING', 'VALUE', 'SOURCE'], lines));
+    const lines = entries.map(({ name, value, source }) => [name, value || '-', source.label]);
+    io.out(formatTable(['SETTING', 'VALUE', 'SOURCE'], lines));
   }
 }
 
-type Shown = { readonly name: string; readonly value: string | null; readonly source: Source };
+type ConfigEntry = {
+  readonly name: string;
+  readonly value: string | null;
+  readonly source: Source;
+};
 
 /** Returns the assignor of the group's next assignment, or null if it cannot be described. */
-async function assignorInUse(client: AdminClient, groupId: string): Promise<string | null> {
+async function fetchAssignorInUse(client: AdminClient, groupId: string): Promise<string | null> {
   try {
     return (await client.describe(groupId)).group.assignorName;
   } catch (error) {
@@ -74,7 +81,10 @@ async function assignorInUse(client: AdminClient, groupId: string): Promise<stri
  * Annotates `streams.assignor.name` if the group uses a different assignor. That happens when the
  * topology determines the default, or when the selected assignor is not loaded.
  */
-function withAssignorInUse(configs: readonly Shown[], inUse: string | null): readonly Shown[] {
+function withAssignorInUse(
+  configs: readonly ConfigEntry[],
+  inUse: string | null,
+): readonly ConfigEntry[] {
   return configs.map((config) => {
     const { name, value, source } = config;
     if (name !== ASSIGNOR_NAME || inUse === null || inUse === value) return config;
@@ -90,7 +100,7 @@ function withAssignorInUse(configs: readonly Shown[], inUse: string | null): rea
 }
 
 /** Kafka accepts the deletion of an unknown key, which would hide a typing error. */
-function refuseUnknown(names: readonly string[], known: ReadonlySet<string>): void {
+function validateSettingNames(names: readonly string[], known: ReadonlySet<string>): void {
   const unknown = names.find((name) => !known.has(name));
   if (unknown === undefined) return;
   const nearest = nearestName(unknown, [...known]);
@@ -98,17 +108,17 @@ function refuseUnknown(names: readonly string[], known: ReadonlySet<string>): vo
   throw new CommandError(`Cannot unset ${unknown}: unknown group setting${hint}`);
 }
 
-function changesOf(
+function parseChanges(
   set: readonly string[],
   unset: readonly string[],
 ): ReadonlyMap<string, string | null> {
   const changes = new Map<string, string | null>();
   for (const text of set) {
-    const at = text.indexOf('=');
-    if (at < 1) throw new CommandError(`Invalid --set "${text}": expected key=value`);
-    const name = text.slice(0, at).trim();
+    const separator = text.indexOf('=');
+    if (separator < 1) throw new CommandError(`Invalid --set "${text}": expected key=value`);
+    const name = text.slice(0, separator).trim();
     if (changes.has(name)) throw new CommandError(`Cannot set ${name} more than once`);
-    changes.set(name, text.slice(at + 1));
+    changes.set(name, text.slice(separator + 1));
   }
   for (const name of unset) {
     if (changes.has(name)) throw new CommandError(`Cannot both set and unset ${name}`);

@@ -15,26 +15,26 @@ import type {
 import { ClientError } from '../client/client-error.ts';
 import { formatAddress } from '../client/connection.ts';
 import type { HostPort } from '../config/host-port.ts';
-import { askAdmin } from './admin-http.ts';
+import { fetchAdmin } from './admin-http.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
-import { qualityLine } from './quality-text.ts';
-import { jsonText, table } from './table.ts';
+import { formatQualityLine } from './quality-text.ts';
+import { formatJson, formatTable } from './table.ts';
 
-export type Printing = { readonly io: CommandIo; readonly json: boolean };
+export type OutputOptions = { readonly io: CommandIo; readonly json: boolean };
 
 /** If `admin` is set, the output includes live state that the Kafka protocol does not expose. */
-export type LiveFrom = { readonly admin: HostPort | undefined };
+export type LiveStateOptions = { readonly admin: HostPort | undefined };
 
 type TaskLists = DescribedGroup['members'][number]['assignment'];
 
 /** Lists streams groups, or groups of every type if `all` is set. */
 export async function listGroups(
   client: AdminClient,
-  { all, json, io }: Printing & { readonly all: boolean },
+  { all, json, io }: OutputOptions & { readonly all: boolean },
 ): Promise<void> {
   const groups = await client.listGroups(all ? [] : ['streams']);
   if (json) {
-    io.out(jsonText(groups));
+    io.out(formatJson(groups));
     return;
   }
   if (groups.length === 0) io.err(all ? 'No groups\n' : 'No streams groups\n');
@@ -44,7 +44,7 @@ export async function listGroups(
       groupType,
       groupState,
     ]);
-    io.out(table(['GROUP', 'TYPE', 'STATE'], rows));
+    io.out(formatTable(['GROUP', 'TYPE', 'STATE'], rows));
   }
 }
 
@@ -52,17 +52,17 @@ export async function listGroups(
 export async function describeGroup(
   client: AdminClient,
   groupId: string,
-  { json, io, admin }: Printing & LiveFrom,
+  { json, io, admin }: OutputOptions & LiveStateOptions,
 ): Promise<void> {
   const { group, coordinator } = await client.describe(groupId);
-  const live = admin === undefined ? undefined : await askState(admin, groupId);
+  const live = admin === undefined ? undefined : await fetchGroupState(admin, groupId);
   if (json) {
-    io.out(jsonText({ ...group, coordinator, ...(live === undefined ? {} : { live }) }));
+    io.out(formatJson({ ...group, coordinator, ...(live === undefined ? {} : { live }) }));
     return;
   }
   const { groupState, groupEpoch, assignmentEpoch, members, assignorName, topology } = group;
   io.out(
-    table(
+    formatTable(
       [
         'GROUP',
         'COORDINATOR',
@@ -87,27 +87,27 @@ export async function describeGroup(
       ],
     ),
   );
-  if (live !== undefined) io.out(qualityLine(live) + pendingText(live));
+  if (live !== undefined) io.out(formatQualityLine(live) + formatPending(live));
   const subtopologies = topology?.subtopologies ?? [];
   if (subtopologies.length === 0) return;
   const names = (topics: readonly { readonly name: string }[]) =>
     topics.map(({ name }) => name).join(',') || '-';
   io.out('\n');
   io.out(
-    table(
+    formatTable(
       ['SUBTOPOLOGY', 'SOURCES', 'REPARTITION', 'CHANGELOGS'],
-      subtopologies.map((one) => [
-        one.subtopologyId,
-        one.sourceTopics.join(',') || '-',
-        names(one.repartitionSourceTopics),
-        names(one.stateChangelogTopics),
+      subtopologies.map((subtopology) => [
+        subtopology.subtopologyId,
+        subtopology.sourceTopics.join(',') || '-',
+        names(subtopology.repartitionSourceTopics),
+        names(subtopology.stateChangelogTopics),
       ]),
     ),
   );
 }
 
 /** Formats one line for each condition that delays or degrades the group's assignment. */
-function pendingText(live: GroupStateResponse): string {
+function formatPending(live: GroupStateResponse): string {
   const { topology, pending, standIn, members } = live;
   const lines = [
     topology?.problem && `${topology.problem.status}: ${topology.problem.detail}`,
@@ -116,53 +116,54 @@ function pendingText(live: GroupStateResponse): string {
       `Computing the target assignment for epoch ${pending.assignmentOfEpoch}`,
     pending.assignmentFailedAtMs !== null && 'The last assignment failed; see the coordinator log',
     standIn !== null && fallbackText(standIn),
-    ...live.lackedTags.map((lacked) => missingTagText(lacked, members)),
-    ...stagedLines(pending.staged),
+    ...live.lackedTags.map((missingTag) => missingTagText(missingTag, members)),
+    ...formatStagedTasks(pending.staged),
     pending.shutdownBy !== null && `${pending.shutdownBy} requested an application shutdown`,
     ...members.map(
       (member) =>
-        member.waitingFor.length > 0 && `${member.memberId} is waiting for ${waitText(member)}`,
+        member.waitingFor.length > 0 &&
+        `${member.memberId} is waiting for ${formatWaitingFor(member)}`,
     ),
   ];
-  const told = lines.filter((line) => typeof line === 'string');
-  return told.length === 0 ? '' : `\n${told.join('\n')}\n`;
+  const applicable = lines.filter((line) => typeof line === 'string');
+  return applicable.length === 0 ? '' : `\n${applicable.join('\n')}\n`;
 }
 
-const STAGED_TOLD = 20;
+const STAGED_LINES_MAX = 20;
 
-function stagedLines(staged: readonly StagedTask[]): readonly string[] {
-  const lines = staged.slice(0, STAGED_TOLD).map(({ task, runner, owner, warming, lag }) => {
-    const copy = lag === null ? 'has not reported its lag yet' : `has a lag of ${lag}`;
-    const why = {
-      warmup: `the warm-up task on ${owner} ${copy}`,
-      standby: `the standby task on the process of ${owner} ${copy}`,
+function formatStagedTasks(staged: readonly StagedTask[]): readonly string[] {
+  const lines = staged.slice(0, STAGED_LINES_MAX).map(({ task, runner, owner, warming, lag }) => {
+    const progress = lag === null ? 'has not reported its lag yet' : `has a lag of ${lag}`;
+    const reason = {
+      warmup: `the warm-up task on ${owner} ${progress}`,
+      standby: `the standby task on the process of ${owner} ${progress}`,
       noRoom: `no warm-up slot is available for ${owner}`,
       unheard: `${owner} has not sent a heartbeat since the group was loaded`,
       ownerGone: 'its target owner has left the group',
     }[warming];
-    return `${task} is still running on ${runner}: ${why}`;
+    return `${task} is still running on ${runner}: ${reason}`;
   });
-  const more = staged.length - lines.length;
-  return more === 0
+  const omitted = staged.length - lines.length;
+  return omitted === 0
     ? lines
-    : [...lines, `Tasks not shown that are also waiting for a warm-up: ${more}`];
+    : [...lines, `Tasks not shown that are also waiting for a warm-up: ${omitted}`];
 }
 
-function waitText({ memberId, waitingFor }: MemberView): string {
-  const each = waitingFor.map((wait) => {
+function formatWaitingFor({ memberId, waitingFor }: MemberView): string {
+  const descriptions = waitingFor.map((wait) => {
     const name = wait.role === 'active' ? wait.task : `${wait.role} of ${wait.task}`;
-    return `${name} (${untilText(wait, memberId)})`;
+    return `${name} (${formatWaitReason(wait, memberId)})`;
   });
-  return each.join(', ');
+  return descriptions.join(', ');
 }
 
-function untilText({ task, role, until, heldBy }: WaitingFor, memberId: string): string {
+function formatWaitReason({ task, role, until, heldBy }: WaitingFor, memberId: string): string {
   switch (until) {
     case 'staged':
       return role === 'active' ? 'until a replica has caught up' : `until ${task} has moved`;
     case 'held': {
-      const names = heldBy.map((each) =>
-        each.memberId === memberId ? 'this member' : each.memberId,
+      const names = heldBy.map((blocker) =>
+        blocker.memberId === memberId ? 'this member' : blocker.memberId,
       );
       return `until revoked by ${names.join(' and ')}`;
     }
@@ -173,23 +174,23 @@ function untilText({ task, role, until, heldBy }: WaitingFor, memberId: string):
   }
 }
 
-function askState(admin: HostPort, groupId: string): Promise<GroupStateResponse> {
-  return askAdmin<GroupStateResponse>(admin, `/groups/${encodeURIComponent(groupId)}/state`);
+function fetchGroupState(admin: HostPort, groupId: string): Promise<GroupStateResponse> {
+  return fetchAdmin<GroupStateResponse>(admin, `/groups/${encodeURIComponent(groupId)}/state`);
 }
 
 /** Prints each member's tasks and target. With `admin`, prints its reconciliation progress. */
 export async function showMembers(
   client: AdminClient,
   groupId: string,
-  { json, io, admin }: Printing & LiveFrom,
+  { json, io, admin }: OutputOptions & LiveStateOptions,
 ): Promise<void> {
   if (admin !== undefined) {
-    showLiveMembers(await askState(admin, groupId), { json, io });
+    showLiveMembers(await fetchGroupState(admin, groupId), { json, io });
     return;
   }
   const { group } = await client.describe(groupId);
   if (json) {
-    io.out(jsonText(group.members));
+    io.out(formatJson(group.members));
     return;
   }
   if (group.members.length === 0) {
@@ -201,12 +202,12 @@ export async function showMembers(
     member.clientId,
     member.processId,
     String(member.memberEpoch),
-    tasksText(member.assignment),
+    formatTasks(member.assignment),
     sameTasks(member.assignment, member.targetAssignment)
       ? '(same)'
-      : tasksText(member.targetAssignment),
+      : formatTasks(member.targetAssignment),
   ]);
-  io.out(table(['MEMBER', 'CLIENT', 'PROCESS', 'EPOCH', 'TASKS', 'TARGET'], rows));
+  io.out(formatTable(['MEMBER', 'CLIENT', 'PROCESS', 'EPOCH', 'TASKS', 'TARGET'], rows));
 }
 
 function noMembersText(groupId: string, state: string): string {
@@ -215,10 +216,10 @@ function noMembersText(groupId: string, state: string): string {
 
 function showLiveMembers(
   { groupId, state, members }: GroupStateResponse,
-  { json, io }: Printing,
+  { json, io }: OutputOptions,
 ): void {
   if (json) {
-    io.out(jsonText(members));
+    io.out(formatJson(members));
     return;
   }
   if (members.length === 0) {
@@ -239,24 +240,26 @@ function showLiveMembers(
     String(member.memberEpoch),
     names(member.assigned),
     names(member.pendingRevocation),
-    member.waitingFor.length === 0 ? '-' : waitText(member),
+    member.waitingFor.length === 0 ? '-' : formatWaitingFor(member),
   ]);
   const headings = ['MEMBER', 'CLIENT', 'PROCESS', 'STATE', 'EPOCH', 'TASKS', 'REVOKING'];
-  io.out(table([...headings, 'WAITING-FOR'], rows));
+  io.out(formatTable([...headings, 'WAITING-FOR'], rows));
 }
 
 /** Prints committed offsets and lag, including source partitions that have no commit yet. */
 export async function showOffsets(
   client: AdminClient,
   groupId: string,
-  { json, io }: Printing,
+  { json, io }: OutputOptions,
 ): Promise<void> {
   const committed = await client.committedOffsets(groupId);
-  const sources = await sourcePartitions(client, groupId, { mayBeOther: committed.length > 0 });
-  const partitions = inOrder(committed, sources);
+  const sources = await fetchSourcePartitions(client, groupId, {
+    hasCommittedOffsets: committed.length > 0,
+  });
+  const partitions = mergePartitions(committed, sources);
   const bounds = await client.logBounds(partitions);
-  const lines = partitions.map((one, at) => offsetLine(one, bounds[at]));
-  if (json) io.out(jsonText(lines));
+  const lines = partitions.map((partition, index) => offsetRow(partition, bounds[index]));
+  if (json) io.out(formatJson(lines));
   else if (lines.length === 0) io.err(`Group "${groupId}" has no committed offsets\n`);
   else {
     const text = (value: bigint | undefined) => (value === undefined ? '-' : String(value));
@@ -267,7 +270,7 @@ export async function showOffsets(
       text(end),
       text(lag),
     ]);
-    io.out(table(['TOPIC', 'PARTITION', 'OFFSET', 'END', 'LAG'], rows));
+    io.out(formatTable(['TOPIC', 'PARTITION', 'OFFSET', 'END', 'LAG'], rows));
   }
 }
 
@@ -275,13 +278,13 @@ export async function showOffsets(
  * Returns the source partitions of a streams group. If the group has committed offsets but cannot
  * be described, it is assumed to be of another type and the result is empty.
  */
-async function sourcePartitions(
+async function fetchSourcePartitions(
   client: AdminClient,
   groupId: string,
-  { mayBeOther }: { readonly mayBeOther: boolean },
+  { hasCommittedOffsets }: { readonly hasCommittedOffsets: boolean },
 ): Promise<readonly TopicPartition[]> {
   const described = await client.describe(groupId).catch((error: unknown) => {
-    if (mayBeOther && error instanceof ClientError) return undefined;
+    if (hasCommittedOffsets && error instanceof ClientError) return undefined;
     throw error;
   });
   const subtopologies = described?.group.topology?.subtopologies ?? [];
@@ -298,7 +301,7 @@ async function sourcePartitions(
 type MaybeCommitted = TopicPartition & Partial<CommittedOffset>;
 
 /** Merges both lists without duplicates, sorted by topic and partition. */
-function inOrder(
+function mergePartitions(
   committed: readonly CommittedOffset[],
   sources: readonly TopicPartition[],
 ): readonly MaybeCommitted[] {
@@ -309,11 +312,11 @@ function inOrder(
   );
 }
 
-function offsetLine({ topic, partition, offset, metadata }: MaybeCommitted, bounds?: LogBounds) {
+function offsetRow({ topic, partition, offset, metadata }: MaybeCommitted, bounds?: LogBounds) {
   const end = bounds?.end;
   // A standalone coordinator has no log, so its end offset can be below the committed offset.
-  const isBehind = end !== undefined && offset !== undefined && end >= offset;
-  const lag = isBehind ? end - offset : undefined;
+  const isLagKnown = end !== undefined && offset !== undefined && end >= offset;
+  const lag = isLagKnown ? end - offset : undefined;
   return { topic, partition, offset, end, lag, metadata };
 }
 
@@ -321,41 +324,43 @@ function offsetLine({ topic, partition, offset, metadata }: MaybeCommitted, boun
 export async function deleteGroups(
   client: AdminClient,
   groupIds: readonly string[],
-  { json, io }: Printing,
+  { json, io }: OutputOptions,
 ): Promise<void> {
   const results = await Promise.all(groupIds.map((groupId) => client.deleteGroup(groupId)));
-  if (json) io.out(jsonText(results));
+  if (json) io.out(formatJson(results));
   else {
     const rows = results.map(({ groupId, error, message }) => [
       groupId,
-      error === 'NONE' ? 'deleted' : `${error}: ${message ?? reasonOf(error)}`,
+      error === 'NONE' ? 'deleted' : `${error}: ${message ?? describeDeleteError(error)}`,
     ]);
-    io.out(table(['GROUP', 'RESULT'], rows));
+    io.out(formatTable(['GROUP', 'RESULT'], rows));
   }
   const failed = results.filter(({ error }) => error !== 'NONE').length;
   if (failed > 0) throw new CommandError(`Failed to delete ${failed} of ${results.length} groups`);
 }
 
-function reasonOf(error: string): string {
+function describeDeleteError(error: string): string {
   if (error === 'NON_EMPTY_GROUP') return 'the group still has members';
   return error === 'GROUP_ID_NOT_FOUND'
     ? 'the group does not exist'
     : 'no error message from the broker';
 }
 
-function tasksText({ activeTasks, standbyTasks, warmupTasks }: TaskLists): string {
+function formatTasks({ activeTasks, standbyTasks, warmupTasks }: TaskLists): string {
   const role = (name: string, tasks: TaskLists['activeTasks']) =>
     tasks.length === 0
       ? []
-      : [`${name} ${tasks.map((one) => `${one.subtopologyId}:[${one.partitions}]`).join(' ')}`];
-  const parts = [
+      : [
+          `${name} ${tasks.map((entry) => `${entry.subtopologyId}:[${entry.partitions}]`).join(' ')}`,
+        ];
+  const roles = [
     ...role('active', activeTasks),
     ...role('standby', standbyTasks),
     ...role('warmup', warmupTasks),
   ];
-  return parts.join('; ') || '-';
+  return roles.join('; ') || '-';
 }
 
-function sameTasks(one: TaskLists, other: TaskLists): boolean {
-  return tasksText(one) === tasksText(other);
+function sameTasks(a: TaskLists, b: TaskLists): boolean {
+  return formatTasks(a) === formatTasks(b);
 }

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import type { Config } from '../config/config.ts';
-import { ConfigError, type ConfigFault, resolveConfig } from '../config/resolve.ts';
+import { ConfigError, type ConfigIssue, resolveConfig } from '../config/resolve.ts';
 import type { CommandIo } from './command-io.ts';
-import { whyUnreadable } from './file-reason.ts';
+import { describeReadError } from './file-reason.ts';
 
 /** The unparsed configuration flags of `serve` and `config`. */
 export type ConfigFlags = {
@@ -26,52 +26,53 @@ export function loadConfig(
   flags: ConfigFlags,
   io: Pick<CommandIo, 'environment'>,
 ): { readonly config: Config; readonly warnings: readonly string[] } {
-  const faults: ConfigFault[] = [];
-  const properties = readProperties(flags.config, faults);
+  const issues: ConfigIssue[] = [];
+  const properties = readProperties(flags.config, issues);
   const input = {
-    flags: [...assignments(flags.set ?? [], faults), ...ownFlags(flags)],
+    flags: [...parseSetFlags(flags.set ?? [], issues), ...dedicatedFlags(flags)],
     environment: io.environment,
     ...(properties === undefined ? {} : { properties }),
   };
   try {
     const resolved = resolveConfig(input);
-    if (faults.length > 0) throw new ConfigError(faults);
+    if (issues.length > 0) throw new ConfigError(issues);
     return resolved;
   } catch (error) {
-    if (!(error instanceof ConfigError) || error.faults === faults) throw error;
-    throw new ConfigError([...faults, ...error.faults]);
+    if (!(error instanceof ConfigError) || error.issues === issues) throw error;
+    throw new ConfigError([...issues, ...error.issues]);
   }
 }
 
-function readProperties(file: string | undefined, faults: ConfigFault[]) {
+function readProperties(file: string | undefined, issues: ConfigIssue[]) {
   if (file === undefined) return undefined;
   try {
     return { file, text: readFileSync(file, 'utf8') };
   } catch (error) {
-    faults.push({
+    issues.push({
       key: `Cannot read ${file}`,
-      where: '--config',
-      seen: null,
-      reason: whyUnreadable(error),
+      location: '--config',
+      actual: null,
+      reason: describeReadError(error),
     });
     return undefined;
   }
 }
 
-function assignments(
+function parseSetFlags(
   texts: readonly string[],
-  faults: ConfigFault[],
+  issues: ConfigIssue[],
 ): readonly (readonly [string, string])[] {
-  const found: [string, string][] = [];
+  const entries: [string, string][] = [];
   for (const text of texts) {
-    const at = text.indexOf('=');
-    if (at > 0) found.push([text.slice(0, at).trim(), text.slice(at + 1)]);
-    else faults.push({ key: '--set', where: 'command line', seen: text, wanted: 'key=value' });
+    const separator = text.indexOf('=');
+    if (separator > 0) entries.push([text.slice(0, separator).trim(), text.slice(separator + 1)]);
+    else
+      issues.push({ key: '--set', location: 'command line', actual: text, expected: 'key=value' });
   }
-  return found;
+  return entries;
 }
 
-function ownFlags(flags: ConfigFlags): readonly (readonly [string, string])[] {
+function dedicatedFlags(flags: ConfigFlags): readonly (readonly [string, string])[] {
   const named: readonly (readonly [string, string | undefined])[] = [
     ['host', flags.host],
     ['port', flags.port],

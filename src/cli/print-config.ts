@@ -1,8 +1,8 @@
 import { rows } from '../config/definitions.ts';
-import { settingsMarkdown } from '../config/settings-docs.ts';
+import { renderSettingsDocs } from '../config/settings-docs.ts';
 import type { CommandIo } from './command-io.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
-import { jsonText, table } from './table.ts';
+import { formatJson, formatTable } from './table.ts';
 
 export type PrintConfigFlags = ConfigFlags & {
   readonly markdown?: boolean;
@@ -12,7 +12,7 @@ export type PrintConfigFlags = ConfigFlags & {
 /** Runs `headgate config`: prints each setting's value and source, or the Markdown reference. */
 export function printConfig(flags: PrintConfigFlags, io: CommandIo): void {
   if (flags.markdown === true) {
-    io.out(settingsMarkdown());
+    io.out(renderSettingsDocs());
     return;
   }
   const { config, warnings } = loadConfig(flags, io);
@@ -22,16 +22,16 @@ export function printConfig(flags: PrintConfigFlags, io: CommandIo): void {
       const { type, unit = null, allowed, dynamic, inert, notYet, about } = rows[name];
       return { name, value: text, source, type, unit, allowed, dynamic, inert, notYet, about };
     });
-    io.out(jsonText(settings));
+    io.out(formatJson(settings));
     return;
   }
   // Name the sources as configuration errors do.
-  const places = { flag: 'command line', file: flags.config ?? 'file' } as const;
+  const sourceLabels = { flag: 'command line', file: flags.config ?? 'file' } as const;
   const lines = config.settings.map(({ name, text, source }) => [
     name,
     text ?? '-',
-    source === 'flag' || source === 'file' ? places[source] : source,
+    source === 'flag' || source === 'file' ? sourceLabels[source] : source,
   ]);
-  io.out(table(['SETTING', 'VALUE', 'SOURCE'], lines));
+  io.out(formatTable(['SETTING', 'VALUE', 'SOURCE'], lines));
   io.err('\nRun "headgate config --markdown" for a description of each setting.\n');
 }

@@ -4,33 +4,43 @@ import { CHART_FORMATS, type ChartFormat } from '../charts/render-chart.ts';
 import type { AdminClient } from '../client/admin.ts';
 import { rows, type SettingName } from '../config/definitions.ts';
 import type { HostPort } from '../config/host-port.ts';
-import { defaultText } from '../config/settings-docs.ts';
+import { formatDefault } from '../config/settings-docs.ts';
 import { VERSION } from '../lib/version.ts';
-import { addAssign } from './add-assign.ts';
+import { addAssignCommand } from './add-assign.ts';
 import { BENCHMARKS, runBenchmark } from './bench.ts';
 import { codecKeys, runCodec } from './codec.ts';
 import type { CommandIo } from './command-io.ts';
 import { type DemoFlags, demo } from './demo.ts';
-import { adminOption, collecting, readHostPort, refuseSecondValues, wholeNumber } from './flags.ts';
+import {
+  adminOption,
+  listOption,
+  parseAddress,
+  parsePositiveInteger,
+  rejectDuplicateOptions,
+} from './flags.ts';
 import { configureGroup, type GroupConfigFlags } from './group-config.ts';
 import {
   deleteGroups,
   describeGroup,
-  type LiveFrom,
+  type LiveStateOptions,
   listGroups,
-  type Printing,
+  type OutputOptions,
   showMembers,
   showOffsets,
 } from './groups.ts';
 import type { ConfigFlags } from './load-config.ts';
 import { type PrintConfigFlags, printConfig } from './print-config.ts';
-import { BOOTSTRAP_TEXT, connectTo, type Places } from './same-coordinator.ts';
+import {
+  type AddressFlags,
+  connectToCoordinator,
+  DEFAULT_BOOTSTRAP_TEXT,
+} from './same-coordinator.ts';
 import { serve } from './serve.ts';
-import { jsonText } from './table.ts';
+import { formatJson } from './table.ts';
 import { visualize } from './visualize.ts';
-import { askWhy, whyText } from './why.ts';
+import { fetchJournal, formatJournal } from './why.ts';
 
-const WHY_LIMIT = 100;
+const DEFAULT_JOURNAL_LIMIT = 100;
 
 /** Builds the command tree. Its `parseAsync` rejects on any error instead of exiting. */
 export function buildProgram(io: CommandIo): Command {
@@ -48,7 +58,7 @@ export function buildProgram(io: CommandIo): Command {
   addGroups(program, io);
   addVisualize(program, io);
   addBench(program);
-  addAssign(program, io);
+  addAssignCommand(program, io);
   program
     .command('demo')
     .description('run a scripted rebalance and explain each step')
@@ -62,28 +72,28 @@ export function buildProgram(io: CommandIo): Command {
       if (keys === true) io.out(`${JSON.stringify(codecKeys())}\n`);
       else await runCodec(process.stdin, process.stdout);
     });
-  refuseSecondValues(program);
+  rejectDuplicateOptions(program);
   return program;
 }
 
 /** Adds flags for common settings, with help text from the setting definitions. */
 function withConfigFlags(command: Command): Command {
-  const setting = (flags: string, name: SettingName) => {
+  const addSettingFlag = (flags: string, name: SettingName) => {
     const { about, unit } = rows[name];
-    const text = defaultText(rows[name]).replaceAll('`', '');
+    const text = formatDefault(rows[name]).replaceAll('`', '');
     command.option(
       flags,
       `${about} (setting: ${name}${unit === undefined ? '' : `, in ${unit}`}, default: ${text})`,
     );
   };
   command.option('--config <file>', 'Read settings from a properties file.');
-  command.addOption(collecting('--set <key=value>', 'Override a setting (repeatable).'));
-  setting('--host <host>', 'host');
-  setting('--port <number>', 'port');
-  setting('--admin-port <number|off>', 'admin.port');
-  setting('--data-dir <directory>', 'data.dir');
-  setting('--upstream <host:port,..>', 'upstream.bootstrap.servers');
-  setting('--fail-fast', 'upstream.fail.fast');
+  command.addOption(listOption('--set <key=value>', 'Override a setting (repeatable).'));
+  addSettingFlag('--host <host>', 'host');
+  addSettingFlag('--port <number>', 'port');
+  addSettingFlag('--admin-port <number|off>', 'admin.port');
+  addSettingFlag('--data-dir <directory>', 'data.dir');
+  addSettingFlag('--upstream <host:port,..>', 'upstream.bootstrap.servers');
+  addSettingFlag('--fail-fast', 'upstream.fail.fast');
   return command.addHelpText('after', '\nRun "headgate config --markdown" to list all settings.');
 }
 
@@ -101,56 +111,59 @@ function addConfig(program: Command, io: CommandIo): void {
     .action((flags: PrintConfigFlags) => printConfig(flags, io));
 }
 
-type GroupsFlags = Places & { readonly json?: true };
-type Asked = Printing & LiveFrom & { readonly client: AdminClient };
+type GroupsFlags = AddressFlags & { readonly json?: true };
+type GroupsContext = OutputOptions & LiveStateOptions & { readonly client: AdminClient };
 
 function addGroups(program: Command, io: CommandIo): void {
   const groups = program.command('groups').description('inspect, configure and delete groups');
-  const ask = (line: string, about: string) =>
+  const addSubcommand = (usage: string, description: string) =>
     groups
-      .command(line)
-      .description(about)
+      .command(usage)
+      .description(description)
       .addOption(bootstrapOption())
-      .addOption(liveOption())
+      .addOption(optionalAdminOption())
       .option('--json', 'print JSON instead of a table');
-  const asked = async (flags: GroupsFlags, work: (parts: Asked) => Promise<void>) => {
-    const client = await connectTo(flags);
+  const withClient = async (
+    flags: GroupsFlags,
+    action: (context: GroupsContext) => Promise<void>,
+  ) => {
+    const client = await connectToCoordinator(flags);
     try {
-      await work({ client, io, json: flags.json === true, admin: flags.admin });
+      await action({ client, io, json: flags.json === true, admin: flags.admin });
     } finally {
       client.close();
     }
   };
-  ask('list', 'list streams groups')
+  addSubcommand('list', 'list streams groups')
     .option('--all', 'include other group types')
     .action((flags: GroupsFlags & { all?: true }) =>
-      asked(flags, ({ client, ...print }) =>
-        listGroups(client, { ...print, all: flags.all === true }),
+      withClient(flags, ({ client, ...options }) =>
+        listGroups(client, { ...options, all: flags.all === true }),
       ),
     );
-  ask('describe <group>', "show a group's state, epochs and topology").action(
+  addSubcommand('describe <group>', "show a group's state, epochs and topology").action(
     (group: string, flags: GroupsFlags) =>
-      asked(flags, ({ client, ...print }) => describeGroup(client, group, print)),
+      withClient(flags, ({ client, ...options }) => describeGroup(client, group, options)),
   );
-  ask('members <group>', 'show members and their tasks').action(
+  addSubcommand('members <group>', 'show members and their tasks').action(
     (group: string, flags: GroupsFlags) =>
-      asked(flags, ({ client, ...print }) => showMembers(client, group, print)),
+      withClient(flags, ({ client, ...options }) => showMembers(client, group, options)),
   );
-  ask('offsets <group>', 'show committed offsets and lag').action(
+  addSubcommand('offsets <group>', 'show committed offsets and lag').action(
     (group: string, flags: GroupsFlags) =>
-      asked(flags, ({ client, ...print }) => showOffsets(client, group, print)),
+      withClient(flags, ({ client, ...options }) => showOffsets(client, group, options)),
   );
-  ask('delete <group...>', 'delete empty groups and their offsets').action(
+  addSubcommand('delete <group...>', 'delete empty groups and their offsets').action(
     (ids: string[], flags: GroupsFlags) =>
-      asked(flags, ({ client, ...print }) => deleteGroups(client, ids, print)),
+      withClient(flags, ({ client, ...options }) => deleteGroups(client, ids, options)),
   );
-  ask('config <group>', "show or change a group's configuration")
-    .addOption(collecting('--set <key=value>', 'override a setting for this group (repeatable)'))
-    .addOption(collecting('--unset <key>', 'remove an override (repeatable)'))
+  addSubcommand('config <group>', "show or change a group's configuration")
+    .addOption(listOption('--set <key=value>', 'override a setting for this group (repeatable)'))
+    .addOption(listOption('--unset <key>', 'remove an override (repeatable)'))
     .action((group: string, flags: GroupsFlags & Partial<GroupConfigFlags>) =>
-      asked(flags, ({ client, ...print }) => {
+      withClient(flags, ({ client, ...options }) => {
         const { set = [], unset = [] } = flags;
-        return configureGroup(client, group, { ...print, set, unset });
+        return configureGroup(client, group, { ...options, set, unset });
       }),
     );
   addWhy(groups, io);
@@ -169,34 +182,42 @@ function addWhy(groups: Command, io: CommandIo): void {
     .command('why <group>')
     .description('show the journal of decisions and their reasons')
     .addOption(adminOption())
-    .option('--task <task>', 'show only entries about this task, such as 0_2', readTask)
+    .option('--task <task>', 'show only entries about this task, such as 0_2', parseTaskId)
     .option('--member <member>', 'show only entries about this member id')
-    .option('--limit <number>', 'number of most recent entries to show', wholeNumber, WHY_LIMIT)
+    .option(
+      '--limit <number>',
+      'number of most recent entries to show',
+      parsePositiveInteger,
+      DEFAULT_JOURNAL_LIMIT,
+    )
     .option('--json', 'print JSON instead of text')
     .action(async (group: string, { json, ...options }: WhyFlags) => {
-      const answer = await askWhy(group, options);
-      if (json === true) io.out(jsonText(answer));
-      else if (answer.entries.length > 0)
-        io.out(whyText(answer.entries, { whole: options.task === undefined }));
-      else io.err(`${nothingKnown(group, options)}\n`);
+      const response = await fetchJournal(group, options);
+      if (json === true) io.out(formatJson(response));
+      else if (response.entries.length > 0)
+        io.out(formatJournal(response.entries, { showQuality: options.task === undefined }));
+      else io.err(`${noEntriesMessage(group, options)}\n`);
     });
 }
 
 /** A subtopology id can be any string, so only the partition suffix is checked. */
-function readTask(text: string): string {
+function parseTaskId(text: string): string {
   if (!/^.+_\d+$/s.test(text))
     throw new InvalidArgumentError('Expected SUBTOPOLOGY_PARTITION, such as 0_2.');
   return text;
 }
 
-function nothingKnown(group: string, { task, member }: Pick<WhyFlags, 'task' | 'member'>): string {
-  const about = [
+function noEntriesMessage(
+  group: string,
+  { task, member }: Pick<WhyFlags, 'task' | 'member'>,
+): string {
+  const filters = [
     ...(task === undefined ? [] : [`task ${task}`]),
     ...(member === undefined ? [] : [`member "${member}"`]),
   ].join(' and ');
-  return about === ''
+  return filters === ''
     ? `The journal of group "${group}" has no entries`
-    : `The journal of group "${group}" has no entries about ${about}`;
+    : `The journal of group "${group}" has no entries about ${filters}`;
 }
 
 type VisualizeFlags = {
@@ -223,7 +244,7 @@ function addVisualize(program: Command, io: CommandIo): void {
 
 function addBench(program: Command): void {
   const names = Object.keys(BENCHMARKS);
-  const about = Object.entries(BENCHMARKS).map(([name, text]) => `  ${name.padEnd(12)}${text}`);
+  const lines = Object.entries(BENCHMARKS).map(([name, text]) => `  ${name.padEnd(12)}${text}`);
   program
     .command('bench')
     .description('run a benchmark')
@@ -231,27 +252,27 @@ function addBench(program: Command): void {
     .argument('[args...]', 'benchmark options; see "headgate bench <benchmark> --help"')
     .allowUnknownOption()
     .passThroughOptions()
-    .addHelpText('after', `\nBenchmarks:\n${about.join('\n')}`)
+    .addHelpText('after', `\nBenchmarks:\n${lines.join('\n')}`)
     .action((name: string, args: readonly string[]) => runBenchmark(name, args));
 }
 
-function liveOption(): Option {
-  const about =
+function optionalAdminOption(): Option {
+  const description =
     'find the coordinator through its admin API; describe and members then show more detail';
-  return new Option('--admin <host:port>', about).argParser(readHostPort);
+  return new Option('--admin <host:port>', description).argParser(parseAddress);
 }
 
 function bootstrapOption(): Option {
-  const about = `Kafka address of the coordinator (default: found through --admin, or ${BOOTSTRAP_TEXT})`;
-  return new Option('--bootstrap <host:port,..>', about).argParser((text: string) =>
-    text.split(',').map(readHostPort),
+  const description = `Kafka address of the coordinator (default: found through --admin, or ${DEFAULT_BOOTSTRAP_TEXT})`;
+  return new Option('--bootstrap <host:port,..>', description).argParser((text: string) =>
+    text.split(',').map(parseAddress),
   );
 }
 
-function oneOf(words: readonly string[]): (text: string) => string {
+function oneOf(choices: readonly string[]): (text: string) => string {
   return (text) => {
-    if (!words.includes(text))
-      throw new InvalidArgumentError(`Expected one of ${words.join(', ')}.`);
+    if (!choices.includes(text))
+      throw new InvalidArgumentError(`Expected one of ${choices.join(', ')}.`);
     return text;
   };
 }

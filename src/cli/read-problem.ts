@@ -9,9 +9,9 @@ import {
   readProblemFile,
 } from '../problem/read-problem-file.ts';
 import { ProblemFileError } from '../problem/shape.ts';
-import { askAdmin } from './admin-http.ts';
+import { fetchAdmin } from './admin-http.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
-import { whyUnreadable } from './file-reason.ts';
+import { describeReadError } from './file-reason.ts';
 
 /** A problem file (`-` for standard input), or a live group to fetch from the admin API. */
 export type ProblemSource =
@@ -25,15 +25,15 @@ const STANDARD_INPUT = '-';
  *
  * @throws {CommandError} If the problem is unreadable or invalid.
  */
-export async function readProblem(from: ProblemSource, io: CommandIo): Promise<ProblemFile> {
-  if (!('file' in from)) return askFor(from);
-  const { file } = from;
-  const isInput = file === STANDARD_INPUT;
+export async function readProblem(source: ProblemSource, io: CommandIo): Promise<ProblemFile> {
+  if (!('file' in source)) return fetchProblem(source);
+  const { file } = source;
+  const isStdin = file === STANDARD_INPUT;
   try {
-    return parseProblemFile(isInput ? await readInput(io) : readFile(file));
+    return parseProblemFile(isStdin ? await readInput(io) : readFile(file));
   } catch (error) {
     throw new CommandError(
-      `Cannot read ${isInput ? 'standard input' : file}: ${whyUnreadable(error)}`,
+      `Cannot read ${isStdin ? 'standard input' : file}: ${describeReadError(error)}`,
     );
   }
 }
@@ -45,37 +45,37 @@ function readFile(file: string): string {
       `the file size of ${size} bytes exceeds the limit of ${PROBLEM_BYTES_MAX} bytes`,
     );
   }
-  return unpacked(readBounded(file));
+  return decodeText(readBounded(file));
 }
 
-const PART_BYTES = 1 << 20;
+const CHUNK_BYTES = 1 << 20;
 
 /** Enforces the size limit while reading, because pipes and devices do not report a size. */
 function readBounded(file: string): Buffer {
-  const parts: Buffer[] = [];
+  const chunks: Buffer[] = [];
   const descriptor = openSync(file, 'r');
   try {
     for (let size = 0; ; ) {
-      const part = Buffer.allocUnsafe(PART_BYTES);
-      const length = readSync(descriptor, part);
-      if (length === 0) return Buffer.concat(parts);
+      const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+      const length = readSync(descriptor, chunk);
+      if (length === 0) return Buffer.concat(chunks);
       size += length;
-      if (size > PROBLEM_BYTES_MAX) throw tooLong();
-      parts.push(part.subarray(0, length));
+      if (size > PROBLEM_BYTES_MAX) throw sizeLimitError();
+      chunks.push(chunk.subarray(0, length));
     }
   } finally {
     closeSync(descriptor);
   }
 }
 
-function tooLong(): ProblemFileError {
+function sizeLimitError(): ProblemFileError {
   return new ProblemFileError(`the input exceeds the limit of ${PROBLEM_BYTES_MAX} bytes`);
 }
 
 const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
 
 /** Decodes UTF-8 text that may be gzipped. The size limit also applies after decompression. */
-function unpacked(bytes: Buffer): string {
+function decodeText(bytes: Buffer): string {
   if (!bytes.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC)) return bytes.toString('utf8');
   try {
     return gunzipSync(bytes, { maxOutputLength: PROBLEM_BYTES_MAX }).toString('utf8');
@@ -89,18 +89,24 @@ function unpacked(bytes: Buffer): string {
 }
 
 async function readInput(io: CommandIo): Promise<string> {
-  const parts: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   let size = 0;
-  for await (const part of io.input()) {
-    size += part.length;
-    if (size > PROBLEM_BYTES_MAX) throw tooLong();
-    parts.push(part);
+  for await (const chunk of io.input()) {
+    size += chunk.length;
+    if (size > PROBLEM_BYTES_MAX) throw sizeLimitError();
+    chunks.push(chunk);
   }
-  return unpacked(Buffer.concat(parts));
+  return decodeText(Buffer.concat(chunks));
 }
 
-async function askFor({ group, admin }: { group: string; admin: HostPort }): Promise<ProblemFile> {
-  const value = await askAdmin<unknown>(admin, `/groups/${encodeURIComponent(group)}/problem`);
+async function fetchProblem({
+  group,
+  admin,
+}: {
+  group: string;
+  admin: HostPort;
+}): Promise<ProblemFile> {
+  const value = await fetchAdmin<unknown>(admin, `/groups/${encodeURIComponent(group)}/problem`);
   try {
     return readProblemFile(value);
   } catch (error) {

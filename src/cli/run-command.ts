@@ -1,11 +1,11 @@
 import { CommanderError } from 'commander';
 import { ConfigError } from '../config/resolve.ts';
-import { CommandError, type CommandIo, WRONGLY_ASKED } from './command-io.ts';
-import { plainText } from './plain-text.ts';
+import { CommandError, type CommandIo, EXIT_USAGE } from './command-io.ts';
+import { escapeText } from './plain-text.ts';
 import { buildProgram } from './program.ts';
 
 /** Errors caused by the environment and not by a bug. They are printed without a stack trace. */
-const PLAIN_FAILURES: ReadonlySet<string> = new Set([
+const OPERATIONAL_ERRORS: ReadonlySet<string> = new Set([
   'ClientError',
   'StoreError',
   'ListenError',
@@ -20,36 +20,36 @@ const PLAIN_FAILURES: ReadonlySet<string> = new Set([
  * @param args The arguments after the program name.
  * @returns The exit code: 0 on success, 1 on failure, 2 for invalid arguments or settings.
  */
-export async function runCommand(args: readonly string[], world: CommandIo): Promise<number> {
+export async function runCommand(args: readonly string[], rawIo: CommandIo): Promise<number> {
   const io: CommandIo = {
-    ...world,
-    out: (text) => world.out(plainText(text)),
-    err: (text) => world.err(plainText(text)),
+    ...rawIo,
+    out: (text) => rawIo.out(escapeText(text)),
+    err: (text) => rawIo.err(escapeText(text)),
   };
   try {
     await buildProgram(io).parseAsync(args, { from: 'user' });
     return 0;
   } catch (error) {
-    return report(error, io);
+    return reportError(error, io);
   }
 }
 
-function report(error: unknown, io: CommandIo): number {
+function reportError(error: unknown, io: CommandIo): number {
   if (error instanceof CommanderError) {
     // Commander has already printed its message. It also throws for --help and --version.
-    return error.exitCode === 0 ? 0 : WRONGLY_ASKED;
+    return error.exitCode === 0 ? 0 : EXIT_USAGE;
   }
   if (error instanceof ConfigError) {
-    const count = error.faults.length;
+    const count = error.issues.length;
     io.err(`Invalid configuration (${count === 1 ? '1 error' : `${count} errors`}):\n`);
     for (const line of error.message.split('\n')) io.err(`  ${line}\n`);
-    return WRONGLY_ASKED;
+    return EXIT_USAGE;
   }
   if (error instanceof CommandError) {
     io.err(`${error.message}\n`);
     return error.exitCode;
   }
-  if (error instanceof Error && PLAIN_FAILURES.has(error.name)) {
+  if (error instanceof Error && OPERATIONAL_ERRORS.has(error.name)) {
     io.err(`${error.message}\n`);
     return 1;
   }

@@ -3,10 +3,10 @@ import { formatHostPort } from '../config/host-port.ts';
 import { VERSION } from '../lib/version.ts';
 import type { CommandIo, Started } from './command-io.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
-import { aborted, stopSignal } from './stop-signal.ts';
+import { stopSignal, waitForAbort } from './stop-signal.ts';
 
 /** The time allowed for closing resources after `stop.timeout.ms`, before a forced exit. */
-const CLOSING_MS = 5_000;
+const CLOSE_GRACE_MS = 5_000;
 
 /**
  * Runs a coordinator until the process receives a stop signal. Prints one line on standard output
@@ -20,44 +20,46 @@ export async function serve(flags: ConfigFlags, io: CommandIo): Promise<void> {
   const { log, flush } = io.createLogger(config.log, io);
   for (const warning of warnings) log.warn({}, warning);
   const signal = stopSignal(io);
-  let disarm = () => {};
+  let cancelForcedExit = () => {};
   signal.addEventListener('abort', () => {
     log.info(
       { timeoutMs: config.stopTimeoutMs },
       'Shutting down; send the signal again to exit immediately',
     );
-    const limitMs = config.stopTimeoutMs + CLOSING_MS;
-    disarm = io.after(limitMs, () => {
+    const limitMs = config.stopTimeoutMs + CLOSE_GRACE_MS;
+    cancelForcedExit = io.after(limitMs, () => {
       flush();
       io.err(`Shutdown did not finish within ${limitMs} ms; forcing exit\n`);
       io.exit(1);
     });
   });
   try {
-    const started = await io.startCoordinator(config, { log, signal });
+    const coordinator = await io.startCoordinator(config, { log, signal });
     try {
-      io.out(`Headgate ready on ${formatHostPort(started.address)}\n`);
-      log.info(placesOf(config, started), 'Ready');
-      if (io.isTerminal) io.err(whatNext(config, started));
-      await aborted(signal);
+      io.out(`Headgate ready on ${formatHostPort(coordinator.address)}\n`);
+      log.info(readyLogFields(config, coordinator), 'Ready');
+      if (io.isTerminal) io.err(formatNextSteps(config, coordinator));
+      await waitForAbort(signal);
     } finally {
-      await started.stop();
+      await coordinator.stop();
     }
     log.info({}, 'Stopped');
   } catch (error) {
     if (!signal.aborted || error !== signal.reason) throw error;
     log.info({}, 'Stopped before clients could be served');
   } finally {
-    disarm();
+    cancelForcedExit();
     flush();
   }
 }
 
-function placesOf(
+function readyLogFields(
   { store, upstream, behaviour }: Config,
   { address, adminAddress, nodeAddresses }: Started,
 ) {
-  const nodes = [...nodeAddresses].map(([id, place]) => `${id}=${formatHostPort(place)}`);
+  const nodes = [...nodeAddresses].map(
+    ([id, nodeAddress]) => `${id}=${formatHostPort(nodeAddress)}`,
+  );
   return {
     version: VERSION,
     address: formatHostPort(address),
@@ -69,14 +71,14 @@ function placesOf(
   };
 }
 
-function whatNext(config: Config, { address, adminAddress }: Started): string {
-  const kept =
+function formatNextSteps(config: Config, { address, adminAddress }: Started): string {
+  const storage =
     config.store.kind === 'memory' ? 'in memory (lost on exit)' : `in ${config.store.dataDir}`;
-  const place = formatHostPort(address);
+  const bootstrap = formatHostPort(address);
   const lines = [
     '',
-    `  Kafka clients   bootstrap.servers=${place}`,
-    `  Group state     ${kept}`,
+    `  Kafka clients   bootstrap.servers=${bootstrap}`,
+    `  Group state     ${storage}`,
     ...(adminAddress === undefined
       ? []
       : [`  Admin API       http://${formatHostPort(adminAddress)}/`]),
@@ -87,7 +89,7 @@ function whatNext(config: Config, { address, adminAddress }: Started): string {
       : []),
     '',
     '  Try these in another terminal:',
-    `    headgate groups list --bootstrap ${place}`,
+    `    headgate groups list --bootstrap ${bootstrap}`,
     '    headgate demo',
     '    headgate visualize group --out group.svg',
     '',

@@ -1,11 +1,11 @@
-import { plainEntry } from './plain-text.ts';
+import { escapeLine } from './plain-text.ts';
 
 /** Formats a left-aligned table without trailing spaces. Control characters in rows are escaped. */
-export function table(
+export function formatTable(
   headings: readonly string[],
   entries: readonly (readonly string[])[],
 ): string {
-  const rows = entries.map((row) => row.map(plainEntry));
+  const rows = entries.map((row) => row.map(escapeLine));
   const widths = headings.map((heading, column) =>
     rows.reduce((width, row) => Math.max(width, row[column]?.length ?? 0), heading.length),
   );
@@ -21,7 +21,8 @@ export function table(
 }
 
 /** Formats `--json` output, writing bigints as strings. */
-export function jsonText(value: unknown): string {
-  const plain = (_: string, inner: unknown) => (typeof inner === 'bigint' ? String(inner) : inner);
-  return `${JSON.stringify(value, plain, 2)}\n`;
+export function formatJson(value: unknown): string {
+  const replacer = (_: string, inner: unknown) =>
+    typeof inner === 'bigint' ? String(inner) : inner;
+  return `${JSON.stringify(value, replacer, 2)}\n`;
 }

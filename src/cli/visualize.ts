@@ -4,8 +4,8 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { type ChartModel, readChartModel } from '../charts/chart-model.ts';
 import { type ChartFormat, renderChart } from '../charts/render-chart.ts';
 import type { HostPort } from '../config/host-port.ts';
-import { askAdmin } from './admin-http.ts';
-import { CommandError, type CommandIo, WRONGLY_ASKED } from './command-io.ts';
+import { fetchAdmin } from './admin-http.ts';
+import { CommandError, type CommandIo, EXIT_USAGE } from './command-io.ts';
 
 export type VisualizeOptions = {
   readonly format: ChartFormat;
@@ -26,10 +26,10 @@ export async function visualize(
   if (chart === undefined) {
     const known = charts.map((candidate) => candidate.name).join(', ');
     throw new CommandError(`Unknown chart "${name}": expected one of ${known}`, {
-      exitCode: WRONGLY_ASKED,
+      exitCode: EXIT_USAGE,
     });
   }
-  const marks = group === undefined ? {} : await marksOf(chart, group, admin);
+  const marks = group === undefined ? {} : await fetchMarks(chart, group, admin);
   const text = await renderChart(readChartModel(chart, marks), format);
   if (out === undefined) {
     io.out(text);
@@ -43,8 +43,8 @@ export async function visualize(
   io.err(`Wrote the ${chart.name} chart to ${out}\n`);
 }
 
-async function marksOf({ name }: Chart, group: string, admin: HostPort) {
+async function fetchMarks({ name }: Chart, group: string, admin: HostPort) {
   const path = `/charts/${name}.json?group=${encodeURIComponent(group)}`;
-  const { marks } = await askAdmin<ChartModel>(admin, path);
+  const { marks } = await fetchAdmin<ChartModel>(admin, path);
   return marks;
 }

@@ -1,11 +1,11 @@
 /** Fetches, filters and formats the journal for `headgate groups why`. */
 
 import type { MovedTasks } from '../../machines/model/assignment-analysis.ts';
-import { namesWord } from '../admin/names-word.ts';
+import { containsWord } from '../admin/names-word.ts';
 import type { JournalResponse } from '../admin/views.ts';
 import type { HostPort } from '../config/host-port.ts';
-import { askAdmin } from './admin-http.ts';
-import { qualityText } from './quality-text.ts';
+import { fetchAdmin } from './admin-http.ts';
+import { formatQuality } from './quality-text.ts';
 
 type JournalEntry = JournalResponse['entries'][number];
 
@@ -19,7 +19,7 @@ export type WhyOptions = {
 };
 
 /** Fetches a group's matching journal entries, oldest first. */
-export async function askWhy(
+export async function fetchJournal(
   groupId: string,
   { admin, task, member, limit }: WhyOptions,
 ): Promise<JournalResponse> {
@@ -28,39 +28,43 @@ export async function askWhy(
   const word = task ?? member;
   if (word !== undefined) query.set('word', word);
   const path = `/groups/${encodeURIComponent(groupId)}/journal?${query}`;
-  const answer = await askAdmin<JournalResponse>(admin, path);
-  return { ...answer, entries: answer.entries.flatMap((entry) => narrowed(entry, task, member)) };
+  const response = await fetchAdmin<JournalResponse>(admin, path);
+  return {
+    ...response,
+    entries: response.entries.flatMap((entry) => filterEntry(entry, task, member)),
+  };
 }
 
 /** Returns the entry reduced to the lines about `task`, or nothing if it fails either filter. */
-function narrowed(
+function filterEntry(
   entry: JournalEntry,
   task: string | undefined,
   member: string | undefined,
 ): readonly JournalEntry[] {
-  const isAbout =
+  const matchesMember =
     member === undefined ||
     entry.memberId === member ||
-    entry.because.some((line) => namesWord(line, member)) ||
-    entry.report?.moves.some(({ said }) => namesWord(said, member)) === true;
-  if (!isAbout) return [];
+    entry.because.some((line) => containsWord(line, member)) ||
+    entry.report?.moves.some(({ said }) => containsWord(said, member)) === true;
+  if (!matchesMember) return [];
   if (task === undefined) return [entry];
-  const narrow = aboutTask(entry, task);
-  return narrow.because.length > 0 ? [narrow] : [];
+  const filtered = filterByTask(entry, task);
+  return filtered.because.length > 0 ? [filtered] : [];
 }
 
 /**
  * Reduces an entry to one task. The explanation of a large assignment is truncated, so a line is
  * generated from the report for any move that the explanation omits.
  */
-function aboutTask(entry: JournalEntry, task: string): JournalEntry {
-  const because = entry.because.filter((line) => namesWord(line, task));
+function filterByTask(entry: JournalEntry, task: string): JournalEntry {
+  const because = entry.because.filter((line) => containsWord(line, task));
   const { report } = entry;
   if (report === undefined) return { ...entry, because };
   const moves = report.moves.filter(({ tasks }) => tasks.includes(task));
-  const isSaid = ({ role }: MovedTasks): boolean => because.some((line) => roleOf(line) === role);
+  const isExplained = ({ role }: MovedTasks): boolean =>
+    because.some((line) => roleOf(line) === role);
   const lines = moves
-    .filter((move) => !isSaid(move))
+    .filter((move) => !isExplained(move))
     .map(({ role, said }) => `${role === 'standby' ? 'standby of ' : ''}${task} ${said}`)
     .map((line) => `Target of epoch ${entry.assignmentEpoch}: ${line}`);
   return { ...entry, because: [...because, ...lines], report: { ...report, moves } };
@@ -68,21 +72,21 @@ function aboutTask(entry: JournalEntry, task: string): JournalEntry {
 
 /** Returns the role that a target assignment line describes, or undefined for any other line. */
 function roleOf(line: string): MovedTasks['role'] | undefined {
-  const [, words] = /^Target of epoch \d+: (.*)/s.exec(line) ?? [];
-  if (words === undefined) return undefined;
-  return /^standbys? of /.test(words) ? 'standby' : 'active';
+  const [, text] = /^Target of epoch \d+: (.*)/s.exec(line) ?? [];
+  if (text === undefined) return undefined;
+  return /^standbys? of /.test(text) ? 'standby' : 'active';
 }
 
 /** Formats each entry as a heading followed by its indented explanation. */
-export function whyText(
+export function formatJournal(
   entries: readonly JournalEntry[],
-  { whole = true }: { readonly whole?: boolean } = {},
+  { showQuality = true }: { readonly showQuality?: boolean } = {},
 ): string {
-  return entries.map((entry) => entryText(entry, whole)).join('');
+  return entries.map((entry) => formatEntry(entry, showQuality)).join('');
 }
 
 /** Describes the event that caused an entry. */
-function causeText(cause: string, memberId: string | null): string {
+function formatCause(cause: string, memberId: string | null): string {
   if (memberId === null) return cause;
   if (cause === 'target ready') return `target assignment ready (triggered by ${memberId})`;
   if (cause === 'session expired') return `session timeout of ${memberId}`;
@@ -91,11 +95,12 @@ function causeText(cause: string, memberId: string | null): string {
   return `${cause} from ${memberId}`;
 }
 
-function entryText(entry: JournalEntry, whole: boolean): string {
+function formatEntry(entry: JournalEntry, showQuality: boolean): string {
   const { atMs, cause, memberId, state, groupEpoch, assignmentEpoch, because, report } = entry;
   const time = new Date(atMs).toISOString().replace('T', ' ').replace('Z', '');
   const target = assignmentEpoch === groupEpoch ? '' : `, assignment epoch ${assignmentEpoch}`;
-  const head = `${time}  ${causeText(cause, memberId)}: state ${state}, group epoch ${groupEpoch}${target}\n`;
-  const quality = whole && report !== undefined ? [`Quality: ${qualityText(report.figures)}`] : [];
-  return head + [...because, ...quality].map((line) => `    ${line}\n`).join('');
+  const heading = `${time}  ${formatCause(cause, memberId)}: state ${state}, group epoch ${groupEpoch}${target}\n`;
+  const quality =
+    showQuality && report !== undefined ? [`Quality: ${formatQuality(report.figures)}`] : [];
+  return heading + [...because, ...quality].map((line) => `    ${line}\n`).join('');
 }

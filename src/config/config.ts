@@ -3,7 +3,7 @@ import { dirname, resolve } from 'node:path';
 import type { BrokerGroupSettings } from '../../machines/config/group-config.ts';
 import { type Behaviour, resolveBehaviour } from '../../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../../machines/model/settings.ts';
-import { type AssignorModule, modulesIn } from './assignor-modules.ts';
+import { type AssignorModule, resolveModulePaths } from './assignor-modules.ts';
 import { brokerGroupSettings } from './broker-group-settings.ts';
 import { rows, type SettingName, type SettingValues, settingNames } from './definitions.ts';
 import type { GatewayAddresses } from './headgate-settings.ts';
@@ -110,7 +110,7 @@ export function buildConfig(
   },
 ): Config {
   const { sourceOf, file = '' } = origin;
-  const modulesFrom = sourceOf('assignors.modules') === 'file' ? dirname(file) : '.';
+  const modulesDirectory = sourceOf('assignors.modules') === 'file' ? dirname(file) : '.';
   const adminPort = values['admin.port'];
   return {
     behaviour: resolveBehaviour(values['protocol.profile'], {
@@ -123,7 +123,7 @@ export function buildConfig(
     admin: adminPort === 'off' ? undefined : { host: values['admin.host'], port: adminPort },
     store: { kind: values.store, dataDir: resolve(values['data.dir']) },
     identity: { clusterId: values['cluster.id'], nodeId: values['node.id'] },
-    upstream: upstreamOf(values),
+    upstream: buildUpstreamConfig(values),
     server: {
       connectionsMax: values['connections.max'],
       connectionIdleMs: values['connection.idle.ms'],
@@ -139,7 +139,7 @@ export function buildConfig(
     assignor: {
       threads: values['assignor.threads'] ?? Math.max(1, availableParallelism() - 1),
       runTimeoutMs: values['assignor.run.timeout.ms'],
-      modules: modulesIn(modulesFrom, values['assignors.modules']),
+      modules: resolveModulePaths(modulesDirectory, values['assignors.modules']),
       moduleTimeoutMs: values['assignor.module.timeout.ms'],
       moduleMemoryMaxBytes: values['assignor.module.memory.max.bytes'],
     },
@@ -173,7 +173,7 @@ export function buildConfig(
   };
 }
 
-function upstreamOf(values: SettingValues): UpstreamConfig | undefined {
+function buildUpstreamConfig(values: SettingValues): UpstreamConfig | undefined {
   const bootstrapServers = values['upstream.bootstrap.servers'];
   if (bootstrapServers === undefined) return undefined;
   return {

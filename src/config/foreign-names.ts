@@ -135,6 +135,6 @@ const known = new Set(foreignNames);
  * Tests for a Kafka broker setting that Headgate ignores, including the prefixed forms
  * `listener.name.<name>.<setting>` and `config.providers.<name>.<setting>`.
  */
-export function isForeignName(key: string): boolean {
+export function isIgnoredSetting(key: string): boolean {
   return known.has(key) || /^(listener\.name|config\.providers)\.[^.]+\..+/.test(key);
 }

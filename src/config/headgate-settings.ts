@@ -1,8 +1,8 @@
 import {
   ALLOWED_MODULES,
-  faultInModules,
-  readAssignorModules,
-  writeAssignorModules,
+  findModulesError,
+  formatAssignorModules,
+  parseAssignorModules,
 } from './assignor-modules.ts';
 import { formatHostPort, type HostPort, parseHostPort } from './host-port.ts';
 import { choice, flag, int, long, optional, required, type Setting, splitList } from './setting.ts';
@@ -14,14 +14,14 @@ const port = { min: 0, max: 65_535 };
 
 const host = {
   allowed: 'a host name or IP address',
-  read: (text: string) => (/^[^\s,=/]+$/.test(text) ? text : undefined),
+  parse: (text: string) => (/^[^\s,=/]+$/.test(text) ? text : undefined),
 };
 
-function wholeNumber(min: number, max: number) {
+function integerRange(min: number, max: number) {
   return {
     type: 'int',
     allowed: `an integer from ${min} to ${max}`,
-    read: (text: string) => {
+    parse: (text: string) => {
       const value = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN;
       return value >= min && value <= max ? value : undefined;
     },
@@ -31,31 +31,32 @@ function wholeNumber(min: number, max: number) {
 /** `off` disables the admin server. */
 export type AdminPort = number | 'off';
 
-function readAdminPort(text: string): AdminPort | undefined {
-  return text.toLowerCase() === 'off' ? 'off' : wholeNumber(0, port.max).read(text);
+function parseAdminPort(text: string): AdminPort | undefined {
+  return text.toLowerCase() === 'off' ? 'off' : integerRange(0, port.max).parse(text);
 }
 
-function readHostPorts(text: string): readonly HostPort[] | undefined {
-  const places = splitList(text).map(parseHostPort);
-  return places.every((place) => place !== undefined && place.port > 0)
-    ? (places as readonly HostPort[])
+function parseHostPorts(text: string): readonly HostPort[] | undefined {
+  const addresses = splitList(text).map(parseHostPort);
+  return addresses.every((address) => address !== undefined && address.port > 0)
+    ? (addresses as readonly HostPort[])
     : undefined;
 }
 
 /** The gateway's address for each upstream node id. */
 export type GatewayAddresses = ReadonlyMap<number, HostPort>;
 
-function readGatewayAddresses(text: string): GatewayAddresses | undefined {
+function parseGatewayAddresses(text: string): GatewayAddresses | undefined {
   const addresses = new Map<number, HostPort>();
-  const places = new Set<string>();
+  const usedAddresses = new Set<string>();
   for (const entry of splitList(text)) {
-    const [, id, place = ''] = /^(\d{1,10})=(.+)$/.exec(entry) ?? [];
-    const address = parseHostPort(place);
+    const [, id, addressText = ''] = /^(\d{1,10})=(.+)$/.exec(entry) ?? [];
+    const address = parseHostPort(addressText);
     const nodeId = Number(id);
     if (id === undefined || address === undefined || nodeId > INT_MAX) return undefined;
-    if (addresses.has(nodeId) || (address.port > 0 && places.has(place))) return undefined;
+    if (addresses.has(nodeId) || (address.port > 0 && usedAddresses.has(addressText)))
+      return undefined;
     addresses.set(nodeId, address);
-    places.add(place);
+    usedAddresses.add(addressText);
   }
   return addresses;
 }
@@ -95,16 +96,16 @@ export const headgateSettings = {
   ),
   'assignor.run.timeout.ms': int(30_000, ms, 'The time limit for computing an assignment.'),
   'assignor.threads': optional(
-    wholeNumber(1, 1_024),
+    integerRange(1, 1_024),
     'The number of worker threads that compute assignments. Defaults to the number of CPU cores minus one, and at least one.',
   ),
   'assignors.modules': optional(
     {
       type: 'list',
       allowed: ALLOWED_MODULES,
-      read: readAssignorModules,
-      write: writeAssignorModules,
-      wrongPart: faultInModules,
+      parse: parseAssignorModules,
+      format: formatAssignorModules,
+      diagnose: findModulesError,
     },
     'The custom assignors to load, as ES modules (see docs/custom-assignors.md). Paths in the properties file are relative to that file; others are relative to the working directory.',
   ),
@@ -144,15 +145,15 @@ export const headgateSettings = {
     'The host advertised to clients. Defaults to the listening address.',
   ),
   'advertised.port': optional(
-    wholeNumber(1, port.max),
+    integerRange(1, port.max),
     'The port advertised to clients. Defaults to the listening port.',
   ),
   'upstream.bootstrap.servers': optional(
     {
       type: 'list',
       allowed: 'a comma-separated list of host:port pairs',
-      read: readHostPorts,
-      write: (places) => places.map(formatHostPort).join(','),
+      parse: parseHostPorts,
+      format: (addresses) => addresses.map(formatHostPort).join(','),
     },
     'The bootstrap servers of the upstream Kafka cluster. If set, Headgate runs as a gateway; otherwise it runs standalone.',
   ),
@@ -176,16 +177,16 @@ export const headgateSettings = {
       type: 'list',
       allowed:
         'a comma-separated list of node=host:port entries with unique node ids and addresses',
-      read: readGatewayAddresses,
-      write: (addresses) =>
-        [...addresses].map(([id, place]) => `${id}=${formatHostPort(place)}`).join(','),
+      parse: parseGatewayAddresses,
+      format: (addresses) =>
+        [...addresses].map(([id, address]) => `${id}=${formatHostPort(address)}`).join(','),
     },
     'The gateway address for each upstream node id. Unlisted nodes use the ports after the client port, in order of discovery.',
   ),
   'admin.host': required('127.0.0.1', host, 'The address to listen on for the admin API.'),
   'admin.port': required<AdminPort>(
     10_093,
-    { type: 'int', allowed: 'an integer from 0 to 65535, or off', read: readAdminPort },
+    { type: 'int', allowed: 'an integer from 0 to 65535, or off', parse: parseAdminPort },
     'The port of the admin API, which serves metrics, health checks, group state and the journal. Set to "off" to disable it.',
   ),
   store: choice(
@@ -196,13 +197,13 @@ export const headgateSettings = {
   ),
   'data.dir': required(
     './headgate-data',
-    { allowed: 'a directory path', read: (text) => (text.includes('\0') ? undefined : text) },
+    { allowed: 'a directory path', parse: (text) => (text.includes('\0') ? undefined : text) },
     'The directory of the store. A relative path is always resolved against the working directory.',
   ),
   'cluster.id': optional(
     {
       allowed: 'letters, digits, "_" and "-"',
-      read: (text) => (/^[\w-]{1,255}$/.test(text) ? text : undefined),
+      parse: (text) => (/^[\w-]{1,255}$/.test(text) ? text : undefined),
     },
     'The cluster id in standalone mode. If unset, an id is generated on the first start and stored.',
   ),

@@ -1,5 +1,5 @@
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
-import { choice, flag, int, int64, list, long, optional, orList, type Setting } from './setting.ts';
+import { choice, flag, int, int64, list, long, optional, type Setting } from './setting.ts';
 
 const INT_MAX = 2 ** 31 - 1;
 const ms = { unit: 'ms', min: 1 };
@@ -111,7 +111,7 @@ export const streamsSettings = {
     {
       type: 'class',
       allowed: 'a supported plugin class (there are none yet)',
-      read: () => undefined,
+      parse: () => undefined,
     },
     'The plugin that stores topology descriptions (KIP-1331). Not supported yet, so it must be empty.',
   ),
@@ -121,7 +121,7 @@ export const streamsSettings = {
 export const brokerSettings = {
   'group.coordinator.rebalance.protocols': list(
     ['classic', 'consumer', 'streams'],
-    { words: ['classic', 'consumer', 'share', 'streams'], notEmpty: true },
+    { choices: ['classic', 'consumer', 'share', 'streams'], notEmpty: true },
     'The enabled group protocols. Streams group requests are rejected unless the list includes streams.',
   ),
   'group.coordinator.threads': int(

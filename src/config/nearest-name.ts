@@ -2,13 +2,13 @@
  * Suggests the closest name to a misspelled one, ignoring case and preferring the first on a tie.
  * Returns undefined if every edit distance exceeds a third of the input's length.
  */
-export function nearestName(misspelt: string, names: readonly string[]): string | undefined {
+export function nearestName(input: string, names: readonly string[]): string | undefined {
   let best: string | undefined;
-  let bestDistance = Math.floor(misspelt.length / 3) + 1;
+  let bestDistance = Math.floor(input.length / 3) + 1;
   for (const name of names) {
     // The length difference is a lower bound on the distance and rules out most names cheaply.
-    if (Math.abs(name.length - misspelt.length) >= bestDistance) continue;
-    const distance = editDistance(misspelt.toLowerCase(), name.toLowerCase());
+    if (Math.abs(name.length - input.length) >= bestDistance) continue;
+    const distance = editDistance(input.toLowerCase(), name.toLowerCase());
     if (distance < bestDistance) {
       best = name;
       bestDistance = distance;
@@ -20,7 +20,7 @@ export function nearestName(misspelt: string, names: readonly string[]): string 
 /** Counts insertions, deletions, substitutions and adjacent swaps (optimal string alignment). */
 export function editDistance(from: string, to: string): number {
   let beforeLast: number[] = [];
-  let last = Array.from({ length: to.length + 1 }, (_, at) => at);
+  let last = Array.from({ length: to.length + 1 }, (_, index) => index);
   for (let row = 1; row <= from.length; row++) {
     const current = [row];
     for (let column = 1; column <= to.length; column++) {

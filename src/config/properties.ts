@@ -19,9 +19,9 @@ export function parseProperties(text: string): ReadonlyMap<string, string> {
   const entries = new Map<string, string>();
   for (const { line, content } of logicalLines(text)) {
     const keyEnd = endOfKey(content);
-    const key = unescaped(content.slice(0, keyEnd), line);
+    const key = decodeEscapes(content.slice(0, keyEnd), line);
     const value = content.slice(keyEnd).replace(/^[ \t\f]*[=:]?[ \t\f]*/, '');
-    entries.set(key, unescaped(value, line));
+    entries.set(key, decodeEscapes(value, line));
   }
   return entries;
 }
@@ -31,13 +31,13 @@ type LogicalLine = { readonly line: number; readonly content: string };
 /** Joins continued lines and skips comments and blank lines. `line` is where each one starts. */
 function* logicalLines(text: string): Iterable<LogicalLine> {
   const lines = text.split(/\r\n|\r|\n/);
-  for (let at = 0; at < lines.length; at++) {
-    const first = at;
-    let content = withoutIndent(lines[at]);
+  for (let index = 0; index < lines.length; index++) {
+    const first = index;
+    let content = withoutIndent(lines[index]);
     if (content === '' || content.startsWith('#') || content.startsWith('!')) continue;
-    while (endsOpen(content)) {
-      at++;
-      content = content.slice(0, -1) + withoutIndent(lines[at]);
+    while (hasContinuation(content)) {
+      index++;
+      content = content.slice(0, -1) + withoutIndent(lines[index]);
     }
     yield { line: first + 1, content };
   }
@@ -48,29 +48,29 @@ function withoutIndent(line: string | undefined): string {
 }
 
 /** An odd number of trailing backslashes escapes the line break. */
-function endsOpen(content: string): boolean {
+function hasContinuation(content: string): boolean {
   const backslashes = /\\*$/.exec(content)?.[0].length ?? 0;
   return backslashes % 2 === 1;
 }
 
 function endOfKey(content: string): number {
-  for (let at = 0; at < content.length; at++) {
-    const character = content.charAt(at);
-    if (character === '\\') at++;
-    else if (' \t\f=:'.includes(character)) return at;
+  for (let index = 0; index < content.length; index++) {
+    const character = content.charAt(index);
+    if (character === '\\') index++;
+    else if (' \t\f=:'.includes(character)) return index;
   }
   return content.length;
 }
 
 const ESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f: '\f' };
 
-function unescaped(text: string, line: number): string {
-  return text.replace(/\\(u([0-9a-fA-F]{4})?|.)/gs, (whole, escaped: string, digits?: string) => {
+function decodeEscapes(text: string, line: number): string {
+  return text.replace(/\\(u([0-9a-fA-F]{4})?|.)/gs, (match, escaped: string, digits?: string) => {
     if (digits !== undefined) return String.fromCharCode(Number.parseInt(digits, 16));
     if (escaped === 'u') {
       throw new PropertiesError(
         line,
-        `Escape "${whole}" must be followed by four hexadecimal digits`,
+        `Escape "${match}" must be followed by four hexadecimal digits`,
       );
     }
     return ESCAPES[escaped] ?? escaped;

@@ -2,37 +2,41 @@ import { ASSIGNORS } from '../../machines/model/assignors.ts';
 import { rows, type SettingName, type SettingValues } from './definitions.ts';
 
 /** A constraint between settings that are each valid on their own. */
-type Relation = {
+type Constraint = {
   /** A violation is reported against the first key. */
   readonly keys: readonly [SettingName, ...SettingName[]];
   readonly holds: (values: SettingValues) => boolean;
   /** Completes the phrase "expected ...". */
-  readonly wanted: string;
+  readonly expected: string;
   /** Identifies the invalid part of the value. */
-  readonly wrongPart?: (values: SettingValues) => string | undefined;
+  readonly diagnose?: (values: SettingValues) => string | undefined;
 };
 
-type NumberName = {
+type NumericSettingName = {
   [Name in SettingName]: SettingValues[Name] extends number ? Name : never;
 }[SettingName];
 
-function atMost(key: NumberName, limit: NumberName): Relation {
+function atMost(key: NumericSettingName, limit: NumericSettingName): Constraint {
   return {
     keys: [key, limit],
     holds: (values) => values[key] <= values[limit],
-    wanted: `at most ${limit}`,
+    expected: `at most ${limit}`,
   };
 }
 
-function atLeast(key: NumberName, limit: NumberName): Relation {
+function atLeast(key: NumericSettingName, limit: NumericSettingName): Constraint {
   return {
     keys: [key, limit],
     holds: (values) => values[key] >= values[limit],
-    wanted: `at least ${limit}`,
+    expected: `at least ${limit}`,
   };
 }
 
-function between(key: NumberName, min: NumberName, max: NumberName): readonly Relation[] {
+function between(
+  key: NumericSettingName,
+  min: NumericSettingName,
+  max: NumericSettingName,
+): readonly Constraint[] {
   return [atMost(min, max), atLeast(key, min), atMost(key, max)];
 }
 
@@ -40,17 +44,17 @@ function between(key: NumberName, min: NumberName, max: NumberName): readonly Re
 const WILDCARDS: readonly string[] = ['0.0.0.0', '::'];
 
 /** Returns the first listed assignor that is neither built in nor in `assignors.modules`. */
-function unknownAssignor(values: SettingValues): string | undefined {
-  const own = values['assignors.modules']?.map(({ name }) => name) ?? [];
-  const known: readonly string[] = [...ASSIGNORS, ...own];
+function findUnknownAssignor(values: SettingValues): string | undefined {
+  const custom = values['assignors.modules']?.map(({ name }) => name) ?? [];
+  const known: readonly string[] = [...ASSIGNORS, ...custom];
   return values['group.streams.assignors'].find((name) => !known.includes(name));
 }
 
-const relations: readonly Relation[] = [
+const constraints: readonly Constraint[] = [
   {
     keys: ['host', 'advertised.host'],
     holds: (values) => values['advertised.host'] !== undefined || !WILDCARDS.includes(values.host),
-    wanted: 'a non-wildcard address, or a value for advertised.host',
+    expected: 'a non-wildcard address, or a value for advertised.host',
   },
   {
     keys: ['admin.port', 'port'],
@@ -58,7 +62,7 @@ const relations: readonly Relation[] = [
       values.port === 0 ||
       values['admin.port'] !== values.port ||
       values['admin.host'] !== values.host,
-    wanted: 'a port other than the client port',
+    expected: 'a port other than the client port',
   },
   ...between(
     'group.streams.session.timeout.ms',
@@ -74,7 +78,7 @@ const relations: readonly Relation[] = [
     keys: ['group.streams.heartbeat.interval.ms', 'group.streams.session.timeout.ms'],
     holds: (values) =>
       values['group.streams.heartbeat.interval.ms'] < values['group.streams.session.timeout.ms'],
-    wanted: 'less than group.streams.session.timeout.ms',
+    expected: 'less than group.streams.session.timeout.ms',
   },
   atMost('group.streams.num.standby.replicas', 'group.streams.max.standby.replicas'),
   ...between(
@@ -86,37 +90,37 @@ const relations: readonly Relation[] = [
   atMost('group.streams.num.warmup.replicas', 'group.streams.max.warmup.replicas'),
   {
     keys: ['group.streams.assignors', 'assignors.modules'],
-    holds: (values) => unknownAssignor(values) === undefined,
-    wanted: rows['group.streams.assignors'].allowed,
-    wrongPart: (values) => `unknown assignor "${unknownAssignor(values)}"`,
+    holds: (values) => findUnknownAssignor(values) === undefined,
+    expected: rows['group.streams.assignors'].allowed,
+    diagnose: (values) => `unknown assignor "${findUnknownAssignor(values)}"`,
   },
 ];
 
 /** A violated constraint between settings. */
-export type Contradiction = {
+export type SettingConflict = {
   /** The conflict is reported against the first key. */
-  readonly keys: Relation['keys'];
+  readonly keys: Constraint['keys'];
   /** The formatted value of the first key, or null if it is unset. */
   readonly seen: string | null;
   /** Completes the phrase "expected ..." and includes the values of the other keys. */
   readonly wanted: string;
   /** Identifies the invalid part of the value. */
-  readonly wrongPart: string | undefined;
+  readonly detail: string | undefined;
 };
 
 /** Checks the constraints between settings and returns every violation. */
-export function contradictionsIn(values: SettingValues): readonly Contradiction[] {
-  return relations
+export function contradictionsIn(values: SettingValues): readonly SettingConflict[] {
+  return constraints
     .filter(({ holds }) => !holds(values))
-    .map(({ keys, wanted, wrongPart }) => {
+    .map(({ keys, expected, diagnose }): SettingConflict => {
       const [name, ...others] = keys;
       const limits = others.map((other) => rows[other].format(values[other]) ?? 'not set');
-      const seen = rows[name].format(values[name]);
+      const actual = rows[name].format(values[name]);
       return {
         keys,
-        seen,
-        wanted: `${wanted} (${limits.join(', ')})`,
-        wrongPart: wrongPart?.(values),
+        seen: actual,
+        wanted: `${expected} (${limits.join(', ')})`,
+        detail: diagnose?.(values),
       };
     });
 }

@@ -8,7 +8,7 @@ import {
   type SettingValues,
   settingNames,
 } from './definitions.ts';
-import { foreignNames, isForeignName } from './foreign-names.ts';
+import { foreignNames, isIgnoredSetting } from './foreign-names.ts';
 import { nearestName } from './nearest-name.ts';
 import { PropertiesError, parseProperties } from './properties.ts';
 import { contradictionsIn } from './relations.ts';
@@ -23,19 +23,19 @@ export type ConfigInput = {
 };
 
 /** One error in the configuration. */
-export type ConfigFault = {
+export type ConfigIssue = {
   /** The setting's name as the user wrote it. */
   readonly key: string;
   /** `command line`, `environment`, `default` or the path of the properties file. */
-  readonly where: string;
+  readonly location: string;
   /** Null if the error does not concern a value. */
-  readonly seen: string | null;
+  readonly actual: string | null;
 } & (
   | {
       /** Completes the phrase "expected ...". */
-      readonly wanted: string;
+      readonly expected: string;
       /** Identifies the invalid part of the value. */
-      readonly wrongPart?: string | undefined;
+      readonly detail?: string | undefined;
     }
   | {
       /** Describes an error that a different value would not fix. */
@@ -46,24 +46,20 @@ export type ConfigFault = {
 /** An invalid configuration. The message has one line per issue. */
 export class ConfigError extends Error {
   override readonly name = 'ConfigError';
-  readonly faults: readonly ConfigFault[];
-  constructor(faults: readonly ConfigFault[]) {
-    super(faults.map(faultText).join('\n'));
-    this.faults = faults;
+  readonly issues: readonly ConfigIssue[];
+  constructor(issues: readonly ConfigIssue[]) {
+    super(issues.map(formatIssue).join('\n'));
+    this.issues = issues;
   }
 }
 
-export function faultText(fault: ConfigFault): string {
-  const { key, where, seen } = fault;
-  const value = seen === null ? '' : ` = ${JSON.stringify(seen)}`;
-  return `${key}${value} (${where}): ${'reason' in fault ? fault.reason : wantedText(fault)}`;
-}
-
-function wantedText({
-  wanted,
-  wrongPart,
-}: Pick<Extract<ConfigFault, { wanted: string }>, 'wanted' | 'wrongPart'>): string {
-  return wrongPart === undefined ? `expected ${wanted}` : `${wrongPart}; expected ${wanted}`;
+export function formatIssue(issue: ConfigIssue): string {
+  const { key, location, actual } = issue;
+  const value = actual === null ? '' : ` = ${JSON.stringify(actual)}`;
+  const prefix = `${key}${value} (${location})`;
+  if ('reason' in issue) return `${prefix}: ${issue.reason}`;
+  const detail = issue.detail === undefined ? '' : `${issue.detail}; `;
+  return `${prefix}: ${detail}expected ${issue.expected}`;
 }
 
 /**
@@ -77,32 +73,32 @@ export function resolveConfig(input: ConfigInput): {
   readonly config: Config;
   readonly warnings: readonly string[];
 } {
-  const faults: ConfigFault[] = [];
-  const foreign = new Set<string>();
-  const found = new Map<SettingName, Entry>();
+  const issues: ConfigIssue[] = [];
+  const ignored = new Set<string>();
+  const entries = new Map<SettingName, Entry>();
   // Later sources override earlier ones. Overridden values are validated too, so that removing an
   // override cannot reveal an error.
   for (const entry of [
-    ...fileEntries(input.properties, faults),
+    ...fileEntries(input.properties, issues),
     ...environmentEntries(input.environment ?? {}),
     ...flagEntries(input.flags ?? {}),
   ]) {
-    if (isSettingName(entry.name)) found.set(entry.name, checked(entry, entry.name, faults));
-    else if (isForeignName(entry.name)) foreign.add(entry.key);
-    else faults.push(unknownFault(entry));
+    if (isSettingName(entry.name)) entries.set(entry.name, parseEntry(entry, entry.name, issues));
+    else if (isIgnoredSetting(entry.name)) ignored.add(entry.key);
+    else issues.push(unknownSettingIssue(entry));
   }
-  const values = valuesFrom(found);
-  faults.push(...contradictions(values, found));
-  if (faults.length > 0) throw new ConfigError(faults);
+  const values = resolveValues(entries);
+  issues.push(...conflictIssues(values, entries));
+  if (issues.length > 0) throw new ConfigError(issues);
   return {
     config: buildConfig(values, {
-      sourceOf: (name) => found.get(name)?.source ?? 'default',
+      sourceOf: (name) => entries.get(name)?.source ?? 'default',
       file: input.properties?.file,
     }),
     warnings:
-      foreign.size === 0
+      ignored.size === 0
         ? []
-        : [`Ignoring Kafka settings that do not apply to Headgate: ${sorted(foreign)}`],
+        : [`Ignoring Kafka settings that do not apply to Headgate: ${formatNames(ignored)}`],
   };
 }
 
@@ -112,32 +108,32 @@ type Entry = {
   readonly key: string;
   readonly text: string;
   readonly source: ConfigSource;
-  readonly where: string;
+  readonly location: string;
   /** Undefined before parsing, and if the text is invalid. */
   readonly parsed?: { readonly value: unknown } | undefined;
 };
 
 function* fileEntries(
   properties: ConfigInput['properties'],
-  faults: ConfigFault[],
+  issues: ConfigIssue[],
 ): Iterable<Entry> {
   if (properties === undefined) return;
   const { file, text } = properties;
   try {
     for (const [name, value] of parseProperties(text)) {
-      yield { name, key: name, text: value, source: 'file', where: file };
+      yield { name, key: name, text: value, source: 'file', location: file };
     }
   } catch (error) {
     if (!(error instanceof PropertiesError)) throw error;
-    const where = `${file}, line ${error.line}`;
-    faults.push({ key: 'Syntax error', where, seen: null, reason: error.message });
+    const location = `${file}, line ${error.line}`;
+    issues.push({ key: 'Syntax error', location, actual: null, reason: error.message });
   }
 }
 
-const PREFIX = 'HEADGATE_';
+const ENVIRONMENT_PREFIX = 'HEADGATE_';
 
 function environmentKey(name: string): string {
-  return PREFIX + name.toUpperCase().replaceAll('.', '_');
+  return ENVIRONMENT_PREFIX + name.toUpperCase().replaceAll('.', '_');
 }
 
 const nameByEnvironmentKey = new Map<string, string>(
@@ -148,96 +144,96 @@ function* environmentEntries(
   environment: NonNullable<ConfigInput['environment']>,
 ): Iterable<Entry> {
   for (const [key, text] of Object.entries(environment)) {
-    if (!key.startsWith(PREFIX) || text === undefined) continue;
-    const guess = key.slice(PREFIX.length).toLowerCase().replaceAll('_', '.');
+    if (!key.startsWith(ENVIRONMENT_PREFIX) || text === undefined) continue;
+    const guess = key.slice(ENVIRONMENT_PREFIX.length).toLowerCase().replaceAll('_', '.');
     const name = nameByEnvironmentKey.get(key) ?? guess;
-    yield { name, key, text, source: 'environment', where: 'environment' };
+    yield { name, key, text, source: 'environment', location: 'environment' };
   }
 }
 
 function* flagEntries(flags: NonNullable<ConfigInput['flags']>): Iterable<Entry> {
   const entries = Symbol.iterator in flags ? flags : Object.entries(flags);
   for (const [name, text] of entries) {
-    yield { name, key: name, text, source: 'flag', where: 'command line' };
+    yield { name, key: name, text, source: 'flag', location: 'command line' };
   }
 }
 
-function checked(entry: Entry, name: SettingName, faults: ConfigFault[]): Entry {
-  const row = rows[name];
-  const parsed = row.parse(entry.text.trim());
+function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[]): Entry {
+  const setting = rows[name];
+  const parsed = setting.parse(entry.text.trim());
   if (parsed === undefined) {
-    const { key, where, text } = entry;
-    const unit = row.unit === undefined ? '' : ` (${row.unit})`;
-    const wrongPart = row.wrongPart?.(text.trim());
-    faults.push({ key, where, seen: text, wanted: row.allowed + unit, wrongPart });
+    const { key, location, text } = entry;
+    const unit = setting.unit === undefined ? '' : ` (${setting.unit})`;
+    const detail = setting.diagnose?.(text.trim());
+    issues.push({ key, location, actual: text, expected: setting.allowed + unit, detail });
   }
   return { ...entry, parsed };
 }
 
 /** Two-segment prefixes that several settings share, such as `group.streams.`. */
-const families: readonly string[] = [
+const commonPrefixes: readonly string[] = [
   ...new Set(settingNames.flatMap((name) => /^.+?\..+?\./.exec(name) ?? [])),
-].filter((family) => settingNames.filter((name) => name.startsWith(family)).length > 1);
+].filter((prefix) => settingNames.filter((name) => name.startsWith(prefix)).length > 1);
 
-function unknownFault({ key, name, where, text, source }: Entry): ConfigFault {
-  const ofGroups = groupConfigs.get(name);
-  if (ofGroups !== undefined) {
-    const { brokerConfig } = ofGroups;
-    const forAll = isSettingName(brokerConfig) ? `, or set ${brokerConfig} for all groups` : '';
-    const reason = `this is a per-group setting. Use "headgate groups config GROUP --set"${forAll}.`;
-    return { key, where, seen: text, reason };
+function unknownSettingIssue({ key, name, location, text, source }: Entry): ConfigIssue {
+  const groupConfig = groupConfigs.get(name);
+  if (groupConfig !== undefined) {
+    const { brokerConfig } = groupConfig;
+    const brokerHint = isSettingName(brokerConfig) ? `, or set ${brokerConfig} for all groups` : '';
+    const reason = `this is a per-group setting. Use "headgate groups config GROUP --set"${brokerHint}.`;
+    return { key, location, actual: text, reason };
   }
-  const written = source === 'environment' ? environmentKey : (known: string) => known;
+  const formatName = source === 'environment' ? environmentKey : (known: string) => known;
   const nearest = nearestName(name, settingNames) ?? nearestName(name, foreignNames);
-  const family = nearestName(/^.+?\..+?\./.exec(name)?.[0] ?? '', families);
+  const prefix = nearestName(/^.+?\..+?\./.exec(name)?.[0] ?? '', commonPrefixes);
   const hint =
     nearest !== undefined
-      ? `. Did you mean ${written(nearest)}?`
-      : family !== undefined
-        ? `. Did you mean a name that starts with "${written(family)}"?`
+      ? `. Did you mean ${formatName(nearest)}?`
+      : prefix !== undefined
+        ? `. Did you mean a name that starts with "${formatName(prefix)}"?`
         : '';
-  return { key, where, seen: text, reason: `unknown setting${hint}` };
+  return { key, location, actual: text, reason: `unknown setting${hint}` };
 }
 
 /**
  * Uses the default for unset and invalid values, so that validation can continue after an error.
  */
-function valuesFrom(found: ReadonlyMap<SettingName, Entry>): SettingValues {
-  const profile = (found.get('protocol.profile')?.parsed?.value ?? 'kip') as Profile;
+function resolveValues(entries: ReadonlyMap<SettingName, Entry>): SettingValues {
+  const profile = (entries.get('protocol.profile')?.parsed?.value ?? 'kip') as Profile;
   const values = settingNames.map((name) => {
-    const parsed = found.get(name)?.parsed;
+    const parsed = entries.get(name)?.parsed;
     return [name, parsed === undefined ? rows[name].defaultFor(profile) : parsed.value];
   });
   // The cast is safe because each value comes from the definition of its own setting.
   const resolved = Object.fromEntries(values) as SettingValues;
-  return found.has(ASSIGNORS_KEY) ? resolved : withOwnAssignors(resolved);
+  return entries.has(ASSIGNORS_KEY) ? resolved : withCustomAssignors(resolved);
 }
 
 const ASSIGNORS_KEY = 'group.streams.assignors';
 
 /** Adds the custom assignors to the default value of `group.streams.assignors`. */
-function withOwnAssignors(values: SettingValues): SettingValues {
-  const own = values['assignors.modules']?.map(({ name }) => name) ?? [];
-  return { ...values, [ASSIGNORS_KEY]: [...values[ASSIGNORS_KEY], ...own] };
+function withCustomAssignors(values: SettingValues): SettingValues {
+  const custom = values['assignors.modules']?.map(({ name }) => name) ?? [];
+  return { ...values, [ASSIGNORS_KEY]: [...values[ASSIGNORS_KEY], ...custom] };
 }
 
-function* contradictions(
+function* conflictIssues(
   values: SettingValues,
-  found: ReadonlyMap<SettingName, Entry>,
-): Iterable<ConfigFault> {
-  const isUnusable = (name: SettingName) => {
-    const entry = found.get(name);
+  entries: ReadonlyMap<SettingName, Entry>,
+): Iterable<ConfigIssue> {
+  const isInvalid = (name: SettingName) => {
+    const entry = entries.get(name);
     return entry !== undefined && entry.parsed === undefined;
   };
-  for (const { keys, seen, wanted, wrongPart } of contradictionsIn(values)) {
-    if (keys.some(isUnusable)) continue;
+  for (const { keys, seen: actual, wanted: expected, detail } of contradictionsIn(values)) {
+    if (keys.some(isInvalid)) continue;
     const [name] = keys;
-    const entry = found.get(name);
-    const [key, where] = [entry?.key ?? name, entry?.where ?? 'default'];
-    yield { key, where, seen, wanted, wrongPart };
+    const entry = entries.get(name);
+    const [key, location] = [entry?.key ?? name, entry?.location ?? 'default'];
+    yield { key, location, actual, expected, detail };
   }
 }
 
-function sorted(names: ReadonlySet<string>): string {
+function formatNames(names: ReadonlySet<string>): string {
   return [...names].sort().join(', ');
 }

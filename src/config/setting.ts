@@ -11,7 +11,7 @@ export type Setting<T> = {
   /** Returns undefined if the text is invalid. */
   readonly parse: (text: string) => { readonly value: T } | undefined;
   /** Identifies the invalid part of a rejected text, where `allowed` is not specific enough. */
-  readonly wrongPart: ((text: string) => string | undefined) | undefined;
+  readonly diagnose: ((text: string) => string | undefined) | undefined;
   /** The inverse of `parse`. Returns null for an unset value. */
   format(value: T): string | null;
   /** Describes the valid values. Completes the phrase "expected ...". */
@@ -30,7 +30,7 @@ export type Setting<T> = {
   readonly about: string;
 };
 
-type Extras = {
+type SettingOptions = {
   readonly unit?: string;
   readonly dynamic?: boolean;
   readonly inert?: boolean;
@@ -48,34 +48,34 @@ function isByProfile<T>(value: T | ByProfile<T>): value is ByProfile<T> {
   return typeof value === 'object' && value !== null && 'kip' in value && 'kafka' in value;
 }
 
-function row<T>(
+function defineSetting<T>(
   shape: Pick<Setting<T>, 'type' | 'parse' | 'format' | 'allowed' | 'about'> &
-    Partial<Pick<Setting<T>, 'wrongPart'>>,
-  fallback: T | ByProfile<T>,
-  extras: Extras,
+    Partial<Pick<Setting<T>, 'diagnose'>>,
+  defaultValue: T | ByProfile<T>,
+  options: SettingOptions,
 ): Setting<T> {
   return {
-    wrongPart: undefined,
+    diagnose: undefined,
     ...shape,
-    defaultFor: (profile) => (isByProfile(fallback) ? fallback[profile] : fallback),
-    unit: extras.unit,
-    dynamic: extras.dynamic ?? false,
-    inert: extras.inert ?? false,
-    notYet: extras.notYet ?? false,
-    listedOnlyWhenSet: extras.listedOnlyWhenSet ?? false,
+    defaultFor: (profile) => (isByProfile(defaultValue) ? defaultValue[profile] : defaultValue),
+    unit: options.unit,
+    dynamic: options.dynamic ?? false,
+    inert: options.inert ?? false,
+    notYet: options.notYet ?? false,
+    listedOnlyWhenSet: options.listedOnlyWhenSet ?? false,
   };
 }
 
-type Bounds = Extras & { readonly min?: number; readonly max?: number };
+type Bounds = SettingOptions & { readonly min?: number; readonly max?: number };
 
-function wholeNumber(
+function integerSetting(
   type: 'int' | 'long',
-  fallback: number | ByProfile<number>,
+  defaultValue: number | ByProfile<number>,
   { min = type === 'int' ? -INT_MAX - 1 : Number.MIN_SAFE_INTEGER, ...bounds }: Bounds,
   about: string,
 ): Setting<number> {
   const max = bounds.max ?? (type === 'int' ? INT_MAX : Number.MAX_SAFE_INTEGER);
-  return row(
+  return defineSetting(
     {
       type,
       parse: (text) => {
@@ -87,28 +87,32 @@ function wholeNumber(
       allowed: `an integer from ${min} to ${max}`,
       about,
     },
-    fallback,
+    defaultValue,
     bounds,
   );
 }
 
 /** Defines a 32-bit integer setting with inclusive bounds. */
 export function int(
-  fallback: number | ByProfile<number>,
+  defaultValue: number | ByProfile<number>,
   bounds: Bounds,
   about: string,
 ): Setting<number> {
-  return wholeNumber('int', fallback, bounds, about);
+  return integerSetting('int', defaultValue, bounds, about);
 }
 
 /** Defines a setting of Kafka's `long` type, limited to JavaScript's safe integers. */
-export function long(fallback: number, bounds: Bounds, about: string): Setting<number> {
-  return wholeNumber('long', fallback, bounds, about);
+export function long(defaultValue: number, bounds: Bounds, about: string): Setting<number> {
+  return integerSetting('long', defaultValue, bounds, about);
 }
 
 /** Defines a non-negative `bigint` setting, for values that are sent as int64. */
-export function int64(fallback: bigint, extras: Extras, about: string): Setting<bigint> {
-  return row<bigint>(
+export function int64(
+  defaultValue: bigint,
+  options: SettingOptions,
+  about: string,
+): Setting<bigint> {
+  return defineSetting<bigint>(
     {
       type: 'long',
       parse: (text) => {
@@ -120,164 +124,166 @@ export function int64(fallback: bigint, extras: Extras, about: string): Setting<
       allowed: `an integer from 0 to ${LONG_MAX}`,
       about,
     },
-    fallback,
-    extras,
+    defaultValue,
+    options,
   );
 }
 
 /** Defines a boolean setting. As in Kafka, the value is case-insensitive. */
 export function flag(
-  fallback: boolean | ByProfile<boolean>,
-  extras: Extras,
+  defaultValue: boolean | ByProfile<boolean>,
+  options: SettingOptions,
   about: string,
 ): Setting<boolean> {
-  return row<boolean>(
+  return defineSetting<boolean>(
     {
       type: 'boolean',
       parse: (text) => {
-        const word = text.toLowerCase();
-        return word === 'true' || word === 'false' ? { value: word === 'true' } : undefined;
+        const item = text.toLowerCase();
+        return item === 'true' || item === 'false' ? { value: item === 'true' } : undefined;
       },
       format: String,
       allowed: 'true or false',
       about,
     },
-    fallback,
-    extras,
+    defaultValue,
+    options,
   );
 }
 
 /** Defines a case-insensitive enum setting. */
 export function choice<const W extends string>(
-  words: readonly W[],
-  fallback: NoInfer<W> | ByProfile<NoInfer<W>>,
-  extras: Extras,
+  choices: readonly W[],
+  defaultValue: NoInfer<W> | ByProfile<NoInfer<W>>,
+  options: SettingOptions,
   about: string,
 ): Setting<W> {
-  return row<W>(
+  return defineSetting<W>(
     {
       type: 'string',
       parse: (text) => {
-        const value = words.find((word) => word === text.toLowerCase());
+        const value = choices.find((item) => item === text.toLowerCase());
         return value === undefined ? undefined : { value };
       },
       format: (value) => value,
-      allowed: orList(words),
+      allowed: orList(choices),
       about,
     },
-    fallback,
-    extras,
+    defaultValue,
+    options,
   );
 }
 
-type ListRules<W> = Extras & {
+type ListRules<W> = SettingOptions & {
   /** The valid entries. If omitted, any entry is valid. */
-  readonly words?: readonly W[];
+  readonly choices?: readonly W[];
   /** A plural noun phrase that describes the entries in messages. */
   readonly entries?: string;
   readonly notEmpty?: boolean;
 };
 
-function twiceIn(text: string): string | undefined {
+function describeDuplicate(text: string): string | undefined {
   const entries = splitList(text);
-  const twice = entries.find((entry, at) => entry !== '' && entries.indexOf(entry) !== at);
-  return twice === undefined ? undefined : `"${twice}" appears more than once`;
+  const duplicate = entries.find(
+    (entry, index) => entry !== '' && entries.indexOf(entry) !== index,
+  );
+  return duplicate === undefined ? undefined : `"${duplicate}" appears more than once`;
 }
 
 /** Defines a comma-separated list setting. Entries are trimmed and must be unique and non-empty. */
 export function list<const W extends string>(
-  fallback: readonly W[] | ByProfile<readonly W[]>,
+  defaultValue: readonly W[] | ByProfile<readonly W[]>,
   {
-    words,
-    entries = words === undefined ? `values (${orList(words)})` : `${orList(words)},`,
+    choices,
+    entries = choices === undefined ? 'names' : `values (${orList(choices)})`,
     notEmpty = false,
-    ...extras
+    ...options
   }: ListRules<W>,
   about: string,
 ): Setting<readonly W[]> {
-  return row<readonly W[]>(
+  return defineSetting<readonly W[]>(
     {
       type: 'list',
       parse: (text) => {
         const value = splitList(text);
         if (value.includes('') || new Set(value).size !== value.length) return undefined;
         if (notEmpty && value.length === 0) return undefined;
-        const known = (word: string): word is W =>
-          words === undefined || (words as readonly string[]).includes(word);
-        return value.every(known) ? { value } : undefined;
+        const isAllowed = (item: string): item is W =>
+          choices === undefined || (choices as readonly string[]).includes(item);
+        return value.every(isAllowed) ? { value } : undefined;
       },
-      wrongPart: twiceIn,
+      diagnose: describeDuplicate,
       format: (value) => value.join(','),
       allowed: `a ${notEmpty ? 'non-empty, ' : ''}comma-separated list of unique ${entries}`,
       about,
     },
-    fallback,
-    extras,
+    defaultValue,
+    options,
   );
 }
 
-type TextRules<T> = Extras & {
+type TextRules<T> = SettingOptions & {
   /** Returns undefined if the text is invalid. The text is never empty. */
-  readonly read: (text: string) => T | undefined;
-  readonly write?: (value: T) => string;
-  readonly wrongPart?: Setting<T>['wrongPart'];
+  readonly parse: (text: string) => T | undefined;
+  readonly format?: (value: T) => string;
+  readonly diagnose?: Setting<T>['diagnose'];
   readonly allowed: string;
   readonly type?: SettingType;
 };
 
 /** Defines a setting with a custom parser. Its value is undefined if it is unset or empty. */
 export function optional<T>(
-  { read, write = String, wrongPart, allowed, type = 'string', ...extras }: TextRules<T>,
+  { parse, format = String, diagnose, allowed, type = 'string', ...options }: TextRules<T>,
   about: string,
 ): Setting<T | undefined> {
-  return row<T | undefined>(
+  return defineSetting<T | undefined>(
     {
       type,
       parse: (text) => {
         if (text === '') return { value: undefined };
-        const value = read(text);
+        const value = parse(text);
         return value === undefined ? undefined : { value };
       },
-      wrongPart,
-      format: (value) => (value === undefined ? null : write(value)),
+      diagnose,
+      format: (value) => (value === undefined ? null : format(value)),
       allowed: `${allowed}, or empty`,
       about,
     },
     undefined,
-    extras,
+    options,
   );
 }
 
 /** Defines a setting with a custom parser and a default. An empty value is invalid. */
 export function required<T>(
-  fallback: T,
-  { read, write = String, wrongPart, allowed, type = 'string', ...extras }: TextRules<T>,
+  defaultValue: T,
+  { parse, format = String, diagnose, allowed, type = 'string', ...options }: TextRules<T>,
   about: string,
 ): Setting<T> {
-  return row<T>(
+  return defineSetting<T>(
     {
       type,
       parse: (text) => {
-        const value = text === '' ? undefined : read(text);
+        const value = text === '' ? undefined : parse(text);
         return value === undefined ? undefined : { value };
       },
-      wrongPart,
-      format: write,
+      diagnose,
+      format,
       allowed,
       about,
     },
-    fallback,
-    extras,
+    defaultValue,
+    options,
   );
 }
 
 /** Splits at commas and trims each entry. Blank text gives an empty list. */
 export function splitList(text: string): readonly string[] {
-  return text.trim() === '' ? [] : text.split(',').map((word) => word.trim());
+  return text.trim() === '' ? [] : text.split(',').map((item) => item.trim());
 }
 
 /** Formats a list as `a, b or c`. */
-export function orList(words: readonly string[]): string {
-  if (words.length < 2) return words.join();
-  return `${words.slice(0, -1).join(', ')} or ${words.at(-1)}`;
+export function orList(items: readonly string[]): string {
+  if (items.length < 2) return items.join();
+  return `${items.slice(0, -1).join(', ')} or ${items.at(-1)}`;
 }

@@ -6,11 +6,11 @@ import { needRe2 } from '../support/re2.ts';
 import { AdminFixture } from '../support/server/admin-fixture.ts';
 
 describe('admin API group routes', () => {
-  let stage: AdminFixture;
+  let fixture: AdminFixture;
   beforeEach(async () => {
-    stage = await new AdminFixture().open();
+    fixture = await new AdminFixture().open();
   });
-  afterEach(() => stage.close());
+  afterEach(() => fixture.close());
 
   it('GET /groups paginates and validates the limit', async () => {
     const line = {
@@ -20,20 +20,20 @@ describe('admin API group routes', () => {
       assignmentEpoch: 3,
       members: 2,
     };
-    expect((await stage.requestJson('/groups?limit=1&after=a/b%3F')).body).to.deep.equal({
+    expect((await fixture.requestJson('/groups?limit=1&after=a/b%3F')).body).to.deep.equal({
       total: 2,
       groups: [line],
     });
     for (const limit of ['0', '10001', 'x', '-1', '']) {
-      expect((await stage.request(`/groups?limit=${limit}`)).status, limit).to.equal(400);
+      expect((await fixture.request(`/groups?limit=${limit}`)).status, limit).to.equal(400);
     }
   });
 
   it('GET /groups filters by a pattern', async function () {
     await needRe2(this);
-    const { body } = await stage.request('/groups?match=^or');
+    const { body } = await fixture.request('/groups?match=^or');
     const { total, groups } = JSON.parse(body);
-    expect([total, groups.map((each: { groupId: string }) => each.groupId)]).to.deep.equal([
+    expect([total, groups.map((group: { groupId: string }) => group.groupId)]).to.deep.equal([
       1,
       ['orders'],
     ]);
@@ -41,15 +41,17 @@ describe('admin API group routes', () => {
 
   it('rejects invalid, unsupported and overlong patterns', async function () {
     await needRe2(this);
-    expect((await stage.request(`/groups?match=${encodeURIComponent('(a')}`)).status).to.equal(400);
-    expect((await stage.request(`/groups?match=${encodeURIComponent('(?=a)')}`)).status).to.equal(
+    expect((await fixture.request(`/groups?match=${encodeURIComponent('(a')}`)).status).to.equal(
       400,
     );
-    expect((await stage.request(`/groups?match=${'a'.repeat(257)}`)).status).to.equal(400);
+    expect((await fixture.request(`/groups?match=${encodeURIComponent('(?=a)')}`)).status).to.equal(
+      400,
+    );
+    expect((await fixture.request(`/groups?match=${'a'.repeat(257)}`)).status).to.equal(400);
   });
 
   it('GET /groups/{id}/state returns assignments and pending tasks', async () => {
-    const { status, body } = await stage.requestJson('/groups/orders/state');
+    const { status, body } = await fixture.requestJson('/groups/orders/state');
     expect(status).to.equal(200);
     const none = { active: [], standby: [], warmup: [] };
     const unregistered = {
@@ -157,21 +159,21 @@ describe('admin API group routes', () => {
   });
 
   it('accepts any percent-encoded group id', async () => {
-    const { body } = await stage.requestJson(`/groups/${encodeURIComponent('a/b?')}/state`);
+    const { body } = await fixture.requestJson(`/groups/${encodeURIComponent('a/b?')}/state`);
     expect(body).to.include({ groupId: 'a/b?', state: 'Empty' });
-    expect((await stage.request('/groups/%ff/state')).status).to.equal(400);
-    expect(await stage.requestJson('/groups/nobody/state')).to.deep.equal({
+    expect((await fixture.request('/groups/%ff/state')).status).to.equal(400);
+    expect(await fixture.requestJson('/groups/nobody/state')).to.deep.equal({
       status: 404,
       body: { error: 'Cannot find streams group "nobody"' },
     });
   });
 
   it('GET /groups/{id}/problem returns the assignor input as a problem file', async () => {
-    const { status, body } = await stage.request('/groups/orders/problem');
+    const { status, body } = await fixture.request('/groups/orders/problem');
     expect(status).to.equal(200);
-    const { dump, members, ...question } = parseProblemFile(body);
+    const { dump, members, ...problem } = parseProblemFile(body);
     expect(dump).to.include({ why: 'asked', by: `headgate ${VERSION}` });
-    expect(question).to.deep.equal({
+    expect(problem).to.deep.equal({
       cell: 'orders',
       assignor: 'sticky',
       group: { id: 'orders', epoch: 3, assignmentEpoch: 3, topologyEpoch: 0 },
@@ -189,11 +191,13 @@ describe('admin API group routes', () => {
   });
 
   it('GET /groups/{id}/problem fails for a group that does not exist or is not ready', async () => {
-    expect(await stage.requestJson('/groups/nobody/problem')).to.deep.equal({
+    expect(await fixture.requestJson('/groups/nobody/problem')).to.deep.equal({
       status: 404,
       body: { error: 'Cannot find streams group "nobody"' },
     });
-    expect(await stage.requestJson(`/groups/${encodeURIComponent('a/b?')}/problem`)).to.deep.equal({
+    expect(
+      await fixture.requestJson(`/groups/${encodeURIComponent('a/b?')}/problem`),
+    ).to.deep.equal({
       status: 409,
       body: { error: 'Cannot export the problem of group "a/b?": its topology is not ready' },
     });

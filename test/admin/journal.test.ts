@@ -4,16 +4,16 @@ import { needRe2 } from '../support/re2.ts';
 import { AdminFixture, entry } from '../support/server/admin-fixture.ts';
 
 describe('admin API journal route', () => {
-  let stage: AdminFixture;
+  let fixture: AdminFixture;
   beforeEach(async () => {
-    stage = await new AdminFixture().open();
+    fixture = await new AdminFixture().open();
   });
-  afterEach(() => stage.close());
+  afterEach(() => fixture.close());
 
   it('GET /groups/{id}/journal returns the most recent entries in chronological order', async () => {
-    stage.journal = [1, 2, 3].map((atMs) => entry({ atMs, because: [`Task 0_${atMs} moves`] }));
+    fixture.journal = [1, 2, 3].map((atMs) => entry({ atMs, because: [`Task 0_${atMs} moves`] }));
     const timesOf = async (query: string) => {
-      const { body } = await stage.request(`/groups/orders/journal${query}`);
+      const { body } = await fixture.request(`/groups/orders/journal${query}`);
       return JSON.parse(body).entries.map(({ atMs }: JournalEntry) => atMs);
     };
     expect(await timesOf('')).to.deep.equal([1, 2, 3]);
@@ -21,19 +21,19 @@ describe('admin API journal route', () => {
   });
 
   it('GET /groups/{id}/journal filters by a whole word', async () => {
-    stage.journal = ['0_1 moves', '10_1 moves', '0_1', '0_12', 'of 0_1, 0_2'].map((text, at) =>
-      entry({ atMs: at, because: [text] }),
+    fixture.journal = ['0_1 moves', '10_1 moves', '0_1', '0_12', 'of 0_1, 0_2'].map((text, index) =>
+      entry({ atMs: index, because: [text] }),
     );
-    const { body } = await stage.request('/groups/orders/journal?word=0_1');
+    const { body } = await fixture.request('/groups/orders/journal?word=0_1');
     const times = JSON.parse(body).entries.map(({ atMs }: JournalEntry) => atMs);
     expect(times).to.deep.equal([0, 2, 4]);
   });
 
   it('GET /groups/{id}/journal filters by a pattern', async function () {
     await needRe2(this);
-    stage.journal = [1, 2, 3].map((atMs) => entry({ atMs, because: [`Task 0_${atMs} moves`] }));
+    fixture.journal = [1, 2, 3].map((atMs) => entry({ atMs, because: [`Task 0_${atMs} moves`] }));
     const timesOf = async (query: string) => {
-      const { body } = await stage.request(`/groups/orders/journal${query}`);
+      const { body } = await fixture.request(`/groups/orders/journal${query}`);
       return JSON.parse(body).entries.map(({ atMs }: JournalEntry) => atMs);
     };
     expect(await timesOf('?match=0_1')).to.deep.equal([1]);
@@ -42,9 +42,9 @@ describe('admin API journal route', () => {
   });
 
   it('serves the journal of a deleted group and returns 404 for an unknown group', async () => {
-    stage.journal = [entry({ groupId: 'gone' })];
-    expect((await stage.request('/groups/gone/journal')).status).to.equal(200);
-    expect((await stage.request('/groups/orders/journal')).status).to.equal(200);
-    expect((await stage.request('/groups/never/journal')).status).to.equal(404);
+    fixture.journal = [entry({ groupId: 'gone' })];
+    expect((await fixture.request('/groups/gone/journal')).status).to.equal(200);
+    expect((await fixture.request('/groups/orders/journal')).status).to.equal(200);
+    expect((await fixture.request('/groups/never/journal')).status).to.equal(404);
   });
 });

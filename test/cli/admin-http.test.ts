@@ -1,14 +1,14 @@
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { expect } from 'chai';
-import { askAdmin } from '../../src/cli/admin-http.ts';
+import { fetchAdmin } from '../../src/cli/admin-http.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 /** Ports that browsers and `fetch` block. */
-const SHUNNED = [10_080, 6_000, 6_566, 6_665, 6_666, 6_667, 6_668, 6_669, 6_697];
+const BLOCKED_PORTS = [10_080, 6_000, 6_566, 6_665, 6_666, 6_667, 6_668, 6_669, 6_697];
 
 /** Resolves with whether the server could bind the port. */
-const listens = (server: Server, port: number) =>
+const tryListen = (server: Server, port: number) =>
   new Promise<boolean>((resolve) => {
     server.once('error', () => resolve(false));
     server.listen(port, '127.0.0.1', () => resolve(true));
@@ -18,16 +18,16 @@ describe('fetchAdmin()', () => {
   const servers: Server[] = [];
 
   /** Listens on the first free port in `ports` and returns the address. */
-  async function placeOf(server: Server, ports: readonly number[] = [0]) {
-    for (const wanted of ports) {
-      if (!(await listens(server, wanted))) continue;
+  async function listen(server: Server, ports: readonly number[] = [0]) {
+    for (const port of ports) {
+      if (!(await tryListen(server, port))) continue;
       servers.push(server);
       return { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
     }
     throw new Error(`None of the ports ${ports.join()} is free`);
   }
 
-  const refusal = (port: number, reason: string) => ({
+  const connectionError = (port: number, reason: string) => ({
     name: 'CommandError',
     message: `Cannot reach the admin server at 127.0.0.1:${port}: ${reason} (--admin)`,
   });
@@ -38,28 +38,28 @@ describe('fetchAdmin()', () => {
 
   it('connects to a port that browsers block', async () => {
     const server = createHttpServer(({ url }, response) => response.end(JSON.stringify({ url })));
-    const place = await placeOf(server, SHUNNED);
-    expect(await askAdmin(place, '/groups/a%20b/journal?limit=1')).to.deep.equal({
+    const address = await listen(server, BLOCKED_PORTS);
+    expect(await fetchAdmin(address, '/groups/a%20b/journal?limit=1')).to.deep.equal({
       url: '/groups/a%20b/journal?limit=1',
     });
   });
 
   it('reports a refused connection', async () => {
     const server = createServer();
-    const place = await placeOf(server, SHUNNED);
+    const address = await listen(server, BLOCKED_PORTS);
     await new Promise((resolve) => server.close(resolve));
-    expect(await rejectionOf(askAdmin(place, '/'))).to.include(
-      refusal(place.port, 'connection refused'),
+    expect(await rejectionOf(fetchAdmin(address, '/'))).to.include(
+      connectionError(address.port, 'connection refused'),
     );
   });
 
   it('reports a server that disconnects or uses another protocol', async () => {
-    const ends = createServer((socket) => socket.once('data', () => socket.end()));
-    const talks = createServer((socket) => socket.resume().end('220 ready\r\n'));
-    for (const server of [ends, talks]) {
-      const place = await placeOf(server);
-      expect(await rejectionOf(askAdmin(place, '/'))).to.include(
-        refusal(place.port, 'the server did not send an HTTP response'),
+    const disconnecting = createServer((socket) => socket.once('data', () => socket.end()));
+    const smtp = createServer((socket) => socket.resume().end('220 ready\r\n'));
+    for (const server of [disconnecting, smtp]) {
+      const address = await listen(server);
+      expect(await rejectionOf(fetchAdmin(address, '/'))).to.include(
+        connectionError(address.port, 'the server did not send an HTTP response'),
       );
     }
   });
@@ -69,19 +69,19 @@ describe('fetchAdmin()', () => {
       response.writeHead(200, { 'Content-Length': 9 });
       response.write('{"a"', () => response.destroy());
     });
-    const place = await placeOf(server);
-    expect(await rejectionOf(askAdmin(place, '/'))).to.include(
-      refusal(place.port, 'the connection closed before the response was complete'),
+    const address = await listen(server);
+    expect(await rejectionOf(fetchAdmin(address, '/'))).to.include(
+      connectionError(address.port, 'the connection closed before the response was complete'),
     );
   });
 
   it("reports the server's address with its error message or HTTP status", async () => {
-    const answers = ['{"error":"Cannot find group \\"g\\""}', 'Not here'];
-    const server = createHttpServer((_, response) => response.writeHead(404).end(answers.shift()));
-    const place = await placeOf(server);
-    for (const reason of ['Cannot find group "g"', 'status 404 and no reason']) {
-      const message = `${reason} (--admin ${place.host}:${place.port})`;
-      expect(await rejectionOf(askAdmin(place, '/'))).to.include({ message });
+    const bodies = ['{"error":"Cannot find group \\"g\\""}', 'Not here'];
+    const server = createHttpServer((_, response) => response.writeHead(404).end(bodies.shift()));
+    const address = await listen(server);
+    for (const reason of ['Cannot find group "g"', 'Unexpected response with HTTP status 404']) {
+      const message = `${reason} (--admin ${address.host}:${address.port})`;
+      expect(await rejectionOf(fetchAdmin(address, '/'))).to.include({ message });
     }
   });
 });

@@ -18,7 +18,7 @@ describe('headgate assign', () => {
 
   afterEach(() => problem.close());
 
-  const keep = (cell: unknown) => problem.write(cell);
+  const saveProblem = (content: unknown) => problem.write(content);
   const assign = (...args: readonly string[]) => io.run('assign', '--problem', file, ...args);
   const lines = () => io.output.split('\n').map((line) => line.split(/ {2,}/));
 
@@ -26,13 +26,13 @@ describe('headgate assign', () => {
     expect(await assign()).to.equal(0);
     expect(io.output).to.equal(
       [
-        'Group orders at epoch 7: 3 tasks, standbys 1, 3 members in 3 processes',
+        'Group orders at epoch 7: 3 tasks, 1 standby replica, 3 members in 3 processes',
         '',
-        'TASK  ROLE     FROM  TO  WHY',
+        'TASK  ROLE     FROM  TO  REASON',
         '0_1   active   a     c   its owner had more than an even share of tasks with state (1); c had a standby',
         '0_1   standby  c     a   a process with a standby runs it now; a had it as active',
         '',
-        'MEASURE                               sticky  BEST',
+        'METRIC                               sticky  BEST',
         'active tasks moved   1 of 3  the minimum',
         '  minimum for balance                  1',
         'stateful active tasks moved          1 of 3  the minimum',
@@ -59,7 +59,7 @@ describe('headgate assign', () => {
       '"c"',
       JSON.stringify('c\u001b[31m\nd'),
     );
-    keep(JSON.parse(named));
+    saveProblem(JSON.parse(named));
     expect(await assign()).to.equal(0);
     expect(lines()[3]?.slice(0, 4)).to.deep.equal(['0_1', 'active', 'a', 'c\\u001b[31m\\u000ad']);
     expect(io.output).to.match(/^[^\p{Cc}\n]*(\n[^\p{Cc}]*)*$/u);
@@ -68,16 +68,16 @@ describe('headgate assign', () => {
 
   it('uses the metric names in docs/assignors.md', async () => {
     const [a, b, c] = SAMPLE_PROBLEM.members;
-    keep({ ...SAMPLE_PROBLEM, members: [a, { ...b, offsets: { '0': { '1': 5 } } }, c] });
+    saveProblem({ ...SAMPLE_PROBLEM, members: [a, { ...b, offsets: { '0': { '1': 5 } } }, c] });
     await assign();
     const names = lines()
-      .slice(lines().findIndex(([name]) => name === 'MEASURE') + 1, -1)
+      .slice(lines().findIndex(([name]) => name === 'METRIC') + 1, -1)
       .map(([first = '', second = '']) => (first === '' ? second : first));
-    const explained = readFileSync(join(projectRoot, 'docs/assignors.md'), 'utf8')
+    const docs = readFileSync(join(projectRoot, 'docs/assignors.md'), 'utf8')
       .replaceAll('| ... ', '| ')
       .replace('by a tag', 'by zone');
     expect(names).to.have.length(16);
-    expect(names.filter((name) => !explained.includes(`\n| ${name} |`))).to.deep.equal([]);
+    expect(names.filter((name) => !docs.includes(`\n| ${name} |`))).to.deep.equal([]);
   });
 
   it('prints the same result as JSON, with documented keys', async () => {
@@ -110,17 +110,17 @@ describe('headgate assign', () => {
       },
     ]);
     expect(answers[0].figures).to.include({ moved: 1, leastMoved: 1, copiesBuilt: 0 });
-    const explained = readFileSync(join(projectRoot, 'docs/assignors.md'), 'utf8');
+    const docs = readFileSync(join(projectRoot, 'docs/assignors.md'), 'utf8');
     const [
       {
         assignor: _,
         figures,
         moves: [move],
-        ...more
+        ...counts
       },
     ] = answers;
-    const keys = [figures, move, more].flatMap((each) => Object.keys(each));
-    expect(keys.filter((key) => !explained.includes(`\`${key}\``))).to.deep.equal([]);
+    const keys = [figures, move, counts].flatMap((object) => Object.keys(object));
+    expect(keys.filter((key) => !docs.includes(`\`${key}\``))).to.deep.equal([]);
     expect(answers[0]).to.include({
       activesUnowned: 0,
       standbysMoved: 1,
@@ -134,7 +134,7 @@ describe('headgate assign', () => {
     expect(
       lines()
         .slice(2, 5)
-        .map((words) => words.slice(0, 4)),
+        .map((columns) => columns.slice(0, 4)),
     ).to.deep.equal([
       ['TASK', 'ROLE', 'FROM', 'TO'],
       ['0_1', 'active', 'a', 'c'],
@@ -143,7 +143,7 @@ describe('headgate assign', () => {
   });
 
   it('explains why a replica is dropped', async () => {
-    keep({
+    saveProblem({
       cell: 'c',
       configs: { numStandbyReplicas: 0 },
       topology: [
@@ -172,43 +172,43 @@ describe('headgate assign', () => {
       topology: [{ id: '0', tasks: 5 }],
       members: ['b', 'a'].map((id) => ({ id, process: id, active: { '0': [3, 1, 2, 0] } })),
     };
-    keep(contested);
+    saveProblem(contested);
     expect(await assign()).to.equal(0);
     expect(io.errors).to.equal(
       '4 tasks are active on several members: the first by id counts as the owner: ' +
         '0_0 (a, b), 0_1 (a, b), 0_2 (a, b) and 1 more\n',
     );
-    keep({ ...contested, configs: { placeAsKafka: true } });
+    saveProblem({ ...contested, configs: { placeAsKafka: true } });
     await assign();
     expect(io.errors).to.match(
       / the first by id counts as the owner, to sticky as Kafka has it the last in its order: 0_0 /,
     );
     const names = ['d', 'c', 'b', 'a\nb'];
     const members = names.map((id) => ({ id, process: id, active: { '0': [0] } }));
-    keep({ ...contested, members });
+    saveProblem({ ...contested, members });
     await assign();
     expect(io.errors).to.match(/: 0_0 \(a\\u000ab, b, c and 1 more\)\n$/);
   });
 
   it('reports that no tasks would move', async () => {
-    keep({ cell: 'c', topology: [], members: [] });
+    saveProblem({ cell: 'c', topology: [], members: [] });
     expect(await assign()).to.equal(0);
     expect(io.output).to.match(
-      /^Cell c: 0 tasks, standbys 0, 0 members in 0 processes\n\nNothing moves\n/,
+      /^Problem c: 0 tasks, 0 standby replicas, 0 members in 0 processes\n\nNo tasks would move\n/,
     );
     expect(io.output).to.not.contain('NaN');
   });
 
   it('compares all assignors or the selected ones', async () => {
     expect(await assign('--compare')).to.equal(0);
-    expect(lines()[2]).to.deep.equal(['MEASURE', 'sticky', 'balanced', 'highly_available', 'BEST']);
+    expect(lines()[2]).to.deep.equal(['METRIC', 'sticky', 'balanced', 'highly_available', 'BEST']);
     expect(lines().at(-2)?.slice(-4)).to.deep.equal(['1', '1', '1', '1']);
     expect(await assign('--assignor', 'balanced', '--assignor', 'sticky')).to.equal(0);
-    expect(lines()[2]).to.deep.equal(['MEASURE', 'balanced', 'sticky', 'BEST']);
+    expect(lines()[2]).to.deep.equal(['METRIC', 'balanced', 'sticky', 'BEST']);
   });
 
   it('shows when and why the problem was saved', async () => {
-    keep({
+    saveProblem({
       ...SAMPLE_PROBLEM,
       dump: { at: '2026-11-30T16:03:14.106Z', why: 'broken', detail: 'H1: twice' },
     });
@@ -217,7 +217,7 @@ describe('headgate assign', () => {
   });
 
   it('exits with code 1 and the reason if the assignor fails', async () => {
-    keep({ ...SAMPLE_PROBLEM, members: [] });
+    saveProblem({ ...SAMPLE_PROBLEM, members: [] });
     expect(await assign()).to.equal(1);
     expect(io.errors).to.equal(
       'Assignor sticky failed: Cannot assign the tasks of group "orders": no process is available\n',
@@ -225,7 +225,7 @@ describe('headgate assign', () => {
   });
 
   it('exits with code 2 for invalid arguments', async () => {
-    const asked: readonly (readonly [args: readonly string[], said: RegExp])[] = [
+    const cases: readonly (readonly [args: readonly string[], said: RegExp])[] = [
       [[], /^error: one of --problem, --group or --cells is required\n/],
       [['--group', ''], /^error: --group requires a group id\n/],
       [['--problem', 'x', '--write', '-'], /^error: --write requires a file path\n/],
@@ -234,48 +234,51 @@ describe('headgate assign', () => {
         /^error: --problem and --group cannot be used together\n/,
       ],
       [['--problem', file, '--once'], /^error: option '--once' is only for --cells\n/],
-      [['--problem', file, '--module', 'x'], /Wrong: "x" is not of the form name=path\.\n/],
-      [['--problem', file, '--module', 'a b=x'], /Wrong: "a b" is not a name of /],
+      [['--problem', file, '--module', 'x'], /invalid\. "x" is not of the form name=path\.\n/],
+      [['--problem', file, '--module', 'a b=x'], /invalid\. "a b" is not a valid name /],
       [
         ['--problem', file, '--module', 'sticky=x'],
-        /Wrong: "sticky" is the name of an assignor of/,
+        /invalid\. "sticky" is the name of a built-in assignor/,
       ],
-      [['--problem', file, '--module', 'x=x', '--module', 'x=y'], /Wrong: "x" is there twice\.\n/],
-      [['--problem', file, '--add-member', 'c,zone'], /Wanted \[ID\]\[@PROCESS\]\[,TAG=VALUE/],
+      [
+        ['--problem', file, '--module', 'x=x', '--module', 'x=y'],
+        /invalid\. "x" appears more than once\.\n/,
+      ],
+      [['--problem', file, '--add-member', 'c,zone'], /Expected \[ID\]\[@PROCESS\]\[,TAG=VALUE/],
       [['--cells', '--standbys', '1'], /'--cells' cannot be used with option '--standbys/],
       [['--problem', file, '--assignor', 'x'], /^Unknown assignor "x": wanted one of sticky, /],
       [
         ['--problem', file, '--standbys', '-1'],
         /'--standbys <number>' .*Expected an integer from 0 to 100\./,
       ],
-      [['--problem', file, '--tasks', '0'], /Wanted SUBTOPOLOGY=NUMBER/],
+      [['--problem', file, '--tasks', '0'], /Expected SUBTOPOLOGY=NUMBER/],
       [
         ['--problem', file, '--remove-member', 'x'],
         /^Cannot remove: the problem has no member "x"\n$/,
       ],
       [
         ['--problem', file, '--lag', 'x'],
-        /'--lag <number>' .*Wanted .* 0 to 9223372036854775807\./,
+        /'--lag <number>' .*Expected .* 0 to 9223372036854775807\./,
       ],
       [['--problem', file, '--lag', '9223372036854775808'], /'--lag <number>' argument/],
       [['--problem', file, '--standbys', '101'], /'--standbys <number>' argument '101' is invalid/],
-      [['--problem', file, '--tags', 'zone, zone'], /'--tags <tag,..>' .*none twice, sep/],
-      [['--problem', file, '--tags', 'zone,,rack'], /'--tags <tag,..>' .*none of them empty/],
-      [['--problem', file, '--add-member', 'x@'], /Wanted \[ID\]\[@PROCESS\]/],
-      [['--problem', file, '--add-member', 'x,zone=a,zone=b'], /Wanted each tag once\./],
+      [['--problem', file, '--tags', 'zone, zone'], /'--tags <tag,..>' .*unique, non-empty names/],
+      [['--problem', file, '--tags', 'zone,,rack'], /'--tags <tag,..>' .*non-empty names/],
+      [['--problem', file, '--add-member', 'x@'], /Expected \[ID\]\[@PROCESS\]/],
+      [['--problem', file, '--add-member', 'x,zone=a,zone=b'], /Each tag may be given only once\./],
       [
         ['--problem', file, '--write', 'a', '--write', 'b'],
-        /^error: option '--write <file>' is given twice\n/,
+        /^error: option '--write <file>' may be given only once\n/,
       ],
     ];
-    for (const [args, said] of asked) {
+    for (const [args, expected] of cases) {
       expect(await io.run('assign', ...args), args.join(' ')).to.equal(2);
-      expect(io.errors).to.match(said);
+      expect(io.errors).to.match(expected);
     }
   });
 
   it('rejects a problem whose assignor is not loaded, unless another is selected', async () => {
-    keep({ ...SAMPLE_PROBLEM, assignor: 'own' });
+    saveProblem({ ...SAMPLE_PROBLEM, assignor: 'own' });
     expect(await assign()).to.equal(2);
     expect(io.errors).to.equal(
       'Cannot run assignor "own" does: it is none of sticky, balanced, highly_available: if it is one of your own, ' +
@@ -285,9 +288,9 @@ describe('headgate assign', () => {
   });
 
   it('explains why an assignor that is not loaded is missing from a comparison', async () => {
-    keep({ ...SAMPLE_PROBLEM, assignor: 'own' });
+    saveProblem({ ...SAMPLE_PROBLEM, assignor: 'own' });
     expect(await assign('--compare')).to.equal(0);
-    expect(lines()[2]).to.deep.equal(['MEASURE', 'sticky', 'balanced', 'highly_available', 'BEST']);
+    expect(lines()[2]).to.deep.equal(['METRIC', 'sticky', 'balanced', 'highly_available', 'BEST']);
     expect(lines().at(-2)).to.deep.equal([
       'own: it is none of sticky, balanced, highly_available). Load it with --module own=PATH, ' +
         'or name another one with --assignor',
@@ -295,7 +298,7 @@ describe('headgate assign', () => {
   });
 
   it('counts new and missing tasks separately from moved tasks', async () => {
-    keep({
+    saveProblem({
       cell: 'new',
       configs: { numStandbyReplicas: 2 },
       topology: [{ id: '0', tasks: 2, stateful: true }],
@@ -306,7 +309,7 @@ describe('headgate assign', () => {
     });
     expect(await assign()).to.equal(0);
     expect(io.errors).to.equal('');
-    const rowOf = (name: string) => lines().find(([measure]) => measure === name)?.[1];
+    const rowOf = (name: string) => lines().find(([metric]) => metric === name)?.[1];
     expect(
       [
         'active tasks moved',
@@ -319,7 +322,7 @@ describe('headgate assign', () => {
   });
 
   it('omits metrics that do not apply to a stateless group', async () => {
-    keep({
+    saveProblem({
       cell: 'stateless',
       topology: [{ id: '0', tasks: 2 }],
       members: [
@@ -329,9 +332,9 @@ describe('headgate assign', () => {
     });
     expect(await assign('--compare')).to.equal(0);
     expect(lines().map(([first = '', second = '']) => first || second)).to.deep.equal([
-      'Cell stateless: 2 tasks, standbys 0, 2 members in 2 processes',
+      'Problem stateless: 2 tasks, 0 standby replicas, 2 members in 2 processes',
       '',
-      'MEASURE',
+      'METRIC',
       'active tasks moved',
       'minimum for balance',
       'active tasks without a previous owner',
@@ -343,7 +346,7 @@ describe('headgate assign', () => {
   });
 
   it('prints a table of 150,000 moves', async () => {
-    keep({
+    saveProblem({
       cell: 'large',
       topology: [{ id: '0', tasks: 150_000 }],
       members: [{ id: 'a', process: 'pa' }],
@@ -353,12 +356,14 @@ describe('headgate assign', () => {
   });
 
   it('uses singular nouns for a count of one', async () => {
-    keep({
+    saveProblem({
       cell: 'c',
       topology: [{ id: '0', tasks: 1 }],
       members: [{ id: 'a', process: 'p' }],
     });
     await assign();
-    expect(lines()[0]).to.deep.equal(['Cell c: 1 task, standbys 0, 1 member in 1 process']);
+    expect(lines()[0]).to.deep.equal([
+      'Problem c: 1 task, 0 standby replicas, 1 member in 1 process',
+    ]);
   });
 });

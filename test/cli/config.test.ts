@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { settingNames } from '../../src/config/definitions.ts';
-import { settingsMarkdown } from '../../src/config/settings-docs.ts';
+import { renderSettingsDocs } from '../../src/config/settings-docs.ts';
 import { VERSION } from '../../src/lib/version.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
@@ -15,7 +15,7 @@ describe('headgate config', () => {
     const lines = io.output.trimEnd().split('\n');
     expect(lines).to.have.length(settingNames.length + 1);
     expect(lines.map((line) => line.split(/ {2,}/))).to.deep.include.members([
-      ['SETTING', 'VALUE', 'FROM'],
+      ['SETTING', 'VALUE', 'SOURCE'],
       ['host', 'h', 'command line'],
       ['port', '5', 'environment'],
       ['cluster.id', '-', 'default'],
@@ -37,7 +37,7 @@ describe('headgate config', () => {
       ] as const) {
         expect(await io.run('config', '--config', path)).to.equal(2);
         expect(io.errors).to.equal(
-          `Invalid configuration ( 1 fault:\n  Cannot read ${path} (--config): ${reason}\n`,
+          `Invalid configuration (1 error):\n  Cannot read ${path} (--config): ${reason}\n`,
         );
       }
     }));
@@ -45,7 +45,7 @@ describe('headgate config', () => {
   it('prints the docs with --markdown', async () => {
     const io = new FakeIo();
     expect(await io.run('config', '--markdown')).to.equal(0);
-    expect(io.output).to.equal(settingsMarkdown());
+    expect(io.output).to.equal(renderSettingsDocs());
   });
 
   it('prints setting definitions with --json', async () => {

@@ -15,12 +15,12 @@ import {
 } from '../support/server/open-coordinator.ts';
 import { until } from '../support/server/open-server.ts';
 
-const NOWHERE = { host: '', port: 0 };
+const NO_ADDRESS = { host: '', port: 0 };
 
 /** Assigns every task to the last member, but throws if the group id starts with "failing". */
 const MODULE = `
 export default ({ groupId, tasks, members }) => {
-  if (groupId.startsWith('spoilt')) throw new Error('out of ideas');
+  if (groupId.startsWith('failing')) throw new Error('out of ideas');
   return { [members.at(-1).memberId]: { active: tasks.map(({ taskId }) => taskId) } };
 };
 `;
@@ -29,16 +29,16 @@ const REASON = /out of ideas \(at .*own\.mjs:3:\d+\)/;
 
 describe('a coordinator with a custom assignor', () => {
   let folder: string;
-  let open: OpenCoordinator;
+  let coordinator: OpenCoordinator;
   let io: FakeIo;
 
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), 'headgate-'));
     await writeFile(join(folder, 'own.mjs'), MODULE);
-    open = await openCoordinator(join(folder, 'data'), {
+    coordinator = await openCoordinator(join(folder, 'data'), {
       'assignors.modules': `own=${join(folder, 'own.mjs')}`,
     });
-    await createTopics(open.connection, { in: 4 });
+    await createTopics(coordinator.connection, { in: 4 });
   });
 
   after(async () => {
@@ -50,14 +50,14 @@ describe('a coordinator with a custom assignor', () => {
     io = new FakeIo();
   });
 
-  const bootstrap = () => ['--bootstrap', formatHostPort(open.running.address)];
-  const admin = () => ['--admin', formatHostPort(open.running.adminAddress ?? NOWHERE)];
+  const bootstrap = () => ['--bootstrap', formatHostPort(coordinator.running.address)];
+  const admin = () => ['--admin', formatHostPort(coordinator.running.adminAddress ?? NO_ADDRESS)];
 
   /** Joins two members in turn and returns the partitions that each finally owns. */
-  async function twoMembers(groupId: string): Promise<readonly (readonly number[])[]> {
+  async function joinTwoMembers(groupId: string): Promise<readonly (readonly number[])[]> {
     const [a, b] = ['A', 'B'].map(
       (memberId) =>
-        new ScriptedMember(open.connection, {
+        new ScriptedMember(coordinator.connection, {
           groupId,
           memberId,
           processId: `p${memberId}`,
@@ -81,47 +81,49 @@ describe('a coordinator with a custom assignor', () => {
     );
 
   it('uses and shows the assignor for groups that select it', async () => {
-    expect(await select('sound', 'own')).to.equal(0);
-    expect(await twoMembers('sound')).to.deep.equal([[], [0, 1, 2, 3]]);
-    await io.run('groups', 'describe', 'sound', ...bootstrap(), ...admin());
-    expect(io.output).to.match(/^sound .* own +Stable /m);
+    expect(await select('working', 'own')).to.equal(0);
+    expect(await joinTwoMembers('working')).to.deep.equal([[], [0, 1, 2, 3]]);
+    await io.run('groups', 'describe', 'working', ...bootstrap(), ...admin());
+    expect(io.output).to.match(/^working .* own +Stable /m);
     expect(io.output).to.not.contain('Assigned by');
-    expect(JSON.parse(await open.get('/groups/sound/state'))).to.include({ standIn: null });
+    expect(JSON.parse(await coordinator.get('/groups/working/state'))).to.include({
+      standIn: null,
+    });
   });
 
   it('is documented with examples that select only enabled assignors', () => {
-    const page = readFileSync(join(projectRoot, 'docs', 'own-assignor.md'), 'utf8');
-    const found = (pattern: RegExp) => [...page.matchAll(pattern)].map(([, text = '']) => text);
-    const lists = found(/group\.streams\.assignors=([\w,]+)/g).map((text) => text.split(','));
-    const selected = [...new Set(found(/--set streams\.assignor\.name=(\w+)/g))];
+    const page = readFileSync(join(projectRoot, 'docs', 'custom-assignors.md'), 'utf8');
+    const findAll = (pattern: RegExp) => [...page.matchAll(pattern)].map(([, text = '']) => text);
+    const lists = findAll(/group\.streams\.assignors=([\w,]+)/g).map((text) => text.split(','));
+    const selected = [...new Set(findAll(/--set streams\.assignor\.name=(\w+)/g))];
     expect(selected).to.deep.equal(['nvme_first', 'highly_available']);
     expect(lists).to.have.lengthOf.at.least(1);
     for (const list of lists) expect(list).to.include.members(selected);
   });
 
   it('rejects an unknown assignor name', async () => {
-    expect(await select('sound', 'owned')).to.equal(1);
+    expect(await select('working', 'owned')).to.equal(1);
     expect(io.output + io.errors).to.contain(
       'is "owned", wanted one of sticky, balanced, highly_available, own',
     );
   });
 
   it('falls back on failure and reports it in describe, the journal and the metrics', async () => {
-    expect(await select('spoilt', 'own')).to.equal(0);
-    expect(await twoMembers('spoilt')).to.deep.equal([
+    expect(await select('failing', 'own')).to.equal(0);
+    expect(await joinTwoMembers('failing')).to.deep.equal([
       [0, 1],
       [2, 3],
     ]);
-    const told = new RegExp(
+    const expected = new RegExp(
       `Assigned by sticky, because the own assignor own failed: ${REASON.source}`,
     );
-    await io.run('groups', 'describe', 'spoilt', ...bootstrap(), ...admin());
+    await io.run('groups', 'describe', 'failing', ...bootstrap(), ...admin());
     expect(io.output)
-      .to.match(/^spoilt .* own +Stable /m)
-      .and.match(told);
-    await io.run('groups', 'why', 'spoilt', ...admin());
-    expect(io.output).to.match(told);
-    const { standIn } = JSON.parse(await open.get('/groups/spoilt/state'));
+      .to.match(/^failing .* own +Stable /m)
+      .and.match(expected);
+    await io.run('groups', 'why', 'failing', ...admin());
+    expect(io.output).to.match(expected);
+    const { standIn } = JSON.parse(await coordinator.get('/groups/failing/state'));
     expect(standIn.reason).to.match(REASON);
     expect({ ...standIn, reason: '' }).to.deep.equal({
       assignor: 'sticky',
@@ -129,44 +131,44 @@ describe('a coordinator with a custom assignor', () => {
       fault: 'threw',
       reason: '',
     });
-    expect(await open.get('/metrics')).to.match(
+    expect(await coordinator.get('/metrics')).to.match(
       /^assignor_fallback_count{assignor="own",reason="threw"} 2$/m,
     );
   });
 
   it('saves the failing problem for replay and names the file in the journal', async () => {
-    await io.run('groups', 'why', 'spoilt', ...admin());
-    const [, file = ''] = /; the problem is in (\S+-spoilt-threw\.json)$/m.exec(io.output) ?? [];
+    await io.run('groups', 'why', 'failing', ...admin());
+    const [, file = ''] = /; the problem is in (\S+-failing-threw\.json)$/m.exec(io.output) ?? [];
     expect(file).to.contain(join(folder, 'data', 'problems'));
     await until(() => existsSync(file));
     const replay = ['assign', '--problem', file, '--module', `own=${join(folder, 'own.mjs')}`];
     expect(await io.run(...replay)).to.equal(1);
     // The epoch is absent if the run finishes before the group's first commit.
     expect(io.output).to.match(
-      /^Group spoilt(?: at epoch \d+)?: 4 tasks, .*\nKept .*, threw: .*out of ideas/,
+      /^Group failing(?: at epoch \d+)?: 4 tasks, .*\nKept .*, threw: .*out of ideas/,
     );
     expect(io.errors).to.match(/^Assignor own failed: .*out of ideas/);
     expect(await io.run(...replay, '--assignor', 'sticky')).to.equal(0);
-    expect(io.output).to.match(/^TASK +ROLE +FROM +TO +WHY\n0_0 +active +- +A /m);
+    expect(io.output).to.match(/^TASK +ROLE +FROM +TO +REASON\n0_0 +active +- +A /m);
     expect(await io.run('assign', '--problem', file)).to.equal(2);
     expect(io.errors).to.contain('Cannot run assignor "own" does: ');
   });
 
   it('reports a missing assignor after a restart without starting a rebalance', async () => {
-    const groupId = 'bereft';
+    const groupId = 'missing-assignor';
     const data = join(folder, 'other-data');
     const first = await openCoordinator(data, {
       'assignors.modules': `own=${join(folder, 'own.mjs')}`,
     });
     await createTopics(first.connection, { in: 4 });
-    const at = ['--bootstrap', formatHostPort(first.running.address)];
+    const firstBootstrap = ['--bootstrap', formatHostPort(first.running.address)];
     const set = ['groups', 'config', groupId, '--set', 'streams.assignor.name=own'];
-    expect(await io.run(...set, ...at)).to.equal(0);
+    expect(await io.run(...set, ...firstBootstrap)).to.equal(0);
     const before = new ScriptedMember(first.connection, { groupId, topics: ['in'] });
     await before.join();
     await before.acknowledge();
-    const epochOf = async (of: OpenCoordinator) =>
-      JSON.parse(await of.get(`/groups/${groupId}/state`)).groupEpoch;
+    const epochOf = async (instance: OpenCoordinator) =>
+      JSON.parse(await instance.get(`/groups/${groupId}/state`)).groupEpoch;
     const epoch = await epochOf(first);
     await first.close();
 
@@ -175,25 +177,25 @@ describe('a coordinator with a custom assignor', () => {
       'Setting of a group: streams.assignor.name is "own", which is not registered: the default one stands in for it',
     );
     expect(await epochOf(second)).to.equal(epoch);
-    const joins = new ScriptedMember(second.connection, { groupId, topics: ['in'] });
-    await joins.join();
-    const told =
+    const newMember = new ScriptedMember(second.connection, { groupId, topics: ['in'] });
+    await newMember.join();
+    const expected =
       'Assigned by sticky, because the assignor own that the group selects is missing: ' +
       'it is not among the assignors that this coordinator was started with';
-    const admin = ['--admin', formatHostPort(second.running.adminAddress ?? NOWHERE)];
+    const admin = ['--admin', formatHostPort(second.running.adminAddress ?? NO_ADDRESS)];
     const bootstrap = ['--bootstrap', formatHostPort(second.running.address)];
     await io.run('groups', 'describe', groupId, ...bootstrap, ...admin);
-    expect(io.output).to.contain(told);
+    expect(io.output).to.contain(expected);
     // The journal entry is written only after the assignment analysis.
     let journal = '';
     while (!journal.includes('target ready')) {
       journal = await second.get(`/groups/${groupId}/journal?word=own`);
     }
     await io.run('groups', 'why', groupId, ...admin);
-    expect(io.output).to.contain(told);
+    expect(io.output).to.contain(expected);
     await io.run('groups', 'config', groupId, ...bootstrap);
     expect(io.output).to.match(
-      /^streams\.assignor\.name +own +group; it is missing, sticky stands in$/m,
+      /^streams\.assignor\.name +own +group \(not available; using sticky instead\)$/m,
     );
     expect(await second.get('/metrics')).to.match(
       /^assignor_fallback_count{assignor="own",reason="missing"} 1$/m,
@@ -202,42 +204,45 @@ describe('a coordinator with a custom assignor', () => {
   });
 
   it('retries a failed assignor when the group selects it again, but not on idle heartbeats', async () => {
-    const groupId = 'spoilt, too';
+    const groupId = 'failing, too';
     await select(groupId, 'own');
-    const threw = async () =>
+    const failureCount = async () =>
       Number(
         /^assignor_fallback_count{assignor="own",reason="threw"} (\d+)$/m.exec(
-          await open.get('/metrics'),
+          await coordinator.get('/metrics'),
         )?.[1],
       );
-    const before = await threw();
-    const member = new ScriptedMember(open.connection, { groupId, topics: ['in'] });
-    const reached = async (epoch: number) => {
+    const before = await failureCount();
+    const member = new ScriptedMember(coordinator.connection, { groupId, topics: ['in'] });
+    const reachEpoch = async (epoch: number) => {
       while (member.memberEpoch < epoch) await member.acknowledge();
     };
     await member.join();
-    await reached(1);
-    while ((await threw()) === before) await member.acknowledge();
+    await reachEpoch(1);
+    while ((await failureCount()) === before) await member.acknowledge();
     const epoch = member.memberEpoch;
     await member.heartbeat();
     await member.heartbeat();
-    expect([await threw(), member.memberEpoch]).to.deep.equal([before + 1, epoch]);
+    expect([await failureCount(), member.memberEpoch]).to.deep.equal([before + 1, epoch]);
     await select(groupId, 'sticky');
-    await reached(epoch + 1);
-    expect(await threw()).to.equal(before + 1);
+    await reachEpoch(epoch + 1);
+    expect(await failureCount()).to.equal(before + 1);
     await select(groupId, 'own');
-    await reached(epoch + 2);
-    expect(await threw()).to.equal(before + 2);
+    await reachEpoch(epoch + 2);
+    expect(await failureCount()).to.equal(before + 2);
     expect(member.assigned).to.deep.equal(member.owned);
   });
 
   it('stops reporting the fallback after a successful assignment', async () => {
-    expect(await select('spoilt', 'sticky')).to.equal(0);
-    const member = new ScriptedMember(open.connection, { groupId: 'spoilt', topics: ['in'] });
+    expect(await select('failing', 'sticky')).to.equal(0);
+    const member = new ScriptedMember(coordinator.connection, {
+      groupId: 'failing',
+      topics: ['in'],
+    });
     await member.join();
-    await io.run('groups', 'describe', 'spoilt', ...bootstrap(), ...admin());
+    await io.run('groups', 'describe', 'failing', ...bootstrap(), ...admin());
     expect(io.output)
-      .to.match(/^spoilt .* sticky /m)
+      .to.match(/^failing .* sticky /m)
       .and.not.contain('Assigned by');
   });
 });

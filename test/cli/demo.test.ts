@@ -10,20 +10,21 @@ describe('headgate demo', () => {
     const io = new FakeIo();
     const code = await runCommand(['demo'], { ...io, out: io.out, err: io.err, startCoordinator });
     expect([code, io.errors]).to.deep.equal([0, '']);
-    const parts = io.output.split(
-      /\n(?=alpha joined|beta joined|gamma joined|alpha left|What was)/,
+    const sections = io.output.split(
+      /\n(?=alpha joined|beta joined|gamma joined|alpha left|Journal)/,
     );
-    const tasksOf = (at: number) => (parts[at]?.match(/\b0_\d\b/g) ?? []).sort();
-    const six = ['0_0', '0_1', '0_2', '0_3', '0_4', '0_5'];
-    for (const at of [1, 2, 3, 4]) expect(tasksOf(at), `part ${at}`).to.deep.equal(six);
-    expect(parts[4]).not.to.match(/^ {2}alpha/m);
-    expect(parts[5]).to.match(
+    const tasksOf = (index: number) => (sections[index]?.match(/\b0_\d\b/g) ?? []).sort();
+    const allTasks = ['0_0', '0_1', '0_2', '0_3', '0_4', '0_5'];
+    for (const index of [1, 2, 3, 4])
+      expect(tasksOf(index), `part ${index}`).to.deep.equal(allTasks);
+    expect(sections[4]).not.to.match(/^ {2}alpha/m);
+    expect(sections[5]).to.match(
       /epoch 3: 0_\d, 0_\d, 0_\d move from alpha to beta: their owner had more than an even share of tasks \(3\); beta needs them/,
     );
-    expect(parts[5]).to.contain(
-      '    Quality: 3 of 6 active tasks moved (3 ); spread of actives 0\n',
+    expect(sections[5]).to.contain(
+      '    Quality: 3 of 6 active tasks moved (3 ); spread: active tasks 0\n',
     );
-    expect(parts[5]).to.contain('alpha left');
+    expect(sections[5]).to.contain('alpha left');
   });
 
   describe('--keep', () => {
@@ -53,9 +54,9 @@ describe('headgate demo', () => {
     }
 
     it('suggests commands that work until the demo is stopped', async () => {
-      const tried = await commands();
+      const suggested = await commands();
       const outputs: string[] = [];
-      for (const command of tried) {
+      for (const command of suggested) {
         const shell = new FakeIo();
         expect([await shell.run(...command), shell.errors], command.join(' ')).to.deep.equal([
           0,
@@ -71,19 +72,24 @@ describe('headgate demo', () => {
       io.askToStop();
       expect(await running).to.equal(0);
       const shell = new FakeIo();
-      expect(await shell.run(...(tried[1] ?? []))).to.equal(1);
+      expect(await shell.run(...(suggested[1] ?? []))).to.equal(1);
     });
 
     /** Creates a member of the demo group on a separate connection. */
-    async function another(memberId: string): Promise<ScriptedMember> {
+    async function connectMember(memberId: string): Promise<ScriptedMember> {
       const [first = []] = await commands();
       const [host = '', port] = (first[first.indexOf('--bootstrap') + 1] ?? '').split(':');
-      const place = { host, port: Number(port) };
-      return ScriptedMember.connect({ ...place, groupId: 'orders', topics: ['clicks'], memberId });
+      const address = { host, port: Number(port) };
+      return ScriptedMember.connect({
+        ...address,
+        groupId: 'orders',
+        topics: ['clicks'],
+        memberId,
+      });
     }
 
     it('rejoins a member that was removed', async () => {
-      const impostor = await another('beta');
+      const impostor = await connectMember('beta');
       try {
         expectAccepted(await impostor.leave(), 'leave');
       } finally {
@@ -100,7 +106,7 @@ describe('headgate demo', () => {
     });
 
     it('hands over tasks to a new member', async () => {
-      const guest = await another('guest');
+      const guest = await connectMember('guest');
       try {
         expectAccepted(await guest.join(), 'join');
         const tasks = await found('tasks for the guest', async () => {

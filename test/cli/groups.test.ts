@@ -33,7 +33,7 @@ describe('headgate groups', () => {
 
   afterEach(() => broker.stop());
 
-  const ask = (...args: readonly string[]) =>
+  const run = (...args: readonly string[]) =>
     io.run('groups', ...args, '--bootstrap', `${host}:${broker.port}`);
 
   const tasks = (...partitions: number[]) => ({
@@ -43,7 +43,7 @@ describe('headgate groups', () => {
   });
 
   const unknownText = () =>
-    `Cannot describe group "x" at ${host}:${broker.port}: GROUP_ID_NOT_FOUND: Nobody knows it\n`;
+    `Cannot describe group "x" at ${host}:${broker.port}: GROUP_ID_NOT_FOUND: Group not found\n`;
 
   function scriptDescribe(): void {
     broker.on('StreamsGroupDescribe', ({ groupIds }) => ({
@@ -86,18 +86,18 @@ describe('headgate groups', () => {
   }
 
   describe('with --admin', () => {
-    let stage: AdminFixture;
+    let fixture: AdminFixture;
     beforeEach(async () => {
-      stage = await new AdminFixture().open();
-      stage.addresses = [{ host, port: broker.port }];
+      fixture = await new AdminFixture().open();
+      fixture.addresses = [{ host, port: broker.port }];
       scriptDescribe();
       broker.on('ListGroups', () => ({
         groups: [{ groupId: 'orders', groupType: 'streams', groupState: 'Stable' }],
       }));
     });
-    afterEach(() => stage.close());
+    afterEach(() => fixture.close());
 
-    const admin = () => ['--admin', `${host}:${stage.server.address.port}`];
+    const admin = () => ['--admin', `${host}:${fixture.server.address.port}`];
 
     it('finds the coordinator through the admin API', async () => {
       expect(await io.run('groups', 'list', ...admin())).to.equal(0);
@@ -110,7 +110,7 @@ describe('headgate groups', () => {
     });
 
     it('accepts --bootstrap for the same coordinator', async () => {
-      expect(await ask('list', ...admin())).to.equal(0);
+      expect(await run('list', ...admin())).to.equal(0);
       expect(io.errors).to.equal('');
     });
 
@@ -123,15 +123,15 @@ describe('headgate groups', () => {
     });
 
     it('rejects --bootstrap for a different coordinator', async () => {
-      stage.addresses = [
+      fixture.addresses = [
         { host: 'other', port: 9_092 },
         { host: 'other', port: 9_192 },
       ];
-      expect(await ask('describe', 'orders', ...admin())).to.equal(2);
-      const [at, there] = [broker.port, stage.server.address.port];
+      expect(await run('describe', 'orders', ...admin())).to.equal(2);
+      const [brokerPort, adminPort] = [broker.port, fixture.server.address.port];
       expect([io.output, io.errors]).to.deep.equal([
         '',
-        `--bootstrap ${host}:${at} and --admin ${host}:${there}: the one leads to ${host}:${at}, ` +
+        `--bootstrap ${host}:${brokerPort} and --admin ${host}:${adminPort}: the one leads to ${host}:${brokerPort}, ` +
           'the other is of other:9092,other:9192: Correct or omit one of the options.\n',
       ]);
     });
@@ -146,11 +146,11 @@ describe('headgate groups', () => {
           : []),
       ],
     }));
-    expect(await ask('list')).to.equal(0);
+    expect(await run('list')).to.equal(0);
     expect(io.output).to.equal('GROUP   TYPE     STATE\norders  streams  Stable\n');
-    await ask('list', '--all');
+    await run('list', '--all');
     expect(io.output.split('\n').at(1)).to.equal('c       consumer  Empty');
-    await ask('list', '--json');
+    await run('list', '--json');
     expect(JSON.parse(io.output)).to.deep.equal([
       { groupId: 'orders', protocolType: '', groupState: 'Stable', groupType: 'streams' },
     ]);
@@ -158,10 +158,19 @@ describe('headgate groups', () => {
 
   it('describe shows state, epochs and topology', async () => {
     scriptDescribe();
-    expect(await ask('describe', 'orders')).to.equal(0);
+    expect(await run('describe', 'orders')).to.equal(0);
     const coordinator = `127.0.0.1:${broker.port} (1)`;
     expect(io.output.split('\n').map((line) => line.split(/ {2,}/))).to.deep.equal([
-      ['GROUP', 'COORDINATOR', 'ASSIGNOR', 'STATE', 'EPOCH', 'TARGET-EPOCH', 'MEMBERS', 'TOPOLOGY'],
+      [
+        'GROUP',
+        'COORDINATOR',
+        'ASSIGNOR',
+        'STATE',
+        'EPOCH',
+        'ASSIGNMENT-EPOCH',
+        'MEMBERS',
+        'TOPOLOGY',
+      ],
       ['orders', coordinator, 'sticky', 'Reconciling', '4', '3', '2', 'epoch 0'],
       [''],
       ['SUBTOPOLOGY', 'SOURCES', 'REPARTITION', 'CHANGELOGS'],
@@ -172,11 +181,11 @@ describe('headgate groups', () => {
 
   it('members shows current and target assignments', async () => {
     scriptDescribe();
-    expect(await ask('members', 'orders')).to.equal(0);
+    expect(await run('members', 'orders')).to.equal(0);
     expect(io.output.split('\n').map((line) => line.split(/ {2,}/))).to.deep.equal([
       ['MEMBER', 'CLIENT', 'PROCESS', 'EPOCH', 'TASKS', 'TARGET'],
       ['A', 'app-1', 'p', '3', 'active 0:[0,1]', 'active 0:[0]'],
-      ['B', 'app-2', 'q', '4', 'active 0:[2]', 'as given'],
+      ['B', 'app-2', 'q', '4', 'active 0:[2]', '(same)'],
       [''],
     ]);
   });
@@ -186,7 +195,7 @@ describe('headgate groups', () => {
       groups: groupIds.map((groupId) => ({
         groupId,
         errorCode: errorCode('GROUP_ID_NOT_FOUND'),
-        errorMessage: 'Nobody knows it',
+        errorMessage: 'Group not found',
       })),
     }));
 
@@ -216,7 +225,7 @@ describe('headgate groups', () => {
         })),
       })),
     }));
-    expect(await ask('offsets', 'orders')).to.equal(0);
+    expect(await run('offsets', 'orders')).to.equal(0);
     expect(io.output).to.equal(
       [
         'TOPIC  PARTITION  OFFSET            END               LAG',
@@ -225,7 +234,7 @@ describe('headgate groups', () => {
         '',
       ].join('\n'),
     );
-    await ask('offsets', 'orders', '--json');
+    await run('offsets', 'orders', '--json');
     expect(JSON.parse(io.output).at(0)).to.include({ offset: '9007199254740993', lag: '3' });
   });
 
@@ -243,7 +252,7 @@ describe('headgate groups', () => {
         partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, offset: 7n })),
       })),
     }));
-    expect(await ask('offsets', 'orders')).to.equal(0);
+    expect(await run('offsets', 'orders')).to.equal(0);
     expect(io.output.split('\n').map((line) => line.split(/ {2,}/))).to.deep.equal([
       ['TOPIC', 'PARTITION', 'OFFSET', 'END', 'LAG'],
       ['in', '0', '-', '7', '-'],
@@ -257,7 +266,7 @@ describe('headgate groups', () => {
     broker.on('OffsetFetch', ({ groups }) => ({
       groups: groups.map(({ groupId }) => ({ groupId, topics: [] })),
     }));
-    expect(await ask('offsets', 'x')).to.equal(1);
+    expect(await run('offsets', 'x')).to.equal(1);
     expect(io.errors).to.equal(unknownText());
   });
 
@@ -268,20 +277,20 @@ describe('headgate groups', () => {
         errorCode: errorCode(groupId === 'busy' ? 'NON_EMPTY_GROUP' : 'NONE'),
       })),
     }));
-    expect(await ask('delete', 'idle')).to.equal(0);
-    expect(await ask('delete', 'idle', 'busy')).to.equal(1);
+    expect(await run('delete', 'idle')).to.equal(0);
+    expect(await run('delete', 'idle', 'busy')).to.equal(1);
     expect(io.output).to.equal(
-      'GROUP  RESULT\nidle   deleted\nbusy   NON_EMPTY_GROUP: it has members\n',
+      'GROUP  RESULT\nidle   deleted\nbusy   NON_EMPTY_GROUP: the group still has members\n',
     );
-    expect(io.errors).to.equal('Cannot delete 1 of 2 groups\n');
+    expect(io.errors).to.equal('Failed to delete 1 of 2 groups\n');
   });
 
   describe('config', () => {
     const STANDBYS = 'streams.num.standby.replicas';
-    const kept = new Map<string, string>();
+    const overrides = new Map<string, string>();
 
     beforeEach(() => {
-      kept.clear();
+      overrides.clear();
       broker.on('IncrementalAlterConfigs', ({ resources }) => ({
         responses: resources.map(({ resourceType, resourceName, configs }) => {
           if (configs.some(({ value }) => value === '9')) {
@@ -294,21 +303,25 @@ describe('headgate groups', () => {
             };
           }
           for (const { name, value, configOperation } of configs) {
-            if (configOperation === 1) kept.delete(`${resourceType} ${resourceName} ${name}`);
-            else kept.set(`${resourceType} ${resourceName} ${name}`, value ?? '');
+            if (configOperation === 1) overrides.delete(`${resourceType} ${resourceName} ${name}`);
+            else overrides.set(`${resourceType} ${resourceName} ${name}`, value ?? '');
           }
           return { resourceType, resourceName };
         }),
       }));
       broker.on('DescribeConfigs', ({ resources }) => ({
         results: resources.map(({ resourceType, resourceName }) => {
-          const own = kept.get(`${resourceType} ${resourceName} ${STANDBYS}`);
+          const override = overrides.get(`${resourceType} ${resourceName} ${STANDBYS}`);
           return {
             resourceType,
             resourceName,
             configs: [
               { name: 'consumer.session.timeout.ms', value: '45000', configSource: 5 },
-              { name: STANDBYS, value: own ?? '0', configSource: own === undefined ? 4 : 8 },
+              {
+                name: STANDBYS,
+                value: override ?? '0',
+                configSource: override === undefined ? 4 : 8,
+              },
               { name: 'streams.rack.aware.assignment.tags', value: '', configSource: 5 },
             ],
           };
@@ -317,10 +330,10 @@ describe('headgate groups', () => {
     });
 
     it('shows streams settings with their sources', async () => {
-      expect(await ask('config', 'g')).to.equal(0);
+      expect(await run('config', 'g')).to.equal(0);
       expect(io.output).to.equal(
         [
-          'SETTING                             VALUE  FROM',
+          'SETTING                             VALUE  SOURCE',
           'streams.num.standby.replicas        0      broker',
           'streams.rack.aware.assignment.tags  -      default',
           '',
@@ -330,40 +343,40 @@ describe('headgate groups', () => {
     });
 
     it('sets and unsets overrides and shows the resulting values', async () => {
-      expect(await ask('config', 'g', '--set', `${STANDBYS}=1`, '--json')).to.equal(0);
+      expect(await run('config', 'g', '--set', `${STANDBYS}=1`, '--json')).to.equal(0);
       expect(JSON.parse(io.output)[0]).to.deep.equal({
         name: STANDBYS,
         value: '1',
         source: 'group',
       });
-      expect(await ask('config', 'g', '--unset', STANDBYS, '--json')).to.equal(0);
+      expect(await run('config', 'g', '--unset', STANDBYS, '--json')).to.equal(0);
       expect(JSON.parse(io.output)[0]).to.include({ value: '0', source: 'broker' });
     });
 
     it('reports broker errors and invalid arguments', async () => {
-      expect(await ask('config', 'g', '--set', `${STANDBYS}=9`)).to.equal(1);
+      expect(await run('config', 'g', '--set', `${STANDBYS}=9`)).to.equal(1);
       expect(io.errors).to.equal(
         'Cannot change the settings of group "g": INVALID_CONFIG: Nine is too many\n',
       );
-      expect(await ask('config', 'g', '--set', STANDBYS)).to.equal(1);
+      expect(await run('config', 'g', '--set', STANDBYS)).to.equal(1);
       expect(io.errors).to.equal(`Cannot use --set ${STANDBYS}": expected key=value\n`);
       const both = ['--set', `${STANDBYS}=1`, '--unset', STANDBYS];
-      expect(await ask('config', 'g', ...both)).to.equal(1);
+      expect(await run('config', 'g', ...both)).to.equal(1);
       expect(io.errors).to.equal(`Cannot set ${STANDBYS} \n`);
       const twice = ['--set', `${STANDBYS}=1`, '--set', `${STANDBYS}=2`];
-      expect(await ask('config', 'g', ...twice)).to.equal(1);
+      expect(await run('config', 'g', ...twice)).to.equal(1);
       expect(io.errors).to.equal(`Cannot set ${STANDBYS} twice at once\n`);
-      expect(kept.size).to.equal(0);
+      expect(overrides.size).to.equal(0);
     });
   });
 
   it('reports a broker error or connection failure in one line', async () => {
     unknownGroup();
-    expect(await ask('members', 'x')).to.equal(1);
+    expect(await run('members', 'x')).to.equal(1);
     expect(io.errors).to.equal(unknownText());
     const { port } = broker;
     await broker.stop();
-    expect(await ask('list')).to.equal(1);
+    expect(await run('list')).to.equal(1);
     expect(io.errors).to.equal(
       `Cannot connect to 127.0.0.1:${port}: connection refused (--bootstrap)\n`,
     );

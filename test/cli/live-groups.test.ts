@@ -44,7 +44,7 @@ describe('headgate groups against a coordinator', () => {
       topics: [{ name: 'warming-changelog', numPartitions: 2, replicationFactor: 1 }],
       timeoutMs: 5_000,
     });
-    const withState = (memberId: string) =>
+    const statefulMember = (memberId: string) =>
       new ScriptedMember(opened, {
         groupId: 'warming',
         memberId,
@@ -60,16 +60,16 @@ describe('headgate groups against a coordinator', () => {
           ],
         },
       });
-    for (const one of [withState('D'), withState('E')]) {
-      await one.join();
-      await one.acknowledge();
+    for (const stateful of [statefulMember('D'), statefulMember('E')]) {
+      await stateful.join();
+      await stateful.acknowledge();
     }
-    await figuresOf('orders');
+    await waitForQualityMetrics('orders');
   });
 
   /** Quality metrics become available shortly after the target assignment is installed. */
-  async function figuresOf(groupId: string): Promise<void> {
-    const path = `http://${formatHostPort(running?.adminAddress ?? nowhere)}/groups/${groupId}/state`;
+  async function waitForQualityMetrics(groupId: string): Promise<void> {
+    const path = `http://${formatHostPort(running?.adminAddress ?? noAddress)}/groups/${groupId}/state`;
     for (;;) {
       const state = (await (await fetch(path)).json()) as { readonly targetFigures: object | null };
       if (state.targetFigures !== null) return;
@@ -85,49 +85,49 @@ describe('headgate groups against a coordinator', () => {
     io = new FakeIo();
   });
 
-  const nowhere = { host: '', port: 0 };
-  const bootstrap = () => ['--bootstrap', formatHostPort(running?.address ?? nowhere)];
-  const admin = () => ['--admin', formatHostPort(running?.adminAddress ?? nowhere)];
-  const words = () => io.output.split('\n').map((line) => line.split(/ {2,}/));
+  const noAddress = { host: '', port: 0 };
+  const bootstrap = () => ['--bootstrap', formatHostPort(running?.address ?? noAddress)];
+  const admin = () => ['--admin', formatHostPort(running?.adminAddress ?? noAddress)];
+  const rows = () => io.output.split('\n').map((line) => line.split(/ {2,}/));
 
   it('members --admin shows pending revocations and blocked tasks', async () => {
     expect(await io.run('groups', 'members', 'orders', ...bootstrap(), ...admin())).to.equal(0);
-    expect(words()).to.deep.equal([
-      ['MEMBER', 'CLIENT', 'PROCESS', 'STATE', 'EPOCH', 'TASKS', 'MUST-GIVE-UP', 'WAITS-FOR'],
+    expect(rows()).to.deep.equal([
+      ['MEMBER', 'CLIENT', 'PROCESS', 'STATE', 'EPOCH', 'TASKS', 'REVOKING', 'WAITING-FOR'],
       ['A', 'app', 'pA', 'unrevokedTasks', '2', '0_0', '0_1', '-'],
-      ['B', 'app', 'pB', 'unreleasedTasks', '3', '-', '-', '0_1 (until A gives it up)'],
+      ['B', 'app', 'pB', 'unreleasedTasks', '3', '-', '-', '0_1 (until revoked by A)'],
       [''],
     ]);
   });
 
   it('describe and members include live state in --json only with --admin', async () => {
-    const asked = async (...args: readonly string[]) => {
+    const runJson = async (...args: readonly string[]) => {
       io.output = '';
       expect(await io.run('groups', ...args, '--json', ...bootstrap())).to.equal(0);
       return JSON.parse(io.output);
     };
-    const plain = await asked('describe', 'orders');
+    const plain = await runJson('describe', 'orders');
     expect(plain).to.include({ groupId: 'orders', groupState: 'Reconciling' });
     expect(plain).not.to.have.property('live');
-    const { live, ...same } = await asked('describe', 'orders', ...admin());
+    const { live, ...same } = await runJson('describe', 'orders', ...admin());
     expect(same).to.deep.equal(plain);
     expect(live).to.include({ groupId: 'orders', state: 'Reconciling' });
-    expect(await asked('members', 'orders')).to.deep.equal(plain.members);
-    expect(await asked('members', 'orders', ...admin())).to.deep.equal(live.members);
+    expect(await runJson('members', 'orders')).to.deep.equal(plain.members);
+    expect(await runJson('members', 'orders', ...admin())).to.deep.equal(live.members);
   });
 
   it('config shows the default assignor for the topology', async () => {
-    const shownOf = async (groupId: string) => {
+    const assignorRow = async (groupId: string) => {
       io.output = '';
       await io.run('groups', 'config', groupId, ...bootstrap());
-      return words().find(([name]) => name === 'streams.assignor.name');
+      return rows().find(([name]) => name === 'streams.assignor.name');
     };
     expect([
-      await shownOf('warming'),
-      await shownOf('orders'),
-      await shownOf('nobody'),
+      await assignorRow('warming'),
+      await assignorRow('orders'),
+      await assignorRow('nobody'),
     ]).to.deep.equal([
-      ['streams.assignor.name', 'highly_available', 'default, by topology'],
+      ['streams.assignor.name', 'highly_available', 'default for this topology'],
       ['streams.assignor.name', 'sticky', 'default'],
       ['streams.assignor.name', 'sticky', 'default'],
     ]);
@@ -136,12 +136,12 @@ describe('headgate groups against a coordinator', () => {
   it('describe --admin shows what a group is waiting for', async () => {
     await io.run('groups', 'describe', 'orders', ...bootstrap(), ...admin());
     expect(io.output).to.contain(
-      '\n\nQuality: 1 of 2 active tasks moved (1 ); spread of actives 0\n' +
-        '\nB waits for 0_1 (until A gives it up)\n',
+      '\n\nQuality: 1 of 2 active tasks moved (1 ); spread: active tasks 0\n' +
+        '\nB is waiting for 0_1 (until revoked by A)\n',
     );
     await io.run('groups', 'describe', 'warming', ...bootstrap(), ...admin());
     expect(io.output).to.contain(
-      '\n0_1 runs on D: the warm-up for E is not heard of yet\nE waits for 0_1 (until a replica has caught up)\n',
+      '\n0_1 is still running on D: the warm-up task on E has not reported its lag yet\nE is waiting for 0_1 (until a replica has caught up)\n',
     );
     await io.run('groups', 'describe', 'stuck', ...bootstrap(), ...admin());
     expect(io.output).to.match(/\n\nMISSING_SOURCE_TOPICS: .*missing/);
@@ -167,7 +167,7 @@ describe('headgate groups against a coordinator', () => {
 
   it('list shows the groups with their states', async () => {
     await io.run('groups', 'list', ...bootstrap());
-    expect(words().slice(1, 3)).to.deep.equal([
+    expect(rows().slice(1, 3)).to.deep.equal([
       ['orders', 'streams', 'Reconciling'],
       ['stuck', 'streams', 'NotReady'],
     ]);
@@ -186,10 +186,10 @@ describe('headgate groups against a coordinator', () => {
   it('assign --group shows the moves without changing the group', async () => {
     expect(await io.run('assign', '--group', 'orders', ...admin())).to.equal(0);
     // Task 0_1 has no owner because A is revoking it.
-    expect(words().slice(0, 4)).to.deep.equal([
-      ['Group orders at epoch 3: 2 tasks, standbys 0, 2 members in 2 processes'],
+    expect(rows().slice(0, 4)).to.deep.equal([
+      ['Group orders at epoch 3: 2 tasks, 0 standby replicas, 2 members in 2 processes'],
       [''],
-      ['TASK', 'ROLE', 'FROM', 'TO', 'WHY'],
+      ['TASK', 'ROLE', 'FROM', 'TO', 'REASON'],
       [
         '0_1',
         'active',
@@ -216,7 +216,7 @@ describe('headgate groups against a coordinator', () => {
       ]);
     }
     await io.run('groups', 'list', ...bootstrap());
-    expect(words()[1]).to.deep.equal(['orders', 'streams', 'Reconciling']);
+    expect(rows()[1]).to.deep.equal(['orders', 'streams', 'Reconciling']);
   });
 
   it('assign --group fails for a group that is not ready or does not exist', async () => {

@@ -10,15 +10,15 @@ import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const MAIN = fileURLToPath(new URL('../../src/main.js', import.meta.url));
 
-type Ended = { readonly code: number | null; readonly out: string; readonly err: string };
+type ProcessResult = { readonly code: number | null; readonly out: string; readonly err: string };
 
 /** Running child processes, which are killed after each test. */
 const children = new Set<ChildProcess>();
 
 /** Runs the CLI in a child process and captures its output. */
-class Running {
+class CliProcess {
   readonly child: ChildProcess;
-  readonly ended: Promise<Ended>;
+  readonly ended: Promise<ProcessResult>;
   out = '';
   err = '';
 
@@ -40,10 +40,10 @@ class Running {
   /** Resolves with the first line of standard output, or rejects if the process exits first. */
   async firstLine(): Promise<string> {
     const { stdout } = this.child;
-    const over = this.ended.then(({ err }) => Promise.reject(new Error(err)));
-    over.catch(() => undefined);
+    const exited = this.ended.then(({ err }) => Promise.reject(new Error(err)));
+    exited.catch(() => undefined);
     while (stdout !== null && !this.out.includes('\n')) {
-      await Promise.race([once(stdout, 'data'), over]);
+      await Promise.race([once(stdout, 'data'), exited]);
     }
     return this.out.split('\n')[0] ?? '';
   }
@@ -51,7 +51,7 @@ class Running {
 
 /** Splits standard error into lines, omitting warnings about the optional re2 package. */
 const linesOf = (err: string) => besidesRe2(err.split('\n'));
-const run = (...args: readonly string[]) => new Running(...args).ended;
+const run = (...args: readonly string[]) => new CliProcess(...args).ended;
 
 describe('the headgate executable', function () {
   this.timeout(60_000);
@@ -71,9 +71,9 @@ describe('the headgate executable', function () {
     const { code, out, err } = await run('serve', '--set', 'a.b=1', '--port', 'x');
     expect([code, out]).to.deep.equal([2, '']);
     expect(err.split('\n')).to.deep.equal([
-      'Invalid configuration ( 2 faults:',
-      '  a.b = "1" (command line): wanted unknown setting',
-      '  port = "x" (command line): wanted an integer from 0 to 65535',
+      'Invalid configuration (2 errors):',
+      '  a.b = "1" (command line): unknown setting',
+      '  port = "x" (command line): expected an integer from 0 to 65535',
       '',
     ]);
   });
@@ -99,7 +99,7 @@ describe('the headgate executable', function () {
     inTemporaryFolder(async (folder) => {
       const store = join(folder, 'data');
       const args = ['serve', '--port', '0', '--admin-port', '0', '--data-dir', store];
-      const serving = new Running(...args);
+      const serving = new CliProcess(...args);
       const line = await serving.firstLine();
       expect(line).to.match(/^Headgate ready on 127\.0\.0\.1:\d+$/);
 

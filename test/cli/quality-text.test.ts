@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import { qualityLine } from '../../src/cli/quality-text.ts';
+import { formatQualityLine } from '../../src/cli/quality-text.ts';
 
 describe('formatQualityLine()', () => {
   it('reports unavailable metrics only if the group has a target assignment', () => {
     const line = (state: 'Stable' | 'Reconciling' | 'NotReady' | 'Empty') =>
-      qualityLine({ groupId: 'orders', state, targetFigures: null });
+      formatQualityLine({ groupId: 'orders', state, targetFigures: null });
     const unknown =
       '\nQuality: not available for a target assignment computed before the last restart. Try "headgate groups why orders" may tell\n';
     expect((['Stable', 'Reconciling', 'NotReady', 'Empty'] as const).map(line)).to.deep.equal([

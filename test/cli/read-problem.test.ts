@@ -21,55 +21,62 @@ describe('headgate assign input', () => {
 
   afterEach(() => problem.close());
 
-  const keep = (cell: unknown) => problem.write(cell);
+  const saveProblem = (content: unknown) => problem.write(content);
   const assign = (...args: readonly string[]) => io.run('assign', '--problem', file, ...args);
   const lines = () => io.output.split('\n').map((line) => line.split(/ {2,}/));
 
   it('reports an invalid, unreadable or unwritable file in one line', async () => {
-    const said = async (...args: readonly string[]) => [await assign(...args), io.errors];
-    keep({ ...SAMPLE_PROBLEM, members: [SAMPLE_PROBLEM.members[0], SAMPLE_PROBLEM.members[0]] });
-    expect(await said()).to.deep.equal([
+    const runWithFile = async (...args: readonly string[]) => [await assign(...args), io.errors];
+    saveProblem({
+      ...SAMPLE_PROBLEM,
+      members: [SAMPLE_PROBLEM.members[0], SAMPLE_PROBLEM.members[0]],
+    });
+    expect(await runWithFile()).to.deep.equal([
       1,
       `Cannot read ${file}: members[1].id is "a", as members[0].id: wanted each once\n`,
     ]);
     writeFileSync(file, '{"cell": 1');
-    expect((await said())[1]).to.match(/^Cannot read .*: It is not JSON: [^\n]*\n$/);
+    expect((await runWithFile())[1]).to.match(/^Cannot read .*: It is not JSON: [^\n]*\n$/);
     writeFileSync(file, ' '.repeat(64 * 1024 * 1024 + 1));
-    expect(await said()).to.deep.equal([
+    expect(await runWithFile()).to.deep.equal([
       1,
       `Cannot read ${file}: It is 67108865 bytes exceeds the limit of 67108864\n`,
     ]);
     await rm(file);
-    expect((await said())[1]).to.equal(`Cannot read ${file}: no such file\n`);
+    expect((await runWithFile())[1]).to.equal(`Cannot read ${file}: no such file\n`);
     await mkdir(file);
-    expect((await said())[1]).to.equal(`Cannot read ${file}: it is a directory\n`);
+    expect((await runWithFile())[1]).to.equal(`Cannot read ${file}: it is a directory\n`);
     await rm(file, { recursive: true });
-    keep(SAMPLE_PROBLEM);
-    expect((await said('--write', join(folder, 'no', 'where')))[1]).to.match(
+    saveProblem(SAMPLE_PROBLEM);
+    expect((await runWithFile('--write', join(folder, 'no', 'where')))[1]).to.match(
       /^Cannot write .*where: no such directory\n$/,
     );
-    expect((await said('--write', folder))[1]).to.match(/^Cannot write .*: it is a directory\n$/);
+    expect((await runWithFile('--write', folder))[1]).to.match(
+      /^Cannot write .*: it is a directory\n$/,
+    );
   });
 
   it('reads standard input with --problem -', async () => {
-    keep({ ...SAMPLE_PROBLEM, group: { id: 'é', epoch: 7 } });
+    saveProblem({ ...SAMPLE_PROBLEM, group: { id: 'é', epoch: 7 } });
     await assign();
     const { output } = io;
     expect(output).to.match(/^Group é at epoch 7: /);
     const bytes = readFileSync(file);
-    const cut = bytes.indexOf(0xc3) + 1;
-    io.given = [bytes.subarray(0, cut), bytes.subarray(cut)];
+    const splitIndex = bytes.indexOf(0xc3) + 1;
+    io.given = [bytes.subarray(0, splitIndex), bytes.subarray(splitIndex)];
     expect(await io.run('assign', '--problem', '-')).to.equal(0);
     expect([io.output, io.errors]).to.deep.equal([output, '']);
-    const refused = async (...given: readonly Buffer[]) => {
-      io.given = given;
+    const runWithStdin = async (...chunks: readonly Buffer[]) => {
+      io.given = chunks;
       return [await io.run('assign', '--problem', '-'), io.output, io.errors];
     };
-    expect(await refused(Buffer.alloc(64 * 1024 * 1024), Buffer.alloc(1))).to.deep.equal([
+    expect(await runWithStdin(Buffer.alloc(64 * 1024 * 1024), Buffer.alloc(1))).to.deep.equal([
       ...[1, ''],
       'Cannot read standard input: the input exceeds the limit of 67108864 bytes\n',
     ]);
-    expect((await refused())[2]).to.match(/^Cannot read standard input: It is not JSON: [^\n]*\n$/);
+    expect((await runWithStdin())[2]).to.match(
+      /^Cannot read standard input: It is not JSON: [^\n]*\n$/,
+    );
   });
 
   it('stops reading an endless file at the size limit', async function () {
@@ -84,12 +91,12 @@ describe('headgate assign input', () => {
     writeFileSync(file, gzipSync(JSON.stringify(SAMPLE_PROBLEM)));
     expect(await assign()).to.equal(0);
     expect(lines()[0]?.[0]).to.match(/^Group orders at epoch 7: /);
-    const packed = `Cannot read ${file}: gzip decompression failed:`;
+    const prefix = `Cannot read ${file}: gzip decompression failed:`;
     writeFileSync(file, gzipSync(Buffer.alloc(PROBLEM_BYTES_MAX + 1, ' ')));
     expect(await assign()).to.equal(1);
-    expect(io.errors).to.equal(`${packed} wanted at most ${PROBLEM_BYTES_MAX} bytes in it\n`);
+    expect(io.errors).to.equal(`${prefix} wanted at most ${PROBLEM_BYTES_MAX} bytes in it\n`);
     writeFileSync(file, gzipSync(JSON.stringify(SAMPLE_PROBLEM)).subarray(0, 40));
     expect(await assign()).to.equal(1);
-    expect(io.errors).to.equal(`${packed} unexpected end of file\n`);
+    expect(io.errors).to.equal(`${prefix} unexpected end of file\n`);
   });
 });

@@ -7,22 +7,27 @@ import { FakeIo } from '../support/fake-io.ts';
 /** Every option accepts at least one of these values. */
 const VALUES = ['1', '127.0.0.1:1', '0_1', 'a=1', 'svg'];
 
-type Place = { readonly path: readonly string[]; readonly option: Option };
+type CommandOption = { readonly path: readonly string[]; readonly option: Option };
 
 /** Every option that takes a value, with the command it belongs to. */
-function valued(command: Command, path: readonly string[] = []): readonly Place[] {
+function optionsWithValues(
+  command: Command,
+  path: readonly string[] = [],
+): readonly CommandOption[] {
   const own = command.options.filter(({ required, optional }) => required || optional);
   return [
     ...own.map((option) => ({ path, option })),
-    ...command.commands.flatMap((below) => valued(below, [...path, below.name()])),
+    ...command.commands.flatMap((subcommand) =>
+      optionsWithValues(subcommand, [...path, subcommand.name()]),
+    ),
   ];
 }
 
-const places = valued(buildProgram(new FakeIo()));
-const nameOf = ({ path, option }: Place) => [...path, option.long ?? ''].join(' ');
+const commandOptions = optionsWithValues(buildProgram(new FakeIo()));
+const nameOf = ({ path, option }: CommandOption) => [...path, option.long ?? ''].join(' ');
 
 /** Passes an option twice with a valid value and returns the error output. */
-async function errorsOf({ path, option }: Place): Promise<string> {
+async function passTwice({ path, option }: CommandOption): Promise<string> {
   for (const value of VALUES) {
     const io = new FakeIo();
     const twice = [`${option.long}=${value}`, `${option.long}=${value}`];
@@ -35,17 +40,19 @@ async function errorsOf({ path, option }: Place): Promise<string> {
 }
 
 describe('repeated options', () => {
-  for (const place of places.filter(({ option }) => !(option instanceof RepeatableOption))) {
-    it(`rejects a second ${nameOf(place)}`, async () => {
-      expect(await errorsOf(place)).to.match(
-        new RegExp(`^error: option '${place.option.long} .*' is given twice\n`),
+  for (const commandOption of commandOptions.filter(
+    ({ option }) => !(option instanceof RepeatableOption),
+  )) {
+    it(`rejects a second ${nameOf(commandOption)}`, async () => {
+      expect(await passTwice(commandOption)).to.match(
+        new RegExp(`^error: option '${commandOption.option.long} .*' may be given only once\n`),
       );
     });
   }
 
   it('accepts repetition of list options only', async () => {
-    const collecting = places.filter(({ option }) => option instanceof RepeatableOption);
-    expect(collecting.map(nameOf).sort()).to.deep.equal([
+    const repeatable = commandOptions.filter(({ option }) => option instanceof RepeatableOption);
+    expect(repeatable.map(nameOf).sort()).to.deep.equal([
       'assign --add-member',
       'assign --assignor',
       'assign --module',
@@ -57,8 +64,10 @@ describe('repeated options', () => {
       'groups config --unset',
       'serve --set',
     ]);
-    for (const place of collecting.filter(({ option }) => option.long !== '--module')) {
-      expect(await errorsOf(place), nameOf(place)).to.contain("unknown option '--no-such-option'");
+    for (const commandOption of repeatable.filter(({ option }) => option.long !== '--module')) {
+      expect(await passTwice(commandOption), nameOf(commandOption)).to.contain(
+        "unknown option '--no-such-option'",
+      );
     }
   });
 });

@@ -16,14 +16,16 @@ describe('headgate serve', () => {
   afterEach(() => rmSync(folder, { recursive: true }));
 
   /** Starts `serve` and lets it run until it blocks. */
-  async function served(...args: readonly string[]): Promise<{ readonly code: Promise<number> }> {
+  async function startServe(
+    ...args: readonly string[]
+  ): Promise<{ readonly code: Promise<number> }> {
     const code = io.run('serve', ...args);
     await new Promise((resolve) => setImmediate(resolve));
     return { code };
   }
 
   it('prints exactly one ready line and stops on a signal', async () => {
-    const { code } = await served('--port', '7000', '--admin-port', 'off');
+    const { code } = await startServe('--port', '7000', '--admin-port', 'off');
     expect(io.output).to.equal('Headgate ready on 127.0.0.1:7000\n');
     expect(io.errors).to.equal('');
     expect(io.stops).to.equal(0);
@@ -35,7 +37,7 @@ describe('headgate serve', () => {
 
   it('suggests next steps on a terminal', async () => {
     io.isTerminal = true;
-    const { code } = await served();
+    const { code } = await startServe();
     expect(io.output).to.equal('Headgate ready on 127.0.0.1:9092\n');
     expect(io.errors).to.contain('headgate groups list --bootstrap 127.0.0.1:9092');
     expect(io.errors).to.contain('http://127.0.0.1:10093/');
@@ -49,7 +51,7 @@ describe('headgate serve', () => {
       adminAddress: undefined,
       nodeAddresses: new Map([[3, { host: '::1', port: 9_093 }]]),
     });
-    const { code } = await served('--upstream', 'kafka:9092', '--data-dir', 'd');
+    const { code } = await startServe('--upstream', 'kafka:9092', '--data-dir', 'd');
     io.askToStop();
     await code;
     expect(io.log.lines.find(({ text }) => text === 'Ready')?.fields).to.deep.equal({
@@ -64,7 +66,7 @@ describe('headgate serve', () => {
   });
 
   it('exits immediately on a second signal', async () => {
-    const { code } = await served();
+    const { code } = await startServe();
     io.askToStop();
     io.askToStop();
     await code;
@@ -73,7 +75,7 @@ describe('headgate serve', () => {
 
   it('exits with code 1 if startup still hangs 5 s after stop.timeout.ms', async () => {
     io.start = () => new Promise(() => {});
-    await served('--set', 'stop.timeout.ms=1000');
+    await startServe('--set', 'stop.timeout.ms=1000');
     io.askToStop();
     await io.clock.pass(5_999);
     expect([io.errors, io.exits]).to.deep.equal(['', []]);
@@ -85,7 +87,7 @@ describe('headgate serve', () => {
   });
 
   it('cancels the forced exit after a clean shutdown', async () => {
-    const { code } = await served();
+    const { code } = await startServe();
     io.askToStop();
     await code;
     await io.clock.pass(60_000);
@@ -104,7 +106,7 @@ describe('headgate serve', () => {
       new Promise((_resolve, reject) => {
         signal?.addEventListener('abort', () => reject(signal.reason));
       });
-    const { code } = await served('--upstream', 'nobody:9092');
+    const { code } = await startServe('--upstream', 'nobody:9092');
     io.askToStop();
     expect(await code).to.equal(0);
     expect([io.output, io.errors, io.flushes]).to.deep.equal(['', '', 1]);
@@ -112,10 +114,10 @@ describe('headgate serve', () => {
 
   it('stops the coordinator if an error occurs after startup', async () => {
     io.log.info = () => {
-      throw new Error('Cannot say where');
+      throw new Error('Logger failed');
     };
     expect(await io.run('serve')).to.equal(1);
-    expect(io.errors).to.contain('Cannot say where');
+    expect(io.errors).to.contain('Logger failed');
     expect([io.stops, io.flushes]).to.deep.equal([1, 1]);
   });
 
@@ -123,8 +125,8 @@ describe('headgate serve', () => {
     const file = join(folder, 'a.properties');
     writeFileSync(file, 'port=1\nhost=file\ndata.dir=file\nnode.id=7\nlog.dirs=/tmp\n');
     io.environment = { HEADGATE_PORT: '2', HEADGATE_HOST: 'env', HEADGATE_DATA_DIR: 'env' };
-    const given = ['--config', file, '--set', 'port=3', '--set', 'host=set', '--port', '4'];
-    const { code } = await served(...given, '--upstream', 'a:1,b:2', '--fail-fast');
+    const args = ['--config', file, '--set', 'port=3', '--set', 'host=set', '--port', '4'];
+    const { code } = await startServe(...args, '--upstream', 'a:1,b:2', '--fail-fast');
     io.askToStop();
     await code;
     const [config] = io.started;
@@ -158,10 +160,10 @@ describe('headgate serve', () => {
   it('prints an operational error without a stack trace and exits with code 1', async () => {
     for (const name of ['ListenError', 'StoreError', 'UpstreamError', 'AdminListenError']) {
       io.start = async () => {
-        throw Object.assign(new Error(`Cannot do it (${name})`), { name });
+        throw Object.assign(new Error(`Startup failed (${name})`), { name });
       };
       expect(await io.run('serve')).to.equal(1);
-      expect(io.errors).to.equal(`Cannot do it (${name})\n`);
+      expect(io.errors).to.equal(`Startup failed (${name})\n`);
       expect(io.output).to.equal('');
     }
     expect(io.flushes).to.equal(4);
@@ -169,9 +171,9 @@ describe('headgate serve', () => {
 
   it('prints the stack trace of an unexpected error', async () => {
     io.start = async () => {
-      throw new TypeError('What is this');
+      throw new TypeError('Unexpected failure');
     };
     expect(await io.run('serve')).to.equal(1);
-    expect(io.errors).to.match(/^TypeError: What is this\n\s+at /);
+    expect(io.errors).to.match(/^TypeError: Unexpected failure\n\s+at /);
   });
 });

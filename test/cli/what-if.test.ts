@@ -45,7 +45,7 @@ describe('headgate assign with simulated changes', () => {
     ];
     expect(await assign(...edits, ...more, '--write', written)).to.equal(0);
     expect(lines()[0]).to.deep.equal([
-      'Group orders at epoch 7: 4 tasks, standbys 0, 4 members in 4 processes',
+      'Group orders at epoch 7: 4 tasks, 0 standby replicas, 4 members in 4 processes',
     ]);
     expect(lines().slice(3, 6)).to.deep.equal([
       ['0_0', 'active', 'a (left)', 'd', 'its owner left; d needs it for an even share'],
@@ -98,7 +98,7 @@ describe('headgate assign with simulated changes', () => {
       io.errors = '';
       expect(await assign('--add-member', text), text).to.equal(2);
       expect(io.errors).to.match(
-        /Wanted \[ID\]\[@PROCESS\]\[,TAG=VALUE,\.\.\]: a tag stands behind a comma, as in NAME,zone=a\./,
+        /Expected \[ID\]\[@PROCESS\]\[,TAG=VALUE,\.\.\]: a tag stands behind a comma, as in NAME,zone=a\./,
       );
     }
   });

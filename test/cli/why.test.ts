@@ -24,7 +24,7 @@ function entry(atMs: number, memberId: string | null, because: readonly string[]
   };
 }
 
-function to(memberId: string): Omit<MovedTasks, 'said' | 'tasks'> {
+function moveTo(memberId: string): Omit<MovedTasks, 'said' | 'tasks'> {
   const reason = { leaving: 'aboveShare', landing: 'belowShare' } as const;
   return { role: 'active', from: 'A', to: memberId, reason };
 }
@@ -64,19 +64,19 @@ describe('commands that use the admin API', () => {
 
   afterEach(() => admin.close());
 
-  const ask = (...args: readonly string[]) =>
+  const run = (...args: readonly string[]) =>
     io.run(...args, '--admin', `127.0.0.1:${admin.address.port}`);
 
   it('why prints each entry with its explanation', async () => {
-    expect(await ask('groups', 'why', 'orders', '--limit', '3')).to.equal(0);
+    expect(await run('groups', 'why', 'orders', '--limit', '3')).to.equal(0);
     expect(io.output).to.equal(
       [
-        '1970-01-01 00:00:00.000  heartbeat of A: group Assigning, epoch 4, assignment epoch 3',
+        '1970-01-01 00:00:00.000  heartbeat from A: state Assigning, group epoch 4, assignment epoch 3',
         '    A must give up 0_2 within 1000 ms',
         '    A keeps 10_2',
-        '1970-01-01 00:00:00.001  heartbeat of B: group Assigning, epoch 4, assignment epoch 3',
+        '1970-01-01 00:00:00.001  heartbeat from B: state Assigning, group epoch 4, assignment epoch 3',
         '    B gets 10_2, 0_21',
-        '1970-01-01 00:00:00.002  heartbeat: group Assigning, epoch 4, assignment epoch 3',
+        '1970-01-01 00:00:00.002  heartbeat: state Assigning, group epoch 4, assignment epoch 3',
         '    Target of epoch 4: 0_2 moves from A to B',
         '',
       ].join('\n'),
@@ -88,21 +88,21 @@ describe('commands that use the admin API', () => {
       ...entry(0, 'A', []),
       cause,
     }));
-    await ask('groups', 'why', 'orders');
-    const heads = io.output.split('\n').map((line) => line.slice(25).split(': ')[0]);
-    expect(heads).to.deep.equal([
+    await run('groups', 'why', 'orders');
+    const headings = io.output.split('\n').map((line) => line.slice(25).split(': ')[0]);
+    expect(headings).to.deep.equal([
       'target assignment ready (triggered by A)',
-      'session of A expired',
-      'rebalance of A timed out',
-      'join of A',
+      'session timeout of A',
+      'rebalance timeout of A',
+      'join request from A',
       '',
     ]);
   });
 
-  const linesOf = () => JSON.parse(io.output).entries.map((one: JournalEntry) => one.because);
+  const linesOf = () => JSON.parse(io.output).entries.map((item: JournalEntry) => item.because);
 
   it('why --task keeps only lines with that exact task id', async () => {
-    await ask('groups', 'why', 'orders', '--task', '0_2', '--json');
+    await run('groups', 'why', 'orders', '--task', '0_2', '--json');
     expect(linesOf()).to.deep.equal([
       ['A must give up 0_2 within 1000 ms'],
       ['Target of epoch 4: 0_2 moves from A to B'],
@@ -137,13 +137,13 @@ describe('commands that use the admin API', () => {
       ],
     },
     moves: [
-      { ...to('B'), said: 'moves from A to B: its owner …', tasks: ['0_2', '0_3'] },
-      { ...to('C'), said: 'moves from A to C: its owner …', tasks: ['0_4'] },
-      { ...to('B'), role: 'standby', from: null, said: 'goes to B: why', tasks: ['0_4'] },
+      { ...moveTo('B'), said: 'moves from A to B: its owner …', tasks: ['0_2', '0_3'] },
+      { ...moveTo('C'), said: 'moves from A to C: its owner …', tasks: ['0_4'] },
+      { ...moveTo('B'), role: 'standby', from: null, said: 'goes to B: why', tasks: ['0_4'] },
     ],
     movesLeftOut: 7,
   };
-  const told = () => [
+  const truncatedJournal = () => [
     {
       ...entry(3, 'A', [
         'Target of epoch 3: 0_2, 0_3 move from A to B: their owner …',
@@ -156,20 +156,20 @@ describe('commands that use the admin API', () => {
   ];
 
   it('why --task recovers a move that the explanation omits from the report', async () => {
-    journal = told();
-    await ask('groups', 'why', 'orders', '--task', '0_4');
+    journal = truncatedJournal();
+    await run('groups', 'why', 'orders', '--task', '0_4');
     expect(io.output).to.equal(
       [
-        '1970-01-01 00:00:00.003  target assignment ready (triggered by A): group Assigning, epoch 4, assignment epoch 3',
+        '1970-01-01 00:00:00.003  target assignment ready (triggered by A): state Assigning, group epoch 4, assignment epoch 3',
         '    Target of epoch 3: standby of 0_4 goes to B: why',
         '    Target of epoch 3: 0_4 moves from A to C: its owner …',
         '',
       ].join('\n'),
     );
-    await ask('groups', 'why', 'orders', '--task', '0_3', '--json');
+    await run('groups', 'why', 'orders', '--task', '0_3', '--json');
     expect(JSON.parse(io.output).entries).to.deep.equal([
       {
-        ...told()[0],
+        ...truncatedJournal()[0],
         because: ['Target of epoch 3: 0_2, 0_3 move from A to B: their owner …'],
         report: { ...report, moves: report.moves.slice(0, 1) },
       },
@@ -177,30 +177,30 @@ describe('commands that use the admin API', () => {
   });
 
   it('why --member finds a member that only the report mentions', async () => {
-    journal = told();
-    await ask('groups', 'why', 'orders', '--member', 'C', '--json');
-    expect(JSON.parse(io.output).entries).to.deep.equal(told());
+    journal = truncatedJournal();
+    await run('groups', 'why', 'orders', '--member', 'C', '--json');
+    expect(JSON.parse(io.output).entries).to.deep.equal(truncatedJournal());
   });
 
   it('why prints the quality metrics that apply', async () => {
     const qualityOf = async (changes: Partial<QualityMetrics>) => {
       const figures = { ...report.figures, ...changes };
-      journal = told().map((one) => ({ ...one, report: { ...report, figures } }));
-      await ask('groups', 'why', 'orders');
+      journal = truncatedJournal().map((item) => ({ ...item, report: { ...report, figures } }));
+      await run('groups', 'why', 'orders');
       return io.output.split('\n').filter((line) => line.startsWith('    Quality: '));
     };
     expect(await qualityOf({})).to.deep.equal([
       '    Quality: 4 of 8 active tasks moved (4 ), 3 of 6 with state (2 at least), 1 without a previous owner; 5 copies to build, 1 of 2 kept, ' +
-        '2 of 3 states on disk used; spread of actives 1, with state 0, load 0.50; diversity of zone 0.75',
+        '2 of 3 states on disk used; spread: active tasks 1, with state 0, load 0.50; diversity of zone 0.75',
     ]);
     const none = { held: 0, statefulTasks: 0, statefulHeld: 0, tagDiversity: [], unassigned: 8 };
     expect(await qualityOf(none)).to.deep.equal([
-      '    Quality: 9 active tasks without a previous owner; spread of actives 1; 8 unassigned tasks',
+      '    Quality: 9 active tasks without a previous owner; spread: active tasks 1; 8 unassigned tasks',
     ]);
   });
 
   it('why --member keeps entries that the member caused or is mentioned in', async () => {
-    await ask('groups', 'why', 'orders', '--member', 'B', '--json');
+    await run('groups', 'why', 'orders', '--member', 'B', '--json');
     expect(linesOf()).to.deep.equal([
       ['B gets 10_2, 0_21'],
       ['Target of epoch 4: 0_2 moves from A to B'],
@@ -208,31 +208,31 @@ describe('commands that use the admin API', () => {
   });
 
   it('why reports an empty result, an invalid task id and an unknown group', async () => {
-    expect(await ask('groups', 'why', 'orders', '--task', '9_9')).to.equal(0);
+    expect(await run('groups', 'why', 'orders', '--task', '9_9')).to.equal(0);
     expect(io.errors).to.equal('The journal of group " task 9_9 " has no entries aboutorders"\n');
     io.errors = '';
-    await ask('groups', 'why', 'orders', '--task', '0_2', '--member', 'nobody');
+    await run('groups', 'why', 'orders', '--task', '0_2', '--member', 'nobody');
     expect(io.errors).to.equal(
       'The journal of group " task 0_2 and member "nobody" " has no entries aboutorders"\n',
     );
     io.errors = '';
-    expect(await ask('groups', 'why', 'orders', '--task', 'foo')).to.equal(2);
+    expect(await run('groups', 'why', 'orders', '--task', 'foo')).to.equal(2);
     expect(io.errors).to.contain('Expected SUBTOPOLOGY_PARTITION, such as 0_2.');
     io.errors = '';
     journal = [];
-    expect(await ask('groups', 'why', 'nobody')).to.equal(1);
+    expect(await run('groups', 'why', 'nobody')).to.equal(1);
     expect(io.errors).to.contain('Cannot find group "nobody"');
   });
 
   it('visualize --group highlights the current state', async () => {
-    expect(await ask('visualize', 'member', '--group', 'orders', '--format', 'json')).to.equal(0);
+    expect(await run('visualize', 'member', '--group', 'orders', '--format', 'json')).to.equal(0);
     expect(JSON.parse(io.output).marks).to.deep.equal({ stable: 'A' });
   });
 
   it('reports an unreachable admin server in one line', async () => {
     const { port } = admin.address;
     await admin.close();
-    expect(await ask('groups', 'why', 'orders')).to.equal(1);
+    expect(await run('groups', 'why', 'orders')).to.equal(1);
     expect(io.errors).to.equal(
       `Cannot reach the admin server at 127.0.0.1:${port}: connection refused (--admin)\n`,
     );

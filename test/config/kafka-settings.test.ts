@@ -16,30 +16,31 @@ const SET = 0;
 type Row = {
   readonly type: 'int' | 'long' | 'boolean' | 'list' | 'string' | 'class';
   /** Null if the setting has no default. */
-  readonly fallback: string | null;
+  readonly defaultValue: string | null;
   /** Boundary or representative values that are valid on their own. */
-  readonly good: readonly string[];
+  readonly valid: readonly string[];
   /** Values that are out of range or of the wrong type. */
-  readonly bad: readonly string[];
+  readonly invalid: readonly string[];
   readonly dynamic?: boolean;
 };
 
-function number(type: 'int' | 'long', fallback: number, min: string, max: string): Row {
-  const beyond = [String(BigInt(min) - 1n), String(BigInt(max) + 1n)];
+function number(type: 'int' | 'long', defaultValue: number, min: string, max: string): Row {
+  const outOfRange = [String(BigInt(min) - 1n), String(BigInt(max) + 1n)];
   return {
     type,
-    fallback: String(fallback),
-    good: [min, max],
-    bad: [...beyond, 'many', '1.5', '', '0x10'],
+    defaultValue: String(defaultValue),
+    valid: [min, max],
+    invalid: [...outOfRange, 'many', '1.5', '', '0x10'],
   };
 }
 
-const int = (fallback: number, min: string, max = INT_MAX) => number('int', fallback, min, max);
+const int = (defaultValue: number, min: string, max = INT_MAX) =>
+  number('int', defaultValue, min, max);
 const lowest = '-2147483648';
 const dynamic = { dynamic: true };
 
 /** An independent copy of Kafka's setting definitions to compare ours with. */
-const wanted: Readonly<Record<string, Row>> = {
+const expected: Readonly<Record<string, Row>> = {
   'group.streams.session.timeout.ms': int(45_000, '1'),
   'group.streams.min.session.timeout.ms': int(45_000, '1'),
   'group.streams.max.session.timeout.ms': int(60_000, '1'),
@@ -55,15 +56,15 @@ const wanted: Readonly<Record<string, Row>> = {
   'group.streams.max.assignment.interval.ms': int(15_000, '0'),
   'group.streams.assignors': {
     type: 'list',
-    fallback: 'sticky,balanced,highly_available',
-    good: ['sticky', ' sticky ', 'highly_available,balanced'],
-    bad: ['', 'sticky,sticky', 'unheard-of', 'sticky,'],
+    defaultValue: 'sticky,balanced,highly_available',
+    valid: ['sticky', ' sticky ', 'highly_available,balanced'],
+    invalid: ['', 'sticky,sticky', 'unheard-of', 'sticky,'],
   },
   'group.streams.assignor.offload.enable': {
     type: 'boolean',
-    fallback: 'true',
-    good: ['true', 'false', 'FALSE'],
-    bad: ['yes', '1', ''],
+    defaultValue: 'true',
+    valid: ['true', 'false', 'FALSE'],
+    invalid: ['yes', '1', ''],
     ...dynamic,
   },
   'group.streams.task.offset.interval.ms': int(60_000, '1'),
@@ -73,21 +74,21 @@ const wanted: Readonly<Record<string, Row>> = {
   'group.streams.acceptable.recovery.lag': number('long', 10_000, '0', LONG_MAX),
   'group.streams.rack.aware.assignment.tags': {
     type: 'list',
-    fallback: '',
-    good: ['', 'zone', 'zone, cluster'],
-    bad: ['zone,zone', 'zone,,cluster', ','],
+    defaultValue: '',
+    valid: ['', 'zone', 'zone, cluster'],
+    invalid: ['zone,zone', 'zone,,cluster', ','],
   },
   'group.streams.topology.description.plugin.class': {
     type: 'class',
-    fallback: null,
-    good: [''],
-    bad: ['com.example.Plugin'],
+    defaultValue: null,
+    valid: [''],
+    invalid: ['com.example.Plugin'],
   },
   'group.coordinator.rebalance.protocols': {
     type: 'list',
-    fallback: 'classic,consumer,streams',
-    good: ['classic', 'classic,consumer,share,streams'],
-    bad: ['', 'classic,classic', 'raft'],
+    defaultValue: 'classic,consumer,streams',
+    valid: ['classic', 'classic,consumer,share,streams'],
+    invalid: ['', 'classic,classic', 'raft'],
   },
   'group.coordinator.threads': int(4, '1'),
   'group.coordinator.background.threads': int(2, '1'),
@@ -108,31 +109,34 @@ const wanted: Readonly<Record<string, Row>> = {
   'group.max.size': int(2_147_483_647, '1'),
   'group.consumer.migration.policy': {
     type: 'string',
-    fallback: 'bidirectional',
-    good: ['disabled', 'upgrade', 'downgrade', 'BIDIRECTIONAL'],
-    bad: ['', 'sideways'],
+    defaultValue: 'bidirectional',
+    valid: ['disabled', 'upgrade', 'downgrade', 'BIDIRECTIONAL'],
+    invalid: ['', 'sideways'],
   },
   'socket.request.max.bytes': int(104_857_600, '1'),
   'node.id': int(1, '0'),
 };
 
 /** Returns the startup errors about the value of one setting. */
-function faultsOf(name: string, input: ConfigInput): readonly string[] {
+function configErrors(name: string, input: ConfigInput): readonly string[] {
   try {
     resolveConfig(input);
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    return error.faults.flatMap((fault) => {
+    return error.issues.flatMap((issue) => {
       // Ignore conflicts with other settings.
-      const isByItself =
-        'wanted' in fault && isSettingName(name) && fault.wanted.startsWith(rows[name].allowed);
-      return isByItself ? [`${fault.key} ${fault.seen}`] : [];
+      const isValueError =
+        'expected' in issue && isSettingName(name) && issue.expected.startsWith(rows[name].allowed);
+      return isValueError ? [`${issue.key} ${issue.actual}`] : [];
     });
   }
   return [];
 }
 
-function places(name: string, text: string): Readonly<Record<string, [string, ConfigInput]>> {
+function inputsBySource(
+  name: string,
+  text: string,
+): Readonly<Record<string, [string, ConfigInput]>> {
   const variable = `HEADGATE_${name.toUpperCase().replaceAll('.', '_')}`;
   return {
     file: [name, { properties: { file: 'a.properties', text: `${name}=${text}` } }],
@@ -142,11 +146,11 @@ function places(name: string, text: string): Readonly<Record<string, [string, Co
 }
 
 async function alter(name: string, value: string): Promise<string> {
-  const parts = await standaloneDependencies();
+  const dependencies = await standaloneDependencies();
   const configs = [{ name, configOperation: SET, value }];
   const resources = [{ resourceType: BROKER, resourceName: '1', configs }];
-  const answer = handleIncrementalAlterConfigs(parts);
-  const { responses } = await answer({ resources, validateOnly: true }, incoming(1));
+  const handle = handleIncrementalAlterConfigs(dependencies);
+  const { responses } = await handle({ resources, validateOnly: true }, incoming(1));
   const { errorCode = 0, errorMessage = null } = responses?.[0] ?? {};
   return errorMessage === null ? errorName(errorCode) : `${errorName(errorCode)} ${errorMessage}`;
 }
@@ -154,19 +158,19 @@ async function alter(name: string, value: string): Promise<string> {
 describe("Kafka's settings", () => {
   it('are all covered by this test', () => {
     const ours = sections.slice(1).flatMap(({ settings }) => Object.keys(settings));
-    expect(ours.sort()).to.deep.equal(Object.keys(wanted).sort());
+    expect(ours.sort()).to.deep.equal(Object.keys(expected).sort());
   });
 
-  for (const [name, row] of Object.entries(wanted)) {
+  for (const [name, row] of Object.entries(expected)) {
     it(`${name}: accepts valid values and rejects invalid ones from every source`, () => {
-      for (const text of row.good) {
-        for (const [place, [, input]] of Object.entries(places(name, text))) {
-          expect(faultsOf(name, input), `${place} ${text}`).to.deep.equal([]);
+      for (const text of row.valid) {
+        for (const [source, [, input]] of Object.entries(inputsBySource(name, text))) {
+          expect(configErrors(name, input), `${source} ${text}`).to.deep.equal([]);
         }
       }
-      for (const text of row.bad) {
-        for (const [place, [key, input]] of Object.entries(places(name, text))) {
-          expect(faultsOf(name, input), `${place} ${text}`).to.deep.equal([`${key} ${text}`]);
+      for (const text of row.invalid) {
+        for (const [source, [key, input]] of Object.entries(inputsBySource(name, text))) {
+          expect(configErrors(name, input), `${source} ${text}`).to.deep.equal([`${key} ${text}`]);
         }
       }
     });
@@ -174,12 +178,12 @@ describe("Kafka's settings", () => {
     it(`${name}: IncrementalAlterConfigs ${row.dynamic ? 'accepts valid changes' : 'reports that a restart is required'}`, async () => {
       const restart = `INVALID_REQUEST Cannot alter configs: ${name} takes effect at the start alone`;
       const allowed = isSettingName(name) ? rows[name].allowed : '';
-      for (const text of row.good.slice(0, 1)) {
+      for (const text of row.valid.slice(0, 1)) {
         expect(await alter(name, text), text).to.equal(row.dynamic ? 'NONE' : restart);
       }
-      for (const text of row.bad) {
-        const refused = `INVALID_REQUEST Cannot alter configs: ${name} is "${text}", wanted ${allowed}`;
-        expect(await alter(name, text), text).to.equal(row.dynamic ? refused : restart);
+      for (const text of row.invalid) {
+        const rejection = `INVALID_REQUEST Cannot alter configs: ${name} is "${text}", expected ${allowed}`;
+        expect(await alter(name, text), text).to.equal(row.dynamic ? rejection : restart);
       }
     });
   }
@@ -190,18 +194,20 @@ describe("Kafka's settings", () => {
       includeSynonyms: true,
       includeDocumentation: false,
     };
-    const answer = handleDescribeConfigs(await standaloneDependencies());
-    const { results = [] } = await answer(request, incoming(4));
-    const described = new Map((results[0]?.configs ?? []).map((one) => [one.name, one]));
+    const handle = handleDescribeConfigs(await standaloneDependencies());
+    const { results = [] } = await handle(request, incoming(4));
+    const described = new Map((results[0]?.configs ?? []).map((config) => [config.name, config]));
     const types = { boolean: 1, string: 2, int: 3, long: 5, list: 7, class: 8 };
-    for (const [name, { type, fallback, dynamic: isDynamic = false }] of Object.entries(wanted)) {
+    for (const [name, { type, defaultValue, dynamic: isDynamic = false }] of Object.entries(
+      expected,
+    )) {
       expect(described.get(name), name).to.deep.equal({
         name,
-        value: fallback,
+        value: defaultValue,
         readOnly: !isDynamic,
         configSource: 5,
         isSensitive: false,
-        synonyms: fallback === null ? [] : [{ name, value: fallback, source: 5 }],
+        synonyms: defaultValue === null ? [] : [{ name, value: defaultValue, source: 5 }],
         configType: types[type],
         documentation: null,
       });
@@ -212,11 +218,13 @@ describe("Kafka's settings", () => {
     const io = new FakeIo();
     expect(await io.run('config', '--json', '--set', 'group.streams.max.size=7')).to.equal(0);
     const printed: { name: string }[] = JSON.parse(io.output);
-    const byName = new Map(printed.map((one) => [one.name, one]));
-    for (const [name, { type, fallback, dynamic: isDynamic = false }] of Object.entries(wanted)) {
+    const byName = new Map(printed.map((config) => [config.name, config]));
+    for (const [name, { type, defaultValue, dynamic: isDynamic = false }] of Object.entries(
+      expected,
+    )) {
       const isSet = name === 'group.streams.max.size';
       expect(byName.get(name), name).to.include({
-        value: isSet ? '7' : fallback,
+        value: isSet ? '7' : defaultValue,
         source: isSet ? 'flag' : 'default',
         type,
         dynamic: isDynamic,

@@ -26,17 +26,17 @@ describe('editDistance()', () => {
 
   it('is symmetric, and zero only for equal strings', () => {
     fc.assert(
-      fc.property(word, word, (one, other) => {
-        expect(editDistance(one, other) === 0).to.equal(one === other);
-        expect(editDistance(one, other)).to.equal(editDistance(other, one));
+      fc.property(word, word, (a, b) => {
+        expect(editDistance(a, b) === 0).to.equal(a === b);
+        expect(editDistance(a, b)).to.equal(editDistance(b, a));
       }),
     );
   });
 
   it('changes by at most one when a character is appended', () => {
     fc.assert(
-      fc.property(word, word, (one, other) => {
-        const step = editDistance(one, `${other}a`) - editDistance(one, other);
+      fc.property(word, word, (a, b) => {
+        const step = editDistance(a, `${b}a`) - editDistance(a, b);
         expect(Math.abs(step)).to.be.at.most(1);
       }),
     );

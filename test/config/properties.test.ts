@@ -5,10 +5,10 @@ import { PropertiesError, parseProperties } from '../../src/config/properties.ts
 const read = (text: string) => Object.fromEntries(parseProperties(text));
 
 /** Formats an entry with every character as a Unicode escape. */
-function written(key: string, value: string): string {
+function formatEntry(key: string, value: string): string {
   const escaped = (text: string) =>
     [...Array(text.length).keys()]
-      .map((at) => `\\u${text.charCodeAt(at).toString(16).padStart(4, '0')}`)
+      .map((index) => `\\u${text.charCodeAt(index).toString(16).padStart(4, '0')}`)
       .join('');
   return `${escaped(key)}=${escaped(value)}`;
 }
@@ -62,7 +62,7 @@ describe('parseProperties()', () => {
     const text = fc.string({ unit: 'binary', maxLength: 8 });
     fc.assert(
       fc.property(fc.dictionary(text, text, { maxKeys: 6, noNullPrototype: true }), (entries) => {
-        const file = Object.entries(entries).map(([key, value]) => written(key, value));
+        const file = Object.entries(entries).map(([key, value]) => formatEntry(key, value));
         expect([...parseProperties(file.join('\n'))].sort()).to.deep.equal(
           Object.entries(entries).sort(),
         );

@@ -5,17 +5,17 @@ import { rows, settingNames } from '../../src/config/definitions.ts';
 import {
   ConfigError,
   type ConfigInput,
-  faultText,
+  formatIssue,
   resolveConfig,
 } from '../../src/config/resolve.ts';
 
 const valuesOf = (input: ConfigInput) => resolveConfig(input).config.values;
 
-function faultsOf(input: ConfigInput): readonly string[] {
+function configErrors(input: ConfigInput): readonly string[] {
   try {
     resolveConfig(input);
   } catch (error) {
-    if (error instanceof ConfigError) return error.faults.map(faultText);
+    if (error instanceof ConfigError) return error.issues.map(formatIssue);
     throw error;
   }
   return [];
@@ -43,12 +43,12 @@ describe('resolveConfig()', () => {
   });
 
   it('gives precedence to flags, then the environment, the file and the default (BC-8)', () => {
-    const places = {
+    const input = {
       properties: file('port=1\nhost=file\ndata.dir=file\nnode.id=4'),
       environment: { HEADGATE_PORT: '2', HEADGATE_HOST: 'environment', PATH: '/bin' },
       flags: { port: '3' },
     };
-    const { config } = resolveConfig(places);
+    const { config } = resolveConfig(input);
     expect(config.listen).to.deep.equal({ host: 'environment', port: 3 });
     expect(config.store.dataDir).to.equal(resolve('file'));
     const sources = Object.fromEntries(config.settings.map(({ name, source }) => [name, source]));
@@ -61,25 +61,25 @@ describe('resolveConfig()', () => {
   });
 
   it('reports every error with its key, value and valid values', () => {
-    const faults = faultsOf({
+    const errors = configErrors({
       properties: file('group.streams.max.size=many\nport=70000\nnot.a.setting.at.all=1'),
       environment: { HEADGATE_STORE: 'disk' },
       flags: { 'group.streams.sesion.timeout.ms': '1', 'protocol.profile': 'kip2' },
     });
-    expect(faults).to.deep.equal([
+    expect(errors).to.deep.equal([
       'group.streams.max.size = "many" (a.properties)": expected an integer from 1 to 2147483647',
-      'port = "70000" (a.properties): wanted an integer from 0 to 65535',
-      'not.a.setting.at.all = "1" (a.properties): wanted unknown setting',
-      'HEADGATE_STORE = "disk" (environment): wanted level or memory',
-      'group.streams.sesion.timeout.ms = "1" (command line): wanted unknown setting; ' +
+      'port = "70000" (a.properties): expected an integer from 0 to 65535',
+      'not.a.setting.at.all = "1" (a.properties): unknown setting',
+      'HEADGATE_STORE = "disk" (environment): expected level or memory',
+      'group.streams.sesion.timeout.ms = "1" (command line): unknown setting; ' +
         'the nearest is group.streams.session.timeout.ms',
-      'protocol.profile = "kip2" (command line): wanted kip or kafka',
+      'protocol.profile = "kip2" (command line): expected kip or kafka',
     ]);
   });
 
   it('explains how to set a per-group setting', () => {
     const flags = { 'streams.assignor.name': 'sticky', 'consumer.session.timeout.ms': '1' };
-    expect(faultsOf({ flags })).to.deep.equal([
+    expect(configErrors({ flags })).to.deep.equal([
       'streams.assignor.name = "sticky" (command line): it is a setting of a group, ' +
         'wanted headgate groups config GROUP --set, or set group.streams.assignors',
       'consumer.session.timeout.ms = "1" (command line): this is a per-group setting. Use "headgate groups config GROUP --set"',
@@ -87,27 +87,29 @@ describe('resolveConfig()', () => {
   });
 
   it('suggests the closest name for a misspelled environment variable', () => {
-    expect(faultsOf({ environment: { HEADGATE_DATA_DIT: 'x' } })).to.deep.equal([
-      'HEADGATE_DATA_DIT = "x" (environment): wanted unknown setting; the nearest is HEADGATE_DATA_DIR',
+    expect(configErrors({ environment: { HEADGATE_DATA_DIT: 'x' } })).to.deep.equal([
+      'HEADGATE_DATA_DIT = "x" (environment): unknown setting; the nearest is HEADGATE_DATA_DIR',
     ]);
   });
 
   it('suggests a prefix if no full name is close', () => {
     const environment = { HEADGATE_GROUP_STREAM_X: '1' };
-    expect(faultsOf({ environment, flags: { 'grop.streams.x': '1' } })).to.deep.equal([
-      'HEADGATE_GROUP_STREAM_X = "1" (environment): wanted unknown setting. Did you mean a name that starts with " HEADGATE_GROUP_STREAMS_',
-      'grop.streams.x = "1" (command line): wanted unknown setting. Did you mean a name that starts with " group.streams.',
+    expect(configErrors({ environment, flags: { 'grop.streams.x': '1' } })).to.deep.equal([
+      'HEADGATE_GROUP_STREAM_X = "1" (environment): unknown setting. Did you mean a name that starts with " HEADGATE_GROUP_STREAMS_',
+      'grop.streams.x = "1" (command line): unknown setting. Did you mean a name that starts with " group.streams.',
     ]);
   });
 
   it('reports an invalid value even if it is overridden', () => {
-    expect(faultsOf({ properties: file('port=x'), flags: { port: '1' } })).to.have.length(1);
+    expect(configErrors({ properties: file('port=x'), flags: { port: '1' } })).to.have.length(1);
   });
 
   it('reports the line of a syntax error along with other errors', () => {
-    expect(faultsOf({ properties: file('a=1\nb=\\uzzzz'), flags: { port: 'x' } })).to.deep.equal([
-      'Cannot read "\\u" must be followed by four hexadecimal digits (a.properties, line 2): wanted a Java properties file',
-      'port = "x" (command line): wanted an integer from 0 to 65535',
+    expect(
+      configErrors({ properties: file('a=1\nb=\\uzzzz'), flags: { port: 'x' } }),
+    ).to.deep.equal([
+      'Cannot read "\\u" must be followed by four hexadecimal digits (a.properties, line 2): expected a Java properties file',
+      'port = "x" (command line): expected an integer from 0 to 65535',
     ]);
   });
 
@@ -145,12 +147,12 @@ describe('resolveConfig()', () => {
       [
         'a session timeout above its maximum',
         { 'session.timeout.ms': '60001' },
-        ['session.timeout.ms = "60001": no more than group.streams.max.session.timeout.ms (60000)'],
+        ['session.timeout.ms = "60001": at most group.streams.max.session.timeout.ms (60000)'],
       ],
       [
         'a session timeout below its minimum',
         { 'session.timeout.ms': '44999' },
-        ['session.timeout.ms = "44999": no less than group.streams.min.session.timeout.ms (45000)'],
+        ['session.timeout.ms = "44999": at least group.streams.min.session.timeout.ms (45000)'],
       ],
       [
         'a minimum above maximum',
@@ -160,8 +162,8 @@ describe('resolveConfig()', () => {
           'max.heartbeat.interval.ms': '15000',
         },
         [
-          'min.heartbeat.interval.ms = "16000": no more than group.streams.max.heartbeat.interval.ms (15000)',
-          'heartbeat.interval.ms = "16000": no more than group.streams.max.heartbeat.interval.ms (15000)',
+          'min.heartbeat.interval.ms = "16000": at most group.streams.max.heartbeat.interval.ms (15000)',
+          'heartbeat.interval.ms = "16000": at most group.streams.max.heartbeat.interval.ms (15000)',
         ],
       ],
       [
@@ -172,56 +174,56 @@ describe('resolveConfig()', () => {
       [
         'more standbys than allowed',
         { 'num.standby.replicas': '3' },
-        ['num.standby.replicas = "3": no more than group.streams.max.standby.replicas (2)'],
+        ['num.standby.replicas = "3": at most group.streams.max.standby.replicas (2)'],
       ],
       [
         'an assignment interval above its maximum',
         { 'assignment.interval.ms': '15001' },
         [
-          'assignment.interval.ms = "15001": no more than group.streams.max.assignment.interval.ms (15000)',
+          'assignment.interval.ms = "15001": at most group.streams.max.assignment.interval.ms (15000)',
         ],
       ],
       [
         'a task offset interval below its minimum',
         { 'task.offset.interval.ms': '14999' },
         [
-          'task.offset.interval.ms = "14999": no less than group.streams.min.task.offset.interval.ms (15000)',
+          'task.offset.interval.ms = "14999": at least group.streams.min.task.offset.interval.ms (15000)',
         ],
       ],
       [
         'more warm-ups than allowed',
         { 'max.warmup.replicas': '1' },
-        ['num.warmup.replicas = "2": no more than group.streams.max.warmup.replicas (1)'],
+        ['num.warmup.replicas = "2": at most group.streams.max.warmup.replicas (1)'],
       ],
     ];
-    for (const [title, settings, wanted] of cases) {
+    for (const [title, settings, expected] of cases) {
       it(`rejects ${title}`, () => {
         const flags = Object.fromEntries(
           Object.entries(settings).map(([key, value]) => [prefix + key, value]),
         );
-        const faults = faultsOf({ flags }).map((text) =>
+        const errors = configErrors({ flags }).map((text) =>
           text
             .replace(/^group\.streams\./, '')
-            .replace(/ \((command line|default)\): wanted /, ': '),
+            .replace(/ \((command line|default)\): expected /, ': '),
         );
-        expect(faults).to.deep.equal(wanted);
+        expect(errors).to.deep.equal(expected);
       });
     }
 
     it('rejects a wildcard host without advertised.host', () => {
-      expect(faultsOf({ flags: { host: '0.0.0.0' } })).to.deep.equal([
-        'host = "0.0.0.0" (command line): wanted a non-wildcard address, or a value for advertised.host (not set)',
+      expect(configErrors({ flags: { host: '0.0.0.0' } })).to.deep.equal([
+        'host = "0.0.0.0" (command line): expected a non-wildcard address, or a value for advertised.host (not set)',
       ]);
-      expect(faultsOf({ flags: { host: '::', 'advertised.host': 'me' } })).to.deep.equal([]);
+      expect(configErrors({ flags: { host: '::', 'advertised.host': 'me' } })).to.deep.equal([]);
     });
 
     it('rejects the same address for clients and the admin server', () => {
-      expect(faultsOf({ flags: { port: '10093' } })).to.deep.equal([
-        'admin.port = "10093" (default): wanted a port other than the client port (10093)',
+      expect(configErrors({ flags: { port: '10093' } })).to.deep.equal([
+        'admin.port = "10093" (default): expected a port other than the client port (10093)',
       ]);
       const apart = { port: '10093', 'admin.host': '::1' };
-      expect(faultsOf({ flags: apart })).to.deep.equal([]);
-      expect(faultsOf({ flags: { port: '0', 'admin.port': '0' } })).to.deep.equal([]);
+      expect(configErrors({ flags: apart })).to.deep.equal([]);
+      expect(configErrors({ flags: { port: '0', 'admin.port': '0' } })).to.deep.equal([]);
     });
 
     it('skips a constraint if one of its values is invalid', () => {
@@ -229,7 +231,7 @@ describe('resolveConfig()', () => {
         'group.streams.session.timeout.ms': '10000',
         'group.streams.min.session.timeout.ms': 'x',
       };
-      expect(faultsOf({ flags })).to.have.length(1);
+      expect(configErrors({ flags })).to.have.length(1);
     });
   });
 
@@ -239,10 +241,10 @@ describe('resolveConfig()', () => {
       'zone',
       'cluster',
     ]);
-    expect(faultsOf({ flags: { [tags]: 'a, b,a' } })).to.deep.equal([
-      `${tags} = "a, b,a" (command line): "a" is there twice; wanted names comma-separated list of unique`,
+    expect(configErrors({ flags: { [tags]: 'a, b,a' } })).to.deep.equal([
+      `${tags} = "a, b,a" (command line): "a" appears more than once; expected names comma-separated list of unique`,
     ]);
-    expect(faultsOf({ flags: { [tags]: 'a,,b' } })).to.have.length(1);
+    expect(configErrors({ flags: { [tags]: 'a,,b' } })).to.have.length(1);
   });
 
   it('parses address lists and rejects invalid ones', () => {
@@ -252,7 +254,7 @@ describe('resolveConfig()', () => {
       [2, { host: '::1', port: 2 }],
     ]);
     for (const text of ['1=a', 'a:1', '1=a:1,1=b:1', '1=a:1,2=a:1', '1=a:99999']) {
-      expect(faultsOf({ flags: { 'gateway.addresses': text } }), text).to.have.length(1);
+      expect(configErrors({ flags: { 'gateway.addresses': text } }), text).to.have.length(1);
     }
     const { config } = resolveConfig({ flags: { 'upstream.bootstrap.servers': 'a:1,b:2' } });
     expect(config.upstream).to.deep.equal({
@@ -266,7 +268,9 @@ describe('resolveConfig()', () => {
       gatewayAddresses: new Map(),
     });
     for (const text of ['a', 'a:0', 'http://a:1', 'a:1,']) {
-      expect(faultsOf({ flags: { 'upstream.bootstrap.servers': text } }), text).to.have.length(1);
+      expect(configErrors({ flags: { 'upstream.bootstrap.servers': text } }), text).to.have.length(
+        1,
+      );
     }
   });
 
@@ -274,7 +278,7 @@ describe('resolveConfig()', () => {
     const group = (flags: Record<string, string>) => resolveConfig({ flags }).config.group;
     expect(group({})).to.include({ assignorsExplicit: false, sessionTimeoutMs: 45_000 });
     expect(group({ 'group.streams.assignors': 'sticky' })).to.include({ assignorsExplicit: true });
-    expect(faultsOf({ flags: { 'group.streams.assignors': '' } })).to.have.length(1);
+    expect(configErrors({ flags: { 'group.streams.assignors': '' } })).to.have.length(1);
   });
 
   it('validates custom assignors and resolves their paths according to the source', () => {
@@ -293,38 +297,38 @@ describe('resolveConfig()', () => {
     ]);
     const many = Array.from({ length: 17 }, (_, i) => `m${i}=m.mjs`).join();
     for (const wrong of ['mine', 'mine=', '=a.mjs', 'a b=a.mjs', 'sticky=a.mjs', 'a=1,a=2', many]) {
-      expect(faultsOf({ flags: { 'assignors.modules': wrong } }), wrong).to.have.length(1);
+      expect(configErrors({ flags: { 'assignors.modules': wrong } }), wrong).to.have.length(1);
     }
-    expect(faultsOf({ flags: { 'assignors.modules': 'mine=a.mjs,a b=c.mjs' } })[0]).to.match(
-      /: "a b" is not a valid name (1 to 64 letters, digits, ".", "-" or "_"); wanted name=path, between/,
+    expect(configErrors({ flags: { 'assignors.modules': 'mine=a.mjs,a b=c.mjs' } })[0]).to.match(
+      /: "a b" is not a valid name (1 to 64 letters, digits, ".", "-" or "_"); expected name=path, between/,
     );
   });
 
   it('enables all custom assignors unless group.streams.assignors is set', () => {
-    const own = { 'assignors.modules': 'mine=a.mjs,other=b.mjs' };
+    const custom = { 'assignors.modules': 'mine=a.mjs,other=b.mjs' };
     const group = (flags: Record<string, string>) => {
       const { assignors, assignorsExplicit } = resolveConfig({ flags }).config.group;
       return { assignors, assignorsExplicit };
     };
-    expect(group(own)).to.deep.equal({
+    expect(group(custom)).to.deep.equal({
       assignors: ['sticky', 'balanced', 'highly_available', 'mine', 'other'],
       assignorsExplicit: false,
     });
-    expect(group({ ...own, 'group.streams.assignors': 'mine,sticky' })).to.deep.equal({
+    expect(group({ ...custom, 'group.streams.assignors': 'mine,sticky' })).to.deep.equal({
       assignors: ['mine', 'sticky'],
       assignorsExplicit: true,
     });
-    expect(faultsOf({ flags: { ...own, 'group.streams.assignors': 'mine,theirs' } })).to.deep.equal(
-      [
-        'group.streams.assignors = "mine,theirs" (command line): there is no "theirs"; wanted sticky, balanced or highly_availableor a name from assignors.modules) comma-separated list of unique, at least one (mine=a.mjs,other=b.mjs)',
-      ],
-    );
+    expect(
+      configErrors({ flags: { ...custom, 'group.streams.assignors': 'mine,theirs' } }),
+    ).to.deep.equal([
+      'group.streams.assignors = "mine,theirs" (command line): there is no "theirs"; expected sticky, balanced or highly_availableor a name from assignors.modules) comma-separated list of unique, at least one (mine=a.mjs,other=b.mjs)',
+    ]);
   });
 
   it('disables the admin server with "off"', () => {
     expect(resolveConfig({ flags: { 'admin.port': 'off' } }).config.admin).to.equal(undefined);
-    expect(faultsOf({ flags: { 'admin.port': 'on' } })).to.deep.equal([
-      'admin.port = "on" (command line): wanted an integer from 0 to 65535, or off',
+    expect(configErrors({ flags: { 'admin.port': 'on' } })).to.deep.equal([
+      'admin.port = "on" (command line): expected an integer from 0 to 65535, or off',
     ]);
   });
 
