@@ -7,8 +7,8 @@ import { renderChart } from '../charts/render-chart.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { VERSION } from '../lib/version.ts';
 import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
+import { containsWord } from './contains-word.ts';
 import { HttpError } from './http-error.ts';
-import { containsWord } from './names-word.ts';
 import { compilePattern } from './pattern.ts';
 import {
   chartMarks,

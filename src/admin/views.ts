@@ -21,7 +21,7 @@ import {
 import type { KeyValue, TopologyProblem } from '../../machines/model/topology.ts';
 import type { GroupTransientState } from '../../machines/model/transient-state.ts';
 import { findMissingTags, type MissingTag, storedTags } from '../../machines/state/client-tags.ts';
-import { PendingTasks, taskIds, type WaitingFor } from './waiting-for.ts';
+import { PendingTasks, taskIds, type WaitingFor } from './pending-tasks.ts';
 
 /** One entry of `/groups`. */
 export type GroupSummary = {

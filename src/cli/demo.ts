@@ -6,9 +6,9 @@ import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { resolveConfig } from '../config/resolve.ts';
 import { errorName } from '../wire/errors.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
+import { fetchJournal, formatJournal } from './groups/why.ts';
+import { formatTable } from './output/table.ts';
 import { stopSignal } from './stop-signal.ts';
-import { formatTable } from './table.ts';
-import { fetchJournal, formatJournal } from './why.ts';
 
 const CLIENT_ID = 'headgate-demo';
 const GROUP = 'orders';

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { Config } from '../config/config.ts';
 import { ConfigError, type ConfigIssue, resolveConfig } from '../config/resolve.ts';
 import type { CommandIo } from './command-io.ts';
-import { describeReadError } from './file-reason.ts';
+import { describeReadError } from './output/file-errors.ts';
 
 /** The unparsed configuration flags of `serve` and `config`. */
 export type ConfigFlags = {

@@ -2,7 +2,7 @@ import { rows } from '../config/definitions.ts';
 import { renderSettingsDocs } from '../config/settings-docs.ts';
 import type { CommandIo } from './command-io.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
-import { formatJson, formatTable } from './table.ts';
+import { formatJson, formatTable } from './output/table.ts';
 
 export type PrintConfigFlags = ConfigFlags & {
   readonly markdown?: boolean;

@@ -6,7 +6,7 @@ import { rows, type SettingName } from '../config/definitions.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { formatDefault } from '../config/settings-docs.ts';
 import { VERSION } from '../lib/version.ts';
-import { addAssignCommand } from './add-assign.ts';
+import { addAssignCommand } from './assign/command.ts';
 import { BENCHMARKS, runBenchmark } from './bench.ts';
 import { codecKeys, runCodec } from './codec.ts';
 import type { CommandIo } from './command-io.ts';
@@ -18,7 +18,12 @@ import {
   parsePositiveInteger,
   rejectDuplicateOptions,
 } from './flags.ts';
-import { configureGroup, type GroupConfigFlags } from './group-config.ts';
+import {
+  type AddressFlags,
+  connectToCoordinator,
+  DEFAULT_BOOTSTRAP_TEXT,
+} from './groups/connect.ts';
+import { configureGroup, type GroupConfigFlags } from './groups/group-config.ts';
 import {
   deleteGroups,
   describeGroup,
@@ -27,18 +32,13 @@ import {
   type OutputOptions,
   showMembers,
   showOffsets,
-} from './groups.ts';
+} from './groups/groups.ts';
+import { fetchJournal, formatJournal } from './groups/why.ts';
 import type { ConfigFlags } from './load-config.ts';
+import { formatJson } from './output/table.ts';
 import { type PrintConfigFlags, printConfig } from './print-config.ts';
-import {
-  type AddressFlags,
-  connectToCoordinator,
-  DEFAULT_BOOTSTRAP_TEXT,
-} from './same-coordinator.ts';
 import { serve } from './serve.ts';
-import { formatJson } from './table.ts';
 import { visualize } from './visualize.ts';
-import { fetchJournal, formatJournal } from './why.ts';
 
 const DEFAULT_JOURNAL_LIMIT = 100;
 

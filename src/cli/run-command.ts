@@ -1,7 +1,7 @@
 import { CommanderError } from 'commander';
 import { ConfigError } from '../config/resolve.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from './command-io.ts';
-import { escapeText } from './plain-text.ts';
+import { escapeText } from './output/escape.ts';
 import { buildProgram } from './program.ts';
 
 /** Errors caused by the environment and not by a bug. They are printed without a stack trace. */

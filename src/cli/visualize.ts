@@ -4,8 +4,8 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { type ChartModel, readChartModel } from '../charts/chart-model.ts';
 import { type ChartFormat, renderChart } from '../charts/render-chart.ts';
 import type { HostPort } from '../config/host-port.ts';
-import { fetchAdmin } from './admin-http.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from './command-io.ts';
+import { fetchAdmin } from './fetch-admin.ts';
 
 export type VisualizeOptions = {
   readonly format: ChartFormat;

@@ -1,30 +1,30 @@
 import { writeFileSync } from 'node:fs';
-import type { AssignedRun } from '../../actors/ports.ts';
-import { truncateList } from '../../machines/lib/truncate-list.ts';
-import { toGroupProblem } from '../../machines/model/assignment.ts';
-import { ASSIGNORS } from '../../machines/model/assignors.ts';
-import { countTasks } from '../../machines/model/task-list.ts';
-import { findMissingTags, missingTagText } from '../../machines/state/client-tags.ts';
-import { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
-import { AssignorError, AssignorPool } from '../../workers/pool.ts';
-import { type AssignorModule, resolveModulePaths } from '../config/assignor-modules.ts';
-import type { AssignorConfig } from '../config/config.ts';
-import { resolveConfig } from '../config/resolve.ts';
-import { editProblem, type ProblemEdits } from '../problem/edit-problem.ts';
-import { contestedActives, findMoves } from '../problem/moves.ts';
-import { type ProblemFile, problemFromFile } from '../problem/problem-file.ts';
-import { ProblemFileError } from '../problem/shape.ts';
+import type { AssignedRun } from '../../../actors/ports.ts';
+import { truncateList } from '../../../machines/lib/truncate-list.ts';
+import { toGroupProblem } from '../../../machines/model/assignment.ts';
+import { ASSIGNORS } from '../../../machines/model/assignors.ts';
+import { countTasks } from '../../../machines/model/task-list.ts';
+import { findMissingTags, missingTagText } from '../../../machines/state/client-tags.ts';
+import { AssignorModules } from '../../../workers/plugins/assignor-modules.ts';
+import { AssignorError, AssignorPool } from '../../../workers/pool.ts';
+import { type AssignorModule, resolveModulePaths } from '../../config/assignor-modules.ts';
+import type { AssignorConfig } from '../../config/config.ts';
+import { resolveConfig } from '../../config/resolve.ts';
+import { editProblem, type ProblemEdits } from '../../problem/edit-problem.ts';
+import { contestedActives, findMoves } from '../../problem/moves.ts';
+import { type ProblemFile, problemFromFile } from '../../problem/problem-file.ts';
+import { ProblemFileError } from '../../problem/shape.ts';
+import { CommandError, type CommandIo, EXIT_USAGE } from '../command-io.ts';
+import { escapeLine } from '../output/escape.ts';
+import { describeWriteError } from '../output/file-errors.ts';
+import { formatJson } from '../output/table.ts';
+import { type ProblemSource, readProblem } from './read-problem.ts';
 import {
   type AssignorResult,
   formatProblemHeader,
   formatResults,
   summarizeProblem,
-} from './assign-text.ts';
-import { CommandError, type CommandIo, EXIT_USAGE } from './command-io.ts';
-import { describeWriteError } from './file-reason.ts';
-import { escapeLine } from './plain-text.ts';
-import { type ProblemSource, readProblem } from './read-problem.ts';
-import { formatJson } from './table.ts';
+} from './results.ts';
 
 export type AssignOptions = {
   readonly source: ProblemSource;

@@ -1,24 +1,24 @@
 /** The `groups list`, `describe`, `members`, `offsets` and `delete` commands. */
 
-import { fallbackText } from '../../machines/model/assignors.ts';
-import { unreachable } from '../../machines/model/errors.ts';
-import { missingTagText } from '../../machines/state/client-tags.ts';
-import type { GroupStateResponse, MemberView, StagedTask, TaskNames } from '../admin/views.ts';
-import type { WaitingFor } from '../admin/waiting-for.ts';
+import { fallbackText } from '../../../machines/model/assignors.ts';
+import { unreachable } from '../../../machines/model/errors.ts';
+import { missingTagText } from '../../../machines/state/client-tags.ts';
+import type { WaitingFor } from '../../admin/pending-tasks.ts';
+import type { GroupStateResponse, MemberView, StagedTask, TaskNames } from '../../admin/views.ts';
 import type {
   AdminClient,
   CommittedOffset,
   DescribedGroup,
   LogBounds,
   TopicPartition,
-} from '../client/admin.ts';
-import { ClientError } from '../client/client-error.ts';
-import { formatAddress } from '../client/connection.ts';
-import type { HostPort } from '../config/host-port.ts';
-import { fetchAdmin } from './admin-http.ts';
-import { CommandError, type CommandIo } from './command-io.ts';
-import { formatQualityLine } from './quality-text.ts';
-import { formatJson, formatTable } from './table.ts';
+} from '../../client/admin.ts';
+import { ClientError } from '../../client/client-error.ts';
+import { formatAddress } from '../../client/connection.ts';
+import type { HostPort } from '../../config/host-port.ts';
+import { CommandError, type CommandIo } from '../command-io.ts';
+import { fetchAdmin } from '../fetch-admin.ts';
+import { formatQualityLine } from '../output/quality.ts';
+import { formatJson, formatTable } from '../output/table.ts';
 
 export type OutputOptions = { readonly io: CommandIo; readonly json: boolean };
 

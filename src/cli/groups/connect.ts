@@ -1,9 +1,9 @@
-import type { StatusResponse } from '../admin/views.ts';
-import { AdminClient } from '../client/admin.ts';
-import { ClientError } from '../client/client-error.ts';
-import { formatHostPort, type HostPort, parseHostPort } from '../config/host-port.ts';
-import { fetchAdmin } from './admin-http.ts';
-import { CommandError, EXIT_USAGE } from './command-io.ts';
+import type { StatusResponse } from '../../admin/views.ts';
+import { AdminClient } from '../../client/admin.ts';
+import { ClientError } from '../../client/client-error.ts';
+import { formatHostPort, type HostPort, parseHostPort } from '../../config/host-port.ts';
+import { CommandError, EXIT_USAGE } from '../command-io.ts';
+import { fetchAdmin } from '../fetch-admin.ts';
 
 const CLIENT_ID = 'headgate-cli';
 const DEFAULT_BOOTSTRAP: HostPort = { host: '127.0.0.1', port: 9_092 };

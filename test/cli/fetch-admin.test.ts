@@ -1,7 +1,7 @@
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { expect } from 'chai';
-import { fetchAdmin } from '../../src/cli/admin-http.ts';
+import { fetchAdmin } from '../../src/cli/fetch-admin.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 /** Ports that browsers and `fetch` block. */

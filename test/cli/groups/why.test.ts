@@ -1,15 +1,15 @@
 import { expect } from 'chai';
-import type { GroupView } from '../../actors/group-coordinator.ts';
-import type { JournalEntry } from '../../actors/ports.ts';
+import type { GroupView } from '../../../actors/group-coordinator.ts';
+import type { JournalEntry } from '../../../actors/ports.ts';
 import type {
   MovedTasks,
   QualityMetrics,
   TargetReport,
-} from '../../machines/model/assignment-analysis.ts';
-import { newGroup, newMember, newTransientState } from '../../machines/model/empty.ts';
-import { type AdminServer, openAdminServer } from '../../src/admin/server.ts';
-import { FakeIo } from '../support/fake-io.ts';
-import { RecordingLogger } from '../support/recording-logger.ts';
+} from '../../../machines/model/assignment-analysis.ts';
+import { newGroup, newMember, newTransientState } from '../../../machines/model/empty.ts';
+import { type AdminServer, openAdminServer } from '../../../src/admin/server.ts';
+import { FakeIo } from '../../support/fake-io.ts';
+import { RecordingLogger } from '../../support/recording-logger.ts';
 
 function entry(atMs: number, memberId: string | null, because: readonly string[]): JournalEntry {
   return {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { formatQualityLine } from '../../src/cli/quality-text.ts';
+import { formatQualityLine } from '../../../src/cli/output/quality.ts';
 
 describe('formatQualityLine()', () => {
   it('reports unavailable metrics only if the group has a target assignment', () => {

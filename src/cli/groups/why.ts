@@ -1,11 +1,11 @@
 /** Fetches, filters and formats the journal for `headgate groups why`. */
 
-import type { MovedTasks } from '../../machines/model/assignment-analysis.ts';
-import { containsWord } from '../admin/names-word.ts';
-import type { JournalResponse } from '../admin/views.ts';
-import type { HostPort } from '../config/host-port.ts';
-import { fetchAdmin } from './admin-http.ts';
-import { formatQuality } from './quality-text.ts';
+import type { MovedTasks } from '../../../machines/model/assignment-analysis.ts';
+import { containsWord } from '../../admin/contains-word.ts';
+import type { JournalResponse } from '../../admin/views.ts';
+import type { HostPort } from '../../config/host-port.ts';
+import { fetchAdmin } from '../fetch-admin.ts';
+import { formatQuality } from '../output/quality.ts';
 
 type JournalEntry = JournalResponse['entries'][number];
 

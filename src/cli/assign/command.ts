@@ -1,19 +1,19 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { type AssignorModule, parseModuleEntries } from '../config/assignor-modules.ts';
-import type { HostPort } from '../config/host-port.ts';
-import type { NewMember, ProblemEdits } from '../problem/edit-problem.ts';
-import { PROBLEM_STANDBYS_MAX, TAG_KEYS_MAX } from '../problem/read-problem-file.ts';
-import { INT64_MAX } from '../problem/shape.ts';
-import { assign } from './assign.ts';
-import { runAssignBatch } from './bench.ts';
-import type { CommandIo } from './command-io.ts';
+import { type AssignorModule, parseModuleEntries } from '../../config/assignor-modules.ts';
+import type { HostPort } from '../../config/host-port.ts';
+import type { NewMember, ProblemEdits } from '../../problem/edit-problem.ts';
+import { PROBLEM_STANDBYS_MAX, TAG_KEYS_MAX } from '../../problem/read-problem-file.ts';
+import { INT64_MAX } from '../../problem/shape.ts';
+import { runAssignBatch } from '../bench.ts';
+import type { CommandIo } from '../command-io.ts';
 import {
   adminOption,
   boundedIntegerParser,
   listOption,
   parsePositiveInteger,
   RepeatableOption,
-} from './flags.ts';
+} from '../flags.ts';
+import { assign } from './assign.ts';
 
 type Flags = {
   readonly problem?: string;

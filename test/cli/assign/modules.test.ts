@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { ProblemOnDisk } from '../support/assignors/problem-on-disk.ts';
-import { FakeIo } from '../support/fake-io.ts';
+import { ProblemOnDisk } from '../../support/assignors/problem-on-disk.ts';
+import { FakeIo } from '../../support/fake-io.ts';
 
 describe('headgate assign with custom assignors', () => {
   let problem: ProblemOnDisk;

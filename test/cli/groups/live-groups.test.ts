@@ -1,11 +1,11 @@
 import { expect } from 'chai';
-import { type RunningCoordinator, startCoordinator } from '../../src/app/coordinator.ts';
-import { ClientConnection } from '../../src/client/connection.ts';
-import { ScriptedMember } from '../../src/client/member.ts';
-import { formatHostPort } from '../../src/config/host-port.ts';
-import { resolveConfig } from '../../src/config/resolve.ts';
-import { FakeIo } from '../support/fake-io.ts';
-import { RecordingLogger } from '../support/recording-logger.ts';
+import { type RunningCoordinator, startCoordinator } from '../../../src/app/coordinator.ts';
+import { ClientConnection } from '../../../src/client/connection.ts';
+import { ScriptedMember } from '../../../src/client/member.ts';
+import { formatHostPort } from '../../../src/config/host-port.ts';
+import { resolveConfig } from '../../../src/config/resolve.ts';
+import { FakeIo } from '../../support/fake-io.ts';
+import { RecordingLogger } from '../../support/recording-logger.ts';
 
 describe('headgate groups against a coordinator', () => {
   let running: RunningCoordinator | undefined;

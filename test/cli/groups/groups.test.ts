@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import { systemClock } from '../../src/lib/clock.ts';
-import { apis } from '../../src/wire/apis.ts';
-import { errorCode } from '../../src/wire/errors.ts';
-import { FakeIo } from '../support/fake-io.ts';
-import { FakeBroker } from '../support/gateway/fake-broker.ts';
-import { AdminFixture } from '../support/server/admin-fixture.ts';
+import { systemClock } from '../../../src/lib/clock.ts';
+import { apis } from '../../../src/wire/apis.ts';
+import { errorCode } from '../../../src/wire/errors.ts';
+import { FakeIo } from '../../support/fake-io.ts';
+import { FakeBroker } from '../../support/gateway/fake-broker.ts';
+import { AdminFixture } from '../../support/server/admin-fixture.ts';
 
 const host = '127.0.0.1';
 

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
-import { ProblemOnDisk } from '../support/assignors/problem-on-disk.ts';
-import { FakeIo } from '../support/fake-io.ts';
+import { parseProblemFile } from '../../../src/problem/read-problem-file.ts';
+import { ProblemOnDisk } from '../../support/assignors/problem-on-disk.ts';
+import { FakeIo } from '../../support/fake-io.ts';
 
 describe('headgate assign with simulated changes', () => {
   let problem: ProblemOnDisk;

@@ -1,17 +1,17 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
-import { errorMessage } from '../../machines/lib/error-message.ts';
-import type { HostPort } from '../config/host-port.ts';
-import type { ProblemFile } from '../problem/problem-file.ts';
+import { errorMessage } from '../../../machines/lib/error-message.ts';
+import type { HostPort } from '../../config/host-port.ts';
+import type { ProblemFile } from '../../problem/problem-file.ts';
 import {
   PROBLEM_BYTES_MAX,
   parseProblemFile,
   readProblemFile,
-} from '../problem/read-problem-file.ts';
-import { ProblemFileError } from '../problem/shape.ts';
-import { fetchAdmin } from './admin-http.ts';
-import { CommandError, type CommandIo } from './command-io.ts';
-import { describeReadError } from './file-reason.ts';
+} from '../../problem/read-problem-file.ts';
+import { ProblemFileError } from '../../problem/shape.ts';
+import { CommandError, type CommandIo } from '../command-io.ts';
+import { fetchAdmin } from '../fetch-admin.ts';
+import { describeReadError } from '../output/file-errors.ts';
 
 /** A problem file (`-` for standard input), or a live group to fetch from the admin API. */
 export type ProblemSource =

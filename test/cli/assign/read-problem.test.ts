@@ -3,9 +3,9 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
-import { PROBLEM_BYTES_MAX } from '../../src/problem/read-problem-file.ts';
-import { ProblemOnDisk, SAMPLE_PROBLEM } from '../support/assignors/problem-on-disk.ts';
-import { FakeIo } from '../support/fake-io.ts';
+import { PROBLEM_BYTES_MAX } from '../../../src/problem/read-problem-file.ts';
+import { ProblemOnDisk, SAMPLE_PROBLEM } from '../../support/assignors/problem-on-disk.ts';
+import { FakeIo } from '../../support/fake-io.ts';
 
 describe('headgate assign input', () => {
   let problem: ProblemOnDisk;

@@ -1,9 +1,9 @@
-import type { AdminClient } from '../client/admin.ts';
-import { ClientError } from '../client/client-error.ts';
-import { nearestName } from '../config/nearest-name.ts';
-import { CommandError } from './command-io.ts';
+import type { AdminClient } from '../../client/admin.ts';
+import { ClientError } from '../../client/client-error.ts';
+import { nearestName } from '../../config/nearest-name.ts';
+import { CommandError } from '../command-io.ts';
+import { formatJson, formatTable } from '../output/table.ts';
 import type { OutputOptions } from './groups.ts';
-import { formatJson, formatTable } from './table.ts';
 
 /** The GROUP config resource also holds the settings of other group types, which are not shown. */
 const STREAMS_PREFIX = 'streams.';

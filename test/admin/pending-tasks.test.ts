@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { PendingTasks } from '../../src/admin/waiting-for.ts';
+import { PendingTasks } from '../../src/admin/pending-tasks.ts';
 import { GroupFixture } from '../support/machines/group-fixture.ts';
 
 /** Creates a group of two single-member processes and four stateful tasks with one standby each. */

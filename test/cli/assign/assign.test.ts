@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { ProblemOnDisk, SAMPLE_PROBLEM } from '../support/assignors/problem-on-disk.ts';
-import { FakeIo } from '../support/fake-io.ts';
-import { projectRoot } from '../support/oracle.ts';
+import { ProblemOnDisk, SAMPLE_PROBLEM } from '../../support/assignors/problem-on-disk.ts';
+import { FakeIo } from '../../support/fake-io.ts';
+import { projectRoot } from '../../support/oracle.ts';
 
 describe('headgate assign', () => {
   let problem: ProblemOnDisk;

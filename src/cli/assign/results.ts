@@ -1,13 +1,13 @@
 /** The result types of `headgate assign` and their text output. */
 
-import { reasonText } from '../../machines/explain/reason-text.ts';
-import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts';
-import { ASSIGNORS } from '../../machines/model/assignors.ts';
-import type { DropReason, Move } from '../problem/moves.ts';
-import type { ProblemFile } from '../problem/problem-file.ts';
-import { escapeLine } from './plain-text.ts';
-import { pluralize } from './quality-text.ts';
-import { formatTable } from './table.ts';
+import { reasonText } from '../../../machines/explain/reason-text.ts';
+import type { QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
+import { ASSIGNORS } from '../../../machines/model/assignors.ts';
+import type { DropReason, Move } from '../../problem/moves.ts';
+import type { ProblemFile } from '../../problem/problem-file.ts';
+import { escapeLine } from '../output/escape.ts';
+import { pluralize } from '../output/quality.ts';
+import { formatTable } from '../output/table.ts';
 
 /** The result of one assignor. The field names are public keys of `assign --json`. */
 export type AssignorSuccess = {

@@ -1,5 +1,5 @@
-import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts';
-import type { GroupStateResponse } from '../admin/views.ts';
+import type { QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
+import type { GroupStateResponse } from '../../admin/views.ts';
 
 /** Formats the quality line of `groups describe`. Empty if the group has no current target. */
 export function formatQualityLine({
