@@ -17,7 +17,7 @@ import type {
 } from './ports.ts';
 import type { Scheduler } from './runtime/scheduler.ts';
 
-/** The ports the core needs from outside, and the settings that hold for the whole process. */
+/** The ports and process-wide settings that the shards depend on. */
 export type ShardOptions = {
   readonly clock: Clock;
   readonly recordLog: RecordLog;
@@ -46,17 +46,20 @@ export type ShardOptions = {
   readonly offsetsRetentionCheckMs: number;
 };
 
-/** What every shard of a process shares. */
+/** The options and runtime state shared by all shards of a process. */
 export type ShardEnvironment = ShardOptions & {
   readonly scheduler: Scheduler;
-  /** Members told the hand-over interval now, in all shards (RSP-8). */
+  /** The number of members on the short heartbeat interval, across all shards. */
   readonly shortIntervalMembers: { count: number };
-  /** Never the same number twice (OFF-2). */
+  /**
+   * Returns a process-wide unique number. Background jobs carry their group's incarnation, so that
+   * their results can be dropped after the group is recreated or rolled back.
+   */
   readonly nextIncarnation: () => number;
   readonly creationFailures: (topics: readonly CreatableTopic[]) => string | undefined;
 };
 
-/** What a decision on this group may look at now. */
+/** Collects the inputs that a decision may read in addition to the group itself. */
 export function createDecisionContext(groupId: string, env: ShardEnvironment): DecisionContext {
   return {
     nowMs: env.clock.nowMs(),

@@ -19,15 +19,16 @@ import type {
   RequestedPartitions,
 } from '../machines/state/commands.ts';
 
-/** Filters of ListGroups; empty = no filter. */
+/** The filters of a ListGroups request. An empty list matches everything. */
 export type ListFilter = { readonly states: readonly string[]; readonly types: readonly string[] };
 
+/** A snapshot of one shard, for metrics and the admin API. */
 export type ShardStatus = {
   readonly shard: number;
   readonly state: ShardState;
-  /** Streams groups. */
+  /** The number of streams groups. */
   readonly groups: number;
-  /** Ids that hold offsets alone, which are listed as empty classic groups. */
+  /** The number of groups that have only offsets. They are listed as empty classic groups. */
   readonly simpleGroups: number;
   readonly members: number;
   readonly committedOffsets: number;
@@ -35,24 +36,27 @@ export type ShardStatus = {
   readonly queued: number;
 };
 
-/** A group as the console and the journal's reader see it: live, as of the last commit. */
+/** A group's durable and transient state as of the last commit, for the admin API. */
 export type GroupView = { readonly group: Group; readonly transient: GroupTransientState };
 
 /**
- * The coordinator as the edge talks to it. Nothing here rejects for what a request says: errors are part of the
- * answers. A shard that is loading, closed, failed or full answers 14, 16 or 14 in each answer's own place.
+ * The interface through which request handlers and the admin API reach the groups.
+ *
+ * Errors are returned in the response, never as rejections. Any request can get a shard error:
+ * COORDINATOR_LOAD_IN_PROGRESS if the shard is loading or its mailbox is full, and NOT_COORDINATOR
+ * if it failed to load or is closed.
  */
 export interface GroupCoordinator {
   heartbeat(request: HeartbeatRequest, client: Client): Promise<HeartbeatResponse>;
-  /** A member spoke while nothing can be judged: its session goes on (TMR-1). Nobody is told of anything. */
+  /** Extends the session of a member whose heartbeat cannot be processed yet. */
   extendSession(groupId: string, memberId: string): void;
-  /** One entry per requested id, in any order; one id twice is answered twice. */
+  /** Returns one entry per requested id, including duplicates, in any order. */
   describe(groupIds: readonly string[]): Promise<readonly DescribedGroup[]>;
-  /** Of all shards; a shard that cannot tell gives an error for the whole answer. */
+  /** Lists the groups of all shards. An error from any shard becomes the top-level error. */
   list(
     filter: ListFilter,
   ): Promise<{ readonly error: ErrorName; readonly groups: readonly ListedGroup[] }>;
-  /** One entry per distinct id. */
+  /** Returns one result per distinct id. */
   delete(groupIds: readonly string[]): Promise<
     readonly {
       readonly groupId: string;
@@ -61,45 +65,51 @@ export interface GroupCoordinator {
     }[]
   >;
   /**
-   * Ends an empty streams group for a classic one that takes its id; its offsets stay. NONE, GROUP_ID_NOT_FOUND (there is
-   * none), INCONSISTENT_GROUP_PROTOCOL (it has members) or a shard error.
+   * Removes an empty streams group so that a classic group can use its id. The offsets remain.
+   *
+   * @returns NONE, GROUP_ID_NOT_FOUND, INCONSISTENT_GROUP_PROTOCOL if the group has members, or a
+   *   shard error.
    */
   convertToClassic(groupId: string): Promise<ErrorName>;
   commit(request: CommitRequest): Promise<CommitResponse>;
   /**
-   * What a commit would be answered, without storing anything: a gateway's check before and after it forwards a
-   * commit. It sees what is applied and is answered when that is committed.
+   * Validates an offset commit without storing it. The gateway calls this before and after it
+   * forwards a commit. It reads uncommitted state and resolves once that state is durable.
    */
   validateCommit(request: CommitRequest): Promise<CommitResponse>;
-  /** `stable`: waits until everything it has seen is committed (BA-4). */
+  /** With `stable`, the fetch includes pending writes and resolves once they are durable. */
   fetchOffsets(
     request: OffsetFetchRequest,
     options: { readonly stable: boolean },
   ): Promise<OffsetFetchResponse>;
   /**
-   * The furthest offset that any group has committed, simple groups included, for each partition asked for. As of the
-   * last commit; a shard that does not serve is left out.
+   * Returns the highest offset that any group, including simple groups, has committed for each
+   * partition. It reads committed state and skips unavailable shards.
    */
   maxOffsets(requested: readonly RequestedPartitions[]): Promise<MaxOffsets>;
-  /** Checks member and epoch of a fetch that is answered elsewhere; NONE, UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH or a shard error. */
+  /**
+   * Validates the member id and epoch of an OffsetFetch that the gateway forwards.
+   *
+   * @returns NONE, UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH or a shard error.
+   */
   validateFetch(request: OffsetFetchRequest): Promise<ErrorName>;
   deleteOffsets(request: OffsetDeleteRequest): Promise<OffsetDeleteResponse>;
-  /** As {@link deleteOffsets}, without deleting: the check of a gateway. */
+  /** Validates an OffsetDelete that the gateway forwards, without deleting anything. */
   validateOffsetDelete(request: OffsetDeleteRequest): Promise<OffsetDeleteResponse>;
-  /** Whether the id is held by a streams group now (also an empty one), as of what is applied. */
+  /** Returns the state of the streams group with this id, if any, including pending writes. */
   streamsGroup(
     groupId: string,
   ): Promise<{ readonly error: ErrorName; readonly state: GroupState | undefined }>;
-  /** Drops offsets of deleted topics from every group (EX-7). */
+  /** Removes the offsets of deleted topics from every group. */
   topicsDeleted(topics: readonly { readonly name: string; readonly topicId: string }[]): void;
 
   view(groupId: string): GroupView | undefined;
   /**
-   * What an assignor would be asked about the group now, as of the last commit; undefined while nothing can be assigned:
-   * there is no such group, or its topology is not ready.
+   * Returns the assignor's input for the group as of the last commit, or undefined if the group
+   * does not exist or its topology is not ready.
    */
   problem(groupId: string): GroupProblem | undefined;
-  /** Ids of all streams groups, sorted. */
+  /** Returns the ids of all streams groups, sorted. */
   groupIds(): readonly string[];
   shards(): readonly ShardStatus[];
 }

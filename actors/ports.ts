@@ -1,3 +1,5 @@
+/** The interfaces through which the shards use time, storage, worker threads and the cluster. */
+
 import type { GroupProblem, GroupResult } from '../machines/model/assignment.ts';
 import type {
   AssignmentAnalysis,
@@ -12,26 +14,26 @@ import type { TopicsView } from '../machines/model/topics.ts';
 import type { CreatableTopic } from '../machines/model/topology.ts';
 import type { GroupRecord } from '../machines/state/records.ts';
 
-/** Time as the outside gives it. */
+/** The source of time and scheduling. Tests substitute a manual clock. */
 export interface Clock {
-  /** Wall clock, ms since 1970. */
+  /** Returns the wall-clock time in milliseconds since the Unix epoch. */
   nowMs(): number;
-  /** Never runs backwards, ms. For deadlines. */
+  /** Returns a time that never decreases. Use it for deadlines and durations. */
   monotonicMs(): number;
-  /** Calls back once, no sooner than `delayMs` from now. The result cancels it. */
+  /** Calls back once, after at least `delayMs`. Returns a function that cancels the call. */
   after(delayMs: number, callback: () => void): () => void;
-  /** Calls back after what is at hand now: the end of the turn. */
+  /** Calls back after pending I/O events have been handled, like `setImmediate`. */
   soon(callback: () => void): void;
 }
 
-/** One operation's records: one atomic batch (BA-1). All records carry `timestampMs` (LG-10). */
+/** The records of one operation. They are written atomically and share one timestamp. */
 export type RecordBatch = {
   readonly shard: number;
   readonly timestampMs: number;
   readonly records: readonly GroupRecord[];
 };
 
-/** Why an append failed, in the words of the log (records-and-configs 5.2). */
+/** The reason for a failed append, named after the equivalent error of a Kafka log. */
 export type LogErrorName =
   | 'NOT_ENOUGH_REPLICAS'
   | 'REQUEST_TIMED_OUT'
@@ -41,7 +43,7 @@ export type LogErrorName =
   | 'MESSAGE_TOO_LARGE'
   | 'UNKNOWN_SERVER_ERROR';
 
-/** What a {@link RecordLog} rejects with. */
+/** The error thrown by a {@link RecordLog}. */
 export class LogError extends Error {
   override readonly name = 'LogError';
   readonly error: LogErrorName;
@@ -52,25 +54,29 @@ export class LogError extends Error {
 }
 
 /**
- * Where a shard's records go. A load gives, per key, the last value appended (compacted or whole, oldest first).
+ * Durable storage for the shards' records. The log may be compacted, but a load always delivers the
+ * latest value of each key last.
  */
 export interface RecordLog {
   /**
-   * The batch as it is to be appended, if it could be written at all: if it has a form on disk, of a size that is taken.
-   * Throws {@link LogError} if not. To be asked before the batch joins others in an append, which fails as a whole; an
-   * append of what was never admitted does the work of both.
+   * Checks that a batch can be encoded and is within the size limit, and returns the batch to
+   * append. Call this before combining batches, because an append fails as a whole. `append` runs
+   * the same check on any batch that was not admitted.
+   *
+   * @throws {@link LogError} if the batch can never be written.
    */
   admit(batch: RecordBatch): RecordBatch;
   /**
-   * Appends batches of one shard, in order, each whole or not at all. Resolves when they are durable. Appends
-   * may overlap; they become durable in the order of the calls. Once one fails, every later append of that shard
-   * already called fails as well, so that nothing is kept that stood on what was lost; calls after the rejection
-   * was delivered start afresh. Rejects with {@link LogError}.
+   * Appends batches of one shard in order, each atomically, and resolves when they are durable.
+   *
+   * Appends may overlap and become durable in call order. If one fails, all later pending appends
+   * of that shard fail too, because they may depend on it. Appends made after the rejection is
+   * delivered are unaffected. Rejects with {@link LogError}.
    */
   append(batches: readonly RecordBatch[]): Promise<void>;
   /**
-   * Hands over all records of one shard, then resolves. `onUnknown` is told of record types it does not know
-   * (skipped, LG-6); a known record that does not parse rejects.
+   * Passes every record of a shard to `onRecord`. Records of unknown types are skipped and reported
+   * to `onUnknown`. Rejects if a record of a known type cannot be decoded.
    */
   load(
     shard: number,
@@ -80,48 +86,48 @@ export interface RecordLog {
   close(): Promise<void>;
 }
 
-/** What a run came to. */
+/** The result of a successful assignor run. */
 export type AssignedRun = GroupResult & {
-  /** Why, and how good it is: known some time later, or never. Left out by who assigns without looking back. */
+  /** Move reasons and quality metrics. Absent if the implementation does not compute them. */
   readonly analysis?: PendingAnalysis;
 };
 
-/** Never rejects. */
+/** An analysis that is still being computed. It resolves to undefined instead of rejecting. */
 export type PendingAnalysis = Promise<AssignmentAnalysis | undefined>;
 
 /** Computes assignments off the event loop. */
 export interface AssignorPort {
-  /** Rejects when the run failed, was refused by the result checker, or passed its deadline. */
+  /** Rejects if the assignor fails, returns an invalid assignment or misses the deadline. */
   assign(problem: GroupProblem, options: { readonly deadlineMs: number }): Promise<AssignedRun>;
-  /** A run of this problem, or of one that is little else, is to come. Costs what changed since the last one. */
+  /** Encodes the changes since the previous problem, ahead of an expected run. */
   prepare(problem: GroupProblem): void;
-  /** The group is no more: nothing is kept of it. */
+  /** Drops all cached state of a deleted group. */
   forget(groupId: string): void;
 }
 
-/** The names of all topics there are. */
+/** The names of all topics in the cluster. */
 export type TopicList = {
-  /** Grows with every change of the names. */
+  /** Increases whenever the set of names changes. */
   readonly version: number;
   readonly names: readonly string[];
 };
 
-/** The cluster's topics. */
+/** Provides the cluster's topic metadata. */
 export interface TopicsPort {
-  /** The newest look; cheap, called for every heartbeat. */
+  /** Returns the latest snapshot. It must be cheap, because every heartbeat calls it. */
   view(): TopicsView;
-  /** `listener` is told the names of topics that were created, deleted or changed, after `view()` shows it. */
+  /** Reports created, deleted and changed topics, after `view()` reflects the change. */
   onChange(listener: (names: readonly string[]) => void): void;
   /**
-   * Sees to it that `view()` has been asked about these names at least once; a gateway looks at the cluster,
-   * a catalogue of one's own resolves at once. Never rejects.
+   * Fetches the metadata of any of these topics that has not been looked up yet. In standalone mode
+   * it resolves immediately. Never rejects.
    *
-   * @returns whether that was done for each; what could not be found out stays unknown, and is not missing.
+   * @returns false if a lookup failed. Such a topic is unknown and must not be treated as missing.
    */
   ensureKnown(names: readonly string[]): Promise<boolean>;
   /**
-   * Lists every topic; {@link onChange} tells of later changes for as long as lists are asked for now and then. Rejects
-   * when the cluster cannot be asked within some seconds.
+   * Lists every topic. While this is called periodically, {@link onChange} covers all topics.
+   * Rejects if the cluster does not respond within a few seconds.
    */
   listAll(): Promise<TopicList>;
 }
@@ -129,72 +135,74 @@ export interface TopicsPort {
 /** Finds the topics that source topic patterns match, off the event loop. */
 export interface PatternsPort {
   /**
-   * Searches all topics there are, each pattern against whole names (R-2). `view()` of the topics knows what is found.
-   * Takes some seconds at most and never rejects: what went wrong is in the result.
+   * Matches each pattern against the full name of every topic, and makes the matches available in
+   * {@link TopicsPort.view}. Resolves within a few seconds and reports failures in the result.
    */
   search(patterns: readonly string[]): Promise<PatternSearch>;
 }
 
-/** Creates internal topics; success is noticed through {@link TopicsPort} alone (C-9). */
+/** Creates internal topics. Success is visible only through {@link TopicsPort}. */
 export interface TopicCreatorPort {
-  /** Asks for the topics not already being made nor failing; returns at once (C-2, C-4, C-5). */
+  /** Starts creating the topics, except those that are in progress or failed recently. */
   create(topics: readonly CreatableTopic[], failureTtlMs: number): void;
-  /** Live failures of these topics as text for the status detail (C-8); undefined if none. */
+  /** Describes any recent failures to create these topics, for the heartbeat's status detail. */
   failures(topics: readonly CreatableTopic[]): string | undefined;
 }
 
 /** Settings that may change while the process runs. */
 export interface SettingsPort {
-  /** The settings of a group in force; the same object until one of them changes. */
+  /** Returns a group's effective settings. The object stays the same until a setting changes. */
   group(groupId: string): GroupSettings;
 }
 
-/** One entry of the history of decisions. */
+/**
+ * One decision in a group's history. Entries are stored and served as JSON, so the field names are
+ * public. `because` holds the lines of the explanation.
+ */
 export type JournalEntry = {
   readonly groupId: string;
   readonly atMs: number;
   readonly groupEpoch: number;
   readonly assignmentEpoch: number;
   readonly state: GroupState;
-  /** What the decision answered: `heartbeat`, `session expired`, `target ready`, … */
   readonly cause: string;
   readonly memberId: string | null;
   readonly because: readonly string[];
-  /** Of a run's target: what moves, one by one, and how good it is. */
+  /** The task movements and quality metrics of a new target assignment. */
   readonly report?: TargetReport;
 };
 
-/** Takes the history of decisions; bounded by age and size, never in the way of an answer. */
+/** Stores the decision history, bounded by age and size. Writing never delays a response. */
 export interface JournalPort {
   write(entry: JournalEntry): void;
 }
 
-/** Is told, after the commit, what became of groups; a gateway keeps its upstream placeholder in step. */
+/** Receives group states after each commit or load. The gateway uses it for its placeholders. */
 export interface GroupWatcher {
   groupChanged(groupId: string, state: GroupState): void;
 }
 
-/** Numbers about the runtime (records-and-configs 10). Calls are cheap and never throw. */
+/** Records runtime metrics. The methods are cheap and never throw. */
 export interface RuntimeMetrics {
   rebalanced(): void;
   offsetsCommitted(count: number): void;
   offsetsDeleted(count: number): void;
   offsetsExpired(count: number): void;
-  /** Ms that a turn of a shard's mailbox took. */
+  /** Records the processing time of one scheduler tick. */
   processed(runMs: number): void;
-  /** Ms from applied to committed. */
+  /** Records the time from applying a write to committing it. */
   committed(waitMs: number): void;
-  /** Ms of a load. */
+  /** Records the duration of a successful shard load. */
   loaded(ms: number): void;
-  /** Ms from a run's start to its outcome, and those of them on a thread, where that is known. */
+  /** Records the total time of an assignor run and, if known, its time on the worker thread. */
   assignmentRun(outcome: 'assigned' | 'failed', ms: number, threadMs?: number): void;
-  /** A target was installed whose run measured it. */
+  /** Records the quality metrics of an installed target assignment. */
   targetInstalled(quality: QualityMetrics): void;
-  /** One of our assignors assigned in place of a user's own. */
+  /** Records that a built-in assignor ran in place of a custom assignor. */
   fallbackUsed(fallback: AssignorFallback): void;
 }
 
-/** Events for the operator. Fields by name; the text is fixed. */
+/** A structured logger. Variable data belongs in `fields`, not in `text`. */
 export interface Log {
   debug(fields: object, text: string): void;
   info(fields: object, text: string): void;

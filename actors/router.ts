@@ -48,7 +48,7 @@ type RouterOptions = Pick<
   'behaviour' | 'coordinator' | 'settings' | 'topics' | 'metrics'
 >;
 
-/** Finds the shard of a group and asks it: the coordinator as one thing. */
+/** Implements {@link GroupCoordinator} by sending each request to the shard that owns its group. */
 export class Router implements GroupCoordinator {
   readonly #shards: ShardRegistry;
   readonly #options: RouterOptions;
@@ -66,7 +66,7 @@ export class Router implements GroupCoordinator {
         groupId,
         cause: request.memberEpoch < 0 ? 'leave' : request.memberEpoch === 0 ? 'join' : 'heartbeat',
         memberId,
-        // Joins and leaves change the group, and start runs.
+        // Joins and leaves change the group and can start an assignor run.
         cost: request.memberEpoch > 0 ? 'short' : 'long',
         decide: (entry, context) => decideHeartbeat(entry, request, client, context),
         errorResponse: heartbeatErrorResponse,
@@ -196,7 +196,7 @@ export class Router implements GroupCoordinator {
       isolation: options.stable ? 'applied' : 'committed',
       cost: 'short',
       read: (entry) => fetchOffsets(entry, request),
-      // A stable fetch that cannot be sure answers 16: old clients retry neither 7 nor 15 here (records 5.2).
+      // Old clients do not retry an OffsetFetch on COORDINATOR_NOT_AVAILABLE.
       errorResponse: (error) => ({
         error: error === 'COORDINATOR_NOT_AVAILABLE' ? 'NOT_COORDINATOR' : error,
         topics: [],
@@ -297,7 +297,7 @@ export class Router implements GroupCoordinator {
 
   #shardFor(groupId: string): ShardActor {
     const shard = this.#shards.all[shardOf(groupId, this.#shards.all.length)];
-    if (shard === undefined) throw new Error('There are no shards');
+    if (shard === undefined) throw new Error('Cannot route a request: the shard registry is empty');
     return shard;
   }
 
@@ -333,7 +333,7 @@ function countAccepted({ topics }: CommitResponse | OffsetDeleteResponse): numbe
     .length;
 }
 
-/** A commit of which every partition has the same error. */
+/** Builds a response that has the same error for every partition. */
 function commitErrorResponse(request: CommitRequest, error: ErrorName): CommitResponse {
   return {
     topics: request.topics.map((topic) => ({

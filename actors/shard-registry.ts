@@ -2,10 +2,10 @@ import type { ShardEnvironment, ShardOptions } from './environment.ts';
 import { Scheduler } from './runtime/scheduler.ts';
 import { ShardActor } from './shard/shard-actor.ts';
 
-/** Shards loaded side by side. A load is disk and decoding, so a few at a time fill both. */
+/** A load alternates between disk reads and decoding, so a few concurrent loads keep both busy. */
 const LOAD_CONCURRENCY = 4;
 
-/** All shards of the process: made, loaded, told about topics and closed together. */
+/** Creates, loads and closes the shards of the process, and notifies them of topic changes. */
 export class ShardRegistry {
   readonly all: readonly ShardActor[];
   readonly #options: ShardOptions;
@@ -27,7 +27,10 @@ export class ShardRegistry {
     });
   }
 
-  /** Loads every shard. One that fails is logged and answers 16; the others serve. Never rejects. */
+  /**
+   * Attempts to load every shard once. A shard that fails keeps retrying in the background and does
+   * not delay the others. Never rejects.
+   */
   async load(): Promise<void> {
     const waiting = [...this.all];
     const loadNext = async (): Promise<void> => {
@@ -41,7 +44,7 @@ export class ShardRegistry {
     return this.all.every((shard) => shard.idle);
   }
 
-  /** Waits until what was taken is answered, at most `graceMs`, then closes every shard. */
+  /** Waits up to `graceMs` for queued messages and pending writes, then closes every shard. */
   async close(graceMs: number): Promise<void> {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + graceMs;

@@ -1,4 +1,4 @@
-/** A queue without a bound of its own, first in, first out; taking costs the same however long it is. */
+/** An unbounded FIFO queue with amortized O(1) removal. The caller enforces any size limit. */
 export class Fifo<T> {
   #items: (T | undefined)[] = [];
   #head = 0;
@@ -7,7 +7,6 @@ export class Fifo<T> {
     return this.#items.length - this.#head;
   }
 
-  /** What comes out next. */
   get first(): T | undefined {
     return this.#items[this.#head];
   }

@@ -1,35 +1,36 @@
 import { Fifo } from './fifo.ts';
 
 /**
- * What a message takes: `short` is a matter of microseconds, whatever the size of its group; `long` may take a
- * millisecond or more.
+ * The expected processing time of a message. A `short` message takes microseconds regardless of
+ * group size, and a `long` one may take a millisecond or more.
  */
 export type MessageCost = 'short' | 'long';
 
-/** What a {@link Mailbox} has to know about what it holds. */
 export type MailboxOptions<T> = {
-  /** Messages from outside that may wait. */
+  /** The mailbox size at which `offer` starts rejecting messages. */
   readonly limit: number;
-  /** Messages of one line keep their order: those of a group, as a rule. */
+  /** Messages with the same key, usually the group id, are delivered in order. */
   readonly queueKeyOf: (item: T) => string | symbol;
   readonly costOf: (item: T) => MessageCost;
 };
 
-/** The messages of one line that wait: never empty. */
+/** The pending messages of one key. A queue is removed as soon as it is empty. */
 type GroupQueue<T> = { readonly key: string | symbol; readonly messages: Fifo<T> };
 
 /**
- * The messages of a shard that wait, a line for each group. Within a group they come out as they went in. The groups take
- * turns, one message at a time, among those whose next message is of the same length: so one with a thousand messages
- * holds up nobody, and a short message does not wait behind the long ones of other groups.
+ * A shard's pending messages, in one FIFO queue per group.
  *
- * It is bounded for what comes from outside. What comes from inside (a timer, a finished run) is always taken: there is
- * at most one of it per group or member, and to lose it would strand them.
+ * Groups whose next message has the same cost are served round-robin. A busy group therefore cannot
+ * starve the others, and a short message never waits behind another group's long ones.
+ *
+ * The size limit applies only to client requests. Internal messages (an expired timer, a finished
+ * run) are always accepted: their number is bounded by the number of groups and members, and
+ * dropping one would leave its group stuck.
  */
 export class Mailbox<T> {
   readonly #options: MailboxOptions<T>;
   readonly #queues = new Map<string | symbol, GroupQueue<T>>();
-  /** Each line once, by the length of its next message. */
+  /** The round-robin order. Each queue appears once, under the cost of its first message. */
   readonly #ready: Readonly<Record<MessageCost, Fifo<GroupQueue<T>>>> = {
     short: new Fifo(),
     long: new Fifo(),
@@ -44,19 +45,19 @@ export class Mailbox<T> {
     return this.#size;
   }
 
-  /** Whether {@link take} would give a message. */
+  /** Returns whether {@link take} would return a message. */
   has(cost: MessageCost): boolean {
     return this.#ready[cost].size > 0;
   }
 
-  /** False when the mailbox is full: the message was not taken. */
+  /** Adds a client request, or returns false if the mailbox is full. */
   offer(item: T): boolean {
     if (this.#size >= this.#options.limit) return false;
     this.push(item);
     return true;
   }
 
-  /** For messages from inside; never refused. */
+  /** Adds an internal message, ignoring the size limit. */
   push(item: T): void {
     this.#size++;
     const key = this.#options.queueKeyOf(item);
@@ -71,7 +72,7 @@ export class Mailbox<T> {
     this.#markReady(queue, item);
   }
 
-  /** The next message of this length: that of the group which waits for its turn the longest. */
+  /** Removes the next message of this cost, from the group that has waited longest. */
   take(cost: MessageCost): T | undefined {
     const queue = this.#ready[cost].take();
     if (queue === undefined) return undefined;
@@ -83,7 +84,7 @@ export class Mailbox<T> {
     return item;
   }
 
-  /** Empties the mailbox and hands over what was in it, group by group. */
+  /** Removes and returns all messages, group by group. */
   drain(): T[] {
     const drained: T[] = [];
     for (const { messages } of this.#queues.values()) {

@@ -1,6 +1,6 @@
 import type { Clock } from '../ports.ts';
 
-/** Does work that stops now and then; others have the event loop at each stop. */
+/** Runs a generator to completion, returning to the event loop at each `yield`. */
 export async function runCooperatively<T>(
   work: Generator<void, T>,
   clock: Pick<Clock, 'soon'>,

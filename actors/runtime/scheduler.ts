@@ -1,34 +1,33 @@
 import type { Clock, RuntimeMetrics } from '../ports.ts';
 import type { MessageCost } from './mailbox.ts';
 
-/** What takes turns. */
+/** An actor whose message processing is driven by the {@link Scheduler}. */
 export interface Schedulable {
-  /** Whether it could take a message of this length now. */
+  /** Returns whether the actor can process a message of this cost now. */
   canProcess(cost: MessageCost): boolean;
-  /** Takes one message of this length, if there is one. Never throws. */
+  /** Processes one message of this cost, if there is one. Never throws. */
   processNext(cost: MessageCost): void;
-  /** The turn in which it took messages is over. */
+  /** Called at the end of each tick in which the actor processed a message. */
   endTick(): void;
 }
 
-/** So long messages of each length are taken in one turn, ms; the one at hand then is the last. */
+/** The time budget of each phase of a tick. A message in progress is always finished. */
 export const TICK_BUDGET_MS: Readonly<Record<MessageCost, number>> = { short: 1, long: 0.5 };
 
 /**
- * Shares the event loop among all shards. A turn takes short messages first, one of each shard in turn, then long ones
- * likewise, until the time of each is over; but one of each at least, so that every turn brings both kinds further. Answers
- * to the short ones leave before a long one is begun. Between two turns sockets are read.
+ * Shares the event loop among all shards.
  *
- * So a short message that comes between turns waits for the short ones that came before it and for nothing else; one that
- * comes during a turn waits for the rest of that turn too, which is one long message at most once its time is over. How
- * many long ones wait, of which groups and shards, makes no difference to it.
+ * A tick has two phases: short messages, then long messages. Each phase serves the shards
+ * round-robin until its time budget is spent, and processes at least one message so that neither
+ * kind starves. Sockets are read between ticks.
  *
- * Source: style 7, coordination ORD-1 (order within a group), records-and-configs BA-10.
+ * A short message therefore waits only for the current tick and for earlier short messages, however
+ * many long messages other groups have queued.
  */
 export class Scheduler {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'soon'>;
   readonly #metrics: Pick<RuntimeMetrics, 'processed'>;
-  /** Who may have a message of that length, the one that waits for its turn the longest first. */
+  /** The actors that may have a message of each cost, in round-robin order. */
   readonly #ready: Readonly<Record<MessageCost, Set<Schedulable>>> = {
     short: new Set(),
     long: new Set(),
@@ -43,7 +42,7 @@ export class Scheduler {
     this.#metrics = metrics;
   }
 
-  /** Asks for turns: to be called whenever something makes `waits` true. */
+  /** Schedules an actor. Call this whenever its `canProcess` may have become true. */
   schedule(actor: Schedulable): void {
     this.#enqueue(actor);
     this.#scheduleTick();
@@ -58,7 +57,7 @@ export class Scheduler {
     if (this.#isTickScheduled || this.#ready.short.size + this.#ready.long.size === 0) return;
     this.#isTickScheduled = true;
     const tick: Tick = { actors: new Set(), elapsedMs: 0 };
-    // Two calls: what is answered in one leaves when it is over.
+    // Separate callbacks let the responses to short messages go out before the long phase starts.
     this.#clock.soon(() => this.#runPhase('short', tick));
     this.#clock.soon(() => {
       try {
@@ -69,13 +68,12 @@ export class Scheduler {
     });
   }
 
-  /** Has everybody take one message, again and again until the time is over; at least one is taken. */
   #runPhase(cost: MessageCost, tick: Tick): void {
     const ready = this.#ready[cost];
     if (ready.size === 0) return;
     const startedMs = this.#clock.monotonicMs();
     let elapsedMs = 0;
-    // Who is put back comes last, and is come to again.
+    // Set iteration also visits actors that are re-added during the loop, which gives round-robin.
     for (const actor of ready) {
       ready.delete(actor);
       if (!actor.canProcess(cost)) continue;
@@ -96,5 +94,5 @@ export class Scheduler {
   }
 }
 
-/** Who took messages in a turn, and how long that took. */
+/** The actors that processed messages in a tick, and their total processing time. */
 type Tick = { readonly actors: Set<Schedulable>; elapsedMs: number };

@@ -1,6 +1,6 @@
 import type { Clock } from '../ports.ts';
 
-/** A timer as it fires. It counts only while {@link Timers.claim} says so. */
+/** An expired timer. The receiver must call {@link Timers.claim} before acting on it. */
 export type FiredTimer<T> = {
   readonly key: string;
   readonly generation: number;
@@ -12,24 +12,24 @@ type Entry<T> = {
   payload: T;
   generation: number;
   deadlineMs: number;
-  /** The bucket it waits in; a later deadline leaves it there until that bucket is looked at. */
+  /** The entry's bucket. A postponed entry stays there until that bucket is processed. */
   bucket: number;
 };
 
-/** Coarse on purpose: a session of seconds does not care, and a bucket holds many members. */
+/** The timer resolution. Sessions last seconds, so many members can share one wake-up. */
 const BUCKET_MS = 10;
 /**
- * How far ahead an entry is put, in buckets: a minute. A later deadline is looked at once a minute, so that what is
- * cancelled is forgotten within one, however far away its deadline was.
+ * The scheduling horizon, one minute. Entries with later deadlines are requeued once a minute, so a
+ * cancelled entry is freed within a minute regardless of its deadline.
  */
 const BUCKETS_AHEAD = 6000;
 
 /**
- * The timers of one shard, by key. To arm a key again replaces its timer (TMR-1) and costs a map look-up: a
- * heartbeat moves a deadline, it does not touch the clock.
+ * The keyed timers of one shard, grouped into time buckets that share one clock timer. Postponing a
+ * timer, as every heartbeat does, costs one map lookup.
  *
- * A timer that fired is a message like any other and may be overtaken; its generation tells whether it was armed
- * anew or cancelled meanwhile.
+ * An expired timer goes through the mailbox and may be re-armed or cancelled while it waits there.
+ * The generation number detects this.
  */
 export class Timers<T> {
   readonly #clock: Clock;
@@ -37,14 +37,14 @@ export class Timers<T> {
   readonly #entries = new Map<string, Entry<T>>();
   readonly #buckets = new Map<number, Entry<T>[]>();
   #generation = 0;
-  /** Every bucket up to this one has been looked at. */
+  /** All buckets up to and including this one have been processed. */
   #processedBucket: number;
-  /** The furthest bucket that anything was put into. */
+  /** The highest bucket that has ever held an entry. */
   #lastBucket = 0;
   #wakeBucket = Number.POSITIVE_INFINITY;
   #cancelWake: (() => void) | undefined;
 
-  /** @param onFire called no sooner than a deadline, at most {@link BUCKET_MS} later than a precise clock would. */
+  /** @param onFire called after the deadline, which is rounded up to {@link BUCKET_MS}. */
   constructor(clock: Clock, onFire: (fired: FiredTimer<T>) => void) {
     this.#clock = clock;
     this.#onFire = onFire;
@@ -55,7 +55,7 @@ export class Timers<T> {
     return this.#entries.size;
   }
 
-  /** Entries in buckets, cancelled ones that are not forgotten yet included. */
+  /** The number of entries in buckets, including cancelled ones that are not yet freed. */
   get bucketedCount(): number {
     return [...this.#buckets.values()].reduce((sum, bucket) => sum + bucket.length, 0);
   }
@@ -64,12 +64,12 @@ export class Timers<T> {
     return this.#entries.has(key);
   }
 
-  /** Ms until the timer of this key; undefined if there is none. */
   remainingMs(key: string): number | undefined {
     const entry = this.#entries.get(key);
     return entry && Math.max(0, entry.deadlineMs - this.#clock.monotonicMs());
   }
 
+  /** Starts a timer, replacing any timer with the same key. */
   arm(key: string, delayMs: number, payload: T): void {
     const entry = this.#entries.get(key);
     if (entry !== undefined) {
@@ -84,8 +84,8 @@ export class Timers<T> {
   }
 
   /**
-   * Moves the deadline of a timer that runs; what it is for stays. A heartbeat does this, so it keeps nothing that it
-   * made: what long-lived things hold on to is what a garbage collector has to look at.
+   * Changes a timer's deadline and keeps its payload. Heartbeats use this instead of `arm`, because
+   * storing a new payload in a long-lived entry adds garbage collection work.
    *
    * @returns false if there is no such timer.
    */
@@ -94,7 +94,7 @@ export class Timers<T> {
     if (entry === undefined) return false;
     entry.generation = ++this.#generation;
     entry.deadlineMs = this.#clock.monotonicMs() + delayMs;
-    // One that has fired and was not claimed yet is in no bucket any more.
+    // A timer that has fired but is not yet claimed is no longer in any bucket.
     const hasFired = entry.bucket <= this.#processedBucket;
     if (hasFired || bucketOf(entry.deadlineMs) < entry.bucket) this.#addToBucket(entry);
     return true;
@@ -104,7 +104,7 @@ export class Timers<T> {
     this.#entries.delete(key);
   }
 
-  /** Whether a fired timer still counts; it is then spent. */
+  /** Consumes an expired timer. Returns false if it was re-armed or cancelled after it fired. */
   claim(fired: FiredTimer<T>): boolean {
     const entry = this.#entries.get(fired.key);
     if (entry === undefined || entry.generation !== fired.generation) return false;
@@ -149,7 +149,7 @@ export class Timers<T> {
     const dueBucket = Math.floor(nowMs / BUCKET_MS);
     const firstBucket = this.#processedBucket + 1;
     this.#processedBucket = Math.max(this.#processedBucket, dueBucket);
-    // Buckets that nobody was put into are numbers without an entry; while the clock stood still there may be many.
+    // After a long pause, sorting the occupied buckets is cheaper than visiting every index.
     if (dueBucket - firstBucket > 2 * BUCKETS_AHEAD) {
       for (const index of [...this.#buckets.keys()].sort((a, b) => a - b)) {
         if (index <= dueBucket) this.#processBucket(index, nowMs);
@@ -172,14 +172,14 @@ export class Timers<T> {
   }
 
   #fireOrRequeue(entry: Entry<T>, bucket: number, nowMs: number): void {
-    // Cancelled, replaced, or moved to an earlier bucket since.
+    // Skip an entry that was cancelled, replaced or moved to an earlier bucket.
     if (this.#entries.get(entry.key) !== entry || entry.bucket !== bucket) return;
     if (entry.deadlineMs > nowMs) this.#addToBucket(entry);
     else this.#onFire({ key: entry.key, generation: entry.generation, payload: entry.payload });
   }
 }
 
-/** Rounded up, so that a bucket is never looked at before the deadlines in it. */
+/** Rounds up, so that a bucket is never processed before the deadlines in it. */
 function bucketOf(deadlineMs: number): number {
   return Math.ceil(deadlineMs / BUCKET_MS);
 }

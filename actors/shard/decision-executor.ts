@@ -9,19 +9,19 @@ import type { ShardEnvironment } from '../environment.ts';
 import type { JournalEntry, PendingAnalysis } from '../ports.ts';
 import { runCooperatively } from '../runtime/run-cooperatively.ts';
 import type { Effects } from './effects.ts';
-import type { GroupCommand } from './messages.ts';
-import type { ShardLog } from './shard-log.ts';
 import { createJournalEntry } from './journal-entry.ts';
 import { toClientError } from './log-errors.ts';
+import type { GroupCommand } from './messages.ts';
+import type { ShardLog } from './shard-log.ts';
 
-/** What a decision is about, as the journal names it. */
+/** The group, event and member that a decision is recorded under in the journal. */
 export type DecisionOrigin = {
   readonly groupId: string;
   readonly cause: string;
   readonly memberId: string | null;
 };
 
-/** Carries decisions out: applies them, hands what they write to the turn, and takes their effects in hand (ORD-1, ORD-2). */
+/** Applies decisions to groups, adds their records to the current write and runs their effects. */
 export class DecisionExecutor {
   readonly #env: ShardEnvironment;
   readonly #log: ShardLog;
@@ -32,7 +32,7 @@ export class DecisionExecutor {
     env: ShardEnvironment;
     log: ShardLog;
     effects: Effects;
-    /** Is told how good a target is that a decision installed, some time after it. */
+    /** Receives the quality metrics of an installed target when its analysis finishes. */
     recordQuality: (groupId: string, update: QualityUpdate) => void;
   }) {
     this.#recordQuality = dependencies.recordQuality;
@@ -42,11 +42,10 @@ export class DecisionExecutor {
   }
 
   /**
-   * Applies a decision and takes its effects in hand. What it writes joins the turn.
+   * Executes a decision and returns the updated group entry.
    *
-   * @param analysis of the run of whose target is to be told.
-   * @returns the slot as it is now.
-   * @throws LogError the log would not take what it writes; nothing is applied.
+   * @param analysis the analysis of the target that the decision installs, for the journal.
+   * @throws LogError if the log rejects the records. Nothing is applied in that case.
    */
   execute(
     origin: DecisionOrigin,
@@ -64,7 +63,8 @@ export class DecisionExecutor {
     } = decision;
     const before = this.#log.get(groupId);
     if (records.length > 0 || before?.transient !== transient) {
-      // What the log would never take must not join a turn: it would take the others of the turn with it.
+      // Admit the batch first, so that an unwritable one cannot fail the other batches of this
+      // tick.
       const batch = records.length > 0 ? this.#log.admit(records) : undefined;
       let entry = folded ?? records.reduce(apply, before ?? emptyGroupEntry(groupId));
       if (entry.transient !== transient) entry = { ...entry, transient };
@@ -87,7 +87,7 @@ export class DecisionExecutor {
     return entry;
   }
 
-  /** Sends an answer when all that was decided in its group so far is committed. */
+  /** Sends a response once all of the group's pending writes are committed. */
   respond<T>(
     groupId: string,
     command: Pick<GroupCommand<T>, 'errorResponse' | 'reply'>,
@@ -99,13 +99,13 @@ export class DecisionExecutor {
     });
   }
 
-  /** Keeps the count of hurried members of the process right when a group goes from one state to another (RSP-8). */
+  /** Updates the process-wide count of short-interval members when a group entry is replaced. */
   countShortIntervalMembers(before: GroupEntry | undefined, after: GroupEntry | undefined): void {
     this.#env.shortIntervalMembers.count +=
       (after?.transient.shortIntervalMembers ?? 0) - (before?.transient.shortIntervalMembers ?? 0);
   }
 
-  /** The journal entry of a target, once its run has been looked back on. */
+  /** Waits for a target's analysis, reports its quality metrics and builds its journal entry. */
   async #buildTargetEntry(
     summary: Parameters<typeof createJournalEntry>[0],
     pendingExplanation: PendingExplanation,
@@ -128,13 +128,13 @@ export class DecisionExecutor {
 
   #executeEffect(groupId: string, effect: Effect): void {
     const send = () => this.#effects.execute(groupId, effect);
-    // A timer and a run go back with their batch; a topic that was asked for stays (C-2).
+    // Timers and runs can be rolled back. Topic creation cannot, so it waits for the commit.
     if (effect.type === 'createTopics') this.#log.whenCommitted(groupId, { send, fail: () => {} });
     else send();
   }
 }
 
-/** Epochs raised by heartbeats count, those of leaves and time-outs do not (GE-9, MT-5). */
+/** The rebalance metric counts epoch bumps from heartbeats and joins, not leaves or timeouts. */
 function isRebalance(cause: string, before: GroupEntry | undefined, after: GroupEntry): boolean {
   if (cause !== 'heartbeat' && cause !== 'join') return false;
   return (after.group?.groupEpoch ?? 0) > (before?.group?.groupEpoch ?? 0);

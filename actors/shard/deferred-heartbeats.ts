@@ -5,21 +5,23 @@ import { ApiError } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import { type HeartbeatResponse, heartbeatErrorResponse } from '../../machines/state/commands.ts';
 import type { DeferredHeartbeat, RunOutcome } from '../../machines/state/decision.ts';
-import { type ShardEnvironment, createDecisionContext } from '../environment.ts';
+import { createDecisionContext, type ShardEnvironment } from '../environment.ts';
 import type { PendingAnalysis } from '../ports.ts';
 import type { Timers } from '../runtime/timers.ts';
 import type { DecisionExecutor } from './decision-executor.ts';
-import { ParkedReplies, type Deferral } from './parked-replies.ts';
-import type { ShardLog } from './shard-log.ts';
-import type { TimerPurpose } from './timer-purpose.ts';
 import { toClientError } from './log-errors.ts';
+import { type Deferral, ParkedReplies } from './parked-replies.ts';
+import type { ShardLog } from './shard-log.ts';
 import { deferralKey } from './shard-timers.ts';
+import type { TimerPurpose } from './timer-purpose.ts';
 
 type Reply = (response: HeartbeatResponse) => void;
 
 /**
- * The heartbeats of a shard whose answers wait for the run of the assignor that they started. Each is answered once:
- * when the run is over, when it waited long enough, when its member is gone, or when what it decided was lost (OFF-8).
+ * Holds heartbeats whose responses wait for the assignor run that they started.
+ *
+ * Each gets exactly one response: when the run finishes, the wait times out, the member leaves, the
+ * group is rolled back or the shard closes.
  */
 export class DeferredHeartbeats {
   readonly #env: ShardEnvironment;
@@ -41,7 +43,7 @@ export class DeferredHeartbeats {
   }
 
   defer(groupId: string, heartbeat: DeferredHeartbeat, reply: Reply): void {
-    // Whoever waits for an earlier run waits in vain: that run was given up, or this one would not have started.
+    // A new run means that the earlier one was abandoned, so stop waiting for it.
     const earlier = this.#byGroup.get(groupId);
     if (earlier !== undefined && earlier.heartbeat.run !== heartbeat.run) {
       this.#byGroup.takeAny(groupId);
@@ -52,10 +54,10 @@ export class DeferredHeartbeats {
     this.#timers.arm(deferralKey(groupId), this.#env.coordinator.assignorResponseWaitMs, purpose);
   }
 
-  /** A run ended: its target is installed, and whoever waits for it is answered in the same batch. */
+  /** Applies the outcome of a run and completes its deferred heartbeat in the same batch. */
   onRunFinished(groupId: string, outcome: RunOutcome, analysis: PendingAnalysis | undefined): void {
     const entry = this.#log.get(groupId);
-    // Runs are numbered anew in each life of a group (OFF-2).
+    // Run numbers restart when a group is recreated, so the incarnation must match too.
     const isCurrentIncarnation = outcome.incarnation === entry?.transient.incarnation;
     const deferral = isCurrentIncarnation ? this.#byGroup.take(groupId, outcome.run) : undefined;
     if (deferral !== undefined) this.#timers.cancel(deferralKey(groupId));
@@ -67,7 +69,7 @@ export class DeferredHeartbeats {
       this.#applyOutcome(entry, outcome, deferral, analysis);
     } catch (cause) {
       const { incarnation, run } = outcome;
-      this.#env.log.error({ err: cause, groupId, run }, 'Target could not be installed');
+      this.#env.log.error({ err: cause, groupId, run }, 'Failed to install the target assignment');
       this.#failRun(
         entry,
         { kind: 'failed', incarnation, run, reason: errorMessage(cause) },
@@ -97,7 +99,9 @@ export class DeferredHeartbeats {
     else this.#respondWithoutTarget(deferral);
   }
 
-  /** Nobody waits for a target that could not be installed: it is as if its run had failed, and there will be another (OFF-6). */
+  /**
+   * Treats a target that could not be installed as a failed run, which a later heartbeat retries.
+   */
   #failRun(
     entry: GroupEntry,
     failed: Extract<RunOutcome, { kind: 'failed' }>,
@@ -113,13 +117,12 @@ export class DeferredHeartbeats {
     }
   }
 
-  /** The wait for this run was long enough. */
   onDeferralExpired(groupId: string, run: number): void {
     const deferral = this.#byGroup.take(groupId, run);
     if (deferral !== undefined) this.#respondWithoutTarget(deferral);
   }
 
-  /** A member that left or was fenced while its answer waited gets the answer it would get now. */
+  /** Ends the deferral early if its member has left or was fenced. */
   respondIfMemberLeft(groupId: string, entry: GroupEntry | undefined): void {
     const deferral = this.#byGroup.get(groupId);
     if (deferral === undefined) return;
@@ -130,20 +133,19 @@ export class DeferredHeartbeats {
     this.#respondWithoutTarget(deferral);
   }
 
-  /** What the held heartbeat of this group decided was not written: its sender is told to try again. */
+  /** Sends a retriable error, because the deferred heartbeat's changes were not written. */
   onRollback(groupId: string, cause: unknown): void {
     const response = heartbeatErrorResponse(toClientError(cause), null);
     for (const reply of this.#byGroup.takeAny(groupId)?.replies ?? []) reply(response);
   }
 
-  /** The shard ends. */
   close(): void {
     for (const { replies } of this.#byGroup.takeAll()) {
       for (const reply of replies) reply(heartbeatErrorResponse('NOT_COORDINATOR', null));
     }
   }
 
-  /** Answers a parked heartbeat with what its member has, run or no run. */
+  /** Responds with the member's current assignment instead of waiting for the run. */
   #respondWithoutTarget(deferral: Deferral): void {
     const { groupId, heartbeat } = deferral;
     try {

@@ -8,7 +8,7 @@ import type { Jobs, RunCallback } from './jobs.ts';
 import { initialDelayKey, rebalanceKey, sessionKey } from './shard-timers.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
-/** Carries out what a decision asks for beside records and replies: timers, runs, searches, topics. */
+/** Executes a decision's effects: timers, assignor runs, pattern searches and topic creation. */
 export class Effects {
   readonly #timers: Timers<TimerPurpose>;
   readonly #jobs: Jobs;
@@ -79,7 +79,7 @@ export class Effects {
     }
   }
 
-  /** Comes back exactly once, tagged as it went. */
+  /** Reports exactly one outcome, tagged so that the group can recognize a stale result. */
   #search(groupId: string, { incarnation, topologyEpoch, patterns }: PatternQuery): void {
     const finish = (search: PatternSearch) =>
       this.#onSearchFinished(groupId, { incarnation, topologyEpoch, search });

@@ -5,12 +5,12 @@ import type { AssignmentRun, RunOutcome } from '../../machines/state/decision.ts
 import type { AssignorPort, Clock, PendingAnalysis, RuntimeMetrics } from '../ports.ts';
 import { runCooperatively } from '../runtime/run-cooperatively.ts';
 
-/** Takes what became of a run, and what it is looked back on with, if it is. */
+/** Receives the outcome of an assignor run and its pending analysis, if any. */
 export type RunCallback = (outcome: RunOutcome, analysis?: PendingAnalysis) => void;
 
 /**
- * Sends runs to the assignor and brings back what became of them, tagged as they went (OFF-2). A run past its
- * deadline comes back as failed; whatever the pool says later was not asked for any more.
+ * Runs the assignor in the background. Each outcome carries the incarnation and run number of its
+ * request, so that stale outcomes can be dropped. A run that misses its deadline fails.
  */
 export class Jobs {
   readonly #assignor: AssignorPort;
@@ -35,12 +35,12 @@ export class Jobs {
     return this.#inFlight;
   }
 
-  /** Lets the assignor get ready for a run that is to come. */
+  /** Lets the assignor encode the problem ahead of an expected run. */
   prepare(problem: GroupProblem): void {
     this.#assignor.prepare(problem);
   }
 
-  /** `over` is called exactly once. */
+  /** Starts a run and calls `onFinished` exactly once. */
   start(run: AssignmentRun, onFinished: RunCallback): void {
     this.#inFlight++;
     void this.#execute(run).then(([outcome, analysis]) => {
@@ -49,7 +49,7 @@ export class Jobs {
     });
   }
 
-  /** Never rejects. */
+  /** Reports errors as a `failed` outcome instead of rejecting. */
   async #execute(run: AssignmentRun): Promise<Parameters<RunCallback>> {
     const startedMs = this.#clock.monotonicMs();
     const { incarnation, run: runNumber, groupEpoch, problem } = run;

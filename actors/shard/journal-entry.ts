@@ -2,10 +2,10 @@ import type { TargetReport } from '../../machines/model/assignment-analysis.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { JournalEntry } from '../ports.ts';
 
-/** What the journal keeps of a decision: the group as it left it, and why. */
+/** Builds the journal entry of a decision from its explanation and the resulting group. */
 export function createJournalEntry(summary: {
   readonly groupId: string;
-  /** Undefined: the decision removed all there was. */
+  /** Undefined if the decision deleted the group and its offsets. */
   readonly entry: GroupEntry | undefined;
   readonly cause: string;
   readonly memberId: string | null;

@@ -5,12 +5,10 @@ import type { ShardEnvironment } from '../environment.ts';
 import type { GroupEntries } from './messages.ts';
 
 /**
- * Folds a shard's log into its groups. Free of side effects: timers and everything derived come afterwards (RP-6).
+ * Replays a shard's log into a new map of groups. It starts no timers and does not touch the shard,
+ * so a load that fails partway leaves nothing behind.
  *
- * @returns the groups and offsets of the shard; ids that a tombstone left with nothing are not in it.
- * @throws what the log rejects with, and broken invariants of a log that cannot be right.
- *
- * Source: records-and-configs 4, 5.1; coordination LOG-1 to LOG-7.
+ * @throws if the log cannot be read or its records violate an invariant.
  */
 export async function loadShard(
   shard: number,
@@ -30,7 +28,7 @@ export async function loadShard(
     (recordType) => unknownTypeCounts.set(recordType, (unknownTypeCounts.get(recordType) ?? 0) + 1),
   );
   for (const [recordType, count] of unknownTypeCounts) {
-    env.log.warn({ shard, recordType, count }, 'Records of an unknown type were skipped');
+    env.log.warn({ shard, recordType, count }, 'Skipped records of an unknown type');
   }
   for (const entry of entries.values()) {
     if (entry.group !== undefined) {

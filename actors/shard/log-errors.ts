@@ -3,12 +3,10 @@ import { unreachable } from '../../machines/model/errors.ts';
 import { LogError } from '../ports.ts';
 
 /**
- * What a client is told when its operation could not be written.
+ * Maps a failed write to a retriable error for the client.
  *
- * A heartbeat is never answered with -1, which ends its client: it gets a retriable error instead, in both profiles
- * (there is no log error of ours that stands for a fault of the client).
- *
- * Source: records-and-configs 5.2.
+ * The result is never UNKNOWN_SERVER_ERROR, in either profile. That error is fatal to a Kafka
+ * Streams client, and a failed write is not the client's fault.
  */
 export function toClientError(cause: unknown): ErrorName {
   if (!(cause instanceof LogError)) return 'COORDINATOR_NOT_AVAILABLE';

@@ -9,36 +9,34 @@ import type { MessageCost } from '../runtime/mailbox.ts';
 import type { FiredTimer } from '../runtime/timers.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
-/** Everything known in one shard, by group id. */
+/** The groups and offsets of one shard, by group id. */
 export type GroupEntries = PersistentMap<GroupEntry>;
 
-/** A command to one group: decided on its slot, answered once what it wrote and saw is committed. */
+/** A request that may change a group. Its response waits for the group's pending writes. */
 export type GroupCommand<T> = {
   readonly kind: 'command';
   readonly groupId: string;
-  /** Named in the journal. */
   readonly cause: string;
   readonly memberId: string | null;
   readonly cost: MessageCost;
-  /** Undefined: there is nothing to do, and nobody waits. */
+  /** Returns undefined if there is nothing to do, in which case `reply` is not called. */
   readonly decide: (
     entry: GroupEntry | undefined,
     context: DecisionContext,
   ) => GroupDecision<T> | undefined;
-  /** The same answer as an error. */
   readonly errorResponse: (error: ErrorName, text: string | null) => T;
   readonly reply: (response: T) => void;
 };
 
-/** A question that changes nothing. */
+/** A read-only request. */
 export type Query<T> = {
   readonly kind: 'query';
   /**
-   * `committed`: the state of the last commit, answered at once. `applied`: everything decided so far in this group,
-   * answered once that is committed (BA-4).
+   * `committed` reads the last committed state and responds immediately. `applied` also sees
+   * pending writes and responds once they are committed.
    */
   readonly isolation: 'committed' | 'applied';
-  /** The group it is about; undefined: the whole shard. */
+  /** Undefined for a query over the whole shard. */
   readonly groupId: string | undefined;
   readonly cost: MessageCost;
   readonly read: (entries: GroupEntries) => T;
@@ -46,12 +44,12 @@ export type Query<T> = {
   readonly reply: (response: T) => void;
 };
 
-// biome-ignore lint/suspicious/noExplicitAny: a queue holds commands with answers of every type; each keeps its own.
+// biome-ignore lint/suspicious/noExplicitAny: one mailbox holds every response type.
 export type AnyCommand = GroupCommand<any>;
-// biome-ignore lint/suspicious/noExplicitAny: as above.
+// biome-ignore lint/suspicious/noExplicitAny: one mailbox holds every response type.
 export type AnyQuery = Query<any>;
 
-/** Everything that reaches a shard. What changes state is one of these; there is no other way in. */
+/** A message in a shard's mailbox. Every decision about a group starts from one of these. */
 export type Message =
   | AnyCommand
   | AnyQuery
@@ -70,11 +68,11 @@ export type Message =
       readonly topics: readonly { readonly name: string; readonly topicId: string }[];
     };
 
-/** Lines of what is about all groups of a shard: news of topics do not wait for who asks about all groups. */
+/** Queue keys for shard-wide messages. Topic changes have their own, to bypass slow queries. */
 const ALL_GROUPS = Symbol('all groups');
-const TOPIC_CHANGES = Symbol('news of topics');
+const TOPIC_CHANGES = Symbol('topic changes');
 
-/** What this message keeps its place among: the messages of its group, or others of its kind that are about all groups. */
+/** Returns the key of the mailbox queue in which the message is ordered. */
 export function queueKeyOf(message: Message): string | symbol {
   switch (message.kind) {
     case 'timer':
@@ -90,8 +88,8 @@ export function queueKeyOf(message: Message): string | symbol {
 }
 
 /**
- * What a message takes. News of topics are short although they may not be: a heartbeat that comes after them is to know of
- * them.
+ * Classifies a message for the scheduler. Topic changes can be slow but count as short, so that a
+ * later heartbeat does not overtake them.
  */
 export function costOf(message: Message): MessageCost {
   switch (message.kind) {

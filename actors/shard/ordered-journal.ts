@@ -1,16 +1,16 @@
 import type { JournalEntry, JournalPort, Log } from '../ports.ts';
 
-/** An entry that takes a while to be made. Settles in bounded time. */
+/** A journal entry that is still being computed. The promise settles in bounded time. */
 export type PendingEntry = { readonly groupId: string; readonly promise: Promise<JournalEntry> };
 
-/** Entries of one group that wait for an earlier one; more are told at once, out of order. */
+/** The most entries that a group may queue. Further entries are written out of order. */
 const WAITING_MAX = 1_000;
 
-/** Tells the journal in the order of decisions: what follows an entry that is not made yet waits for it, in its group. */
+/** Writes each group's journal entries in decision order, even if some are computed later. */
 export class OrderedJournal {
   readonly #journal: JournalPort;
   readonly #log: Pick<Log, 'error'>;
-  /** By group that has an entry in the making: what is to follow it. */
+  /** The entries queued behind a pending entry, by group id. */
   readonly #waiting = new Map<string, (JournalEntry | PendingEntry)[]>();
 
   constructor({ journal, log }: { journal: JournalPort; log: Pick<Log, 'error'> }) {
@@ -31,7 +31,8 @@ export class OrderedJournal {
     promise
       .then(
         (entry) => this.#journal.write(entry),
-        (cause: unknown) => this.#log.error({ err: cause, groupId }, 'Cannot tell why tasks move'),
+        (cause: unknown) =>
+          this.#log.error({ err: cause, groupId }, 'Failed to explain task movements'),
       )
       .finally(() => {
         if (isFirst) this.#flushWaiting(groupId);

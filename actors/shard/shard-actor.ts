@@ -10,30 +10,30 @@ import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
 import { decideSearch, decideSearchFinished } from '../../machines/topology/patterns.ts';
 import { topicsChanged } from '../../machines/topology/topics-changed.ts';
-import { type ShardEnvironment, createDecisionContext } from '../environment.ts';
+import { createDecisionContext, type ShardEnvironment } from '../environment.ts';
 import type { ShardStatus } from '../group-coordinator.ts';
 import { Mailbox, type MessageCost } from '../runtime/mailbox.ts';
 import type { Schedulable } from '../runtime/scheduler.ts';
 import { Timers } from '../runtime/timers.ts';
 import { DecisionExecutor } from './decision-executor.ts';
+import { DeferredHeartbeats } from './deferred-heartbeats.ts';
 import { Effects } from './effects.ts';
 import { Jobs } from './jobs.ts';
 import { loadShard } from './loader.ts';
-import { type AnyCommand, type Message, type AnyQuery, costOf, queueKeyOf } from './messages.ts';
+import { toClientError } from './log-errors.ts';
+import { type AnyCommand, type AnyQuery, costOf, type Message, queueKeyOf } from './messages.ts';
 import { countGroups } from './shard-groups.ts';
 import { ShardLog } from './shard-log.ts';
 import { armLoadedTimers, restoreTimers } from './shard-timers.ts';
-import type { TimerPurpose } from './timer-purpose.ts';
-import { DeferredHeartbeats } from './deferred-heartbeats.ts';
-import { toClientError } from './log-errors.ts';
 import { commandForTimer } from './timer-expiry.ts';
+import type { TimerPurpose } from './timer-purpose.ts';
 
 /**
- * One shard: an actor that owns its groups. Messages are taken one at a time, when it is the shard's turn; what they decide
- * is applied at once, the batches of a turn go to the log together, and answers leave when their turn is committed. Nothing
- * here waits between reading a group and writing it.
+ * The actor that owns the groups of one shard.
  *
- * Source: records-and-configs section 5; coordination ORD-1, ORD-2, OFF-8.
+ * It processes one message at a time and never awaits between reading a group and updating it.
+ * Decisions are applied in memory immediately. The records of one tick are appended to the log
+ * together, and the responses are sent once that write is durable.
  */
 export class ShardActor implements Schedulable {
   readonly shard: number;
@@ -118,13 +118,16 @@ export class ShardActor implements Schedulable {
     this.#schedule();
   }
 
-  /** Takes a message from outside. What cannot be taken is answered at once with an error that clients retry. */
+  /** Queues a client request, or responds with a retriable error if the shard cannot accept it. */
   post(message: AnyCommand | AnyQuery): void {
     if (this.#state === 'active') {
       if (this.#mailbox.offer(message)) this.#schedule();
       else
         message.reply(
-          message.errorResponse('COORDINATOR_LOAD_IN_PROGRESS', 'Too many requests are waiting'),
+          message.errorResponse(
+            'COORDINATOR_LOAD_IN_PROGRESS',
+            'Too many requests are queued for this shard',
+          ),
         );
       return;
     }
@@ -134,12 +137,12 @@ export class ShardActor implements Schedulable {
     );
   }
 
-  /** Takes a message that only changes what is remembered; never refused. */
+  /** Queues a topic change, even if the mailbox is full. An inactive shard ignores it. */
   notify(message: Extract<Message, { kind: 'topicsChanged' | 'topicsDeleted' }>): void {
     this.#postInternal(message);
   }
 
-  /** Ends the shard: what waits is answered with 16, timers stop (BA-15). */
+  /** Stops all timers and fails queued and deferred requests with NOT_COORDINATOR. */
   close(): void {
     if (!this.#transition('CLOSE')) return;
     this.#timers.clear();
@@ -151,7 +154,7 @@ export class ShardActor implements Schedulable {
     this.#deferred.close();
   }
 
-  /** Whether there is a message of this length that may be taken now. */
+  /** Processing pauses while too many writes are in flight, and resumes when one completes. */
   canProcess(cost: MessageCost): boolean {
     return this.#state === 'active' && !this.#log.isFull && this.#mailbox.has(cost);
   }
@@ -161,17 +164,16 @@ export class ShardActor implements Schedulable {
     if (message !== undefined) this.#dispatch(message);
   }
 
-  /** What the turn wrote goes to the log. */
   endTick(): void {
     this.#log.flush();
   }
 
-  /** Whether everything handed to the log was answered. */
+  /** Whether the shard has no queued messages and no writes in flight. */
   get idle(): boolean {
     return this.#log.isIdle && this.#mailbox.size === 0;
   }
 
-  /** The committed groups, for views. */
+  /** The groups as of the last commit. */
   get committed() {
     return this.#log.committed;
   }
@@ -236,8 +238,6 @@ export class ShardActor implements Schedulable {
     }
   }
 
-  // --- commands -------------------------------------------------------------------------------------------------
-
   #handleCommand(command: AnyCommand): void {
     const { groupId } = command;
     try {
@@ -285,12 +285,10 @@ export class ShardActor implements Schedulable {
         fail: (cause) => query.reply(query.errorResponse(toClientError(cause))),
       });
     } catch (cause) {
-      this.#env.log.error({ err: cause, groupId: query.groupId }, 'Question failed');
+      this.#env.log.error({ err: cause, groupId: query.groupId }, 'Query failed');
       query.reply(query.errorResponse('COORDINATOR_NOT_AVAILABLE'));
     }
   }
-
-  // --- what comes from inside -------------------------------------------------------------------------------------
 
   #handleTimer(purpose: TimerPurpose): void {
     if (purpose.type === 'sweep') this.#sweepExpiredOffsets();
@@ -307,7 +305,7 @@ export class ShardActor implements Schedulable {
     }
   }
 
-  /** A decision nobody waits for. */
+  /** Makes and executes a decision that has no client to respond to. */
   #decideInternally(
     groupId: string,
     cause: string,
@@ -361,7 +359,7 @@ export class ShardActor implements Schedulable {
     this.#scheduleSweep();
   }
 
-  /** Groups went back to what is committed: so do their timers, and whoever waits there is told to try again. */
+  /** Brings the state kept outside the group entries in line with the rolled-back groups. */
   #onRollback(discarded: ReadonlyMap<string, GroupEntry | undefined>, cause: unknown): void {
     for (const [groupId, discardedEntry] of discarded) {
       const entry = this.#log.get(groupId);

@@ -6,37 +6,37 @@ import type { JournalEntry, RecordBatch } from '../ports.ts';
 import type { GroupEntries } from './messages.ts';
 import type { PendingEntry } from './ordered-journal.ts';
 
-/** A reply that leaves when its turn is committed, and what it becomes when the turn is lost. */
+/** A response that waits for a write. `fail` is called if the write fails or times out. */
 export type PendingReply = { readonly send: () => void; readonly fail: (cause: unknown) => void };
 
-/** What one drain of the mailbox decided: appended together, committed together, lost together. */
+/** The changes of one tick, which are appended, committed or rolled back as a unit. */
 export type PendingWrite = {
   after: GroupEntries;
   readonly batches: RecordBatch[];
   readonly replies: PendingReply[];
   readonly journal: (JournalEntry | PendingEntry)[];
-  /** The groups it wrote to, each as it was before its first record. */
+  /** The changed groups, each with its entry from before the write, for rollback. */
   readonly touched: Map<string, GroupEntry | undefined>;
   readonly startedAtMs: number;
 };
 
 /**
- * The groups of one shard: as decided (`slots`), as committed, and the turns between the two. Values never change,
- * so the committed state is a pointer and a roll-back is another.
+ * The groups of one shard: the applied state (`entries`), the committed state, and the writes in
+ * flight between them. Entries are immutable, so commits and rollbacks only swap references.
  */
 export class ShardGroups {
   entries: GroupEntries = PersistentMap.empty();
   committed: GroupEntries = PersistentMap.empty();
-  /** Oldest first; each is with the log. */
+  /** The writes submitted to the log and not yet durable, oldest first. */
   readonly inFlight: PendingWrite[] = [];
-  /** The newest turn that wrote to a group, for answers that must not overtake it (BA-4). */
+  /** The latest in-flight write of each group. The group's responses must wait for it. */
   readonly #lastWrite = new Map<string, PendingWrite>();
 
   get(groupId: string): GroupEntry | undefined {
     return this.entries.get(groupId);
   }
 
-  /** A slot with neither group nor offsets is no slot. */
+  /** Stores an entry, or removes it if it has neither a group nor offsets. */
   put(entry: GroupEntry): void {
     this.entries =
       entry.group === undefined && entry.offsets.size === 0
@@ -44,7 +44,7 @@ export class ShardGroups {
         : this.entries.set(entry.groupId, entry);
   }
 
-  /** Starts the turn that the next decisions belong to. */
+  /** Creates an empty write for the current tick. */
   begin(nowMs: number): PendingWrite {
     return {
       after: this.entries,
@@ -56,14 +56,14 @@ export class ShardGroups {
     };
   }
 
-  /** The turn is with the log now. */
+  /** Marks a write as in flight. */
   submit(write: PendingWrite): void {
     write.after = this.entries;
     this.inFlight.push(write);
     for (const groupId of write.touched.keys()) this.#lastWrite.set(groupId, write);
   }
 
-  /** The newest turn an answer about this group has to wait for; without a group: about anything. */
+  /** Returns the latest in-flight write to a group, or to any group if `groupId` is undefined. */
   lastWriteTo(groupId: string | undefined): PendingWrite | undefined {
     return groupId === undefined ? this.inFlight.at(-1) : this.#lastWrite.get(groupId);
   }
@@ -71,23 +71,24 @@ export class ShardGroups {
   commit(write: PendingWrite): void {
     invariant(
       this.inFlight[0] === write,
-      'turns are committed in the order they were handed over (BA-1)',
+      'writes must be committed in the order in which they were submitted',
     );
     this.inFlight.shift();
     this.#untrack(write);
     this.committed = this.inFlight.length === 0 ? this.entries : write.after;
   }
 
-  /** Nothing is under way: what was decided without records is as good as committed. */
+  /** Publishes changes to transient state, which need no write, unless a write is in flight. */
   commitIfIdle(): void {
     if (this.inFlight.length === 0) this.committed = this.entries;
   }
 
   /**
-   * Takes back every turn that is not committed (BA-3) and hands them over, oldest first. Groups that only changed
-   * in memory keep that: nothing of theirs was lost. The others look at their topics anew (H-5), those that match patterns
-   * too, and begin another incarnation: a run or a search that ended or started in what was lost is neither waited for nor
-   * taken for a later one (OFF-2).
+   * Undoes all in-flight writes and returns them, oldest first. Groups that those writes did not
+   * touch keep their transient changes.
+   *
+   * A restored group refreshes its topic metadata and gets a new incarnation. It therefore neither
+   * waits for nor accepts the result of a run or search that started before the rollback.
    */
   rollBack(nextIncarnation: () => number): PendingWrite[] {
     const discarded = this.inFlight.splice(0);
@@ -107,7 +108,7 @@ export class ShardGroups {
         refreshDue: true,
         incarnation,
         run: undefined,
-        // What a search that is out finds will be dropped, and topics may have changed in what was lost.
+        // Search again: a running search will be ignored, and a topic change may have been undone.
         patterns:
           patterns === NO_PATTERNS ? patterns : { ...patterns, due: true, searching: false },
       };
@@ -132,7 +133,7 @@ export class ShardGroups {
   }
 }
 
-/** Counts for the gauges (MT-1, MT-3): every state is there, also with 0. */
+/** Counts groups, members and offsets for the gauges. States without groups are reported as 0. */
 export function countGroups(entries: GroupEntries): {
   groups: number;
   simpleGroups: number;

@@ -6,7 +6,10 @@ import type { GroupEntries } from './messages.ts';
 import { OrderedJournal, type PendingEntry } from './ordered-journal.ts';
 import { type PendingReply, type PendingWrite, ShardGroups } from './shard-groups.ts';
 
-/** Turns with the log at a time. Beyond it the shard stops deciding, its mailbox fills, and clients are told to retry. */
+/**
+ * The backpressure limit. At this many in-flight writes the shard stops processing messages, and
+ * once its mailbox is full, clients get a retriable error.
+ */
 const WRITES_IN_FLIGHT_MAX = 64;
 
 type ShardLogDependencies = {
@@ -23,9 +26,9 @@ type ShardLogDependencies = {
     | 'commitTimeoutMs'
     | 'nextIncarnation'
   >;
-  /** A turn is committed and its answers have left. */
+  /** Called after a write is committed and its responses are sent. */
   readonly onCommit: () => void;
-  /** Groups went back to what is committed; each as it had been decided. Their answers leave after this. */
+  /** Called with the discarded entries after a rollback, before the error responses are sent. */
   readonly onRollback: (
     discarded: ReadonlyMap<string, GroupEntry | undefined>,
     cause: unknown,
@@ -33,16 +36,14 @@ type ShardLogDependencies = {
 };
 
 /**
- * A shard's groups and what becomes of their changes: what one turn writes is handed to the log together, answers wait
- * for it, and what cannot be written is taken back.
- *
- * Source: records-and-configs BA-1 to BA-5, BA-9.
+ * The write path of a shard. It appends each tick's records to the log together, holds responses
+ * until they are durable, and rolls the groups back if the append fails.
  */
 export class ShardLog {
   readonly #dependencies: ShardLogDependencies;
   readonly #groups = new ShardGroups();
   readonly #journal: OrderedJournal;
-  /** The turn at hand, once something was written in it. */
+  /** The current tick's write, created by its first batch. */
   #openWrite: PendingWrite | undefined;
 
   constructor(dependencies: ShardLogDependencies) {
@@ -50,18 +51,18 @@ export class ShardLog {
     this.#journal = new OrderedJournal(dependencies.env);
   }
 
-  /** Begins with what was loaded. */
+  /** Sets both the applied and the committed state. No write may be in flight. */
   initialize(entries: GroupEntries): void {
     this.#groups.entries = entries;
     this.#groups.commitIfIdle();
   }
 
-  /** As decided. */
+  /** The groups including uncommitted changes. */
   get entries(): GroupEntries {
     return this.#groups.entries;
   }
 
-  /** As of the last commit. */
+  /** The groups as of the last commit. */
   get committed(): GroupEntries {
     return this.#groups.committed;
   }
@@ -70,7 +71,6 @@ export class ShardLog {
     return this.#groups.inFlight.length >= WRITES_IN_FLIGHT_MAX;
   }
 
-  /** Whether everything handed over is committed or lost. */
   get isIdle(): boolean {
     return this.#groups.inFlight.length === 0;
   }
@@ -83,16 +83,16 @@ export class ShardLog {
     this.#groups.put(entry);
   }
 
-  /** One operation's records as a batch that the log can take; throws `LogError` when it never could. */
+  /** Turns one operation's records into a batch. Throws `LogError` if it can never be written. */
   admit(records: readonly GroupRecord[]): RecordBatch {
     const { shard, env } = this.#dependencies;
     return env.recordLog.admit({ shard, timestampMs: env.clock.nowMs(), records });
   }
 
   /**
-   * Adds a batch, admitted and applied, to the turn.
+   * Adds a batch that is already admitted and applied to the current tick's write.
    *
-   * @param before the group as it was before it.
+   * @param before the group's entry before the batch was applied, for rollback.
    */
   addBatch(groupId: string, before: GroupEntry | undefined, batch: RecordBatch): void {
     this.#openWrite ??= this.#groups.begin(this.#dependencies.env.clock.monotonicMs());
@@ -100,19 +100,16 @@ export class ShardLog {
     if (!this.#openWrite.touched.has(groupId)) this.#openWrite.touched.set(groupId, before);
   }
 
-  /**
-   * Tells the journal once the turn is committed; at once if nothing was written in it. An entry that is not made yet is
-   * told when it is, and those of its group that follow after it.
-   */
+  /** Journals an entry when the current tick's write commits, or immediately if there is none. */
   addJournalEntry(entry: JournalEntry | PendingEntry): void {
     if (this.#openWrite === undefined) this.#journal.write(entry);
     else this.#openWrite.journal.push(entry);
   }
 
   /**
-   * Sends at once when nothing that the answer depends on is still with the log (BA-4).
+   * Sends a reply once the group's pending writes are committed, or immediately if it has none.
    *
-   * @param groupId what it is about; undefined: everything in the shard.
+   * @param groupId undefined to wait for the pending writes of all groups.
    */
   whenCommitted(groupId: string | undefined, reply: PendingReply): void {
     const write = this.#openWrite;
@@ -123,7 +120,7 @@ export class ShardLog {
     else dependency.replies.push(reply);
   }
 
-  /** Hands over what the turn wrote. */
+  /** Appends the current tick's write to the log. */
   flush(): void {
     const write = this.#openWrite;
     this.#openWrite = undefined;
@@ -133,10 +130,10 @@ export class ShardLog {
     }
     this.#groups.submit(write);
     const { env, shard } = this.#dependencies;
-    // Nobody waits for the log without end; what was written may still be committed later (BA-9).
+    // A timeout fails the responses but does not roll back, because the write may still commit.
     const cancelDeadline = env.clock.after(env.commitTimeoutMs, () => {
-      env.log.error({ shard }, 'Records were not written in time');
-      const cause = new LogError('REQUEST_TIMED_OUT', 'Writing records: not durable in time');
+      env.log.error({ shard }, 'Timed out writing records');
+      const cause = new LogError('REQUEST_TIMED_OUT', 'The write timed out');
       for (const reply of write.replies.splice(0)) reply.fail(cause);
     });
     env.recordLog.append(write.batches).then(
@@ -166,16 +163,13 @@ export class ShardLog {
     onCommit();
   }
 
-  /** Everything from the first lost turn on goes back to the last committed state (BA-3). */
+  /** Rolls back the failed write and all later ones, which may depend on it. */
   #rollBack(write: PendingWrite, cause: unknown): void {
     if (!this.#groups.inFlight.includes(write)) return;
     const { env, shard, onRollback } = this.#dependencies;
     const discarded = this.#groups.entries;
     const failedWrites = this.#groups.rollBack(env.nextIncarnation);
-    env.log.error(
-      { err: cause, shard, turns: failedWrites.length },
-      'Records could not be written',
-    );
+    env.log.error({ err: cause, shard, turns: failedWrites.length }, 'Failed to write records');
     const groupIds = new Set(failedWrites.flatMap((failed) => [...failed.touched.keys()]));
     onRollback(new Map([...groupIds].map((groupId) => [groupId, discarded.get(groupId)])), cause);
     for (const failed of failedWrites) for (const reply of failed.replies) reply.fail(cause);

@@ -1,11 +1,13 @@
+/** The keys of a shard's timers, and how the timers are rebuilt after a load or a rollback. */
+
 import { decideLoaded } from '../../machines/heartbeat/loaded.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext } from '../../machines/state/decision.ts';
 import type { Timers } from '../runtime/timers.ts';
-import type { TimerPurpose } from './timer-purpose.ts';
 import type { GroupEntries } from './messages.ts';
+import type { TimerPurpose } from './timer-purpose.ts';
 
-// The length in front keeps a group's id and a member's from running into those of others.
+// The length prefix keeps ("ab", "c") and ("a", "bc") from sharing a key.
 export function sessionKey(groupId: string, memberId: string): string {
   return `s${groupId.length}:${groupId}${memberId}`;
 }
@@ -22,7 +24,7 @@ export function deferralKey(groupId: string): string {
   return `w${groupId}`;
 }
 
-/** Starts the timers of a shard that was just loaded (LOAD-1). */
+/** Starts the session and rebalance timers of all members of a newly loaded shard. */
 export function armLoadedTimers(
   entries: GroupEntries,
   timers: Timers<TimerPurpose>,
@@ -32,8 +34,8 @@ export function armLoadedTimers(
 }
 
 /**
- * Brings a group's timers in step after its last changes were taken back: members that are no more lose theirs, members
- * that are there again get a whole period, as after a load.
+ * Updates a group's timers after a rollback. Members whose join was undone lose their timers, and
+ * members whose removal was undone get a full timeout, as after a load.
  */
 export function restoreTimers(
   groupId: string,
@@ -58,7 +60,10 @@ export function restoreTimers(
   if (entry !== undefined) armGroup(entry, timers, context);
 }
 
-/** Arms what has to run and does not. A rebalance timer that runs for another epoch is harmless (section 10). */
+/**
+ * Starts missing session timers and restarts the rebalance timers that the group needs. A leftover
+ * rebalance timer is harmless, because its member epoch is checked when it fires.
+ */
 function armGroup(entry: GroupEntry, timers: Timers<TimerPurpose>, context: DecisionContext): void {
   const { groupId } = entry;
   for (const effect of decideLoaded(entry, context)) {

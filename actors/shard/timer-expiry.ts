@@ -9,7 +9,7 @@ import type { TimerPurpose } from './timer-purpose.ts';
 
 type GroupTimer = Extract<TimerPurpose, { type: 'session' | 'rebalance' | 'initialDelay' }>;
 
-/** What a timer of a group leads to (coordination section 10). */
+/** Maps an expired group timer to its decision function and journal cause. */
 export function commandForTimer(purpose: GroupTimer): {
   readonly cause: string;
   readonly memberId: string | null;

@@ -1,4 +1,4 @@
-/** What a shard's timers are for. */
+/** The payload of a shard timer. `sweep` is the periodic check for expired offsets. */
 export type TimerPurpose =
   | { readonly type: 'session'; readonly groupId: string; readonly memberId: string }
   | {

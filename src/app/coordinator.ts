@@ -27,42 +27,42 @@ import { createDispatch, type Dispatch } from '../server/dispatch.ts';
 import { groupConfigResources } from '../server/group-config-resources.ts';
 import type { ConfigResources } from '../server/ports.ts';
 import { createStandalone } from '../server/standalone.ts';
+import { createGatewayMode, createStandaloneMode, type DeploymentMode } from './deployment-mode.ts';
 import { EffectiveGroupSettings } from './group-settings.ts';
 import { Listeners } from './listeners.ts';
 import { openStorage, type Storage } from './storage.ts';
-import { createGatewayMode, createStandaloneMode, type DeploymentMode } from './deployment-mode.ts';
 
-/** A coordinator that runs. */
+/** A handle to a started coordinator. */
 export type RunningCoordinator = {
-  /** Where clients connect. */
+  /** The advertised address that clients bootstrap from. */
   readonly address: HostPort;
   /** Undefined when the admin server is off. */
   readonly adminAddress: HostPort | undefined;
-  /** A gateway's addresses that stand for upstream nodes, by node id; empty without an upstream. */
+  /** The gateway's address for each upstream broker, by node id. Empty in standalone mode. */
   readonly nodeAddresses: ReadonlyMap<number, HostPort>;
   readonly coordinator: GroupCoordinator;
   readonly journal: Storage['journal'];
-  /** Finishes what was taken, refuses what is new, closes. Takes at most `stop.timeout.ms`, then cuts off the rest. */
+  /** Stops accepting requests, waits up to `stop.timeout.ms` for pending ones, and shuts down. */
   stop(): Promise<void>;
 };
 
-/** Runs that wait for a thread of the pool, for each of its threads. */
 const QUEUED_RUNS_PER_THREAD = 1000;
-/** Where problems at which the assignor failed are kept, below the data folder. */
+/** The subfolder of the data directory that holds the inputs of failed assignor runs. */
 const PROBLEMS_FOLDER = 'problems';
-/** Partitions of a topic that asks for the default. */
+/** The partition count of a topic that is created without one. */
 const DEFAULT_PARTITION_COUNT = 1;
 
 /**
- * Joins rooms and ports and starts the whole: store, shards, pool, listeners, admin server. Resolves when clients can be
- * served.
+ * Creates and connects all components: the store, shards, assignor pool, listeners and admin
+ * server. Resolves once every shard has attempted to load. A shard that failed keeps retrying, and
+ * the admin server reports "not ready" until it succeeds.
  *
- * @param parts.authorizer asked about every request; left out, everybody may do everything.
- * @param parts.assignorThread the compiled file that the assignor's threads run; another one only in tests of what they can do wrong.
- * @param parts.signal aborted before then, it ends the wait for own assignors, upstream and shards to load, and the promise
- *   rejects with its reason; afterwards it means nothing.
- * @throws `AssignorModuleError`, `StoreError`, `ListenError`, `AdminListenError`, `UpstreamError`: each with one clear line as its message;
- *   nothing is left open.
+ * @param dependencies.authorizer checks every request. The default allows everything.
+ * @param dependencies.assignorThread replaces the assignor threads' script, for fault tests.
+ * @param dependencies.signal aborts the wait for custom assignors, the upstream cluster and shard
+ *   loads, and rejects with the signal's reason. It has no effect after startup.
+ * @throws `AssignorModuleError`, `StoreError`, `ListenError`, `AdminListenError` or
+ *   `UpstreamError`, with a one-line message. Everything opened so far is closed first.
  */
 export async function startCoordinator(
   config: Config,
@@ -110,11 +110,11 @@ async function start(
     log,
   });
 
-  // The two know each other: the gateway asks the coordinator about groups, and the coordinator looks at its topics.
+  // The gateway needs the router, which needs the gateway's topics. Late binding breaks the cycle.
   const lateBound: { router?: Router; dispatch?: Dispatch } = {};
   const listeners = new Listeners({
     config,
-    dispatch: () => requireStarted(lateBound.dispatch),
+    dispatch: () => requireStarted(lateBound.dispatch, 'dispatcher'),
     metrics,
     log,
   });
@@ -132,7 +132,7 @@ async function start(
           addresses: storage.addresses,
           bindToCluster: (clusterId) => storage.bindToCluster(clusterId),
           openListener: (listen, nodeId) => listeners.open(listen, nodeId),
-          coordinator: () => requireStarted(lateBound.router),
+          coordinator: () => requireStarted(lateBound.router, 'router'),
           log,
         });
   closers.push(async () => mode.close());
@@ -148,7 +148,7 @@ async function start(
     closers,
   );
   lateBound.router = router;
-  // What was taken is answered before the shards close.
+  // Closers run in reverse, so the listeners finish their requests before the shards close.
   closers.push(() => listeners.stop(config.stopTimeoutMs));
   metrics.watchShards(() => router.shards());
   mode.registerMetrics(metrics);
@@ -176,10 +176,11 @@ async function start(
   const listener = await listeners.open(config.listen, mode.nodeId);
   const dependencies = { router, storage, metrics, mode, listeners, log };
   const admin = await startAdmin(config, dependencies, closers);
-  // Clients that come now are told to try again; a shard answers as soon as it is loaded. From then on its members'
-  // sessions run (LOAD-1): not while upstream is away, when they beat and nobody may hear them.
+  // Loading a shard starts its members' session timers. Wait for the upstream cluster first, or
+  // sessions could expire while heartbeats cannot be served. Meanwhile clients get retriable
+  // errors.
   const loading = mode.ready().then(() => shards.load());
-  // Beside the loading of assignor modules the only waits whose end is not in our hands.
+  // This wait depends on the cluster and the disk, so it must be abortable.
   await unlessAborted(loading, signal);
   return {
     address: { host: listener.info.host, port: listener.info.port },
@@ -190,8 +191,8 @@ async function start(
   };
 }
 
-function requireStarted<T>(value: T | undefined): T {
-  if (value === undefined) throw new Error('Asked for before it was made');
+function requireStarted<T>(value: T | undefined, name: string): T {
+  if (value === undefined) throw new Error(`The ${name} was accessed before startup completed`);
   return value;
 }
 
@@ -239,7 +240,7 @@ function startShards(
   return { shards, router: new Router(shards, shared) };
 }
 
-/** The pool; where there is a folder, problems at which it fails are kept there. */
+/** Starts the assignor pool. With an on-disk store, the inputs of failed runs are saved. */
 function startAssignor(
   dependencies: {
     readonly config: Config;
@@ -271,7 +272,7 @@ function startAssignor(
   return new FailureRecorder({ assignor: pool, folder, clock: systemClock, log });
 }
 
-/** The settings of this broker and of groups, as clients see and change them. */
+/** Creates the broker and group resources behind DescribeConfigs and the AlterConfigs APIs. */
 function createConfigResources(
   config: Config,
   storage: Storage,
@@ -320,10 +321,13 @@ async function startAdmin(
   return admin;
 }
 
-/** Whoever installed without RE2 hears of it before an application does. */
+/** Warns at startup, so that the operator finds out before an application's join is rejected. */
 function warnIfRe2Missing(log: Log): void {
   loadRe2().catch((cause: unknown) => {
     const reason = errorMessage(cause);
-    log.warn({ reason }, 'Source topic patterns will be refused: the package re2 is not installed');
+    log.warn(
+      { reason },
+      'Source topic patterns will be rejected: the re2 package is not installed',
+    );
   });
 }

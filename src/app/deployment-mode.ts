@@ -13,27 +13,26 @@ import type { Listener } from '../server/listener.ts';
 import type { Standalone } from '../server/standalone.ts';
 import type { StoredAddresses } from '../store/stored-addresses.ts';
 
-/** How long the creation of internal topics may take (C-5). */
 const CREATE_TOPICS_TIMEOUT_MS = 30_000;
 
-/** What differs between a coordinator that is the only broker its clients see, and one in front of a cluster. */
+/** The components that differ between a standalone coordinator and a gateway. */
 export type DeploymentMode = {
   readonly topics: TopicsPort;
   readonly topicCreator: TopicCreatorPort;
   readonly watcher: GroupWatcher;
-  /** What clients reach at the first address. */
+  /** The node that the first listener represents. */
   readonly nodeId: ListenerInfo['nodeId'];
   handlers(local: Standalone): ReadonlyMap<number, Handler>;
   versions(local: Standalone): (listener: ListenerInfo) => VersionTable;
   /** Resolves when clients can be served. */
   ready(): Promise<void>;
   isReachable(): boolean;
-  /** Lets the metrics show what is this front's alone. */
+  /** Registers the metrics that exist only in this mode. */
   registerMetrics(metrics: Pick<Metrics, 'watchPlaceholders'>): void;
   close(): void;
 };
 
-/** Everything is here: topics are those of the catalogue. */
+/** In standalone mode, Headgate is the only broker and keeps topics in a local catalogue. */
 export function createStandaloneMode(dependencies: {
   catalogue: Catalogue;
   nodeId: number;
@@ -63,12 +62,12 @@ export function createStandaloneMode(dependencies: {
   };
 }
 
-/** Streams groups are coordinated here, everything else is the cluster's. */
+/** In gateway mode, Headgate coordinates streams groups and forwards other requests upstream. */
 export function createGatewayMode(dependencies: {
   config: Config;
   upstream: UpstreamConfig;
   addresses: StoredAddresses;
-  /** Rejects when what is kept here goes with another cluster. */
+  /** Rejects if the store belongs to a different cluster. */
   bindToCluster: (clusterId: string) => Promise<void>;
   openListener: (listen: HostPort, nodeId: number) => Promise<Listener>;
   coordinator: () => GroupCoordinator;

@@ -8,12 +8,12 @@ import { rows, type SettingName, type SettingValues, settingNames } from '../con
 import type { ConfigOverrides } from '../store/config-overrides.ts';
 
 const ASSIGNMENT_INTERVAL = 'group.streams.assignment.interval.ms';
-/** The name that stands for all brokers. */
+/** The resource name under which Kafka keeps cluster-wide broker defaults. */
 const ALL_BROKERS = '';
 
 /**
- * The settings of groups in force: what a group overrides, else the broker's (GC-1). Groups without overrides share one
- * object, so that to ask for every heartbeat costs a look-up.
+ * Caches each group's effective settings: its overrides on top of the broker's settings. Groups
+ * without overrides share one object, and a heartbeat costs one map lookup.
  */
 export class EffectiveGroupSettings implements SettingsPort {
   readonly #config: Config;
@@ -48,12 +48,12 @@ export class EffectiveGroupSettings implements SettingsPort {
     return this.#byGroup.get(groupId) ?? this.#defaults;
   }
 
-  /** The broker's own values in force. */
+  /** Returns the broker's effective settings. */
   broker(): BrokerGroupSettings {
     return this.#broker;
   }
 
-  /** The values of the start, below the dynamic ones that were set since. */
+  /** Applies the dynamic broker overrides to the startup configuration. */
   #resolveBroker(): BrokerGroupSettings {
     const { values, group } = this.#config;
     const broker = brokerGroupSettings({ ...values, ...this.#dynamicValues() }, group);
@@ -63,14 +63,14 @@ export class EffectiveGroupSettings implements SettingsPort {
       assignmentIntervalMsMax,
     );
     if (clampedMs === assignmentIntervalMs) return broker;
-    // Brought back to its bounds, not refused (BC-4).
+    // The bounds may have changed since the value was stored, so clamp it instead of failing.
     this.#warn(
-      `${ASSIGNMENT_INTERVAL} is ${assignmentIntervalMs}, out of bounds: ${clampedMs} is used`,
+      `${ASSIGNMENT_INTERVAL} is ${assignmentIntervalMs}, which is out of range; using ${clampedMs}`,
     );
     return { ...broker, assignmentIntervalMs: clampedMs };
   }
 
-  /** Set on this node, else on all; what a later version does not take any more counts as not set. */
+  /** Prefers this node's override to the cluster-wide one, and ignores values that do not parse. */
   #dynamicValues(): Partial<SettingValues> {
     const entries = settingNames.flatMap((name): [SettingName, unknown][] => {
       if (!rows[name].dynamic) return [];
@@ -79,15 +79,15 @@ export class EffectiveGroupSettings implements SettingsPort {
       if (text === undefined) return [];
       const parsed = rows[name].parse(text.trim());
       if (parsed !== undefined) return [[name, parsed.value]];
-      this.#warn(`${name} is "${text}", wanted ${rows[name].allowed}: it counts as not set`);
+      this.#warn(`${name} is "${text}", expected ${rows[name].allowed}; ignoring it`);
       return [];
     });
-    // Each value was made by its own row, which is what the type says.
+    // The cast is safe because each value comes from its own setting's parser.
     return Object.fromEntries(entries) as Partial<SettingValues>;
   }
 
   #warn(text: string): void {
-    this.#log.warn({}, `Setting of the broker: ${text}`);
+    this.#log.warn({}, `Broker setting: ${text}`);
   }
 
   #refreshBroker(): void {
@@ -104,7 +104,7 @@ export class EffectiveGroupSettings implements SettingsPort {
 
   #resolve(overrides: ReadonlyMap<string, string>, groupId?: string): GroupSettings {
     return resolveGroupSettings(this.#broker, overrides, (text) =>
-      this.#log.warn({ groupId }, `Setting of a group: ${text}`),
+      this.#log.warn({ groupId }, `Group setting: ${text}`),
     );
   }
 }

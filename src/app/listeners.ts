@@ -6,11 +6,11 @@ import type { Metrics } from '../observe/metrics.ts';
 import type { Dispatch, ListenerInfo } from '../server/dispatch.ts';
 import { ListenError, type Listener, openListener } from '../server/listener.ts';
 
-/** Answers a client may leave unread before it is not listened to any more. */
+/** The server stops reading from a client that has this many response bytes pending. */
 const UNSENT_BYTES_MAX = 8 * 1024 * 1024;
 const FRAME_COMPLETION_MS = 30_000;
 
-/** The addresses of the process: one for a standalone coordinator, one more for each upstream node of a gateway. */
+/** The Kafka listeners: one for bootstrapping and, in gateway mode, one per upstream broker. */
 export class Listeners {
   readonly #dependencies: { config: Config; dispatch: () => Dispatch; metrics: Metrics; log: Log };
   readonly #listeners: Listener[] = [];
@@ -25,7 +25,7 @@ export class Listeners {
     this.#dependencies = dependencies;
   }
 
-  /** Rejects with `ListenError` when the address cannot be had, or all of them are being closed. */
+  /** Rejects with `ListenError` if the address cannot be bound or shutdown has begun. */
   async open(listen: HostPort, nodeId: ListenerInfo['nodeId']): Promise<Listener> {
     this.#throwIfStopped(listen);
     const { config, dispatch, metrics, log } = this.#dependencies;
@@ -59,19 +59,19 @@ export class Listeners {
     return listener;
   }
 
-  /** A broker upstream may be heard of at any time. */
+  /** The gateway can discover a new upstream broker at any time, even during shutdown. */
   #throwIfStopped(listen: HostPort): void {
     if (!this.#isStopped) return;
-    const text = `Cannot listen on ${formatHostPort(listen)}: all addresses are being closed`;
+    const text = `Cannot listen on ${formatHostPort(listen)}: the server is shutting down`;
     throw new ListenError('ECANCELED', text, { cause: undefined });
   }
 
-  /** All of them, as they are advertised; first the one to begin at. */
+  /** Returns all advertised addresses, starting with the bootstrap address. */
   addresses(): readonly HostPort[] {
     return this.#listeners.map(({ info: { host, port } }) => ({ host, port }));
   }
 
-  /** Those that stand for upstream nodes, by node id; a node may come later. */
+  /** Returns the address for each upstream broker discovered so far, by node id. */
   nodeAddresses(): ReadonlyMap<number, HostPort> {
     const addresses = new Map<number, HostPort>();
     for (const { info } of this.#listeners.slice(1)) {
@@ -81,7 +81,7 @@ export class Listeners {
     return addresses;
   }
 
-  /** Stops all of them, and opens none from now on. */
+  /** Stops all listeners and prevents new ones from opening. */
   async stop(graceMs: number): Promise<void> {
     this.#isStopped = true;
     await Promise.all(this.#listeners.map((listener) => listener.stop(graceMs)));

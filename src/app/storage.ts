@@ -11,7 +11,7 @@ import { LevelLog } from '../store/level/level-log.ts';
 import { MemoryKeyValues } from '../store/memory-key-values.ts';
 import { StoredAddresses } from '../store/stored-addresses.ts';
 
-/** Everything that is kept, on one engine of keys and values. */
+/** All persistent state, backed by one key-value store. */
 export type Storage = {
   readonly keyValues: KeyValues;
   readonly recordLog: RecordLog;
@@ -19,12 +19,12 @@ export type Storage = {
   readonly overrides: ConfigOverrides;
   readonly identity: Identity;
   readonly addresses: StoredAddresses;
-  /** Rejects with `StoreError` when the store goes with another cluster. */
+  /** Records the upstream cluster id. Rejects with `StoreError` if the store has another one. */
   bindToCluster(clusterId: string): Promise<void>;
   close(): Promise<void>;
 };
 
-/** Opens the store that the settings name. Rejects with `StoreError`, whose message is one clear line. */
+/** Opens the configured store. Rejects with `StoreError`. */
 export async function openStorage(config: Config, log: Log): Promise<Storage> {
   const keyValues =
     config.store.kind === 'memory'

@@ -1,9 +1,9 @@
 import type { Clock } from '../../actors/ports.ts';
 
-/** A timer of Node that is told to wait longer than 2^31 - 1 ms does not wait at all. */
+/** Node.js fires a timer immediately if its delay exceeds 2^31 - 1 ms, so long waits are split. */
 const TIMER_MS_MAX = 2 ** 30;
 
-/** The real time. A turn ends after the sockets that were readable have been read. */
+/** The {@link Clock} backed by Node.js timers. */
 export const systemClock: Clock = {
   nowMs: () => Date.now(),
   monotonicMs: () => performance.now(),
@@ -20,7 +20,7 @@ function after(delayMs: number, callback: () => void): () => void {
     });
     return () => cancel();
   }
-  // A timer of Node may fire a fraction of a millisecond early by the monotonic clock.
+  // A Node.js timer can fire a fraction of a millisecond early, so add one millisecond.
   const timer = setTimeout(callback, Math.ceil(delayMs) + 1);
   return () => clearTimeout(timer);
 }

@@ -1,6 +1,6 @@
 /**
- * Gives what the work gives, unless the signal is aborted first: rejects then with its reason, and what becomes of the
- * work goes unheard.
+ * Waits for `work`, or rejects with the signal's reason if it is aborted first. Aborting does not
+ * cancel the work; its outcome is ignored.
  */
 export async function unlessAborted<T>(
   work: Promise<T>,

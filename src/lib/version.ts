@@ -1,13 +1,13 @@
 import { existsSync, readFileSync } from 'node:fs';
 
-/** The version of this build, from the package it was built in. */
+/** Headgate's version, from `package.json`. */
 export const VERSION: string = readVersion(new URL('package.json', import.meta.url));
 
-/** The package file lies above the built files, wherever those were put. */
+/** Searches upwards for `package.json`, so that the build directory can be at any depth. */
 function readVersion(file: URL): string {
   if (existsSync(file)) return JSON.parse(readFileSync(file, 'utf8')).version;
   const parentFile = new URL('../package.json', file);
   if (parentFile.href === file.href)
-    throw new Error('Find the version: no package.json is above it');
+    throw new Error('Cannot determine the version: package.json was not found');
   return readVersion(parentFile);
 }

@@ -1,6 +1,6 @@
 import type { Clock } from '../../actors/ports.ts';
 
-/** What the work comes to, or undefined when it takes too long; then nobody minds what becomes of it. */
+/** Waits for `work`, or resolves to undefined after `timeoutMs`. The work is not cancelled. */
 export async function withTimeout<T>(
   clock: Pick<Clock, 'after'>,
   timeoutMs: number,

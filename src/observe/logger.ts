@@ -3,25 +3,25 @@ import pretty from 'pino-pretty';
 import type { Log } from '../../actors/ports.ts';
 import type { LogConfig } from '../config/config.ts';
 
-/** A log with an end: what is still held is written by `flush`. */
+/** A buffered log. Call `flush` before the process exits. */
 export type Logger = { readonly log: Log; flush(): void };
 
 const STANDARD_ERROR = 2;
-/** Log lines that nobody takes are dropped beyond this many bytes, rather than kept. */
+/** Log lines are dropped while this many bytes are waiting to be written. */
 const BUFFER_BYTES_MAX = 8 * 1_024 * 1_024;
 
 /**
- * A log on standard error: JSON lines, or text for people when `log.pretty` says so. A field named `err` or `error`
- * may hold an Error.
+ * Creates a logger that writes to standard error, as JSON lines or, with `log.pretty`, as text. The
+ * fields `err` and `error` may hold an Error.
  *
- * @param isTerminal what `auto` stands for.
+ * @param isTerminal selects text when `log.pretty` is `auto`.
  */
 export function createLogger(
   { level, pretty: prettyMode }: LogConfig,
   { isTerminal }: { readonly isTerminal: boolean },
 ): Logger {
   const isPretty = prettyMode === 'true' || (prettyMode === 'auto' && isTerminal);
-  // People read along, so their lines leave at once. For machines the write is taken off the event loop.
+  // Text is read live, so it is written synchronously. JSON is written off the event loop.
   const destination = isPretty
     ? pretty({ destination: STANDARD_ERROR, sync: true, colorize: isTerminal })
     : pino.destination({ dest: STANDARD_ERROR, sync: false, maxLength: BUFFER_BYTES_MAX });
@@ -38,7 +38,7 @@ export function createLogger(
   return {
     log,
     flush: () => {
-      // Before the descriptor is open there is nothing to flush, and asking throws.
+      // Only the JSON destination is buffered.
       if ('flushSync' in destination) destination.flushSync();
     },
   };

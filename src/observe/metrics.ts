@@ -10,33 +10,33 @@ import { errorName } from '../wire/errors.ts';
 import { SecondsHistogram, type SecondsSeries } from './seconds-histogram.ts';
 import { targetMetrics } from './target-metrics.ts';
 
-/** What the server reports: the methods of its own port of the same name. */
+/** Mirrors the server's metrics port, so that this module does not depend on the server. */
 type ServerMetrics = {
   connectionOpened(): void;
   connectionClosed(): void;
   connectionRefused(): void;
-  /** Ms from the whole request taken to its answer ready. */
+  /** Records the time from receiving a complete request to having its response ready. */
   requestCompleted(apiKey: number, ms: number): void;
-  /** An answer made here carries this error code; once for each code of an answer. */
+  /** Counts an error code in a locally generated response, once per distinct code. */
   recordError(api: ApiName, code: number): void;
 };
 
-/** The numbers of one process and their text. */
+/** The Prometheus metrics of one process. */
 export type Metrics = {
   readonly runtime: RuntimeMetrics;
   readonly server: ServerMetrics;
-  /** The process of a user's own assignor ended by itself while nothing was asked of it. */
+  /** Counts a custom assignor process that exited while idle. */
   readonly moduleExitedIdle: (assignor: string, fault: ModuleFaultName) => void;
-  /** Says where gauges about groups come from; they are read at every scrape. */
+  /** Sets the source of the shard and group gauges, which is read on every scrape. */
   watchShards(shards: () => readonly ShardStatus[]): void;
-  /** As {@link watchShards}, of a gateway's groups upstream: how many are held, or why they are not. */
+  /** Registers the gauge of the gateway's placeholders by state. */
   watchPlaceholders(counts: () => ReadonlyMap<PlaceholderState, number>): void;
   readonly contentType: string;
-  /** The text that Prometheus scrapes. */
+  /** Renders all metrics in the Prometheus text format. */
   text(): Promise<string>;
 };
 
-/** What became of a gateway's hold on a group upstream. */
+/** The state of the gateway's placeholder member in an upstream group. */
 type PlaceholderState = 'joined' | 'conflict' | 'forbidden' | 'unavailable' | 'fenced';
 
 const PLACEHOLDER_STATES: readonly PlaceholderState[] = [
@@ -46,9 +46,9 @@ const PLACEHOLDER_STATES: readonly PlaceholderState[] = [
   'unavailable',
   'fenced',
 ];
-/** Groups by protocol, as ListGroups has their types. Of consumer and share groups there is none here. */
+/** The group types of ListGroups. The consumer and share counts are always 0. */
 const PROTOCOLS = ['classic', 'consumer', 'share', 'streams'] as const;
-/** Always shown, with 0 where there is none (MT-3). */
+/** Every state is exported, even if its count is 0. */
 const GROUP_STATES: readonly GroupState[] = [
   'Empty',
   'NotReady',
@@ -60,20 +60,20 @@ const GROUP_STATES: readonly GroupState[] = [
 const SHARD_STATES: readonly ShardState[] = ['initial', 'loading', 'active', 'failed', 'closed'];
 
 /**
- * Makes the table of metrics: Kafka's names in snake case, times in seconds (records-and-configs 10). A meter is its
- * counter; rates are the reader's to take.
+ * Creates the metrics registry. Names follow Kafka's, in snake case, and times are in seconds.
+ * Kafka's meters are exported as counters, from which Prometheus can compute rates.
  */
 export function createMetrics(): Metrics {
   const registry = new Registry();
   collectDefaultMetrics({ register: registry });
   new Gauge({
     name: 'build_info',
-    help: 'Always 1; the version of this build is its label',
+    help: 'Always 1, labelled with the Headgate version',
     labelNames: ['version'],
     registers: [registry],
   }).set({ version: VERSION }, 1);
   let shards: () => readonly ShardStatus[] = () => [];
-  // One look per scrape: it counts every group, and all gauges show the same moment.
+  // Take one snapshot per scrape: it visits every group, and the gauges must agree.
   let snapshot: readonly ShardStatus[] = [];
   addShardGauges(registry, () => snapshot);
   return {
@@ -95,7 +95,7 @@ export function createMetrics(): Metrics {
 function idleExitCounter(registry: Registry): Metrics['moduleExitedIdle'] {
   const exits = new Counter({
     name: 'assignor_idle_end_count',
-    help: "Processes of a user's own assignor that ended while nothing was asked of them, by assignor and reason",
+    help: 'Custom assignor processes that exited while idle, by assignor and reason',
     labelNames: ['assignor', 'reason'],
     registers: [registry],
   });
@@ -108,7 +108,7 @@ function addPlaceholderGauge(
 ): void {
   new Gauge({
     name: 'placeholder_count',
-    help: 'Groups of a gateway by whether they are held upstream',
+    help: 'Gateway placeholders in upstream groups, by state',
     labelNames: ['state'],
     registers: [registry],
     collect() {
@@ -134,7 +134,7 @@ function addShardGauges(registry: Registry, shards: () => readonly ShardStatus[]
 
   new Gauge({
     name: 'group_count',
-    help: 'Groups held, by protocol',
+    help: 'Groups by protocol',
     labelNames: ['protocol'],
     registers,
     collect() {
@@ -173,12 +173,12 @@ function addShardGauges(registry: Registry, shards: () => readonly ShardStatus[]
     },
   });
   addSumGauge('streams_group_member_count', 'Members of streams groups', ({ members }) => members);
-  const offsetsHelp = 'Committed offsets held here; those of a gateway lie upstream, uncounted';
+  const offsetsHelp = 'Committed offsets stored locally; excludes offsets that a gateway forwards';
   addSumGauge('offset_count', offsetsHelp, ({ committedOffsets }) => committedOffsets);
-  addSumGauge('event_queue_size', 'Messages waiting in mailboxes', ({ queued }) => queued);
+  addSumGauge('event_queue_size', 'Messages queued in shard mailboxes', ({ queued }) => queued);
 }
 
-/** A counter whose hot side is one addition. */
+/** Creates a counter whose increment is one addition. prom-client is updated only on a scrape. */
 function meter(registry: Registry, name: string, help: string): (count?: number) => void {
   let total = 0;
   new Counter({
@@ -201,18 +201,24 @@ function histogram(
   family: { help: string; labelName?: string },
 ): SecondsHistogram {
   const created = new SecondsHistogram(name, family);
-  // A registry needs `name` and `get()` alone; prom-client types the classes it ships.
+  // The registry needs only `name` and `get()`, but its types accept only prom-client's classes.
   registry.registerMetric(created as unknown as Metric);
   return created;
 }
 
 function runtimeMetrics(registry: Registry): RuntimeMetrics {
   const seconds = (name: string, help: string) => histogram(registry, name, { help }).labelled();
-  const processed = seconds('event_processing_time_seconds', "Time of a turn of a shard's mailbox");
-  const committed = seconds('event_purgatory_time_seconds', 'Time from applied to committed');
+  const processed = seconds(
+    'event_processing_time_seconds',
+    'Time spent processing messages in one scheduler tick',
+  );
+  const committed = seconds(
+    'event_purgatory_time_seconds',
+    'Time from applying a write until it is durable',
+  );
   const loaded = seconds('partition_load_time_seconds', 'Time to load a shard');
   const runs = histogram(registry, 'background_processing_time_seconds', {
-    help: 'Time of an assignment on its thread, or in all where that is not known, by what became of it',
+    help: 'Assignor run time on the worker thread (total time if unknown), by outcome',
     labelName: 'outcome',
   });
   const runsByOutcome = {
@@ -221,11 +227,11 @@ function runtimeMetrics(registry: Registry): RuntimeMetrics {
   };
   const queued = seconds(
     'background_queue_time_seconds',
-    'Time of an assignment before and after its thread',
+    'Time that an assignor run spends outside its worker thread, including queueing',
   );
   const fallbacks = new Counter({
     name: 'assignor_fallback_count',
-    help: "Assignments by one of Headgate's assignors in place of a user's own, by that one and what was wrong with it",
+    help: 'Fallbacks to a built-in assignor, by custom assignor and reason',
     labelNames: ['assignor', 'reason'],
     registers: [registry],
   });
@@ -233,7 +239,7 @@ function runtimeMetrics(registry: Registry): RuntimeMetrics {
     rebalanced: meter(
       registry,
       'streams_group_rebalance_count',
-      'Epochs of streams groups raised by heartbeats',
+      'Group epoch bumps caused by streams group heartbeats',
     ),
     offsetsCommitted: meter(registry, 'offset_commit_count', 'Offsets in accepted commits'),
     offsetsDeleted: meter(registry, 'offset_deletion_count', 'Offsets deleted by request'),
@@ -254,21 +260,21 @@ function serverMetrics(registry: Registry): ServerMetrics {
   let open = 0;
   new Gauge({
     name: 'connection_count',
-    help: 'Client connections open',
+    help: 'Open client connections',
     registers: [registry],
     collect() {
       this.set(open);
     },
   });
   const opened = meter(registry, 'connection_creation_count', 'Client connections opened');
-  const refused = meter(registry, 'connection_refused_count', 'Client connections refused');
+  const refused = meter(registry, 'connection_refused_count', 'Client connections rejected');
   const requests = histogram(registry, 'request_time_seconds', {
-    help: 'Time from a whole request to its answer, by API',
+    help: 'Time from receiving a complete request until its response is ready, by API',
     labelName: 'api',
   });
   const errors = new Counter({
     name: 'request_error_count',
-    help: 'Answers of this process with an error, by API and error; one answer counts once for each',
+    help: 'Locally generated error responses, by API and error; each distinct error counts once',
     labelNames: ['api', 'error'],
     registers: [registry],
   });
@@ -276,7 +282,7 @@ function serverMetrics(registry: Registry): ServerMetrics {
   const seriesOf = (apiKey: number) => {
     const existing = byKey.get(apiKey);
     if (existing !== undefined) return existing;
-    // Keys come from the wire: those without a name share one series, so that the set stays closed.
+    // Clients choose the API key, so unknown keys share one series to bound label cardinality.
     const name = apiByKey(apiKey)?.name;
     const series = requests.labelled(name ?? 'other');
     if (name !== undefined) byKey.set(apiKey, series);

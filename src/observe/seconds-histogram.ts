@@ -1,4 +1,4 @@
-/** One line of a metric as prom-client's registry prints it. */
+/** One sample in the form that prom-client's registry expects. */
 type Sample = {
   readonly metricName: string;
   readonly labels: Readonly<Record<string, string | number>>;
@@ -7,15 +7,15 @@ type Sample = {
 
 type Family = { readonly help: string; readonly labelName?: string };
 
-/** Upper bounds in seconds; the last one is Kafka's cap of a minute (records-and-configs 10.3). */
+/** The buckets' upper bounds. The last matches the one-minute cap of Kafka's histograms. */
 const BOUNDS_SECONDS = [
   0.000_05, 0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1,
   2.5, 5, 10, 30, 60,
 ];
 
 /**
- * A histogram of durations that is filled on every request: an observation is a search over nineteen bounds and two
- * additions, a tenth of what prom-client's own takes. A registry of prom-client prints it like any other.
+ * A duration histogram for the request path. An observation is a short linear search and two
+ * additions, over ten times cheaper than in prom-client. It can be added to a prom-client registry.
  */
 export class SecondsHistogram {
   readonly name: string;
@@ -25,14 +25,14 @@ export class SecondsHistogram {
   private readonly labelName: string | undefined;
   private readonly series = new Map<string, SecondsSeries>();
 
-  /** @param name ends in `_seconds`. */
+  /** @param name must end in `_seconds`. */
   constructor(name: string, { help, labelName }: Family) {
     this.name = name;
     this.help = help;
     this.labelName = labelName;
   }
 
-  /** The series of one label value, or the only one; values are from a closed set. Keep it where it is filled often. */
+  /** Returns the series for a label value from a closed set. Hot paths should cache the result. */
   labelled(value = ''): SecondsSeries {
     const existing = this.series.get(value);
     if (existing !== undefined) return existing;
@@ -41,7 +41,7 @@ export class SecondsHistogram {
     return created;
   }
 
-  /** What prom-client asks of a metric. */
+  /** Called by prom-client on each scrape. */
   async get() {
     const { name, help, type, aggregator } = this;
     return { name, help, type, aggregator, values: [...this.samples()] };
@@ -64,7 +64,7 @@ export class SecondsHistogram {
 
 /** The observations of one series. */
 export class SecondsSeries {
-  /** Per bound those at or below it and above the one before; one more at the end for the rest. */
+  /** The non-cumulative count of each bucket. The last element is the `+Inf` bucket. */
   readonly counts = new Float64Array(BOUNDS_SECONDS.length + 1);
   sumMs = 0;
 

@@ -1,38 +1,41 @@
 import { Counter, Histogram, type Registry } from 'prom-client';
 import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts';
 
-/** Bounds of spreads: 1 is as even as it gets where tasks do not divide. */
+/** The buckets for task spread. A spread of 1 is optimal when tasks do not divide evenly. */
 const SPREAD_BOUNDS = [0, 1, 2, 5, 10, 20, 50, 100, 1_000];
 
-/** Counts what installed targets move, and how even they are: of all groups together, as groups are no closed set. */
+/**
+ * Registers the movement and balance metrics of target assignments, and returns their recorder.
+ * They have no group label, because the set of group ids is unbounded.
+ */
 export function targetMetrics(registry: Registry): (quality: QualityMetrics) => void {
   const registers = [registry];
   const counter = (name: string, help: string) => new Counter({ name, help, registers });
   const moved = counter(
     'streams_group_task_move_count',
-    'Active tasks that targets gave to another member than had them',
+    'Active tasks that a target assignment moved to another member',
   );
   const excess = counter(
     'streams_group_excess_task_move_count',
-    'Moves of active tasks beyond those that evenness asks for',
+    'Active task moves beyond the minimum needed for balance',
   );
   const statefulMoved = counter(
     'streams_group_stateful_task_move_count',
-    'Moves of active tasks with state',
+    'Stateful active tasks that a target assignment moved to another member',
   );
   const newReplicas = counter(
     'streams_group_task_copy_count',
-    'Copies of tasks with state that targets gave to processes which held none',
+    'Replicas of stateful tasks assigned to a process that had no replica of the task',
   );
   const histogram = (name: string, help: string) =>
     new Histogram({ name, help, buckets: SPREAD_BOUNDS, registers });
   const activeSpread = histogram(
     'streams_group_active_task_spread',
-    'Most minus least active tasks of a member, per target',
+    'Difference between the most and fewest active tasks per member, per target assignment',
   );
   const statefulSpread = histogram(
     'streams_group_stateful_task_spread',
-    'Most minus least active tasks with state of a member, per target',
+    'Difference between the most and fewest stateful active tasks per member, per target assignment',
   );
   return (quality) => {
     moved.inc(quality.moved);

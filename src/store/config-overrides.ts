@@ -3,22 +3,21 @@ import { type KeyValues, keysUnder } from './key-values.ts';
 import { keyOf, prefixes, toJson } from './layout.ts';
 import { SerialQueue } from './serial.ts';
 
-/** Kinds of resources whose settings are kept here; a topic's are kept with the topic. */
+/** The resource types that have overrides here. Topic configs are stored with their topic. */
 export type OverrideKind = 'broker' | 'group';
 
-/** The byte on disk is the protocol's number of the resource type. */
+/** Kafka's resource type ids, which are part of the stored keys. */
 const RESOURCE_TYPES: Readonly<Record<OverrideKind, number>> = { broker: 4, group: 32 };
 
 const NO_OVERRIDES: ReadonlyMap<string, string> = new Map();
 
-/** Settings as texts, by name. */
+/** Unparsed config values by name. */
 export type Overrides = ReadonlyMap<string, string>;
 
 /**
- * The values that were set on single resources: this broker, all brokers (name ''), groups. They outlive the group and
- * may be there before it. Looks are from memory and show what is durable.
- *
- * Source: records-and-configs 8 and 7.2; GC-2, GC-9.
+ * Stores dynamic config overrides for a broker, for all brokers (the name '') and for groups. A
+ * group's overrides exist independently of the group. Reads come from memory and see only durable
+ * values.
  */
 export class ConfigOverrides {
   readonly #keyValues: KeyValues;
@@ -34,7 +33,7 @@ export class ConfigOverrides {
     this.#values = values;
   }
 
-  /** Reads everything kept; rejects with `StoreError`. */
+  /** Loads all stored overrides. Rejects with `StoreError`. */
   static async open(keyValues: KeyValues): Promise<ConfigOverrides> {
     return new ConfigOverrides(keyValues, {
       broker: await readKind(keyValues, 'broker'),
@@ -42,20 +41,23 @@ export class ConfigOverrides {
     });
   }
 
-  /** What was set on the resource; the same map until that changes, empty when there is nothing. */
+  /** Returns a resource's overrides. The map is the same object until they change. */
   of(kind: OverrideKind, name: string): Overrides {
     return this.#values[kind].get(name) ?? NO_OVERRIDES;
   }
 
-  /** Names of the resources that have values of their own, ascending. */
+  /** Returns the sorted names of the resources that have overrides. */
   names(kind: OverrideKind): readonly string[] {
     return [...this.#values[kind].keys()].sort(byCodeUnits);
   }
 
   /**
-   * Sets values (null takes one away), all or none. `judge` sees the complete set after the change, with no other
-   * change between its look and the write; what it returns other than undefined is given back and nothing is changed.
-   * Taking away the last value removes the resource (GC-9). Rejects with `StoreError` when it could not be kept.
+   * Applies changes atomically. A null value removes an override, and removing the last one removes
+   * the resource. Calls are serialized, so nothing changes between validation and the write.
+   *
+   * @param options.judge receives the complete updated set and returns an error to reject it.
+   * @returns the validation error, if any.
+   * @throws `StoreError` if the write fails.
    */
   alter<TError>(
     kind: OverrideKind,
@@ -76,7 +78,7 @@ export class ConfigOverrides {
     });
   }
 
-  /** `listener` is told after {@link of} shows the change. */
+  /** Registers a listener that is called after a change becomes visible. */
   onChange(listener: (kind: OverrideKind, name: string) => void): void {
     this.#listeners.push(listener);
   }
@@ -98,7 +100,7 @@ export class ConfigOverrides {
   }
 }
 
-/** The set after a change: null takes a value away. */
+/** Returns a copy of the overrides with the changes applied. A null value removes an override. */
 export function withChanges(
   before: Overrides,
   changes: ReadonlyMap<string, string | null>,

@@ -3,27 +3,25 @@ import { keyOf, prefixes, toJson } from './layout.ts';
 import { StoreError } from './store-error.ts';
 import { generateUuid, type RandomBytes } from './uuid.ts';
 
-/** What a store is for: a coordinator on its own, or one in front of a cluster. */
+/** The deployment mode that a store was created for. */
 export type Mode = 'standalone' | 'gateway';
 
-/** Who this node is, for as long as its store lives. */
+/** The identity of this node, which persists across restarts. */
 export type Identity = {
   readonly clusterId: string;
   readonly nodeId: number;
   readonly mode: Mode;
 };
 
-/** Node id where the settings name none. */
 const DEFAULT_NODE_ID = 1;
 
 /**
- * Gives the identity kept in the store, made at the first call. What the settings name goes before what was kept and
- * is kept from then on; but the mode stays: topics and offsets of groups lie here in one, upstream in the other.
+ * Loads the node's identity, creating it on first use. A configured cluster id or node id replaces
+ * the stored one. The mode cannot change, because it determines whether topics and offsets are
+ * stored locally or upstream.
  *
- * @param options.place what a refusal calls the store.
- * @throws `StoreError` `wrongMode`; nothing was written.
- *
- * Source: records-and-configs 7.2, cluster.id and node.id.
+ * @param options.dataDir names the store in error messages.
+ * @throws `StoreError` with fault `wrongMode`, without writing anything.
  */
 export async function loadIdentity(
   keyValues: KeyValues,
@@ -38,12 +36,12 @@ export async function loadIdentity(
   const { mode, dataDir } = options;
   const key = keyOf(prefixes.identity);
   const stored = await keyValues.get(key);
-  // A store of before modes were kept takes the one it is opened in.
+  // An older store has no mode and adopts the one that it is opened in.
   const previous: Partial<Identity> =
     stored === undefined ? {} : JSON.parse(stored.toString('utf8'));
   if (previous.mode !== undefined && previous.mode !== mode) {
-    const reason = `it belongs to a ${previous.mode} coordinator, and this is a ${mode} one`;
-    const text = `Open the store in ${dataDir}: ${reason}; give it a folder of its own (--data-dir)`;
+    const reason = `it was created in ${previous.mode} mode, but Headgate is running in ${mode} mode`;
+    const text = `Cannot open the store in ${dataDir}: ${reason}. Use a different --data-dir.`;
     throw new StoreError('wrongMode', text);
   }
   const identity = {
@@ -62,10 +60,9 @@ export async function loadIdentity(
 }
 
 /**
- * Keeps which cluster a gateway's store goes with: groups here have their topics and offsets there.
+ * Binds a gateway's store to the upstream cluster that holds its groups' topics and offsets.
  *
- * @param options.place what a refusal calls the store.
- * @throws `StoreError` `wrongCluster` for another cluster than the first; nothing was written.
+ * @throws `StoreError` with fault `wrongCluster` if the store is bound to another cluster.
  */
 export async function bindToCluster(
   keyValues: KeyValues,
@@ -76,8 +73,8 @@ export async function bindToCluster(
   const previous = stored === undefined ? {} : JSON.parse(stored.toString('utf8'));
   if (previous.upstream === clusterId) return;
   if (previous.upstream !== undefined) {
-    const reason = `it goes with the cluster ${previous.upstream}, and upstream is ${clusterId}`;
-    const text = `Use the store in ${dataDir}: ${reason}; give it a folder of its own (--data-dir)`;
+    const reason = `it belongs to cluster ${previous.upstream}, but the upstream cluster is ${clusterId}`;
+    const text = `Cannot use the store in ${dataDir}: ${reason}. Use a different --data-dir.`;
     throw new StoreError('wrongCluster', text);
   }
   const value = toJson({ ...previous, upstream: clusterId });

@@ -1,39 +1,36 @@
-/** A key and its value, as bytes. */
 export type Entry = readonly [key: Buffer, value: Buffer];
 
-/** One step of a write; `del` of an absent key does nothing. */
+/** One operation of a write. Deleting a missing key has no effect. */
 export type Change =
   | { readonly type: 'put'; readonly key: Buffer; readonly value: Buffer }
   | { readonly type: 'del'; readonly key: Buffer };
 
-/** Bytes of key and value. */
+/** Returns the combined size of the key and value in bytes. */
 export function sizeOf(change: Change): number {
   return change.key.length + (change.type === 'put' ? change.value.length : 0);
 }
 
-/** Keys from `from` (in) to `to` (out), compared as unsigned bytes. */
+/** The keys from `from` (inclusive) to `to` (exclusive), compared as unsigned bytes. */
 export type KeyRange = { readonly from: Buffer; readonly to: Buffer };
 
-/** How to go through a range: `backwards` from its end; at most `limit` entries. */
 export type ScanOptions = { readonly backwards?: boolean; readonly limit?: number };
 
-/**
- * Sorted bytes to bytes: the engine under everything that is kept. All methods reject with `StoreError`.
- */
+/** The ordered key-value store behind all persistent state. Methods reject with `StoreError`. */
 export interface KeyValues {
   get(key: Buffer): Promise<Buffer | undefined>;
-  /** The entries of a range as they were at the call, in key order, in chunks of bounded size. */
+  /** Iterates over a snapshot of the range in key order, in chunks of bounded size. */
   scan(range: KeyRange, options?: ScanOptions): AsyncIterable<readonly Entry[]>;
   /**
-   * Makes all changes, in order, or none. `sync`: resolves when they survive a loss of power; otherwise when they
-   * survive the end of this process. Writes land in the order of the calls; one that rejects leaves nothing behind.
+   * Applies the changes atomically and in order. Writes take effect in call order, and a rejected
+   * write has no effect. With `sync`, a resolved write survives power loss; without it, only a
+   * process crash.
    */
   write(changes: readonly Change[], options: { readonly sync: boolean }): Promise<void>;
-  /** Waits for what is under way. Afterwards everything rejects with fault `closed`. */
+  /** Waits for pending writes. Later calls reject with fault `closed`. */
   close(): Promise<void>;
 }
 
-/** Every key that begins with `prefix`. */
+/** Returns the range of all keys that start with `prefix`. */
 export function keysUnder(prefix: Buffer): KeyRange {
   const to = Buffer.from(prefix);
   for (let index = to.length - 1; index >= 0; index--) {
@@ -43,5 +40,5 @@ export function keysUnder(prefix: Buffer): KeyRange {
       return { from: prefix, to: to.subarray(0, index + 1) };
     }
   }
-  throw new RangeError(`Find the end of a prefix: ${prefix.toString('hex')} has no key after it`);
+  throw new RangeError(`Key prefix ${prefix.toString('hex')} has no upper bound`);
 }

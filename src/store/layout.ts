@@ -1,52 +1,50 @@
-/** Raised when an older build could no longer read what this one writes. */
+/** Increment this when older builds can no longer read the store. */
 export const FORMAT_VERSION = 1;
 
 /**
- * The first byte of a key says what it belongs to. The numbers are on disk: never reuse one.
- *
- * Source: records-and-configs 7.2, store layout.
+ * The store layout. The first byte of a key identifies its kind, and each comment describes the
+ * rest of the key and the value. Integers are big-endian. Never reuse a number.
  */
 export const prefixes = {
-  /** Alone, the first key of all: {"format":1,"shards":50}. */
+  /** A single key that sorts first. Value: JSON such as {"format":1,"shards":50}. */
   header: 0x00,
-  /** Shard (uint16 big-endian), then Kafka's record key; Kafka's record value. */
+  /** Key: shard (uint16), Kafka record key. Value: Kafka record value. */
   records: 0x10,
-  /** Topic name; JSON, the topic's settings included. */
+  /** Key: topic name. Value: the topic and its configs as JSON. */
   topics: 0x20,
-  /** Resource type (one byte), resource name; JSON list of [name, value]. */
+  /** Key: resource type (uint8), resource name. Value: a JSON list of [name, value]. */
   overrides: 0x30,
-  /** Node id (int32 big-endian); JSON. */
+  /** Key: node id (int32). Value: the gateway's address for that node as JSON. */
   addresses: 0x40,
-  /** Alone: JSON, cluster id, node id, mode, a gateway's cluster. */
+  /** A single key. Value: cluster id, node id, mode and upstream cluster id as JSON. */
   identity: 0x50,
-  /** Length of the group id (uint16), group id, sequence (uint64 big-endian); JSON. */
+  /** Key: group id length (uint16), group id, sequence (uint64). Value: the entry as JSON. */
   journal: 0x60,
-  /** Sequence (uint64 big-endian): the same entries in the order they came, for pruning. */
+  /** Key: sequence (uint64). Value: a JSON index entry, used to prune the oldest entries. */
   journalOrder: 0x61,
-  /** Alone: what the journal holds. */
+  /** A single key. Value: the journal's size and sequence range as JSON. */
   journalTotals: 0x62,
 } as const;
 
-/** One of {@link prefixes}, then the parts one after the other. */
+/** Builds a key from one of the {@link prefixes} and the given parts. */
 export function keyOf(prefix: number, ...parts: readonly Uint8Array[]): Buffer {
   return Buffer.concat([Buffer.of(prefix), ...parts]);
 }
 
-/** A uint16, big-endian: sorts as the number does. */
+/** Encodes a uint16 as big-endian, so that keys sort numerically. */
 export function uint16Key(value: number): Buffer {
   const bytes = Buffer.allocUnsafe(2);
   bytes.writeUInt16BE(value);
   return bytes;
 }
 
-/** A uint64, big-endian: sorts as the number does. */
+/** Encodes a uint64 as big-endian, so that keys sort numerically. */
 export function uint64Key(value: number): Buffer {
   const bytes = Buffer.allocUnsafe(8);
   bytes.writeBigUInt64BE(BigInt(value));
   return bytes;
 }
 
-/** A value as JSON in UTF-8. */
 export function toJson(value: unknown): Buffer {
   return Buffer.from(JSON.stringify(value), 'utf8');
 }

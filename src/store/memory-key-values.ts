@@ -3,9 +3,9 @@ import { StoreError } from './store-error.ts';
 
 const CHUNK_ENTRIES = 1000;
 
-/** Everything in memory, gone with the process: for tests, simulation and `store=memory`. */
+/** An in-memory {@link KeyValues} store for tests, simulations and `store=memory`. */
 export class MemoryKeyValues implements KeyValues {
-  /** By the key's bytes read as latin1, whose code-unit order is the order of the bytes. */
+  /** Keys are decoded as latin1, so that string order equals byte order. */
   readonly #values = new Map<string, Buffer>();
   #closed = false;
 
@@ -42,6 +42,6 @@ export class MemoryKeyValues implements KeyValues {
   }
 
   #throwIfClosed(): void {
-    if (this.#closed) throw new StoreError('closed', 'Use the store: it is closed');
+    if (this.#closed) throw new StoreError('closed', 'The store is closed');
   }
 }

@@ -1,8 +1,8 @@
 import { StoreError } from './store-error.ts';
 
 /**
- * Runs pieces of work one after the other, in the order they were asked for. At most `waitingMax` wait; one more is
- * refused with fault `busy`. A piece that fails does not keep the next from running.
+ * Runs asynchronous operations one at a time, in call order. A failure does not stop later
+ * operations. Beyond `waitingMax` pending operations, `run` rejects with fault `busy`.
  */
 export class SerialQueue {
   readonly #waitingMax: number;
@@ -16,7 +16,7 @@ export class SerialQueue {
   run<T>(work: () => Promise<T>): Promise<T> {
     if (this.#waiting >= this.#waitingMax) {
       return Promise.reject(
-        new StoreError('busy', `Change the store: ${this.#waiting} changes are waiting already`),
+        new StoreError('busy', `The store is busy: ${this.#waiting} changes are already queued`),
       );
     }
     this.#waiting++;

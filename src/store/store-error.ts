@@ -1,5 +1,5 @@
 import { errorMessage } from '../../machines/lib/error-message.ts';
-/** What is wrong with the store: `locked`, `wrongShardCount`, `wrongMode`, `wrongCluster`, `newerFormat` and `foreign` end the start. */
+/** The kind of store failure. All but `failed`, `busy` and `closed` arise on opening the store. */
 export type StoreFault =
   | 'locked'
   | 'wrongShardCount'
@@ -12,7 +12,7 @@ export type StoreFault =
   | 'busy'
   | 'closed';
 
-/** The store cannot do what was asked. The message is one line for the operator and names folder or key. */
+/** A failed store operation. The message is a single line for the operator. */
 export class StoreError extends Error {
   override readonly name = 'StoreError';
   readonly fault: StoreFault;
@@ -23,7 +23,7 @@ export class StoreError extends Error {
   }
 }
 
-/** The text of whatever was thrown, on one line. */
+/** Returns an error's message with line breaks replaced by spaces. */
 export function singleLineMessage(thrown: unknown): string {
   const text = errorMessage(thrown);
   return text.replaceAll(/\s*\n\s*/g, ' ');

@@ -1,7 +1,7 @@
 import { type KeyValues, keysUnder } from './key-values.ts';
 import { keyOf, prefixes, toJson } from './layout.ts';
 
-/** The gateway's own address for one upstream node: its place in the row of ports, and the port that was found. */
+/** The gateway's listener for one upstream broker: its index in the port range and its port. */
 export type StoredAddress = {
   readonly nodeId: number;
   readonly index: number;
@@ -9,10 +9,8 @@ export type StoredAddress = {
 };
 
 /**
- * Keeps which of the gateway's addresses stands for which upstream node, so that clients find the same broker at the
- * same address after a restart. Rejects with `StoreError`.
- *
- * Source: records-and-configs 7.2, gateway.addresses.
+ * Persists which gateway port represents which upstream broker, so that clients find each broker at
+ * the same address after a restart. Methods reject with `StoreError`.
  */
 export class StoredAddresses {
   readonly #keyValues: KeyValues;
@@ -21,7 +19,7 @@ export class StoredAddresses {
     this.#keyValues = keyValues;
   }
 
-  /** All of them, in no order to rely on. */
+  /** Returns all stored addresses in no particular order. */
   async load(): Promise<readonly StoredAddress[]> {
     const addresses: StoredAddress[] = [];
     for await (const entries of this.#keyValues.scan(keysUnder(keyOf(prefixes.addresses)))) {
@@ -30,7 +28,7 @@ export class StoredAddresses {
     return addresses;
   }
 
-  /** Keeps this one beside the others, in the place of one of the same node id; resolves when it is durable. */
+  /** Durably stores an address, replacing any previous one for the same node. */
   async save({ nodeId, index, port }: StoredAddress): Promise<void> {
     const key = keyOf(prefixes.addresses, int32Key(nodeId));
     const value = toJson({ nodeId, index, port });

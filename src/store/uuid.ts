@@ -1,9 +1,8 @@
-/** Gives `count` random bytes. */
 export type RandomBytes = (count: number) => Uint8Array;
 
 /**
- * A random id as Kafka writes them: URL-safe base64 of 16 bytes, 22 characters. It is a UUID of version 4, so never
- * one of Kafka's reserved ids, and never begins with `-`, which command lines take for an option.
+ * Generates a version 4 UUID in Kafka's format: 22 characters of URL-safe base64. It is never one
+ * of Kafka's reserved ids and never starts with `-`, which would look like a command-line option.
  */
 export function generateUuid(random: RandomBytes): string {
   const bytes = Buffer.from(random(16));

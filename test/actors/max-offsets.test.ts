@@ -47,7 +47,7 @@ describe('Router.maxOffsets()', () => {
     return { harness, log, commit, maxOffsets: () => harness.router.maxOffsets(requested) };
   }
 
-  it('looks at all groups of all shards, simple ones too', async () => {
+  it('covers the groups of all shards, including simple groups', async () => {
     const { harness, commit, maxOffsets } = await setUp();
     const { memberId, memberEpoch } = await harness.heartbeat(joinHeartbeat('streams', 'A'));
     const byMember = { ...commitRequest('streams', [[0, 40n]]), memberId, memberEpoch };
@@ -57,7 +57,7 @@ describe('Router.maxOffsets()', () => {
     expect(await harness.settle(maxOffsets())).to.deep.equal([[-1n, 40n, 2n ** 60n], [-1n]]);
   });
 
-  it('sees what is committed, and nothing of what was lost', async () => {
+  it('ignores offsets whose write failed', async () => {
     const { harness, log, commit, maxOffsets } = await setUp();
     await commit('a', [0, 5n]);
     log.failAppend(log.appendCount + 1);

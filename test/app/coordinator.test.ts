@@ -11,7 +11,7 @@ import { openCoordinator } from '../support/server/open-coordinator.ts';
 import { until } from '../support/server/open-server.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
-const REASON = new Error('Not wanted any more');
+const REASON = new Error('Startup aborted');
 
 async function listen(server: Server): Promise<number> {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -25,7 +25,7 @@ function configOf(folder: string, settings: Readonly<Record<string, string>> = {
 }
 
 describe('startCoordinator()', () => {
-  it('given up while upstream is silent, rejects with the reason and leaves nothing open', () =>
+  it('rejects and closes everything when aborted while the upstream is unresponsive', () =>
     inTemporaryFolder(async (folder) => {
       const sockets: Socket[] = [];
       const silent = createServer((socket) => sockets.push(socket.resume()));
@@ -40,12 +40,12 @@ describe('startCoordinator()', () => {
       await until(() => sockets.every((socket) => socket.destroyed));
       silent.close();
       expect(besidesRe2(log.told)).to.deep.equal([]);
-      // The store is free again; but it is a gateway's.
+      // The fault is `wrongMode` and not `locked`, which shows that the store was closed.
       const error = await rejectionOf(openCoordinator(folder));
       expect(error).to.include({ name: 'StoreError', fault: 'wrongMode' });
     }));
 
-  it('loads no shard before upstream is there: sessions would run out unheard (LOAD-1)', () =>
+  it('loads no shard until the upstream is reachable, so that sessions do not expire (LOAD-1)', () =>
     inTemporaryFolder(async (folder) => {
       let connections = 0;
       const unavailable = createServer((socket) => {
@@ -65,7 +65,7 @@ describe('startCoordinator()', () => {
       expect(debug).not.to.include('Shard loaded');
     }));
 
-  it('in front of another cluster than its store goes with, rejects in one clear line', () =>
+  it('rejects a store that belongs to a different upstream cluster', () =>
     inTemporaryFolder(async (folder) => {
       const startIn = async (clusterId: string) => {
         const broker = await FakeBroker.open({ nodeId: 1, clusterId, clock: systemClock });
@@ -90,7 +90,7 @@ describe('startCoordinator()', () => {
       await startIn('one');
     }));
 
-  it('given up while shards are being loaded, stops without a word about them', () =>
+  it('logs nothing when aborted while shards are loading', () =>
     inTemporaryFolder(async (folder) => {
       await (await openCoordinator(folder)).close();
       const log = new RecordingLogger();

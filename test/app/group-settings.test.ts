@@ -25,68 +25,70 @@ async function open(
   return { effective, set, warnings, keyValues };
 }
 
-describe('GroupSettingsInForce', () => {
-  it('gives groups without a value of their own what is set on the broker, then on all, then at the start', async () => {
+describe('EffectiveGroupSettings', () => {
+  it('prefers group, then node, then cluster-wide, then startup values', async () => {
     const { effective, set } = await open({ [INTERVAL]: '10' });
     const intervals = () => ['g', 'own'].map((id) => effective.group(id).assignmentIntervalMs);
     await set('group', 'own', 'streams.assignment.interval.ms', '5');
     expect(intervals()).to.deep.equal([10, 5]);
     await set('broker', '', INTERVAL, '20');
-    expect(intervals(), 'on all').to.deep.equal([20, 5]);
+    expect(intervals(), 'cluster-wide override').to.deep.equal([20, 5]);
     await set('broker', '1', INTERVAL, '30');
-    expect(intervals(), 'on this one').to.deep.equal([30, 5]);
+    expect(intervals(), 'override on this node').to.deep.equal([30, 5]);
     await set('broker', '2', INTERVAL, '40');
-    expect(intervals(), 'on another').to.deep.equal([30, 5]);
+    expect(intervals(), 'override on another node').to.deep.equal([30, 5]);
     await set('group', 'own', 'streams.assignment.interval.ms', null);
-    expect(intervals(), 'the group has none any more').to.deep.equal([30, 30]);
+    expect(intervals(), 'group override removed').to.deep.equal([30, 30]);
     await set('broker', '1', INTERVAL, null);
     await set('broker', '', INTERVAL, null);
-    expect(intervals(), 'as at the start').to.deep.equal([10, 10]);
+    expect(intervals(), 'all overrides removed').to.deep.equal([10, 10]);
   });
 
-  it('takes every dynamic setting', async () => {
+  it('applies other dynamic broker settings', async () => {
     const { effective, set } = await open();
     await set('broker', '1', OFFLOAD, 'false');
     expect(effective.broker()).to.include({ assignorOffload: false, assignmentIntervalMs: 1_000 });
   });
 
-  it('brings a kept dynamic interval back to the bounds of the start, and says so (BC-4)', async () => {
+  it('clamps a stored interval to the configured range and warns (BC-4)', async () => {
     const { effective, set, warnings } = await open();
     await set('broker', '1', INTERVAL, '99999');
     expect(effective.broker().assignmentIntervalMs).to.equal(15_000);
     expect(effective.group('g').assignmentIntervalMs).to.equal(15_000);
     expect(warnings()).to.deep.equal([
-      `Setting of the broker: ${INTERVAL} is 99999, out of bounds: 15000 is used`,
+      `Broker setting: ${INTERVAL} is 99999, which is out of range; using 15000`,
     ]);
   });
 
-  it('takes a kept value that it cannot read for none, and says so', async () => {
+  it('ignores a stored value that does not parse and warns', async () => {
     const { effective, set, warnings } = await open();
     await set('broker', '1', INTERVAL, 'soon');
     expect(effective.broker().assignmentIntervalMs).to.equal(1_000);
     expect(warnings()).to.deep.equal([
-      `Setting of the broker: ${INTERVAL} is "soon", wanted a whole number from 0 to 2147483647: ` +
-        'it counts as not set',
+      `Broker setting: ${INTERVAL} is "soon", expected a whole number from 0 to 2147483647; ` +
+        'ignoring it',
     ]);
   });
 
-  it('brings what a group keeps back to the bounds of the broker it is started with (GC-5)', async () => {
+  it('clamps a stored group override to the current broker limits (GC-5)', async () => {
     const first = await open();
     await first.set('group', 'g', 'streams.num.standby.replicas', '2');
     const second = await open({ 'group.streams.max.standby.replicas': '1' }, first.keyValues);
     expect(second.effective.group('g').numStandbyReplicas).to.equal(1);
     expect(second.warnings()).to.deep.equal([
-      'Setting of a group: streams.num.standby.replicas is 2, out of bounds: 1 is used',
+      'Group setting: streams.num.standby.replicas is 2, out of bounds: 1 is used',
     ]);
     const third = await open({}, first.keyValues);
-    expect(third.effective.group('g').numStandbyReplicas, 'the value itself is kept').to.equal(2);
+    expect(third.effective.group('g').numStandbyReplicas, 'the stored value is unchanged').to.equal(
+      2,
+    );
   });
 
-  it('gives groups without a value of their own one and the same object', async () => {
+  it('shares one object among groups without overrides', async () => {
     const { effective, set } = await open();
     expect(effective.group('a')).to.equal(effective.group('b'));
     await set('group', 'a', 'streams.num.standby.replicas', '1');
     expect(effective.group('a')).to.not.equal(effective.group('b'));
-    expect(effective.group('a'), 'until it changes').to.equal(effective.group('a'));
+    expect(effective.group('a'), 'the object is cached').to.equal(effective.group('a'));
   });
 });

@@ -5,7 +5,7 @@ const INT_MAX = 2 ** 31 - 1;
 
 describe('systemClock', () => {
   for (const delayMs of [INT_MAX, 10 * INT_MAX, Number.POSITIVE_INFINITY]) {
-    it(`after() does not take ${delayMs} ms, more than a timer of Node holds, for none`, async () => {
+    it(`after() does not fire early for ${delayMs} ms, which overflows a Node.js timer`, async () => {
       let isCalled = false;
       const cancel = systemClock.after(delayMs, () => {
         isCalled = true;
@@ -16,7 +16,7 @@ describe('systemClock', () => {
     });
   }
 
-  it('after() calls back no sooner than it was told, and not once it is cancelled', async () => {
+  it('after() waits for the full delay and does not fire once cancelled', async () => {
     const startMs = systemClock.monotonicMs();
     let isCalled = false;
     systemClock.after(1, () => {
@@ -27,7 +27,7 @@ describe('systemClock', () => {
     expect(isCalled).to.equal(false);
   });
 
-  it('soon() calls back in order, and lets sockets be read before what a callback asks for', async () => {
+  it('soon() runs callbacks in order and defers nested ones to the next iteration', async () => {
     const order: string[] = [];
     const record = (name: string) => () => void order.push(name);
     systemClock.soon(() => {
@@ -40,7 +40,7 @@ describe('systemClock', () => {
     expect(order).to.deep.equal(['a', 'b', 'after a', 'others']);
   });
 
-  it('soon() goes on behind a callback that throws', async () => {
+  it('soon() continues after a callback throws', async () => {
     const events: string[] = [];
     const uncaught = process.listeners('uncaughtException');
     process.removeAllListeners('uncaughtException');

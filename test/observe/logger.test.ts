@@ -3,7 +3,7 @@ import { expect } from 'chai';
 
 const MODULE = new URL('../../src/observe/logger.js', import.meta.url).href;
 
-/** What a process of its own writes to standard error. */
+/** Runs the logging calls in a child process and returns its standard error. */
 function captureStderr(config: object, calls: string): string {
   const script = `
     import { createLogger } from ${JSON.stringify(MODULE)};
@@ -37,12 +37,12 @@ describe('createLogger()', () => {
     expect(time).to.match(/^\d{4}-\d\d-\d\dT.*Z$/);
   });
 
-  it('writes text for people when told', () => {
+  it('writes text when log.pretty is true', () => {
     const text = captureStderr({ level: 'debug', pretty: 'true' }, `log.debug({ a: 1 }, 'Seen');`);
     expect(text).to.match(/^\[.*\] DEBUG: Seen\n {4}a: 1\n$/);
   });
 
-  it('tells the type, message and cause of an error', () => {
+  it('includes the type, message and cause of an error', () => {
     const text = captureStderr(
       { level: 'info', pretty: 'false' },
       `log.error({ error: new RangeError('No', { cause: new Error('Disk') }) }, 'Failed');`,

@@ -22,13 +22,13 @@ function shard(status: Partial<ShardStatus>): ShardStatus {
   };
 }
 
-/** The lines of the metrics whose name is given, without comments. */
+/** Returns the sample lines of the metrics whose names start with `name`. */
 async function linesOf(text: Promise<string>, name: string): Promise<readonly string[]> {
   return (await text).split('\n').filter((line) => new RegExp(`^${name}(_\\w+)?[ {]`).test(line));
 }
 
 describe('createMetrics()', () => {
-  it('prints a sample in every line that is no comment', async () => {
+  it('prints only well-formed comments and samples', async () => {
     const metrics = createMetrics();
     metrics.runtime.assignmentRun('assigned', 12);
     const lines = (await metrics.text()).split('\n').filter((line) => line !== '');
@@ -37,7 +37,7 @@ describe('createMetrics()', () => {
     }
   });
 
-  it("counts by name and reason how often one of our assignors stood in for a user's own", async () => {
+  it('counts custom assignor fallbacks by assignor and reason', async () => {
     const metrics = createMetrics();
     const fallback = { assignor: 'sticky', insteadOf: 'mine', reason: 'anything' } as const;
     for (const fault of ['timeout', 'resting', 'timeout'] as const) {
@@ -49,7 +49,7 @@ describe('createMetrics()', () => {
     ]);
   });
 
-  it("counts by name and reason how often the process of a user's own assignor ended while idle", async () => {
+  it('counts idle exits of custom assignor processes by assignor and reason', async () => {
     const metrics = createMetrics();
     for (const fault of ['ended', 'memory', 'ended'] as const) {
       metrics.moduleExitedIdle('mine', fault);
@@ -60,12 +60,12 @@ describe('createMetrics()', () => {
     ]);
   });
 
-  it('tells the version of the build', async () => {
+  it('reports the build version', async () => {
     const lines = await linesOf(createMetrics().text(), 'build_info');
     expect(lines).to.deep.equal([`build_info{version="${VERSION}"} 1`]);
   });
 
-  it('shows every state of groups, with 0 where there is none (MT-3)', async () => {
+  it('reports every group state, including those with no groups (MT-3)', async () => {
     const metrics = createMetrics();
     metrics.watchShards(() => [
       shard({ groups: 3, members: 7, groupsByState: { ...noGroups, Stable: 2, Empty: 1 } }),
@@ -103,7 +103,7 @@ describe('createMetrics()', () => {
     expect(await linesOf(metrics.text(), 'event_queue_size')).to.deep.equal(['event_queue_size 4']);
   });
 
-  it('counts meters from 0, and twice the same at two scrapes', async () => {
+  it('starts counters at 0 and does not change them on a scrape', async () => {
     const metrics = createMetrics();
     expect(await linesOf(metrics.text(), 'streams_group_rebalance_count')).to.deep.equal([
       'streams_group_rebalance_count 0',
@@ -120,7 +120,7 @@ describe('createMetrics()', () => {
     ]);
   });
 
-  it('puts durations into buckets that add up', async () => {
+  it('reports durations in cumulative buckets', async () => {
     const metrics = createMetrics();
     for (const ms of [0.01, 1, 1.5, 100_000]) metrics.runtime.committed(ms);
     const lines = await linesOf(metrics.text(), 'event_purgatory_time_seconds');
@@ -136,7 +136,7 @@ describe('createMetrics()', () => {
     expect(Number(sum?.split(' ')[1])).to.be.closeTo(100.002_51, 1e-9);
   });
 
-  it('parts the time of a run into that on its thread and the rest', async () => {
+  it('splits the time of a run into thread time and queue time', async () => {
     const metrics = createMetrics();
     metrics.runtime.assignmentRun('assigned', 12, 2);
     metrics.runtime.assignmentRun('failed', 30);
@@ -153,7 +153,7 @@ describe('createMetrics()', () => {
     ]);
   });
 
-  it('counts what targets move, and how even they are', async () => {
+  it('reports the task moves and spread of target assignments', async () => {
     const metrics = createMetrics();
     const quality = {
       ...(Object.fromEntries(QUALITY_METRICS.map((name) => [name, 0])) as Record<
@@ -190,7 +190,7 @@ describe('createMetrics()', () => {
     ]);
   });
 
-  it('names requests by API, and keeps keys nobody knows in one series', async () => {
+  it('labels requests by API and puts unknown API keys in one series', async () => {
     const metrics = createMetrics();
     for (const key of [88, 88, 3, 999, -5]) metrics.server.requestCompleted(key, 1);
     const lines = await linesOf(metrics.text(), 'request_time_seconds_count');
@@ -214,7 +214,7 @@ describe('createMetrics()', () => {
     ]);
   });
 
-  it('counts errors by API and name; codes that nobody knows share one', async () => {
+  it('counts errors by API and name, with unknown codes as UNKNOWN_SERVER_ERROR', async () => {
     const metrics = createMetrics();
     for (const code of [25, 25, 113]) metrics.server.recordError('OffsetCommit', code);
     for (const code of [25, 9_999, -1]) metrics.server.recordError('StreamsGroupHeartbeat', code);
@@ -226,7 +226,7 @@ describe('createMetrics()', () => {
     ]);
   });
 
-  it("shows what became of a gateway's hold on its groups, every state of it", async () => {
+  it('reports every placeholder state in gateway mode only', async () => {
     const metrics = createMetrics();
     expect(await linesOf(metrics.text(), 'placeholder_count')).to.deep.equal([]);
     metrics.watchPlaceholders(

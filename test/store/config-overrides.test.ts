@@ -16,7 +16,7 @@ async function readAll(keyValues: KeyValues) {
 }
 
 describe('ConfigOverrides', () => {
-  it('keeps values by resource over a restart, names of every kind apart', async () => {
+  it('persists overrides separately for each resource type and name', async () => {
     const keyValues = new ScriptedKeyValues();
     const overrides = await ConfigOverrides.open(keyValues);
     await overrides.alter('group', '1', set(['a', '1'], ['__proto__', 'x']), acceptAll);
@@ -37,7 +37,7 @@ describe('ConfigOverrides', () => {
     expect(keyValues.writes.map(({ sync }) => sync)).to.deep.equal([true, true, true]);
   });
 
-  it('removes a resource with its last value (GC-9)', async () => {
+  it('removes a resource when its last override is removed (GC-9)', async () => {
     const keyValues = new ScriptedKeyValues();
     const overrides = await ConfigOverrides.open(keyValues);
     await overrides.alter('group', 'g', set(['a', '1'], ['b', '2']), acceptAll);
@@ -49,7 +49,7 @@ describe('ConfigOverrides', () => {
     expect(await readAll(keyValues)).to.deep.equal([]);
   });
 
-  it('alter() judges the complete set and changes nothing it refuses (GC-2)', async () => {
+  it('alter() validates the complete set and stores nothing if it is rejected (GC-2)', async () => {
     const keyValues = new ScriptedKeyValues();
     const overrides = await ConfigOverrides.open(keyValues);
     await overrides.alter('group', 'g', set(['a', '1']), acceptAll);
@@ -71,7 +71,7 @@ describe('ConfigOverrides', () => {
     expect(await readAll(keyValues)).to.deep.equal([['group', 'g', [['a', '1']]]]);
   });
 
-  it('alter() with validateOnly judges and stores nothing (GC-4)', async () => {
+  it('alter() stores nothing with validateOnly (GC-4)', async () => {
     const keyValues = new ScriptedKeyValues();
     const overrides = await ConfigOverrides.open(keyValues);
     const options = { validate: () => undefined, validateOnly: true };
@@ -80,7 +80,7 @@ describe('ConfigOverrides', () => {
     expect(keyValues.writes).to.have.length(0);
   });
 
-  it('alter() of overlapping calls sees each the one before', async () => {
+  it('alter() serializes concurrent calls', async () => {
     const overrides = await ConfigOverrides.open(new ScriptedKeyValues());
     const sizes: number[] = [];
     await Promise.all(
@@ -97,7 +97,7 @@ describe('ConfigOverrides', () => {
     expect(sizes).to.deep.equal([1, 2, 3]);
   });
 
-  it('shows nothing that could not be kept, tells nobody, and goes on', async () => {
+  it('neither exposes nor announces a failed write, and accepts later ones', async () => {
     const keyValues = new ScriptedKeyValues();
     const overrides = await ConfigOverrides.open(keyValues);
     const notifications: string[] = [];
@@ -113,7 +113,7 @@ describe('ConfigOverrides', () => {
     expect(notifications).to.deep.equal(['group h: b,2']);
   });
 
-  it('of() gives the same map until the resource changes', async () => {
+  it('of() returns the same map until the resource changes', async () => {
     const overrides = await ConfigOverrides.open(new ScriptedKeyValues());
     await overrides.alter('group', 'g', set(['a', '1']), acceptAll);
     const before = overrides.of('group', 'g');

@@ -11,8 +11,8 @@ const ones = (count: number) => new Uint8Array(count).fill(0xff);
 
 const options = { random: zeros, mode: 'standalone', dataDir: 'data' } as const;
 
-describe('keepIdentity()', () => {
-  it('makes a cluster id once and keeps it', async () => {
+describe('loadIdentity()', () => {
+  it('generates a cluster id once and persists it', async () => {
     const keyValues = new MemoryKeyValues();
     const first = await loadIdentity(keyValues, options);
     expect(first).to.deep.equal({
@@ -23,7 +23,7 @@ describe('keepIdentity()', () => {
     expect(await loadIdentity(keyValues, { ...options, random: ones })).to.deep.equal(first);
   });
 
-  it('puts what the settings name before what was kept, and keeps that', async () => {
+  it('replaces the stored ids with configured ones', async () => {
     const keyValues = new MemoryKeyValues();
     await loadIdentity(keyValues, options);
     const configured = { clusterId: 'test-cluster', nodeId: 7 };
@@ -33,24 +33,24 @@ describe('keepIdentity()', () => {
   });
 });
 
-describe('keepIdentity() of a store of the other mode', () => {
+describe('loadIdentity() mode check', () => {
   for (const [mode, other] of [
     ['standalone', 'gateway'],
     ['gateway', 'standalone'],
   ] as const) {
-    it(`refuses a ${other} coordinator on the store of a ${mode} one`, async () => {
+    it(`rejects opening a ${mode} store in ${other} mode`, async () => {
       const keyValues = new MemoryKeyValues();
       const first = await loadIdentity(keyValues, { ...options, mode });
       const rejected = loadIdentity(keyValues, { ...options, mode: other, nodeId: 9 });
       expect(await rejectionOf(rejected)).to.include({
         fault: 'wrongMode',
-        message: `Open the store in data: it belongs to a ${mode} coordinator, and this is a ${other} one; give it a folder of its own (--data-dir)`,
+        message: `Cannot open the store in data: it was created in ${mode} mode, but Headgate is running in ${other} mode. Use a different --data-dir.`,
       });
       expect(await loadIdentity(keyValues, { ...options, mode })).to.deep.equal(first);
     });
   }
 
-  it('takes the mode for a store that has none yet', async () => {
+  it('adopts the current mode if the store has none', async () => {
     const keyValues = new MemoryKeyValues();
     const value = Buffer.from('{"clusterId":"old","nodeId":3}');
     await keyValues.write([{ type: 'put', key: keyOf(prefixes.identity), value }]);
@@ -60,8 +60,8 @@ describe('keepIdentity() of a store of the other mode', () => {
   });
 });
 
-describe('keepUpstream()', () => {
-  it('keeps the first cluster, beside the identity, and refuses another', async () => {
+describe('bindToCluster()', () => {
+  it('stores the first cluster id with the identity and rejects any other', async () => {
     const keyValues = new MemoryKeyValues();
     const identity = await loadIdentity(keyValues, { ...options, mode: 'gateway' });
     await bindToCluster(keyValues, { clusterId: 'one', dataDir: 'data' });
@@ -70,7 +70,7 @@ describe('keepUpstream()', () => {
     const expected = {
       fault: 'wrongCluster',
       message:
-        'Use the store in data: it goes with the cluster one, and upstream is two; give it a folder of its own (--data-dir)',
+        'Cannot use the store in data: it belongs to cluster one, but the upstream cluster is two. Use a different --data-dir.',
     };
     expect(await rejectionOf(rejected)).to.include(expected);
     const renamed = await loadIdentity(keyValues, { ...options, mode: 'gateway', nodeId: 4 });
@@ -80,8 +80,8 @@ describe('keepUpstream()', () => {
   });
 });
 
-describe('makeUuid()', () => {
-  it('gives 22 URL-safe characters of 16 bytes that never begin with a dash', () => {
+describe('generateUuid()', () => {
+  it('returns 22 URL-safe characters and never starts with a dash', () => {
     const random = fc.uint8Array({ minLength: 16, maxLength: 16 });
     fc.assert(
       fc.property(random, (bytes) => {

@@ -33,7 +33,7 @@ async function scanAll(
 
 for (const [name, withEngine] of Object.entries(engines)) {
   describe(`KeyValues: ${name}`, () => {
-    it('get() gives what write() put, undefined for what is not there or was deleted', () =>
+    it('get() returns the written value, or undefined for a missing or deleted key', () =>
       withEngine(async (engine) => {
         await engine.write([put(bytes(9, 1), 'one'), put(bytes(9, 2), 'two')], { sync: true });
         await engine.write([{ type: 'del', key: bytes(9, 2) }], { sync: false });
@@ -42,14 +42,14 @@ for (const [name, withEngine] of Object.entries(engines)) {
         expect(await engine.get(bytes(9, 3))).to.equal(undefined);
       }));
 
-    it('write() makes changes in their order, also of one key', () =>
+    it('write() applies changes to the same key in order', () =>
       withEngine(async (engine) => {
         const key = bytes(9, 1);
         await engine.write([{ type: 'del', key }, put(key, 'a'), put(key, 'b')], { sync: false });
         expect((await engine.get(key))?.toString()).to.equal('b');
       }));
 
-    it('write() lands in the order of the calls', () =>
+    it('write() applies concurrent writes in call order', () =>
       withEngine(async (engine) => {
         const key = bytes(9, 1);
         const writes = Array.from({ length: 50 }, (_, index) =>
@@ -59,7 +59,7 @@ for (const [name, withEngine] of Object.entries(engines)) {
         expect((await engine.get(key))?.toString()).to.equal('49');
       }));
 
-    it('scan() gives a range in the order of unsigned bytes, from either end, up to a limit', () =>
+    it('scan() returns keys in unsigned byte order, in either direction, up to a limit', () =>
       withEngine(async (engine) => {
         const keys = [bytes(9, 0xff), bytes(9), bytes(9, 0x80), bytes(9, 1), bytes(10), bytes(8)];
         await engine.write(
@@ -75,7 +75,7 @@ for (const [name, withEngine] of Object.entries(engines)) {
         expect(await scanAll(engine, range, { limit: 1 })).to.deep.equal(['09=x']);
       }));
 
-    it('scan() gives more entries than fit one chunk, each once', () =>
+    it('scan() returns each entry once across several chunks', () =>
       withEngine(async (engine) => {
         const keys = Array.from({ length: 2500 }, (_, index) => bytes(9, index >> 8, index & 0xff));
         await engine.write(
@@ -87,7 +87,7 @@ for (const [name, withEngine] of Object.entries(engines)) {
         );
       }));
 
-    it('refuses everything after close()', () =>
+    it('rejects all operations after close()', () =>
       withEngine(async (engine) => {
         await engine.close();
         const faults = [
@@ -105,7 +105,7 @@ for (const [name, withEngine] of Object.entries(engines)) {
 }
 
 describe('keysUnder()', () => {
-  it('ends where the prefix cannot go on, past bytes that are full', () => {
+  it('increments the prefix for the upper bound, carrying over 0xff bytes', () => {
     expect(keysUnder(bytes(1, 0xff))).to.deep.equal({ from: bytes(1, 0xff), to: bytes(2) });
     expect(keysUnder(bytes(1, 2))).to.deep.equal({ from: bytes(1, 2), to: bytes(1, 3) });
   });

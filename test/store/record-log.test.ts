@@ -29,14 +29,14 @@ async function loaded(log: RecordLog, shard: number): Promise<GroupRecord[]> {
   await log.load(
     shard,
     (record) => records.push(record),
-    () => expect.fail('no unknown records here'),
+    () => expect.fail('unexpected record type'),
   );
   return records;
 }
 
 for (const [name, withLog] of Object.entries(logs)) {
   describe(`RecordLog: ${name}`, () => {
-    it('load() gives per key the last value appended, tombstones gone or last', () =>
+    it('load() returns the latest value of each key and honours tombstones', () =>
       withLog(async (log) => {
         await log.append([batchOf(3, epochRecord('g', 1), epochRecord('h', 1))]);
         await log.append([
@@ -46,20 +46,20 @@ for (const [name, withLog] of Object.entries(logs)) {
         expect(compacted(await loaded(log, 3))).to.deep.equal([epochRecord('g', 2)]);
       }));
 
-    it('load() gives the records of its own shard alone', () =>
+    it('load() returns only the records of the requested shard', () =>
       withLog(async (log) => {
         await Promise.all([
           log.append([batchOf(0, epochRecord('zero', 1))]),
-          log.append([batchOf(255, epochRecord('last of a byte', 1))]),
-          log.append([batchOf(256, epochRecord('first of the next', 1))]),
+          log.append([batchOf(255, epochRecord('shard-255', 1))]),
+          log.append([batchOf(256, epochRecord('shard-256', 1))]),
         ]);
         expect(await loaded(log, 0)).to.deep.equal([epochRecord('zero', 1)]);
         expect(await loaded(log, 1)).to.deep.equal([]);
-        expect(await loaded(log, 255)).to.deep.equal([epochRecord('last of a byte', 1)]);
-        expect(await loaded(log, 256)).to.deep.equal([epochRecord('first of the next', 1)]);
+        expect(await loaded(log, 255)).to.deep.equal([epochRecord('shard-255', 1)]);
+        expect(await loaded(log, 256)).to.deep.equal([epochRecord('shard-256', 1)]);
       }));
 
-    it('append() of overlapping calls resolves in their order', () =>
+    it('append() resolves concurrent calls in order', () =>
       withLog(async (log) => {
         const order: number[] = [];
         await Promise.all(
@@ -72,9 +72,9 @@ for (const [name, withLog] of Object.entries(logs)) {
         expect((await loaded(log, 1)).at(-1)).to.deep.equal(epochRecord('g', 4));
       }));
 
-    it('append() of nothing resolves', () => withLog((log) => log.append([])));
+    it('append() accepts an empty list', () => withLog((log) => log.append([])));
 
-    it('append() after close() is refused with KAFKA_STORAGE_ERROR', () =>
+    it('append() rejects with KAFKA_STORAGE_ERROR after close()', () =>
       withLog(async (log) => {
         await log.close();
         const error = await rejectionOf(log.append([batchOf(1, epochRecord('g', 1))]));
@@ -85,7 +85,7 @@ for (const [name, withLog] of Object.entries(logs)) {
 }
 
 describe('MemoryLog', () => {
-  it('keeps whole batches, and prefix() is a log of its own', async () => {
+  it('keeps whole batches, and prefix() returns an independent copy', async () => {
     const log = new MemoryLog();
     const batches = [1, 2, 3].map((epoch) => batchOf(1, epochRecord('g', epoch)));
     for (const batch of batches) await log.append([batch]);
@@ -119,14 +119,14 @@ describe('LevelLog and MemoryLog', () => {
     }
   }
 
-  it('a load of level is the compaction of a load of memory', () =>
+  it('load the same records after compaction', () =>
     fc.assert(
       fc.asyncProperty(fc.array(anyBatch, { maxLength: 12 }), (batches) =>
         expectSameRecords(new LevelLog(new MemoryKeyValues(), promptly), batches),
       ),
     ));
 
-  it('also from a folder that was closed and opened between', () =>
+  it('load the same records after the LevelDB folder is reopened', () =>
     fc.assert(
       fc.asyncProperty(fc.array(anyBatch, { minLength: 4, maxLength: 12 }), (batches) =>
         inTemporaryFolder(async (folder) => {
@@ -150,13 +150,13 @@ describe('FaultyLog', () => {
     Promise.all(
       appends.map((append) =>
         append.then(
-          () => 'kept',
+          () => 'stored',
           (error: LogError) => error.error,
         ),
       ),
     );
 
-  it('fails the n-th append and what is called behind it for its shard, and no other', async () => {
+  it('fails the nth append and the queued appends of its shard only', async () => {
     const inner = new MemoryLog();
     const log = new FaultyLog(inner);
     log.failAppend(2, 'REQUEST_TIMED_OUT');
@@ -165,12 +165,14 @@ describe('FaultyLog', () => {
       log.append([batchOf(shard, epochRecord('g', epoch))]),
     );
     expect(await outcomes(appends)).to.deep.equal([
-      'kept',
+      'stored',
       'REQUEST_TIMED_OUT',
-      'kept',
+      'stored',
       'REQUEST_TIMED_OUT',
     ]);
-    expect(await outcomes([log.append([batchOf(1, epochRecord('g', 9))])])).to.deep.equal(['kept']);
+    expect(await outcomes([log.append([batchOf(1, epochRecord('g', 9))])])).to.deep.equal([
+      'stored',
+    ]);
     expect(inner.batches.map(({ shard }) => shard)).to.deep.equal([1, 2, 1]);
   });
 
@@ -182,7 +184,7 @@ describe('FaultyLog', () => {
     await Promise.resolve();
     expect([inner.batches.length, log.waiting, log.appendCount]).to.deep.equal([0, 2, 2]);
     log.release();
-    expect(await outcomes(appends)).to.deep.equal(['kept', 'kept']);
+    expect(await outcomes(appends)).to.deep.equal(['stored', 'stored']);
     expect(inner.batches).to.have.length(2);
   });
 });

@@ -3,8 +3,8 @@ import { SerialQueue } from '../../src/store/serial.ts';
 import { StoreError } from '../../src/store/store-error.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
-describe('Serial', () => {
-  it('runs one piece of work at a time, in order, past one that fails', async () => {
+describe('SerialQueue', () => {
+  it('runs operations one at a time, in order, and continues after a failure', async () => {
     const serial = new SerialQueue();
     const events: string[] = [];
     const work = (name: string) => async () => {
@@ -22,7 +22,7 @@ describe('Serial', () => {
     );
   });
 
-  it('refuses more than may wait, and takes more when it is done', async () => {
+  it('rejects operations while the queue is full and accepts them once it drains', async () => {
     const serial = new SerialQueue(2);
     const waiting = [serial.run(async () => 1), serial.run(async () => 2)];
     const error = await rejectionOf(serial.run(async () => 3));

@@ -4,7 +4,7 @@ import { StoredAddresses } from '../../src/store/stored-addresses.ts';
 import type { AddressBook } from '../../src/upstream/cluster-map.ts';
 
 describe('StoredAddresses', () => {
-  it('load() gives what save() kept, the last of each node', async () => {
+  it('load() returns the last saved address of each node', async () => {
     const keyValues = new MemoryKeyValues();
     const addresses: AddressBook = new StoredAddresses(keyValues);
     expect(await addresses.load()).to.deep.equal([]);

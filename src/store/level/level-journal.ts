@@ -3,22 +3,21 @@ import { type Change, type Entry, type KeyValues, keysUnder } from '../key-value
 import { keyOf, prefixes, toJson, uint16Key, uint64Key } from '../layout.ts';
 import { singleLineMessage } from '../store-error.ts';
 
-/** Bounds of a journal. */
+/** The retention limits. The oldest entries are pruned when either is exceeded. */
 export type JournalBounds = {
-  /** `journal.retention.ms`: entries older than this go. */
+  /** `journal.retention.ms` */
   readonly retentionMs: number;
-  /** `journal.max.bytes`: beyond it the oldest go; keys and values as they are stored, before compression. */
+  /** `journal.max.bytes`, measured as the uncompressed size of keys and values. */
   readonly bytesMax: number;
 };
 
-/** An entry with its place in the history of all groups: ascending, each once, with gaps within a group. */
+/** A stored entry. All groups share one sequence, so a single group's numbers have gaps. */
 export type SequencedEntry = JournalEntry & { readonly sequence: number };
 
-/** What can be asked of a journal. */
 export interface JournalReader {
   /**
-   * Entries of one group, oldest first, at most `limit`: those after the sequence `after`, or, without it, the newest.
-   * Sees everything written before the call. Rejects with `StoreError`.
+   * Returns up to `limit` entries of a group, oldest first: those following sequence `after`, or
+   * else the latest. Buffered entries are flushed first. Rejects with `StoreError`.
    */
   read(
     groupId: string,
@@ -26,33 +25,32 @@ export interface JournalReader {
   ): Promise<readonly SequencedEntry[]>;
 }
 
-/** Entries that wait to be written; one more is dropped. */
+/** The maximum number of buffered entries. Further entries are dropped. */
 const PENDING_MAX = 10_000;
-/** Entries in one write: made before the event loop has its turn, in a fraction of a millisecond. */
+/** The maximum number of entries per write, which keeps encoding under a millisecond. */
 const WRITE_MAX = 250;
-/** Entries looked at for pruning after a write, for each that was written: pruning outruns writing. */
+/** How many entries may be pruned per entry written. It exceeds 1 so that pruning catches up. */
 const PRUNE_PER_WRITTEN = 2;
 const PRUNE_MIN = 50;
-/** How long an entry may wait for others to be written with it. */
+/** How long entries are buffered so that they can be written together. */
 const FLUSH_AFTER_MS = 100;
 
-/** What is in the store; kept with every write, so that it is always true of it. */
+/** The journal's size and sequence range. They are stored atomically with every write. */
 type Totals = {
   readonly bytes: number;
-  /** The oldest entry has this sequence or a later one. */
+  /** A lower bound on the sequence of the oldest entry. */
   readonly firstSequence: number;
   readonly nextSequence: number;
 };
 
-/** An entry's place in order of age. */
+/** The stored value of the index that orders all entries by age. */
 type IndexEntry = { readonly groupId: string; readonly atMs: number; readonly bytes: number };
 
 /**
- * The history of decisions, on an engine of keys and values. Writing costs the caller a push: entries go down in the
- * background, a tenth of a second later, not synced, so that what is left behind by a loss of power is a gap at the end.
- * When more comes than can be written, entries are dropped with one warning.
+ * Stores the journal in the key-value store.
  *
- * Source: records-and-configs 7.2, store layout and journal settings.
+ * `write` only buffers an entry. Entries are flushed in the background without fsync, so a power
+ * loss can lose the latest ones. If the store cannot keep up, entries are dropped with one warning.
  */
 export class LevelJournal implements JournalPort, JournalReader {
   readonly #keyValues: KeyValues;
@@ -60,7 +58,7 @@ export class LevelJournal implements JournalPort, JournalReader {
   readonly #log: Log;
   readonly #bounds: JournalBounds;
   #totals: Totals;
-  /** When the oldest entry in the store was written, or an earlier moment: whether pruning is worth a look. */
+  /** A lower bound on the oldest entry's timestamp, used to skip needless pruning scans. */
   #oldestMs = Number.NEGATIVE_INFINITY;
   #pending: JournalEntry[] = [];
   #dropped = 0;
@@ -76,7 +74,7 @@ export class LevelJournal implements JournalPort, JournalReader {
     this.#totals = totals;
   }
 
-  /** Goes on where the journal in the store ended; rejects with `StoreError`. */
+  /** Opens the journal and continues its stored sequence. Rejects with `StoreError`. */
   static async open(options: JournalOptions): Promise<LevelJournal> {
     const stored = await options.keyValues.get(keyOf(prefixes.journalTotals));
     const totals: Totals =
@@ -86,7 +84,7 @@ export class LevelJournal implements JournalPort, JournalReader {
     return new LevelJournal(options, totals);
   }
 
-  /** Bytes of the entries in the store. */
+  /** The total size of the stored entries. */
   get bytes(): number {
     return this.#totals.bytes;
   }
@@ -94,7 +92,7 @@ export class LevelJournal implements JournalPort, JournalReader {
   write(entry: JournalEntry): void {
     if (this.#closed) return;
     if (this.#pending.length >= PENDING_MAX) {
-      this.#drop(1, 'more than can be written');
+      this.#drop(1, 'the write buffer is full');
       return;
     }
     this.#pending.push(entry);
@@ -125,11 +123,11 @@ export class LevelJournal implements JournalPort, JournalReader {
     return after === undefined ? entries.reverse() : entries;
   }
 
-  /** Resolves when what was written so far is in the store, or could not be kept. Never rejects. */
+  /** Resolves when all buffered entries are stored or dropped. Never rejects. */
   async flush(): Promise<void> {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
-    // One that is under way may have begun before the last entries came.
+    // A flush in progress may have started before the latest entries arrived.
     await this.#flushing;
     this.#flushing ??= this.#writePending().finally(() => {
       this.#flushing = undefined;
@@ -138,7 +136,7 @@ export class LevelJournal implements JournalPort, JournalReader {
     await this.#flushing;
   }
 
-  /** Writes what waits. The engine is closed by whoever opened it. */
+  /** Flushes the buffer. The caller remains responsible for closing the key-value store. */
   async close(): Promise<void> {
     this.#closed = true;
     await this.flush();
@@ -158,7 +156,7 @@ export class LevelJournal implements JournalPort, JournalReader {
         this.#pending.splice(0, count);
         await this.#prune(Math.max(PRUNE_MIN, PRUNE_PER_WRITTEN * count));
       }
-      if (this.#dropped > 0) this.#log.info({ dropped: this.#dropped }, 'Journal is kept again');
+      if (this.#dropped > 0) this.#log.info({ dropped: this.#dropped }, 'Journal writes resumed');
       this.#dropped = 0;
     } catch (thrown) {
       this.#drop(this.#pending.length, singleLineMessage(thrown));
@@ -166,9 +164,9 @@ export class LevelJournal implements JournalPort, JournalReader {
     }
   }
 
-  /** One warning until everything that waits was written again. */
+  /** Counts dropped entries, and warns only once until a flush succeeds. */
   #drop(count: number, reason: string): void {
-    if (this.#dropped === 0) this.#log.warn({ reason }, 'Journal entries are dropped');
+    if (this.#dropped === 0) this.#log.warn({ reason }, 'Dropping journal entries');
     this.#dropped += count;
   }
 
@@ -193,7 +191,7 @@ export class LevelJournal implements JournalPort, JournalReader {
     await this.#persist(changes, { bytes, firstSequence, nextSequence });
   }
 
-  /** Takes away the oldest entries, as many as the bounds ask for; looks at no more than `countMax` of them. */
+  /** Deletes up to `countMax` of the oldest entries, stopping once the retention limits are met. */
   async #prune(countMax: number): Promise<void> {
     let { bytes, firstSequence } = this.#totals;
     const { nextSequence } = this.#totals;
@@ -214,7 +212,6 @@ export class LevelJournal implements JournalPort, JournalReader {
     if (changes.length > 0) await this.#persist(changes, { bytes, firstSequence, nextSequence });
   }
 
-  /** In the order of age. */
   async #readOldest(limit: number): Promise<readonly Entry[]> {
     const { firstSequence, nextSequence } = this.#totals;
     const range = { from: orderKey(firstSequence), to: orderKey(nextSequence) };
@@ -232,7 +229,6 @@ export class LevelJournal implements JournalPort, JournalReader {
   }
 }
 
-/** What a {@link LevelJournal} stands on. */
 export type JournalOptions = {
   readonly keyValues: KeyValues;
   readonly clock: Pick<Clock, 'nowMs' | 'after'>;
@@ -240,13 +236,13 @@ export type JournalOptions = {
   readonly bounds: JournalBounds;
 };
 
-/** The length stands in front, so that no group's keys lie among those of another. */
+/** The length prefix keeps the key range of group "a" separate from that of group "ab". */
 function groupPrefix(groupId: string): Buffer {
   const id = Buffer.from(groupId, 'utf8');
   return keyOf(prefixes.journal, uint16Key(id.length), id);
 }
 
-/** Of {@link orderKey}: what stands before the sequence. */
+/** The offset of the sequence in an {@link orderKey}. */
 const ORDER_PREFIX_BYTES = 1;
 
 function orderKey(sequence: number): Buffer {

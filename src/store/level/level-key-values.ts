@@ -16,36 +16,35 @@ import { WorkBudget } from './work-budget.ts';
 
 type Level = ClassicLevel<Buffer, Buffer>;
 
-/** Whoever scans works on a chunk before others have the event loop: a hundred records are made in well under 1 ms. */
+/** The caller processes a chunk synchronously. Decoding 100 records takes well under 1 ms. */
 const CHUNK_ENTRIES = 100;
 const CHUNK_BYTES = 1024 * 1024;
 
-/** Handed to LevelDB, which copies it, before the event loop has its turn: a fraction of a millisecond. */
+/** How much is copied into a LevelDB batch before yielding. This takes under a millisecond. */
 const COPY_BUDGET = { countMax: 500, bytesMax: 512 * 1024 };
 
-/** A file system that does not answer must not keep a start, or the end of it, waiting for ever. */
+/** An unresponsive file system must not block startup or shutdown forever. */
 const OPEN_TIMEOUT_MS = 30_000;
 
 const HEADER_KEY = keyOf(prefixes.header);
 
 const encodings = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
 
-/** Where a store lies and what it must be for. */
 export type LevelOptions = {
-  /** Made when it is not there. */
+  /** The folder is created if it does not exist. */
   readonly folder: string;
-  /** Must be what the folder was made with: another number would route groups elsewhere (LG-2). */
+  /** Must match the stored count, because it determines which shard holds each group. */
   readonly shardCount: number;
-  /** Bounds how long the opening takes, and parts long writes. Left out, either takes as long as it does. */
+  /** Without a clock, opening has no timeout and large writes do not yield to the event loop. */
   readonly clock?: Pick<Clock, 'after' | 'soon'>;
 };
 
 /**
- * A LevelDB folder of our own, held by this process alone. Writes land in the order of the calls.
+ * A {@link KeyValues} store in a LevelDB folder, which this process locks exclusively.
  *
- * LevelDB may leave half a record behind when a write fails, and would then lose what comes after it at the next
- * start; and a record it called failed may still come back. So after a failed write the folder is opened anew and
- * what the write touched is put back as it was, before anything else is written, or at the close. Reads fail meanwhile.
+ * A failed LevelDB write can leave a partial record that makes recovery drop later writes, or it
+ * can reappear after a restart. So before the next write, or on close, the store reopens the
+ * database and restores the keys that the failed write touched. Reads fail during this repair.
  */
 export class LevelKeyValues implements KeyValues {
   readonly #folder: string;
@@ -53,9 +52,9 @@ export class LevelKeyValues implements KeyValues {
   readonly #writes = new SerialQueue();
   #level: Level;
   #closed = false;
-  /** A failed write; undefined when there is nothing to repair. */
+  /** The failed write that still needs repair, if any. */
   #failedWrite: readonly Change[] | undefined;
-  /** What it touched, as it was before; undefined until it could be read. */
+  /** The changes that undo the failed write, once the previous values have been read. */
   #undo: Change[] | undefined;
 
   private constructor(level: Level, { folder, clock }: Pick<LevelOptions, 'folder' | 'clock'>) {
@@ -65,10 +64,10 @@ export class LevelKeyValues implements KeyValues {
   }
 
   /**
-   * Opens the folder, or makes it. Rejects with {@link StoreError}: `locked` (another process holds it),
-   * `wrongShardCount`, `newerFormat`, `foreign` (a database that is not ours), `unreadable` (or, with a clock, not open within 30 s).
+   * Opens or creates the store.
    *
-   * Source: records-and-configs 7.2, store layout.
+   * @throws {@link StoreError} with fault `locked`, `wrongShardCount`, `newerFormat`, `foreign`
+   *   (not a Headgate database) or `unreadable` (which includes a timeout).
    */
   static async open({ clock, ...options }: LevelOptions): Promise<LevelKeyValues> {
     const { folder } = options;
@@ -77,9 +76,9 @@ export class LevelKeyValues implements KeyValues {
     let cancel = () => {};
     const timeout = new Promise<never>((_, reject) => {
       cancel = clock.after(OPEN_TIMEOUT_MS, () => {
-        const reason = `it was not open within ${OPEN_TIMEOUT_MS} ms`;
-        reject(new StoreError('unreadable', `Open the store in ${folder}: ${reason}`));
-        // What comes after all is nobody's: let go of the folder.
+        const reason = `timed out after ${OPEN_TIMEOUT_MS} ms`;
+        reject(new StoreError('unreadable', `Cannot open the store in ${folder}: ${reason}`));
+        // Release the lock if the database opens after the timeout.
         opening.then((level) => level.close()).catch(() => undefined);
       });
     });
@@ -92,7 +91,7 @@ export class LevelKeyValues implements KeyValues {
 
   async get(key: Buffer): Promise<Buffer | undefined> {
     this.#throwIfClosed();
-    return await this.#level.get(key, encodings).catch(this.#rethrowAs('Read'));
+    return await this.#level.get(key, encodings).catch(this.#rethrowAs('read'));
   }
 
   async *scan(range: KeyRange, options: ScanOptions = {}): AsyncGenerator<readonly Entry[]> {
@@ -100,7 +99,7 @@ export class LevelKeyValues implements KeyValues {
     const iterator = this.#iterator(range, options);
     try {
       for (;;) {
-        const chunk = await iterator.nextv(CHUNK_ENTRIES).catch(this.#rethrowAs('Read'));
+        const chunk = await iterator.nextv(CHUNK_ENTRIES).catch(this.#rethrowAs('read'));
         if (chunk.length === 0) return;
         yield chunk;
       }
@@ -120,8 +119,8 @@ export class LevelKeyValues implements KeyValues {
         highWaterMarkBytes: CHUNK_BYTES,
       });
     } catch (thrown) {
-      // While a failed write is undone the folder is not open.
-      return this.#rethrowAs('Read')(thrown);
+      // The database is closed while a failed write is being repaired.
+      return this.#rethrowAs('read')(thrown);
     }
   }
 
@@ -131,7 +130,7 @@ export class LevelKeyValues implements KeyValues {
       await this.#repair();
       await this.#writeAll(this.#level, changes, options).catch((thrown) => {
         this.#failedWrite = changes;
-        return this.#rethrowAs('Write')(thrown);
+        return this.#rethrowAs('write')(thrown);
       });
     });
   }
@@ -139,13 +138,13 @@ export class LevelKeyValues implements KeyValues {
   async close(): Promise<void> {
     this.#closed = true;
     await this.#writes.run(async () => {
-      // What cannot be repaired now cannot be told to anybody either.
+      // Close even if the repair fails. The original failure has already been reported.
       await this.#repair().catch(() => undefined);
       await this.#level.close();
     });
   }
 
-  /** Undoes a failed write, if there is one; what failed of it is tried again the next time. */
+  /** Undoes a failed write, if any. A repair that fails is retried before the next write. */
   async #repair(): Promise<void> {
     if (this.#failedWrite === undefined) return;
     try {
@@ -155,13 +154,13 @@ export class LevelKeyValues implements KeyValues {
       this.#failedWrite = undefined;
       this.#undo = undefined;
     } catch (thrown) {
-      this.#rethrowAs('Repair')(thrown);
+      this.#rethrowAs('repair')(thrown);
     }
   }
 
-  /** The folder anew; nobody reads from it before everything is as it was. */
+  /** Reopens the database and applies the undo changes before any reader can see it. */
   async #reopenAndUndo(undo: readonly Change[]): Promise<Level> {
-    // A folder that was taken away is not made anew: what was answered from it would be missing without a word.
+    // Do not recreate a deleted folder: that would silently lose acknowledged writes.
     const level = await openLevel(this.#folder, { createIfMissing: false });
     try {
       await this.#writeAll(level, undo, { sync: true });
@@ -173,8 +172,8 @@ export class LevelKeyValues implements KeyValues {
   }
 
   /**
-   * Makes all changes or none. They are handed over one by one, which costs the event loop much less than an array of
-   * them would, and others have their turn after every so many.
+   * Writes the changes atomically. A chained batch blocks the event loop much less than an array
+   * batch, and allows yielding while it is built.
    */
   async #writeAll(
     level: Level,
@@ -208,17 +207,17 @@ export class LevelKeyValues implements KeyValues {
 
   #rethrowAs(action: string): (thrown: unknown) => never {
     return (thrown) => {
-      const text = `${action} the store in ${this.#folder}: ${singleLineMessage(thrown)}`;
+      const text = `Cannot ${action} the store in ${this.#folder}: ${singleLineMessage(thrown)}`;
       throw new StoreError('failed', text, { cause: thrown });
     };
   }
 
   #throwIfClosed(): void {
-    if (this.#closed) throw new StoreError('closed', 'Use the store: it is closed');
+    if (this.#closed) throw new StoreError('closed', 'The store is closed');
   }
 }
 
-/** A failed write never reached the engine's memory, so that still answers with the values before it. */
+/** A failed write never reaches LevelDB's memtable, so reads still return the previous values. */
 async function readUndoChanges(level: Level, changes: readonly Change[]): Promise<Change[]> {
   const keys = changes.map((change) => change.key);
   const values = await level.getMany(keys, encodings);
@@ -230,12 +229,16 @@ async function readUndoChanges(level: Level, changes: readonly Change[]): Promis
 
 type CheckedOptions = Pick<LevelOptions, 'folder' | 'shardCount'>;
 
-/** A folder that is ours and for this number of shards. */
+/** Opens or creates the database and validates its header. */
 async function openChecked({ folder, shardCount }: CheckedOptions): Promise<Level> {
   await makeFolder(folder).catch((cause) => {
-    throw new StoreError('unreadable', `Open the store in ${folder}: ${singleLineMessage(cause)}`, {
-      cause,
-    });
+    throw new StoreError(
+      'unreadable',
+      `Cannot open the store in ${folder}: ${singleLineMessage(cause)}`,
+      {
+        cause,
+      },
+    );
   });
   const level = await openLevel(folder, { createIfMissing: true });
   try {
@@ -260,22 +263,29 @@ async function openLevel(
     if (cause instanceof Error && 'code' in cause && cause.code === 'LEVEL_LOCKED') {
       throw new StoreError(
         'locked',
-        `Open the store in ${folder}: it is in use by another process (--data-dir)`,
+        `Cannot open the store in ${folder}: it is in use by another process (--data-dir)`,
         { cause },
       );
     }
-    throw new StoreError('unreadable', `Open the store in ${folder}: ${singleLineMessage(cause)}`, {
-      cause,
-    });
+    throw new StoreError(
+      'unreadable',
+      `Cannot open the store in ${folder}: ${singleLineMessage(cause)}`,
+      {
+        cause,
+      },
+    );
   }
 }
 
-/** Writes the header of a new folder, holds that of an old one against what is wanted. */
+/** Writes the header of a new store, or checks the format and shard count of an existing one. */
 async function checkHeader(level: Level, { folder, shardCount }: CheckedOptions): Promise<void> {
   const stored = await level.get(HEADER_KEY, encodings);
   if (stored === undefined) {
     for await (const _ of level.keys({ ...encodings, limit: 1 })) {
-      throw new StoreError('foreign', `Open the store in ${folder}: it holds other data`);
+      throw new StoreError(
+        'foreign',
+        `Cannot open the store in ${folder}: it is not a Headgate store. Use a different --data-dir.`,
+      );
     }
     const header = toJson({ format: FORMAT_VERSION, shards: shardCount });
     await level.put(HEADER_KEY, header, { ...encodings, sync: true });
@@ -283,18 +293,21 @@ async function checkHeader(level: Level, { folder, shardCount }: CheckedOptions)
   }
   const header = parseHeader(stored);
   if (header === undefined) {
-    throw new StoreError('foreign', `Open the store in ${folder}: it holds other data`);
+    throw new StoreError(
+      'foreign',
+      `Cannot open the store in ${folder}: it is not a Headgate store. Use a different --data-dir.`,
+    );
   }
   if (header.format > FORMAT_VERSION) {
     throw new StoreError(
       'newerFormat',
-      `Open the store in ${folder}: its format is ${header.format}, this build knows up to ${FORMAT_VERSION}`,
+      `Cannot open the store in ${folder}: it has format version ${header.format}, but this build supports up to ${FORMAT_VERSION}. Upgrade Headgate.`,
     );
   }
   if (header.shards !== shardCount) {
     throw new StoreError(
       'wrongShardCount',
-      `Open the store in ${folder}: it was made with offsets.topic.num.partitions=${header.shards}, not ${shardCount}`,
+      `Cannot open the store in ${folder}: it was created with offsets.topic.num.partitions=${header.shards}, not ${shardCount}. Restore the setting or use a different --data-dir.`,
     );
   }
 }

@@ -1,4 +1,4 @@
-import { type Clock, type RecordBatch, type RecordLog, LogError } from '../../../actors/ports.ts';
+import { type Clock, LogError, type RecordBatch, type RecordLog } from '../../../actors/ports.ts';
 import type { GroupRecord, TargetMemberRecord } from '../../../machines/state/records.ts';
 import { decodeRecord, encodeRecord, type ForeignRecord } from '../../wire/records/group-record.ts';
 import { targetBytesMax } from '../../wire/records/target-bytes.ts';
@@ -7,17 +7,17 @@ import { keyOf, prefixes, uint16Key } from '../layout.ts';
 import { singleLineMessage } from '../store-error.ts';
 import { WorkBudget } from './work-budget.ts';
 
-/** Bounds of a {@link LevelLog}, in bytes of keys and values. */
+/** The size limits of a {@link LevelLog}, in bytes of keys and values. */
 export type LevelLogBounds = {
-  /** One batch above this is refused with MESSAGE_TOO_LARGE. */
+  /** A larger batch is rejected with MESSAGE_TOO_LARGE. */
   readonly batchBytesMax: number;
-  /** Appends that went down together; a larger one goes down alone. */
+  /** Appends are combined into one write up to this size. A larger append is written alone. */
   readonly writeBytesMax: number;
-  /** Appends that wait; one more is refused with NOT_ENOUGH_REPLICAS, which clients retry. */
+  /** Beyond this backlog, appends fail with NOT_ENOUGH_REPLICAS and clients retry. */
   readonly queuedBytesMax: number;
 };
 
-/** Room for a group of ten thousand members in one batch, and for some hundred such groups at once. */
+/** The defaults fit a group of 10,000 members in one batch and many such batches in the queue. */
 export const defaultLevelLogBounds: LevelLogBounds = {
   batchBytesMax: 32 * 1024 * 1024,
   writeBytesMax: 4 * 1024 * 1024,
@@ -25,24 +25,23 @@ export const defaultLevelLogBounds: LevelLogBounds = {
 };
 
 /**
- * Targets made into keys and values in one go, before the event loop has its turn: a fraction of a millisecond. Only targets
- * wait for that: a decision writes few of all other records, but of these as many as its group has members.
+ * How many target assignment records are encoded before yielding, which takes under a millisecond.
+ * Only these records need a budget, because one decision can write one for every member.
  */
 const TARGET_ENCODING_BUDGET = { countMax: 100, bytesMax: 256 * 1024 };
 
-/** A batch on its way to keys and values of the store. */
+/** A batch and its encoded key-value changes. */
 class AdmittedBatch implements RecordBatch {
   readonly shard: number;
   readonly timestampMs: number;
   readonly records: readonly GroupRecord[];
-  /** As far as they are made, each in the place of its record. */
+  /** The change for each record, or undefined if the record is not yet encoded. */
   readonly changes: (Change | undefined)[] = [];
-  /** How many are not. */
   unencodedCount = 0;
-  /** Of targets that are not made yet, the most that they can be. */
+  /** The encoded size, using an upper bound for records that are not yet encoded. */
   readonly bytes: number;
 
-  /** Makes all but long rows of targets. Throws {@link LogError} when a record has no form on disk. */
+  /** Encodes all records except targets beyond the budget. Throws {@link LogError} on failure. */
   constructor({ shard, timestampMs, records }: RecordBatch) {
     this.shard = shard;
     this.timestampMs = timestampMs;
@@ -70,21 +69,20 @@ type Append = {
   readonly shard: number;
   readonly batches: readonly AdmittedBatch[];
   readonly bytes: number;
-  /** Refused at the door; told in its turn, so that what is behind it falls with it. */
+  /** Set if admission failed. The append is still queued, so that later ones fail with it. */
   readonly rejection: LogError | undefined;
   readonly resolve: () => void;
   readonly reject: (error: LogError) => void;
 };
 
 /**
- * The log of all shards on an engine of keys and values. Key and value are Kafka's own bytes, so that the store is
- * the compacted log: a later record of a key replaces the one before, a tombstone removes it.
+ * The record log of all shards, kept in the key-value store. Keys and values use Kafka's record
+ * format, and the store acts as a compacted log: a record replaces the previous one with its key,
+ * and a tombstone deletes it.
  *
- * Group commit: what is appended while a write is under way, by whatever shard, goes down in the next one, synced.
- * The first append of a turn waits for the rest of that turn. There is no deadline here: a write that is under way
- * cannot be taken back, so giving up on it would leave the caller not knowing what is kept.
- *
- * Source: records-and-configs LG-3 to LG-9, BA-1 to BA-3; design 4, embedded store.
+ * Appends use group commit. Those made in one tick, or while a write is in progress, share one
+ * synced write across all shards. Writes have no timeout here: a write cannot be cancelled, so the
+ * caller would not know whether it was stored.
  */
 export class LevelLog implements RecordLog {
   readonly #keyValues: KeyValues;
@@ -137,11 +135,11 @@ export class LevelLog implements RecordLog {
         }
       }
     } catch (thrown) {
-      throw storageError(`Load shard ${shard}`, thrown);
+      throw storageError(`Cannot load shard ${shard}`, thrown);
     }
   }
 
-  /** Waits for the appends already called. The engine is closed by whoever opened it. */
+  /** Waits for pending appends. The caller remains responsible for closing the key-value store. */
   async close(): Promise<void> {
     this.#closed = true;
     await this.#idle;
@@ -154,7 +152,7 @@ export class LevelLog implements RecordLog {
     const rejectWith = (rejection: LogError) => ({ batches: [], bytes: 0, rejection });
     if (this.#closed) {
       return rejectWith(
-        new LogError('KAFKA_STORAGE_ERROR', `Append to shard ${shard}: log is closed`),
+        new LogError('KAFKA_STORAGE_ERROR', `Cannot append to shard ${shard}: the log is closed`),
       );
     }
     const admitted: AdmittedBatch[] = [];
@@ -167,12 +165,12 @@ export class LevelLog implements RecordLog {
       }
     } catch (thrown) {
       return rejectWith(
-        thrown instanceof LogError ? thrown : storageError('Encode records', thrown),
+        thrown instanceof LogError ? thrown : storageError('Cannot encode records', thrown),
       );
     }
     const { queuedBytesMax } = this.#bounds;
     if (this.#queuedBytes + bytes > queuedBytesMax) {
-      const text = `Append to shard ${shard}: ${this.#queuedBytes} bytes are waiting, at most ${queuedBytesMax}`;
+      const text = `Cannot append to shard ${shard}: the write queue is full (${this.#queuedBytes} of ${queuedBytesMax} bytes)`;
       return rejectWith(new LogError('NOT_ENOUGH_REPLICAS', text));
     }
     return { batches: admitted, bytes, rejection: undefined };
@@ -183,7 +181,7 @@ export class LevelLog implements RecordLog {
     const admitted = new AdmittedBatch(batch);
     const { batchBytesMax } = this.#bounds;
     if (admitted.bytes > batchBytesMax) {
-      const text = `Append to shard ${batch.shard}: a batch of ${admitted.bytes} bytes, at most ${batchBytesMax}`;
+      const text = `Cannot append to shard ${batch.shard}: the batch has ${admitted.bytes} bytes, but the limit is ${batchBytesMax}`;
       throw new LogError('MESSAGE_TOO_LARGE', text);
     }
     return admitted;
@@ -208,7 +206,7 @@ export class LevelLog implements RecordLog {
     this.#draining = false;
   }
 
-  /** From the front, up to the bound or the first refused one; at least one that is not refused. */
+  /** Dequeues appends up to the write size limit, stopping before the first rejected one. */
   #takeForOneWrite(): readonly Append[] {
     let bytes = 0;
     let count = 0;
@@ -222,7 +220,8 @@ export class LevelLog implements RecordLog {
   }
 
   /**
-   * Makes the targets that were left, some at a time. What cannot be made fails, and what was decided on top of it.
+   * Encodes the remaining target records, yielding periodically. An append that cannot be encoded
+   * fails together with the later appends of its shard.
    *
    * @returns the appends that can be written.
    */
@@ -239,7 +238,10 @@ export class LevelLog implements RecordLog {
           .slice(writable.indexOf(append))
           .filter((other) => other.shard === shard);
         writable = writable.filter((other) => !failed.includes(other));
-        this.#fail(failed, thrown instanceof LogError ? thrown : storageError('Encode', thrown));
+        this.#fail(
+          failed,
+          thrown instanceof LogError ? thrown : storageError('Cannot encode records', thrown),
+        );
       }
     }
     return writable;
@@ -277,13 +279,15 @@ export class LevelLog implements RecordLog {
     try {
       await this.#keyValues.write(changes, { sync: true });
     } catch (thrown) {
-      this.#fail(appends, storageError('Append to the log', thrown));
+      this.#fail(appends, storageError('Cannot append to the log', thrown));
       return;
     }
     for (const append of appends) this.#releaseBytes(append).resolve();
   }
 
-  /** What stands behind a lost append of the same shard was decided on top of it, and falls with it. */
+  /**
+   * Rejects the failed appends and all queued appends of their shards, which may depend on them.
+   */
   #fail(failed: readonly Append[], error: LogError): void {
     const shards = new Set(failed.map((append) => append.shard));
     const dependent = this.#queue.filter((append) => shards.has(append.shard));
@@ -301,7 +305,7 @@ function isTarget(record: GroupRecord): record is TargetMemberRecord {
   return record.type === 'targetMember';
 }
 
-/** What the keys of a shard's records begin with, made once: one for each shard is all that there can be. */
+/** A cache of each shard's key prefix, bounded by the shard count. */
 const shardPrefixes: Buffer[] = [];
 
 function prefixOf(shard: number): Buffer {
@@ -310,20 +314,20 @@ function prefixOf(shard: number): Buffer {
   return prefix;
 }
 
-/** @throws LogError when the record has no form on disk. */
+/** @throws LogError if the record cannot be encoded. */
 function toChange(shard: number, record: GroupRecord): Change {
   try {
     const { key, value } = encodeRecord(record, prefixOf(shard));
     return value === null ? { type: 'del', key } : { type: 'put', key, value };
   } catch (thrown) {
-    const text = `Encode records of shard ${shard}: ${singleLineMessage(thrown)}`;
+    const text = `Cannot encode the records of shard ${shard}: ${singleLineMessage(thrown)}`;
     throw new LogError('UNKNOWN_SERVER_ERROR', text, { cause: thrown });
   }
 }
 
-/** Nothing here writes such records, and the id cannot be two kinds of group at once (LOG-1). */
+/** Headgate never writes records of other group types, so finding one fails the load. */
 function foreignText({ groupId, groupType }: ForeignRecord): string {
-  return `group "${groupId}" has records of a ${groupType} group, wanted streams`;
+  return `group "${groupId}" has records of a ${groupType} group, expected a streams group`;
 }
 
 function storageError(action: string, thrown: unknown): LogError {

@@ -2,10 +2,10 @@ import { mkdir, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 
 /**
- * Makes a folder and those above it that are missing, one at a time: where the file system refuses new folders without a
- * reason (`/proc`), Node's own recursive way goes round without end and keeps a thread for itself.
+ * Creates a folder and its missing parents one at a time. Node's recursive `mkdir` loops forever,
+ * occupying a thread, on file systems such as `/proc` that report ENOENT for a new folder.
  *
- * Rejects with what the file system says, or with an error that says that a file is in the way.
+ * @throws the file system's error, or an error that names a path component that is a file.
  */
 export async function makeFolder(folder: string): Promise<void> {
   const missing: string[] = [];
@@ -13,19 +13,19 @@ export async function makeFolder(folder: string): Promise<void> {
     missing.push(ancestor);
   for (const path of missing.reverse()) {
     await mkdir(path).catch((error: NodeJS.ErrnoException) => {
-      // Another process may have been faster.
+      // Another process may have created the folder in the meantime.
       if (error.code !== 'EEXIST') throw error;
     });
   }
 }
 
-/** False when nothing is there. Rejects when something else is. */
+/** Returns false if the path does not exist. Rejects if it exists and is not a folder. */
 async function isFolder(path: string): Promise<boolean> {
   try {
     if ((await stat(path)).isDirectory()) return true;
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return false;
-    // Below a file: the next one up says so.
+    // An ancestor is a file. The error is raised when the caller reaches that ancestor.
     if (error instanceof Error && 'code' in error && error.code === 'ENOTDIR') return false;
     throw error;
   }

@@ -1,9 +1,8 @@
-/** Bounds of a {@link WorkBudget}. */
 export type WorkBudgetBounds = { readonly countMax: number; readonly bytesMax: number };
 
 /**
- * What is done of a long piece of work in one go, before the event loop has its turn: full once it has so many things,
- * or things of so many bytes, whichever comes first.
+ * Tracks how much work was done since the caller last yielded to the event loop. The budget is
+ * exhausted when either the item count or the byte count reaches its limit.
  */
 export class WorkBudget {
   readonly #bounds: WorkBudgetBounds;
@@ -23,7 +22,6 @@ export class WorkBudget {
     this.#bytes += bytes;
   }
 
-  /** Begins the next one. */
   reset(): void {
     this.#count = 0;
     this.#bytes = 0;

@@ -16,7 +16,7 @@ function item(group: string, nth: number, cost: MessageCost = 'short'): Item {
   return { group, cost, nth };
 }
 
-/** Everything of one length, as group and number. */
+/** Takes all available messages of one cost and returns labels such as "a1". */
 function takeAll(box: Mailbox<Item>, cost: MessageCost): string[] {
   const labels: string[] = [];
   for (let next = box.take(cost); next !== undefined; next = box.take(cost)) {
@@ -26,7 +26,7 @@ function takeAll(box: Mailbox<Item>, cost: MessageCost): string[] {
 }
 
 describe('Mailbox', () => {
-  it('refuses what comes from outside when full, never what comes from inside', () => {
+  it('rejects client requests when full but always accepts internal messages', () => {
     const box = mailbox(2);
     const offered = [item('a', 1), item('b', 1), item('a', 2)].map((message) => box.offer(message));
     expect(offered).to.deep.equal([true, true, false]);
@@ -35,7 +35,7 @@ describe('Mailbox', () => {
     expect(takeAll(box, 'short')).to.deep.equal(['a1', 'b1', 'a3']);
   });
 
-  it('lets groups take turns, whatever waits of each', () => {
+  it('serves groups round-robin regardless of their backlog', () => {
     const box = mailbox();
     for (let nth = 1; nth <= 4; nth++) box.push(item('a', nth));
     box.push(item('c', 1));
@@ -44,7 +44,7 @@ describe('Mailbox', () => {
     expect(takeAll(box, 'short')).to.deep.equal(['a1', 'c1', 'b1', 'a2', 'b2', 'a3', 'a4']);
   });
 
-  it('keeps a short message behind the long one of its own group, and no other', () => {
+  it('makes a short message wait only for long messages of its own group', () => {
     const box = mailbox();
     box.push(item('a', 1, 'long'));
     box.push(item('a', 2));
@@ -56,7 +56,7 @@ describe('Mailbox', () => {
     expect(box.size).to.equal(0);
   });
 
-  it('is first in, first out in each group, over any mix of putting and taking', () => {
+  it('preserves the order within each group for any sequence of pushes and takes', () => {
     const groups = fc.constantFrom('a', 'b', 'c', 'd');
     const costs = fc.constantFrom<MessageCost>('short', 'long');
     const put = fc.record({ group: groups, cost: costs });

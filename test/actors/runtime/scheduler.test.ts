@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { Mailbox, type MessageCost } from '../../../actors/runtime/mailbox.ts';
 import { type Schedulable, Scheduler, TICK_BUDGET_MS } from '../../../actors/runtime/scheduler.ts';
 
-/** A message that says what it costs, ms, and is told when it was taken and when its answer left. */
+/** A simulated message with its processing time, arrival time and observed timings. */
 type Work = {
   readonly group: string;
   readonly cost: MessageCost;
@@ -16,7 +16,7 @@ type Work = {
 type Arrival = Work & { readonly shard: number };
 type Shard = { readonly mailbox: Mailbox<Work>; readonly actor: Schedulable };
 
-/** Shards that only let time pass, on a loop that reads its sockets between turns. */
+/** Runs the scheduler over fake shards whose messages only advance the clock. */
 class SimulatedEventLoop {
   nowMs = 0;
   readonly #soon: (() => void)[] = [];
@@ -26,7 +26,7 @@ class SimulatedEventLoop {
   );
   readonly #shards: readonly Shard[];
   readonly tickDurationsMs: number[] = [];
-  /** What was taken, by turn. */
+  /** The processed messages of each tick. */
   readonly processed: Work[][] = [[]];
 
   constructor(shardCount: number) {
@@ -58,7 +58,7 @@ class SimulatedEventLoop {
     this.#scheduler.schedule(actor);
   }
 
-  /** Goes on until nothing waits; each message comes when it is due, but no turn is interrupted for it. */
+  /** Runs until all messages are processed. Messages are delivered only between ticks. */
   run(arrivals: readonly Arrival[]): void {
     const rest = arrivals.toSorted((a, b) => a.atMs - b.atMs);
     while (rest.length > 0 || this.#soon.length > 0) {
@@ -80,7 +80,7 @@ const groups = fc.constantFrom('a', 'b', 'c', 'd', 'e');
 const long = fc.record({
   group: groups,
   cost: fc.constant<MessageCost>('long'),
-  // Sums of these are exact.
+  // Sixteenths add up without floating-point error.
   costMs: fc.integer({ min: 1, max: 80 }).map((sixteenths) => sixteenths / 16),
   atMs: fc.nat({ max: 20 }),
 });
@@ -91,13 +91,12 @@ const short = fc.record({
   atMs: fc.nat({ max: 20 }),
 });
 
-/** The same group is always in the same shard. */
 function shardOf(group: string): number {
   return group.charCodeAt(0) % 3;
 }
 
-describe('Turns', () => {
-  it('a short message is answered after the turn under way and short ones, however many long ones wait', () => {
+describe('Scheduler', () => {
+  it('delays a short message only by the current tick and other short messages', () => {
     fc.assert(
       fc.property(
         fc.array(long, { maxLength: 40 }),
@@ -109,7 +108,7 @@ describe('Turns', () => {
           }));
           const loop = new SimulatedEventLoop(3);
           loop.run(messages);
-          // Until their time is over a turn begins one more long one; all the short ones are of less than one turn.
+          // The long phase can overrun by one message. All the short messages fit in one tick.
           const longMs = TICK_BUDGET_MS.long + Math.max(0, ...longs.map(({ costMs }) => costMs));
           const shortMs = shorts.reduce((sum, { costMs }) => sum + costMs, 0);
           for (const { cost, atMs, respondedAtMs } of messages) {
@@ -121,7 +120,7 @@ describe('Turns', () => {
     );
   });
 
-  it('no message is begun when the time for those of its length is over; short ones come first', () => {
+  it('processes short messages first and starts none after the budget of its phase is spent', () => {
     fc.assert(
       fc.property(fc.array(fc.oneof(long, short), { minLength: 1, maxLength: 60 }), (generated) => {
         const loop = new SimulatedEventLoop(3);
@@ -142,7 +141,7 @@ describe('Turns', () => {
     );
   });
 
-  it('long messages go on where short ones take all of the time', () => {
+  it('does not starve long messages when short ones use their whole budget', () => {
     const loop = new SimulatedEventLoop(2);
     const shorts = Array.from({ length: 50 }, (_, atMs) => ({
       ...({ group: 'p', cost: 'short', costMs: TICK_BUDGET_MS.short, atMs, shard: 0 } as const),
@@ -157,7 +156,7 @@ describe('Turns', () => {
     );
   });
 
-  it('shards take turns as groups do: one with many messages holds up no other', () => {
+  it('serves shards round-robin, so a busy shard does not block another', () => {
     const loop = new SimulatedEventLoop(2);
     const many = Array.from({ length: 6 }, (_, nth) => ({
       ...({ group: `a${nth}`, cost: 'long', costMs: 1, atMs: 0, shard: 0 } as const),
@@ -168,7 +167,7 @@ describe('Turns', () => {
     expect(order).to.deep.equal(['a0', 'b', 'a1', 'a2', 'a3', 'a4', 'a5']);
   });
 
-  it('is told what each turn took', () => {
+  it('reports the duration of each tick', () => {
     const loop = new SimulatedEventLoop(1);
     const work = { group: 'a', cost: 'long', atMs: 0, shard: 0 } as const;
     loop.run([0.25, 0.75, 3].map((costMs) => ({ ...work, costMs })));

@@ -22,7 +22,7 @@ describe('Timers', () => {
     expect(fired).to.deep.equal([{ key: 'a', atMs: 1240 }]);
   });
 
-  it('arm() replaces the timer of a key, to a later and to an earlier time (TMR-1)', async () => {
+  it('replaces the timer of a key with a later or an earlier one (TMR-1)', async () => {
     const clock = new ManualClock(0);
     const { timers, fired } = createTimers(clock);
     timers.arm('later', 100, 'later');
@@ -37,7 +37,7 @@ describe('Timers', () => {
     expect(timers.size).to.equal(0);
   });
 
-  it('a timer that was armed anew while its firing waited in the mailbox does not count', async () => {
+  it('rejects the claim of a timer that was re-armed after it fired', async () => {
     const clock = new ManualClock(0);
     const waiting: FiredTimer<string>[] = [];
     const timers = new Timers<string>(clock, (event) => waiting.push(event));
@@ -49,7 +49,7 @@ describe('Timers', () => {
     expect(waiting.slice(1).map((event) => timers.claim(event))).to.deep.equal([true]);
   });
 
-  it('forgets what was cancelled within a minute, however far its deadline was', async () => {
+  it('frees cancelled timers within a minute regardless of their deadlines', async () => {
     const clock = new ManualClock(0);
     const { timers, fired } = createTimers(clock);
     for (let n = 0; n < 100; n++) timers.arm(`${n}`, 2 ** 31 - 1, `${n}`);
@@ -58,7 +58,7 @@ describe('Timers', () => {
     expect([timers.bucketedCount, timers.size, fired]).to.deep.equal([0, 0, []]);
   });
 
-  it('a deadline further than a minute away is kept', async () => {
+  it('fires a timer whose deadline is more than a minute away', async () => {
     const clock = new ManualClock(0);
     const { timers, fired } = createTimers(clock);
     timers.arm('a', 3_600_000, 'a');
@@ -68,7 +68,7 @@ describe('Timers', () => {
     expect(fired).to.deep.equal([{ key: 'a', atMs: 3_600_000 }]);
   });
 
-  it('fires exactly what a plain list of deadlines would, in any history', async () => {
+  it('matches a plain list of deadlines for any sequence of operations', async () => {
     const step = fc.oneof(
       fc.record({
         do: fc.constant('arm' as const),
@@ -92,7 +92,7 @@ describe('Timers', () => {
             timers.cancel(`${event.key}`);
             deadlines.delete(`${event.key}`);
           } else {
-            // Up to a bucket's end, so that the coarse clock and the list agree on what is due.
+            // Advance to a bucket boundary, where rounding cannot change which timers are due.
             const endMs = Math.ceil((clock.nowMs() + event.ms) / 10) * 10;
             await clock.pass(endMs - clock.nowMs());
             for (const [key, atMs] of [...deadlines].sort((a, b) => a[1] - b[1])) {

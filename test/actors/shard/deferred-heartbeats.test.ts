@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { joinHeartbeat, someClient } from '../../support/actors/harness.ts';
-import { harnessOnFaultyLog, ALL_INPUT_TASKS } from '../../support/actors/harness-on-faulty-log.ts';
+import { ALL_INPUT_TASKS, harnessOnFaultyLog } from '../../support/actors/harness-on-faulty-log.ts';
 import { idleHeartbeat } from '../../support/machines/idle-heartbeat.ts';
 
-describe('ShardActor: answers that wait for a run', () => {
-  it('an answer waits for its run only so long, then tells of the delay (OFF-8)', async () => {
+describe('ShardActor with deferred heartbeats', () => {
+  it('responds with ASSIGNMENT_DELAYED when the run takes too long (OFF-8)', async () => {
     const { harness } = await harnessOnFaultyLog();
     harness.assignor.hold();
     const pending = harness.router.heartbeat(joinHeartbeat('g', 'A'), {
@@ -22,7 +22,7 @@ describe('ShardActor: answers that wait for a run', () => {
     expect(next.activeTasks).to.deep.equal(ALL_INPUT_TASKS);
   });
 
-  it('a run that fails leaves the old target and is tried again at a later heartbeat (OFF-6)', async () => {
+  it('keeps the old target after a failed run and retries on a later heartbeat (OFF-6)', async () => {
     const { harness } = await harnessOnFaultyLog({ settings: { assignmentIntervalMs: 1000 } });
     harness.assignor.failNext(new Error('the thread ended'));
     const response = await harness.heartbeat(joinHeartbeat('g', 'A'));
@@ -38,7 +38,7 @@ describe('ShardActor: answers that wait for a run', () => {
     expect(later.activeTasks).to.deep.equal(ALL_INPUT_TASKS);
   });
 
-  it('a target that the log would not take is a failed run: its group is told, and there is another (OFF-6)', async () => {
+  it('treats a target that the log rejects as a failed run and retries (OFF-6)', async () => {
     const { harness, log } = await harnessOnFaultyLog({ settings: { assignmentIntervalMs: 1000 } });
     log.rejectNextTarget();
     const response = await harness.heartbeat(joinHeartbeat('g', 'A'));
@@ -47,14 +47,14 @@ describe('ShardActor: answers that wait for a run', () => {
       ['ASSIGNMENT_DELAYED'],
     ]);
     expect(harness.journal.at(-1)?.because[0]).to.equal(
-      'Computing the target of epoch 2 failed: A batch of 9 bytes, at most 8',
+      'Computing the target of epoch 2 failed: The batch is too large',
     );
     await harness.clock.pass(1100);
     const later = await harness.heartbeat(idleHeartbeat('g', 'A', response.memberEpoch));
     expect(later.activeTasks).to.deep.equal(ALL_INPUT_TASKS);
   });
 
-  it('a member that asks again while its answer waits: both requests get the answer (OFF-8)', async () => {
+  it('sends the same response to a deferred heartbeat and its retry (OFF-8)', async () => {
     const { harness } = await harnessOnFaultyLog();
     harness.assignor.hold();
     const client = { clientId: 'c', clientHost: '/1', apiVersion: 1 };
@@ -68,7 +68,7 @@ describe('ShardActor: answers that wait for a run', () => {
     expect(firstResponse).to.deep.equal(secondResponse);
   });
 
-  it('a member that leaves while its answer waits is told so (OFF-8)', async () => {
+  it('responds with UNKNOWN_MEMBER_ID when the member leaves during the deferral (OFF-8)', async () => {
     const { harness } = await harnessOnFaultyLog();
     await harness.heartbeat(joinHeartbeat('g', 'A'));
     harness.assignor.hold();
@@ -82,7 +82,7 @@ describe('ShardActor: answers that wait for a run', () => {
     await harness.clock.settle();
   });
 
-  it('answers who waited for an older run when another run is waited for (OFF-8)', async () => {
+  it('responds to the heartbeat of an abandoned run when a new run starts (OFF-8)', async () => {
     const { harness } = await harnessOnFaultyLog({
       coordinator: { assignorResponseWaitMs: 10_000 },
     });
@@ -104,7 +104,7 @@ describe('ShardActor: answers that wait for a run', () => {
     expect(responded.sort()).to.deep.equal(['A', 'B', 'C']);
   });
 
-  it('the result of an earlier life of the group takes nobody his wait (OFF-2, OFF-8)', async () => {
+  it('does not end a deferral on a result from an earlier incarnation (OFF-2, OFF-8)', async () => {
     const { harness } = await harnessOnFaultyLog();
     harness.assignor.hold();
     const earlier = harness.router.heartbeat(joinHeartbeat('g', 'A'), someClient);

@@ -4,17 +4,17 @@ import { LevelLog } from '../../../src/store/level/level-log.ts';
 import { MemoryKeyValues } from '../../../src/store/memory-key-values.ts';
 import { Harness, joinHeartbeat, someClient } from '../../support/actors/harness.ts';
 import {
+  ALL_INPUT_TASKS,
   acknowledge,
   harnessOnFaultyLog,
-  ALL_INPUT_TASKS,
 } from '../../support/actors/harness-on-faulty-log.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
 import { idleHeartbeat } from '../../support/machines/idle-heartbeat.ts';
 import { info, subtopology, topology } from '../../support/machines/topology-samples.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
-describe('ShardActor, when the log fails', () => {
-  it('a lost append takes back records and memory, and answers with an error to retry (BA-3, ORD-2)', async () => {
+describe('ShardActor with failed appends', () => {
+  it('rolls back durable and transient state and returns a retriable error (BA-3, ORD-2)', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     const first = await harness.heartbeat(joinHeartbeat('g', 'A'));
     await harness.heartbeat(acknowledge('g', 'A', first));
@@ -24,17 +24,17 @@ describe('ShardActor, when the log fails', () => {
     expect(rejected.error).to.equal('NOT_COORDINATOR');
     const after = harness.router.view('g');
     expect(after?.group).to.equal(before?.group);
-    // Its topics are looked at anew, and runs of before are not waited for.
+    // The only differences are a pending metadata refresh and a new incarnation.
     const { incarnation, refreshDue } = after?.transient ?? {};
     expect({ ...before?.transient, incarnation, refreshDue }).to.deep.equal(after?.transient);
     expect(incarnation).to.be.above(before?.transient.incarnation ?? 0);
     expect(refreshDue).to.equal(true);
-    // The same join is taken up as if nothing had been.
+    // The failed join has no effect on its retry.
     const restarted = await harness.heartbeat(joinHeartbeat('g', 'B'));
     expect([restarted.error, restarted.memberEpoch]).to.deep.equal(['NONE', 3]);
   });
 
-  it('a run whose end was lost with an append is not waited for (BA-3, OFF-1)', async () => {
+  it('does not wait for a run whose result was rolled back (BA-3, OFF-1)', async () => {
     const { harness, log } = await harnessOnFaultyLog({
       settings: { initialRebalanceDelayMs: 3000 },
     });
@@ -45,12 +45,12 @@ describe('ShardActor, when the log fails', () => {
     expect([next.error, next.activeTasks]).to.deep.equal(['NONE', ALL_INPUT_TASKS]);
   });
 
-  it('a run that was started in a lost append is not taken for a later one (BA-3, OFF-5)', async () => {
+  it('does not mistake a run started by a rolled-back join for a later run (BA-3, OFF-5)', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     const { memberEpoch } = await harness.heartbeat(joinHeartbeat('g', 'A'));
     harness.assignor.hold();
     log.failAppend(log.appendCount + 1);
-    // Both joins raise the epoch by one and start a run, of which only the second counts.
+    // Both joins reach the same group epoch and start a run. Only the second run is valid.
     expect((await harness.heartbeat(joinHeartbeat('g', 'B'))).error).to.equal(
       'COORDINATOR_NOT_AVAILABLE',
     );
@@ -65,7 +65,7 @@ describe('ShardActor, when the log fails', () => {
     expect(targets?.get('C')?.active).to.deep.equal([{ subtopologyId: '0', partitions: [2, 3] }]);
   });
 
-  it('whichever append is lost, every answer given still holds after a restart (fault loop)', async () => {
+  it('preserves every successful response across a restart, whichever append fails', async () => {
     let faults = 0;
     for (let nth = 1; ; nth++) {
       const { harness, log, memory } = await harnessOnFaultyLog();
@@ -104,7 +104,7 @@ describe('ShardActor, when the log fails', () => {
     expect(faults).to.be.greaterThan(5);
   });
 
-  it('a removal that was not written is tried again a session later (TMR-2)', async () => {
+  it('retries a rolled-back member removal after another session timeout (TMR-2)', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     await harness.heartbeat(joinHeartbeat('g', 'A'));
     log.failAppend(log.appendCount + 1);
@@ -114,7 +114,7 @@ describe('ShardActor, when the log fails', () => {
     expect(harness.router.view('g')?.group.state).to.equal('Empty');
   });
 
-  it('a first target that was not written is computed by the next heartbeat (TMR-2, ASG-5)', async () => {
+  it('recomputes a rolled-back first target on the next heartbeat (TMR-2, ASG-5)', async () => {
     const { harness, log } = await harnessOnFaultyLog({
       settings: { initialRebalanceDelayMs: 3000 },
     });
@@ -126,7 +126,7 @@ describe('ShardActor, when the log fails', () => {
     expect(response.activeTasks).to.deep.equal(ALL_INPUT_TASKS);
   });
 
-  it('an initial delay that a lost deletion cancelled runs on (BA-3, TMR-2)', async () => {
+  it('restores the initial delay when a group deletion is rolled back (BA-3, TMR-2)', async () => {
     const { harness, log } = await harnessOnFaultyLog({
       settings: { initialRebalanceDelayMs: 3000 },
     });
@@ -142,7 +142,7 @@ describe('ShardActor, when the log fails', () => {
     expect(response.activeTasks).to.deep.equal(ALL_INPUT_TASKS);
   });
 
-  it('topics are asked for when the records that want them are durable, before the answer leaves (C-2)', async () => {
+  it('requests internal topics after the commit and before the response (C-2)', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     const stateful = topology(
       subtopology('0', { sourceTopics: ['in'], stateChangelogTopics: [info('app-c')] }),
@@ -161,7 +161,7 @@ describe('ShardActor, when the log fails', () => {
     expect(await harness.settle(createdByThen)).to.deep.equal(['NONE', ['app-c']]);
   });
 
-  it('records that are not written in time are answered with 15, and may still come (BA-9)', async () => {
+  it('returns COORDINATOR_NOT_AVAILABLE for a slow write, which may still commit (BA-9)', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     log.hold();
     const pending = harness.router.heartbeat(joinHeartbeat('g', 'A'), {
@@ -176,7 +176,7 @@ describe('ShardActor, when the log fails', () => {
     expect(harness.router.view('g')?.group.members.has('A')).to.equal(true);
   });
 
-  it('a batch that the log would never take is refused alone (BA-5)', async () => {
+  it('rejects an oversized batch without failing the rest of the tick (BA-5)', async () => {
     const clock = new ManualClock();
     const small = new LevelLog(new MemoryKeyValues(), clock, {
       batchBytesMax: 2000,

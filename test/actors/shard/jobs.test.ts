@@ -19,7 +19,7 @@ const result = {
   unassigned: [],
 };
 
-/** A clock that counts how often others had their turn. */
+/** A clock that counts yields to the event loop. */
 class CountingClock extends ManualClock {
   yields = 0;
 
@@ -29,7 +29,7 @@ class CountingClock extends ManualClock {
   }
 }
 
-/** Starts one run. @returns what it came to, how often it was counted, and how often others had their turn. */
+/** Executes one run and returns its outcomes, its metric labels and the number of yields. */
 async function run(assign: AssignorPort['assign']) {
   const clock = new CountingClock();
   const counted: string[] = [];
@@ -51,7 +51,7 @@ async function run(assign: AssignorPort['assign']) {
 }
 
 describe('Jobs', () => {
-  it('brings a result back with its target prepared, and lets others have their turn meanwhile', async () => {
+  it('returns a result with a prepared target, yielding while it prepares it', async () => {
     const { outcomes, counted, yields } = await run(() => Promise.resolve(result));
     expect(counted).to.deep.equal(['assigned']);
     expect(outcomes).to.have.length(1);
@@ -60,7 +60,7 @@ describe('Jobs', () => {
     expect(yields).to.be.greaterThan(2);
   });
 
-  it('brings a failure back once, with its reason, wherever it came from', async () => {
+  it('reports one failure when the assignor or the target preparation fails', async () => {
     const reject = () => Promise.reject(new Error('too late'));
     const broken = { ...result, targets: undefined as unknown as typeof result.targets };
     for (const assign of [reject, () => Promise.resolve(broken)]) {

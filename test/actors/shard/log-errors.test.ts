@@ -3,7 +3,7 @@ import { LogError, type LogErrorName } from '../../../actors/ports.ts';
 import { toClientError } from '../../../actors/shard/log-errors.ts';
 import type { ErrorName } from '../../../machines/model/errors.ts';
 
-describe('errorOfLostWrite()', () => {
+describe('toClientError()', () => {
   const expected: Readonly<Record<LogErrorName, ErrorName>> = {
     NOT_ENOUGH_REPLICAS: 'COORDINATOR_NOT_AVAILABLE',
     REQUEST_TIMED_OUT: 'COORDINATOR_NOT_AVAILABLE',
@@ -14,7 +14,7 @@ describe('errorOfLostWrite()', () => {
     NETWORK_EXCEPTION: 'COORDINATOR_LOAD_IN_PROGRESS',
   };
 
-  it('makes an error that clients retry of every error of the log (records-and-configs 5.2)', () => {
+  it('maps every log error to a retriable error', () => {
     const actual = Object.keys(expected).map((name) => [
       name,
       toClientError(new LogError(name as LogErrorName, 'no')),

@@ -14,8 +14,8 @@ function query(groupId: string | undefined, cost: 'short' | 'long'): Message {
   };
 }
 
-describe('messages of a shard', () => {
-  it('come after the news of topics that came before them, whoever asks about all groups', () => {
+describe('shard message ordering', () => {
+  it('delivers a topic change before later requests, even behind a shard-wide query', () => {
     const box = new Mailbox<Message>({ limit: 10, queueKeyOf, costOf });
     const list = query(undefined, 'long');
     const topicChange: Message = { kind: 'topicsChanged', names: new Set(['t']) };

@@ -16,7 +16,7 @@ function entry(groupId: string, cause: string): JournalEntry {
   };
 }
 
-/** An entry in the making, and how that ends. */
+/** Creates a pending entry with functions that resolve or reject it. */
 function pendingEntry(groupId: string, cause: string) {
   let resolvers: { resolve(promise: JournalEntry): void; reject(cause: Error): void } | undefined;
   const promise = new Promise<JournalEntry>((resolve, reject) => {
@@ -35,7 +35,7 @@ function pendingEntry(groupId: string, cause: string) {
   };
 }
 
-/** Everything that a settled promise leads to has happened. */
+/** Waits until all pending promise callbacks have run. */
 const settled = () => new Promise<void>((done) => setImmediate(done));
 
 describe('OrderedJournal', () => {
@@ -50,7 +50,7 @@ describe('OrderedJournal', () => {
     journal = new OrderedJournal({ journal: { write }, log });
   });
 
-  it('lets what follows wait for an entry in the making, in its group alone', async () => {
+  it('queues entries behind a pending entry of the same group only', async () => {
     const [first, second] = [pendingEntry('g', '2'), pendingEntry('g', '4')];
     journal.write(entry('g', '1'));
     journal.write(first.entry);
@@ -66,16 +66,16 @@ describe('OrderedJournal', () => {
     expect(written.at(-1)).to.equal('g 6');
   });
 
-  it('goes on after an entry that could not be made, and says so', async () => {
+  it('logs an error and continues when a pending entry fails', async () => {
     const failing = pendingEntry('g', '1');
     journal.write(failing.entry);
     journal.write(entry('g', '2'));
     await failing.fail();
     expect(written).to.deep.equal(['g 2']);
-    expect(log.lines.map(({ text }) => text)).to.deep.equal(['Cannot tell why tasks move']);
+    expect(log.lines.map(({ text }) => text)).to.deep.equal(['Failed to explain task movements']);
   });
 
-  it('keeps at most a thousand waiting, and tells the others at once', async () => {
+  it('queues at most 1,000 entries and writes the rest immediately', async () => {
     const slow = pendingEntry('g', 'slow');
     journal.write(slow.entry);
     for (let index = 0; index < 1_002; index++) journal.write(entry('g', String(index)));

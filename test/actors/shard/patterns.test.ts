@@ -15,7 +15,9 @@ import { MemoryLog } from '../../support/store/memory-log.ts';
 
 const READS_PATTERN = topology(subtopology('0', { sourceTopicRegex: ['in-.*'] }));
 
-/** A group whose one member reads `in-a` through a pattern, and has had it for longer than searches are apart. */
+/**
+ * Creates a group whose member reads `in-a` through a pattern, and waits out the search interval.
+ */
 async function setUp() {
   const memory = new MemoryLog();
   const log = new FaultyLog(memory);
@@ -44,14 +46,14 @@ async function join(harness: Harness, memberId: string) {
   return harness.heartbeat(await joinRequest(harness, memberId));
 }
 
-/** A join as the edge hands it over. */
+/** Builds a join with the pattern search result that the request handler would attach. */
 async function joinRequest({ topics }: Harness, memberId: string) {
   const patternSearch = await new FakePatterns(topics).search(['in-.*']);
   return { ...joinHeartbeat('g', memberId, READS_PATTERN), patternSearch };
 }
 
 describe('ShardActor with source topic patterns', () => {
-  it('searches at once when a topic is made, and reads it from the next heartbeat on (R-6)', async () => {
+  it('searches when a topic is created and uses the match on the next heartbeat (R-6)', async () => {
     const { harness, topics, clock, beat, sourceTopics } = await setUp();
     topics.set('in-b', 4);
     await clock.settle();
@@ -65,7 +67,7 @@ describe('ShardActor with source topic patterns', () => {
     expect(sourceTopics()).to.deep.equal(['in-a', 'in-b']);
   });
 
-  it('has one search out at a time, and makes up for topics that changed meanwhile (R-6)', async () => {
+  it('runs one search at a time and searches again if topics changed meanwhile (R-6)', async () => {
     const { harness, topics, clock, beat, sourceTopics } = await setUp();
     harness.patterns.hold();
     topics.set('in-b', 2);
@@ -83,7 +85,7 @@ describe('ShardActor with source topic patterns', () => {
     expect(sourceTopics()).to.deep.equal(['in-a', 'in-b', 'in-c']);
   });
 
-  it('drops what a search finds that was out when a write was lost, and searches again (OFF-2)', async () => {
+  it('discards a search that was running during a rollback and searches again (OFF-2)', async () => {
     const { harness, log, topics, clock, beat, sourceTopics } = await setUp();
     harness.patterns.hold();
     topics.set('in-b', 2);
@@ -101,7 +103,7 @@ describe('ShardActor with source topic patterns', () => {
     expect(sourceTopics()).to.deep.equal(['in-a', 'in-b']);
   });
 
-  it('searches for topics that were made after a write that was then lost (H-5, R-6)', async () => {
+  it('finds a topic that was created while a failing write was in flight (H-5, R-6)', async () => {
     const { harness, log, topics, clock, beat, sourceTopics } = await setUp();
     topics.set('in-b', 2);
     await clock.settle();
@@ -110,7 +112,7 @@ describe('ShardActor with source topic patterns', () => {
     log.failAppend(log.appendCount + 1, 'KAFKA_STORAGE_ERROR');
     const failing = harness.router.heartbeat(await joinRequest(harness, 'B'), someClient);
     await clock.settle();
-    // Too soon after the search before: the next heartbeat is to make up for it.
+    // The previous search is too recent, so the next one is left to a later heartbeat.
     topics.set('in-c', 2);
     await clock.settle();
     log.release();
@@ -123,7 +125,7 @@ describe('ShardActor with source topic patterns', () => {
     expect(sourceTopics()).to.deep.equal(['in-a', 'in-b', 'in-c']);
   });
 
-  it('after a load has members come again until it has searched, and writes nothing (R-10, H-7)', async () => {
+  it('makes members retry after a load until the search finishes, and writes nothing (R-10, H-7)', async () => {
     const { memory, topics } = await setUp();
     const log = new FaultyLog(memory);
     const restarted = await new Harness({
@@ -139,7 +141,7 @@ describe('ShardActor with source topic patterns', () => {
     expect(restarted.router.view('g')?.group.state).to.equal('Stable');
   });
 
-  it('takes nobody for gone who asks while it cannot search (R-10, LOAD-1)', async () => {
+  it('extends the sessions of members that retry while the search is pending (R-10, LOAD-1)', async () => {
     const { memory, topics } = await setUp();
     const restarted = await new Harness({
       recordLog: memory,
@@ -159,7 +161,7 @@ describe('ShardActor with source topic patterns', () => {
     expect(restarted.router.view('g')?.group.state).to.equal('Empty');
   });
 
-  it('searches for no group without patterns, whatever changes', async () => {
+  it('does not search for a group without patterns', async () => {
     const { harness, topics, clock } = await setUp();
     await harness.heartbeat(joinHeartbeat('other', 'A'));
     const before = harness.patterns.searches.length;
@@ -167,7 +169,7 @@ describe('ShardActor with source topic patterns', () => {
     await harness.heartbeat(idleHeartbeat('other', 'A', 2));
     topics.set('new', 1);
     await clock.settle();
-    // The group with the pattern is another; its member is gone by now.
+    // The only group with a pattern is empty by now, so it does not search either.
     expect(harness.router.view('g')?.group.state).to.equal('Empty');
     expect(harness.patterns.searches).to.have.length(before);
   });

@@ -1,20 +1,20 @@
 import { expect } from 'chai';
+import { TICK_BUDGET_MS } from '../../../actors/runtime/scheduler.ts';
 import type { QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
 import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { Harness, joinHeartbeat, someClient } from '../../support/actors/harness.ts';
 import {
+  ALL_INPUT_TASKS,
   acknowledge,
   harnessOnFaultyLog,
-  ALL_INPUT_TASKS,
 } from '../../support/actors/harness-on-faulty-log.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
 import { idleHeartbeat } from '../../support/machines/idle-heartbeat.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { MemoryLog } from '../../support/store/memory-log.ts';
-import { TICK_BUDGET_MS } from '../../../actors/runtime/scheduler.ts';
 
 describe('ShardActor', () => {
-  it('answers a join with its first tasks: the answer waits for the run (OFF-8, E1)', async () => {
+  it('defers the response to a join so that it carries the first tasks (OFF-8, E1)', async () => {
     const { harness } = await harnessOnFaultyLog();
     const response = await harness.heartbeat(joinHeartbeat('g', 'A'));
     expect(response.error).to.equal('NONE');
@@ -23,7 +23,7 @@ describe('ShardActor', () => {
     expect(harness.states.at(-1)).to.deep.equal(['g', 'Stable']);
   });
 
-  it('an answer does not leave before its records are durable (BA-1)', async () => {
+  it('does not respond before the records are durable (BA-1)', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     log.hold();
     let responded = false;
@@ -42,7 +42,7 @@ describe('ShardActor', () => {
     expect(responded).to.equal(true);
   });
 
-  it('a describe shows what is committed, not what is on its way (BA-4)', async () => {
+  it('describes only committed state (BA-4)', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     await harness.heartbeat(joinHeartbeat('g', 'A'));
     log.hold();
@@ -60,7 +60,7 @@ describe('ShardActor', () => {
     expect(after?.members.map((member) => member.memberId)).to.deep.equal(['A', 'B']);
   });
 
-  it('an idle heartbeat does not wait for the joins of other groups, though they came first', async () => {
+  it('processes an idle heartbeat ahead of earlier joins to other groups', async () => {
     let passedMs = 0;
     const clock = new (class extends ManualClock {
       override monotonicMs(): number {
@@ -81,7 +81,7 @@ describe('ShardActor', () => {
     expect(harness.assignor.runs - before).to.equal(20);
   });
 
-  it('a heartbeat is not taken before what came earlier of its own group', async () => {
+  it('processes the requests of one group in order', async () => {
     const { harness } = await harnessOnFaultyLog({ shardCount: 1 });
     const { memberEpoch } = await harness.heartbeat(joinHeartbeat('g', 'A'));
     const leave = { ...idleHeartbeat('g', 'A', -1) };
@@ -94,7 +94,7 @@ describe('ShardActor', () => {
     expect([left.error, heartbeat.error]).to.deep.equal(['NONE', 'UNKNOWN_MEMBER_ID']);
   });
 
-  it('all that a turn decides in a shard goes to its log together', async () => {
+  it('writes all decisions of a tick in one append', async () => {
     const { harness, log } = await harnessOnFaultyLog({ shardCount: 1 });
     harness.assignor.hold();
     const before = log.appendCount;
@@ -105,7 +105,7 @@ describe('ShardActor', () => {
     expect(log.appendCount - before).to.equal(1);
   });
 
-  it('a target does not wait for its reasons, and the journal tells it when they are there', async () => {
+  it('installs a target immediately and journals it when its analysis finishes', async () => {
     const { harness } = await harnessOnFaultyLog();
     const figures = { moved: 1 } as QualityMetrics;
     const reasons = { forActives: () => () => undefined, forStandbys: () => () => undefined };
@@ -127,7 +127,7 @@ describe('ShardActor', () => {
     expect(harness.router.view('g')?.transient.targetQuality).to.equal(undefined);
   });
 
-  it('an idle heartbeat of another group does not wait for a write on its way', async () => {
+  it('does not make an idle heartbeat wait for the write of another group', async () => {
     const { harness, log } = await harnessOnFaultyLog({ shardCount: 1 });
     const first = await harness.heartbeat(joinHeartbeat('one', 'A'));
     await harness.heartbeat(joinHeartbeat('two', 'B'));
@@ -144,7 +144,7 @@ describe('ShardActor', () => {
     await harness.clock.settle();
   });
 
-  it('a group that is no more is forgotten by the assignor, one without members is not (GS-4)', async () => {
+  it('drops the assignor cache of a deleted group but not of an empty one (GS-4)', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     const { memberEpoch } = await harness.heartbeat(joinHeartbeat('g', 'A'));
     await harness.heartbeat({ ...idleHeartbeat('g', 'A', memberEpoch), memberEpoch: -1 });
@@ -156,7 +156,7 @@ describe('ShardActor', () => {
     expect(harness.assignor.forgotten).to.deep.equal(['g']);
   });
 
-  it('a session that runs out removes the member, a heartbeat in time keeps it (FENCE-1, TMR-1)', async () => {
+  it('removes a member only when its session expires without a heartbeat (FENCE-1, TMR-1)', async () => {
     const { harness } = await harnessOnFaultyLog();
     const response = await harness.heartbeat(joinHeartbeat('g', 'A'));
     await harness.clock.pass(40_000);
@@ -172,7 +172,7 @@ describe('ShardActor', () => {
     expect(harness.router.view('g')?.group.state).to.equal('Empty');
   });
 
-  it('a member that keeps a task past its rebalance timeout is removed, heard of or not (REC-11, E13)', async () => {
+  it('removes a heartbeating member that misses its rebalance timeout (REC-11, E13)', async () => {
     const { harness } = await harnessOnFaultyLog();
     const first = await harness.heartbeat(joinHeartbeat('g', 'A'));
     await harness.heartbeat(acknowledge('g', 'A', first));
@@ -199,7 +199,7 @@ describe('ShardActor', () => {
     expect(activeTasks).to.deep.equal(ALL_INPUT_TASKS);
   });
 
-  it('a member that is heard of keeps its place, and nobody else is made a member (TMR-1)', async () => {
+  it('extends the session of a known member and ignores unknown members and groups (TMR-1)', async () => {
     const { harness } = await harnessOnFaultyLog();
     const { sessionTimeoutMs } = harness.settings;
     await harness.heartbeat(joinHeartbeat('g', 'A'));
@@ -215,7 +215,7 @@ describe('ShardActor', () => {
     expect(harness.router.view('g')?.group.members.size).to.equal(0);
   });
 
-  it('timers run again after a restart (LOAD-1)', async () => {
+  it('restarts session timers after a load (LOAD-1)', async () => {
     const { harness, memory } = await harnessOnFaultyLog();
     await harness.heartbeat(joinHeartbeat('g', 'A'));
     const restarted = await new Harness({ recordLog: memory, compute: assignDirectly }).start();
@@ -226,7 +226,7 @@ describe('ShardActor', () => {
     expect(restarted.router.view('g')?.group.state).to.equal('Empty');
   });
 
-  it('a full mailbox is answered with an error that clients retry', async () => {
+  it('returns a retriable error when the mailbox is full', async () => {
     const { harness } = await harnessOnFaultyLog({ mailboxMax: 2, shardCount: 1 });
     const client = { clientId: 'c', clientHost: '/1', apiVersion: 1 };
     const responses = ['A', 'B', 'C'].map((member) =>
@@ -237,7 +237,7 @@ describe('ShardActor', () => {
     await harness.settle(Promise.all(responses));
   });
 
-  it('before the load 14, after the close 16 (BA-11)', async () => {
+  it('returns COORDINATOR_LOAD_IN_PROGRESS before loading and NOT_COORDINATOR once closed (BA-11)', async () => {
     const harness = new Harness({ recordLog: new MemoryLog(), compute: assignDirectly });
     expect((await harness.heartbeat(joinHeartbeat('g', 'A'))).error).to.equal(
       'COORDINATOR_LOAD_IN_PROGRESS',
@@ -249,7 +249,7 @@ describe('ShardActor', () => {
     expect((await harness.heartbeat(joinHeartbeat('g', 'A'))).error).to.equal('NOT_COORDINATOR');
   });
 
-  it('the journal tells what was decided and why', async () => {
+  it('writes an explanation in every journal entry', async () => {
     const { harness } = await harnessOnFaultyLog();
     await harness.heartbeat(joinHeartbeat('g', 'A'));
     expect(harness.journal.length).to.be.greaterThan(0);

@@ -16,9 +16,9 @@ const storeProcess = fileURLToPath(
 );
 const SHARDS = 8;
 
-/** Kills a storm with SIGKILL once it has said `lineCount` lines; gives all it said, by shard the last epoch. */
+/** Kills a writer after `lineCount` appends and returns each shard's last acknowledged epoch. */
 async function killWriter(folder: string, lineCount: number): Promise<ReadonlyMap<number, number>> {
-  const child = spawn(process.execPath, [storeProcess, 'storm', folder, String(SHARDS)], {
+  const child = spawn(process.execPath, [storeProcess, 'append', folder, String(SHARDS)], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const exited = once(child, 'exit');
@@ -40,7 +40,7 @@ async function loadRecords(folder: string, shard: number): Promise<GroupRecord[]
   await new LevelLog(keyValues, promptly).load(
     shard,
     (record) => records.push(record),
-    () => expect.fail('no unknown records here'),
+    () => expect.fail('unexpected record type'),
   );
   await keyValues.close();
   return records;
@@ -52,8 +52,8 @@ function epochsOf(records: readonly GroupRecord[]): number[] {
   );
 }
 
-describe('LevelLog and the end of its process', () => {
-  it('keeps every append it answered, and batches whole, through ten kills (BA-1)', () =>
+describe('LevelLog after a process crash', () => {
+  it('keeps every acknowledged append and no partial batch across ten kills (BA-1)', () =>
     inTemporaryFolder(async (folder) => {
       for (const lineCount of [1, 2, 3, 10, 47, 100, 333, 400, 901, 1000]) {
         const acknowledged = await killWriter(folder, lineCount);
@@ -67,20 +67,20 @@ describe('LevelLog and the end of its process', () => {
     })).timeout(60_000);
 });
 
-describe('LevelKeyValues and a write that the disk refuses', () => {
-  it('keeps what it answered before and after, and nothing of what it refused (BA-3)', function () {
+describe('LevelKeyValues at the file size limit', () => {
+  it('keeps the acknowledged writes and discards the failed one (BA-3)', function () {
     if (process.platform === 'win32') this.skip();
     return inTemporaryFolder(async (folder) => {
-      const command = `ulimit -f 100; exec "${process.execPath}" "${storeProcess}" starve "${folder}"`;
+      const command = `ulimit -f 100; exec "${process.execPath}" "${storeProcess}" fill "${folder}"`;
       const { stdout } = await promisify(execFile)('sh', ['-c', command]);
       const lines = stdout.trim().split('\n');
-      const failures = lines.filter((line) => line.startsWith('lost'));
+      const failures = lines.filter((line) => line.startsWith('failed'));
       expect(failures).to.have.length(1);
       expect(lines.slice(-4).map((line) => line.split(' ')[0])).to.deep.equal([
-        'lost',
-        'kept',
-        'kept',
-        'kept',
+        'failed',
+        'stored',
+        'stored',
+        'stored',
       ]);
       const last = Number(lines.at(-1)?.split(' ')[1]);
       expect(epochsOf(await loadRecords(folder, 0))).to.deep.equal([last]);

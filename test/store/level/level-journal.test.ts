@@ -36,7 +36,7 @@ async function setUp(options: { bounds?: JournalBounds; keyValues?: KeyValues } 
   return { clock, log, journal, epochs };
 }
 
-/** All that the journal keeps under its two prefixes, in entries and in bytes of keys and values. */
+/** Counts the stored journal entries and index entries. */
 async function contents(keyValues: KeyValues): Promise<{ entries: number; order: number }> {
   const count = async (prefix: number) => {
     let total = 0;
@@ -47,7 +47,7 @@ async function contents(keyValues: KeyValues): Promise<{ entries: number; order:
 }
 
 describe('LevelJournal', () => {
-  it('read() gives whole entries of one group, the newest, oldest first', async () => {
+  it('read() returns the latest entries of a group, oldest first', async () => {
     const { journal } = await setUp();
     for (const epoch of [1, 2, 3]) {
       journal.write(entry('g', epoch));
@@ -60,7 +60,7 @@ describe('LevelJournal', () => {
     expect(await journal.read('none', { limit: 2 })).to.deep.equal([]);
   });
 
-  it('read() goes on after a sequence', async () => {
+  it('read() continues after a given sequence', async () => {
     const { journal } = await setUp();
     for (const epoch of [1, 2, 3, 4]) journal.write(entry('g', epoch));
     expect(await journal.read('g', { limit: 2, after: 0 })).to.deep.equal([
@@ -70,14 +70,14 @@ describe('LevelJournal', () => {
     expect(await journal.read('g', { limit: 2, after: 3 })).to.deep.equal([]);
   });
 
-  it('keeps apart groups whose names begin alike or are empty', async () => {
+  it('separates groups whose ids are empty or share a prefix', async () => {
     const { journal, epochs } = await setUp();
     const names = ['', 'a', 'aa', 'a\u0000', 'ä', 'a'.repeat(300)];
     for (const [index, name] of names.entries()) journal.write(entry(name, index));
     for (const [index, name] of names.entries()) expect(await epochs(name)).to.deep.equal([index]);
   });
 
-  it('write() writes nothing itself; the entries of a tenth of a second go down together, unsynced', async () => {
+  it('buffers entries for 100 ms and writes them together without sync', async () => {
     const keyValues = new ScriptedKeyValues();
     const { clock, journal } = await setUp({ keyValues });
     journal.write(entry('g', 1));
@@ -89,7 +89,7 @@ describe('LevelJournal', () => {
     expect((await contents(keyValues)).entries).to.equal(2);
   });
 
-  it('writes entries that come while others are written', async () => {
+  it('writes entries that arrive during a flush', async () => {
     const keyValues = new ScriptedKeyValues();
     const { clock, journal } = await setUp({ keyValues });
     keyValues.hold();
@@ -102,17 +102,17 @@ describe('LevelJournal', () => {
     expect((await contents(keyValues)).entries).to.equal(2);
   });
 
-  it('writes much in parts, so that none holds the event loop for long', async () => {
+  it('splits a large flush into several writes', async () => {
     const keyValues = new ScriptedKeyValues();
     const { journal, epochs } = await setUp({ keyValues });
     for (let epoch = 0; epoch < 600; epoch++) journal.write(entry('g', epoch));
     await journal.flush();
-    // Of each entry itself and its age, and once the totals.
+    // Each write has two keys per entry (the entry and its index) and one for the totals.
     expect(keyValues.writes.map(({ changes }) => changes.length)).to.deep.equal([501, 501, 201]);
     expect(await epochs('g')).to.deep.equal(Array.from({ length: 600 }, (_, epoch) => epoch));
   });
 
-  it('prunes more than it writes when its bounds have become narrower, never all at once', async () => {
+  it('prunes gradually after the size limit is lowered', async () => {
     const keyValues = new ScriptedKeyValues();
     const before = await setUp({ keyValues });
     for (let epoch = 0; epoch < 120; epoch++) before.journal.write(entry('g', epoch));
@@ -131,7 +131,7 @@ describe('LevelJournal', () => {
     expect(journal.bytes).to.be.within(1, 2_000);
   });
 
-  it('drops with one warning what is more than can be written, and says when it is over', async () => {
+  it('drops entries with one warning when the buffer is full, and logs the recovery', async () => {
     const keyValues = new ScriptedKeyValues();
     const { log, journal, epochs } = await setUp({ keyValues });
     for (let epoch = 0; epoch < 10_003; epoch++) journal.write(entry('g', epoch));
@@ -139,14 +139,14 @@ describe('LevelJournal', () => {
     expect(log.lines).to.deep.equal([
       {
         level: 'warn',
-        fields: { reason: 'more than can be written' },
-        text: 'Journal entries are dropped',
+        fields: { reason: 'the write buffer is full' },
+        text: 'Dropping journal entries',
       },
-      { level: 'info', fields: { dropped: 3 }, text: 'Journal is kept again' },
+      { level: 'info', fields: { dropped: 3 }, text: 'Journal writes resumed' },
     ]);
   });
 
-  it('drops with one warning what the store refuses, and goes on', async () => {
+  it('drops entries with one warning when writes fail, and recovers', async () => {
     const keyValues = new ScriptedKeyValues();
     const { log, journal, epochs } = await setUp({ keyValues });
     keyValues.failNext(2);
@@ -156,8 +156,8 @@ describe('LevelJournal', () => {
     }
     expect(await epochs('g')).to.deep.equal([3]);
     expect(log.lines.map(({ level, text }) => [level, text])).to.deep.equal([
-      ['warn', 'Journal entries are dropped'],
-      ['info', 'Journal is kept again'],
+      ['warn', 'Dropping journal entries'],
+      ['info', 'Journal writes resumed'],
     ]);
   });
 
@@ -194,7 +194,7 @@ describe('LevelJournal', () => {
     expect(await epochs('g')).to.deep.equal([2, 3]);
   });
 
-  it('goes on after a restart: sequence, size and pruning', () =>
+  it('continues its sequence, size and pruning after a restart', () =>
     inTemporaryFolder(async (folder) => {
       const bounds = { ...LARGE_BOUNDS, bytesMax: 2_000 };
       let sequence = -1;
@@ -211,7 +211,7 @@ describe('LevelJournal', () => {
       }
     }));
 
-  it('close() writes what waits and takes no more', async () => {
+  it('close() flushes the buffer and ignores later entries', async () => {
     const keyValues = new ScriptedKeyValues();
     const { journal } = await setUp({ keyValues });
     journal.write(entry('g', 1));

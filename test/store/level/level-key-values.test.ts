@@ -25,29 +25,29 @@ async function openError(folder: string, shardCount: number): Promise<[string, s
 }
 
 describe('LevelKeyValues.open()', () => {
-  it('makes a folder, parents included, and finds what was written in it', () =>
+  it('creates the folder and its parents, and keeps data across a reopen', () =>
     inTemporaryFolder(async (parent) => {
       const folder = join(parent, 'deep', 'down');
       const key = Buffer.of(0x10, 1);
       const first = await LevelKeyValues.open({ folder, shardCount: 50 });
-      await first.write([{ type: 'put', key, value: Buffer.from('kept') }], { sync: true });
+      await first.write([{ type: 'put', key, value: Buffer.from('stored') }], { sync: true });
       await first.close();
       const second = await LevelKeyValues.open({ folder, shardCount: 50 });
-      expect((await second.get(key))?.toString()).to.equal('kept');
+      expect((await second.get(key))?.toString()).to.equal('stored');
       await second.close();
     }));
 
-  it('refuses by name a folder of another number of shards (LG-2)', () =>
+  it('rejects a store with a different shard count (LG-2)', () =>
     inTemporaryFolder(async (folder) => {
       await (await LevelKeyValues.open({ folder, shardCount: 50 })).close();
       expect(await openError(folder, 12)).to.deep.equal([
         'wrongShardCount',
-        `Open the store in ${folder}: it was made with offsets.topic.num.partitions=50, not 12`,
+        `Cannot open the store in ${folder}: it was created with offsets.topic.num.partitions=50, not 12. Restore the setting or use a different --data-dir.`,
       ]);
       await (await LevelKeyValues.open({ folder, shardCount: 50 })).close();
     }));
 
-  it('refuses by name a newer format', () =>
+  it('rejects a store with a newer format', () =>
     inTemporaryFolder(async (folder) => {
       const store = await LevelKeyValues.open({ folder, shardCount: 50 });
       const value = Buffer.from('{"format":2,"shards":50}');
@@ -55,37 +55,37 @@ describe('LevelKeyValues.open()', () => {
       await store.close();
       expect(await openError(folder, 50)).to.deep.equal([
         'newerFormat',
-        `Open the store in ${folder}: its format is 2, this build knows up to 1`,
+        `Cannot open the store in ${folder}: it has format version 2, but this build supports up to 1. Upgrade Headgate.`,
       ]);
     }));
 
-  it('refuses a database of somebody else and leaves it as it is', () =>
+  it('rejects the database of another application without changing it', () =>
     inTemporaryFolder(async (folder) => {
       const other = new ClassicLevel(folder);
       await other.put('key', 'theirs');
       await other.close();
       expect(await openError(folder, 50)).to.deep.equal([
         'foreign',
-        `Open the store in ${folder}: it holds other data`,
+        `Cannot open the store in ${folder}: it is not a Headgate store. Use a different --data-dir.`,
       ]);
       await other.open();
       expect(await other.keys().all()).to.deep.equal(['key']);
       await other.close();
     }));
 
-  it('refuses a path that is a file', () =>
+  it('rejects a path that is a file', () =>
     inTemporaryFolder(async (parent) => {
       const file = join(parent, 'file');
       await writeFile(file, 'not a folder');
       expect((await openError(file, 50))[0]).to.equal('unreadable');
     }));
 
-  it('refuses a folder that another process holds, until that lets go', () =>
+  it('rejects a folder while another process has it locked', () =>
     inTemporaryFolder(async (folder) => {
       const store = await LevelKeyValues.open({ folder, shardCount: 50 });
       const whileHeld = await run(process.execPath, [storeProcess, 'open', folder]);
       expect(whileHeld.stdout).to.equal(
-        `locked Open the store in ${folder}: it is in use by another process (--data-dir)\n`,
+        `locked Cannot open the store in ${folder}: it is in use by another process (--data-dir)\n`,
       );
       await store.close();
       const afterwards = await run(process.execPath, [storeProcess, 'open', folder]);
@@ -94,7 +94,7 @@ describe('LevelKeyValues.open()', () => {
 });
 
 describe('LevelKeyValues.scan()', () => {
-  it('gives few entries at a time, so that whoever makes records of them lets others in between', () =>
+  it('returns small chunks so that the caller does not block the event loop', () =>
     inTemporaryFolder(async (folder) => {
       const store = await LevelKeyValues.open({ folder, shardCount: 50 });
       const changes: Change[] = Array.from({ length: 250 }, (_, nth) => ({
@@ -115,7 +115,7 @@ describe('LevelKeyValues.write()', () => {
     ['many changes', 1_001, 1, 2],
     ['large changes', 5, 300 * 1024, 2],
   ] as const) {
-    it(`makes ${label} some at a time, lets others have the event loop in between, and writes all`, () =>
+    it(`yields to the event loop while writing ${label}`, () =>
       inTemporaryFolder(async (folder) => {
         let yields = 0;
         const clock: Pick<Clock, 'after' | 'soon'> = {
@@ -143,11 +143,11 @@ describe('LevelKeyValues.write()', () => {
       }));
   }
 
-  it('goes on failing when the folder was taken away, and does not make an empty store there', () =>
+  it('keeps failing after the folder is deleted instead of creating an empty store', () =>
     inTemporaryFolder(async (parent) => {
       const folder = join(parent, 'store');
       const store = await LevelKeyValues.open({ folder, shardCount: 50 });
-      // More than the engine keeps in one file of its log: it has to begin another.
+      // Large values force LevelDB to create a new log file, which fails without the folder.
       const value = Buffer.alloc(3 * 1024 * 1024);
       const write = () =>
         store.write([{ type: 'put', key: Buffer.of(0x10), value }], { sync: true });

@@ -13,7 +13,7 @@ import { rejectionOf } from '../../support/rejection-of.ts';
 import { batchOf, epochRecord } from '../../support/store/group-records.ts';
 import { ScriptedKeyValues } from '../../support/store/scripted-key-values.ts';
 
-/** Targets of as many members, in the order of their keys, each of so many tasks. */
+/** Builds target records for `count` members in key order, each with `tasks` tasks. */
 function targetRecords(count: number, tasks = 1): TargetMemberRecord[] {
   return Array.from({ length: count }, (_, nth) => ({
     type: 'targetMember',
@@ -30,13 +30,13 @@ function targetOf(partitions: readonly number[]): TasksByRole {
 function setUp(bounds: Partial<LevelLogBounds> = {}, clock: Pick<Clock, 'soon'> = promptly) {
   const keyValues = new ScriptedKeyValues();
   const log = new LevelLog(keyValues, clock, { ...defaultLevelLogBounds, ...bounds });
-  /** Appends one record, gives `kept` or the name of the error. */
+  /** Appends one record and returns `stored` or the error name. */
   const append = (shard: number, epoch: number) =>
     log.append([batchOf(shard, epochRecord(`g${shard}`, epoch))]).then(
-      () => 'kept',
+      () => 'stored',
       (error: LogError) => error.error,
     );
-  /** The epoch kept for a shard. */
+  /** Loads the epochs stored for a shard. */
   const epochOf = async (shard: number) => {
     const epochs: number[] = [];
     const onRecord = (record: GroupRecord) => {
@@ -48,11 +48,11 @@ function setUp(bounds: Partial<LevelLogBounds> = {}, clock: Pick<Clock, 'soon'> 
   return { keyValues, log, append, epochOf };
 }
 
-/** Until the write that the first append began is under way. */
+/** Waits one event loop iteration, after which a queued append has started its write. */
 const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('LevelLog.append()', () => {
-  it('writes what all shards append in one turn in one synced write', async () => {
+  it('combines the appends of all shards in one tick into one synced write', async () => {
     const { keyValues, append } = setUp();
     await Promise.all([append(1, 1), append(2, 1), append(3, 1)]);
     expect(keyValues.writes.map(({ changes, sync }) => [changes.length, sync])).to.deep.equal([
@@ -60,7 +60,7 @@ describe('LevelLog.append()', () => {
     ]);
   });
 
-  it('writes what comes while a write is under way in the next one', async () => {
+  it('combines the appends made during a write into the next write', async () => {
     const { keyValues, append } = setUp();
     keyValues.hold();
     const first = append(1, 1);
@@ -71,7 +71,7 @@ describe('LevelLog.append()', () => {
     expect(keyValues.writes.map(({ changes }) => changes.length)).to.deep.equal([1, 99]);
   });
 
-  it('parts what is more than one write takes, in order', async () => {
+  it('splits appends that exceed the write size limit, preserving their order', async () => {
     const probe = setUp();
     await probe.append(1, 1);
     const change = probe.keyValues.writes[0]?.changes[0];
@@ -83,7 +83,7 @@ describe('LevelLog.append()', () => {
     expect(await epochOf(1)).to.deep.equal([5]);
   });
 
-  it('fails all of a failed write and what is queued for its shards, and no other (BA-3)', async () => {
+  it('fails the appends of a failed write and the queued appends of those shards only (BA-3)', async () => {
     const { keyValues, append, epochOf } = setUp();
     keyValues.hold();
     keyValues.failNext();
@@ -97,47 +97,47 @@ describe('LevelLog.append()', () => {
     ]);
     expect(await Promise.all(queued)).to.deep.equal([
       'KAFKA_STORAGE_ERROR',
-      'kept',
+      'stored',
       'KAFKA_STORAGE_ERROR',
       'KAFKA_STORAGE_ERROR',
     ]);
-    expect(await append(1, 4)).to.equal('kept');
+    expect(await append(1, 4)).to.equal('stored');
     expect([await epochOf(1), await epochOf(2), await epochOf(3)]).to.deep.equal([[4], [], [1]]);
   });
 
-  it('starts afresh for a call made when the rejection is delivered', async () => {
+  it('accepts an append made as soon as the rejection is delivered', async () => {
     const { keyValues, append, epochOf } = setUp();
     keyValues.failNext();
     const outcomes = await append(1, 1).then(async (first) => [first, await append(1, 2)]);
-    expect(outcomes).to.deep.equal(['KAFKA_STORAGE_ERROR', 'kept']);
+    expect(outcomes).to.deep.equal(['KAFKA_STORAGE_ERROR', 'stored']);
     expect(await epochOf(1)).to.deep.equal([2]);
   });
 
-  it('refuses one that is too large, and what stands behind it (BA-5)', async () => {
+  it('rejects an oversized batch and the queued appends of its shard (BA-5)', async () => {
     const { log, append, epochOf } = setUp({ batchBytesMax: 100 });
     const large = rejectionOf(log.append([batchOf(1, epochRecord('g'.repeat(100), 1))]));
     const outcomes = await Promise.all([append(1, 2), append(2, 1)]);
     expect(await large)
       .to.be.instanceOf(LogError)
       .with.property('error', 'MESSAGE_TOO_LARGE');
-    expect(outcomes).to.deep.equal(['MESSAGE_TOO_LARGE', 'kept']);
+    expect(outcomes).to.deep.equal(['MESSAGE_TOO_LARGE', 'stored']);
     expect(await epochOf(1)).to.deep.equal([]);
   });
 
-  it('admit() refuses what could never be written, before it joins others', async () => {
+  it('admit() rejects an oversized batch without affecting other appends', async () => {
     const { log, append } = setUp({ batchBytesMax: 100 });
     const batch = batchOf(1, epochRecord('g'.repeat(100), 1));
     expect(() => log.admit(batch))
       .to.throw(LogError)
       .with.property('error', 'MESSAGE_TOO_LARGE');
-    expect(await append(1, 2)).to.equal('kept');
+    expect(await append(1, 2)).to.equal('stored');
   });
 
   for (const [label, records, expectedYields] of [
     ['many targets', targetRecords(1_000), 10],
     ['large targets', targetRecords(20, 20_000), 5],
   ] as const) {
-    it(`makes ${label} some at a time, and lets others have the event loop in between`, async () => {
+    it(`yields to the event loop while encoding ${label}`, async () => {
       const scheduled: (() => void)[] = [];
       const { keyValues, log } = setUp({}, { soon: (callback) => scheduled.push(callback) });
       const appended = log.append([batchOf(1, ...records)]);
@@ -161,7 +161,7 @@ describe('LevelLog.append()', () => {
     });
   }
 
-  it('fails targets that have no form on disk, what stands behind them, and no other (BA-3)', async () => {
+  it('fails an unencodable target and the later appends of its shard only (BA-3)', async () => {
     const { log, append, epochOf } = setUp();
     const bad = targetRecords(200).map((record, nth) =>
       nth < 199 ? record : { ...record, value: targetOf([2 ** 40]) },
@@ -169,35 +169,35 @@ describe('LevelLog.append()', () => {
     const before = append(1, 1);
     const failed = rejectionOf(log.append([batchOf(1, ...bad)]));
     const others = [append(1, 2), append(2, 1)];
-    expect(await before).to.equal('kept');
+    expect(await before).to.equal('stored');
     expect(await failed)
       .to.be.instanceOf(LogError)
       .with.property('error', 'UNKNOWN_SERVER_ERROR');
-    expect(await Promise.all(others)).to.deep.equal(['UNKNOWN_SERVER_ERROR', 'kept']);
+    expect(await Promise.all(others)).to.deep.equal(['UNKNOWN_SERVER_ERROR', 'stored']);
     expect([await epochOf(1), await epochOf(2)]).to.deep.equal([[1], [1]]);
   });
 
-  it('admit() refuses a row of targets that could be too large, before any is made (BA-5)', () => {
+  it('admit() rejects targets whose estimated size exceeds the limit (BA-5)', () => {
     const { log } = setUp({ batchBytesMax: 10_000 });
     expect(() => log.admit(batchOf(1, ...targetRecords(1_000))))
       .to.throw(LogError)
       .with.property('error', 'MESSAGE_TOO_LARGE');
   });
 
-  it('refuses with an error that clients retry when too much waits, and recovers', async () => {
+  it('rejects with a retriable error while the queue is full, and recovers', async () => {
     const { keyValues, append, epochOf } = setUp({ queuedBytesMax: 100 });
     keyValues.hold();
     const outcomes = Array.from({ length: 20 }, (_, index) => append(index, 1));
     await nextIteration();
     keyValues.release();
     const results = await Promise.all(outcomes);
-    expect(new Set(results)).to.deep.equal(new Set(['kept', 'NOT_ENOUGH_REPLICAS']));
-    expect(results.indexOf('NOT_ENOUGH_REPLICAS')).to.be.greaterThan(results.lastIndexOf('kept'));
-    expect(await append(19, 2)).to.equal('kept');
+    expect(new Set(results)).to.deep.equal(new Set(['stored', 'NOT_ENOUGH_REPLICAS']));
+    expect(results.indexOf('NOT_ENOUGH_REPLICAS')).to.be.greaterThan(results.lastIndexOf('stored'));
+    expect(await append(19, 2)).to.equal('stored');
     expect(await epochOf(19)).to.deep.equal([2]);
   });
 
-  it('refuses a record that cannot be written (SC-10)', async () => {
+  it('rejects a record that cannot be encoded (SC-10)', async () => {
     const { log, append } = setUp();
     const tasks = { active: [], standby: [], warmup: [] };
     const record: GroupRecord = {
@@ -214,19 +214,19 @@ describe('LevelLog.append()', () => {
     };
     const error = await rejectionOf(log.append([batchOf(1, record)]));
     expect(error).to.be.instanceOf(LogError).with.property('error', 'UNKNOWN_SERVER_ERROR');
-    expect(await append(1, 1)).to.equal('kept');
+    expect(await append(1, 1)).to.equal('stored');
   });
 });
 
 describe('LevelLog.close()', () => {
-  it('waits for the appends already called', async () => {
+  it('waits for pending appends', async () => {
     const { log, append } = setUp();
     const order: string[] = [];
     const appended = append(1, 1).then((outcome) => order.push(outcome));
     await log.close();
     order.push('closed');
     await appended;
-    expect(order).to.deep.equal(['kept', 'closed']);
+    expect(order).to.deep.equal(['stored', 'closed']);
   });
 });
 
@@ -234,7 +234,7 @@ describe('LevelLog.load()', () => {
   const keyOfType = (recordType: number) =>
     keyOf(prefixes.records, uint16Key(1), uint16Key(recordType), Buffer.from([0, 1, 0x67]));
 
-  it('tells of records of unknown types and goes on (LG-6)', async () => {
+  it('reports and skips records of unknown types (LG-6)', async () => {
     const { keyValues, log, append } = setUp();
     await append(1, 7);
     const value = Buffer.from([0, 0]);
@@ -255,7 +255,7 @@ describe('LevelLog.load()', () => {
     ['a known record that does not parse', 17, [0, 0, 1]],
     ['a known record of an unsupported version', 17, [0, 9, 0, 0, 0, 1]],
   ] as const) {
-    it(`rejects for ${label} (LG-6)`, async () => {
+    it(`rejects ${label} (LG-6)`, async () => {
       const { keyValues, log } = setUp();
       await keyValues.write(
         [{ type: 'put', key: keyOfType(recordType), value: Buffer.from(value) }],
@@ -269,7 +269,7 @@ describe('LevelLog.load()', () => {
         ),
       );
       expect(error).to.be.instanceOf(LogError).with.property('error', 'KAFKA_STORAGE_ERROR');
-      expect(String(error)).to.match(/Load shard 1: /);
+      expect(String(error)).to.match(/Cannot load shard 1: /);
     });
   }
 });

@@ -17,18 +17,15 @@ const KEY = Buffer.of(0x10, 1);
 const put = (text: string) => [{ type: 'put', key: KEY, value: Buffer.from(text) }] as const;
 
 type Faults = {
-  /** How often reads of what was there before fail. */
+  /** How many reads of the previous values fail. */
   readonly readsFailing?: number;
-  /** How often what was there before cannot be written. */
+  /** How many undo writes fail. */
   readonly undosFailing?: number;
-  /** Is waited for before what was there before is written. */
+  /** Awaited before the undo write. */
   readonly beforeUndo?: () => Promise<void>;
 };
 
-/**
- * Lets the next write of the engine fail, and comes up with it after all when the folder is opened again, as LevelDB
- * may.
- */
+/** Makes the next LevelDB write fail and then reappear on reopening, as a real one can. */
 async function withFailingEngine(
   { readsFailing = 0, undosFailing = 0, beforeUndo = async () => undefined }: Faults,
   work: () => Promise<void>,
@@ -49,14 +46,14 @@ async function withFailingEngine(
       };
     }
     chained.write = async () => {
-      if (nth <= undosFailing) throw new Error('told to fail');
+      if (nth <= undosFailing) throw new Error('injected failure');
       await beforeUndo();
       await write();
     };
     return chained;
   };
   engine.getMany = async function (this: typeof engine, ...args) {
-    if (readsToFail-- > 0) throw new Error('told to fail');
+    if (readsToFail-- > 0) throw new Error('injected failure');
     return getMany.apply(this, args);
   };
   engine.open = async function (this: typeof engine) {
@@ -81,7 +78,7 @@ async function readAfterReopen(folder: string): Promise<string | undefined> {
 
 describe('LevelKeyValues after a failed write', () => {
   for (const readsFailing of [0, 1]) {
-    it(`puts back what was there and goes on, ${readsFailing} reads failing`, () =>
+    it(`restores the previous values and continues after ${readsFailing} failed reads`, () =>
       inTemporaryFolder(async (folder) => {
         const store = await LevelKeyValues.open({ folder, shardCount: 50 });
         await store.write(put('first'), { sync: true });
@@ -99,7 +96,7 @@ describe('LevelKeyValues after a failed write', () => {
       }));
   }
 
-  it('reads nothing of it while it is being undone', () =>
+  it('fails reads during the repair instead of exposing the failed write', () =>
     inTemporaryFolder(async (folder) => {
       const store = await LevelKeyValues.open({ folder, shardCount: 50 });
       await store.write(put('first'), { sync: true });
@@ -118,7 +115,7 @@ describe('LevelKeyValues after a failed write', () => {
       expect(read).to.deep.equal(['failed', 'failed', 'next']);
     }));
 
-  it('tries again when it cannot be undone, and lets go of the folder meanwhile', () =>
+  it('releases the lock after a failed repair and retries on the next write', () =>
     inTemporaryFolder(async (folder) => {
       const store = await LevelKeyValues.open({ folder, shardCount: 50 });
       await store.write(put('first'), { sync: true });
@@ -126,14 +123,14 @@ describe('LevelKeyValues after a failed write', () => {
       await withFailingEngine({ undosFailing: 1 }, async () => {
         await rejectionOf(store.write(put('lost'), { sync: true }));
         const rejected = await rejectionOf(store.write(other, { sync: true }));
-        expect(String(rejected)).to.match(/Repair the store in .*: told to fail$/);
+        expect(String(rejected)).to.match(/Cannot repair the store in .*: injected failure$/);
         await store.write(other, { sync: true });
         expect((await store.get(KEY))?.toString()).to.equal('first');
         await store.close();
       });
     }));
 
-  it('lets nothing of it come back when it is closed before the next write', () =>
+  it('repairs on close so that the failed write does not reappear', () =>
     inTemporaryFolder(async (folder) => {
       const store = await LevelKeyValues.open({ folder, shardCount: 50 });
       await store.write(put('first'), { sync: true });

@@ -11,28 +11,28 @@ async function openError(folder: string): Promise<string> {
   return thrown instanceof Error ? `${thrown.name}: ${thrown.message}` : String(thrown);
 }
 
-describe('LevelKeyValues.open() of a folder that cannot be had', () => {
-  it('says that a file is in the way, also further up', () =>
+describe('LevelKeyValues.open() with an unusable folder', () => {
+  it('reports that the path or one of its ancestors is a file', () =>
     inTemporaryFolder(async (parent) => {
       const file = join(parent, 'file');
       await writeFile(file, 'not a folder');
       for (const folder of [file, join(file, 'deep', 'down')]) {
         expect(await openError(folder)).to.equal(
-          `StoreError: Open the store in ${folder}: ${file} is a file, not a folder`,
+          `StoreError: Cannot open the store in ${folder}: ${file} is a file, not a folder`,
         );
       }
     }));
 
-  it('ends where the system makes no folders', async function () {
+  it('fails instead of hanging on a file system that cannot create folders', async function () {
     if (process.platform !== 'linux') this.skip();
-    const start = 'StoreError: Open the store in /proc/headgate/data: ';
+    const start = 'StoreError: Cannot open the store in /proc/headgate/data: ';
     expect(await openError('/proc/headgate/data')).to.match(new RegExp(`^${start}ENOENT`));
   });
 
-  it('gives up after 30 s', () =>
+  it('times out after 30 s', () =>
     inTemporaryFolder(async (folder) => {
       let waitedMs = 0;
-      // Falls due before the system could answer anything.
+      // This timer fires before any file system call can complete.
       const after = (delayMs: number, callback: () => void) => {
         waitedMs = delayMs;
         queueMicrotask(callback);
@@ -45,7 +45,7 @@ describe('LevelKeyValues.open() of a folder that cannot be had', () => {
         shardCount: 50,
         clock: { after, ...promptly },
       });
-      const message = `Open the store in ${file}: it was not open within 30000 ms`;
+      const message = `Cannot open the store in ${file}: timed out after 30000 ms`;
       expect(await rejectionOf(opening)).to.include({ fault: 'unreadable', message });
       expect(waitedMs).to.equal(30_000);
     }));

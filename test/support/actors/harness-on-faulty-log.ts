@@ -5,7 +5,7 @@ import { FaultyLog } from '../store/faulty-log.ts';
 import { MemoryLog } from '../store/memory-log.ts';
 import { Harness, type HarnessOptions } from './harness.ts';
 
-/** A started coordinator with topic `in` of four partitions, on a log in memory that fails when told. */
+/** Starts a harness on a {@link FaultyLog}, with a four-partition topic named `in`. */
 export async function harnessOnFaultyLog(options: Partial<HarnessOptions> = {}) {
   const memory = new MemoryLog();
   const log = new FaultyLog(memory);
@@ -18,7 +18,7 @@ export async function harnessOnFaultyLog(options: Partial<HarnessOptions> = {}) 
   return { harness, log, memory };
 }
 
-/** A member confirms the tasks it was just given. */
+/** Builds the heartbeat in which a member reports that it owns the tasks in `response`. */
 export function acknowledge(groupId: string, memberId: string, response: HeartbeatResponse) {
   return {
     ...idleHeartbeat(groupId, memberId, response.memberEpoch),
@@ -28,5 +28,5 @@ export function acknowledge(groupId: string, memberId: string, response: Heartbe
   };
 }
 
-/** All tasks of `in`. */
+/** The tasks for all four partitions of topic `in`. */
 export const ALL_INPUT_TASKS = [{ subtopologyId: '0', partitions: [0, 1, 2, 3] }];

@@ -34,7 +34,7 @@ import { subtopology, topology } from '../machines/topology-samples.ts';
 import { ManualClock } from '../manual-clock.ts';
 import { RecordingLogger } from '../recording-logger.ts';
 
-/** Topics that a test makes, grows and deletes by hand. */
+/** Topic metadata that the test controls. */
 export class FakeTopics implements TopicsPort {
   #topics = new Map<string, TopicMetadata>();
   #listeners: ((names: readonly string[]) => void)[] = [];
@@ -62,7 +62,7 @@ export class FakeTopics implements TopicsPort {
     return { version: this.#version, names: [...this.#topics.keys()].sort() };
   }
 
-  /** A topic with this many partitions; 0 deletes it. */
+  /** Creates or resizes a topic. A partition count of 0 deletes it. */
   set(name: string, partitionCount: number): void {
     const next = new Map(this.#topics);
     if (partitionCount === 0) next.delete(name);
@@ -78,16 +78,16 @@ export class FakeTopics implements TopicsPort {
   }
 }
 
-/** An assignor whose answers a test may hold back, let go, or turn into failures. */
+/** An assignor whose runs the test can pause, resume or fail. */
 export class ManualAssignor implements AssignorPort {
   readonly #compute: (problem: AssignmentProblem) => AssignmentResult;
   #held = false;
   #failNext: Error | undefined;
   #waiting: (() => void)[] = [];
   runs = 0;
-  /** Groups that it was told are no more. */
+  /** The group ids passed to `forget`. */
   readonly forgotten: string[] = [];
-  /** What runs say of themselves. */
+  /** The analysis to attach to each result. */
   analysis: PendingAnalysis | undefined;
 
   constructor(compute: (problem: AssignmentProblem) => AssignmentResult) {
@@ -102,7 +102,7 @@ export class ManualAssignor implements AssignorPort {
     this.#held = true;
   }
 
-  /** Lets the runs that wait finish, and those that follow. */
+  /** Completes the paused runs and stops pausing new ones. */
   release(): void {
     this.#held = false;
     for (const resume of this.#waiting.splice(0)) resume();
@@ -129,11 +129,11 @@ export class ManualAssignor implements AssignorPort {
   }
 }
 
-/** Searches topics made by hand; a test may hold results back, or have searches fail. */
+/** A pattern search over {@link FakeTopics} that the test can pause or fail. */
 export class FakePatterns implements PatternsPort {
   readonly #topics: FakeTopics;
   #waiting: (() => void)[] | undefined;
-  /** What was searched for, once for each search. */
+  /** The patterns of each search so far. */
   readonly searches: (readonly string[])[] = [];
   failure: string | undefined;
 
@@ -145,7 +145,7 @@ export class FakePatterns implements PatternsPort {
     this.#waiting = [];
   }
 
-  /** Lets the results that wait come back, and those that follow. */
+  /** Completes the paused searches and stops pausing new ones. */
   release(): void {
     for (const resume of this.#waiting ?? []) resume();
     this.#waiting = undefined;
@@ -160,7 +160,7 @@ export class FakePatterns implements PatternsPort {
     return result;
   }
 
-  /** What a search would come to now. */
+  /** Searches synchronously, without recording the search. */
   find(patterns: readonly string[]): PatternSearch {
     if (this.failure !== undefined) return { kind: 'failed', reason: this.failure };
     const { version, names } = this.#topics.list();
@@ -191,11 +191,11 @@ export type HarnessOptions = {
   readonly mailboxMax?: number;
   readonly clock?: ManualClock;
   readonly topics?: FakeTopics;
-  /** Called for each group of each commit, and for each group that a load found. */
+  /** Called for each group in a commit or a load. */
   readonly onCommit?: (groupId: string) => void;
 };
 
-/** The real shards and router between doubles: a clock that moves when told, topics made by hand, a log with faults. */
+/** Runs the real shards and router with test doubles for all of their ports. */
 export class Harness {
   readonly clock: ManualClock;
   readonly topics: FakeTopics;
@@ -265,12 +265,13 @@ export class Harness {
     return this;
   }
 
-  /** Waits for something that needs turns to end; time stands still. */
+  /** Runs all scheduled ticks without advancing time, and returns the promise's result. */
   async settle<T>(pending: Promise<T>): Promise<T> {
-    const unsettled = Symbol('gone');
+    const unsettled = Symbol('unsettled');
     await this.clock.settle();
     const first = await Promise.race([pending, Promise.resolve(unsettled)]);
-    if (first === unsettled) throw new Error('Not answered although nothing is left to do');
+    if (first === unsettled)
+      throw new Error('The promise is still pending after all scheduled work has run');
     return first as T;
   }
 
@@ -284,7 +285,7 @@ export const someClient: Client = { clientId: 'c', clientHost: '/127.0.0.1', api
 /** One subtopology that reads `in`. */
 const SIMPLE_TOPOLOGY = topology(subtopology('0', { sourceTopics: ['in'] }));
 
-/** A join of a member that lives in a process of its own. */
+/** Builds a join request. Each member gets its own process id. */
 export function joinHeartbeat(
   groupId: string,
   memberId: string,

@@ -1,7 +1,7 @@
 import type { RecordBatch, RecordLog } from '../../../actors/ports.ts';
 import { MemoryLog } from './memory-log.ts';
 
-/** A log that remembers which batches went down together, and takes nothing more once its process is dead. */
+/** Records the batches of each append. After `close`, appends hang, which simulates a crash. */
 export class AppendsLog implements RecordLog {
   readonly appends: (readonly RecordBatch[])[] = [];
   readonly #memory: MemoryLog;

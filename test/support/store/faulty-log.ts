@@ -1,8 +1,8 @@
 import {
+  LogError,
   type LogErrorName,
   type RecordBatch,
   type RecordLog,
-  LogError,
 } from '../../../actors/ports.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 
@@ -14,8 +14,8 @@ type Append = {
 };
 
 /**
- * Another log, with faults. Appends are numbered from 1 in the order of the calls, over all shards. One that is told
- * to fail takes with it what was already called for its shard, as the port says.
+ * Wraps a log to inject failures and delays. Appends are numbered from 1 across all shards. A
+ * failed append also fails the queued appends of its shard, as {@link RecordLog} requires.
  */
 export class FaultyLog implements RecordLog {
   readonly #inner: RecordLog;
@@ -30,33 +30,31 @@ export class FaultyLog implements RecordLog {
     this.#inner = inner;
   }
 
-  /** How often `append` was called. */
   get appendCount(): number {
     return this.#appendCount;
   }
 
-  /** How many appends wait behind {@link hold}. */
+  /** The number of appends paused by {@link hold}. */
   get waiting(): number {
     return this.#queue.length;
   }
 
-  /** Lets the `nth` append, counted from the beginning, fail. */
+  /** Makes the `nth` append since the log was created fail. */
   failAppend(nth: number, error: LogErrorName = 'NOT_ENOUGH_REPLICAS'): void {
     this.#faults.set(nth, error);
   }
 
-  /** From now on appends wait until {@link release}. */
+  /** Pauses appends until {@link release}. */
   hold(): void {
     this.#held = true;
   }
 
-  /** Lets what waits, and all that follows, through. */
   release(): void {
     this.#held = false;
     void this.#drain();
   }
 
-  /** The next batch with a target in it is refused at the door. */
+  /** Makes `admit` reject the next batch that contains a target assignment. */
   rejectNextTarget(): void {
     this.#rejectsTarget = true;
   }
@@ -64,7 +62,7 @@ export class FaultyLog implements RecordLog {
   admit(batch: RecordBatch): RecordBatch {
     if (this.#rejectsTarget && batch.records.some(({ type }) => type === 'targetMember')) {
       this.#rejectsTarget = false;
-      throw new LogError('MESSAGE_TOO_LARGE', 'A batch of 9 bytes, at most 8');
+      throw new LogError('MESSAGE_TOO_LARGE', 'The batch is too large');
     }
     return this.#inner.admit(batch);
   }
@@ -93,7 +91,7 @@ export class FaultyLog implements RecordLog {
   async #drain(): Promise<void> {
     if (this.#draining) return;
     this.#draining = true;
-    // A turn's appends are all called before the first of them is judged.
+    // Let all appends of the current tick queue up before processing the first.
     await Promise.resolve();
     while (!this.#held) {
       const next = this.#queue.shift();
@@ -101,7 +99,7 @@ export class FaultyLog implements RecordLog {
       const fault = this.#faults.get(next.number);
       if (fault === undefined)
         await this.#inner.append(next.batches).then(next.resolve, next.reject);
-      else this.#fail(next, new LogError(fault, `Append ${next.number}: told to fail`));
+      else this.#fail(next, new LogError(fault, `Append ${next.number}: injected failure`));
     }
     this.#draining = false;
   }

@@ -5,10 +5,10 @@ import type { Group, GroupEntry } from '../../../machines/model/group.ts';
 import { apply } from '../../../machines/state/apply.ts';
 
 /**
- * Folds a log append by append, and sees to it that within the life of a group no epoch ever falls.
+ * Replays a log one append at a time and asserts that no epoch decreases while a group exists.
  *
- * @param log.batches everything in the log; `log.appends` the last of it, as it was appended.
- * @returns per group what it was before the appends, and after each that touched it.
+ * @param log `batches` is the whole log, and `appends` is its tail grouped by append.
+ * @returns each group's state before the appends and after every append that changed it.
  */
 export function foldAppends(
   groupIds: readonly string[],
@@ -29,7 +29,7 @@ export function foldAppends(
   return folded;
 }
 
-/** One decision. A group that was deleted and made anew in one append is another life. */
+/** Applies one batch. Epochs are compared per batch, because one append can recreate a group. */
 function fold(entries: Map<string, GroupEntry>, { records }: RecordBatch): void {
   const before = new Map(entries);
   for (const record of records) {

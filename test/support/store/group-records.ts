@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import type { RecordBatch } from '../../../actors/ports.ts';
 import type { GroupRecord, TargetMetadataRecord } from '../../../machines/state/records.ts';
 
-/** A small record of a group, told apart by its epoch. */
+/** Builds a small record that tests can identify by its epoch. */
 export function epochRecord(groupId: string, assignmentEpoch: number): TargetMetadataRecord {
   return {
     type: 'targetMetadata',
@@ -11,12 +11,11 @@ export function epochRecord(groupId: string, assignmentEpoch: number): TargetMet
   };
 }
 
-/** A batch of one shard. */
 export function batchOf(shard: number, ...records: readonly GroupRecord[]): RecordBatch {
   return { shard, timestampMs: 1_000, records };
 }
 
-/** What a log keeps apart: records of one key replace each other. */
+/** Returns a record's compaction key. */
 export function recordKey(record: GroupRecord): string {
   const parts: (string | number)[] = [record.type, record.groupId];
   if ('memberId' in record) parts.push(record.memberId);
@@ -24,7 +23,7 @@ export function recordKey(record: GroupRecord): string {
   return JSON.stringify(parts);
 }
 
-/** The slow, obvious compaction: the last record of each key, in the order of the keys, without tombstones. */
+/** The reference compaction: the last record of each key, in key order, without tombstones. */
 export function compacted(records: readonly GroupRecord[]): readonly GroupRecord[] {
   const last = new Map<string, GroupRecord>();
   for (const record of records) last.set(recordKey(record), record);
@@ -63,7 +62,7 @@ function orTombstone<T>(value: fc.Arbitrary<T>): fc.Arbitrary<T | null> {
   return fc.option(value, { nil: null, freq: 3 });
 }
 
-/** Records of all types over few keys, tombstones among them. */
+/** Generates records and tombstones of all types, over few keys so that they collide. */
 export const anyRecord: fc.Arbitrary<GroupRecord> = fc.oneof(
   fc.record({
     type: fc.constant('groupMetadata' as const),

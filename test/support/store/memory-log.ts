@@ -2,10 +2,7 @@ import type { RecordBatch, RecordLog } from '../../../actors/ports.ts';
 import { LogError } from '../../../actors/ports.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 
-/**
- * A log that keeps whole batches as values, from the first to the last and nothing compacted: for tests and
- * simulation, where a history is to be looked at and cut. It grows for as long as it is written to.
- */
+/** An in-memory log that is never compacted, so that tests can inspect and truncate its history. */
 export class MemoryLog implements RecordLog {
   readonly #batches: RecordBatch[];
   #closed = false;
@@ -14,29 +11,28 @@ export class MemoryLog implements RecordLog {
     this.#batches = [...batches];
   }
 
-  /** Everything appended, of all shards, in the order of the calls. */
+  /** The batches of all shards in append order. */
   get batches(): readonly RecordBatch[] {
     return this.#batches;
   }
 
-  /** A log of its own that holds the first `count` batches: what a crash at that moment would have left. */
+  /** Returns a new log with the first `count` batches, as a crash at that point would leave it. */
   prefix(count: number): MemoryLog {
     return new MemoryLog(this.#batches.slice(0, count));
   }
 
-  /** Values are kept as they are: there is nothing that could not be. */
+  /** Accepts every batch, because this log does not encode records. */
   admit(batch: RecordBatch): RecordBatch {
     return batch;
   }
 
   async append(batches: readonly RecordBatch[]): Promise<void> {
-    if (this.#closed) throw new LogError('KAFKA_STORAGE_ERROR', 'Append to the log: it is closed');
+    if (this.#closed) throw new LogError('KAFKA_STORAGE_ERROR', 'Cannot append: the log is closed');
     this.#batches.push(...batches);
   }
 
-  /** Gives every record ever appended; there are no types it does not know. */
   async load(shard: number, onRecord: (record: GroupRecord) => void): Promise<void> {
-    if (this.#closed) throw new LogError('KAFKA_STORAGE_ERROR', 'Load from the log: it is closed');
+    if (this.#closed) throw new LogError('KAFKA_STORAGE_ERROR', 'Cannot load: the log is closed');
     for (const batch of this.#batches) {
       if (batch.shard === shard) for (const record of batch.records) onRecord(record);
     }

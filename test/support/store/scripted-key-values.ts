@@ -8,7 +8,7 @@ import type {
 import { MemoryKeyValues } from '../../../src/store/memory-key-values.ts';
 import { StoreError } from '../../../src/store/store-error.ts';
 
-/** An engine in memory that counts its writes, holds them back and fails when told. */
+/** An in-memory store that records its writes and lets the test pause or fail them. */
 export class ScriptedKeyValues implements KeyValues {
   readonly #inner = new MemoryKeyValues();
   readonly writes: { readonly changes: readonly Change[]; readonly sync: boolean }[] = [];
@@ -16,12 +16,12 @@ export class ScriptedKeyValues implements KeyValues {
   #gate: Promise<void> = Promise.resolve();
   #open: () => void = () => undefined;
 
-  /** Lets the next `count` writes fail. */
+  /** Makes the next `count` writes fail. */
   failNext(count = 1): void {
     this.#failures = count;
   }
 
-  /** Writes from now on wait until {@link release}. */
+  /** Pauses writes until {@link release}. */
   hold(): void {
     this.#gate = new Promise((resolve) => {
       this.#open = resolve;
@@ -45,7 +45,7 @@ export class ScriptedKeyValues implements KeyValues {
     await this.#gate;
     if (this.#failures > 0) {
       this.#failures--;
-      throw new StoreError('failed', 'Write the store: told to fail');
+      throw new StoreError('failed', 'Injected write failure');
     }
     await this.#inner.write(changes);
   }

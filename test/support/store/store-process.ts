@@ -6,15 +6,15 @@ import { promptly } from '../promptly.ts';
 import { batchOf, epochRecord } from './group-records.ts';
 
 /**
- * A process of its own around a store, for tests that kill, lock out or starve it. Says on standard output, at once,
- * what it was answered.
+ * A child process for crash, lock and disk-limit tests. It prints each result synchronously.
  *
- *   open FOLDER          opens the folder: `opened`, or the fault and the message
- *   storm FOLDER SHARDS  appends batches to all shards at once until killed: `SHARD EPOCH` for each that is durable
- *   starve FOLDER        appends until one is refused, and then some: `kept EPOCH` or `lost EPOCH`
+ * - `open FOLDER` prints `opened`, or the fault and message.
+ * - `append FOLDER SHARDS` appends until killed and prints `SHARD EPOCH` for each durable batch.
+ * - `fill FOLDER` appends until a write fails, then three more times, and prints `stored EPOCH` or
+ *   `failed EPOCH` for each.
  */
 
-/** What one batch of a storm writes: all of it bears the same epoch. */
+/** The groups in each batch of the `append` mode. All get the same epoch. */
 export const BATCH_GROUPS = ['a', 'b', 'c'];
 
 const shardCount = 50;
@@ -76,11 +76,11 @@ async function appendPastFailure(folder: string): Promise<void> {
       ])
       .then(
         () => {
-          print(`kept ${epoch}`);
+          print(`stored ${epoch}`);
           return true;
         },
         () => {
-          print(`lost ${epoch}`);
+          print(`failed ${epoch}`);
           return false;
         },
       );
@@ -92,6 +92,6 @@ async function appendPastFailure(folder: string): Promise<void> {
 const [, program, mode, folder = '', shards = '0'] = process.argv;
 if (program === import.meta.filename) {
   if (mode === 'open') await open(folder);
-  if (mode === 'storm') await appendUntilKilled(folder, Number(shards));
-  if (mode === 'starve') await appendPastFailure(folder);
+  if (mode === 'append') await appendUntilKilled(folder, Number(shards));
+  if (mode === 'fill') await appendPastFailure(folder);
 }
