@@ -4,7 +4,12 @@ import { resolveGroupSettings } from '../../machines/config/resolve-group-settin
 import type { GroupSettings } from '../../machines/model/settings.ts';
 import { brokerGroupSettings } from '../config/broker-group-settings.ts';
 import type { Config } from '../config/config.ts';
-import { rows, type SettingName, type SettingValues, settingNames } from '../config/definitions.ts';
+import {
+  type SettingName,
+  type SettingValues,
+  settingNames,
+  settingsByName,
+} from '../config/definitions.ts';
 import type { ConfigOverrides } from '../store/config-overrides.ts';
 
 const ASSIGNMENT_INTERVAL = 'group.streams.assignment.interval.ms';
@@ -73,13 +78,13 @@ export class EffectiveGroupSettings implements SettingsPort {
   /** Prefers this node's override to the cluster-wide one, and ignores values that do not parse. */
   #dynamicValues(): Partial<SettingValues> {
     const entries = settingNames.flatMap((name): [SettingName, unknown][] => {
-      if (!rows[name].dynamic) return [];
+      if (!settingsByName[name].dynamic) return [];
       const nodeValue = this.#overrides.of('broker', this.#nodeId).get(name);
       const text = nodeValue ?? this.#overrides.of('broker', ALL_BROKERS).get(name);
       if (text === undefined) return [];
-      const parsed = rows[name].parse(text.trim());
+      const parsed = settingsByName[name].parse(text.trim());
       if (parsed !== undefined) return [[name, parsed.value]];
-      this.#warn(`${name} is "${text}", expected ${rows[name].allowed}; ignoring it`);
+      this.#warn(`${name} is "${text}", expected ${settingsByName[name].allowed}; ignoring it`);
       return [];
     });
     // The cast is safe because each value comes from its own setting's parser.

@@ -60,12 +60,12 @@ export function codecKeys(): number[] {
 export async function runCodec(input: Readable, output: Writable): Promise<void> {
   for await (const line of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY })) {
     if (line.trim() === '') continue;
-    if (!output.write(`${JSON.stringify(answerLine(line))}\n`)) await once(output, 'drain');
+    if (!output.write(`${JSON.stringify(evaluateLine(line))}\n`)) await once(output, 'drain');
   }
 }
 
 /** Evaluates one query. A failure is returned as `{error: {class, message}}` and never thrown. */
-export function answerLine(line: string): JsonObject {
+export function evaluateLine(line: string): JsonObject {
   try {
     const query: Json = JSON.parse(line);
     if (!isObject(query)) throw new WireError('Expected a JSON object', 0);

@@ -3,7 +3,7 @@ import type { Config, LogConfig } from '../config/config.ts';
 import type { HostPort } from '../config/host-port.ts';
 
 /** The part of a running coordinator that commands use. */
-export type Started = {
+export type CoordinatorHandle = {
   readonly address: HostPort;
   /** Undefined when the admin server is off. */
   readonly adminAddress: HostPort | undefined;
@@ -31,7 +31,7 @@ export type CommandIo = {
   readonly startCoordinator: (
     config: Config,
     options: { readonly log: Log; readonly signal?: AbortSignal },
-  ) => Promise<Started>;
+  ) => Promise<CoordinatorHandle>;
   /** Registers a listener for SIGINT and SIGTERM. */
   readonly onStop: (listener: () => void) => void;
   readonly after: Clock['after'];

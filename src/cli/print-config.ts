@@ -1,8 +1,8 @@
-import { rows } from '../config/definitions.ts';
 import { renderSettingsDocs } from '../config/settings-docs.ts';
 import type { CommandIo } from './command-io.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
 import { formatJson, formatTable } from './output/table.ts';
+import { settingsByName } from '../config/definitions.ts';
 
 export type PrintConfigFlags = ConfigFlags & {
   readonly markdown?: boolean;
@@ -19,7 +19,7 @@ export function printConfig(flags: PrintConfigFlags, io: CommandIo): void {
   for (const warning of warnings) io.err(`${warning}\n`);
   if (flags.json === true) {
     const settings = config.settings.map(({ name, text, source }) => {
-      const { type, unit = null, allowed, dynamic, inert, notYet, about } = rows[name];
+      const { type, unit = null, allowed, dynamic, inert, notYet, about } = settingsByName[name];
       return { name, value: text, source, type, unit, allowed, dynamic, inert, notYet, about };
     });
     io.out(formatJson(settings));

@@ -2,7 +2,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { charts } from '../../machines/charts/index.ts';
 import { CHART_FORMATS, type ChartFormat } from '../charts/render-chart.ts';
 import type { AdminClient } from '../client/admin.ts';
-import { rows, type SettingName } from '../config/definitions.ts';
+import { type SettingName, settingsByName } from '../config/definitions.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { formatDefault } from '../config/settings-docs.ts';
 import { VERSION } from '../lib/version.ts';
@@ -79,8 +79,8 @@ export function buildProgram(io: CommandIo): Command {
 /** Adds flags for common settings, with help text from the setting definitions. */
 function withConfigFlags(command: Command): Command {
   const addSettingFlag = (flags: string, name: SettingName) => {
-    const { about, unit } = rows[name];
-    const text = formatDefault(rows[name]).replaceAll('`', '');
+    const { about, unit } = settingsByName[name];
+    const text = formatDefault(settingsByName[name]).replaceAll('`', '');
     command.option(
       flags,
       `${about} (setting: ${name}${unit === undefined ? '' : `, in ${unit}`}, default: ${text})`,

@@ -1,7 +1,7 @@
 import type { Config } from '../config/config.ts';
 import { formatHostPort } from '../config/host-port.ts';
 import { VERSION } from '../lib/version.ts';
-import type { CommandIo, Started } from './command-io.ts';
+import type { CommandIo, CoordinatorHandle } from './command-io.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
 import { stopSignal, waitForAbort } from './stop-signal.ts';
 
@@ -55,7 +55,7 @@ export async function serve(flags: ConfigFlags, io: CommandIo): Promise<void> {
 
 function readyLogFields(
   { store, upstream, behaviour }: Config,
-  { address, adminAddress, nodeAddresses }: Started,
+  { address, adminAddress, nodeAddresses }: CoordinatorHandle,
 ) {
   const nodes = [...nodeAddresses].map(
     ([id, nodeAddress]) => `${id}=${formatHostPort(nodeAddress)}`,
@@ -71,7 +71,7 @@ function readyLogFields(
   };
 }
 
-function formatNextSteps(config: Config, { address, adminAddress }: Started): string {
+function formatNextSteps(config: Config, { address, adminAddress }: CoordinatorHandle): string {
   const storage =
     config.store.kind === 'memory' ? 'in memory (lost on exit)' : `in ${config.store.dataDir}`;
   const bootstrap = formatHostPort(address);

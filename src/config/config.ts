@@ -5,7 +5,12 @@ import { type Behaviour, resolveBehaviour } from '../../machines/model/profile.t
 import type { CoordinatorSettings } from '../../machines/model/settings.ts';
 import { type AssignorModule, resolveModulePaths } from './assignor-modules.ts';
 import { brokerGroupSettings } from './broker-group-settings.ts';
-import { rows, type SettingName, type SettingValues, settingNames } from './definitions.ts';
+import {
+  type SettingName,
+  type SettingValues,
+  settingNames,
+  settingsByName,
+} from './definitions.ts';
 import type { GatewayAddresses } from './headgate-settings.ts';
 import type { HostPort } from './host-port.ts';
 
@@ -167,7 +172,7 @@ export function buildConfig(
     values,
     settings: settingNames.map((name) => ({
       name,
-      text: rows[name].format(values[name]),
+      text: settingsByName[name].format(values[name]),
       source: sourceOf(name),
     })),
   };

@@ -19,7 +19,7 @@ export type SettingValues = {
 };
 
 /** {@link definitions} with the value types erased, for code that handles any setting. */
-export const rows: Readonly<Record<SettingName, Setting<unknown>>> = definitions;
+export const settingsByName: Readonly<Record<SettingName, Setting<unknown>>> = definitions;
 
 export const settingNames = Object.keys(definitions) as readonly SettingName[];
 

@@ -127,9 +127,9 @@ zookeeper.ssl.keystore.type zookeeper.ssl.ocsp.enable zookeeper.ssl.protocol zoo
 zookeeper.ssl.truststore.password zookeeper.ssl.truststore.type
 `;
 
-export const foreignNames: readonly string[] = NAMES.trim().split(/\s+/).sort();
+export const ignoredSettings: readonly string[] = NAMES.trim().split(/\s+/).sort();
 
-const known = new Set(foreignNames);
+const known = new Set(ignoredSettings);
 
 /**
  * Tests for a Kafka broker setting that Headgate ignores, including the prefixed forms

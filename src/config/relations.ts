@@ -1,5 +1,5 @@
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
-import { rows, type SettingName, type SettingValues } from './definitions.ts';
+import { type SettingName, type SettingValues, settingsByName } from './definitions.ts';
 
 /** A constraint between settings that are each valid on their own. */
 type Constraint = {
@@ -91,7 +91,7 @@ const constraints: readonly Constraint[] = [
   {
     keys: ['group.streams.assignors', 'assignors.modules'],
     holds: (values) => findUnknownAssignor(values) === undefined,
-    expected: rows['group.streams.assignors'].allowed,
+    expected: settingsByName['group.streams.assignors'].allowed,
     diagnose: (values) => `unknown assignor "${findUnknownAssignor(values)}"`,
   },
 ];
@@ -101,21 +101,23 @@ export type SettingConflict = {
   /** The conflict is reported against the first key. */
   readonly keys: Constraint['keys'];
   /** The formatted value of the first key, or null if it is unset. */
-  readonly seen: string | null;
+  readonly actual: string | null;
   /** Completes the phrase "expected ..." and includes the values of the other keys. */
-  readonly wanted: string;
+  readonly expected: string;
   /** Identifies the invalid part of the value. */
   readonly detail: string | undefined;
 };
 
 /** Checks the constraints between settings and returns every violation. */
-export function contradictionsIn(values: SettingValues): readonly SettingConflict[] {
+export function findConflicts(values: SettingValues): readonly SettingConflict[] {
   return constraints
     .filter(({ holds }) => !holds(values))
     .map(({ keys, expected, diagnose }): SettingConflict => {
       const [name, ...others] = keys;
-      const limits = others.map((other) => rows[other].format(values[other]) ?? 'not set');
-      const actual = rows[name].format(values[name]);
+      const limits = others.map(
+        (other) => settingsByName[other].format(values[other]) ?? 'not set',
+      );
+      const actual = settingsByName[name].format(values[name]);
       return {
         keys,
         seen: actual,

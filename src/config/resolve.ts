@@ -3,15 +3,15 @@ import type { Profile } from '../../machines/model/profile.ts';
 import { buildConfig, type Config, type ConfigSource } from './config.ts';
 import {
   isSettingName,
-  rows,
   type SettingName,
   type SettingValues,
   settingNames,
+  settingsByName,
 } from './definitions.ts';
-import { foreignNames, isIgnoredSetting } from './foreign-names.ts';
+import { isIgnoredSetting, ignoredSettings } from './foreign-names.ts';
 import { nearestName } from './nearest-name.ts';
 import { PropertiesError, parseProperties } from './properties.ts';
-import { contradictionsIn } from './relations.ts';
+import { findConflicts } from './relations.ts';
 
 export type ConfigInput = {
   /** Command-line values by setting name. If a name is repeated, the last value wins. */
@@ -137,7 +137,7 @@ function environmentKey(name: string): string {
 }
 
 const nameByEnvironmentKey = new Map<string, string>(
-  [...foreignNames, ...settingNames].map((name) => [environmentKey(name), name]),
+  [...ignoredSettings, ...settingNames].map((name) => [environmentKey(name), name]),
 );
 
 function* environmentEntries(
@@ -159,7 +159,7 @@ function* flagEntries(flags: NonNullable<ConfigInput['flags']>): Iterable<Entry>
 }
 
 function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[]): Entry {
-  const setting = rows[name];
+  const setting = settingsByName[name];
   const parsed = setting.parse(entry.text.trim());
   if (parsed === undefined) {
     const { key, location, text } = entry;
@@ -184,7 +184,7 @@ function unknownSettingIssue({ key, name, location, text, source }: Entry): Conf
     return { key, location, actual: text, reason };
   }
   const formatName = source === 'environment' ? environmentKey : (known: string) => known;
-  const nearest = nearestName(name, settingNames) ?? nearestName(name, foreignNames);
+  const nearest = nearestName(name, settingNames) ?? nearestName(name, ignoredSettings);
   const prefix = nearestName(/^.+?\..+?\./.exec(name)?.[0] ?? '', commonPrefixes);
   const hint =
     nearest !== undefined
@@ -202,7 +202,7 @@ function resolveValues(entries: ReadonlyMap<SettingName, Entry>): SettingValues 
   const profile = (entries.get('protocol.profile')?.parsed?.value ?? 'kip') as Profile;
   const values = settingNames.map((name) => {
     const parsed = entries.get(name)?.parsed;
-    return [name, parsed === undefined ? rows[name].defaultFor(profile) : parsed.value];
+    return [name, parsed === undefined ? settingsByName[name].defaultFor(profile) : parsed.value];
   });
   // The cast is safe because each value comes from the definition of its own setting.
   const resolved = Object.fromEntries(values) as SettingValues;
@@ -225,7 +225,7 @@ function* conflictIssues(
     const entry = entries.get(name);
     return entry !== undefined && entry.parsed === undefined;
   };
-  for (const { keys, seen: actual, wanted: expected, detail } of contradictionsIn(values)) {
+  for (const { keys, actual, expected, detail } of findConflicts(values)) {
     if (keys.some(isInvalid)) continue;
     const [name] = keys;
     const entry = entries.get(name);

@@ -1,13 +1,13 @@
 import type { Config, ResolvedSetting } from '../config/config.ts';
 import {
   isSettingName,
-  rows,
   type SettingName,
   type SettingValues,
   settingNames,
+  settingsByName,
 } from '../config/definitions.ts';
 import { nearestName } from '../config/nearest-name.ts';
-import { contradictionsIn } from '../config/relations.ts';
+import { findConflicts } from '../config/relations.ts';
 import { alterOverrides } from './alter-overrides.ts';
 import type { BrokerSynonym } from './group-config-resources.ts';
 import type { ConfigEntry, ConfigResources, Outcome, OverrideStore } from './ports.ts';
@@ -50,7 +50,7 @@ export function brokerConfigResources(
     if (!isSettingName(name)) return [];
     const startup = resolved.get(name);
     const staticValue = startup?.source === 'default' ? null : (startup?.text ?? null);
-    const row = rows[name];
+    const row = settingsByName[name];
     const candidates = [
       { value: overrides.of('broker', thisNode).get(name), source: 'DYNAMIC_BROKER_CONFIG' },
       {
@@ -66,7 +66,7 @@ export function brokerConfigResources(
   }
 
   function describeSetting(name: SettingName): ConfigEntry {
-    const { type, dynamic, about } = rows[name];
+    const { type, dynamic, about } = settingsByName[name];
     const synonyms = synonymsOf(name);
     return {
       name,
@@ -81,7 +81,7 @@ export function brokerConfigResources(
   }
 
   function isListed({ name, source }: ConfigEntry): boolean {
-    const onlyWhenSet = isSettingName(name) && rows[name].listedOnlyWhenSet;
+    const onlyWhenSet = isSettingName(name) && settingsByName[name].listedOnlyWhenSet;
     return behaviour.listAllConfigs || !onlyWhenSet || source !== 'DEFAULT_CONFIG';
   }
 
@@ -110,7 +110,8 @@ export function brokerConfigResources(
       const name = storageName(resource);
       for (const key of changes.keys()) {
         if (!isSettingName(key)) return unknownSetting(key);
-        if (!rows[key].dynamic) return invalidRequest(`${key} cannot be changed without a restart`);
+        if (!settingsByName[key].dynamic)
+          return invalidRequest(`${key} cannot be changed without a restart`);
       }
       // A node inherits the cluster-wide overrides, so they are validated together with its own.
       const clusterDefaults = name === ALL_BROKERS ? [] : [...overrides.of('broker', ALL_BROKERS)];
@@ -130,8 +131,8 @@ export function brokerConfigResources(
 /** Returns a value in canonical form, for example without whitespace or a leading plus sign. */
 function normalizeValue(name: SettingName, text: string | undefined): string | null {
   if (text === undefined) return null;
-  const parsed = rows[name].parse(text.trim());
-  return parsed === undefined ? text : rows[name].format(parsed.value);
+  const parsed = settingsByName[name].parse(text.trim());
+  return parsed === undefined ? text : settingsByName[name].format(parsed.value);
 }
 
 /**
@@ -148,19 +149,21 @@ function validate(
   const values: Record<string, unknown> = { ...startup };
   for (const [key, text] of proposed) {
     if (!isSettingName(key)) continue;
-    const parsed = rows[key].parse(text.trim());
+    const parsed = settingsByName[key].parse(text.trim());
     if (parsed === undefined) {
       if (!changes.has(key)) continue;
-      return invalidRequest(`${key} is "${text}", expected ${rows[key].allowed}`);
+      return invalidRequest(`${key} is "${text}", expected ${settingsByName[key].allowed}`);
     }
     values[key] = parsed.value;
   }
   // The cast is safe because each value was produced by its own setting's parser.
-  const conflict = contradictionsIn(values as SettingValues).find(({ keys }) =>
+  const conflict = findConflicts(values as SettingValues).find(({ keys }) =>
     keys.some((key) => changes.has(key)),
   );
   if (conflict === undefined) return undefined;
-  return invalidRequest(`${conflict.keys[0]} is "${conflict.seen}", expected ${conflict.wanted}`);
+  return invalidRequest(
+    `${conflict.keys[0]} is "${conflict.actual}", expected ${conflict.expected}`,
+  );
 }
 
 function unknownSetting(key: string): Outcome {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { isSettingName, rows, sections } from '../../src/config/definitions.ts';
+import { isSettingName, sections, settingsByName } from '../../src/config/definitions.ts';
 import { ConfigError, type ConfigInput, resolveConfig } from '../../src/config/resolve.ts';
 import { handleIncrementalAlterConfigs } from '../../src/server/handlers/alter-configs.ts';
 import { handleDescribeConfigs } from '../../src/server/handlers/describe-configs.ts';
@@ -126,7 +126,9 @@ function configErrors(name: string, input: ConfigInput): readonly string[] {
     return error.issues.flatMap((issue) => {
       // Ignore conflicts with other settings.
       const isValueError =
-        'expected' in issue && isSettingName(name) && issue.expected.startsWith(rows[name].allowed);
+        'expected' in issue &&
+        isSettingName(name) &&
+        issue.expected.startsWith(settingsByName[name].allowed);
       return isValueError ? [`${issue.key} ${issue.actual}`] : [];
     });
   }
@@ -177,7 +179,7 @@ describe("Kafka's settings", () => {
 
     it(`${name}: IncrementalAlterConfigs ${row.dynamic ? 'accepts valid changes' : 'reports that a restart is required'}`, async () => {
       const restart = `INVALID_REQUEST Cannot alter configs: ${name} takes effect at the start alone`;
-      const allowed = isSettingName(name) ? rows[name].allowed : '';
+      const allowed = isSettingName(name) ? settingsByName[name].allowed : '';
       for (const text of row.valid.slice(0, 1)) {
         expect(await alter(name, text), text).to.equal(row.dynamic ? 'NONE' : restart);
       }

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { rows, settingNames } from '../../src/config/definitions.ts';
+import { settingNames, settingsByName } from '../../src/config/definitions.ts';
 import {
   ConfigError,
   type ConfigInput,
@@ -353,7 +353,7 @@ describe('setting definitions', () => {
   for (const profile of ['kip', 'kafka'] as const) {
     it(`accept their own defaults (${profile})`, () => {
       for (const name of settingNames) {
-        const row = rows[name];
+        const row = settingsByName[name];
         const value = row.defaultFor(profile);
         const text = row.format(value) ?? '';
         expect(row.parse(text), name).to.deep.equal({ value });
@@ -362,6 +362,6 @@ describe('setting definitions', () => {
   }
 
   it('each have a description that ends with a period', () => {
-    for (const name of settingNames) expect(rows[name].about, name).to.match(/^\S.*\.$/);
+    for (const name of settingNames) expect(settingsByName[name].about, name).to.match(/^\S.*\.$/);
   });
 });

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { settingNames } from '../../src/config/definitions.ts';
-import { foreignNames } from '../../src/config/foreign-names.ts';
+import { ignoredSettings } from '../../src/config/foreign-names.ts';
 import { kafkaTool, projectRoot, whyNoOracle } from '../support/oracle.ts';
 
 describe("Kafka's own broker settings", function () {
@@ -23,6 +23,6 @@ describe("Kafka's own broker settings", function () {
       for (const name of names) real.add(name);
     }
     const ours: ReadonlySet<string> = new Set(settingNames);
-    expect(foreignNames).to.deep.equal([...real].filter((name) => !ours.has(name)).sort());
+    expect(ignoredSettings).to.deep.equal([...real].filter((name) => !ours.has(name)).sort());
   });
 });

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import type { CommandIo, Started } from '../../src/cli/command-io.ts';
+import type { CommandIo, CoordinatorHandle } from '../../src/cli/command-io.ts';
 import { runCommand } from '../../src/cli/run-command.ts';
 import type { Config } from '../../src/config/config.ts';
 import { ManualClock } from './manual-clock.ts';
@@ -20,14 +20,12 @@ export class FakeIo implements CommandIo {
   stops = 0;
   flushes = 0;
   /** What starting a coordinator gives. */
-  start: (config: Config, signal?: AbortSignal) => Promise<Omit<Started, 'stop'>> = async ({
-    listen,
-    admin,
-  }) => ({
-    address: listen,
-    adminAddress: admin,
-    nodeAddresses: new Map(),
-  });
+  start: (config: Config, signal?: AbortSignal) => Promise<Omit<CoordinatorHandle, 'stop'>> =
+    async ({ listen, admin }) => ({
+      address: listen,
+      adminAddress: admin,
+      nodeAddresses: new Map(),
+    });
   private readonly stopListeners: (() => void)[] = [];
 
   readonly input = () => Readable.from(this.given);

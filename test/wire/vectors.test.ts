@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { answerLine, codecKeys } from '../../src/cli/codec.ts';
+import { codecKeys, evaluateLine } from '../../src/cli/codec.ts';
 import type { Json, JsonObject } from '../../src/wire/json.ts';
 import { readVectors } from './vectors.ts';
 
@@ -17,7 +17,7 @@ const keyOfApi = new Map(
 
 function runCodec(request: JsonObject): JsonObject {
   // Round-trip through JSON, as the `headgate codec` command does.
-  return JSON.parse(JSON.stringify(answerLine(JSON.stringify(request))));
+  return JSON.parse(JSON.stringify(evaluateLine(JSON.stringify(request))));
 }
 
 function isKnown(vector: JsonObject): boolean {
