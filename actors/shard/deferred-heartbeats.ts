@@ -10,12 +10,18 @@ import type { PendingAnalysis } from '../ports.ts';
 import type { Timers } from '../runtime/timers.ts';
 import type { DecisionExecutor } from './decision-executor.ts';
 import { toClientError } from './log-errors.ts';
-import { type Deferral, ParkedReplies } from './parked-replies.ts';
 import type { ShardLog } from './shard-log.ts';
 import { deferralKey } from './shard-timers.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
 type Reply = (response: HeartbeatResponse) => void;
+
+type Deferral = {
+  readonly groupId: string;
+  readonly heartbeat: DeferredHeartbeat;
+  /** One callback per request. A member that retries gets the same response to each. */
+  readonly replies: readonly Reply[];
+};
 
 /**
  * Holds heartbeats whose responses wait for the assignor run that they started.
@@ -28,7 +34,8 @@ export class DeferredHeartbeats {
   readonly #log: ShardLog;
   readonly #timers: Timers<TimerPurpose>;
   readonly #executor: DecisionExecutor;
-  readonly #byGroup = new ParkedReplies();
+  /** A group has at most one run in flight, and only the member that started it waits for it. */
+  readonly #byGroup = new Map<string, Deferral>();
 
   constructor(dependencies: {
     env: ShardEnvironment;
@@ -42,14 +49,21 @@ export class DeferredHeartbeats {
     this.#executor = dependencies.executor;
   }
 
+  /** Defers a heartbeat. A retry for the same run is merged with the heartbeat that is waiting. */
   defer(groupId: string, heartbeat: DeferredHeartbeat, reply: Reply): void {
-    // A new run means that the earlier one was abandoned, so stop waiting for it.
-    const earlier = this.#byGroup.get(groupId);
-    if (earlier !== undefined && earlier.heartbeat.run !== heartbeat.run) {
-      this.#byGroup.takeAny(groupId);
-      this.#respondWithoutTarget(earlier);
-    }
-    this.#byGroup.park(groupId, heartbeat, reply);
+    const previous = this.#takeForRun(groupId, heartbeat.run);
+    // Any other deferral waits for a run that was abandoned, or this run could not have started.
+    const abandoned = this.#take(groupId);
+    if (abandoned !== undefined) this.#respondWithoutTarget(abandoned);
+    this.#byGroup.set(groupId, {
+      groupId,
+      heartbeat: {
+        ...heartbeat,
+        joined: heartbeat.joined || (previous?.heartbeat.joined ?? false),
+        created: heartbeat.created || (previous?.heartbeat.created ?? false),
+      },
+      replies: [...(previous?.replies ?? []), reply],
+    });
     const purpose = { type: 'deferral', groupId, run: heartbeat.run } as const;
     this.#timers.arm(deferralKey(groupId), this.#env.coordinator.assignorResponseWaitMs, purpose);
   }
@@ -59,7 +73,7 @@ export class DeferredHeartbeats {
     const entry = this.#log.get(groupId);
     // Run numbers restart when a group is recreated, so the incarnation must match too.
     const isCurrentIncarnation = outcome.incarnation === entry?.transient.incarnation;
-    const deferral = isCurrentIncarnation ? this.#byGroup.take(groupId, outcome.run) : undefined;
+    const deferral = isCurrentIncarnation ? this.#takeForRun(groupId, outcome.run) : undefined;
     if (deferral !== undefined) this.#timers.cancel(deferralKey(groupId));
     if (entry === undefined) {
       if (deferral !== undefined) this.#respondWithoutTarget(deferral);
@@ -118,7 +132,7 @@ export class DeferredHeartbeats {
   }
 
   onDeferralExpired(groupId: string, run: number): void {
-    const deferral = this.#byGroup.take(groupId, run);
+    const deferral = this.#takeForRun(groupId, run);
     if (deferral !== undefined) this.#respondWithoutTarget(deferral);
   }
 
@@ -128,7 +142,7 @@ export class DeferredHeartbeats {
     if (deferral === undefined) return;
     const member = entry?.group?.members.get(deferral.heartbeat.request.memberId);
     if (member !== undefined && !hasTemporarilyLeft(member)) return;
-    this.#byGroup.takeAny(groupId);
+    this.#byGroup.delete(groupId);
     this.#timers.cancel(deferralKey(groupId));
     this.#respondWithoutTarget(deferral);
   }
@@ -136,13 +150,24 @@ export class DeferredHeartbeats {
   /** Sends a retriable error, because the deferred heartbeat's changes were not written. */
   onRollback(groupId: string, cause: unknown): void {
     const response = heartbeatErrorResponse(toClientError(cause), null);
-    for (const reply of this.#byGroup.takeAny(groupId)?.replies ?? []) reply(response);
+    for (const reply of this.#take(groupId)?.replies ?? []) reply(response);
   }
 
   close(): void {
-    for (const { replies } of this.#byGroup.takeAll()) {
+    for (const { replies } of this.#byGroup.values()) {
       for (const reply of replies) reply(heartbeatErrorResponse('NOT_COORDINATOR', null));
     }
+    this.#byGroup.clear();
+  }
+
+  #take(groupId: string): Deferral | undefined {
+    const deferral = this.#byGroup.get(groupId);
+    this.#byGroup.delete(groupId);
+    return deferral;
+  }
+
+  #takeForRun(groupId: string, run: number): Deferral | undefined {
+    return this.#byGroup.get(groupId)?.heartbeat.run === run ? this.#take(groupId) : undefined;
   }
 
   /** Responds with the member's current assignment instead of waiting for the run. */
