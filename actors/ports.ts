@@ -156,6 +156,28 @@ export interface SettingsPort {
 }
 
 /**
+ * The event that triggered a decision. The values are stored and served as JSON, so they must not
+ * change. `heard` is a session extension, and `expired` is the periodic offset expiration.
+ */
+export type DecisionCause =
+  | 'join'
+  | 'heartbeat'
+  | 'leave'
+  | 'heard'
+  | 'session expired'
+  | 'rebalance timed out'
+  | 'initial delay over'
+  | 'target ready'
+  | 'topics changed'
+  | 'topics searched'
+  | 'topics deleted'
+  | 'offset commit'
+  | 'offset delete'
+  | 'expired'
+  | 'delete'
+  | 'classic join';
+
+/**
  * One decision in a group's history. Entries are stored and served as JSON, so the field names are
  * public. `because` holds the lines of the explanation.
  */
@@ -165,7 +187,7 @@ export type JournalEntry = {
   readonly groupEpoch: number;
   readonly assignmentEpoch: number;
   readonly state: GroupState;
-  readonly cause: string;
+  readonly cause: DecisionCause;
   readonly memberId: string | null;
   readonly because: readonly string[];
   /** The task movements and quality metrics of a new target assignment. */

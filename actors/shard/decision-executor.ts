@@ -6,7 +6,7 @@ import type { GroupEntry } from '../../machines/model/group.ts';
 import { apply } from '../../machines/state/apply.ts';
 import type { Effect, GroupDecision } from '../../machines/state/decision.ts';
 import type { ShardEnvironment } from '../environment.ts';
-import type { JournalEntry, PendingAnalysis } from '../ports.ts';
+import type { DecisionCause, JournalEntry, PendingAnalysis } from '../ports.ts';
 import { runCooperatively } from '../runtime/run-cooperatively.ts';
 import type { Effects } from './effects.ts';
 import { createJournalEntry } from './journal-entry.ts';
@@ -17,7 +17,7 @@ import type { ShardLog } from './shard-log.ts';
 /** The group, event and member that a decision is recorded under in the journal. */
 export type DecisionOrigin = {
   readonly groupId: string;
-  readonly cause: string;
+  readonly cause: DecisionCause;
   readonly memberId: string | null;
 };
 
@@ -135,7 +135,11 @@ export class DecisionExecutor {
 }
 
 /** The rebalance metric counts epoch bumps from heartbeats and joins, not leaves or timeouts. */
-function isRebalance(cause: string, before: GroupEntry | undefined, after: GroupEntry): boolean {
+function isRebalance(
+  cause: DecisionCause,
+  before: GroupEntry | undefined,
+  after: GroupEntry,
+): boolean {
   if (cause !== 'heartbeat' && cause !== 'join') return false;
   return (after.group?.groupEpoch ?? 0) > (before?.group?.groupEpoch ?? 0);
 }

@@ -1,13 +1,13 @@
 import type { TargetReport } from '../../machines/model/assignment-analysis.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
-import type { JournalEntry } from '../ports.ts';
+import type { DecisionCause, JournalEntry } from '../ports.ts';
 
 /** Builds the journal entry of a decision from its explanation and the resulting group. */
 export function createJournalEntry(summary: {
   readonly groupId: string;
   /** Undefined if the decision deleted the group and its offsets. */
   readonly entry: GroupEntry | undefined;
-  readonly cause: string;
+  readonly cause: DecisionCause;
   readonly memberId: string | null;
   readonly because: readonly string[];
   readonly report: TargetReport | undefined;

@@ -4,7 +4,7 @@ import type { ErrorName } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { SearchOutcome } from '../../machines/model/patterns.ts';
 import type { DecisionContext, GroupDecision, RunOutcome } from '../../machines/state/decision.ts';
-import type { PendingAnalysis } from '../ports.ts';
+import type { DecisionCause, PendingAnalysis } from '../ports.ts';
 import type { MessageCost } from '../runtime/mailbox.ts';
 import type { FiredTimer } from '../runtime/timers.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
@@ -16,7 +16,7 @@ export type GroupEntries = PersistentMap<GroupEntry>;
 export type GroupCommand<T> = {
   readonly kind: 'command';
   readonly groupId: string;
-  readonly cause: string;
+  readonly cause: DecisionCause;
   readonly memberId: string | null;
   readonly cost: MessageCost;
   /** Returns undefined if there is nothing to do, in which case `reply` is not called. */

@@ -12,6 +12,7 @@ import { decideSearch, decideSearchFinished } from '../../machines/topology/patt
 import { topicsChanged } from '../../machines/topology/topics-changed.ts';
 import { createDecisionContext, type ShardEnvironment } from '../environment.ts';
 import type { ShardStatus } from '../group-coordinator.ts';
+import type { DecisionCause } from '../ports.ts';
 import { Mailbox, type MessageCost } from '../runtime/mailbox.ts';
 import type { Schedulable } from '../runtime/scheduler.ts';
 import { Timers } from '../runtime/timers.ts';
@@ -308,7 +309,7 @@ export class ShardActor implements Schedulable {
   /** Makes and executes a decision that has no client to respond to. */
   #decideInternally(
     groupId: string,
-    cause: string,
+    cause: DecisionCause,
     memberId: string | null,
     decide: (
       entry: GroupEntry | undefined,

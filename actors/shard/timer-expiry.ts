@@ -5,13 +5,14 @@ import {
 } from '../../machines/heartbeat/timeouts.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
+import type { DecisionCause } from '../ports.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
 type GroupTimer = Extract<TimerPurpose, { type: 'session' | 'rebalance' | 'initialDelay' }>;
 
 /** Maps an expired group timer to its decision function and journal cause. */
 export function commandForTimer(purpose: GroupTimer): {
-  readonly cause: string;
+  readonly cause: DecisionCause;
   readonly memberId: string | null;
   readonly decide: (
     entry: GroupEntry,

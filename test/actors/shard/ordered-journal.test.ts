@@ -3,21 +3,21 @@ import type { JournalEntry } from '../../../actors/ports.ts';
 import { OrderedJournal } from '../../../actors/shard/ordered-journal.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 
-function entry(groupId: string, cause: string): JournalEntry {
+function entry(groupId: string, label: string): JournalEntry {
   return {
     groupId,
     atMs: 0,
     groupEpoch: 1,
     assignmentEpoch: 1,
     state: 'Stable',
-    cause,
+    cause: 'heartbeat',
     memberId: null,
-    because: [],
+    because: [label],
   };
 }
 
 /** Creates a pending entry with functions that resolve or reject it. */
-function pendingEntry(groupId: string, cause: string) {
+function pendingEntry(groupId: string, label: string) {
   let resolvers: { resolve(promise: JournalEntry): void; reject(cause: Error): void } | undefined;
   const promise = new Promise<JournalEntry>((resolve, reject) => {
     resolvers = { resolve, reject };
@@ -25,7 +25,7 @@ function pendingEntry(groupId: string, cause: string) {
   return {
     entry: { groupId, promise },
     finish: async () => {
-      resolvers?.resolve(entry(groupId, cause));
+      resolvers?.resolve(entry(groupId, label));
       await settled();
     },
     fail: async () => {
@@ -46,7 +46,8 @@ describe('OrderedJournal', () => {
   beforeEach(() => {
     written = [];
     log = new RecordingLogger();
-    const write = ({ groupId, cause }: JournalEntry) => void written.push(`${groupId} ${cause}`);
+    const write = ({ groupId, because }: JournalEntry) =>
+      void written.push(`${groupId} ${because[0]}`);
     journal = new OrderedJournal({ journal: { write }, log });
   });
 
