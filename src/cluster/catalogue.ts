@@ -12,7 +12,7 @@ import type {
 import { withChanges } from '../store/config-overrides.ts';
 import { type Change, type KeyValues, keysUnder } from '../store/key-values.ts';
 import { keyOf, prefixes, toJson } from '../store/layout.ts';
-import { SerialQueue } from '../store/serial.ts';
+import { SerialQueue } from '../store/serial-queue.ts';
 import { singleLineMessage } from '../store/store-error.ts';
 import { generateUuid, type RandomBytes } from '../store/uuid.ts';
 import type { WireErrorName } from '../wire/errors.ts';

@@ -1,6 +1,7 @@
 import { groupConfigs } from '../../machines/config/group-configs.ts';
 import type { Profile } from '../../machines/model/profile.ts';
 import { buildConfig, type Config, type ConfigSource } from './config.ts';
+import { findConflicts } from './constraints.ts';
 import {
   isSettingName,
   type SettingName,
@@ -8,10 +9,9 @@ import {
   settingNames,
   settingsByName,
 } from './definitions.ts';
-import { isIgnoredSetting, ignoredSettings } from './foreign-names.ts';
+import { ignoredSettings, isIgnoredSetting } from './ignored-settings.ts';
 import { nearestName } from './nearest-name.ts';
 import { PropertiesError, parseProperties } from './properties.ts';
-import { findConflicts } from './relations.ts';
 
 export type ConfigInput = {
   /** Command-line values by setting name. If a name is repeated, the last value wins. */

@@ -1,4 +1,5 @@
 import type { Config, ResolvedSetting } from '../config/config.ts';
+import { findConflicts } from '../config/constraints.ts';
 import {
   isSettingName,
   type SettingName,
@@ -7,7 +8,6 @@ import {
   settingsByName,
 } from '../config/definitions.ts';
 import { nearestName } from '../config/nearest-name.ts';
-import { findConflicts } from '../config/relations.ts';
 import { alterOverrides } from './alter-overrides.ts';
 import type { BrokerSynonym } from './group-config-resources.ts';
 import type { ConfigEntry, ConfigResources, Outcome, OverrideStore } from './ports.ts';

@@ -1,7 +1,7 @@
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import { type KeyValues, keysUnder } from './key-values.ts';
 import { keyOf, prefixes, toJson } from './layout.ts';
-import { SerialQueue } from './serial.ts';
+import { SerialQueue } from './serial-queue.ts';
 
 /** The resource types that have overrides here. Topic configs are stored with their topic. */
 export type OverrideKind = 'broker' | 'group';

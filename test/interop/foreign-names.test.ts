@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { settingNames } from '../../src/config/definitions.ts';
-import { ignoredSettings } from '../../src/config/foreign-names.ts';
+import { ignoredSettings } from '../../src/config/ignored-settings.ts';
 import { kafkaTool, projectRoot, whyNoOracle } from '../support/oracle.ts';
 
 describe("Kafka's own broker settings", function () {

@@ -9,7 +9,7 @@ import {
   sizeOf,
 } from '../key-values.ts';
 import { FORMAT_VERSION, keyOf, prefixes, toJson } from '../layout.ts';
-import { SerialQueue } from '../serial.ts';
+import { SerialQueue } from '../serial-queue.ts';
 import { StoreError, singleLineMessage } from '../store-error.ts';
 import { makeFolder } from './make-folder.ts';
 import { WorkBudget } from './work-budget.ts';

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { SerialQueue } from '../../src/store/serial.ts';
+import { SerialQueue } from '../../src/store/serial-queue.ts';
 import { StoreError } from '../../src/store/store-error.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
