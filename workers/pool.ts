@@ -15,10 +15,10 @@ import { BufferPool } from './buffer/buffer-pool.ts';
 import { type EncodedProblem, readAnalysis, readResult } from './encoding/encode.ts';
 import { GroupCache } from './encoding/group-cache.ts';
 import type { AssignorModules } from './plugins/assignor-modules.ts';
-import { writeQuestion } from './plugins/module-request.ts';
 import type { AssignmentJob, AssignmentOutcome } from './thread.ts';
 import { threadOptions } from './threads/thread-options.ts';
 import type { Placement } from './validation/placement.ts';
+import { encodeModuleRequest } from './plugins/module-request.ts';
 
 /**
  * Why a run gave no assignment: `noProcess` there are tasks but no members (assignors 1.3); `broken` the result breaks a
@@ -60,7 +60,7 @@ export type AssignorPoolOptions = {
 const WARNED_MAX = 100;
 
 /** What came of a run, and whose it was. */
-type RunEnd = {
+type CompletedRun = {
   readonly outcome: AssignmentOutcome;
   readonly deadlineMs: number;
   /** A user's own assignor placed the tasks. */
@@ -117,13 +117,13 @@ export class AssignorPool implements AssignorPort {
     options: { readonly deadlineMs: number },
   ): Promise<AssignedRun> {
     if (this.#closed) throw new AssignorError('closed', 'Assignment refused: the pool is closed');
-    this.#warnOfUnknown(problem.assignor);
+    this.#warnIfUnknown(problem.assignor);
     const { deadlineMs } = options;
-    if (this.#modules?.has(problem.assignor) && isSomethingToAssign(problem)) {
+    if (this.#modules?.has(problem.assignor) && hasMembersAndTasks(problem)) {
       return this.#assignByModule(problem, this.#modules, deadlineMs);
     }
-    return this.#inBounds(undefined, async () => {
-      const encoded = await this.#encode(this.#forOurs(problem));
+    return this.#withRunLimit(undefined, async () => {
+      const encoded = await this.#encode(this.#withBuiltInAssignor(problem));
       const outcome = await this.#run({ buffer: encoded.dense.buffer }, deadlineMs);
       return this.#finish(problem, encoded, { outcome, deadlineMs });
     });
@@ -134,7 +134,7 @@ export class AssignorPool implements AssignorPort {
    * changes; costs what changed.
    */
   prepare(problem: GroupProblem): void {
-    if (!this.#closed) this.#groups.prepare(this.#forOurs(problem));
+    if (!this.#closed) this.#groups.prepare(this.#withBuiltInAssignor(problem));
   }
 
   /** Lets go of what is kept of a group that is no more. */
@@ -160,9 +160,9 @@ export class AssignorPool implements AssignorPort {
   }
 
   /** The problem as one of our assignors takes it: the one asked for, or the one that stands in for a module. */
-  #forOurs(problem: GroupProblem): GroupProblem {
+  #withBuiltInAssignor(problem: GroupProblem): GroupProblem {
     return this.#modules?.has(problem.assignor) === true
-      ? { ...problem, assignor: standInFor(problem) }
+      ? { ...problem, assignor: fallbackAssignorFor(problem) }
       : problem;
   }
 
@@ -173,50 +173,50 @@ export class AssignorPool implements AssignorPort {
     deadlineMs: number,
   ): Promise<AssignedRun> {
     // Written down when somebody is to read it: a group that waits for its turn takes no memory.
-    let written: Promise<EncodedProblem> | undefined;
+    let encoding: Promise<EncodedProblem> | undefined;
     const encode = () => {
-      written ??= this.#encode(this.#forOurs(problem), { withOffsets: true });
-      return written;
+      encoding ??= this.#encode(this.#withBuiltInAssignor(problem), { withOffsets: true });
+      return encoding;
     };
-    const fault = await modules.propose(problem.assignor, {
+    const fault = await modules.assign(problem.assignor, {
       groupId: problem.groupId,
-      request: async () => {
+      buildCall: async () => {
         const encoded = await encode();
         const { tasks, slots } = encoded.dense.size;
-        return { question: writeQuestion(problem, encoded), tasks, slots };
+        return { payload: encodeModuleRequest(problem, encoded), tasks, standbysPerTask: slots };
       },
-      check: async (placement) => {
+      validate: async (placement) => {
         const { buffer } = (await encode()).dense;
-        return this.#check({ buffer, placement }, deadlineMs);
+        return this.#validate({ buffer, placement }, deadlineMs);
       },
     });
     if (fault === undefined) {
       const outcome: AssignmentOutcome = { status: 'assigned' };
       return this.#finish(problem, await encode(), { outcome, deadlineMs, isByModule: true });
     }
-    return this.#inBounds(problem.assignor, async () => {
+    return this.#withRunLimit(problem.assignor, async () => {
       const encoded = await encode();
       const outcome = await this.#run({ buffer: encoded.dense.buffer }, deadlineMs);
-      const standIn: AssignorFallback = {
-        assignor: standInFor(problem),
+      const fallback: AssignorFallback = {
+        assignor: fallbackAssignorFor(problem),
         insteadOf: problem.assignor,
         fault: fault.fault,
         reason: fault.message,
       };
-      return { ...this.#finish(problem, encoded, { outcome, deadlineMs }), fallback: standIn };
+      return { ...this.#finish(problem, encoded, { outcome, deadlineMs }), fallback };
     });
   }
 
   /** Does what takes a thread, unless too many runs do already in the place of the same module. */
-  async #inBounds<T>(module: string | undefined, work: () => Promise<T>): Promise<T> {
-    const others = this.#runs.get(module) ?? 0;
-    if (others >= this.#runsMax) {
+  async #withRunLimit<T>(module: string | undefined, work: () => Promise<T>): Promise<T> {
+    const running = this.#runs.get(module) ?? 0;
+    if (running >= this.#runsMax) {
       throw new AssignorError(
         'full',
-        `Assignment refused: ${others} runs are under way, wanted fewer than ${this.#runsMax}`,
+        `Assignment refused: ${running} runs are under way, wanted fewer than ${this.#runsMax}`,
       );
     }
-    this.#runs.set(module, others + 1);
+    this.#runs.set(module, running + 1);
     try {
       return await work();
     } finally {
@@ -225,16 +225,16 @@ export class AssignorPool implements AssignorPort {
   }
 
   /** The result out of a buffer that is filled in; later its look back. */
-  #finish(problem: GroupProblem, encoded: EncodedProblem, run: RunEnd): AssignedRun {
-    const result = this.#read(problem, encoded, run.outcome);
-    const standIn = standInForMissing(problem);
+  #finish(problem: GroupProblem, encoded: EncodedProblem, run: CompletedRun): AssignedRun {
+    const result = this.#readOutcome(problem, encoded, run.outcome);
+    const fallback = fallbackForMissingAssignor(problem);
     // Whoever waits for the result has the event loop first.
-    const analysis = setImmediate().then(() => this.#analysis(encoded, run));
-    return { ...result, analysis, ...(standIn !== undefined && { fallback: standIn }) };
+    const analysis = setImmediate().then(() => this.#analyze(encoded, run));
+    return { ...result, analysis, ...(fallback !== undefined && { fallback }) };
   }
 
   /** @returns what is wrong with a placement; undefined: it is the result now. */
-  async #check(
+  async #validate(
     job: AssignmentJob & { readonly placement: Placement },
     deadlineMs: number,
   ): Promise<string | undefined> {
@@ -244,53 +244,57 @@ export class AssignorPool implements AssignorPort {
 
   async #run(job: AssignmentJob, deadlineMs: number): Promise<AssignmentOutcome> {
     const signal = new EventEmitter();
-    let isLate = false;
+    let isTimedOut = false;
     const timer = setTimeout(() => {
-      isLate = true;
+      isTimedOut = true;
       signal.emit('abort');
     }, deadlineMs);
     try {
       return await this.#pool.run(job, { signal }).catch((error: unknown) => {
-        if (!isThreadEnd(error) || this.#closed || isLate) throw error;
+        if (!isThreadExit(error) || this.#closed || isTimedOut) throw error;
         this.#log.warn({ error }, 'Assignor thread ended under a run; trying it once more');
         return this.#pool.run(job, { signal });
       });
     } catch (cause) {
-      throw this.#explain(cause, isLate, deadlineMs);
+      throw this.#toAssignorError(cause, isTimedOut, deadlineMs);
     } finally {
       clearTimeout(timer);
     }
   }
 
   /** Never rejects: a target without reasons is still a target. Then the buffer is free. */
-  async #analysis(
+  async #analyze(
     encoded: EncodedProblem,
-    { deadlineMs, isByModule = false }: RunEnd,
+    { deadlineMs, isByModule = false }: CompletedRun,
   ): Promise<AssignmentAnalysis | undefined> {
     if (this.#closed) return undefined;
     try {
       await this.#run({ buffer: encoded.dense.buffer, analyzeOnly: true }, deadlineMs);
-      const found = readAnalysis(encoded, isByModule);
+      const analysis = readAnalysis(encoded, isByModule);
       encoded.release();
-      return found;
+      return analysis;
     } catch (error) {
       if (!this.#closed) this.#log.warn({ error }, 'Cannot say why tasks move');
       return undefined;
     }
   }
 
-  #explain(cause: unknown, isLate: boolean, deadlineMs: number): AssignorError {
+  #toAssignorError(cause: unknown, isTimedOut: boolean, deadlineMs: number): AssignorError {
     if (this.#closed) return new AssignorError('closed', 'Assignment given up: the pool is closed');
-    if (isLate) {
+    if (isTimedOut) {
       return new AssignorError('deadline', `Assignment given up: no result after ${deadlineMs} ms`);
     }
-    if (isThreadEnd(cause)) {
+    if (isThreadExit(cause)) {
       return new AssignorError('crashed', 'Assignment failed: its thread ended twice', { cause });
     }
     return new AssignorError('failed', `Assignment failed: ${String(cause)}`, { cause });
   }
 
-  #read(problem: GroupProblem, encoded: EncodedProblem, outcome: AssignmentOutcome): GroupResult {
+  #readOutcome(
+    problem: GroupProblem,
+    encoded: EncodedProblem,
+    outcome: AssignmentOutcome,
+  ): GroupResult {
     // The thread has answered, so nobody else touches the buffer. Of a result it is looked back on first; what broke a
     // rule may have broken the problem, too, and goes.
     if (outcome.status === 'noProcess') encoded.release();
@@ -316,7 +320,7 @@ export class AssignorPool implements AssignorPort {
     return { ...readResult(encoded), threadMs: outcome.threadMs };
   }
 
-  #warnOfUnknown(assignor: string): void {
+  #warnIfUnknown(assignor: string): void {
     const isKnown =
       (ASSIGNORS as readonly string[]).includes(assignor) || this.#modules?.has(assignor);
     if (isKnown || this.#warned.has(assignor)) return;
@@ -326,18 +330,18 @@ export class AssignorPool implements AssignorPort {
   }
 }
 
-function isSomethingToAssign({ members, subtopologies }: GroupProblem): boolean {
+function hasMembersAndTasks({ members, subtopologies }: GroupProblem): boolean {
   return members.size > 0 && subtopologies.some(({ taskCount }) => taskCount > 0);
 }
 
 /** The assignor that would be used if nobody had selected one. */
-function standInFor({ placeAsKafka, subtopologies }: GroupProblem): AssignorName {
+function fallbackAssignorFor({ placeAsKafka, subtopologies }: GroupProblem): AssignorName {
   if (placeAsKafka === true) return ASSIGNORS[0];
   return defaultAssignorFor(subtopologies.some(({ stateful }) => stateful));
 }
 
 /** The assignor asked for stands in for one that the group selects and nobody has here. */
-function standInForMissing({
+function fallbackForMissingAssignor({
   assignor,
   assignorMissing,
 }: GroupProblem): AssignorFallback | undefined {
@@ -347,6 +351,6 @@ function standInForMissing({
 }
 
 /** How Piscina says that a thread is gone without having thrown. */
-function isThreadEnd(error: unknown): boolean {
+function isThreadExit(error: unknown): boolean {
   return error instanceof Error && error.message.startsWith('worker exited with code');
 }

@@ -28,25 +28,26 @@ lowerThreadPriority();
 
 /** Runs one assignment and checks it, or looks back on one; the entry of a pool's thread. */
 export default function runAssignment(job: AssignmentJob): AssignmentOutcome {
-  const { buffer, placement, analyzeOnly: hasPendingAnalysis } = job;
+  const { buffer, placement, analyzeOnly } = job;
   const startedMs = performance.now();
   const dense = openWorkspace(buffer);
-  if (hasPendingAnalysis) {
+  if (analyzeOnly) {
     analyzeAssignment(dense);
     return { status: 'assigned' };
   }
   if (dense.size.tasks > 0 && dense.size.members === 0) return { status: 'noProcess' };
-  const breach = placement === undefined ? assigned(dense) : placed(dense, placement);
-  if (breach !== undefined) return { status: 'broken', violation: breach };
+  const violation =
+    placement === undefined ? assignAndValidate(dense) : validatePlacement(dense, placement);
+  if (violation !== undefined) return { status: 'broken', violation };
   if (placement !== undefined) return { status: 'assigned' };
   return { status: 'assigned', threadMs: performance.now() - startedMs };
 }
 
-function assigned(dense: Workspace): string | undefined {
+function assignAndValidate(dense: Workspace): string | undefined {
   runAlgorithm(dense);
   return findViolation(dense);
 }
 
-function placed(dense: Workspace, placement: Placement): string | undefined {
+function validatePlacement(dense: Workspace, placement: Placement): string | undefined {
   return applyPlacement(dense, placement) ?? findViolation(dense, { promisesQuotas: false });
 }

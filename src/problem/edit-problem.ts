@@ -1,4 +1,4 @@
-import type { CellMember, Offsets, Partitions, ProblemFile } from './problem-file.ts';
+import type { Offsets, Partitions, ProblemFile, ProblemMember } from './problem-file.ts';
 import { readProblemFile } from './read-problem-file.ts';
 import { ProblemFileError } from './shape.ts';
 
@@ -28,13 +28,13 @@ export type NewMember = {
  *
  * @throws {ProblemFileError} what is to be changed is not there, who is to come is there, or the outcome is no cell any more.
  */
-export function editProblem(cell: ProblemFile, edits: ProblemEdits): ProblemFile {
+export function editProblem(problem: ProblemFile, edits: ProblemEdits): ProblemFile {
   const { assignor, standbys, tags, lag } = edits;
   let edited: ProblemFile = {
-    ...cell,
+    ...problem,
     ...(assignor !== undefined && { assignor }),
     configs: {
-      ...cell.configs,
+      ...problem.configs,
       ...(standbys !== undefined && { numStandbyReplicas: standbys }),
       ...(tags !== undefined && { rackAwareAssignmentTags: tags }),
       ...(lag !== undefined && { acceptableRecoveryLag: lag }),
@@ -42,38 +42,44 @@ export function editProblem(cell: ProblemFile, edits: ProblemEdits): ProblemFile
   };
   for (const { id, tasks } of edits.tasks ?? []) edited = withTaskCount(edited, id, tasks);
   for (const process of edits.removeProcesses ?? []) {
-    edited = without(
+    edited = withoutMembers(
       edited,
-      (each) => each.process === process,
+      (member) => member.process === process,
       `the problem has no process "${process}"`,
     );
   }
   for (const id of edits.removeMembers ?? []) {
-    edited = without(edited, (each) => each.id === id, `the problem has no member "${id}"`);
+    edited = withoutMembers(
+      edited,
+      (member) => member.id === id,
+      `the problem has no member "${id}"`,
+    );
   }
   for (const added of edits.addMembers ?? []) edited = withMember(edited, added);
   return readProblemFile(edited);
 }
 
-function withTaskCount(cell: ProblemFile, id: string, tasks: number): ProblemFile {
-  if (!cell.topology.some((each) => each.id === id)) {
+function withTaskCount(problem: ProblemFile, id: string, tasks: number): ProblemFile {
+  if (!problem.topology.some((subtopology) => subtopology.id === id)) {
     throw new ProblemFileError(`Cannot change tasks: the problem has no subtopology "${id}"`);
   }
-  const cut = (member: CellMember): CellMember => withoutTasksFrom(member, id, tasks);
+  const truncate = (member: ProblemMember): ProblemMember => withoutTasksFrom(member, id, tasks);
   return {
-    ...cell,
-    topology: cell.topology.map((each) => (each.id === id ? { ...each, tasks } : each)),
-    members: cell.members.map(cut),
-    ...(cell.departed !== undefined && { departed: cell.departed.map(cut) }),
+    ...problem,
+    topology: problem.topology.map((subtopology) =>
+      subtopology.id === id ? { ...subtopology, tasks } : subtopology,
+    ),
+    members: problem.members.map(truncate),
+    ...(problem.departed !== undefined && { departed: problem.departed.map(truncate) }),
   };
 }
 
 /** Takes away what a member has of a subtopology from a partition on. */
-function withoutTasksFrom(member: CellMember, id: string, from: number): CellMember {
+function withoutTasksFrom(member: ProblemMember, id: string, from: number): ProblemMember {
   const partitions = <K extends string>(holder: { readonly [F in K]?: Partitions }, key: K) =>
-    holder[key] === undefined ? {} : { [key]: cutPartitions(holder[key], id, from) };
+    holder[key] === undefined ? {} : { [key]: truncatePartitions(holder[key], id, from) };
   const sums = (key: 'offsets' | 'endOffsets') =>
-    member[key] === undefined ? {} : { [key]: cutOffsets(member[key], id, from) };
+    member[key] === undefined ? {} : { [key]: truncateOffsets(member[key], id, from) };
   const { target } = member;
   return {
     ...member,
@@ -88,11 +94,11 @@ function withoutTasksFrom(member: CellMember, id: string, from: number): CellMem
   };
 }
 
-function cutPartitions(tasks: Partitions, id: string, from: number): Partitions {
+function truncatePartitions(tasks: Partitions, id: string, from: number): Partitions {
   return mapField(tasks, id, (list) => list.filter((partition) => partition < from));
 }
 
-function cutOffsets(offsets: Offsets, id: string, from: number): Offsets {
+function truncateOffsets(offsets: Offsets, id: string, from: number): Offsets {
   return mapField(offsets, id, (sums) =>
     Object.fromEntries(Object.entries(sums).filter(([partition]) => Number(partition) < from)),
   );
@@ -108,14 +114,14 @@ function mapField<T>(
   );
 }
 
-function without(
-  cell: ProblemFile,
-  goes: (member: CellMember) => boolean,
-  otherwise: string,
+function withoutMembers(
+  problem: ProblemFile,
+  matches: (member: ProblemMember) => boolean,
+  description: string,
 ): ProblemFile {
-  const gone = cell.members.filter(goes);
-  if (gone.length === 0) throw new ProblemFileError(`Cannot remove: ${otherwise}`);
-  const left = gone.map(({ id, process, active, standby, warmup }) => ({
+  const removed = problem.members.filter(matches);
+  if (removed.length === 0) throw new ProblemFileError(`Cannot remove: ${description}`);
+  const departed = removed.map(({ id, process, active, standby, warmup }) => ({
     id,
     process,
     ...(active !== undefined && { active }),
@@ -123,29 +129,36 @@ function without(
     ...(warmup !== undefined && { warmup }),
   }));
   return {
-    ...cell,
-    members: cell.members.filter((member) => !goes(member)),
-    departed: [...(cell.departed ?? []), ...left],
+    ...problem,
+    members: problem.members.filter((member) => !matches(member)),
+    departed: [...(problem.departed ?? []), ...departed],
   };
 }
 
-function withMember(cell: ProblemFile, { id, process, tags: ownTags }: NewMember): ProblemFile {
-  const { members } = cell;
-  if (id !== undefined && members.some((each) => each.id === id)) {
+function withMember(
+  problem: ProblemFile,
+  { id, process, tags: explicitTags }: NewMember,
+): ProblemFile {
+  const { members } = problem;
+  if (id !== undefined && members.some((member) => member.id === id)) {
     throw new ProblemFileError(`Cannot add member "${id}": the problem has it already`);
   }
-  const ids = new Set(members.map((each) => each.id));
-  const processes = new Set(members.map((each) => each.process));
-  const ofOwn = id ?? freeName('member-new', ids);
-  const at = process ?? freeName(`process-of-${ofOwn}`, processes);
-  const tags = ownTags ?? members.find((each) => each.process === at)?.tags;
-  const added: CellMember = { id: ofOwn, process: at, ...(tags !== undefined && { tags }) };
-  return { ...cell, members: [...members, added] };
+  const ids = new Set(members.map((member) => member.id));
+  const processes = new Set(members.map((member) => member.process));
+  const memberId = id ?? uniqueName('member-new', ids);
+  const processId = process ?? uniqueName(`process-of-${memberId}`, processes);
+  const tags = explicitTags ?? members.find((member) => member.process === processId)?.tags;
+  const added: ProblemMember = {
+    id: memberId,
+    process: processId,
+    ...(tags !== undefined && { tags }),
+  };
+  return { ...problem, members: [...members, added] };
 }
 
 /** The name itself, or with the first number that makes it new. */
-function freeName(name: string, taken: ReadonlySet<string>): string {
-  let free = name;
-  for (let number = 2; taken.has(free); number++) free = `${name}-${number}`;
-  return free;
+function uniqueName(name: string, taken: ReadonlySet<string>): string {
+  let candidate = name;
+  for (let number = 2; taken.has(candidate); number++) candidate = `${name}-${number}`;
+  return candidate;
 }

@@ -45,50 +45,54 @@ export type DropReason =
  * copies that come are put together in the order of members' ids; who left gives last. Warm-ups are no matter of a result.
  */
 export function findMoves(
-  cell: ProblemFile,
+  problem: ProblemFile,
   { memberIds, targets }: Pick<GroupResult, 'memberIds' | 'targets'>,
   analysis?: AssignmentAnalysis,
 ): readonly Move[] {
-  const placesAfter = (role: Move['role']) =>
-    placesOf(memberIds.map((id, at) => [id, targets.at(at)?.[role] ?? []]));
-  const result = { active: placesAfter('active'), standby: placesAfter('standby') };
-  const dropReasonOf = dropReasonsOf(cell, result);
+  const ownersAfter = (role: Move['role']) =>
+    indexOwners(memberIds.map((id, index) => [id, targets.at(index)?.[role] ?? []]));
+  const result = { active: ownersAfter('active'), standby: ownersAfter('standby') };
+  const explainDrop = createDropExplainer(problem, result);
   const moves = (['active', 'standby'] as const).flatMap((role) => {
-    const before = placesOf(cell.members.map((each) => [each.id, taskListOf(each[role])]));
-    const left = placesOf((cell.departed ?? []).map((each) => [each.id, taskListOf(each[role])]));
-    const planned = placesOf(
-      cell.members.map((each) => [each.id, taskListOf(each.target?.[role])]),
+    const before = indexOwners(
+      problem.members.map((member) => [member.id, taskListOf(member[role])]),
+    );
+    const departed = indexOwners(
+      (problem.departed ?? []).map((member) => [member.id, taskListOf(member[role])]),
+    );
+    const planned = indexOwners(
+      problem.members.map((member) => [member.id, taskListOf(member.target?.[role])]),
     );
     const after = result[role];
-    return [...new Map([...before, ...left, ...after]).values()].flatMap((found) => {
-      const { task, subtopologyId, partition } = found;
-      const had = before.get(task)?.at ?? [];
-      const has = after.get(task)?.at ?? [];
-      const come = has.filter((id) => !had.includes(id));
-      const gone = had.filter((id) => !has.includes(id));
-      const givers = [
-        ...gone.map((from) => ({ from, hasLeft: false })),
-        ...(left.get(task)?.at ?? []).map((from) => ({ from, hasLeft: true })),
+    return [...new Map([...before, ...departed, ...after]).values()].flatMap((owners) => {
+      const { task, subtopologyId, partition } = owners;
+      const oldOwners = before.get(task)?.memberIds ?? [];
+      const newOwners = after.get(task)?.memberIds ?? [];
+      const added = newOwners.filter((id) => !oldOwners.includes(id));
+      const removed = oldOwners.filter((id) => !newOwners.includes(id));
+      const sources = [
+        ...removed.map((from) => ({ from, hasLeft: false })),
+        ...(departed.get(task)?.memberIds ?? []).map((from) => ({ from, hasLeft: true })),
       ];
-      return Array.from({ length: Math.max(givers.length, come.length) }, (_, at) => {
-        const giver = givers[at] ?? { from: null, hasLeft: false };
-        const to = come[at] ?? null;
+      return Array.from({ length: Math.max(sources.length, added.length) }, (_, index) => {
+        const source = sources[index] ?? { from: null, hasLeft: false };
+        const to = added[index] ?? null;
         const reason = reasonOf(analysis?.reasons, { role, to, subtopologyId, partition });
         const dropped =
-          to === null ? dropReasonOf({ task, subtopologyId, role, from: giver.from }) : null;
-        const isUnderWay = to !== null && planned.get(task)?.at.includes(to) === true;
-        const move = { task, role, ...giver, to, reason, dropped, isUnderWay };
+          to === null ? explainDrop({ task, subtopologyId, role, from: source.from }) : null;
+        const isUnderWay = to !== null && planned.get(task)?.memberIds.includes(to) === true;
+        const move = { task, role, ...source, to, reason, dropped, isUnderWay };
         return { subtopologyId, partition, move };
       });
     });
   });
   // The order of roles is kept.
-  return inOrder(moves).map(({ move }) => move);
+  return sortByTask(moves).map(({ move }) => move);
 }
 
 type TaskId = { readonly subtopologyId: string; readonly partition: number };
 
-function inOrder<T extends TaskId>(items: readonly T[]): readonly T[] {
+function sortByTask<T extends TaskId>(items: readonly T[]): readonly T[] {
   return items.toSorted(
     (a, b) => byCodeUnits(a.subtopologyId, b.subtopologyId) || a.partition - b.partition,
   );
@@ -98,32 +102,34 @@ function inOrder<T extends TaskId>(items: readonly T[]): readonly T[] {
 export function contestedActives({
   members,
 }: ProblemFile): readonly { readonly task: string; readonly memberIds: readonly string[] }[] {
-  const places = placesOf(members.map(({ id, active }) => [id, taskListOf(active)]));
-  return inOrder([...places.values()].filter(({ at }) => at.length > 1)).map(({ task, at }) => ({
-    task,
-    memberIds: at,
-  }));
+  const ownersByTask = indexOwners(members.map(({ id, active }) => [id, taskListOf(active)]));
+  return sortByTask([...ownersByTask.values()].filter(({ memberIds }) => memberIds.length > 1)).map(
+    ({ task, memberIds }) => ({
+      task,
+      memberIds,
+    }),
+  );
 }
 
-function dropReasonsOf(
+function createDropExplainer(
   { configs, topology, members, departed = [] }: ProblemFile,
-  result: Readonly<Record<Move['role'], ReadonlyMap<string, Place>>>,
+  result: Readonly<Record<Move['role'], ReadonlyMap<string, TaskOwners>>>,
 ): (
-  dropped: Pick<Place, 'task' | 'subtopologyId'> & Pick<Move, 'role' | 'from'>,
+  dropped: Pick<TaskOwners, 'task' | 'subtopologyId'> & Pick<Move, 'role' | 'from'>,
 ) => DropReason | null {
   const processes = new Map([...departed, ...members].map(({ id, process }) => [id, process]));
-  const withState = new Set(topology.filter(({ stateful }) => stateful).map(({ id }) => id));
+  const statefulIds = new Set(topology.filter(({ stateful }) => stateful).map(({ id }) => id));
   return ({ task, subtopologyId, role, from }) => {
-    const owners = result.active.get(task)?.at ?? [];
+    const owners = result.active.get(task)?.memberIds ?? [];
     if (role === 'active') return owners.length > 0 ? 'heldTwice' : null;
-    const standbys = result.standby.get(task)?.at ?? [];
+    const standbys = result.standby.get(task)?.memberIds ?? [];
     const process = processes.get(from ?? '');
     if ([...owners, ...standbys].some((id) => processes.get(id) === process)) return 'runsThere';
-    if (!withState.has(subtopologyId)) return 'stateless';
+    if (!statefulIds.has(subtopologyId)) return 'stateless';
     if (standbys.length >= (configs?.numStandbyReplicas ?? 0)) return 'enoughCopies';
-    const having = new Set([...owners, ...standbys].map((id) => processes.get(id)));
-    const isOnAll = members.every((each) => having.has(each.process));
-    return isOnAll ? 'tooFewProcesses' : null;
+    const replicaProcesses = new Set([...owners, ...standbys].map((id) => processes.get(id)));
+    const isOnEveryProcess = members.every((member) => replicaProcesses.has(member.process));
+    return isOnEveryProcess ? 'tooFewProcesses' : null;
   };
 }
 
@@ -132,25 +138,25 @@ function reasonOf(
   { role, to, subtopologyId, partition }: Pick<Move, 'role' | 'to'> & TaskId,
 ): MoveReason | null {
   if (reasons === undefined || to === null) return null;
-  const ofTask =
+  const reasonByPartition =
     role === 'active' ? reasons.forActives(subtopologyId) : reasons.forStandbys(to, subtopologyId);
-  return ofTask(partition) ?? null;
+  return reasonByPartition(partition) ?? null;
 }
 
-type Place = TaskId & { readonly task: string; readonly at: string[] };
+type TaskOwners = TaskId & { readonly task: string; readonly memberIds: string[] };
 
 /** Where tasks are, members in the order of their ids. */
-function placesOf(
+function indexOwners(
   lists: readonly (readonly [memberId: string, tasks: TaskList])[],
-): ReadonlyMap<string, Place> {
-  const places = new Map<string, Place>();
+): ReadonlyMap<string, TaskOwners> {
+  const ownersByTask = new Map<string, TaskOwners>();
   for (const [memberId, tasks] of lists.toSorted(([a], [b]) => byCodeUnits(a, b))) {
     forEachTask(tasks, (subtopologyId, partition) => {
       const task = taskKey(subtopologyId, partition);
-      const place = places.get(task) ?? { task, subtopologyId, partition, at: [] };
-      place.at.push(memberId);
-      places.set(task, place);
+      const owners = ownersByTask.get(task) ?? { task, subtopologyId, partition, memberIds: [] };
+      owners.memberIds.push(memberId);
+      ownersByTask.set(task, owners);
     });
   }
-  return places;
+  return ownersByTask;
 }

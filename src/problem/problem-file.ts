@@ -14,7 +14,7 @@ export type Partitions = Readonly<Record<string, readonly number[]>>;
 export type Offsets = Readonly<Record<string, Readonly<Record<string, number | string>>>>;
 
 /** What one member has and reports. */
-export type CellMember = {
+export type ProblemMember = {
   readonly id: string;
   readonly process: string;
   readonly instance?: string;
@@ -54,28 +54,28 @@ export type ProblemFile = {
     readonly tasks: number;
     readonly stateful?: boolean;
   }[];
-  readonly members: readonly CellMember[];
+  readonly members: readonly ProblemMember[];
   /** Who made the assignment that an incremental cell starts from. */
   readonly previousBy?: string;
   /** Who left just before; read by graders alone. */
   readonly departed?: readonly Pick<
-    CellMember,
+    ProblemMember,
     'id' | 'process' | 'active' | 'standby' | 'warmup'
   >[];
   /** The group whose problem it was. */
-  readonly group?: CellGroup;
+  readonly group?: ProblemGroup;
   /** When and why it was written to a file. */
-  readonly dump?: CellDump;
+  readonly dump?: ProblemDump;
 };
 
-export type CellGroup = {
+export type ProblemGroup = {
   readonly id: string;
   readonly epoch?: number;
   readonly assignmentEpoch?: number;
   readonly topologyEpoch?: number;
 };
 
-export type CellDump = {
+export type ProblemDump = {
   /** As ISO 8601 writes it, in UTC. */
   readonly at: string;
   /** One word: what became of the run, or `asked`. */
@@ -86,14 +86,14 @@ export type CellDump = {
 };
 
 /** `group.streams.acceptable.recovery.lag` by default. */
-const USUAL_LAG = 10_000;
+const DEFAULT_RECOVERY_LAG = 10_000;
 
 /** The cell as the coordinator would ask: lists sorted as its snapshots are. */
-export function problemFromFile(cell: ProblemFile): AssignmentProblem {
-  const { assignor = 'sticky', configs = {}, topology, members, group } = cell;
+export function problemFromFile(file: ProblemFile): AssignmentProblem {
+  const { assignor = 'sticky', configs = {}, topology, members, group } = file;
   const topologyEpoch = group?.topologyEpoch ?? 1;
   return {
-    groupId: group?.id ?? cell.cell,
+    groupId: group?.id ?? file.cell,
     assignor,
     topologyEpoch,
     subtopologies: topology
@@ -101,25 +101,25 @@ export function problemFromFile(cell: ProblemFile): AssignmentProblem {
       .sort((a, b) => byCodeUnits(a.subtopologyId, b.subtopologyId)),
     members: members
       .map(
-        (each): AssignmentMember => ({
-          memberId: each.id,
-          instanceId: each.instance ?? null,
-          rackId: each.rack ?? null,
-          processId: each.process,
-          clientTags: Object.entries(each.tags ?? {})
+        (member): AssignmentMember => ({
+          memberId: member.id,
+          instanceId: member.instance ?? null,
+          rackId: member.rack ?? null,
+          processId: member.process,
+          clientTags: Object.entries(member.tags ?? {})
             .map(([key, value]) => ({ key, value }))
             .sort((a, b) => byCodeUnits(a.key, b.key)),
-          topologyEpoch: each.stale === true ? topologyEpoch - 1 : topologyEpoch,
-          active: taskListOf(each.active),
-          standby: taskListOf(each.standby),
-          warmup: taskListOf(each.warmup),
-          taskOffsets: offsetsOf(each.offsets),
-          taskEndOffsets: offsetsOf(each.endOffsets),
+          topologyEpoch: member.stale === true ? topologyEpoch - 1 : topologyEpoch,
+          active: taskListOf(member.active),
+          standby: taskListOf(member.standby),
+          warmup: taskListOf(member.warmup),
+          taskOffsets: offsetsOf(member.offsets),
+          taskEndOffsets: offsetsOf(member.endOffsets),
         }),
       )
       .sort((a, b) => byCodeUnits(a.memberId, b.memberId)),
     numStandbyReplicas: configs.numStandbyReplicas ?? 0,
-    acceptableRecoveryLag: BigInt(configs.acceptableRecoveryLag ?? USUAL_LAG),
+    acceptableRecoveryLag: BigInt(configs.acceptableRecoveryLag ?? DEFAULT_RECOVERY_LAG),
     rackAwareAssignmentTags: configs.rackAwareAssignmentTags ?? [],
     placeAsKafka: configs.placeAsKafka ?? false,
   };
@@ -144,7 +144,7 @@ export function describeResult(
 
 /** A list as JSON has it. */
 export function partitionsOf(list: TaskList): Partitions {
-  return Object.fromEntries(list.map((each) => [each.subtopologyId, each.partitions]));
+  return Object.fromEntries(list.map((entry) => [entry.subtopologyId, entry.partitions]));
 }
 
 /** Tasks as JSON has them, as a list. */

@@ -2,7 +2,7 @@ import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Log } from '../../actors/ports.ts';
 
-export type ProblemFolderBounds = {
+export type ProblemFolderLimits = {
   readonly filesMax: number;
   /** Of all files together; a file that alone is larger is not kept. */
   readonly bytesMax: number;
@@ -10,20 +10,20 @@ export type ProblemFolderBounds = {
   readonly waitingMax: number;
 };
 
-const BOUNDS: ProblemFolderBounds = {
+const DEFAULT_LIMITS: ProblemFolderLimits = {
   filesMax: 20,
   bytesMax: 64 * 1_024 * 1_024,
   waitingMax: 3,
 };
 /** What is written at once; between two such parts everybody else has their turn. */
-const PART_BYTES = 16 * 1_024;
+const FLUSH_BYTES = 16 * 1_024;
 /** Names that this class gives: other files are left alone. By name means by age. */
-const OURS = /^\d{8}T\d{9}Z-\d+-.*\.json(\.part)?$/;
-const UNFINISHED = '.part';
+const FILE_NAME_PATTERN = /^\d{8}T\d{9}Z-\d+-.*\.json(\.part)?$/;
+const TEMP_SUFFIX = '.part';
 const LABEL_MAX = 60;
 
 /** What is waited for when files are written: a text in pieces, each made when it is asked for. */
-type Job = { readonly file: string; readonly pieces: Iterable<string> };
+type Job = { readonly file: string; readonly chunks: Iterable<string> };
 
 /**
  * A folder of problem files with a bound on their number and size: the oldest go. Files appear whole or not at all. Writing
@@ -32,38 +32,38 @@ type Job = { readonly file: string; readonly pieces: Iterable<string> };
 export class ProblemFolder {
   readonly #folder: string;
   readonly #log: Pick<Log, 'warn'>;
-  readonly #bounds: ProblemFolderBounds;
-  #written = Promise.resolve();
+  readonly #limits: ProblemFolderLimits;
+  #writeQueue = Promise.resolve();
   #waiting = 0;
-  #number = 0;
+  #sequence = 0;
 
   /** @param options.folder made when the first file comes; the folder above it is there. */
   constructor(options: {
     readonly folder: string;
     readonly log: Pick<Log, 'warn'>;
-    readonly bounds?: Partial<ProblemFolderBounds>;
+    readonly limits?: Partial<ProblemFolderLimits>;
   }) {
     this.#folder = options.folder;
     this.#log = options.log;
-    this.#bounds = { ...BOUNDS, ...options.bounds };
+    this.#limits = { ...DEFAULT_LIMITS, ...options.limits };
   }
 
   /**
    * Takes a file and returns at once.
    *
    * @param label what the name tells beside the time; characters that not every file system takes are replaced.
-   * @param pieces must stay what they are until they are read.
+   * @param chunks must stay what they are until they are read.
    * @returns the file's path; undefined when too many are waiting to be written, and this one is not kept.
    */
-  keep(label: string, atMs: number, pieces: Iterable<string>): string | undefined {
-    if (this.#waiting >= this.#bounds.waitingMax) return undefined;
+  save(label: string, atMs: number, chunks: Iterable<string>): string | undefined {
+    if (this.#waiting >= this.#limits.waitingMax) return undefined;
     const time = new Date(atMs).toISOString().replaceAll(/[-:.]/g, '');
-    const words = label.replaceAll(/[^A-Za-z0-9._-]/g, '_').slice(0, LABEL_MAX);
-    const name = `${time}-${++this.#number}-${words}.json`;
+    const safeLabel = label.replaceAll(/[^A-Za-z0-9._-]/g, '_').slice(0, LABEL_MAX);
+    const name = `${time}-${++this.#sequence}-${safeLabel}.json`;
     const file = join(this.#folder, name);
     this.#waiting++;
-    this.#written = this.#written
-      .then(() => this.#write({ file, pieces }))
+    this.#writeQueue = this.#writeQueue
+      .then(() => this.#write({ file, chunks }))
       .catch((error: unknown) => {
         this.#log.warn({ error, file }, 'Problem file could not be written');
       })
@@ -75,37 +75,39 @@ export class ProblemFolder {
 
   /** Resolves when everything taken so far is written, or has failed to be. */
   idle(): Promise<void> {
-    return this.#written;
+    return this.#writeQueue;
   }
 
-  async #write({ file, pieces }: Job): Promise<void> {
+  async #write({ file, chunks }: Job): Promise<void> {
     await mkdir(this.#folder).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'EEXIST') throw error;
     });
-    const unfinished = file + UNFINISHED;
+    const tempFile = file + TEMP_SUFFIX;
     try {
-      const bytes = await writeParts(unfinished, pieces, this.#bounds.bytesMax);
-      await this.#makeRoom(bytes, unfinished);
-      await rename(unfinished, file);
+      const bytes = await writeChunks(tempFile, chunks, this.#limits.bytesMax);
+      await this.#prune(bytes, tempFile);
+      await rename(tempFile, file);
     } catch (error) {
-      await rm(unfinished, { force: true });
+      await rm(tempFile, { force: true });
       throw error;
     }
   }
 
   /** Removes what a process left unfinished, and the oldest files until there is room for one more. */
-  async #makeRoom(bytes: number, beside: string): Promise<void> {
-    const names = (await readdir(this.#folder)).filter((name) => OURS.test(name)).sort();
-    const kept: { readonly file: string; readonly size: number }[] = [];
+  async #prune(bytes: number, tempFile: string): Promise<void> {
+    const names = (await readdir(this.#folder))
+      .filter((name) => FILE_NAME_PATTERN.test(name))
+      .sort();
+    const files: { readonly file: string; readonly size: number }[] = [];
     for (const name of names) {
       const file = join(this.#folder, name);
-      if (file === beside) continue;
-      if (name.endsWith(UNFINISHED)) await rm(file, { force: true });
-      else kept.push({ file, size: (await stat(file)).size });
+      if (file === tempFile) continue;
+      if (name.endsWith(TEMP_SUFFIX)) await rm(file, { force: true });
+      else files.push({ file, size: (await stat(file)).size });
     }
-    let total = kept.reduce((sum, { size }) => sum + size, bytes);
-    for (const [at, { file, size }] of kept.entries()) {
-      if (kept.length - at < this.#bounds.filesMax && total <= this.#bounds.bytesMax) return;
+    let total = files.reduce((sum, { size }) => sum + size, bytes);
+    for (const [index, { file, size }] of files.entries()) {
+      if (files.length - index < this.#limits.filesMax && total <= this.#limits.bytesMax) return;
       await rm(file, { force: true });
       total -= size;
     }
@@ -113,27 +115,27 @@ export class ProblemFolder {
 }
 
 /** Writes and syncs a file, part by part. Rejects when it grows above the bound. @returns its bytes. */
-async function writeParts(
+async function writeChunks(
   file: string,
-  pieces: Iterable<string>,
+  chunks: Iterable<string>,
   bytesMax: number,
 ): Promise<number> {
   const handle = await open(file, 'w');
   try {
     let bytes = 0;
-    let part = '';
+    let buffered = '';
     const flush = async () => {
-      const data = Buffer.from(part);
-      part = '';
+      const data = Buffer.from(buffered);
+      buffered = '';
       bytes += data.length;
       if (bytes > bytesMax) {
         throw new Error(`The problem takes more than ${bytesMax} bytes: wanted at most that`);
       }
       await handle.writeFile(data);
     };
-    for (const piece of pieces) {
-      part += piece;
-      if (part.length >= PART_BYTES) await flush();
+    for (const chunk of chunks) {
+      buffered += chunk;
+      if (buffered.length >= FLUSH_BYTES) await flush();
     }
     await flush();
     await handle.sync();

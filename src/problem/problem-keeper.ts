@@ -7,14 +7,14 @@ import type { ProblemFolder } from './problem-folder.ts';
 import { serializeGroupProblem } from './write-problem-file.ts';
 
 /** Faults of our assignors. The others say what is there to be assigned, or to be used, and no file would tell more. */
-const OUR_FAULTS: ReadonlySet<AssignorErrorName> = new Set([
+const BUILT_IN_FAULTS: ReadonlySet<AssignorErrorName> = new Set([
   'broken',
   'failed',
   'deadline',
   'crashed',
 ]);
 /** Faults of assignors that are not ours, by the same measure. */
-const THEIR_FAULTS: ReadonlySet<ModuleFaultName> = new Set([
+const CUSTOM_FAULTS: ReadonlySet<ModuleFaultName> = new Set([
   'threw',
   'timeout',
   'ended',
@@ -29,7 +29,7 @@ type Fault = {
 };
 
 /** How a fault is logged when it is new. */
-const TOLD = {
+const LOG_LINES = {
   /** The group has no new target. */
   ours: { level: 'error', text: 'Assignment failed' },
   /** The group has one, and whoever runs the module has warned; this says where the problem is. */
@@ -37,9 +37,9 @@ const TOLD = {
 } as const;
 
 /** A group whose runs fail, fails again and again: for so long one file is enough. */
-const QUIET_MS = 600_000;
+const SAVE_INTERVAL_MS = 600_000;
 /** Groups whose last file is remembered. */
-const REMEMBERED_MAX = 1_000;
+const RECENT_FAILURES_MAX = 1_000;
 
 /**
  * An assignor that keeps the problems at which it fails: the fault is logged, the problem goes to a file, and the reason
@@ -52,19 +52,22 @@ export class FailureRecorder implements AssignorPort {
   readonly #clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
   readonly #log: Pick<Log, 'error' | 'info' | 'debug'>;
   /** The newest file by group and fault, oldest entry first. */
-  readonly #kept = new Map<string, { readonly atMs: number; readonly file: string | undefined }>();
+  readonly #recentFailures = new Map<
+    string,
+    { readonly atMs: number; readonly file: string | undefined }
+  >();
 
   /** @param parts.folder undefined: nothing is kept on disk, and faults are only logged. */
-  constructor(parts: {
+  constructor(dependencies: {
     readonly assignor: AssignorPort;
     readonly folder: ProblemFolder | undefined;
     readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
     readonly log: Pick<Log, 'error' | 'info' | 'debug'>;
   }) {
-    this.#assignor = parts.assignor;
-    this.#folder = parts.folder;
-    this.#clock = parts.clock;
-    this.#log = parts.log;
+    this.#assignor = dependencies.assignor;
+    this.#folder = dependencies.folder;
+    this.#clock = dependencies.clock;
+    this.#log = dependencies.log;
   }
 
   /** As the assignor it stands for; the reasons of its faults name the file, where there is one. */
@@ -74,14 +77,14 @@ export class FailureRecorder implements AssignorPort {
   ): Promise<AssignedRun> {
     try {
       const result = await this.#assignor.assign(problem, options);
-      const { fallback: standIn } = result;
-      if (standIn === undefined || !THEIR_FAULTS.has(standIn.fault)) return result;
-      const reason = this.#keep(problem, standIn, 'module');
-      return { ...result, fallback: { ...standIn, reason } };
+      const { fallback } = result;
+      if (fallback === undefined || !CUSTOM_FAULTS.has(fallback.fault)) return result;
+      const reason = this.#record(problem, fallback, 'module');
+      return { ...result, fallback: { ...fallback, reason } };
     } catch (error) {
-      if (!(error instanceof AssignorError) || !OUR_FAULTS.has(error.error)) throw error;
+      if (!(error instanceof AssignorError) || !BUILT_IN_FAULTS.has(error.error)) throw error;
       const { error: fault, message } = error;
-      const reason = this.#keep(problem, { fault, reason: message }, 'ours');
+      const reason = this.#record(problem, { fault, reason: message }, 'ours');
       throw new AssignorError(fault, reason, { cause: error });
     }
   }
@@ -95,27 +98,27 @@ export class FailureRecorder implements AssignorPort {
   }
 
   /** @returns the reason to be told. */
-  #keep(problem: GroupProblem, { fault, reason }: Fault, of: keyof typeof TOLD): string {
-    const { level, text } = TOLD[of];
+  #record(problem: GroupProblem, { fault, reason }: Fault, source: keyof typeof LOG_LINES): string {
+    const { level, text } = LOG_LINES[source];
     const { groupId, assignor } = problem;
     const key = `${fault} ${assignor} ${groupId}`;
     const nowMs = this.#clock.monotonicMs();
-    const before = this.#kept.get(key);
-    const isQuiet = before !== undefined && nowMs - before.atMs < QUIET_MS;
-    const file = isQuiet ? before.file : this.#write(problem, fault, reason);
+    const previous = this.#recentFailures.get(key);
+    const isRepeat = previous !== undefined && nowMs - previous.atMs < SAVE_INTERVAL_MS;
+    const file = isRepeat ? previous.file : this.#write(problem, fault, reason);
     const fields = { groupId, assignor, fault, reason, ...(file !== undefined && { file }) };
-    if (isQuiet) {
+    if (isRepeat) {
       this.#log.debug(fields, `${text} again`);
     } else {
-      if (of === 'ours' || file !== undefined) this.#log[level](fields, text);
+      if (source === 'ours' || file !== undefined) this.#log[level](fields, text);
       // Where there was no room for a file, the next failure may find some.
       if (file !== undefined || this.#folder === undefined) {
         this.#remember(key, { atMs: nowMs, file });
       }
     }
     if (file === undefined) return reason;
-    const told = isQuiet ? 'an earlier problem like it is in' : 'the problem is in';
-    return `${reason}; ${told} ${file}`;
+    const note = isRepeat ? 'an earlier problem like it is in' : 'the problem is in';
+    return `${reason}; ${note} ${file}`;
   }
 
   #write(problem: GroupProblem, fault: Fault['fault'], detail: string): string | undefined {
@@ -127,16 +130,19 @@ export class FailureRecorder implements AssignorPort {
       detail,
       by: `headgate ${VERSION}`,
     };
-    const pieces = serializeGroupProblem(problem, { dump });
-    return this.#folder?.keep(`${groupId}-${fault}`, atMs, pieces);
+    const chunks = serializeGroupProblem(problem, { dump });
+    return this.#folder?.save(`${groupId}-${fault}`, atMs, chunks);
   }
 
-  #remember(key: string, kept: { readonly atMs: number; readonly file: string | undefined }): void {
-    this.#kept.delete(key);
-    this.#kept.set(key, kept);
-    if (this.#kept.size <= REMEMBERED_MAX) return;
-    for (const [oldest] of this.#kept) {
-      this.#kept.delete(oldest);
+  #remember(
+    key: string,
+    failure: { readonly atMs: number; readonly file: string | undefined },
+  ): void {
+    this.#recentFailures.delete(key);
+    this.#recentFailures.set(key, failure);
+    if (this.#recentFailures.size <= RECENT_FAILURES_MAX) return;
+    for (const [oldest] of this.#recentFailures) {
+      this.#recentFailures.delete(oldest);
       return;
     }
   }

@@ -8,10 +8,10 @@ import {
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import type { TaskList, TaskOffset, TasksByRole } from '../../machines/model/tasks.ts';
 import type { KeyValue } from '../../machines/model/topology.ts';
-import type { CellGroup, CellMember, ProblemFile } from './problem-file.ts';
+import type { ProblemFile, ProblemGroup, ProblemMember } from './problem-file.ts';
 
 /** What a cell says beside the problem itself. */
-export type CellAbout = Pick<ProblemFile, 'dump'> & {
+export type ProblemMetadata = Pick<ProblemFile, 'dump'> & {
   readonly epoch?: number;
   readonly assignmentEpoch?: number;
   /** What a member is to have; undefined where that is not known. */
@@ -26,32 +26,32 @@ export type CellAbout = Pick<ProblemFile, 'dump'> & {
  * zero, which no client can mean; an end below zero is written as zero, which is as near to any position. So an assignor
  * answers what is read back as it answers the problem.
  */
-export function* cellPieces(
+export function* serializeProblem(
   problem: AssignmentRequest & { readonly members: Iterable<AssignmentMember> },
-  about: CellAbout = {},
+  metadata: ProblemMetadata = {},
 ): Generator<string> {
   const counts = new Map(
     problem.subtopologies.map(({ subtopologyId, taskCount }) => [subtopologyId, taskCount]),
   );
-  const head = JSON.stringify(headOf(problem, about));
-  yield `${head.slice(0, -1)},"members":[`;
+  const header = JSON.stringify(buildHeader(problem, metadata));
+  yield `${header.slice(0, -1)},"members":[`;
   let separator = '';
   for (const member of problem.members) {
-    const target = about.targetOf?.(member.memberId);
+    const target = metadata.targetOf?.(member.memberId);
     yield separator + memberText(member, problem.topologyEpoch, { target, counts });
     separator = ',';
   }
   yield ']}\n';
 }
 
-/** As {@link cellPieces}, from a group as it is: with what is installed, and each member looked up when its turn comes. */
+/** As {@link serializeProblem}, from a group as it is: with what is installed, and each member looked up when its turn comes. */
 export function serializeGroupProblem(
   problem: GroupProblem,
   { dump }: Pick<ProblemFile, 'dump'>,
 ): Generator<string> {
   const { targets, group } = problem;
   const listed = { ...problem, members: listMembers(problem) };
-  return cellPieces(listed, {
+  return serializeProblem(listed, {
     ...(dump !== undefined && { dump }),
     ...(group !== undefined && {
       epoch: group.groupEpoch,
@@ -62,38 +62,38 @@ export function serializeGroupProblem(
 }
 
 /** All pieces together; for problems that are small, and where nothing else waits. */
-export function stringifyProblem(problem: AssignmentProblem, about?: CellAbout): string {
-  return [...cellPieces(problem, about)].join('');
+export function stringifyProblem(problem: AssignmentProblem, metadata?: ProblemMetadata): string {
+  return [...serializeProblem(problem, metadata)].join('');
 }
 
 /** So many characters are put together before everybody else has their turn. */
-const PART_LENGTH = 16 * 1_024;
+const YIELD_AFTER_CHARS = 16 * 1_024;
 
 /** The pieces as one text; the event loop turns meanwhile. */
-export async function joinChunks(pieces: Iterable<string>): Promise<string> {
-  const parts: string[] = [];
+export async function joinChunks(chunks: Iterable<string>): Promise<string> {
+  const collected: string[] = [];
   let length = 0;
-  for (const piece of pieces) {
-    parts.push(piece);
-    length += piece.length;
-    if (length < PART_LENGTH) continue;
+  for (const chunk of chunks) {
+    collected.push(chunk);
+    length += chunk.length;
+    if (length < YIELD_AFTER_CHARS) continue;
     length = 0;
     await new Promise((resolve) => setImmediate(resolve));
   }
-  return parts.join('');
+  return collected.join('');
 }
 
 /** A value for JSON, which leaves out what is undefined. */
-type Written<T> = { readonly [K in keyof T]: T[K] | undefined };
+type WithUndefined<T> = { readonly [K in keyof T]: T[K] | undefined };
 
-function headOf(
+function buildHeader(
   problem: AssignmentRequest,
-  { epoch, assignmentEpoch, dump }: CellAbout,
-): Written<Omit<ProblemFile, 'members' | 'group' | 'configs'>> &
+  { epoch, assignmentEpoch, dump }: ProblemMetadata,
+): WithUndefined<Omit<ProblemFile, 'members' | 'group' | 'configs'>> &
   Record<'group' | 'configs', object> {
   const { groupId, assignor, topologyEpoch } = problem;
-  const group: Written<CellGroup> = { id: groupId, epoch, assignmentEpoch, topologyEpoch };
-  const configs: Written<ProblemFile['configs']> = {
+  const group: WithUndefined<ProblemGroup> = { id: groupId, epoch, assignmentEpoch, topologyEpoch };
+  const configs: WithUndefined<ProblemFile['configs']> = {
     numStandbyReplicas: problem.numStandbyReplicas,
     rackAwareAssignmentTags: problem.rackAwareAssignmentTags,
     acceptableRecoveryLag: int64Json(problem.acceptableRecoveryLag),
@@ -110,7 +110,7 @@ function headOf(
 type TaskCounts = ReadonlyMap<string, number>;
 
 /**
- * A {@link CellMember}. Its text is put together here: an object with partitions for keys would take memory for all the
+ * A {@link ProblemMember}. Its text is put together here: an object with partitions for keys would take memory for all the
  * partitions below them.
  */
 function memberText(
@@ -119,7 +119,7 @@ function memberText(
   { target, counts }: { readonly target: TasksByRole | undefined; readonly counts: TaskCounts },
 ): string {
   const { instanceId, rackId } = member;
-  const fields: Readonly<Record<keyof CellMember, string | undefined>> = {
+  const fields: Readonly<Record<keyof ProblemMember, string | undefined>> = {
     id: JSON.stringify(member.memberId),
     process: JSON.stringify(member.processId),
     instance: instanceId === null ? undefined : JSON.stringify(instanceId),
@@ -154,7 +154,7 @@ function objectText(fields: readonly Field[]): string | undefined {
 /** By key; of one key twice the first counts. */
 function tagFields(tags: readonly KeyValue[]): Field[] {
   return tags
-    .filter(({ key }, at) => tags.findIndex((other) => other.key === key) === at)
+    .filter(({ key }, index) => tags.findIndex((other) => other.key === key) === index)
     .map(({ key, value }) => [key, JSON.stringify(value)] as const)
     .sort(([a], [b]) => byCodeUnits(a, b));
 }
@@ -162,23 +162,23 @@ function tagFields(tags: readonly KeyValue[]): Field[] {
 function tasksText(list: TaskList, counts: TaskCounts): string | undefined {
   const fields = list.map(({ subtopologyId, partitions }): Field => {
     const count = counts.get(subtopologyId) ?? 0;
-    const known = partitions.filter((each) => each >= 0 && each < count);
+    const known = partitions.filter((partition) => partition >= 0 && partition < count);
     return [subtopologyId, known.length === 0 ? undefined : `[${known.join(',')}]`];
   });
   return objectText(fields);
 }
 
-/** @param belowZero what becomes of a sum that is: an end may be one less than the position of an empty store. */
+/** @param negatives what becomes of a sum that is: an end may be one less than the position of an empty store. */
 function reportsText(
   reports: readonly TaskOffset[],
   counts: TaskCounts,
-  belowZero: 'leftOut' | 'asZero',
+  negatives: 'leftOut' | 'asZero',
 ): string | undefined {
   const bySubtopology = new Map<string, TaskOffset[]>();
   for (const report of reports) {
     const { subtopologyId, partition, offset } = report;
     if (partition < 0 || partition >= (counts.get(subtopologyId) ?? 0)) continue;
-    if (offset < 0n && belowZero === 'leftOut') continue;
+    if (offset < 0n && negatives === 'leftOut') continue;
     const known = bySubtopology.get(subtopologyId);
     if (known === undefined) bySubtopology.set(subtopologyId, [report]);
     else known.push(report);

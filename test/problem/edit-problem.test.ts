@@ -3,7 +3,7 @@ import { editProblem } from '../../src/problem/edit-problem.ts';
 import type { ProblemFile } from '../../src/problem/problem-file.ts';
 import { ProblemFileError } from '../../src/problem/shape.ts';
 
-const CELL: ProblemFile = {
+const PROBLEM: ProblemFile = {
   cell: 'orders',
   configs: { placeAsKafka: true },
   topology: [
@@ -25,7 +25,7 @@ const CELL: ProblemFile = {
   ],
 };
 
-function apiErrorOf(work: () => unknown): string {
+function errorMessageOf(work: () => unknown): string {
   try {
     work();
   } catch (error) {
@@ -37,13 +37,18 @@ function apiErrorOf(work: () => unknown): string {
 
 describe('editProblem()', () => {
   it('leaves a cell as it is when nothing is to be changed', () => {
-    expect(editProblem(CELL, {})).to.deep.equal(CELL);
+    expect(editProblem(PROBLEM, {})).to.deep.equal(PROBLEM);
   });
 
   it('changes the question', () => {
-    const edited = editProblem(CELL, { assignor: 'balanced', standbys: 2, tags: ['zone'], lag: 0 });
+    const edited = editProblem(PROBLEM, {
+      assignor: 'balanced',
+      standbys: 2,
+      tags: ['zone'],
+      lag: 0,
+    });
     expect(edited).to.deep.equal({
-      ...CELL,
+      ...PROBLEM,
       assignor: 'balanced',
       configs: {
         placeAsKafka: true,
@@ -55,7 +60,7 @@ describe('editProblem()', () => {
   });
 
   it('takes members and processes away, and says who left', () => {
-    const edited = editProblem(CELL, { removeMembers: ['a'], removeProcesses: ['q'] });
+    const edited = editProblem(PROBLEM, { removeMembers: ['a'], removeProcesses: ['q'] });
     expect(edited.members).to.deep.equal([]);
     expect(edited.departed).to.deep.equal([
       { id: 'b', process: 'q', active: { '0': [1] } },
@@ -70,7 +75,7 @@ describe('editProblem()', () => {
   });
 
   it('adds members under new names, or to a process, whose tags they share if they bring none', () => {
-    const edited = editProblem(CELL, {
+    const edited = editProblem(PROBLEM, {
       addMembers: [
         {},
         {},
@@ -91,7 +96,7 @@ describe('editProblem()', () => {
   });
 
   it('replaces a member: it goes before its successor comes', () => {
-    const edited = editProblem(CELL, {
+    const edited = editProblem(PROBLEM, {
       removeMembers: ['b'],
       addMembers: [{ id: 'b', process: 'r' }],
     });
@@ -99,7 +104,7 @@ describe('editProblem()', () => {
   });
 
   it('takes what is held and reported of tasks that go, with them', () => {
-    const edited = editProblem(CELL, { tasks: [{ id: '0', tasks: 3 }] });
+    const edited = editProblem(PROBLEM, { tasks: [{ id: '0', tasks: 3 }] });
     expect(edited.topology[0]).to.deep.equal({ id: '0', tasks: 3, stateful: true });
     expect(edited.members[0]).to.deep.equal({
       id: 'a',
@@ -110,19 +115,19 @@ describe('editProblem()', () => {
       offsets: { '0': { '2': 5 } },
       target: { active: { '0': [] } },
     });
-    expect(editProblem(CELL, { tasks: [{ id: '1', tasks: 9 }] }).topology[1]?.tasks).to.equal(9);
+    expect(editProblem(PROBLEM, { tasks: [{ id: '1', tasks: 9 }] }).topology[1]?.tasks).to.equal(9);
   });
 
   it('refuses what is not there, who is there already, and what makes no cell', () => {
-    const refusals = [
+    const messages = [
       { removeMembers: ['x'] },
       { removeProcesses: ['x'] },
       { addMembers: [{ id: 'a' }] },
       { tasks: [{ id: 'x', tasks: 1 }] },
       { standbys: -1 },
       { lag: 'ten' },
-    ].map((edits) => apiErrorOf(() => editProblem(CELL, edits)));
-    expect(refusals).to.deep.equal([
+    ].map((edits) => errorMessageOf(() => editProblem(PROBLEM, edits)));
+    expect(messages).to.deep.equal([
       'Cannot remove: the problem has no member "x"',
       'Cannot remove: the problem has no process "x"',
       'Cannot add member "a": the problem has it already',

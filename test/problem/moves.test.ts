@@ -12,7 +12,7 @@ const topology = [
   { id: '10', tasks: 2, stateful: true },
   { id: '2', tasks: 2, stateful: true },
 ];
-const unsaid = { reason: null, dropped: null, isUnderWay: false };
+const defaults = { reason: null, dropped: null, isUnderWay: false };
 const member = (id: string, active: object, standby: object = {}) => ({
   id,
   process: id,
@@ -23,14 +23,14 @@ const member = (id: string, active: object, standby: object = {}) => ({
 /** Members a, b and so on, with these tasks. */
 function resultOf(tasksOf: readonly { readonly active: TaskList; readonly standby: TaskList }[]) {
   return {
-    memberIds: tasksOf.map((_, at) => 'abc'.charAt(at)),
-    targets: tasksOf.map((each) => ({ ...each, warmup: [] })),
+    memberIds: tasksOf.map((_, index) => 'abc'.charAt(index)),
+    targets: tasksOf.map((member) => ({ ...member, warmup: [] })),
   };
 }
 
 describe('movesOf()', () => {
   it('names what leaves whom and comes to whom, in the order of tasks', () => {
-    const cell: ProblemFile = {
+    const file: ProblemFile = {
       cell: 'c',
       topology,
       members: [
@@ -44,7 +44,7 @@ describe('movesOf()', () => {
       { active: tasks({ '2': [0] }), standby: tasks({ '10': [0] }) },
       { active: tasks({ '10': [1] }), standby: tasks({ '2': [1] }) },
     ]);
-    const moves = findMoves(cell, result);
+    const moves = findMoves(file, result);
     expect(moves.map(({ task, role, from, to }) => [task, role, from, to])).to.deep.equal([
       ['10_1', 'active', null, 'c'],
       ['2_0', 'active', 'a', 'b'],
@@ -54,7 +54,7 @@ describe('movesOf()', () => {
   });
 
   it('says why nobody is to have a task, if it can be said', () => {
-    const cell: ProblemFile = {
+    const file: ProblemFile = {
       cell: 'c',
       configs: { numStandbyReplicas: 1 },
       topology,
@@ -69,7 +69,7 @@ describe('movesOf()', () => {
       { active: tasks({ '2': [0] }), standby: tasks({ '10': [0, 1] }) },
       { active: [], standby: [] },
     ]);
-    const dropped = findMoves(cell, result).map((move) => [
+    const dropped = findMoves(file, result).map((move) => [
       move.task,
       move.role,
       move.from,
@@ -87,7 +87,7 @@ describe('movesOf()', () => {
   });
 
   it('says of a standby that nobody is to have whether any could', () => {
-    const pair = (numStandbyReplicas: number, ...gone: string[]): ProblemFile => {
+    const problemWith = (numStandbyReplicas: number, ...removed: string[]): ProblemFile => {
       const all = [
         { ...member('a', { '10': [0, 1] }), process: 'p' },
         { ...member('b', {}, { '10': [0] }), process: 'p' },
@@ -97,34 +97,34 @@ describe('movesOf()', () => {
         cell: 'c',
         configs: { numStandbyReplicas },
         topology: [...topology, { id: '3', tasks: 1 }],
-        members: all.filter(({ id }) => !gone.includes(id)),
-        departed: all.filter(({ id }) => gone.includes(id)),
+        members: all.filter(({ id }) => !removed.includes(id)),
+        departed: all.filter(({ id }) => removed.includes(id)),
       };
     };
-    const alone = { active: tasks({ '10': [0, 1] }), standby: [] };
+    const allActives = { active: tasks({ '10': [0, 1] }), standby: [] };
     const none = { active: [], standby: [] };
-    const dropped = (cell: ProblemFile) =>
-      findMoves(cell, resultOf([alone, none, none])).map((move) => [
+    const dropped = (file: ProblemFile) =>
+      findMoves(file, resultOf([allActives, none, none])).map((move) => [
         move.task,
         move.from,
         move.dropped,
       ]);
-    expect(dropped(pair(1, 'c'))).to.deep.equal([
+    expect(dropped(problemWith(1, 'c'))).to.deep.equal([
       ['10_0', 'b', 'runsThere'],
       ['10_1', 'c', 'tooFewProcesses'],
       ['3_0', 'c', 'stateless'],
     ]);
-    expect(dropped(pair(0))).to.deep.equal([
+    expect(dropped(problemWith(0))).to.deep.equal([
       ['10_0', 'b', 'runsThere'],
       ['10_1', 'c', 'enoughCopies'],
       ['3_0', 'c', 'stateless'],
     ]);
     // A process could have it: whoever assigned left it out.
-    expect(dropped(pair(1))[1]).to.deep.equal(['10_1', 'c', null]);
+    expect(dropped(problemWith(1))[1]).to.deep.equal(['10_1', 'c', null]);
   });
 
   it('says what the target kept with the problem has already', () => {
-    const cell: ProblemFile = {
+    const file: ProblemFile = {
       cell: 'c',
       topology,
       members: [
@@ -136,7 +136,7 @@ describe('movesOf()', () => {
       { active: tasks({ '10': [1] }), standby: tasks({ '2': [0] }) },
       { active: tasks({ '10': [0], '2': [0] }), standby: [] },
     ]);
-    const underWay = findMoves(cell, result).map(({ task, to, isUnderWay }) => [
+    const underWay = findMoves(file, result).map(({ task, to, isUnderWay }) => [
       task,
       to,
       isUnderWay,
@@ -150,7 +150,7 @@ describe('movesOf()', () => {
   });
 
   it('lets who left give last, and says what of it nobody is to have', () => {
-    const cell: ProblemFile = {
+    const file: ProblemFile = {
       cell: 'c',
       topology,
       members: [member('a', { '2': [0] }), member('b', {})],
@@ -160,17 +160,17 @@ describe('movesOf()', () => {
       { active: tasks({ '2': [0] }), standby: tasks({ '10': [0] }) },
       { active: tasks({ '2': [1] }), standby: [] },
     ]);
-    expect(findMoves(cell, result)).to.deep.equal([
-      { task: '10_0', role: 'standby', from: 'z', hasLeft: true, to: 'a', ...unsaid },
+    expect(findMoves(file, result)).to.deep.equal([
+      { task: '10_0', role: 'standby', from: 'z', hasLeft: true, to: 'a', ...defaults },
       {
         ...{ task: '10_1', role: 'standby', from: 'z', hasLeft: true, to: null },
-        ...{ ...unsaid, dropped: 'enoughCopies' },
+        ...{ ...defaults, dropped: 'enoughCopies' },
       },
       {
         ...{ task: '2_0', role: 'active', from: 'z', hasLeft: true, to: null },
-        ...{ ...unsaid, dropped: 'heldTwice' },
+        ...{ ...defaults, dropped: 'heldTwice' },
       },
-      { task: '2_1', role: 'active', from: 'z', hasLeft: true, to: 'b', ...unsaid },
+      { task: '2_1', role: 'active', from: 'z', hasLeft: true, to: 'b', ...defaults },
     ]);
   });
 
@@ -179,31 +179,31 @@ describe('movesOf()', () => {
       forEachState(seed, 'small', (scenario) => {
         const { problem } = scenario;
         const result = assignDirectly(problem);
-        const cell = parseProblemFile(stringifyProblem(problem));
-        const targets = result.members.map((each) => ({ ...each, warmup: [] }));
+        const file = parseProblemFile(stringifyProblem(problem));
+        const targets = result.members.map((member) => ({ ...member, warmup: [] }));
         const memberIds = problem.members.map(({ memberId }) => memberId);
-        const held = new Set(
-          cell.members.flatMap((each) => [
-            ...placesIn(each.id, 'active', taskListOf(each.active)),
-            ...placesIn(each.id, 'standby', taskListOf(each.standby)),
+        const replicas = new Set(
+          file.members.flatMap((member) => [
+            ...replicaKeys(member.id, 'active', taskListOf(member.active)),
+            ...replicaKeys(member.id, 'standby', taskListOf(member.standby)),
           ]),
         );
-        for (const { task, role, from, to } of findMoves(cell, { memberIds, targets })) {
-          if (from !== null) held.delete(`${from} ${role} ${task}`);
-          if (to !== null) held.add(`${to} ${role} ${task}`);
+        for (const { task, role, from, to } of findMoves(file, { memberIds, targets })) {
+          if (from !== null) replicas.delete(`${from} ${role} ${task}`);
+          if (to !== null) replicas.add(`${to} ${role} ${task}`);
         }
-        const wanted = memberIds.flatMap((id, at) => [
-          ...placesIn(id, 'active', result.members[at]?.active ?? []),
-          ...placesIn(id, 'standby', result.members[at]?.standby ?? []),
+        const expected = memberIds.flatMap((id, index) => [
+          ...replicaKeys(id, 'active', result.members[index]?.active ?? []),
+          ...replicaKeys(id, 'standby', result.members[index]?.standby ?? []),
         ]);
-        expect([...held].sort()).to.deep.equal(wanted.sort());
+        expect([...replicas].sort()).to.deep.equal(expected.sort());
         return result;
       });
     }
   });
 });
 
-function placesIn(memberId: string, role: string, list: TaskList): string[] {
+function replicaKeys(memberId: string, role: string, list: TaskList): string[] {
   const names: string[] = [];
   forEachTask(list, (subtopologyId, partition) => {
     names.push(`${memberId} ${role} ${taskKey(subtopologyId, partition)}`);

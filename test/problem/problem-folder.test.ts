@@ -1,7 +1,7 @@
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { ProblemFolder, type ProblemFolderBounds } from '../../src/problem/problem-folder.ts';
+import { ProblemFolder, type ProblemFolderLimits } from '../../src/problem/problem-folder.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
@@ -14,16 +14,16 @@ describe('ProblemFolder', () => {
 
   const inFolder = (
     work: (folder: string, problems: ProblemFolder) => Promise<void>,
-    bounds: Partial<ProblemFolderBounds> = {},
+    bounds: Partial<ProblemFolderLimits> = {},
   ) =>
     inTemporaryFolder(async (parent) => {
       const folder = join(parent, 'problems');
-      await work(folder, new ProblemFolder({ folder, log, bounds }));
+      await work(folder, new ProblemFolder({ folder, log, limits: bounds }));
     });
 
   it('writes a file whole, under a name that every file system takes', () =>
     inFolder(async (folder, problems) => {
-      const file = problems.keep('a/b:ü-broken', 0, ['x'.repeat(100_000), 'ü\n']);
+      const file = problems.save('a/b:ü-broken', 0, ['x'.repeat(100_000), 'ü\n']);
       expect(file).to.equal(join(folder, '19700101T000000000Z-1-a_b__-broken.json'));
       await problems.idle();
       expect(await readFile(file ?? '', 'utf8')).to.equal(`${'x'.repeat(100_000)}ü\n`);
@@ -38,7 +38,7 @@ describe('ProblemFolder', () => {
         await writeFile(join(folder, 'mine.json'), 'left alone');
         await writeFile(join(folder, '19690101T000000000Z-9-g.json.part'), 'left unfinished');
         for (let second = 0; second < 5; second++) {
-          problems.keep('g', second * 1000, ['{}']);
+          problems.save('g', second * 1000, ['{}']);
           await problems.idle();
         }
         expect((await readdir(folder)).sort()).to.deep.equal([
@@ -54,7 +54,7 @@ describe('ProblemFolder', () => {
     inFolder(
       async (folder, problems) => {
         for (const [second, bytes] of [60, 30, 50].entries()) {
-          problems.keep('g', second * 1000, ['x'.repeat(bytes)]);
+          problems.save('g', second * 1000, ['x'.repeat(bytes)]);
           await problems.idle();
         }
         expect((await readdir(folder)).sort()).to.deep.equal([
@@ -68,8 +68,8 @@ describe('ProblemFolder', () => {
   it('gives a file up that alone takes too much, with a warning, and keeps what is there', () =>
     inFolder(
       async (folder, problems) => {
-        problems.keep('small', 0, ['x']);
-        problems.keep('large', 1000, ['x'.repeat(60), 'x'.repeat(60)]);
+        problems.save('small', 0, ['x']);
+        problems.save('large', 1000, ['x'.repeat(60), 'x'.repeat(60)]);
         await problems.idle();
         expect(await readdir(folder)).to.deep.equal(['19700101T000000000Z-1-small.json']);
         expect(log.texts('warn')).to.deep.equal(['Problem file could not be written']);
@@ -80,8 +80,8 @@ describe('ProblemFolder', () => {
   it('only warns when it cannot write, or when the text cannot be made', () =>
     inFolder(async (folder, problems) => {
       await writeFile(folder, 'a file is in the way');
-      problems.keep('g', 0, ['{}']);
-      problems.keep(
+      problems.save('g', 0, ['{}']);
+      problems.save(
         'g',
         0,
         (function* () {
@@ -96,10 +96,10 @@ describe('ProblemFolder', () => {
   it('takes no more than may wait, and takes more when those are written', () =>
     inFolder(
       async (_, problems) => {
-        const taken = () => problems.keep('g', 0, ['{}']) !== undefined;
-        expect([taken(), taken(), taken()]).to.deep.equal([true, true, false]);
+        const trySave = () => problems.save('g', 0, ['{}']) !== undefined;
+        expect([trySave(), trySave(), trySave()]).to.deep.equal([true, true, false]);
         await problems.idle();
-        expect(taken()).to.equal(true);
+        expect(trySave()).to.equal(true);
         await problems.idle();
       },
       { waitingMax: 2 },
@@ -107,22 +107,22 @@ describe('ProblemFolder', () => {
 
   it('lets the event loop turn between parts', () =>
     inFolder(async (_, problems) => {
-      let turns = 0;
-      const turnsSeen: number[] = [];
-      const ticking = setInterval(() => turns++, 0);
+      let ticks = 0;
+      const ticksSeen: number[] = [];
+      const ticking = setInterval(() => ticks++, 0);
       const part = 'x'.repeat(64 * 1024);
-      problems.keep(
+      problems.save(
         'g',
         0,
         (function* () {
           for (let n = 0; n < 50; n++) {
-            turnsSeen.push(turns);
+            ticksSeen.push(ticks);
             yield part;
           }
         })(),
       );
       await problems.idle();
       clearInterval(ticking);
-      expect(turnsSeen.at(-1)).to.be.greaterThan(turnsSeen[0] ?? 0);
+      expect(ticksSeen.at(-1)).to.be.greaterThan(ticksSeen[0] ?? 0);
     }));
 });

@@ -23,7 +23,7 @@ import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
-const PATIENCE = { deadlineMs: 15_000 };
+const LONG_DEADLINE = { deadlineMs: 15_000 };
 
 /** A group of two members at which the faulty thread does something wrong. */
 function faultyProblem(taskCount: number, groupId = 'orders') {
@@ -55,7 +55,7 @@ describe('ProblemKeeper', () => {
     clock = new ManualClock();
   });
 
-  const keeper = (folder: ProblemFolder | undefined) =>
+  const newRecorder = (folder: ProblemFolder | undefined) =>
     new FailureRecorder({ assignor: pool, folder, clock, log });
 
   const inFolder = (work: (folder: string, problems: ProblemFolder) => Promise<void>) =>
@@ -67,14 +67,14 @@ describe('ProblemKeeper', () => {
   it('keeps a problem whose result was broken, logs rule and file, and tells both to the journal', () =>
     inFolder(async (folder, problems) => {
       const problem = faultyProblem(FAULT.break);
-      const asked = {
+      const request = {
         ...toGroupProblem(problem),
         group: { ...newGroup('orders'), groupEpoch: 7, assignmentEpoch: 6 },
         targets: PersistentMap.from([
           ['b', { active: tasks({ '0': [0] }), standby: [], warmup: [] }],
         ]),
       };
-      const thrown = await rejectionOf(keeper(problems).assign(asked, PATIENCE));
+      const thrown = await rejectionOf(newRecorder(problems).assign(request, LONG_DEADLINE));
       const reason = 'Assignment of group "orders" refused: H1: on purpose';
       const [name = ''] = await problems.idle().then(() => readdir(folder));
       const file = join(folder, name);
@@ -121,25 +121,29 @@ describe('ProblemKeeper', () => {
     it(`keeps a problem that can be replayed: ${fault}`, () =>
       inFolder(async (folder, problems) => {
         const problem = faultyProblem(taskCount);
-        const run = assign(keeper(problems), problem, { deadlineMs });
+        const run = assign(newRecorder(problems), problem, { deadlineMs });
         expect(await rejectionOf(run)).to.include({ error: fault });
         await problems.idle();
         const [name = ''] = await readdir(folder);
         expect(name).to.match(new RegExp(`-orders-${fault}\\.json$`));
-        const again = problemFromFile(parseProblemFile(await readFile(join(folder, name), 'utf8')));
-        expect(assignDirectly(again)).to.deep.equal(assignDirectly(problem));
+        const restored = problemFromFile(
+          parseProblemFile(await readFile(join(folder, name), 'utf8')),
+        );
+        expect(assignDirectly(restored)).to.deep.equal(assignDirectly(problem));
       }));
   }
 
   it('keeps nothing where nothing is wrong with the assignor', () =>
     inFolder(async (folder, problems) => {
-      const nobody = { ...faultyProblem(2), members: [] };
-      expect(await rejectionOf(assign(keeper(problems), nobody, PATIENCE))).to.include({
+      const emptyGroup = { ...faultyProblem(2), members: [] };
+      expect(
+        await rejectionOf(assign(newRecorder(problems), emptyGroup, LONG_DEADLINE)),
+      ).to.include({
         error: 'noProcess',
         message: 'Cannot assign the tasks of group "orders": no process is available',
       });
       const problem = faultyProblem(2);
-      expect(await assign(keeper(problems), problem, PATIENCE)).to.deep.equal(
+      expect(await assign(newRecorder(problems), problem, LONG_DEADLINE)).to.deep.equal(
         assignDirectly(problem),
       );
       await problems.idle();
@@ -149,10 +153,10 @@ describe('ProblemKeeper', () => {
 
   it('keeps one problem of a group and fault in ten minutes, and names that one again', () =>
     inFolder(async (folder, problems) => {
-      const kept = keeper(problems);
+      const recorder = newRecorder(problems);
       const messageOf = async (groupId: string) => {
         const thrown = await rejectionOf(
-          assign(kept, faultyProblem(FAULT.break, groupId), PATIENCE),
+          assign(recorder, faultyProblem(FAULT.break, groupId), LONG_DEADLINE),
         );
         await problems.idle();
         return thrown instanceof Error ? thrown.message.replace(`${folder}/`, '') : '';
@@ -176,44 +180,48 @@ describe('ProblemKeeper', () => {
   it('only logs where there is no folder, or no room', async () => {
     const message = 'Assignment of group "orders" refused: H1: on purpose';
     const problem = faultyProblem(FAULT.break);
-    expect(await rejectionOf(assign(keeper(undefined), problem, PATIENCE))).to.include({ message });
-    const full = new ProblemFolder({ folder: '', log, bounds: { waitingMax: 0 } });
-    expect(await rejectionOf(assign(keeper(full), problem, PATIENCE))).to.include({ message });
+    expect(await rejectionOf(assign(newRecorder(undefined), problem, LONG_DEADLINE))).to.include({
+      message,
+    });
+    const full = new ProblemFolder({ folder: '', log, limits: { waitingMax: 0 } });
+    expect(await rejectionOf(assign(newRecorder(full), problem, LONG_DEADLINE))).to.include({
+      message,
+    });
     expect(log.texts('error')).to.deep.equal(['Assignment failed', 'Assignment failed']);
   });
 
   it("keeps what an assignor of the user's own failed at, and passes the result on", () =>
     inFolder(async (folder, problems) => {
       const problem = { ...faultyProblem(2), assignor: 'own' };
-      const standIn = (fault: ModuleFaultName): AssignorFallback => ({
+      const fallbackFor = (fault: ModuleFaultName): AssignorFallback => ({
         assignor: 'sticky',
         insteadOf: 'own',
         fault,
         reason: 'Why',
       });
-      const result = await pool.assign(toGroupProblem(faultyProblem(2)), PATIENCE);
-      const asked = async (fault: ModuleFaultName) => {
+      const result = await pool.assign(toGroupProblem(faultyProblem(2)), LONG_DEADLINE);
+      const request = async (fault: ModuleFaultName) => {
         const assignor = {
-          assign: async () => ({ ...result, fallback: standIn(fault) }),
+          assign: async () => ({ ...result, fallback: fallbackFor(fault) }),
           prepare() {},
           forget() {},
         };
-        const kept = new FailureRecorder({
+        const recorder = new FailureRecorder({
           assignor,
           folder: problems,
           clock,
           log,
         });
-        return kept.assign(toGroupProblem(problem), PATIENCE);
+        return recorder.assign(toGroupProblem(problem), LONG_DEADLINE);
       };
       for (const fault of ['busy', 'resting', 'load'] as const) {
-        expect((await asked(fault)).fallback).to.deep.equal(standIn(fault));
+        expect((await request(fault)).fallback).to.deep.equal(fallbackFor(fault));
       }
-      const { fallback: told, ...rest } = await asked('invalid');
+      const { fallback, ...rest } = await request('invalid');
       await problems.idle();
       const file = join(folder, (await readdir(folder))[0] ?? '');
-      expect(told).to.deep.equal({
-        ...standIn('invalid'),
+      expect(fallback).to.deep.equal({
+        ...fallbackFor('invalid'),
         reason: `Why; the problem is in ${file}`,
       });
       expect(Object.entries(rest)).to.deep.equal(Object.entries(result));

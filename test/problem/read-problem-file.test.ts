@@ -2,17 +2,17 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import type { ProblemFile } from '../../src/problem/problem-file.ts';
 import {
-  CELL_COPIES_MAX,
-  CELL_MEMBERS_MAX,
-  CELL_TASKS_MAX,
   PROBLEM_BYTES_MAX,
+  PROBLEM_MEMBERS_MAX,
+  PROBLEM_TASKS_MAX,
+  PROBLEM_TOTAL_STANDBYS_MAX,
   parseProblemFile,
   readProblemFile,
 } from '../../src/problem/read-problem-file.ts';
 import { ProblemFileError } from '../../src/problem/shape.ts';
 
 /** Everything a cell can say. */
-const WHOLE: ProblemFile = {
+const FULL_PROBLEM: ProblemFile = {
   cell: 'orders',
   assignor: 'highly_available',
   configs: {
@@ -49,16 +49,16 @@ const WHOLE: ProblemFile = {
 };
 
 /** A copy with one field set, by a path of keys; undefined takes it away. */
-function changed(path: readonly (string | number)[], value: unknown): unknown {
-  const copy = JSON.parse(JSON.stringify(WHOLE));
+function withField(path: readonly (string | number)[], value: unknown): unknown {
+  const copy = JSON.parse(JSON.stringify(FULL_PROBLEM));
   const [last = '', ...before] = path.toReversed();
-  const at = before.toReversed().reduce((node, key) => node[key], copy);
-  if (value === undefined) delete at[last];
-  else at[last] = value;
+  const parent = before.toReversed().reduce((node, key) => node[key], copy);
+  if (value === undefined) delete parent[last];
+  else parent[last] = value;
   return copy;
 }
 
-function apiErrorOf(work: () => unknown): string {
+function errorMessageOf(work: () => unknown): string {
   try {
     work();
   } catch (error) {
@@ -70,16 +70,16 @@ function apiErrorOf(work: () => unknown): string {
 
 describe('parseProblemFile()', () => {
   it('reads everything a cell can say', () => {
-    expect(parseProblemFile(JSON.stringify(WHOLE))).to.deep.equal(WHOLE);
+    expect(parseProblemFile(JSON.stringify(FULL_PROBLEM))).to.deep.equal(FULL_PROBLEM);
   });
 
   it('needs a name, a topology and members alone', () => {
-    const least = { cell: '', topology: [], members: [] };
-    expect(readProblemFile(least)).to.deep.equal(least);
+    const minimal = { cell: '', topology: [], members: [] };
+    expect(readProblemFile(minimal)).to.deep.equal(minimal);
   });
 
-  type Refused = readonly [path: (string | number)[], value: unknown, text: string];
-  const refused: readonly Refused[] = [
+  type InvalidCase = readonly [path: (string | number)[], value: unknown, text: string];
+  const invalidCases: readonly InvalidCase[] = [
     [['cell'], 5, 'cell is 5: wanted text'],
     [['members'], undefined, 'members is missing'],
     [['members', 1, 'process'], undefined, 'members[1].process is missing'],
@@ -132,7 +132,7 @@ describe('parseProblemFile()', () => {
       'members[0].offsets["0"] has partition "01": wanted 0 to 3',
     ],
     ...[-1, 0.5, 2 ** 53, '9223372036854775808', '-1', '1e3', '', null].map(
-      (value): Refused => [
+      (value): InvalidCase => [
         ['members', 0, 'offsets', '0', '3'],
         value,
         `members[0].offsets["0"]["3"] is ${typeof value === 'string' ? JSON.stringify(value) : value}: wanted a whole number from 0 to 9223372036854775807, above 9007199254740991 as digits in a string`,
@@ -159,18 +159,18 @@ describe('parseProblemFile()', () => {
     ],
     [
       ['topology', 0, 'tasks'],
-      CELL_TASKS_MAX + 1,
-      `topology[0].tasks is 1000001: wanted a whole number from 0 to ${CELL_TASKS_MAX}`,
+      PROBLEM_TASKS_MAX + 1,
+      `topology[0].tasks is 1000001: wanted a whole number from 0 to ${PROBLEM_TASKS_MAX}`,
     ],
     [
       ['topology', 0, 'tasks'],
-      CELL_TASKS_MAX - 1,
-      `topology[1] makes 1000001 tasks: wanted at most ${CELL_TASKS_MAX}`,
+      PROBLEM_TASKS_MAX - 1,
+      `topology[1] makes 1000001 tasks: wanted at most ${PROBLEM_TASKS_MAX}`,
     ],
     [
       ['members'],
-      Array(CELL_MEMBERS_MAX + 1).fill(0),
-      `members has 100001 entries: wanted at most ${CELL_MEMBERS_MAX}`,
+      Array(PROBLEM_MEMBERS_MAX + 1).fill(0),
+      `members has 100001 entries: wanted at most ${PROBLEM_MEMBERS_MAX}`,
     ],
     [
       ['members', 0, 'stale'],
@@ -178,82 +178,86 @@ describe('parseProblemFile()', () => {
       `members[0].stale is "${'x'.repeat(60)}"…: wanted true or false`,
     ],
   ];
-  for (const [path, value, text] of refused) {
+  for (const [path, value, text] of invalidCases) {
     it(`refuses: ${text}`, () => {
-      expect(apiErrorOf(() => readProblemFile(changed(path, value)))).to.equal(text);
+      expect(errorMessageOf(() => readProblemFile(withField(path, value)))).to.equal(text);
     });
   }
 
   it('refuses more standbys than there is memory for', () => {
-    const members = Array.from({ length: 4 }, (_, at) => ({ id: `${at}`, process: `${at}` }));
-    const cell = {
+    const members = Array.from({ length: 4 }, (_, index) => ({
+      id: `${index}`,
+      process: `${index}`,
+    }));
+    const file = {
       cell: 'c',
       configs: { numStandbyReplicas: 50 },
-      topology: [{ id: '0', tasks: CELL_TASKS_MAX }],
+      topology: [{ id: '0', tasks: PROBLEM_TASKS_MAX }],
       members,
     };
-    expect(apiErrorOf(() => readProblemFile(cell))).to.equal(
-      `configs.numStandbyReplicas makes up to 3000000 standbys: wanted at most ${CELL_COPIES_MAX}`,
+    expect(errorMessageOf(() => readProblemFile(file))).to.equal(
+      `configs.numStandbyReplicas makes up to 3000000 standbys: wanted at most ${PROBLEM_TOTAL_STANDBYS_MAX}`,
     );
   });
 
   it('refuses what is too long, no JSON, or no object', () => {
-    expect(apiErrorOf(() => parseProblemFile(' '.repeat(PROBLEM_BYTES_MAX + 1)))).to.equal(
+    expect(errorMessageOf(() => parseProblemFile(' '.repeat(PROBLEM_BYTES_MAX + 1)))).to.equal(
       `It is ${PROBLEM_BYTES_MAX + 1} characters long: wanted at most ${PROBLEM_BYTES_MAX}`,
     );
-    expect(apiErrorOf(() => parseProblemFile('{"cell":'))).to.match(/^It is not JSON: /);
-    expect(apiErrorOf(() => parseProblemFile('[]'))).to.equal('It is a list: wanted an object');
+    expect(errorMessageOf(() => parseProblemFile('{"cell":'))).to.match(/^It is not JSON: /);
+    expect(errorMessageOf(() => parseProblemFile('[]'))).to.equal('It is a list: wanted an object');
   });
 
   it('passes over the mark that some editors put first', () => {
-    const cell = { cell: 'c', topology: [], members: [] };
-    expect(parseProblemFile(`\uFEFF${JSON.stringify(cell)}`)).to.deep.equal(cell);
+    const file = { cell: 'c', topology: [], members: [] };
+    expect(parseProblemFile(`\uFEFF${JSON.stringify(file)}`)).to.deep.equal(file);
   });
 
   it('refuses what is nested without end, and what is named without end, in a few characters', () => {
     const nested = `${'['.repeat(100_000)}${']'.repeat(100_000)}`;
-    const refusal = apiErrorOf(() =>
+    const message = errorMessageOf(() =>
       parseProblemFile(
         `{"cell":"c","topology":[],"members":[],"${'x'.repeat(100_000)}":${nested}}`,
       ),
     );
-    expect(refusal).to.match(/^\["x{60}"…\] is not known: wanted only cell, /);
-    expect(apiErrorOf(() => parseProblemFile(`{"cell":${nested}}`))).to.equal(
+    expect(message).to.match(/^\["x{60}"…\] is not known: wanted only cell, /);
+    expect(errorMessageOf(() => parseProblemFile(`{"cell":${nested}}`))).to.equal(
       'cell is a list: wanted text',
     );
   });
 
   it('reads or refuses whatever a file was changed into, in one line', () => {
-    const json = JSON.stringify(WHOLE, null, 1);
-    const places = fc.nat({ max: json.length });
-    const edits = fc.array(fc.tuple(places, fc.nat({ max: 5 }), fc.string({ maxLength: 4 })), {
+    const json = JSON.stringify(FULL_PROBLEM, null, 1);
+    const positions = fc.nat({ max: json.length });
+    const edits = fc.array(fc.tuple(positions, fc.nat({ max: 5 }), fc.string({ maxLength: 4 })), {
       minLength: 1,
       maxLength: 3,
     });
     fc.assert(
       fc.property(edits, (list) => {
         const text = list.reduce(
-          (before, [at, gone, added]) => before.slice(0, at) + added + before.slice(at + gone),
+          (before, [index, removed, added]) =>
+            before.slice(0, index) + added + before.slice(index + removed),
           json,
         );
-        expect(apiErrorOf(() => parseProblemFile(text))).to.match(/^[^\n]+$/);
+        expect(errorMessageOf(() => parseProblemFile(text))).to.match(/^[^\n]+$/);
       }),
     );
   });
 
   it('reads or refuses any value anywhere, in one line that names the place', () => {
-    const paths = pathsOf(WHOLE, []);
+    const paths = pathsOf(FULL_PROBLEM, []);
     const values = fc.oneof(
       fc.jsonValue({ maxDepth: 2 }),
       fc.constantFrom(-1, 2 ** 53, 0.5, '0', '__proto__'),
     );
     fc.assert(
       fc.property(fc.constantFrom(...paths), values, (path, value) => {
-        const refusal = apiErrorOf(() => readProblemFile(changed(path, value)));
-        expect(refusal).to.match(/^[^\n]+$/);
+        const message = errorMessageOf(() => readProblemFile(withField(path, value)));
+        expect(message).to.match(/^[^\n]+$/);
         // What became wrong elsewhere: a task that its subtopology does not have any more.
-        if (refusal === 'none' || path[0] === 'topology') return;
-        expect(refusal).to.contain(path[0]);
+        if (message === 'none' || path[0] === 'topology') return;
+        expect(message).to.contain(path[0]);
       }),
       { numRuns: 500 },
     );

@@ -1,9 +1,8 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import { problemFromFile } from '../../src/problem/problem-file.ts';
 import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
-import { cellPieces, stringifyProblem } from '../../src/problem/write-problem-file.ts';
+import { stringifyProblem, serializeProblem } from '../../src/problem/write-problem-file.ts';
 import {
   assignDirectly,
   assignmentMember,
@@ -12,6 +11,7 @@ import {
 } from '../support/assignors/assignment.ts';
 import { AssignmentScenario } from '../support/assignors/assignment-scenario.ts';
 import { seeds } from '../support/seeds.ts';
+import fc from 'fast-check';
 
 const problem = assignmentProblem({
   groupId: 'orders',
@@ -85,9 +85,9 @@ describe('cellText()', () => {
   });
 
   it('comes in pieces of one member each', () => {
-    const pieces = [...cellPieces(problem)];
-    expect(pieces.length).to.equal(4);
-    expect(pieces[2]).to.match(/^,\{"id":"b",.*\}$/);
+    const chunks = [...serializeProblem(problem)];
+    expect(chunks.length).to.equal(4);
+    expect(chunks[2]).to.match(/^,\{"id":"b",.*\}$/);
   });
 
   for (const shape of ['small', 'large'] as const) {
@@ -100,22 +100,22 @@ describe('cellText()', () => {
           const subtopologies = scenario.problem.subtopologies.toSorted((a, b) =>
             byCodeUnits(a.subtopologyId, b.subtopologyId),
           );
-          const asked = { ...scenario.problem, subtopologies };
+          const input = { ...scenario.problem, subtopologies };
           for (const assignor of ['sticky', 'balanced', 'highly_available', 'kafka']) {
             const isKafka = assignor === 'kafka';
             // Where Kafka's way is taken, no member is stale to an assignor.
-            const fresh = asked.members.map((each) => ({ ...each, topologyEpoch: 1 }));
-            const one = {
-              ...asked,
-              members: isKafka ? fresh : asked.members,
+            const currentMembers = input.members.map((member) => ({ ...member, topologyEpoch: 1 }));
+            const variant = {
+              ...input,
+              members: isKafka ? currentMembers : input.members,
               assignor: isKafka ? 'sticky' : assignor,
               placeAsKafka: isKafka,
             };
-            const text = stringifyProblem(one);
-            const again = problemFromFile(parseProblemFile(text));
+            const text = stringifyProblem(variant);
+            const restored = problemFromFile(parseProblemFile(text));
             const name = `${assignor}, seed ${seed}`;
-            expect(assignDirectly(again), name).to.deep.equal(assignDirectly(one));
-            expect(stringifyProblem(again), name).to.equal(text);
+            expect(assignDirectly(restored), name).to.deep.equal(assignDirectly(variant));
+            expect(stringifyProblem(restored), name).to.equal(text);
           }
           scenario.apply(result);
           scenario.change();
@@ -138,16 +138,16 @@ describe('cellText()', () => {
     const member = fc.record({ taskOffsets: reports, taskEndOffsets: reports });
     fc.assert(
       fc.property(fc.array(member, { minLength: 1, maxLength: 4 }), (reported) => {
-        const asked = {
+        const input = {
           ...problem,
           placeAsKafka: false,
           assignor: 'highly_available',
-          members: reported.map((each, at) =>
-            assignmentMember(`m${at}`, { ...each, processId: `p${at}`, topologyEpoch: 3 }),
+          members: reported.map((member, index) =>
+            assignmentMember(`m${index}`, { ...member, processId: `p${index}`, topologyEpoch: 3 }),
           ),
         };
-        const again = problemFromFile(parseProblemFile(stringifyProblem(asked)));
-        expect(assignDirectly(again)).to.deep.equal(assignDirectly(asked));
+        const restored = problemFromFile(parseProblemFile(stringifyProblem(input)));
+        expect(assignDirectly(restored)).to.deep.equal(assignDirectly(input));
       }),
     );
   });

@@ -11,7 +11,7 @@ import { AssignmentScenario } from '../support/assignors/assignment-scenario.ts'
 import { FAULT } from '../support/assignors/faulty-thread.ts';
 
 /** Long enough for any machine, short enough to fail a test. */
-const PATIENCE = { deadlineMs: 15_000 };
+const LONG_DEADLINE = { deadlineMs: 15_000 };
 
 describe('AssignorPool', () => {
   const pools: AssignorPool[] = [];
@@ -48,7 +48,9 @@ describe('AssignorPool', () => {
     });
     const expected = problems.map((problem) => assignDirectly(problem));
     for (let round = 0; round < 3; round++) {
-      const results = await Promise.all(problems.map((problem) => assign(pool, problem, PATIENCE)));
+      const results = await Promise.all(
+        problems.map((problem) => assign(pool, problem, LONG_DEADLINE)),
+      );
       expect(results).to.deep.equal(expected);
     }
   });
@@ -56,7 +58,7 @@ describe('AssignorPool', () => {
   it('rejects tasks without members as noProcess', async () => {
     const pool = start();
     const problem = { ...taskProblem(1), members: [] };
-    expect(await errorOf(assign(pool, problem, PATIENCE))).to.equal('noProcess');
+    expect(await errorOf(assign(pool, problem, LONG_DEADLINE))).to.equal('noProcess');
   });
 
   it('gives up at the deadline, ends the thread and goes on with another (OFF-6)', async () => {
@@ -64,7 +66,7 @@ describe('AssignorPool', () => {
     expect(await errorOf(assign(pool, taskProblem(FAULT.hang), { deadlineMs: 100 }))).to.equal(
       'deadline',
     );
-    expect(await assign(pool, taskProblem(2), PATIENCE)).to.deep.equal(
+    expect(await assign(pool, taskProblem(2), LONG_DEADLINE)).to.deep.equal(
       assignDirectly(taskProblem(2)),
     );
   });
@@ -75,7 +77,7 @@ describe('AssignorPool', () => {
     const waiting = errorOf(assign(pool, taskProblem(2), { deadlineMs: 50 }));
     expect(await waiting).to.equal('deadline');
     expect(await hanging).to.equal('deadline');
-    expect(await assign(pool, taskProblem(2), PATIENCE)).to.deep.equal(
+    expect(await assign(pool, taskProblem(2), LONG_DEADLINE)).to.deep.equal(
       assignDirectly(taskProblem(2)),
     );
   });
@@ -83,9 +85,9 @@ describe('AssignorPool', () => {
   it('tries a run once more when its thread ends under it, and no oftener', async () => {
     const pool = start({ faulty: true });
     const once = taskProblem(FAULT.exitOnce);
-    expect(await assign(pool, once, PATIENCE)).to.deep.equal(assignDirectly(once));
-    expect(await errorOf(assign(pool, taskProblem(FAULT.exit), PATIENCE))).to.equal('crashed');
-    expect(await assign(pool, taskProblem(2), PATIENCE)).to.deep.equal(
+    expect(await assign(pool, once, LONG_DEADLINE)).to.deep.equal(assignDirectly(once));
+    expect(await errorOf(assign(pool, taskProblem(FAULT.exit), LONG_DEADLINE))).to.equal('crashed');
+    expect(await assign(pool, taskProblem(2), LONG_DEADLINE)).to.deep.equal(
       assignDirectly(taskProblem(2)),
     );
     expect(warnings).to.deep.equal(
@@ -95,39 +97,39 @@ describe('AssignorPool', () => {
 
   it('does not repeat a run that threw', async () => {
     const pool = start({ faulty: true });
-    expect(await errorOf(assign(pool, taskProblem(FAULT.throw), PATIENCE))).to.equal('failed');
+    expect(await errorOf(assign(pool, taskProblem(FAULT.throw), LONG_DEADLINE))).to.equal('failed');
     expect(warnings).to.deep.equal([]);
   });
 
   it('hands out nothing that breaks an invariant (ASG-11)', async () => {
     const pool = start({ faulty: true });
-    expect(await errorOf(assign(pool, taskProblem(FAULT.break), PATIENCE))).to.equal('broken');
+    expect(await errorOf(assign(pool, taskProblem(FAULT.break), LONG_DEADLINE))).to.equal('broken');
   });
 
   it('refuses a run when too many wait', async () => {
     const pool = start({ faulty: true, queueMax: 1 });
     const running = errorOf(assign(pool, taskProblem(FAULT.hang), { deadlineMs: 200 }));
-    const waiting = assign(pool, taskProblem(2), PATIENCE);
-    expect(await errorOf(assign(pool, taskProblem(2), PATIENCE))).to.equal('full');
+    const waiting = assign(pool, taskProblem(2), LONG_DEADLINE);
+    expect(await errorOf(assign(pool, taskProblem(2), LONG_DEADLINE))).to.equal('full');
     expect(await running).to.equal('deadline');
     expect(await waiting).to.deep.equal(assignDirectly(taskProblem(2)));
   });
 
   it('ends runs under way when it is closed, and refuses new ones', async () => {
     const pool = start({ faulty: true });
-    const running = errorOf(assign(pool, taskProblem(FAULT.hang), PATIENCE));
-    const waiting = errorOf(assign(pool, taskProblem(2), PATIENCE));
+    const running = errorOf(assign(pool, taskProblem(FAULT.hang), LONG_DEADLINE));
+    const waiting = errorOf(assign(pool, taskProblem(2), LONG_DEADLINE));
     await pool.close();
     expect(await running).to.equal('closed');
     expect(await waiting).to.equal('closed');
-    expect(await errorOf(assign(pool, taskProblem(2), PATIENCE))).to.equal('closed');
+    expect(await errorOf(assign(pool, taskProblem(2), LONG_DEADLINE))).to.equal('closed');
   });
 
   it('looks back on a run after its result, and says nothing once it is closed', async () => {
     const pool = start();
-    const { analysis } = await pool.assign(toGroupProblem(taskProblem(2)), PATIENCE);
+    const { analysis } = await pool.assign(toGroupProblem(taskProblem(2)), LONG_DEADLINE);
     expect((await analysis)?.quality).to.deep.include({ tasks: 2, sharers: 1, moved: 0 });
-    const late = await pool.assign(toGroupProblem(taskProblem(2)), PATIENCE);
+    const late = await pool.assign(toGroupProblem(taskProblem(2)), LONG_DEADLINE);
     await pool.close();
     expect(await late.analysis).to.equal(undefined);
     expect(warnings).to.deep.equal([]);
@@ -137,14 +139,16 @@ describe('AssignorPool', () => {
     const pool = start();
     const problem = { ...taskProblem(2), assignor: 'unheard_of' };
     for (let run = 0; run < 2; run++) {
-      expect(await assign(pool, problem, PATIENCE)).to.deep.equal(assignDirectly(taskProblem(2)));
+      expect(await assign(pool, problem, LONG_DEADLINE)).to.deep.equal(
+        assignDirectly(taskProblem(2)),
+      );
     }
     expect(warnings).to.deep.equal(['Unknown assignor']);
   });
 
   it('says once per run that there are too few processes for the standbys (assignors 7)', async () => {
     const pool = start();
-    await assign(pool, { ...taskProblem(3), numStandbyReplicas: 1 }, PATIENCE);
+    await assign(pool, { ...taskProblem(3), numStandbyReplicas: 1 }, LONG_DEADLINE);
     expect(warnings).to.deep.equal(['Too few processes for the standby replicas asked for']);
   });
 });

@@ -17,11 +17,11 @@ import { readQualityMetrics } from '../analysis/quality.ts';
 import type { BufferPool } from '../buffer/buffer-pool.ts';
 import { ALGORITHMS, at } from '../buffer/layout.ts';
 import { EncodedGroup } from './encoded-group.ts';
-import type { WrittenProblem } from './kept-buffer.ts';
-import { kafkaView, ownView, type ProblemView } from './problem-view.ts';
+import { kafkaView, type ProblemView, defaultView } from './problem-view.ts';
+import type { BufferLease } from './kept-buffer.ts';
 
 /** A problem in numbers, and what it takes to read the result in words again. */
-export type EncodedProblem = WrittenProblem & {
+export type EncodedProblem = BufferLease & {
   readonly numbering: TaskNumbering;
   /** In the order of their numbers. */
   readonly memberIds: readonly string[];
@@ -33,8 +33,8 @@ export type EncodedProblem = WrittenProblem & {
 };
 
 /** How the assignor asked for looks at problems. */
-export function viewOf(question: AssignmentRequest): ProblemView {
-  return ALGORITHMS[algorithmOf(question)] === 'kafka_sticky' ? kafkaView : ownView;
+export function viewOf(request: AssignmentRequest): ProblemView {
+  return ALGORITHMS[algorithmOf(request)] === 'kafka_sticky' ? kafkaView : defaultView;
 }
 
 /**
@@ -69,11 +69,11 @@ export function writeProblem(
 
 /** A problem that nothing is kept of. Refuses two members of one id. */
 export function encodeProblem(problem: AssignmentProblem, buffers: BufferPool): EncodedProblem {
-  const gathered = toGroupProblem(problem);
+  const groupProblem = toGroupProblem(problem);
   const group = new EncodedGroup(viewOf(problem));
-  group.follow(gathered);
-  group.read();
-  return writeProblem(group, gathered, buffers, true);
+  group.update(groupProblem);
+  group.readMembers();
+  return writeProblem(group, groupProblem, buffers, true);
 }
 
 /** Copies the result out of the buffer; afterwards nothing refers to it. Lists are made when they are read. */
@@ -82,15 +82,15 @@ export function readResult(encoded: EncodedProblem): GroupResult {
   const actives = { start: dense.activeStart.slice(), tasks: dense.activeTask.slice() };
   const standbys = { start: dense.standbyStart.slice(), tasks: dense.standbyTask.slice() };
   const unassigned = new Int32Array(dense.size.tasks - at(actives.start, dense.size.members));
-  let found = 0;
-  for (let t = 0; found < unassigned.length && t < dense.size.tasks; t++) {
-    if (at(dense.active, t) === -1) unassigned[found++] = t;
+  let unassignedCount = 0;
+  for (let t = 0; unassignedCount < unassigned.length && t < dense.size.tasks; t++) {
+    if (at(dense.active, t) === -1) unassigned[unassignedCount++] = t;
   }
   return {
     memberIds,
     installed,
     targets: new EncodedTargets(numbering, actives, standbys),
-    unassigned: listTasks(numbering, unassigned, 0, found),
+    unassigned: listTasks(numbering, unassigned, 0, unassignedCount),
   };
 }
 
@@ -119,7 +119,7 @@ export function readAnalysis(
 /** The result for a problem that was given member by member, in that order. */
 export function listResult(problem: AssignmentProblem, result: GroupResult): AssignmentResult {
   const targets = new Map(
-    result.memberIds.map((memberId, at) => [memberId, result.targets.at(at)]),
+    result.memberIds.map((memberId, index) => [memberId, result.targets.at(index)]),
   );
   return {
     members: problem.members.map(({ memberId }) => {

@@ -9,22 +9,22 @@ import { invariant } from '../../machines/model/errors.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { BufferPool } from '../buffer/buffer-pool.ts';
 import { at, isSet, type Workspace } from '../buffer/layout.ts';
-import { KeptBuffer, type WrittenProblem } from './kept-buffer.ts';
-import type { Entry, Process } from './member-entry.ts';
 import { type MemberChange, MemberReader, type MemberTasks } from './member-tasks.ts';
-import { Ordered } from './ordered.ts';
 import type { ProblemView } from './problem-view.ts';
 import { StateByTask } from './state-by-task.ts';
 import { TaskNumbers } from './task-numbers.ts';
-import { tagsOf, writeProcesses } from './write-processes.ts';
+import { writeProcesses, encodeTags } from './write-processes.ts';
+import { type BufferLease, GroupBuffer } from './kept-buffer.ts';
+import type { MemberEntry, ProcessEntry } from './member-entry.ts';
+import { OrderedSet } from './ordered.ts';
 
-type WholeQuestion = AssignmentRequest & Pick<GroupProblem, 'assignToStaleMembers'>;
+type EncodeRequest = AssignmentRequest & Pick<GroupProblem, 'assignToStaleMembers'>;
 
 /** Bytes of a group without anything, and of what it has, measured on a heap of thousands of groups. */
 const GROUP_BYTES = 6_000;
 const MEMBER_BYTES = 1_500;
 const TASK_BYTES = 48;
-const HELD_BYTES = 32;
+const REPLICA_BYTES = 32;
 
 const NO_REPORTS: TaskReports = { taskOffsets: [], taskEndOffsets: [] };
 
@@ -45,18 +45,18 @@ export class EncodedGroup {
   #members: PersistentMap<AssignableMember> = PersistentMap.empty();
   #reports: PersistentMap<TaskReports> = PersistentMap.empty();
   #targets: PersistentMap<TasksByRole> = PersistentMap.empty();
-  readonly #entries = new Map<string, Entry>();
-  readonly #processes = new Map<string, Process>();
-  readonly #memberOrder: Ordered<Entry>;
-  readonly #processOrder: Ordered<Process>;
-  #unread: Entry[] = [];
+  readonly #entries = new Map<string, MemberEntry>();
+  readonly #processes = new Map<string, ProcessEntry>();
+  readonly #memberOrder: OrderedSet<MemberEntry>;
+  readonly #processOrder: OrderedSet<ProcessEntry>;
+  #unread: MemberEntry[] = [];
   /** Those that may have to be written otherwise than last time. */
-  #changed = new Set<Entry>();
+  #changed = new Set<MemberEntry>();
   #state: StateByTask;
-  readonly #buffer = new KeptBuffer();
+  readonly #buffer = new GroupBuffer();
   /** The members as last written, with what was read of each. */
-  #written: readonly Entry[] = [];
-  #read: MemberTasks[] = [];
+  #indexedMembers: readonly MemberEntry[] = [];
+  #memberTasks: MemberTasks[] = [];
   /** Their targets; undefined: to be gathered. */
   #installed: readonly (TasksByRole | undefined)[] | undefined;
   /** How many members have each topology epoch. */
@@ -64,8 +64,8 @@ export class EncodedGroup {
 
   constructor(view: ProblemView) {
     this.#view = view;
-    this.#memberOrder = new Ordered(view.order);
-    this.#processOrder = new Ordered(view.order);
+    this.#memberOrder = new OrderedSet(view.order);
+    this.#processOrder = new OrderedSet(view.order);
     this.#state = this.#newState();
   }
 
@@ -90,38 +90,38 @@ export class EncodedGroup {
 
   /** About how many bytes it keeps, what only it holds on to of the group's maps not counted. */
   get bytes(): number {
-    const held = this.#state.held + this.#state.candidateCount;
+    const replicas = this.#state.ownedCount + this.#state.candidateCount;
     return (
       GROUP_BYTES +
       this.#entries.size * MEMBER_BYTES +
       this.#numbers.count * TASK_BYTES +
-      held * HELD_BYTES +
+      replicas * REPLICA_BYTES +
       this.#state.bytes +
       this.#buffer.bytes
     );
   }
 
-  /** Takes note of a problem. What members have is read by {@link read}, before anything is written. */
-  follow(problem: GroupProblem): void {
-    const isSame = this.#numbers.fit(problem.subtopologies);
-    if (!isSame) {
+  /** Takes note of a problem. What members have is read by {@link readMembers}, before anything is written. */
+  update(problem: GroupProblem): void {
+    const isSameTopology = this.#numbers.matches(problem.subtopologies);
+    if (!isSameTopology) {
       this.#numbers = new TaskNumbers(problem.subtopologies);
       this.#reader = new MemberReader(this.#numbers);
       this.#state = this.#newState();
-      for (const entry of this.#written) entry.written = undefined;
+      for (const entry of this.#indexedMembers) entry.indexedTasks = undefined;
     }
-    if (!isSame || this.#acceptableRecoveryLag !== problem.acceptableRecoveryLag) {
+    if (!isSameTopology || this.#acceptableRecoveryLag !== problem.acceptableRecoveryLag) {
       this.#acceptableRecoveryLag = problem.acceptableRecoveryLag;
       this.#unread = [];
-      for (const entry of this.#entries.values()) this.#forget(entry);
+      for (const entry of this.#entries.values()) this.#invalidate(entry);
     }
     this.#members.forEachChange(problem.members, (memberId, before, after) => {
-      this.#noteMember(memberId, before, after, problem);
+      this.#updateMember(memberId, before, after, problem);
     });
     this.#members = problem.members;
     this.#reports.forEachChange(problem.reports, (memberId, _, after) => {
       const entry = this.#entries.get(memberId);
-      if (entry !== undefined) this.#noteReports(entry, after ?? NO_REPORTS);
+      if (entry !== undefined) this.#updateReports(entry, after ?? NO_REPORTS);
     });
     this.#reports = problem.reports;
     this.#targets.forEachChange(problem.targets, (memberId, _, after) => {
@@ -138,9 +138,9 @@ export class EncodedGroup {
    *
    * @returns whether all are.
    */
-  read(most = Infinity): boolean {
-    let left = most;
-    while (left > 0) {
+  readMembers(budget = Infinity): boolean {
+    let remaining = budget;
+    while (remaining > 0) {
       const entry = this.#unread.pop();
       if (entry === undefined) break;
       if (entry.tasks !== undefined || this.#entries.get(entry.id) !== entry) continue;
@@ -150,48 +150,53 @@ export class EncodedGroup {
         entry.reports,
         this.#acceptableRecoveryLag,
       );
-      left -= 1 + entry.tasks.active.length + entry.tasks.tasks.length;
+      remaining -= 1 + entry.tasks.active.length + entry.tasks.tasks.length;
     }
     return this.#unread.length === 0;
   }
 
   /** Does the larger half of {@link write} ahead of it. To be called when all is read. */
-  settle(): void {
+  updateIndex(): void {
     this.#updateState(this.#memberOrder.items);
   }
 
   /** Writes the problem down, in a buffer that is the caller's until it releases it. To be called when all is read. */
-  write(question: WholeQuestion, algorithm: number, buffers: BufferPool): WrittenProblem {
+  write(request: EncodeRequest, algorithm: number, buffers: BufferPool): BufferLease {
     const members = this.#memberOrder.items;
     const processes =
       this.#view.orderProcesses?.(members.map(({ process }) => process)) ??
       this.#processOrder.items;
-    const { rackAwareAssignmentTags } = question;
-    const tags = tagsOf(members, processes, rackAwareAssignmentTags);
+    const { rackAwareAssignmentTags } = request;
+    const tags = encodeTags(members, processes, rackAwareAssignmentTags);
     this.#updateState(members);
     this.#installed ??= members.map(({ target }) => target);
-    const stale = question.assignToStaleMembers
+    const stale = request.assignToStaleMembers
       ? 0
-      : members.length - (this.#topologyEpochs.get(question.topologyEpoch) ?? 0);
+      : members.length - (this.#topologyEpochs.get(request.topologyEpoch) ?? 0);
     const size = {
       subtopologies: this.#numbers.subtopologyIds.length,
       tasks: this.#numbers.count,
       members: members.length,
       processes: processes.length,
-      replicas: question.numStandbyReplicas,
-      slots: Math.max(0, Math.min(question.numStandbyReplicas, processes.length - 1)),
+      replicas: request.numStandbyReplicas,
+      slots: Math.max(0, Math.min(request.numStandbyReplicas, processes.length - 1)),
       tagKeys: rackAwareAssignmentTags.length,
       tagGroups: tags.groupCount,
       candidates: this.#state.candidateCount,
     };
-    const facts = { algorithm, held: this.#state.held, copies: this.#state.copies, stale };
+    const facts = {
+      algorithm,
+      held: this.#state.ownedCount,
+      copies: this.#state.replicaCount,
+      stale,
+    };
     const written = this.#buffer.write(
       { size, facts, numbers: this.#numbers, state: this.#state },
       buffers,
     );
     const { dense } = written;
     dense.isStale.fill(0);
-    if (stale > 0) writeFrozen(dense, members, question.topologyEpoch);
+    if (stale > 0) markStaleMembers(dense, members, request.topologyEpoch);
     dense.tagValue.set(tags.values);
     if (tags.groups === undefined) dense.tagGroup.fill(0);
     else dense.tagGroup.set(tags.groups);
@@ -204,7 +209,7 @@ export class EncodedGroup {
     return this.#state.offsets();
   }
 
-  #noteMember(
+  #updateMember(
     memberId: string,
     before: AssignableMember | undefined,
     after: AssignableMember | undefined,
@@ -225,19 +230,19 @@ export class EncodedGroup {
     }
     if (entry === undefined) {
       const process = this.#joinProcess(after.processId);
-      const made: Entry = {
+      const added: MemberEntry = {
         id: memberId,
         member: after,
         reports: reports.get(memberId) ?? NO_REPORTS,
         tasks: undefined,
         process,
         number: -1,
-        written: undefined,
+        indexedTasks: undefined,
         target: targets.get(memberId),
       };
-      this.#entries.set(memberId, made);
-      this.#memberOrder.add(made);
-      this.#forget(made);
+      this.#entries.set(memberId, added);
+      this.#memberOrder.add(added);
+      this.#invalidate(added);
       return;
     }
     entry.member = after;
@@ -245,42 +250,43 @@ export class EncodedGroup {
       this.#leaveProcess(entry.process);
       entry.process = this.#joinProcess(after.processId);
     }
-    if (before?.assigned !== after.assigned) this.#forget(entry);
+    if (before?.assigned !== after.assigned) this.#invalidate(entry);
   }
 
-  #noteReports(entry: Entry, reports: TaskReports): void {
+  #updateReports(entry: MemberEntry, reports: TaskReports): void {
     const { taskOffsets, taskEndOffsets } = entry.reports;
-    const isNews = taskOffsets !== reports.taskOffsets || taskEndOffsets !== reports.taskEndOffsets;
+    const hasChanged =
+      taskOffsets !== reports.taskOffsets || taskEndOffsets !== reports.taskEndOffsets;
     entry.reports = reports;
-    if (isNews) this.#forget(entry);
+    if (hasChanged) this.#invalidate(entry);
   }
 
-  #countEpoch(topologyEpoch: number | undefined, by: 1 | -1): void {
+  #countEpoch(topologyEpoch: number | undefined, delta: 1 | -1): void {
     if (topologyEpoch === undefined) return;
-    const count = (this.#topologyEpochs.get(topologyEpoch) ?? 0) + by;
+    const count = (this.#topologyEpochs.get(topologyEpoch) ?? 0) + delta;
     if (count > 0) this.#topologyEpochs.set(topologyEpoch, count);
     else this.#topologyEpochs.delete(topologyEpoch);
   }
 
-  #joinProcess(id: string): Process {
+  #joinProcess(id: string): ProcessEntry {
     let process = this.#processes.get(id);
     if (process === undefined) {
-      process = { id, number: 0, size: 0 };
+      process = { id, number: 0, memberCount: 0 };
       this.#processes.set(id, process);
       this.#processOrder.add(process);
     }
-    process.size++;
+    process.memberCount++;
     return process;
   }
 
-  #leaveProcess(process: Process): void {
-    process.size--;
-    if (process.size > 0) return;
+  #leaveProcess(process: ProcessEntry): void {
+    process.memberCount--;
+    if (process.memberCount > 0) return;
     this.#processes.delete(process.id);
     this.#processOrder.remove(process);
   }
 
-  #forget(entry: Entry): void {
+  #invalidate(entry: MemberEntry): void {
     entry.tasks = undefined;
     this.#unread.push(entry);
     this.#changed.add(entry);
@@ -290,44 +296,51 @@ export class EncodedGroup {
     const { stateful, subtopologyOf, count } = this.#numbers;
     return new StateByTask(count, {
       isStateful: (task) => isSet(stateful, at(subtopologyOf, task)),
-      firstClaimCounts: this.#view.firstClaimCounts,
-      notStarted: this.#view.notStarted,
-      withLostClaims: (read, member, tasks) => {
-        const { reports } = this.#memberOrder.items[member] as Entry;
-        return this.#reader.withLostClaims(read, tasks, reports, this.#acceptableRecoveryLag);
+      firstClaimWins: this.#view.firstClaimWins,
+      notStartedScore: this.#view.notStartedScore,
+      withLostClaims: (memberTasks, member, tasks) => {
+        const { reports } = this.#memberOrder.items[member] as MemberEntry;
+        return this.#reader.withLostClaims(
+          memberTasks,
+          tasks,
+          reports,
+          this.#acceptableRecoveryLag,
+        );
       },
     });
   }
 
-  #updateState(members: readonly Entry[]): void {
+  #updateState(members: readonly MemberEntry[]): void {
     const changed = [...this.#changed].map((entry) => ({
       entry,
-      before: entry.written,
+      before: entry.indexedTasks,
       beforeNumber: entry.number,
     }));
-    const renumbered = members === this.#written ? undefined : this.#renumber(members);
+    const renumbered = members === this.#indexedMembers ? undefined : this.#renumber(members);
     const changes = changed.map(({ entry, before, beforeNumber }): MemberChange => {
       const after = entry.number === -1 ? undefined : tasksOf(entry);
-      entry.written = after;
+      entry.indexedTasks = after;
       return { before, beforeNumber, after, afterNumber: entry.number };
     });
     this.#changed = new Set();
-    if (renumbered !== undefined) this.#read = members.map(tasksOf);
-    else for (const { after, afterNumber } of changes) if (after) this.#read[afterNumber] = after;
-    this.#written = members;
-    this.#state.update(this.#read, changes, renumbered);
+    if (renumbered !== undefined) this.#memberTasks = members.map(tasksOf);
+    else
+      for (const { after, afterNumber } of changes)
+        if (after) this.#memberTasks[afterNumber] = after;
+    this.#indexedMembers = members;
+    this.#state.update(this.#memberTasks, changes, renumbered);
   }
 
   /** Gives members their numbers; tells the new number by the old one, or that those who were there keep theirs. */
-  #renumber(members: readonly Entry[]): Int32Array | undefined {
+  #renumber(members: readonly MemberEntry[]): Int32Array | undefined {
     this.#installed = undefined;
-    const before = this.#written;
-    for (let m = 0; m < before.length; m++) (before[m] as Entry).number = -1;
-    for (let m = 0; m < members.length; m++) (members[m] as Entry).number = m;
+    const before = this.#indexedMembers;
+    for (let m = 0; m < before.length; m++) (before[m] as MemberEntry).number = -1;
+    for (let m = 0; m < members.length; m++) (members[m] as MemberEntry).number = m;
     let isSame = true;
     const renumbered = new Int32Array(before.length);
     for (let m = 0; m < before.length; m++) {
-      const { number } = before[m] as Entry;
+      const { number } = before[m] as MemberEntry;
       renumbered[m] = number;
       isSame &&= number === m;
     }
@@ -335,18 +348,18 @@ export class EncodedGroup {
   }
 }
 
-function tasksOf({ tasks }: Entry): MemberTasks {
+function tasksOf({ tasks }: MemberEntry): MemberTasks {
   invariant(tasks !== undefined, 'every member is read before the problem is written');
   return tasks;
 }
 
 /** Marks the members of another topology epoch, who get nothing new. */
-function writeFrozen(
+function markStaleMembers(
   { isStale: frozen }: Workspace,
-  members: readonly Entry[],
+  members: readonly MemberEntry[],
   topologyEpoch: number,
 ): void {
   for (let m = 0; m < members.length; m++) {
-    if ((members[m] as Entry).member.topologyEpoch !== topologyEpoch) frozen[m] = 1;
+    if ((members[m] as MemberEntry).member.topologyEpoch !== topologyEpoch) frozen[m] = 1;
   }
 }

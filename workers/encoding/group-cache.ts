@@ -8,17 +8,17 @@ import type { ProblemView } from './problem-view.ts';
 /** Bytes kept at most, of all groups together. */
 const BYTES_MAX = 128 << 20;
 /** Tasks and offsets read in one go; the event loop has its turn before the next ones. */
-const READ_MAX = 5_000;
+const READ_BUDGET = 5_000;
 /** A group of so many members is written down in steps, too: each may have taken note of an epoch since. */
-const MANY_MEMBERS = 200;
+const LARGE_GROUP_MEMBERS = 200;
 
-type Kept = {
+type CacheEntry = {
   readonly view: ProblemView;
   readonly group: EncodedGroup;
   /** A run is being written down. */
-  busy: boolean;
+  isEncoding: boolean;
   /** Its group may be asked for again. */
-  isWanted: boolean;
+  isCacheable: boolean;
   /** As they were counted. */
   bytes: number;
 };
@@ -28,7 +28,7 @@ export class GroupCache {
   readonly #buffers: BufferPool;
   readonly #bytesMax: number;
   /** The one asked for last comes last. */
-  readonly #kept = new Map<string, Kept>();
+  readonly #entries = new Map<string, CacheEntry>();
   #bytes = 0;
 
   constructor(buffers: BufferPool, { bytesMax = BYTES_MAX } = {}) {
@@ -37,8 +37,8 @@ export class GroupCache {
   }
 
   /** The ids of the groups kept, the one asked for last at the end. */
-  get kept(): readonly string[] {
-    return [...this.#kept.keys()];
+  get groupIds(): readonly string[] {
+    return [...this.#entries.keys()];
   }
 
   /**
@@ -46,80 +46,80 @@ export class GroupCache {
    * before the first and the last one of a large group, and where much has changed since the group was last asked for.
    */
   async encode(problem: GroupProblem, { withOffsets = false } = {}): Promise<EncodedProblem> {
-    const kept = this.#take(problem);
+    const entry = this.#getOrCreate(problem);
     // Two runs of one group under way at once, as after a roll-back: the second one starts from nothing.
-    const group = kept.busy ? new EncodedGroup(kept.view) : kept.group;
-    const isKept = group === kept.group;
-    if (isKept) kept.busy = true;
+    const group = entry.isEncoding ? new EncodedGroup(entry.view) : entry.group;
+    const isCached = group === entry.group;
+    if (isCached) entry.isEncoding = true;
     const isNew = group.isEmpty;
-    const isLong = isNew || problem.members.size >= MANY_MEMBERS;
+    const isExpensive = isNew || problem.members.size >= LARGE_GROUP_MEMBERS;
     try {
-      if (isLong) await setImmediate();
-      group.follow(problem);
+      if (isExpensive) await setImmediate();
+      group.update(problem);
       if (isNew) await setImmediate();
-      while (!group.read(READ_MAX)) await setImmediate();
+      while (!group.readMembers(READ_BUDGET)) await setImmediate();
       if (isNew) await setImmediate();
-      group.settle();
-      if (isLong) await setImmediate();
+      group.updateIndex();
+      if (isExpensive) await setImmediate();
       return writeProblem(group, problem, this.#buffers, withOffsets);
     } finally {
-      if (isKept) {
-        kept.busy = false;
-        this.#put(problem.groupId, kept);
+      if (isCached) {
+        entry.isEncoding = false;
+        this.#put(problem.groupId, entry);
       }
     }
   }
 
   /** Follows a problem without writing it down; reads no more than one go. */
   prepare(problem: GroupProblem): void {
-    const kept = this.#take(problem);
-    if (kept.busy) return;
-    kept.group.follow(problem);
-    kept.group.read(READ_MAX);
-    this.#put(problem.groupId, kept);
+    const entry = this.#getOrCreate(problem);
+    if (entry.isEncoding) return;
+    entry.group.update(problem);
+    entry.group.readMembers(READ_BUDGET);
+    this.#put(problem.groupId, entry);
   }
 
   /** Keeps nothing of a group any more, nor of a run of it that is being written down. */
   forget(groupId: string): void {
-    const kept = this.#kept.get(groupId);
-    if (kept !== undefined) kept.isWanted = false;
-    this.#forget(groupId);
+    const entry = this.#entries.get(groupId);
+    if (entry !== undefined) entry.isCacheable = false;
+    this.#evict(groupId);
   }
 
-  #take(problem: GroupProblem): Kept {
+  #getOrCreate(problem: GroupProblem): CacheEntry {
     const { groupId } = problem;
     const view = viewOf(problem);
-    const kept = this.#kept.get(groupId);
-    if (kept?.view === view) return kept;
+    const entry = this.#entries.get(groupId);
+    if (entry?.view === view) return entry;
     this.forget(groupId);
-    const made: Kept = {
+    const created: CacheEntry = {
       view,
       group: new EncodedGroup(view),
-      busy: false,
-      isWanted: true,
+      isEncoding: false,
+      isCacheable: true,
       bytes: 0,
     };
-    this.#kept.set(groupId, made);
-    return made;
+    this.#entries.set(groupId, created);
+    return created;
   }
 
   /** Keeps a group as the one asked for last, at the cost of others if need be. */
-  #put(groupId: string, kept: Kept): void {
-    if (!kept.isWanted) return;
-    this.#forget(groupId);
-    this.#kept.set(groupId, kept);
-    kept.bytes = kept.group.bytes;
-    this.#bytes += kept.bytes;
-    for (const [other] of this.#kept) {
+  #put(groupId: string, entry: CacheEntry): void {
+    if (!entry.isCacheable) return;
+    this.#evict(groupId);
+    this.#entries.set(groupId, entry);
+    entry.bytes = entry.group.bytes;
+    this.#bytes += entry.bytes;
+    for (const [oldestId] of this.#entries) {
       if (this.#bytes <= this.#bytesMax) break;
-      this.#forget(other);
+      this.#evict(oldestId);
     }
   }
 
-  #forget(groupId: string): void {
-    const kept = this.#kept.get(groupId);
-    if (kept === undefined) return;
-    this.#kept.delete(groupId);
-    this.#bytes -= kept.bytes;
+  #evict(groupId: string): void {
+    const entry = this.#entries.get(groupId);
+    if (entry === undefined) return;
+    this.#entries.delete(groupId);
+    this.#bytes -= entry.bytes;
   }
 }

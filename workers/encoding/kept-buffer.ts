@@ -28,7 +28,7 @@ export type WhatToWrite = {
 };
 
 /** A problem in a buffer of its own. */
-export type WrittenProblem = {
+export type BufferLease = {
   readonly dense: Workspace;
   /**
    * Nobody touches the buffer any more, and what was written into it is as it was. To be called once; a buffer that
@@ -41,7 +41,7 @@ export type WrittenProblem = {
  * The buffer of one group, used run after run: what has not changed since it was last written stays, and with it stays
  * what a thread's processor has of it in its cache. While one run has the buffer, another gets one of its own.
  */
-export class KeptBuffer {
+export class GroupBuffer {
   #idle: Written | undefined;
   #bytes = 0;
 
@@ -51,7 +51,7 @@ export class KeptBuffer {
   }
 
   /** Writes tasks and who has which of them. All other arrays contain whatever was there. */
-  write({ size, facts, numbers, state }: WhatToWrite, buffers: BufferPool): WrittenProblem {
+  write({ size, facts, numbers, state }: WhatToWrite, buffers: BufferPool): BufferLease {
     const last = this.#take(workspaceBytes(size), buffers);
     const buffer = last?.buffer ?? buffers.acquire(workspaceBytes(size));
     const { activesVersion, candidatesVersion } = state;

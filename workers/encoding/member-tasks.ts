@@ -15,9 +15,9 @@ export type MemberTasks = {
   /** 1 = the lag is within the bound, judged by the exact sums. */
   readonly caughtUp: readonly number[];
   /** By task, the sums that doubles do not tell apart. */
-  readonly exact: ReadonlyMap<number, bigint>;
+  readonly exactSums: ReadonlyMap<number, bigint>;
   /** How many of the tasks it holds; the others it only has on disk. */
-  readonly copyCount: number;
+  readonly replicaCount: number;
 };
 
 /** What a member had and has, and its number before and after; undefined and -1: it was not there, or is no more. */
@@ -28,7 +28,7 @@ export type MemberChange = {
   readonly afterNumber: number;
 };
 
-const NOTHING_EXACT: ReadonlyMap<number, bigint> = new Map();
+const NO_EXACT_SUMS: ReadonlyMap<number, bigint> = new Map();
 
 export const NO_MEMBER_TASKS: MemberTasks = {
   active: [],
@@ -36,25 +36,25 @@ export const NO_MEMBER_TASKS: MemberTasks = {
   roles: [],
   sums: [],
   caughtUp: [],
-  exact: NOTHING_EXACT,
-  copyCount: 0,
+  exactSums: NO_EXACT_SUMS,
+  replicaCount: 0,
 };
 
 /** Reads members one after the other; what it remembers of one is forgotten at the next. */
 export class MemberReader {
   readonly #numbers: TaskNumbers;
-  readonly #listed: Int32Array;
+  readonly #seenStamps: Int32Array;
   readonly #offsets: StampedSums;
-  readonly #ends: StampedSums;
+  readonly #endOffsets: StampedSums;
   /** Only what bears the present stamp counts, so that nothing has to be cleared between members. */
   #stamp = 0;
 
   constructor(numbers: TaskNumbers) {
     this.#numbers = numbers;
-    this.#listed = new Int32Array(numbers.count);
+    this.#seenStamps = new Int32Array(numbers.count);
     // No state is behind its own beginning; but the end of an empty store may be one less than its position.
     this.#offsets = new StampedSums(numbers, 0n);
-    this.#ends = new StampedSums(numbers, INT64_MIN);
+    this.#endOffsets = new StampedSums(numbers, INT64_MIN);
   }
 
   /**
@@ -73,23 +73,30 @@ export class MemberReader {
     const stamp = ++this.#stamp;
     const list = newCandidates();
     const actives: number[] = [];
-    this.#offsets.put(taskOffsets, stamp);
-    this.#ends.put(taskEndOffsets, stamp);
+    this.#offsets.load(taskOffsets, stamp);
+    this.#endOffsets.load(taskEndOffsets, stamp);
     const add = (task: number, role: number): void => {
-      if (at(this.#listed, task) === stamp) return;
-      this.#listed[task] = stamp;
+      if (at(this.#seenStamps, task) === stamp) return;
+      this.#seenStamps[task] = stamp;
       const offset = this.#offsets.get(task, stamp);
-      pushCandidate(list, task, role, offset, this.#ends.get(task, stamp), acceptableRecoveryLag);
+      pushCandidate(
+        list,
+        task,
+        role,
+        offset,
+        this.#endOffsets.get(task, stamp),
+        acceptableRecoveryLag,
+      );
     };
     this.#numbers.forEachIn(active, false, (task) => {
-      if (at(this.#listed, task) === stamp) return;
-      this.#listed[task] = stamp;
+      if (at(this.#seenStamps, task) === stamp) return;
+      this.#seenStamps[task] = stamp;
       actives.push(task);
     });
     this.#numbers.forEachIn(standby, true, (task) => add(task, CANDIDATE.standby));
     this.#numbers.forEachIn(warmup, true, (task) => add(task, CANDIDATE.warmup));
-    for (const task of this.#offsets.stamped) add(task, CANDIDATE.disk);
-    return { active: actives, ...list, exact: list.exact ?? NOTHING_EXACT };
+    for (const task of this.#offsets.reportedTasks) add(task, CANDIDATE.disk);
+    return { active: actives, ...list, exactSums: list.exactSums ?? NO_EXACT_SUMS };
   }
 
   /**
@@ -112,33 +119,33 @@ export class MemberReader {
     });
     for (const [task, offset] of offsets)
       pushCandidate(list, task, CANDIDATE.disk, offset, undefined, 0n);
-    return { active: actives, ...list, exact: list.exact ?? NOTHING_EXACT };
+    return { active: actives, ...list, exactSums: list.exactSums ?? NO_EXACT_SUMS };
   }
 
   /** What was read of a member, if some of its active tasks count as others': then it is a candidate of them. */
   withLostClaims(
-    read: MemberTasks,
+    memberTasks: MemberTasks,
     tasks: readonly number[],
     { taskOffsets, taskEndOffsets }: TaskReports,
     acceptableRecoveryLag: bigint,
   ): MemberTasks {
     const stamp = ++this.#stamp;
-    this.#offsets.put(taskOffsets, stamp);
-    this.#ends.put(taskEndOffsets, stamp);
+    this.#offsets.load(taskOffsets, stamp);
+    this.#endOffsets.load(taskEndOffsets, stamp);
     const list = newCandidates();
     for (const task of tasks) {
       const offset = this.#offsets.get(task, stamp);
-      const end = this.#ends.get(task, stamp);
+      const end = this.#endOffsets.get(task, stamp);
       pushCandidate(list, task, CANDIDATE.secondActive, offset, end, acceptableRecoveryLag);
     }
     return {
-      active: read.active,
-      tasks: [...list.tasks, ...read.tasks],
-      roles: [...list.roles, ...read.roles],
-      sums: [...list.sums, ...read.sums],
-      caughtUp: [...list.caughtUp, ...read.caughtUp],
-      exact: new Map([...(list.exact ?? []), ...read.exact]),
-      copyCount: list.copyCount + read.copyCount,
+      active: memberTasks.active,
+      tasks: [...list.tasks, ...memberTasks.tasks],
+      roles: [...list.roles, ...memberTasks.roles],
+      sums: [...list.sums, ...memberTasks.sums],
+      caughtUp: [...list.caughtUp, ...memberTasks.caughtUp],
+      exactSums: new Map([...(list.exactSums ?? []), ...memberTasks.exactSums]),
+      replicaCount: list.replicaCount + memberTasks.replicaCount,
     };
   }
 }
@@ -148,12 +155,12 @@ type Candidates = {
   readonly roles: number[];
   readonly sums: number[];
   readonly caughtUp: number[];
-  exact: Map<number, bigint> | undefined;
-  copyCount: number;
+  exactSums: Map<number, bigint> | undefined;
+  replicaCount: number;
 };
 
 function newCandidates(): Candidates {
-  return { tasks: [], roles: [], sums: [], caughtUp: [], exact: undefined, copyCount: 0 };
+  return { tasks: [], roles: [], sums: [], caughtUp: [], exactSums: undefined, replicaCount: 0 };
 }
 
 function isEmpty(list: readonly unknown[]): boolean {
@@ -170,12 +177,12 @@ function pushCandidate(
 ): void {
   list.tasks.push(task);
   list.roles.push(role);
-  if (role !== CANDIDATE.disk) list.copyCount++;
+  if (role !== CANDIDATE.disk) list.replicaCount++;
   const sum = offset === undefined ? -1 : offset === NOT_STARTED ? Infinity : Number(offset);
   list.sums.push(sum);
   if (offset !== undefined && sum > Number.MAX_SAFE_INTEGER && sum !== Infinity) {
-    list.exact ??= new Map();
-    list.exact.set(task, offset);
+    list.exactSums ??= new Map();
+    list.exactSums.set(task, offset);
   }
   list.caughtUp.push(isLagAcceptable(lagBetween(offset, end), acceptableRecoveryLag) ? 1 : 0);
 }
@@ -185,36 +192,36 @@ const INT64_MIN = -(2n ** 63n);
 /** The offset sums one member reports, by task; what is less than the least there can be is no report. */
 class StampedSums {
   readonly #numbers: TaskNumbers;
-  readonly #least: bigint;
-  readonly #stampedBy: Int32Array;
+  readonly #minOffset: bigint;
+  readonly #stamps: Int32Array;
   readonly #sums: bigint[];
-  stamped: number[] = [];
+  reportedTasks: number[] = [];
 
-  constructor(numbers: TaskNumbers, least: bigint) {
+  constructor(numbers: TaskNumbers, minOffset: bigint) {
     this.#numbers = numbers;
-    this.#least = least;
-    this.#stampedBy = new Int32Array(numbers.count);
+    this.#minOffset = minOffset;
+    this.#stamps = new Int32Array(numbers.count);
     this.#sums = new Array(numbers.count);
   }
 
-  put(reports: readonly TaskOffset[], stamp: number): void {
-    this.stamped = [];
-    let range: ReturnType<TaskNumbers['of']>;
+  load(reports: readonly TaskOffset[], stamp: number): void {
+    this.reportedTasks = [];
+    let range: ReturnType<TaskNumbers['rangeOf']>;
     let rangeId: string | undefined;
     for (const { subtopologyId, partition, offset } of reports) {
       // Reports come by subtopology, as a rule.
-      if (subtopologyId !== rangeId) range = this.#numbers.of(subtopologyId);
+      if (subtopologyId !== rangeId) range = this.#numbers.rangeOf(subtopologyId);
       rangeId = subtopologyId;
       if (range === undefined || !range.stateful) continue;
       const task = range.base + partition;
-      if (partition < 0 || task >= range.end || offset < this.#least) continue;
-      this.#stampedBy[task] = stamp;
+      if (partition < 0 || task >= range.end || offset < this.#minOffset) continue;
+      this.#stamps[task] = stamp;
       this.#sums[task] = offset;
-      this.stamped.push(task);
+      this.reportedTasks.push(task);
     }
   }
 
   get(task: number, stamp: number): bigint | undefined {
-    return at(this.#stampedBy, task) === stamp ? this.#sums[task] : undefined;
+    return at(this.#stamps, task) === stamp ? this.#sums[task] : undefined;
   }
 }

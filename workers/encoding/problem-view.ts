@@ -10,7 +10,7 @@ export type Identified = { readonly id: string };
 export type Order = <T extends Identified>(
   before: readonly T[],
   added: readonly T[],
-  gone: ReadonlySet<T>,
+  removed: ReadonlySet<T>,
 ) => readonly T[];
 
 /** How an assignor looks at a problem: whom it takes of equals, and who may have state of a task. */
@@ -18,9 +18,9 @@ export type ProblemView = {
   /** Orders members for their numbers. */
   readonly order: Order;
   /** Orders the members of one process; left out, they come in the order of their numbers. */
-  readonly orderWithin?: <T extends Identified>(items: readonly T[]) => readonly T[];
+  readonly orderWithinProcess?: <T extends Identified>(items: readonly T[]) => readonly T[];
   /** Orders processes for their numbers, from those of the members in their order; left out, they are ordered as members are. */
-  readonly orderProcesses?: <T extends Identified>(ofMembers: readonly T[]) => readonly T[];
+  readonly orderProcesses?: <T extends Identified>(memberProcesses: readonly T[]) => readonly T[];
   read(
     reader: MemberReader,
     member: AssignableMember,
@@ -28,9 +28,9 @@ export type ProblemView = {
     acceptableRecoveryLag: bigint,
   ): MemberTasks;
   /** Of two members that claim one active task the first one has it, and the other is a candidate; else the last. */
-  readonly firstClaimCounts: boolean;
+  readonly firstClaimWins: boolean;
   /** What the sum "not started" is worth when candidates are ranked: the larger sum is the better. */
-  readonly notStarted: number;
+  readonly notStartedScore: number;
 };
 
 /**
@@ -39,11 +39,11 @@ export type ProblemView = {
  *
  * Source: assignors 4, section 7.
  */
-export const ownView: ProblemView = {
+export const defaultView: ProblemView = {
   order: mergeById,
   read: (reader, member, reports, lag) => reader.read(member, reports, lag),
-  firstClaimCounts: true,
-  notStarted: 0,
+  firstClaimWins: true,
+  notStartedScore: 0,
 };
 
 /**
@@ -52,29 +52,29 @@ export const ownView: ProblemView = {
  * here they come by id.
  */
 export const kafkaView: ProblemView = {
-  order: (before, added, gone) =>
-    orderById([...before.filter((item) => !gone.has(item)), ...added], (ids) =>
+  order: (before, added, removed) =>
+    orderById([...before.filter((item) => !removed.has(item)), ...added], (ids) =>
       hashMapOrder(ids.toSorted(byCodeUnits)),
     ),
-  orderWithin: (items) => orderById(items, (ids) => hashMapOrder(ids.toSorted(byCodeUnits))),
-  orderProcesses: (ofMembers) => orderById(ofMembers, computeIfAbsentOrder),
+  orderWithinProcess: (items) => orderById(items, (ids) => hashMapOrder(ids.toSorted(byCodeUnits))),
+  orderProcesses: (memberProcesses) => orderById(memberProcesses, computeIfAbsentOrder),
   read: (reader, member, reports) => reader.readAsKafka(member, reports),
-  firstClaimCounts: false,
-  notStarted: Infinity,
+  firstClaimWins: false,
+  notStartedScore: Infinity,
 };
 
 function mergeById<T extends Identified>(
   before: readonly T[],
   added: readonly T[],
-  gone: ReadonlySet<T>,
+  removed: ReadonlySet<T>,
 ): readonly T[] {
-  const changes = [...added, ...gone].sort((a, b) => byCodeUnits(a.id, b.id));
+  const changes = [...added, ...removed].sort((a, b) => byCodeUnits(a.id, b.id));
   const merged: T[] = [];
   let from = 0;
   for (const item of changes) {
-    const to = firstFrom(before, item.id, from);
+    const to = lowerBound(before, item.id, from);
     for (; from < to; from++) merged.push(before[from] as T);
-    if (gone.has(item)) from++;
+    if (removed.has(item)) from++;
     else merged.push(item);
   }
   for (; from < before.length; from++) merged.push(before[from] as T);
@@ -82,7 +82,7 @@ function mergeById<T extends Identified>(
 }
 
 /** The place of the first one whose id is not smaller. */
-function firstFrom(items: readonly Identified[], id: string, from: number): number {
+function lowerBound(items: readonly Identified[], id: string, from: number): number {
   let low = from;
   let high = items.length;
   while (low < high) {

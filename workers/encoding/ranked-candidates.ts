@@ -1,9 +1,15 @@
 import { at } from '../buffer/layout.ts';
-import { type Candidates, copyLists, newCandidates, renumber, roomFor } from './candidate-lists.ts';
+import {
+  allocateCandidateLists,
+  type CandidateLists,
+  capacityFor,
+  copyLists,
+  renumber,
+} from './candidate-lists.ts';
 import type { MemberChange, MemberTasks } from './member-tasks.ts';
 
 /** Longer lists than this are left to the library; an insertion sort would take its time. */
-const SHORT_LIST = 16;
+const INSERTION_SORT_MAX = 16;
 
 /**
  * The candidates of each task by rank: first those that hold the task now, then those that have it on disk; of these the
@@ -13,23 +19,23 @@ const SHORT_LIST = 16;
  */
 export class RankedCandidates {
   readonly #taskCount: number;
-  readonly #notStarted: number;
-  #lists: Candidates;
+  readonly #notStartedScore: number;
+  #lists: CandidateLists;
   /** Lists of a time before, to be filled anew. */
-  #spare: Candidates | undefined;
-  #read: readonly MemberTasks[] = [];
-  #copies = 0;
+  #spare: CandidateLists | undefined;
+  #members: readonly MemberTasks[] = [];
+  #replicaCount = 0;
   #version = 0;
 
-  /** @param notStarted what the sum "not started" is worth. */
-  constructor(taskCount: number, notStarted: number) {
+  /** @param notStartedScore what the sum "not started" is worth. */
+  constructor(taskCount: number, notStartedScore: number) {
     this.#taskCount = taskCount;
-    this.#notStarted = notStarted;
-    this.#lists = newCandidates(taskCount, 0);
+    this.#notStartedScore = notStartedScore;
+    this.#lists = allocateCandidateLists(taskCount, 0);
   }
 
   /** To be read until the next change. */
-  get lists(): Candidates {
+  get lists(): CandidateLists {
     return this.#lists;
   }
 
@@ -38,8 +44,8 @@ export class RankedCandidates {
   }
 
   /** How many of them hold the task, in whatever role. */
-  get copies(): number {
-    return this.#copies;
+  get replicaCount(): number {
+    return this.#replicaCount;
   }
 
   /** Changes whenever a task may have other candidates. */
@@ -50,30 +56,30 @@ export class RankedCandidates {
   /** Bytes that the lists take, those to be filled anew included. */
   get bytes(): number {
     return [this.#lists, this.#spare]
-      .filter((each) => each !== undefined)
-      .flatMap((each) => Object.values(each))
+      .filter((lists) => lists !== undefined)
+      .flatMap((lists) => Object.values(lists))
       .reduce((sum, { byteLength }) => sum + byteLength, 0);
   }
 
   /** Makes all lists anew. */
-  rebuild(read: readonly MemberTasks[]): void {
-    this.#read = read;
+  rebuild(members: readonly MemberTasks[]): void {
+    this.#members = members;
     this.#version++;
     let count = 0;
-    this.#copies = 0;
-    for (let m = 0; m < read.length; m++) {
-      const { tasks, copyCount } = read[m] as MemberTasks;
+    this.#replicaCount = 0;
+    for (let m = 0; m < members.length; m++) {
+      const { tasks, replicaCount } = members[m] as MemberTasks;
       count += tasks.length;
-      this.#copies += copyCount;
+      this.#replicaCount += replicaCount;
     }
-    this.#lists = newCandidates(this.#taskCount, count);
+    this.#lists = allocateCandidateLists(this.#taskCount, count);
     if (count > 0) this.#rank(this.#lists);
   }
 
-  #rank({ candStart, candDisk }: Candidates): void {
-    const read = this.#read;
-    for (let m = 0; m < read.length; m++) {
-      const { tasks } = read[m] as MemberTasks;
+  #rank({ candStart, candDisk }: CandidateLists): void {
+    const members = this.#members;
+    for (let m = 0; m < members.length; m++) {
+      const { tasks } = members[m] as MemberTasks;
       for (let i = 0; i < tasks.length; i++) {
         const next = (tasks[i] as number) + 1;
         candStart[next] = at(candStart, next) + 1;
@@ -82,28 +88,28 @@ export class RankedCandidates {
     for (let t = 1; t < candStart.length; t++)
       candStart[t] = at(candStart, t) + at(candStart, t - 1);
     const next = candStart.slice();
-    for (let m = 0; m < read.length; m++) {
-      const { copyCount } = read[m] as MemberTasks;
-      for (let i = 0; i < copyCount; i++) this.#insert(m, i, candStart, next);
+    for (let m = 0; m < members.length; m++) {
+      const { replicaCount } = members[m] as MemberTasks;
+      for (let i = 0; i < replicaCount; i++) this.#insert(m, i, candStart, next);
     }
     candDisk.set(next.subarray(0, candDisk.length));
-    for (let m = 0; m < read.length; m++) {
-      const { copyCount, tasks } = read[m] as MemberTasks;
-      for (let i = copyCount; i < tasks.length; i++) this.#insert(m, i, candDisk, next);
+    for (let m = 0; m < members.length; m++) {
+      const { replicaCount, tasks } = members[m] as MemberTasks;
+      for (let i = replicaCount; i < tasks.length; i++) this.#insert(m, i, candDisk, next);
     }
     for (let t = 0; t < candDisk.length; t++) {
-      this.#sortLong(t, at(candStart, t), at(candDisk, t));
-      this.#sortLong(t, at(candDisk, t), at(candStart, t + 1));
+      this.#sortIfLong(t, at(candStart, t), at(candDisk, t));
+      this.#sortIfLong(t, at(candDisk, t), at(candStart, t + 1));
     }
   }
 
   /** Copies the lists of the tasks that nothing changed about, as many at once as lie together, and makes the others anew. */
   patch(
-    read: readonly MemberTasks[],
+    members: readonly MemberTasks[],
     changes: readonly MemberChange[],
     renumbered: Int32Array | undefined,
   ): void {
-    this.#read = read;
+    this.#members = members;
     const old = this.#lists;
     const changed = new Set<number>();
     const added = new Map<number, Candidate[]>();
@@ -112,7 +118,7 @@ export class RankedCandidates {
       changed.add(beforeNumber);
       for (const task of before?.tasks ?? []) if (!added.has(task)) added.set(task, []);
       count -= before?.tasks.length ?? 0;
-      this.#copies -= before?.copyCount ?? 0;
+      this.#replicaCount -= before?.replicaCount ?? 0;
       for (let i = 0; i < (after?.tasks.length ?? 0); i++) {
         const candidate = candidateOf(after as MemberTasks, afterNumber, i);
         const list = added.get(candidate.task);
@@ -120,7 +126,7 @@ export class RankedCandidates {
         else list.push(candidate);
       }
       count += after?.tasks.length ?? 0;
-      this.#copies += after?.copyCount ?? 0;
+      this.#replicaCount += after?.replicaCount ?? 0;
     }
     if (added.size === 0) {
       if (renumbered === undefined || count === 0) return;
@@ -143,29 +149,29 @@ export class RankedCandidates {
   }
 
   /** Lists to be filled, with anything in them. */
-  #nextLists(count: number): Candidates {
+  #nextLists(count: number): CandidateLists {
     const spare = this.#spare;
     this.#spare = undefined;
-    return spare !== undefined && spare.candMember.length === roomFor(count)
+    return spare !== undefined && spare.candMember.length === capacityFor(count)
       ? spare
-      : newCandidates(this.#taskCount, count);
+      : allocateCandidateLists(this.#taskCount, count);
   }
 
   /** Makes one list out of the old one without those that changed, and those that were added. */
   #patchList(
-    old: Candidates,
-    lists: Candidates,
+    old: CandidateLists,
+    lists: CandidateLists,
     task: number,
     changed: ReadonlySet<number>,
     renumbered: Int32Array | undefined,
     added: Candidate[],
   ): void {
     const start = at(lists.candStart, task);
-    const all = added;
+    const candidates = added;
     for (let c = at(old.candStart, task); c < at(old.candStart, task + 1); c++) {
       const number = at(old.candMember, c);
       if (changed.has(number)) continue;
-      all.push({
+      candidates.push({
         task,
         member: renumbered === undefined ? number : at(renumbered, number),
         onDisk: c >= at(old.candDisk, task),
@@ -174,10 +180,10 @@ export class RankedCandidates {
         caughtUp: old.candCaughtUp[c] as number,
       });
     }
-    all.sort((a, b) => Number(a.onDisk) - Number(b.onDisk) || this.#byRank(a, b));
-    for (const [i, candidate] of all.entries()) putCandidate(lists, start + i, candidate);
-    lists.candDisk[task] = start + all.filter(({ onDisk }) => !onDisk).length;
-    lists.candStart[task + 1] = start + all.length;
+    candidates.sort((a, b) => Number(a.onDisk) - Number(b.onDisk) || this.#compare(a, b));
+    for (const [i, candidate] of candidates.entries()) putCandidate(lists, start + i, candidate);
+    lists.candDisk[task] = start + candidates.filter(({ onDisk }) => !onDisk).length;
+    lists.candStart[task + 1] = start + candidates.length;
   }
 
   // --- ranks ------------------------------------------------------------------------------------------------------
@@ -185,55 +191,55 @@ export class RankedCandidates {
   /** Puts a member's candidate in at its rank; the list begins at `start`, and ends before `next`. */
   #insert(m: number, i: number, start: Int32Array, next: Int32Array): void {
     const { candMember, candOffset, candRole, candCaughtUp } = this.#lists;
-    const { tasks, sums, roles, caughtUp } = this.#read[m] as MemberTasks;
+    const { tasks, sums, roles, caughtUp } = this.#members[m] as MemberTasks;
     const task = tasks[i] as number;
     const sum = sums[i] as number;
     const first = at(start, task);
-    let place = at(next, task);
-    next[task] = place + 1;
-    if (place - first < SHORT_LIST) {
-      for (; place > first && this.#isBetter(m, task, sum, place - 1); place--) {
-        candMember[place] = at(candMember, place - 1);
-        candOffset[place] = candOffset[place - 1] as number;
-        candRole[place] = candRole[place - 1] as number;
-        candCaughtUp[place] = candCaughtUp[place - 1] as number;
+    let index = at(next, task);
+    next[task] = index + 1;
+    if (index - first < INSERTION_SORT_MAX) {
+      for (; index > first && this.#outranks(m, task, sum, index - 1); index--) {
+        candMember[index] = at(candMember, index - 1);
+        candOffset[index] = candOffset[index - 1] as number;
+        candRole[index] = candRole[index - 1] as number;
+        candCaughtUp[index] = candCaughtUp[index - 1] as number;
       }
     }
-    candMember[place] = m;
-    candOffset[place] = sum;
-    candRole[place] = roles[i] as number;
-    candCaughtUp[place] = caughtUp[i] as number;
+    candMember[index] = m;
+    candOffset[index] = sum;
+    candRole[index] = roles[i] as number;
+    candCaughtUp[index] = caughtUp[i] as number;
   }
 
   /** Whether a member goes before the one at a place, whose number is smaller. */
-  #isBetter(m: number, task: number, sum: number, place: number): boolean {
+  #outranks(m: number, task: number, sum: number, index: number): boolean {
     const { candMember, candOffset } = this.#lists;
-    const worth = this.#worth(sum);
-    const other = this.#worth(candOffset[place] as number);
-    if (worth !== other || worth <= Number.MAX_SAFE_INTEGER) return worth > other;
-    return this.#exact(m, task) > this.#exact(at(candMember, place), task);
+    const score = this.#score(sum);
+    const other = this.#score(candOffset[index] as number);
+    if (score !== other || score <= Number.MAX_SAFE_INTEGER) return score > other;
+    return this.#exactSum(m, task) > this.#exactSum(at(candMember, index), task);
   }
 
-  #byRank(a: RankedBy, b: RankedBy): number {
-    const [worthA, worthB] = [this.#worth(a.sum), this.#worth(b.sum)];
-    if (worthA !== worthB) return worthA > worthB ? -1 : 1;
-    if (worthA > Number.MAX_SAFE_INTEGER) {
-      const [exactA, exactB] = [this.#exact(a.member, a.task), this.#exact(b.member, b.task)];
+  #compare(a: RankKey, b: RankKey): number {
+    const [scoreA, scoreB] = [this.#score(a.sum), this.#score(b.sum)];
+    if (scoreA !== scoreB) return scoreA > scoreB ? -1 : 1;
+    if (scoreA > Number.MAX_SAFE_INTEGER) {
+      const [exactA, exactB] = [this.#exactSum(a.member, a.task), this.#exactSum(b.member, b.task)];
       if (exactA !== exactB) return exactA > exactB ? -1 : 1;
     }
     return a.member - b.member;
   }
 
-  #worth(sum: number): number {
-    return sum === Infinity ? this.#notStarted : Math.max(0, sum);
+  #score(sum: number): number {
+    return sum === Infinity ? this.#notStartedScore : Math.max(0, sum);
   }
 
-  #exact(m: number, task: number): bigint {
-    return (this.#read[m] as MemberTasks).exact.get(task) ?? 0n;
+  #exactSum(m: number, task: number): bigint {
+    return (this.#members[m] as MemberTasks).exactSums.get(task) ?? 0n;
   }
 
-  #sortLong(task: number, from: number, to: number): void {
-    if (to - from <= SHORT_LIST) return;
+  #sortIfLong(task: number, from: number, to: number): void {
+    if (to - from <= INSERTION_SORT_MAX) return;
     const { candMember, candOffset, candRole, candCaughtUp } = this.#lists;
     const list = Array.from({ length: to - from }, (_, i) => ({
       task,
@@ -243,36 +249,36 @@ export class RankedCandidates {
       role: candRole[from + i] as number,
       caughtUp: candCaughtUp[from + i] as number,
     }));
-    list.sort((a, b) => this.#byRank(a, b));
+    list.sort((a, b) => this.#compare(a, b));
     for (const [i, candidate] of list.entries()) putCandidate(this.#lists, from + i, candidate);
   }
 }
 
-type RankedBy = { readonly task: number; readonly member: number; readonly sum: number };
-type Candidate = RankedBy & {
+type RankKey = { readonly task: number; readonly member: number; readonly sum: number };
+type Candidate = RankKey & {
   readonly onDisk: boolean;
   readonly role: number;
   readonly caughtUp: number;
 };
 
-function candidateOf(read: MemberTasks, member: number, i: number): Candidate {
+function candidateOf(memberTasks: MemberTasks, member: number, i: number): Candidate {
   return {
-    task: read.tasks[i] as number,
+    task: memberTasks.tasks[i] as number,
     member,
-    onDisk: i >= read.copyCount,
-    role: read.roles[i] as number,
-    sum: read.sums[i] as number,
-    caughtUp: read.caughtUp[i] as number,
+    onDisk: i >= memberTasks.replicaCount,
+    role: memberTasks.roles[i] as number,
+    sum: memberTasks.sums[i] as number,
+    caughtUp: memberTasks.caughtUp[i] as number,
   };
 }
 
 function putCandidate(
-  { candMember, candOffset, candRole, candCaughtUp }: Candidates,
-  place: number,
+  { candMember, candOffset, candRole, candCaughtUp }: CandidateLists,
+  index: number,
   { member, sum, role, caughtUp }: Candidate,
 ): void {
-  candMember[place] = member;
-  candOffset[place] = sum;
-  candRole[place] = role;
-  candCaughtUp[place] = caughtUp;
+  candMember[index] = member;
+  candOffset[index] = sum;
+  candRole[index] = role;
+  candCaughtUp[index] = caughtUp;
 }

@@ -1,26 +1,26 @@
 import { at, type Workspace } from '../buffer/layout.ts';
-import { type Candidates, renumber } from './candidate-lists.ts';
+import { renumber, type CandidateLists } from './candidate-lists.ts';
 import type { MemberChange, MemberTasks } from './member-tasks.ts';
 import { RankedCandidates } from './ranked-candidates.ts';
-import { numbersBefore, TasksByMember } from './tasks-by-member.ts';
+import { TasksByMember, previousNumbers } from './tasks-by-member.ts';
 
 /** What of a view bears on who is a candidate of what. */
 export type StateRules = {
   readonly isStateful: (task: number) => boolean;
   /** Of two members that claim one active task the first one has it, and the other is a candidate; else the last. */
-  readonly firstClaimCounts: boolean;
+  readonly firstClaimWins: boolean;
   /** What the sum "not started" is worth when candidates are ranked. */
-  readonly notStarted: number;
+  readonly notStartedScore: number;
   /** What was read of a member, with the tasks as ones that it is a candidate of. */
   readonly withLostClaims: (
-    read: MemberTasks,
+    memberTasks: MemberTasks,
     member: number,
     tasks: readonly number[],
   ) => MemberTasks;
 };
 
 /** More changes than this share of all state, and making everything anew is faster. */
-const PATCHED_SHARE = 1 / 8;
+const PATCH_FRACTION_MAX = 1 / 8;
 
 /**
  * Who has which task as active, and who else may have state of it: by task, and by member.
@@ -33,35 +33,35 @@ export class StateByTask {
   readonly #rules: StateRules;
   readonly #prevActive: Int32Array;
   readonly #candidates: RankedCandidates;
-  #read: readonly MemberTasks[] = [];
+  #members: readonly MemberTasks[] = [];
   /** The same by member: actives, copies and what is on disk. */
-  readonly #activesOf: TasksByMember;
-  readonly #copiesOf: TasksByMember;
-  readonly #onDiskOf: TasksByMember;
-  #held = 0;
+  readonly #activesByMember: TasksByMember;
+  readonly #replicasByMember: TasksByMember;
+  readonly #onDiskByMember: TasksByMember;
+  #ownedCount = 0;
   /** Somebody claims an active task of another member. */
-  #contested = false;
+  #hasDuplicateClaims = false;
   #activesVersion = 0;
 
   constructor(taskCount: number, rules: StateRules) {
     this.#rules = rules;
     this.#prevActive = new Int32Array(taskCount).fill(-1);
-    this.#candidates = new RankedCandidates(taskCount, rules.notStarted);
+    this.#candidates = new RankedCandidates(taskCount, rules.notStartedScore);
     const { isStateful } = rules;
-    this.#activesOf = new TasksByMember(({ active }) => active, isStateful);
-    this.#copiesOf = new TasksByMember(
-      ({ tasks, copyCount }) => tasks.slice(0, copyCount),
+    this.#activesByMember = new TasksByMember(({ active }) => active, isStateful);
+    this.#replicasByMember = new TasksByMember(
+      ({ tasks, replicaCount }) => tasks.slice(0, replicaCount),
       isStateful,
     );
-    this.#onDiskOf = new TasksByMember(
-      ({ tasks, copyCount }) => tasks.slice(copyCount),
+    this.#onDiskByMember = new TasksByMember(
+      ({ tasks, replicaCount }) => tasks.slice(replicaCount),
       isStateful,
     );
   }
 
   /** Tasks that somebody has as active. */
-  get held(): number {
-    return this.#held;
+  get ownedCount(): number {
+    return this.#ownedCount;
   }
 
   get candidateCount(): number {
@@ -80,60 +80,65 @@ export class StateByTask {
 
   /** Bytes that its lists take. */
   get bytes(): number {
-    const lists = [this.#candidates, this.#activesOf, this.#copiesOf, this.#onDiskOf];
+    const lists = [
+      this.#candidates,
+      this.#activesByMember,
+      this.#replicasByMember,
+      this.#onDiskByMember,
+    ];
     return lists.reduce((sum, { bytes }) => sum + bytes, this.#prevActive.byteLength);
   }
 
   /** Candidates that hold the task, in whatever role. */
-  get copies(): number {
-    return this.#candidates.copies;
+  get replicaCount(): number {
+    return this.#candidates.replicaCount;
   }
 
   /**
    * Takes the members as they are now.
    *
-   * @param read by number.
+   * @param members by number.
    * @param changes all there are since the last update.
    * @param renumbered the number now by the number before, -1 for who is gone, in the same order; undefined: no number
    *   is another one.
    */
   update(
-    read: readonly MemberTasks[],
+    members: readonly MemberTasks[],
     changes: readonly MemberChange[],
     renumbered: Int32Array | undefined,
   ): void {
-    this.#read = read;
+    this.#members = members;
     let changed = 0;
-    for (const { before, after } of changes) changed += weightOf(before) + weightOf(after);
-    const all = this.#prevActive.length + this.candidateCount;
+    for (const { before, after } of changes) changed += countTasks(before) + countTasks(after);
+    const total = this.#prevActive.length + this.candidateCount;
     const isPatched =
-      !this.#contested &&
-      this.#rules.firstClaimCounts &&
-      changed <= all * PATCHED_SHARE &&
+      !this.#hasDuplicateClaims &&
+      this.#rules.firstClaimWins &&
+      changed <= total * PATCH_FRACTION_MAX &&
       this.#patchActives(changes, renumbered);
     if (!isPatched) {
       this.#rebuild();
       return;
     }
-    this.#candidates.patch(read, changes, renumbered);
-    const before = numbersBefore(read.length, changes, renumbered);
-    for (const lists of [this.#activesOf, this.#copiesOf, this.#onDiskOf]) {
-      lists.patch(read.length, changes, before);
+    this.#candidates.patch(members, changes, renumbered);
+    const before = previousNumbers(members.length, changes, renumbered);
+    for (const lists of [this.#activesByMember, this.#replicasByMember, this.#onDiskByMember]) {
+      lists.patch(members.length, changes, before);
     }
   }
 
   copyActives({ prevActive, heldTask }: Workspace): void {
     // Filling is several times faster than copying into shared memory.
-    if (this.#held === 0) prevActive.fill(-1);
+    if (this.#ownedCount === 0) prevActive.fill(-1);
     else prevActive.set(this.#prevActive);
-    heldTask.set(this.#activesOf.tasks);
-    heldTask.fill(-1, this.#held);
+    heldTask.set(this.#activesByMember.tasks);
+    heldTask.fill(-1, this.#ownedCount);
   }
 
   /** Where each member's list of actives is. */
   copyHeldLists({ heldStart, heldStateful }: Workspace): void {
-    heldStart.set(this.#activesOf.start);
-    heldStateful.set(this.#activesOf.stateful);
+    heldStart.set(this.#activesByMember.start);
+    heldStateful.set(this.#activesByMember.stateful);
   }
 
   /** Where each task's list of candidates is. */
@@ -151,18 +156,18 @@ export class StateByTask {
       diskStart,
       candTask,
     } = dense;
-    const copies = this.#copiesOf.tasks.length;
-    copyStart.set(this.#copiesOf.start);
+    const replicaCount = this.#replicasByMember.tasks.length;
+    copyStart.set(this.#replicasByMember.start);
     for (let m = 0; m < diskStart.length; m++) {
-      diskStart[m] = copies + at(this.#onDiskOf.start, m);
+      diskStart[m] = replicaCount + at(this.#onDiskByMember.start, m);
     }
     const { count, lists } = this.#candidates;
     if (count === 0) return;
     candMember.set(lists.candMember.subarray(0, count));
     candRole.set(lists.candRole.subarray(0, count));
     candCaughtUp.set(lists.candCaughtUp.subarray(0, count));
-    candTask.set(this.#copiesOf.tasks);
-    candTask.set(this.#onDiskOf.tasks, copies);
+    candTask.set(this.#replicasByMember.tasks);
+    candTask.set(this.#onDiskByMember.tasks, replicaCount);
   }
 
   /** The offset sums of all candidates, rounded above 2^53: -1 unknown, Infinity not started. The order of the lists is the exact one. */
@@ -174,27 +179,27 @@ export class StateByTask {
 
   #rebuild(): void {
     this.#activesVersion++;
-    this.#read = this.#claimActives(this.#read);
-    this.#candidates.rebuild(this.#read);
+    this.#members = this.#claimActives(this.#members);
+    this.#candidates.rebuild(this.#members);
     this.#listByMember(this.#candidates.lists);
   }
 
-  #listByMember({ candStart, candDisk, candMember }: Candidates): void {
-    const memberCount = this.#read.length;
+  #listByMember({ candStart, candDisk, candMember }: CandidateLists): void {
+    const memberCount = this.#members.length;
     const prevActive = this.#prevActive;
-    this.#activesOf.rebuild(memberCount, (visit) => {
+    this.#activesByMember.rebuild(memberCount, (visit) => {
       for (let task = 0; task < prevActive.length; task++) {
-        const holder = at(prevActive, task);
-        if (holder !== -1) visit(task, holder);
+        const owner = at(prevActive, task);
+        if (owner !== -1) visit(task, owner);
       }
     });
-    this.#copiesOf.rebuild(memberCount, (visit) => {
+    this.#replicasByMember.rebuild(memberCount, (visit) => {
       for (let task = 0; task < prevActive.length; task++) {
         for (let c = at(candStart, task); c < at(candDisk, task); c++)
           visit(task, at(candMember, c));
       }
     });
-    this.#onDiskOf.rebuild(memberCount, (visit) => {
+    this.#onDiskByMember.rebuild(memberCount, (visit) => {
       for (let task = 0; task < prevActive.length; task++) {
         for (let c = at(candDisk, task); c < at(candStart, task + 1); c++) {
           visit(task, at(candMember, c));
@@ -204,27 +209,27 @@ export class StateByTask {
   }
 
   /** @returns what was read, where those whose claims do not count are candidates instead. */
-  #claimActives(read: readonly MemberTasks[]): readonly MemberTasks[] {
+  #claimActives(members: readonly MemberTasks[]): readonly MemberTasks[] {
     const prevActive = this.#prevActive;
-    const { firstClaimCounts, withLostClaims } = this.#rules;
-    const lost = new Map<number, number[]>();
+    const { firstClaimWins, withLostClaims } = this.#rules;
+    const lostClaims = new Map<number, number[]>();
     prevActive.fill(-1);
-    this.#held = 0;
-    for (let m = 0; m < read.length; m++) {
-      const { active } = read[m] as MemberTasks;
+    this.#ownedCount = 0;
+    for (let m = 0; m < members.length; m++) {
+      const { active } = members[m] as MemberTasks;
       for (let i = 0; i < active.length; i++) {
         const task = active[i] as number;
         const isFree = at(prevActive, task) === -1;
-        if (isFree) this.#held++;
-        if (isFree || !firstClaimCounts) prevActive[task] = m;
-        else if (lost.get(m)?.push(task) === undefined) lost.set(m, [task]);
+        if (isFree) this.#ownedCount++;
+        if (isFree || !firstClaimWins) prevActive[task] = m;
+        else if (lostClaims.get(m)?.push(task) === undefined) lostClaims.set(m, [task]);
       }
     }
-    this.#contested = lost.size > 0;
-    if (!this.#contested) return read;
-    return read.map((each, m) => {
-      const tasks = lost.get(m);
-      return tasks === undefined ? each : withLostClaims(each, m, tasks);
+    this.#hasDuplicateClaims = lostClaims.size > 0;
+    if (!this.#hasDuplicateClaims) return members;
+    return members.map((memberTasks, m) => {
+      const tasks = lostClaims.get(m);
+      return tasks === undefined ? memberTasks : withLostClaims(memberTasks, m, tasks);
     });
   }
 
@@ -235,14 +240,14 @@ export class StateByTask {
     const prevActive = this.#prevActive;
     const isTouched =
       changes.some(({ before, after }) => hasActives(before) || hasActives(after)) ||
-      (renumbered !== undefined && this.#held > 0);
+      (renumbered !== undefined && this.#ownedCount > 0);
     if (!isTouched) return true;
     this.#activesVersion++;
     for (const { before, beforeNumber } of changes) {
       for (const task of before?.active ?? []) {
         if (at(prevActive, task) !== beforeNumber) continue;
         prevActive[task] = -1;
-        this.#held--;
+        this.#ownedCount--;
       }
     }
     if (renumbered !== undefined)
@@ -251,17 +256,17 @@ export class StateByTask {
       for (const task of after?.active ?? []) {
         if (at(prevActive, task) !== -1) return false;
         prevActive[task] = afterNumber;
-        this.#held++;
+        this.#ownedCount++;
       }
     }
     return true;
   }
 }
 
-function hasActives(read: MemberTasks | undefined): boolean {
-  return read !== undefined && read.active.length > 0;
+function hasActives(memberTasks: MemberTasks | undefined): boolean {
+  return memberTasks !== undefined && memberTasks.active.length > 0;
 }
 
-function weightOf(read: MemberTasks | undefined): number {
-  return read === undefined ? 0 : read.active.length + read.tasks.length;
+function countTasks(memberTasks: MemberTasks | undefined): number {
+  return memberTasks === undefined ? 0 : memberTasks.active.length + memberTasks.tasks.length;
 }

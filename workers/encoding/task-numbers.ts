@@ -39,15 +39,15 @@ export class TaskNumbers implements TaskNumbering {
   }
 
   /** Undefined: the topology has no such subtopology. */
-  of(subtopologyId: string): TaskRange | undefined {
+  rangeOf(subtopologyId: string): TaskRange | undefined {
     return this.#ranges.get(subtopologyId);
   }
 
   /** Whether these are the numbers of other subtopologies, too. */
-  fit(subtopologies: readonly AssignmentSubtopology[]): boolean {
+  matches(subtopologies: readonly AssignmentSubtopology[]): boolean {
     if (subtopologies.length !== this.subtopologyIds.length) return false;
     return subtopologies.every(({ subtopologyId, taskCount, stateful }) => {
-      const range = this.of(subtopologyId);
+      const range = this.rangeOf(subtopologyId);
       return (
         range !== undefined && range.end - range.base === taskCount && range.stateful === stateful
       );
@@ -57,7 +57,7 @@ export class TaskNumbers implements TaskNumbering {
   /** Visits the tasks of a list that the topology has; with `statefulOnly` only those with a changelog. */
   forEachIn(list: TaskList, statefulOnly: boolean, visit: (task: number) => void): void {
     for (const { subtopologyId, partitions } of list) {
-      const range = this.of(subtopologyId);
+      const range = this.rangeOf(subtopologyId);
       if (range === undefined || (statefulOnly && !range.stateful)) continue;
       for (const partition of partitions) {
         const task = range.base + partition;

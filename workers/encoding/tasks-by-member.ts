@@ -1,12 +1,12 @@
 import { at } from '../buffer/layout.ts';
-import { roomFor } from './candidate-lists.ts';
+import { capacityFor } from './candidate-lists.ts';
 import type { MemberChange, MemberTasks } from './member-tasks.ts';
 
 /** Which tasks of a member are meant, in any order. */
-type TasksOf = (read: MemberTasks) => readonly number[];
+type TaskSelector = (memberTasks: MemberTasks) => readonly number[];
 
 /** In memory of this thread alone. */
-type Numbers = Int32Array<ArrayBuffer>;
+type LocalInt32Array = Int32Array<ArrayBuffer>;
 
 type Lists = Pick<TasksByMember, 'start' | 'tasks' | 'stateful'>;
 
@@ -23,18 +23,18 @@ const NO_LISTS: Lists = {
  * Source: assignors 9.1.
  */
 export class TasksByMember {
-  readonly #tasksOf: TasksOf;
+  readonly #selectTasks: TaskSelector;
   readonly #isStateful: (task: number) => boolean;
   /** Member m has `tasks` from `start[m]` up to `start[m + 1]`. */
-  start: Numbers = new Int32Array(1);
-  tasks: Numbers = new Int32Array(0);
+  start: LocalInt32Array = new Int32Array(1);
+  tasks: LocalInt32Array = new Int32Array(0);
   /** How many of a member's tasks are stateful. */
-  stateful: Numbers = new Int32Array(0);
+  stateful: LocalInt32Array = new Int32Array(0);
   /** The lists before the last patch, whose memory the next one takes. */
   #spare = NO_LISTS;
 
-  constructor(tasksOf: TasksOf, isStateful: (task: number) => boolean) {
-    this.#tasksOf = tasksOf;
+  constructor(selectTasks: TaskSelector, isStateful: (task: number) => boolean) {
+    this.#selectTasks = selectTasks;
     this.#isStateful = isStateful;
   }
 
@@ -62,9 +62,9 @@ export class TasksByMember {
     const stateful = new Int32Array(memberCount);
     const next = start.slice();
     forEach((task, member) => {
-      const place = at(next, member);
-      tasks[place] = task;
-      next[member] = place + 1;
+      const index = at(next, member);
+      tasks[index] = task;
+      next[member] = index + 1;
       if (this.#isStateful(task)) stateful[member] = at(stateful, member) + 1;
     });
     this.start = start;
@@ -76,7 +76,7 @@ export class TasksByMember {
   /**
    * Takes what changed since the lists were made.
    *
-   * @param before see {@link numbersBefore}.
+   * @param before see {@link previousNumbers}.
    */
   patch(memberCount: number, changes: readonly MemberChange[], before: Int32Array): void {
     const lists = this.#changedLists(changes);
@@ -87,8 +87,8 @@ export class TasksByMember {
       return;
     }
     const old = { start: this.start, tasks: this.tasks, stateful: this.stateful };
-    const start = arrayIn(this.#spare.start, memberCount + 1);
-    const stateful = arrayIn(this.#spare.stateful, memberCount);
+    const start = reuseOrAllocate(this.#spare.start, memberCount + 1);
+    const stateful = reuseOrAllocate(this.#spare.stateful, memberCount);
     start[0] = 0;
     for (let m = 0; m < memberCount; m++) {
       const from = at(before, m);
@@ -97,7 +97,7 @@ export class TasksByMember {
       start[m + 1] = at(start, m) + length;
       stateful[m] = from === -1 ? this.#countStateful(lists.get(m)) : at(old.stateful, from);
     }
-    const tasks = arrayIn(this.#spare.tasks, at(start, memberCount));
+    const tasks = reuseOrAllocate(this.#spare.tasks, at(start, memberCount));
     for (let m = 0, to = 0; m < memberCount; m = to) {
       to = m + 1;
       const from = at(before, m);
@@ -124,7 +124,7 @@ export class TasksByMember {
   #changedLists(changes: readonly MemberChange[]): Map<number, Int32Array> {
     const lists = new Map<number, Int32Array>();
     for (const { after, afterNumber } of changes) {
-      const tasks = after === undefined ? [] : this.#tasksOf(after);
+      const tasks = after === undefined ? [] : this.#selectTasks(after);
       if (tasks.length > 0) lists.set(afterNumber, Int32Array.from(tasks).sort());
     }
     return lists;
@@ -132,14 +132,14 @@ export class TasksByMember {
 }
 
 /** So many numbers, any at first, in the memory of an array that nobody reads any more, where it has the size for them. */
-function arrayIn({ buffer }: Numbers, length: number): Numbers {
-  const room = roomFor(length);
-  const fits = buffer.byteLength >= 4 * length && buffer.byteLength <= 4 * 2 * room;
-  return new Int32Array(fits ? buffer : new ArrayBuffer(4 * room), 0, length);
+function reuseOrAllocate({ buffer }: LocalInt32Array, length: number): LocalInt32Array {
+  const capacity = capacityFor(length);
+  const fits = buffer.byteLength >= 4 * length && buffer.byteLength <= 4 * 2 * capacity;
+  return new Int32Array(fits ? buffer : new ArrayBuffer(4 * capacity), 0, length);
 }
 
 /** By number: that of the member before, or -1 for who came or changed; from what `StateByTask.update` is told. */
-export function numbersBefore(
+export function previousNumbers(
   memberCount: number,
   changes: readonly MemberChange[],
   renumbered: Int32Array | undefined,

@@ -1,52 +1,55 @@
 import type { KeyValue } from '../../machines/model/topology.ts';
 import { at, type Workspace } from '../buffer/layout.ts';
-import type { Entry, Process } from './member-entry.ts';
 import type { ProblemView } from './problem-view.ts';
+import type { MemberEntry, ProcessEntry } from './member-entry.ts';
 
 /** Writes which process each member is of, and the members of each process; gives processes their numbers. */
 export function writeProcesses(
   { procOf, procStart, procMember, procCapacity, indexInProcess: placeInProcess }: Workspace,
-  members: readonly Entry[],
-  processes: readonly Process[],
-  { orderWithin }: ProblemView,
+  members: readonly MemberEntry[],
+  processes: readonly ProcessEntry[],
+  { orderWithinProcess }: ProblemView,
 ): void {
   let start = 0;
   for (let p = 0; p < processes.length; p++) {
-    const process = processes[p] as Process;
+    const process = processes[p] as ProcessEntry;
     process.number = p;
     procStart[p] = start;
-    procCapacity[p] = process.size;
-    start += process.size;
+    procCapacity[p] = process.memberCount;
+    start += process.memberCount;
   }
   procStart[processes.length] = start;
   // Each start serves as the place for the next member of its process, and is put back afterwards.
   for (let m = 0; m < members.length; m++) {
-    const p = (members[m] as Entry).process.number;
-    const place = at(procStart, p);
+    const p = (members[m] as MemberEntry).process.number;
+    const index = at(procStart, p);
     procOf[m] = p;
-    procMember[place] = m;
-    procStart[p] = place + 1;
+    procMember[index] = m;
+    procStart[p] = index + 1;
   }
   for (let p = processes.length - 1; p >= 0; p--) {
     const from = at(procStart, p) - at(procCapacity, p);
     procStart[p] = from;
-    if (orderWithin !== undefined) {
-      const own = Array.from(procMember.subarray(from, from + at(procCapacity, p)), (m) => {
-        return { id: (members[m] as Entry).id, m };
-      });
+    if (orderWithinProcess !== undefined) {
+      const processMembers = Array.from(
+        procMember.subarray(from, from + at(procCapacity, p)),
+        (m) => {
+          return { id: (members[m] as MemberEntry).id, m };
+        },
+      );
       procMember.set(
-        orderWithin(own).map(({ m }) => m),
+        orderWithinProcess(processMembers).map(({ m }) => m),
         from,
       );
     }
-    for (let place = 0; place < at(procCapacity, p); place++) {
-      placeInProcess[at(procMember, from + place)] = place;
+    for (let index = 0; index < at(procCapacity, p); index++) {
+      placeInProcess[at(procMember, from + index)] = index;
     }
   }
 }
 
 /** By process: the number of its value of each key, and the group of processes with equal values that it is in. */
-type Tags = {
+type EncodedTags = {
   readonly values: readonly number[];
   /** Undefined: all are in one. */
   readonly groups: Int32Array | undefined;
@@ -54,34 +57,34 @@ type Tags = {
 };
 
 /** A process has the tags of its first member; all are expected to report the same. */
-export function tagsOf(
-  members: readonly Entry[],
-  processes: readonly Process[],
+export function encodeTags(
+  members: readonly MemberEntry[],
+  processes: readonly ProcessEntry[],
   tagKeys: readonly string[],
-): Tags {
+): EncodedTags {
   if (tagKeys.length === 0) return { values: [], groups: undefined, groupCount: 1 };
   const groups = new Int32Array(processes.length);
-  const tagsOfProcess = new Map<Process, readonly KeyValue[]>();
+  const tagsByProcess = new Map<ProcessEntry, readonly KeyValue[]>();
   for (const { member, process } of members) {
-    if (!tagsOfProcess.has(process)) tagsOfProcess.set(process, member.clientTags);
+    if (!tagsByProcess.has(process)) tagsByProcess.set(process, member.clientTags);
   }
   const valueNumbers = tagKeys.map(() => new Map<string, number>());
   const groupNumbers = new Map<string, number>();
   const values: number[] = [];
   processes.forEach((process, p) => {
-    const tags = tagsOfProcess.get(process) ?? [];
+    const tags = tagsByProcess.get(process) ?? [];
     const tuple = tagKeys.map((key, k) => {
       const value = tags.find((tag) => tag.key === key)?.value;
-      return value === undefined ? -1 : numberOf(value, valueNumbers[k] as Map<string, number>);
+      return value === undefined ? -1 : intern(value, valueNumbers[k] as Map<string, number>);
     });
     values.push(...tuple);
-    groups[p] = numberOf(tuple.join(), groupNumbers);
+    groups[p] = intern(tuple.join(), groupNumbers);
   });
   return { values, groups, groupCount: groupNumbers.size };
 }
 
-function numberOf(text: string, numbers: Map<string, number>): number {
-  const known = numbers.get(text) ?? numbers.size;
-  numbers.set(text, known);
-  return known;
+function intern(text: string, numbers: Map<string, number>): number {
+  const number = numbers.get(text) ?? numbers.size;
+  numbers.set(text, number);
+  return number;
 }

@@ -3,8 +3,8 @@ import type { Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 import type { Placement } from '../validation/placement.ts';
-import { ModuleConduct, ModuleFault } from './circuit-breaker.ts';
-import { ModuleProcess, type ModuleRequest } from './module-process.ts';
+import { ModuleFault, CircuitBreaker } from './circuit-breaker.ts';
+import { ModuleProcess, type ModuleCall } from './module-process.ts';
 
 /** Assignors of the user's own, and their bounds. */
 export type AssignorModulesOptions = {
@@ -28,12 +28,12 @@ export type AssignorModulesOptions = {
 };
 
 /** What a module is asked for. */
-export type Proposal = {
+export type ModuleJob = {
   readonly groupId: string;
   /** Called when its turn has come. What it throws is thrown on, and is no fault of the module. */
-  readonly request: () => Promise<ModuleRequest>;
+  readonly buildCall: () => Promise<ModuleCall>;
   /** Says what is wrong with a placement. What it throws is thrown on, and is no fault of the module. */
-  readonly check: (placement: Placement) => Promise<string | undefined>;
+  readonly validate: (placement: Placement) => Promise<string | undefined>;
 };
 
 /** A module that cannot be used, found at the start. Its message is one line for each. */
@@ -44,9 +44,9 @@ export class AssignorModuleError extends Error {
 /** Groups that wait for their turn with one module, where nothing else is said. */
 const WAITING_MAX = 1_000;
 /** Groups with which a module has failed that are remembered; of more, those that were heard of the longest ago are not. */
-const GROUPS_MAX = 1_000;
+const FAILING_GROUPS_MAX = 1_000;
 /** So long after a warning that a process of a module ended between two questions there is no other; the next one counts them. */
-const IDLE_ENDS_QUIET_MS = 60_000;
+const IDLE_EXIT_LOG_INTERVAL_MS = 60_000;
 
 /**
  * The assignors of the user's own. Each runs in a process of its own and answers one group after the other, so whatever one of
@@ -55,15 +55,15 @@ const IDLE_ENDS_QUIET_MS = 60_000;
  *
  * A process that ends by itself between two questions fails nobody: it is told of, and the next question starts another.
  *
- * A module that fails three times in a row with a group rests ({@link ModuleConduct}) for that group alone, since others may
+ * A module that fails three times in a row with a group rests ({@link CircuitBreaker}) for that group alone, since others may
  * well give it no trouble; one that cannot be loaded rests for all.
  */
 export class AssignorModules {
-  readonly #modules: ReadonlyMap<string, OwnAssignor>;
+  readonly #modules: ReadonlyMap<string, CustomAssignor>;
 
   private constructor(options: AssignorModulesOptions) {
     this.#modules = new Map(
-      options.modules.map(({ name, file }) => [name, new OwnAssignor(name, file, options)]),
+      options.modules.map(({ name, file }) => [name, new CustomAssignor(name, file, options)]),
     );
   }
 
@@ -76,16 +76,18 @@ export class AssignorModules {
   static async open(options: AssignorModulesOptions): Promise<AssignorModules> {
     const { signal } = options;
     signal?.throwIfAborted();
-    const opened = new AssignorModules(options);
-    const giveUp = () => void opened.close();
-    signal?.addEventListener('abort', giveUp);
-    const faults = await Promise.all([...opened.#modules.values()].map((own) => own.load()));
-    signal?.removeEventListener('abort', giveUp);
-    const told = faults.filter((fault) => fault !== undefined);
-    if (told.length === 0 && signal?.aborted !== true) return opened;
-    await opened.close();
+    const modules = new AssignorModules(options);
+    const abort = () => void modules.close();
+    signal?.addEventListener('abort', abort);
+    const faults = await Promise.all(
+      [...modules.#modules.values()].map((assignor) => assignor.load()),
+    );
+    signal?.removeEventListener('abort', abort);
+    const messages = faults.filter((fault) => fault !== undefined);
+    if (messages.length === 0 && signal?.aborted !== true) return modules;
+    await modules.close();
     signal?.throwIfAborted();
-    throw new AssignorModuleError(told.join('\n'));
+    throw new AssignorModuleError(messages.join('\n'));
   }
 
   get size(): number {
@@ -101,43 +103,43 @@ export class AssignorModules {
    *
    * @returns undefined when the check found nothing wrong; else why there is no assignment.
    */
-  async propose(name: string, proposal: Proposal): Promise<ModuleFault | undefined> {
-    const own = this.#modules.get(name);
-    if (own === undefined) throw new Error(`Cannot ask assignor module: "${name}" is none`);
-    return own.propose(proposal);
+  async assign(name: string, job: ModuleJob): Promise<ModuleFault | undefined> {
+    const assignor = this.#modules.get(name);
+    if (assignor === undefined) throw new Error(`Cannot ask assignor module: "${name}" is none`);
+    return assignor.assign(job);
   }
 
   /** Ends all processes. */
   async close(): Promise<void> {
-    await Promise.all([...this.#modules.values()].map((own) => own.close()));
+    await Promise.all([...this.#modules.values()].map((assignor) => assignor.close()));
   }
 }
 
 /** A group without an assignment of its own assignor. */
-type Trouble = {
-  readonly conduct: ModuleConduct;
+type FailingGroup = {
+  readonly breaker: CircuitBreaker;
   /** What was warned about last. */
-  told: ModuleFaultName | undefined;
+  lastLoggedFault: ModuleFaultName | undefined;
 };
 
 /** One module: its process, who waits for it, and how it has behaved. */
-class OwnAssignor {
+class CustomAssignor {
   readonly #name: string;
   readonly #file: string;
   readonly #process: ModuleProcess;
-  readonly #turnMs: number;
+  readonly #queueTimeoutMs: number;
   readonly #waitingMax: number;
   readonly #log: AssignorModulesOptions['log'];
   readonly #monotonicMs: () => number;
   readonly #wallMs: () => number;
-  readonly #waiting: ((isTurn: boolean) => void)[] = [];
+  readonly #waiting: ((isAcquired: boolean) => void)[] = [];
   /** Groups with which it has failed since it last assigned for them; the one heard of last comes last. */
-  readonly #trouble = new Map<string, Trouble>();
-  readonly #loading = new ModuleConduct();
-  readonly #onIdleEnd: NonNullable<AssignorModulesOptions['onIdleExit']>;
-  #isAsked = false;
-  #idleEndsUntold = 0;
-  #idleEndsToldAtMs = Number.NEGATIVE_INFINITY;
+  readonly #failingGroups = new Map<string, FailingGroup>();
+  readonly #loadBreaker = new CircuitBreaker();
+  readonly #onIdleExit: NonNullable<AssignorModulesOptions['onIdleExit']>;
+  #isBusy = false;
+  #unloggedIdleExits = 0;
+  #idleExitLoggedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(name: string, file: string, options: AssignorModulesOptions) {
     const { timeoutMs, memoryMaxBytes, log } = options;
@@ -147,10 +149,10 @@ class OwnAssignor {
       file,
       timeoutMs,
       memoryMaxBytes,
-      onIdleEnd: (fault) => this.#endedIdle(fault),
+      onIdleExit: (fault) => this.#handleIdleExit(fault),
     });
-    this.#onIdleEnd = options.onIdleExit ?? (() => {});
-    this.#turnMs = options.queueTimeoutMs ?? timeoutMs;
+    this.#onIdleExit = options.onIdleExit ?? (() => {});
+    this.#queueTimeoutMs = options.queueTimeoutMs ?? timeoutMs;
     this.#waitingMax = options.waitingMax ?? WAITING_MAX;
     this.#log = log;
     this.#monotonicMs = options.monotonicMs ?? (() => performance.now());
@@ -160,8 +162,8 @@ class OwnAssignor {
   /** @returns why it cannot be used, in a line; undefined when it can. */
   async load(): Promise<string | undefined> {
     try {
-      const found = statSync(this.#file, { throwIfNoEntry: false });
-      if (found === undefined) throw new ModuleFault('load', 'There is no such file');
+      const stats = statSync(this.#file, { throwIfNoEntry: false });
+      if (stats === undefined) throw new ModuleFault('load', 'There is no such file');
       await this.#process.load();
       return undefined;
     } catch (error) {
@@ -170,121 +172,129 @@ class OwnAssignor {
     }
   }
 
-  async propose(proposal: Proposal): Promise<ModuleFault | undefined> {
-    const { groupId } = proposal;
-    const fault = await this.#proposeInTurn(proposal);
-    if (fault === undefined) this.#tellOfGood(groupId);
-    else this.#tellOf(fault, groupId);
+  async assign(job: ModuleJob): Promise<ModuleFault | undefined> {
+    const { groupId } = job;
+    const fault = await this.#assignExclusively(job);
+    if (fault === undefined) this.#recordSuccess(groupId);
+    else this.#logFault(fault, groupId);
     return fault;
   }
 
-  async #proposeInTurn(proposal: Proposal): Promise<ModuleFault | undefined> {
-    const { groupId, request, check } = proposal;
-    const refused = this.#restOf(groupId);
-    if (refused !== undefined) return refused;
+  async #assignExclusively(job: ModuleJob): Promise<ModuleFault | undefined> {
+    const { groupId, buildCall, validate } = job;
+    const breakerFault = this.#checkBreakers(groupId);
+    if (breakerFault !== undefined) return breakerFault;
     if (this.#waiting.length >= this.#waitingMax) {
       return new ModuleFault('busy', `As many as ${this.#waitingMax} groups wait for it already`);
     }
-    if (!(await this.#turn())) {
-      return new ModuleFault('busy', `It had no turn within ${this.#turnMs} ms`);
+    if (!(await this.#acquire())) {
+      return new ModuleFault('busy', `It had no turn within ${this.#queueTimeoutMs} ms`);
     }
     try {
-      const resting = this.#restOf(groupId);
-      if (resting !== undefined) return resting;
-      const fault = await this.#ask(await request(), check);
-      if (fault?.fault !== 'load') this.#loading.succeeded();
-      if (fault !== undefined) await this.#settle(fault, groupId);
+      const breakerFaultAfterWait = this.#checkBreakers(groupId);
+      if (breakerFaultAfterWait !== undefined) return breakerFaultAfterWait;
+      const fault = await this.#callAndValidate(await buildCall(), validate);
+      if (fault?.fault !== 'load') this.#loadBreaker.recordSuccess();
+      if (fault !== undefined) await this.#recordFailure(fault, groupId);
       return fault;
     } finally {
-      this.#endTurn();
+      this.#release();
     }
   }
 
   async close(): Promise<void> {
-    for (const go of this.#waiting.splice(0)) go(false);
+    for (const wake of this.#waiting.splice(0)) wake(false);
     await this.#process.close();
   }
 
-  async #ask(request: ModuleRequest, check: Proposal['check']): Promise<ModuleFault | undefined> {
+  async #callAndValidate(
+    call: ModuleCall,
+    validate: ModuleJob['validate'],
+  ): Promise<ModuleFault | undefined> {
     let placement: Placement;
     try {
-      placement = await this.#process.ask(request);
+      placement = await this.#process.call(call);
     } catch (error) {
       return error instanceof ModuleFault ? error : new ModuleFault('ended', String(error));
     }
-    const breach = await check(placement);
-    return breach === undefined ? undefined : new ModuleFault('broken', breach);
+    const violation = await validate(placement);
+    return violation === undefined ? undefined : new ModuleFault('broken', violation);
   }
 
-  async #settle(fault: ModuleFault, groupId: string): Promise<void> {
+  async #recordFailure(fault: ModuleFault, groupId: string): Promise<void> {
     // Nobody knows what state it is in; the next group meets a new one.
-    await this.#process.end();
-    const conduct = fault.fault === 'load' ? this.#loading : this.#troubleOf(groupId).conduct;
-    conduct.failed(fault, this.#monotonicMs());
+    await this.#process.kill();
+    const breaker =
+      fault.fault === 'load' ? this.#loadBreaker : this.#trackFailingGroup(groupId).breaker;
+    breaker.recordFailure(fault, this.#monotonicMs());
   }
 
-  #restOf(groupId: string): ModuleFault | undefined {
+  #checkBreakers(groupId: string): ModuleFault | undefined {
     const now = { monotonicMs: this.#monotonicMs(), wallMs: this.#wallMs() };
-    return this.#loading.restAt(now) ?? this.#trouble.get(groupId)?.conduct.restAt(now);
+    return this.#loadBreaker.check(now) ?? this.#failingGroups.get(groupId)?.breaker.check(now);
   }
 
-  #troubleOf(groupId: string): Trouble {
-    const trouble = this.#trouble.get(groupId) ?? { conduct: new ModuleConduct(), told: undefined };
-    this.#trouble.delete(groupId);
-    this.#trouble.set(groupId, trouble);
-    const [oldest] = this.#trouble.keys();
-    if (this.#trouble.size > GROUPS_MAX && oldest !== undefined) this.#trouble.delete(oldest);
-    return trouble;
+  #trackFailingGroup(groupId: string): FailingGroup {
+    const group = this.#failingGroups.get(groupId) ?? {
+      breaker: new CircuitBreaker(),
+      lastLoggedFault: undefined,
+    };
+    this.#failingGroups.delete(groupId);
+    this.#failingGroups.set(groupId, group);
+    const [oldest] = this.#failingGroups.keys();
+    if (this.#failingGroups.size > FAILING_GROUPS_MAX && oldest !== undefined)
+      this.#failingGroups.delete(oldest);
+    return group;
   }
 
   /** Warns once for each change of what is wrong. */
-  #tellOf({ fault, message: reason }: ModuleFault, groupId: string): void {
-    const trouble = this.#troubleOf(groupId);
-    if (fault === trouble.told) return;
-    trouble.told = fault;
+  #logFault({ fault, message: reason }: ModuleFault, groupId: string): void {
+    const group = this.#trackFailingGroup(groupId);
+    if (fault === group.lastLoggedFault) return;
+    group.lastLoggedFault = fault;
     const fields = { assignor: this.#name, groupId, fault, reason };
     this.#log.warn(fields, 'Assignor module gave no assignment');
   }
 
-  #tellOfGood(groupId: string): void {
-    if (!this.#trouble.delete(groupId)) return;
+  #recordSuccess(groupId: string): void {
+    if (!this.#failingGroups.delete(groupId)) return;
     this.#log.info({ assignor: this.#name, groupId }, 'Assignor module assigns again');
   }
 
   /** Nobody asked, so no group has trouble. */
-  #endedIdle({ fault, message: reason }: ModuleFault): void {
-    this.#onIdleEnd(this.#name, fault);
-    this.#idleEndsUntold++;
+  #handleIdleExit({ fault, message: reason }: ModuleFault): void {
+    this.#onIdleExit(this.#name, fault);
+    this.#unloggedIdleExits++;
     const nowMs = this.#monotonicMs();
-    if (nowMs - this.#idleEndsToldAtMs < IDLE_ENDS_QUIET_MS) return;
-    const fields = { assignor: this.#name, fault, reason, ends: this.#idleEndsUntold };
+    if (nowMs - this.#idleExitLoggedAtMs < IDLE_EXIT_LOG_INTERVAL_MS) return;
+    const fields = { assignor: this.#name, fault, reason, ends: this.#unloggedIdleExits };
     this.#log.warn(fields, 'Process of assignor module ended while nothing was asked of it');
-    this.#idleEndsToldAtMs = nowMs;
-    this.#idleEndsUntold = 0;
+    this.#idleExitLoggedAtMs = nowMs;
+    this.#unloggedIdleExits = 0;
   }
 
   /** @returns whether its turn came in time; then {@link #endTurn} is to be called. */
-  #turn(): Promise<boolean> | boolean {
-    if (!this.#isAsked) {
-      this.#isAsked = true;
+  #acquire(): Promise<boolean> | boolean {
+    if (!this.#isBusy) {
+      this.#isBusy = true;
       return true;
     }
     return new Promise((resolve) => {
-      const go = (isTurn: boolean) => {
+      const wake = (isAcquired: boolean) => {
         clearTimeout(timer);
-        resolve(isTurn);
+        resolve(isAcquired);
       };
       const timer = setTimeout(() => {
-        this.#waiting.splice(this.#waiting.indexOf(go), 1);
+        this.#waiting.splice(this.#waiting.indexOf(wake), 1);
         resolve(false);
-      }, this.#turnMs);
-      this.#waiting.push(go);
+      }, this.#queueTimeoutMs);
+      this.#waiting.push(wake);
     });
   }
 
-  #endTurn(): void {
+  #release(): void {
     const next = this.#waiting.shift();
-    if (next === undefined) this.#isAsked = false;
+    if (next === undefined) this.#isBusy = false;
     else next(true);
   }
 }

@@ -3,7 +3,7 @@ import { inspect, types } from 'node:util';
 /** So many causes behind an error are told. */
 const CAUSES_MAX = 3;
 /** So much is shown of what was thrown and is no error. */
-const SHOWN_MAX = 300;
+const VALUE_LENGTH_MAX = 300;
 
 /**
  * What a module threw, for people: an error's name, message and place in the module, and the causes behind it; of anything
@@ -13,26 +13,27 @@ const SHOWN_MAX = 300;
  */
 export function moduleErrorText(thrown: unknown, href: string): string {
   try {
-    if (!isError(thrown)) return `It threw ${shown(thrown)}, which is no Error`;
-    const place = (thrown.stack ?? '').split('\n').find((line) => line.includes(href));
-    const told = place === undefined ? titleOf(thrown) : `${titleOf(thrown)} (${place.trim()})`;
-    return told + causesOf(thrown);
+    if (!isError(thrown)) return `It threw ${formatValue(thrown)}, which is no Error`;
+    const frame = (thrown.stack ?? '').split('\n').find((line) => line.includes(href));
+    const summary =
+      frame === undefined ? formatError(thrown) : `${formatError(thrown)} (${frame.trim()})`;
+    return summary + formatCauses(thrown);
   } catch {
     return 'Something that cannot be told';
   }
 }
 
-function causesOf(error: Error): string {
+function formatCauses(error: Error): string {
   let text = '';
   let { cause } = error;
   for (let count = 0; cause !== undefined && count < CAUSES_MAX; count++) {
-    text += `; cause: ${isError(cause) ? titleOf(cause) : shown(cause)}`;
+    text += `; cause: ${isError(cause) ? formatError(cause) : formatValue(cause)}`;
     cause = isError(cause) ? cause.cause : undefined;
   }
   return text;
 }
 
-function titleOf({ name, message }: Error): string {
+function formatError({ name, message }: Error): string {
   if (message === '') return name;
   return name === 'Error' ? message : `${name}: ${message}`;
 }
@@ -43,12 +44,12 @@ function isError(value: unknown): value is Error {
 }
 
 /** In one line. */
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   const text = inspect(value, {
     breakLength: Number.POSITIVE_INFINITY,
     compact: true,
     customInspect: false,
-    maxStringLength: SHOWN_MAX,
+    maxStringLength: VALUE_LENGTH_MAX,
   });
-  return text.length <= SHOWN_MAX ? text : `${text.slice(0, SHOWN_MAX)}…`;
+  return text.length <= VALUE_LENGTH_MAX ? text : `${text.slice(0, VALUE_LENGTH_MAX)}…`;
 }

@@ -2,7 +2,7 @@ import { byCodeUnits } from '../../machines/model/ids.ts';
 import type { Copy, Member, MemberTasks, Problem, Process, Task } from '../assignor-api.d.ts';
 import { at, CANDIDATE, isSet, openWorkspace, type Workspace } from '../buffer/layout.ts';
 import type { Placement } from '../validation/placement.ts';
-import type { MemberNames, ModuleQuestion } from './module-request.ts';
+import type { MemberIdentity, ModuleRequest } from './module-request.ts';
 
 const ROLES = Object.fromEntries(
   Object.entries({
@@ -25,30 +25,30 @@ export type ModuleProblem = {
 };
 
 /** Puts a question into the words of the API. */
-export function readQuestion(question: ModuleQuestion): ModuleProblem {
-  const buffer = new SharedArrayBuffer(question.dense.byteLength);
-  new Uint8Array(buffer).set(question.dense);
+export function buildModuleProblem(request: ModuleRequest): ModuleProblem {
+  const buffer = new SharedArrayBuffer(request.dense.byteLength);
+  new Uint8Array(buffer).set(request.dense);
   const dense = openWorkspace(buffer);
-  const tasks = tasksOf(question, dense);
+  const tasks = tasksOf(request, dense);
   const { size } = dense;
   return {
     problem: {
-      groupId: question.groupId,
+      groupId: request.groupId,
       tasks,
-      members: membersOf(question, dense, tasks),
-      processes: processesOf(question),
+      members: membersOf(request, dense, tasks),
+      processes: processesOf(request),
       standbysPerTask: size.slots,
-      rackAwareAssignmentTags: question.rackAwareAssignmentTags,
+      rackAwareAssignmentTags: request.rackAwareAssignmentTags,
     },
     dense,
-    memberIds: question.members.map(({ memberId }) => memberId),
-    processIds: question.members.map(({ processId }) => processId),
+    memberIds: request.members.map(({ memberId }) => memberId),
+    processIds: request.members.map(({ processId }) => processId),
     taskIds: tasks.map(({ taskId }) => taskId),
   };
 }
 
-function tasksOf(question: ModuleQuestion, dense: Workspace): readonly Task[] {
-  const { subtopologyIds, members } = question;
+function tasksOf(request: ModuleRequest, dense: Workspace): readonly Task[] {
+  const { subtopologyIds, members } = request;
   const { size, subtopologyStart: base, subtopologyOf, stateful, prevActive } = dense;
   return Array.from({ length: size.tasks }, (_, t) => {
     const s = at(subtopologyOf, t);
@@ -60,13 +60,13 @@ function tasksOf(question: ModuleQuestion, dense: Workspace): readonly Task[] {
       partition,
       stateful: isSet(stateful, s),
       activeOn: members[at(prevActive, t)]?.memberId ?? null,
-      copies: copiesOf(question, dense, t),
+      copies: copiesOf(request, dense, t),
     };
   });
 }
 
 function copiesOf(
-  { members, candOffset }: ModuleQuestion,
+  { members, candOffset }: ModuleRequest,
   dense: Workspace,
   t: number,
 ): readonly Copy[] {
@@ -90,17 +90,17 @@ function copiesOf(
 }
 
 function membersOf(
-  { members }: ModuleQuestion,
+  { members }: ModuleRequest,
   dense: Workspace,
   tasks: readonly Task[],
 ): readonly Member[] {
-  const held = new Map(
+  const tasksByMember = new Map(
     members.map(({ memberId }) => [memberId, { active: [] as string[], standby: [] as string[] }]),
   );
   for (const { taskId, activeOn, copies } of tasks) {
-    if (activeOn !== null) held.get(activeOn)?.active.push(taskId);
+    if (activeOn !== null) tasksByMember.get(activeOn)?.active.push(taskId);
     for (const { memberId, role } of copies) {
-      if (role === 'standby') held.get(memberId)?.standby.push(taskId);
+      if (role === 'standby') tasksByMember.get(memberId)?.standby.push(taskId);
     }
   }
   return members
@@ -108,23 +108,23 @@ function membersOf(
       ...member,
       clientTags: Object.fromEntries(clientTags.map(({ key, value }) => [key, value])),
       takesNewTasks: !isSet(dense.isStale, m),
-      active: held.get(member.memberId)?.active ?? [],
-      standby: held.get(member.memberId)?.standby ?? [],
+      active: tasksByMember.get(member.memberId)?.active ?? [],
+      standby: tasksByMember.get(member.memberId)?.standby ?? [],
     }))
     .sort((a, b) => byCodeUnits(a.memberId, b.memberId));
 }
 
-function processesOf({ members }: ModuleQuestion): readonly Process[] {
-  const byProcess = new Map<string, MemberNames[]>();
+function processesOf({ members }: ModuleRequest): readonly Process[] {
+  const byProcess = new Map<string, MemberIdentity[]>();
   for (const member of members) {
-    const own = byProcess.get(member.processId);
-    if (own === undefined) byProcess.set(member.processId, [member]);
-    else own.push(member);
+    const processMembers = byProcess.get(member.processId);
+    if (processMembers === undefined) byProcess.set(member.processId, [member]);
+    else processMembers.push(member);
   }
   return [...byProcess]
-    .map(([processId, own]) => ({
+    .map(([processId, processMembers]) => ({
       processId,
-      memberIds: own.map(({ memberId }) => memberId).sort(byCodeUnits),
+      memberIds: processMembers.map(({ memberId }) => memberId).sort(byCodeUnits),
     }))
     .sort((a, b) => byCodeUnits(a.processId, b.processId));
 }
@@ -135,8 +135,8 @@ function processesOf({ members }: ModuleQuestion): readonly Process[] {
  * @throws `Error` whose message tells the author, in the names of the problem, what is wrong with it. What only stale members
  *   can get wrong is left for the checker to find.
  */
-export function readAssignment(value: unknown, question: ModuleProblem): Placement {
-  const { dense, memberIds, taskIds } = question;
+export function readAssignment(value: unknown, moduleProblem: ModuleProblem): Placement {
+  const { dense, memberIds, taskIds } = moduleProblem;
   const { size, stateful, subtopologyOf } = dense;
   const memberNumbers = new Map(memberIds.map((memberId, m) => [memberId, m]));
   const taskNumbers = new Map(taskIds.map((taskId, t) => [taskId, t]));
@@ -144,53 +144,56 @@ export function readAssignment(value: unknown, question: ModuleProblem): Placeme
   const standby = new Int32Array(size.tasks * size.slots).fill(-1);
   for (const [memberId, tasks] of entriesOf(value)) {
     const member = memberNumbers.get(memberId as string);
-    if (member === undefined) throw new Error(`No member is called ${show(memberId)}`);
+    if (member === undefined) throw new Error(`No member is called ${formatValue(memberId)}`);
     if (!isObject(tasks)) {
       throw new Error(
-        `Tasks of member "${memberId}" are ${show(tasks)}, wanted { active, standby }`,
+        `Tasks of member "${memberId}" are ${formatValue(tasks)}, wanted { active, standby }`,
       );
     }
-    const unknown = Object.keys(tasks).find((key) => !LISTS.has(key));
+    const unknown = Object.keys(tasks).find((key) => !ROLE_KEYS.has(key));
     if (unknown !== undefined) {
       throw new Error(
-        `${show(unknown)} of member "${memberId}" is not known: wanted only ${[...LISTS].join(', ')}`,
+        `${formatValue(unknown)} of member "${memberId}" is not known: wanted only ${[...ROLE_KEYS].join(', ')}`,
       );
     }
     const lists: MemberTasks = tasks;
-    for (const t of numbersOf(lists.active, `active of member "${memberId}"`, taskNumbers)) {
+    for (const t of parseTaskList(lists.active, `active of member "${memberId}"`, taskNumbers)) {
       const other = memberIds[at(active, t)];
       if (other !== undefined) {
         throw new Error(`Task ${taskIds[t]} is active on both "${other}" and "${memberId}"`);
       }
       active[t] = member;
     }
-    for (const t of numbersOf(lists.standby, `standby of member "${memberId}"`, taskNumbers)) {
+    for (const t of parseTaskList(lists.standby, `standby of member "${memberId}"`, taskNumbers)) {
       if (!isSet(stateful, at(subtopologyOf, t))) {
         throw new Error(`Task ${taskIds[t]} has no state, so it can have no standby`);
       }
-      const place = standby.indexOf(-1, t * size.slots);
-      if (place === -1 || place >= (t + 1) * size.slots) {
+      const freeIndex = standby.indexOf(-1, t * size.slots);
+      if (freeIndex === -1 || freeIndex >= (t + 1) * size.slots) {
         throw new Error(`Task ${taskIds[t]} has more than ${size.slots} standbys`);
       }
-      standby[place] = member;
+      standby[freeIndex] = member;
     }
   }
   const placement = { active, standby };
-  refuseIncomplete(placement, question);
+  validateReplicas(placement, moduleProblem);
   return placement;
 }
 
-const LISTS: ReadonlySet<string> = new Set(['active', 'standby'] satisfies (keyof MemberTasks)[]);
+const ROLE_KEYS: ReadonlySet<string> = new Set([
+  'active',
+  'standby',
+] satisfies (keyof MemberTasks)[]);
 
 /** Refuses tasks that are nowhere, twice on a process, or short of standbys. */
-function refuseIncomplete({ active, standby }: Placement, question: ModuleProblem): void {
-  const { dense, memberIds, processIds, taskIds } = question;
+function validateReplicas({ active, standby }: Placement, moduleProblem: ModuleProblem): void {
+  const { dense, memberIds, processIds, taskIds } = moduleProblem;
   const { size, isStale: frozen, procOf, stateful, subtopologyOf } = dense;
-  const anyFresh = frozen.includes(0);
-  const allFresh = !frozen.includes(1);
+  const hasCurrentMember = frozen.includes(0);
+  const areAllCurrent = !frozen.includes(1);
   for (const [t, taskId] of taskIds.entries()) {
     const owner = at(active, t);
-    if (owner === -1 && anyFresh) throw new Error(`Task ${taskId} is active on no member`);
+    if (owner === -1 && hasCurrentMember) throw new Error(`Task ${taskId} is active on no member`);
     const holders = owner === -1 ? [] : [owner];
     for (const member of standby.subarray(t * size.slots, (t + 1) * size.slots)) {
       if (member === -1) continue;
@@ -205,7 +208,7 @@ function refuseIncomplete({ active, standby }: Placement, question: ModuleProble
     }
     const isStateful = isSet(stateful, at(subtopologyOf, t));
     const standbys = holders.length - (owner === -1 ? 0 : 1);
-    if (isStateful && allFresh && standbys < size.slots) {
+    if (isStateful && areAllCurrent && standbys < size.slots) {
       throw new Error(`Task ${taskId} has ${standbys} standbys, wanted ${size.slots}`);
     }
   }
@@ -214,21 +217,23 @@ function refuseIncomplete({ active, standby }: Placement, question: ModuleProble
 function entriesOf(value: unknown): Iterable<readonly [unknown, unknown]> {
   if (value instanceof Map) return value.entries();
   if (isObject(value) && !Array.isArray(value)) return Object.entries(value);
-  throw new Error(`It returned ${show(value)}, wanted a Map or an object by member id`);
+  throw new Error(`It returned ${formatValue(value)}, wanted a Map or an object by member id`);
 }
 
 /** The tasks of a list as numbers; none where the list is left out. What is no task is told before that there are too many. */
-function numbersOf(
+function parseTaskList(
   list: unknown,
   name: string,
   taskNumbers: ReadonlyMap<unknown, number>,
 ): readonly number[] {
   if (list === undefined) return [];
-  if (!Array.isArray(list)) throw new Error(`List ${name} is ${show(list)}, wanted an array`);
+  if (!Array.isArray(list))
+    throw new Error(`List ${name} is ${formatValue(list)}, wanted an array`);
   const numbers: number[] = [];
   for (const taskId of list as readonly unknown[]) {
     const t = taskNumbers.get(taskId);
-    if (t === undefined) throw new Error(`List ${name} names ${show(taskId)}, which is no task`);
+    if (t === undefined)
+      throw new Error(`List ${name} names ${formatValue(taskId)}, which is no task`);
     if (numbers.length === taskNumbers.size) {
       throw new Error(
         `List ${name} has ${list.length} entries; there are ${taskNumbers.size} tasks`,
@@ -243,17 +248,17 @@ function isObject(value: unknown): value is object {
   return typeof value === 'object' && value !== null;
 }
 
-const SHOWN_MAX = 100;
+const VALUE_LENGTH_MAX = 100;
 
 /** A value in a few characters, whatever it is. */
-function show(value: unknown): string {
+function formatValue(value: unknown): string {
   const text =
     typeof value === 'string'
-      ? JSON.stringify(value.slice(0, SHOWN_MAX))
+      ? JSON.stringify(value.slice(0, VALUE_LENGTH_MAX))
       : isObject(value)
         ? Array.isArray(value)
           ? 'an array'
           : 'an object'
         : String(value);
-  return text.slice(0, SHOWN_MAX);
+  return text.slice(0, VALUE_LENGTH_MAX);
 }

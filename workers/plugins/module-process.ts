@@ -4,14 +4,14 @@ import { fileURLToPath } from 'node:url';
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 import type { Placement } from '../validation/placement.ts';
 import { ModuleFault } from './circuit-breaker.ts';
-import { FrameReader, frameHead } from './frames.ts';
+import { FrameReader, encodeFrameHeader } from './frames.ts';
 import {
-  answerBytes,
   decodeModuleResponse,
   type ModuleResponse,
-  PLAIN_ANSWER_BYTES,
+  maxResponseBytes,
+  PLAIN_RESPONSE_BYTES_MAX,
 } from './module-frames.ts';
-import { endProcessGroup } from './process-group.ts';
+import { killProcessGroup } from './process-group.ts';
 
 export type ModuleProcessOptions = {
   /** Absolute path of the module. */
@@ -20,22 +20,22 @@ export type ModuleProcessOptions = {
   readonly timeoutMs: number;
   readonly memoryMaxBytes: number;
   /** Told when the process ends by itself while nothing is asked of it; the next question starts another. */
-  readonly onIdleEnd: (fault: ModuleFault) => void;
+  readonly onIdleExit: (fault: ModuleFault) => void;
 };
 
 /** A question, and what its answer may look like. */
-export type ModuleRequest = {
-  readonly question: Uint8Array;
+export type ModuleCall = {
+  readonly payload: Uint8Array;
   readonly tasks: number;
-  readonly slots: number;
+  readonly standbysPerTask: number;
 };
 
 /** A process that starts and loads its module takes no longer. */
-const START_MS = 20_000;
+const START_TIMEOUT_MS = 20_000;
 /** A process that was killed is gone by then; what is left of it is the system's. */
-const GONE_MS = 2_000;
+const EXIT_TIMEOUT_MS = 2_000;
 /** What a process says that is about to end. */
-const LAST_WORDS: ReadonlySet<ModuleFaultName> = new Set(['memory', 'ended']);
+const FATAL_FAULTS: ReadonlySet<ModuleFaultName> = new Set(['memory', 'ended']);
 const MEGABYTE = 1_024 * 1_024;
 const CHILD_FILE = fileURLToPath(new URL('./module-child.js', import.meta.url));
 
@@ -48,7 +48,7 @@ const CHILD_FILE = fileURLToPath(new URL('./module-child.js', import.meta.url));
  */
 export class ModuleProcess {
   readonly #options: ModuleProcessOptions;
-  #running: Running | undefined;
+  #handle: ProcessHandle | undefined;
   #isClosed = false;
 
   constructor(options: ModuleProcessOptions) {
@@ -61,177 +61,182 @@ export class ModuleProcess {
   }
 
   /** @throws {@link ModuleFault} */
-  async ask({ question, tasks, slots }: ModuleRequest): Promise<Placement> {
-    const running = await this.#start();
+  async call({ payload, tasks, standbysPerTask }: ModuleCall): Promise<Placement> {
+    const handle = await this.#start();
     const { timeoutMs } = this.#options;
-    const answer = await this.#within(
-      running,
+    const response = await this.#awaitOrKill(
+      handle,
       timeoutMs,
-      running.exchange(question, { tasks, bytesMax: answerBytes(tasks, slots) }),
+      handle.send(payload, { tasks, bytesMax: maxResponseBytes(tasks, standbysPerTask) }),
     );
-    if (answer.kind === 'placed') return answer.placement;
-    if (answer.kind === 'fault') throw new ModuleFault(answer.fault, answer.text);
-    throw await this.#endFor(running, 'invalid', 'Its process answered out of turn');
+    if (response.kind === 'placed') return response.placement;
+    if (response.kind === 'fault') throw new ModuleFault(response.fault, response.text);
+    throw await this.#killWithFault(handle, 'invalid', 'Its process answered out of turn');
   }
 
   /** Ends the process, if there is one; the next question starts another. Resolves when it is gone, or soon after. */
-  async end(): Promise<void> {
-    await this.#running?.kill();
+  async kill(): Promise<void> {
+    await this.#handle?.kill();
   }
 
   /** Ends the process for good: what is asked now or later fails. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.end();
+    await this.kill();
   }
 
-  async #start(): Promise<Running> {
-    if (this.#running?.isAlive === true) return this.#running;
+  async #start(): Promise<ProcessHandle> {
+    if (this.#handle?.isAlive === true) return this.#handle;
     if (this.#isClosed) throw new ModuleFault('ended', 'Its process was closed');
-    const running = new Running(this.#options);
-    this.#running = running;
+    const handle = new ProcessHandle(this.#options);
+    this.#handle = handle;
     try {
-      const answer = await this.#within(running, START_MS, running.firstAnswer);
-      if (answer.kind === 'ready') return running;
-      const text = answer.kind === 'fault' ? answer.text : 'Its process began with an assignment';
-      throw await this.#endFor(running, 'load', text);
+      const response = await this.#awaitOrKill(handle, START_TIMEOUT_MS, handle.loadResponse);
+      if (response.kind === 'ready') return handle;
+      const text =
+        response.kind === 'fault' ? response.text : 'Its process began with an assignment';
+      throw await this.#killWithFault(handle, 'load', text);
     } catch (error) {
       throw error instanceof ModuleFault ? new ModuleFault('load', error.message) : error;
     }
   }
 
   /** The answer, or a fault after which the process is gone. */
-  async #within(
-    running: Running,
-    limitMs: number,
-    answer: Promise<ModuleResponse>,
+  async #awaitOrKill(
+    handle: ProcessHandle,
+    timeoutMs: number,
+    response: Promise<ModuleResponse>,
   ): Promise<ModuleResponse> {
     try {
-      return await settledWithin(limitMs, answer);
+      return await withModuleTimeout(timeoutMs, response);
     } catch (error) {
-      await running.kill();
+      await handle.kill();
       throw error;
     }
   }
 
-  async #endFor(running: Running, fault: ModuleFaultName, text: string): Promise<ModuleFault> {
-    await running.kill();
+  async #killWithFault(
+    handle: ProcessHandle,
+    fault: ModuleFaultName,
+    text: string,
+  ): Promise<ModuleFault> {
+    await handle.kill();
     return new ModuleFault(fault, text);
   }
 }
 
 /** One life of the process. */
-class Running {
+class ProcessHandle {
   /** What it says when its module is loaded, or is not. */
-  readonly firstAnswer: Promise<ModuleResponse>;
+  readonly loadResponse: Promise<ModuleResponse>;
   readonly #child: ChildProcess;
-  readonly #reader = new FrameReader(PLAIN_ANSWER_BYTES);
-  readonly #gone: Promise<void>;
-  readonly #onIdleEnd: ModuleProcessOptions['onIdleEnd'];
-  #waiting:
-    | { tasks: number; resolve(answer: ModuleResponse): void; reject(error: Error): void }
+  readonly #reader = new FrameReader(PLAIN_RESPONSE_BYTES_MAX);
+  readonly #exited: Promise<void>;
+  readonly #onIdleExit: ModuleProcessOptions['onIdleExit'];
+  #pending:
+    | { tasks: number; resolve(response: ModuleResponse): void; reject(error: Error): void }
     | undefined;
   isAlive = true;
 
-  constructor({ file, memoryMaxBytes, onIdleEnd }: ModuleProcessOptions) {
-    this.#onIdleEnd = onIdleEnd;
+  constructor({ file, memoryMaxBytes, onIdleExit }: ModuleProcessOptions) {
+    this.#onIdleExit = onIdleExit;
     const heap = `--max-old-space-size=${Math.ceil(memoryMaxBytes / MEGABYTE)}`;
     // Whatever the module prints is for people, and standard output is the program's own.
     this.#child = spawn(process.execPath, [heap, CHILD_FILE, file, String(memoryMaxBytes)], {
       stdio: ['pipe', 2, 2, 'pipe'],
       detached: true,
     });
-    this.#child.once('exit', () => this.#endGroup());
-    this.firstAnswer = this.#answer(0);
+    this.#child.once('exit', () => this.#killGroup());
+    this.loadResponse = this.#expectResponse(0);
     // Who waits for nothing yet must not make it an unhandled rejection.
-    this.firstAnswer.catch(() => {});
-    this.#gone = new Promise((resolve) => {
+    this.loadResponse.catch(() => {});
+    this.#exited = new Promise((resolve) => {
       this.#child.once('close', (code, signal) => {
-        this.#end(faultOfEnd(code, signal, memoryMaxBytes));
+        this.#fail(exitFault(code, signal, memoryMaxBytes));
         resolve();
       });
       this.#child.once('error', (error) => {
-        this.#end(new ModuleFault('ended', `Its process could not be started: ${error.message}`));
+        this.#fail(new ModuleFault('ended', `Its process could not be started: ${error.message}`));
         resolve();
       });
     });
     // A process that is gone says so by its end.
     this.#child.stdin?.on('error', () => {});
-    const answers = this.#child.stdio[3] as Readable | null | undefined;
-    answers?.on('error', () => {});
-    answers?.on('data', (chunk: Buffer) => this.#read(chunk));
+    const responses = this.#child.stdio[3] as Readable | null | undefined;
+    responses?.on('error', () => {});
+    responses?.on('data', (chunk: Buffer) => this.#read(chunk));
   }
 
   /** Sends a question; what comes back is bounded. */
-  exchange(
-    question: Uint8Array,
+  send(
+    payload: Uint8Array,
     { tasks, bytesMax }: { readonly tasks: number; readonly bytesMax: number },
   ): Promise<ModuleResponse> {
-    this.#reader.allow(bytesMax);
-    const answer = this.#answer(tasks);
+    this.#reader.setLimit(bytesMax);
+    const response = this.#expectResponse(tasks);
     // A question can be large: it is not copied to be made a frame.
-    this.#child.stdin?.write(frameHead(question.byteLength));
-    this.#child.stdin?.write(question);
-    return answer;
+    this.#child.stdin?.write(encodeFrameHeader(payload.byteLength));
+    this.#child.stdin?.write(payload);
+    return response;
   }
 
   async kill(): Promise<void> {
     this.isAlive = false;
-    this.#kill();
-    await settledWithin(GONE_MS, this.#gone).catch(() => {});
+    this.#killIfRunning();
+    await withModuleTimeout(EXIT_TIMEOUT_MS, this.#exited).catch(() => {});
   }
 
-  #kill(): void {
+  #killIfRunning(): void {
     const { exitCode, signalCode } = this.#child;
     // Once it is gone, its number can be that of another.
-    if (exitCode === null && signalCode === null) this.#endGroup();
+    if (exitCode === null && signalCode === null) this.#killGroup();
   }
 
-  #endGroup(): void {
+  #killGroup(): void {
     const { pid } = this.#child;
-    if (pid !== undefined) endProcessGroup(pid);
+    if (pid !== undefined) killProcessGroup(pid);
   }
 
-  #answer(tasks: number): Promise<ModuleResponse> {
+  #expectResponse(tasks: number): Promise<ModuleResponse> {
     return new Promise((resolve, reject) => {
-      this.#waiting = { tasks, resolve, reject };
+      this.#pending = { tasks, resolve, reject };
     });
   }
 
   #read(chunk: Buffer): void {
     try {
-      for (const frame of this.#reader.push(chunk)) this.#take(frame);
+      for (const frame of this.#reader.push(chunk)) this.#handleFrame(frame);
     } catch (error) {
-      this.#kill();
-      this.#end(new ModuleFault('invalid', `Its answer cannot be read: ${String(error)}`));
+      this.#killIfRunning();
+      this.#fail(new ModuleFault('invalid', `Its answer cannot be read: ${String(error)}`));
     }
   }
 
-  #take(frame: Buffer): void {
-    const waiting = this.#waiting;
-    const answer = decodeModuleResponse(frame, waiting?.tasks ?? 0);
-    if (answer?.kind === 'fault' && LAST_WORDS.has(answer.fault)) {
-      this.#end(new ModuleFault(answer.fault, answer.text));
+  #handleFrame(frame: Buffer): void {
+    const pending = this.#pending;
+    const response = decodeModuleResponse(frame, pending?.tasks ?? 0);
+    if (response?.kind === 'fault' && FATAL_FAULTS.has(response.fault)) {
+      this.#fail(new ModuleFault(response.fault, response.text));
       return;
     }
-    if (answer === undefined) throw new Error('Frame is of no known kind');
-    if (waiting === undefined) throw new Error('Nothing was asked');
-    this.#waiting = undefined;
-    waiting.resolve(answer);
+    if (response === undefined) throw new Error('Frame is of no known kind');
+    if (pending === undefined) throw new Error('Nothing was asked');
+    this.#pending = undefined;
+    pending.resolve(response);
   }
 
   /** The first reason counts. Who asked is told, and where nobody did, whoever listens for that. */
-  #end(fault: ModuleFault): void {
+  #fail(fault: ModuleFault): void {
     const { isAlive } = this;
-    const waiting = this.#waiting;
+    const pending = this.#pending;
     this.isAlive = false;
-    this.#waiting = undefined;
-    if (waiting !== undefined) waiting.reject(fault);
-    else if (isAlive) this.#onIdleEnd(fault);
+    this.#pending = undefined;
+    if (pending !== undefined) pending.reject(fault);
+    else if (isAlive) this.#onIdleExit(fault);
   }
 }
 
-function faultOfEnd(
+function exitFault(
   code: number | null,
   signal: NodeJS.Signals | null,
   memoryMaxBytes: number,
@@ -247,11 +252,11 @@ function faultOfEnd(
 }
 
 /** As the promise settles, if that is soon enough. */
-function settledWithin<T>(limitMs: number, promise: Promise<T>): Promise<T> {
+function withModuleTimeout<T>(timeoutMs: number, promise: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
-      reject(new ModuleFault('timeout', `It gave no answer within ${limitMs} ms`));
-    }, limitMs);
+      reject(new ModuleFault('timeout', `It gave no answer within ${timeoutMs} ms`));
+    }, timeoutMs);
     promise.then(resolve, reject).finally(() => clearTimeout(timer));
   });
 }

@@ -6,7 +6,7 @@ import { workspaceBytes } from '../buffer/layout.ts';
 import type { EncodedProblem } from '../encoding/encode.ts';
 
 /** What the process of an assignor module is asked: a problem in numbers, and the names they stand for. */
-export type ModuleQuestion = {
+export type ModuleRequest = {
   /** A copy of the problem's buffer: nothing done to it reaches anybody. */
   readonly dense: Uint8Array;
   /** What the candidates report: the sum of their offsets, -1 unknown, Infinity not started. */
@@ -15,46 +15,46 @@ export type ModuleQuestion = {
   /** By dense number. */
   readonly subtopologyIds: readonly string[];
   /** By dense number. */
-  readonly members: readonly MemberNames[];
+  readonly members: readonly MemberIdentity[];
   readonly rackAwareAssignmentTags: readonly string[];
 };
 
-export type MemberNames = Pick<
+export type MemberIdentity = Pick<
   AssignableMember,
   'memberId' | 'processId' | 'instanceId' | 'rackId' | 'clientTags'
 >;
 
 /** How a question travels: the members as columns, which are written ten times as fast as an object for each. */
-type Written = Omit<ModuleQuestion, 'members'> & {
+type SerializedRequest = Omit<ModuleRequest, 'members'> & {
   readonly memberIds: readonly string[];
   readonly processIds: readonly string[];
   readonly instanceIds: readonly (string | null)[];
   readonly rackIds: readonly (string | null)[];
   /** Key and value in turn, member by member. */
-  readonly tagWords: readonly string[];
+  readonly tagStrings: readonly string[];
   /** How many of these words each member has. */
   readonly tagCounts: Int32Array;
 };
 
 /** The question as bytes. The one copy of the problem is made here. */
-export function writeQuestion(problem: GroupProblem, encoded: EncodedProblem): Buffer {
+export function encodeModuleRequest(problem: GroupProblem, encoded: EncodedProblem): Buffer {
   const { memberIds, candOffset } = encoded;
   invariant(candOffset !== undefined, 'a problem for a module is written with its offsets');
   const { buffer, size } = encoded.dense;
   const processIds: string[] = [];
   const instanceIds: (string | null)[] = [];
   const rackIds: (string | null)[] = [];
-  const tagWords: string[] = [];
+  const tagStrings: string[] = [];
   const tagCounts = new Int32Array(memberIds.length);
   memberIds.forEach((memberId, m) => {
     const member = memberOf(problem, memberId);
     processIds.push(member.processId);
     instanceIds.push(member.instanceId);
     rackIds.push(member.rackId);
-    for (const { key, value } of member.clientTags) tagWords.push(key, value);
+    for (const { key, value } of member.clientTags) tagStrings.push(key, value);
     tagCounts[m] = member.clientTags.length * 2;
   });
-  const written: Written = {
+  const request: SerializedRequest = {
     dense: new Uint8Array(buffer, 0, workspaceBytes(size)).slice(),
     candOffset,
     groupId: problem.groupId,
@@ -64,23 +64,23 @@ export function writeQuestion(problem: GroupProblem, encoded: EncodedProblem): B
     processIds,
     instanceIds,
     rackIds,
-    tagWords,
+    tagStrings,
     tagCounts,
   };
-  return serialize(written);
+  return serialize(request);
 }
 
-/** What {@link writeQuestion} wrote. */
-export function parseQuestion(bytes: Uint8Array): ModuleQuestion {
-  const { memberIds, processIds, instanceIds, rackIds, tagWords, tagCounts, ...question } =
-    deserialize(bytes) as Written;
-  let word = 0;
+/** What {@link encodeModuleRequest} wrote. */
+export function decodeModuleRequest(bytes: Uint8Array): ModuleRequest {
+  const { memberIds, processIds, instanceIds, rackIds, tagStrings, tagCounts, ...request } =
+    deserialize(bytes) as SerializedRequest;
+  let index = 0;
   return {
-    ...question,
+    ...request,
     members: memberIds.map((memberId, m) => {
       const clientTags: KeyValue[] = [];
-      for (const end = word + (tagCounts[m] ?? 0); word < end; word += 2) {
-        clientTags.push({ key: tagWords[word] ?? '', value: tagWords[word + 1] ?? '' });
+      for (const end = index + (tagCounts[m] ?? 0); index < end; index += 2) {
+        clientTags.push({ key: tagStrings[index] ?? '', value: tagStrings[index + 1] ?? '' });
       }
       return {
         memberId,

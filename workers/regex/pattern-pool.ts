@@ -4,7 +4,7 @@ import { threadOptions } from '../threads/thread-options.ts';
 import type { PatternJob, PatternOutcome } from './pattern-thread.ts';
 
 /** Letters of one pattern. A topic's name has 249 at most. */
-export const PATTERN_LETTERS_MAX = 1_000;
+export const PATTERN_LENGTH_MAX = 1_000;
 /** Patterns matched together: those of one topology. */
 export const PATTERNS_MAX = 100;
 /** Of a job on its thread. */
@@ -51,14 +51,14 @@ export class PatternPool {
    * @throws when it could not be done now: too many wait, the deadline, a thread that ended, a closed pool.
    */
   async match(patterns: readonly string[], names: string): Promise<PatternOutcome> {
-    const fault = faultOfBounds(patterns);
-    if (fault !== undefined) return fault;
-    const late = new AbortController();
-    const timer = setTimeout(() => late.abort(), DEADLINE_MS);
+    const rejection = checkLimits(patterns);
+    if (rejection !== undefined) return rejection;
+    const deadline = new AbortController();
+    const timer = setTimeout(() => deadline.abort(), DEADLINE_MS);
     try {
       return await this.#pool.run(
         { patterns, names, matchesMax: this.#matchesMax, budgetMs: this.#budgetMs },
-        { signal: late.signal },
+        { signal: deadline.signal },
       );
     } finally {
       clearTimeout(timer);
@@ -71,13 +71,13 @@ export class PatternPool {
   }
 }
 
-function faultOfBounds(patterns: readonly string[]): PatternOutcome | undefined {
+function checkLimits(patterns: readonly string[]): PatternOutcome | undefined {
   if (patterns.length > PATTERNS_MAX) {
     const reason = `there are ${patterns.length} patterns, wanted at most ${PATTERNS_MAX}`;
     return { status: 'invalid', pattern: patterns[PATTERNS_MAX] ?? '', reason };
   }
-  const long = patterns.find((pattern) => pattern.length > PATTERN_LETTERS_MAX);
-  if (long === undefined) return undefined;
-  const reason = `it has ${long.length} letters, wanted at most ${PATTERN_LETTERS_MAX}`;
-  return { status: 'invalid', pattern: `${long.slice(0, 50)}…`, reason };
+  const tooLong = patterns.find((pattern) => pattern.length > PATTERN_LENGTH_MAX);
+  if (tooLong === undefined) return undefined;
+  const reason = `it has ${tooLong.length} letters, wanted at most ${PATTERN_LENGTH_MAX}`;
+  return { status: 'invalid', pattern: `${tooLong.slice(0, 50)}…`, reason };
 }

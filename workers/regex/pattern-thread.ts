@@ -29,7 +29,7 @@ export type PatternOutcome =
   | { readonly status: 'noRe2' };
 
 /** Names matched between two looks at the clock. */
-const STRIDE = 64;
+const CLOCK_CHECK_INTERVAL = 64;
 
 /** Matches whole names against patterns; the entry of the pool's thread. */
 export default async function matchPatterns(job: PatternJob): Promise<PatternOutcome> {
@@ -39,7 +39,7 @@ export default async function matchPatterns(job: PatternJob): Promise<PatternOut
   } catch {
     return { status: 'noRe2' };
   }
-  const untilMs = performance.now() + job.budgetMs;
+  const deadlineMs = performance.now() + job.budgetMs;
   const { patterns, matchesMax } = job;
   const names = job.names === '' ? [] : job.names.split('\n');
   const sets: PatternSet[] = [];
@@ -50,14 +50,15 @@ export default async function matchPatterns(job: PatternJob): Promise<PatternOut
       const reason = errorMessage(cause);
       return { status: 'invalid', pattern, reason };
     }
-    if (performance.now() > untilMs) return { status: 'slow' };
+    if (performance.now() > deadlineMs) return { status: 'slow' };
   }
-  const matches = matchTogether(re2, patterns, names, untilMs) ?? matchApart(sets, names, untilMs);
+  const matches =
+    matchTogether(re2, patterns, names, deadlineMs) ?? matchSeparately(sets, names, deadlineMs);
   if (matches === 'slow') return { status: 'slow' };
-  const most = matches.findIndex((found) => found.length > matchesMax);
-  if (most < 0) return { status: 'matched', matches };
-  const count = matches[most]?.length ?? 0;
-  return { status: 'tooMany', pattern: patterns[most] ?? '', count, max: matchesMax };
+  const overLimitIndex = matches.findIndex((topics) => topics.length > matchesMax);
+  if (overLimitIndex < 0) return { status: 'matched', matches };
+  const count = matches[overLimitIndex]?.length ?? 0;
+  return { status: 'tooMany', pattern: patterns[overLimitIndex] ?? '', count, max: matchesMax };
 }
 
 type PatternSet = InstanceType<Re2['Set']>;
@@ -77,7 +78,7 @@ function matchTogether(
   re2: Re2,
   patterns: readonly string[],
   names: readonly string[],
-  untilMs: number,
+  deadlineMs: number,
 ): readonly (readonly string[])[] | 'slow' | undefined {
   let set: PatternSet;
   try {
@@ -86,22 +87,22 @@ function matchTogether(
     return undefined;
   }
   const matches = patterns.map((): string[] => []);
-  const isDone = eachWithin(names, untilMs, (name) => {
+  const isDone = forEachUntil(names, deadlineMs, (name) => {
     if (!set.test(name)) return;
-    for (const at of set.match(name)) matches[at]?.push(name);
+    for (const index of set.match(name)) matches[index]?.push(name);
   });
   return isDone ? matches : 'slow';
 }
 
-function matchApart(
+function matchSeparately(
   sets: readonly PatternSet[],
   names: readonly string[],
-  untilMs: number,
+  deadlineMs: number,
 ): readonly (readonly string[])[] | 'slow' {
   const matches = sets.map((): string[] => []);
-  for (const [at, set] of sets.entries()) {
-    const isDone = eachWithin(names, untilMs, (name) => {
-      if (set.test(name)) matches[at]?.push(name);
+  for (const [index, set] of sets.entries()) {
+    const isDone = forEachUntil(names, deadlineMs, (name) => {
+      if (set.test(name)) matches[index]?.push(name);
     });
     if (!isDone) return 'slow';
   }
@@ -109,14 +110,14 @@ function matchApart(
 }
 
 /** @returns whether the time was enough. */
-function eachWithin(
+function forEachUntil(
   names: readonly string[],
-  untilMs: number,
-  work: (name: string) => void,
+  deadlineMs: number,
+  visit: (name: string) => void,
 ): boolean {
-  for (const [at, name] of names.entries()) {
-    if (at % STRIDE === 0 && performance.now() > untilMs) return false;
-    work(name);
+  for (const [index, name] of names.entries()) {
+    if (index % CLOCK_CHECK_INTERVAL === 0 && performance.now() > deadlineMs) return false;
+    visit(name);
   }
   return true;
 }

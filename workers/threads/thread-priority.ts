@@ -1,7 +1,7 @@
 import { constants, getPriority, setPriority } from 'node:os';
 import { isMainThread } from 'node:worker_threads';
 
-const MOST_NICE = constants.priority.PRIORITY_LOW;
+const NICENESS_MAX = constants.priority.PRIORITY_LOW;
 
 /** By how much a thread is nicer: where all are busy, it gets a third of what the event loop gets. */
 export const THREAD_NICENESS = 5;
@@ -19,7 +19,7 @@ export function lowerThreadPriority(): void {
 export function lowerPriority(): void {
   try {
     // Process 0 stands for the caller, which on Linux is a thread.
-    setPriority(0, Math.min(MOST_NICE, getPriority(0) + THREAD_NICENESS));
+    setPriority(0, Math.min(NICENESS_MAX, getPriority(0) + THREAD_NICENESS));
   } catch {
     // It goes without.
   }

@@ -4,21 +4,21 @@ import { PersistentMap } from '../../../machines/lib/persistent-map.ts';
 
 /** Few keys, so that they meet; `Aa` and `BB`, and whatever is built of them, have one hash. */
 const key = fc.oneof(
-  fc.array(fc.constantFrom('Aa', 'BB'), { maxLength: 4 }).map((parts) => parts.join('')),
+  fc.array(fc.constantFrom('Aa', 'BB'), { maxLength: 4 }).map((blocks) => blocks.join('')),
   fc.nat({ max: 60 }).map((number) => `k${number}`),
 );
 const change = fc.record({ key, value: fc.option(fc.nat()) });
 
-function play(changes: readonly { key: string; value: number | null }[]) {
+function applyChanges(changes: readonly { key: string; value: number | null }[]) {
   const plain = new Map<string, number>();
   let map = PersistentMap.empty<number>();
-  for (const each of changes) {
-    if (each.value === null) {
-      plain.delete(each.key);
-      map = map.delete(each.key);
+  for (const change of changes) {
+    if (change.value === null) {
+      plain.delete(change.key);
+      map = map.delete(change.key);
     } else {
-      plain.set(each.key, each.value);
-      map = map.set(each.key, each.value);
+      plain.set(change.key, change.value);
+      map = map.set(change.key, change.value);
     }
   }
   return { plain, map };
@@ -26,7 +26,7 @@ function play(changes: readonly { key: string; value: number | null }[]) {
 
 function setAll(map: PersistentMap<number>, entries: readonly (readonly [string, number])[]) {
   return map.setAll(
-    entries.map(([each]) => each),
+    entries.map(([name]) => name),
     entries.map(([, value]) => value),
   );
 }
@@ -40,19 +40,19 @@ describe('PersistentMap', () => {
         fc.array(change, { maxLength: 80 }),
         fc.boolean(),
         (first, more, other, related) => {
-          const before = play(first);
-          const after = play(related ? [...first, ...more] : other);
+          const before = applyChanges(first);
+          const after = applyChanges(related ? [...first, ...more] : other);
           const changes = new Map<string, unknown>();
-          before.map.forEachChange(after.map, (changed, was, is) => {
+          before.map.forEachChange(after.map, (changed, oldValue, newValue) => {
             expect(changes.has(changed)).to.equal(false);
-            changes.set(changed, { was, is });
+            changes.set(changed, { was: oldValue, is: newValue });
           });
-          const wanted = new Map<string, unknown>();
-          for (const each of new Set([...before.plain.keys(), ...after.plain.keys()])) {
-            const [was, is] = [before.plain.get(each), after.plain.get(each)];
-            if (was !== is) wanted.set(each, { was, is });
+          const expected = new Map<string, unknown>();
+          for (const name of new Set([...before.plain.keys(), ...after.plain.keys()])) {
+            const [oldValue, newValue] = [before.plain.get(name), after.plain.get(name)];
+            if (oldValue !== newValue) expected.set(name, { was: oldValue, is: newValue });
           }
-          expect(changes).to.deep.equal(wanted);
+          expect(changes).to.deep.equal(expected);
         },
       ),
     );
@@ -62,11 +62,11 @@ describe('PersistentMap', () => {
     const entry = fc.tuple(key, fc.nat({ max: 3 }));
     fc.assert(
       fc.property(fc.array(change, { maxLength: 80 }), fc.array(entry), (before, entries) => {
-        const { plain, map } = play(before);
+        const { plain, map } = applyChanges(before);
         const all = setAll(map, entries);
         expect(new Map(all)).to.deep.equal(new Map([...plain, ...entries]));
         expect(all.size).to.equal(new Map([...plain, ...entries]).size);
-        const oneByOne = entries.reduce((made, [each, value]) => made.set(each, value), map);
+        const oneByOne = entries.reduce((result, [name, value]) => result.set(name, value), map);
         expect([...all]).to.deep.equal([...oneByOne]);
         expect(setAll(map, [...plain])).to.equal(map);
       }),
@@ -76,7 +76,7 @@ describe('PersistentMap', () => {
   it('holds what a Map would hold', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 80 }), key, (changes, other) => {
-        const { plain, map } = play(changes);
+        const { plain, map } = applyChanges(changes);
         expect(map.size).to.equal(plain.size);
         expect(new Map(map)).to.deep.equal(plain);
         expect(new Set(map.keys())).to.deep.equal(new Set(plain.keys()));
@@ -90,7 +90,7 @@ describe('PersistentMap', () => {
   it('goes through its keys in an order that does not tell what happened before', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 80 }), (changes) => {
-        const { plain, map } = play(changes);
+        const { plain, map } = applyChanges(changes);
         expect([...map]).to.deep.equal([...PersistentMap.from([...plain].reverse())]);
       }),
     );
@@ -99,13 +99,13 @@ describe('PersistentMap', () => {
   it('never changes: an older map still holds what it held', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 40 }), fc.array(change), (before, after) => {
-        const { map } = play(before);
-        const held = [...map];
-        for (const each of after) {
-          if (each.value === null) map.delete(each.key);
-          else map.set(each.key, each.value);
+        const { map } = applyChanges(before);
+        const entries = [...map];
+        for (const name of after) {
+          if (name.value === null) map.delete(name.key);
+          else map.set(name.key, name.value);
         }
-        expect([...map]).to.deep.equal(held);
+        expect([...map]).to.deep.equal(entries);
       }),
     );
   });
@@ -117,11 +117,11 @@ describe('PersistentMap', () => {
   });
 
   it('grows to many keys', () => {
-    const keys = Array.from({ length: 20_000 }, (_, at) => `member-${at}`);
-    const map = PersistentMap.from(keys.map((each, at) => [each, at] as const));
+    const keys = Array.from({ length: 20_000 }, (_, index) => `member-${index}`);
+    const map = PersistentMap.from(keys.map((name, index) => [name, index] as const));
     expect(map.size).to.equal(20_000);
-    expect(keys.every((each, at) => map.get(each) === at)).to.equal(true);
-    const less = keys.slice(0, 19_990).reduce((rest, each) => rest.delete(each), map);
-    expect([...less.keys()].sort()).to.deep.equal(keys.slice(19_990).sort());
+    expect(keys.every((name, index) => map.get(name) === index)).to.equal(true);
+    const remaining = keys.slice(0, 19_990).reduce((rest, name) => rest.delete(name), map);
+    expect([...remaining.keys()].sort()).to.deep.equal(keys.slice(19_990).sort());
   });
 });

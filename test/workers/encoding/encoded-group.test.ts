@@ -16,7 +16,6 @@ import {
 } from '../../../workers/encoding/encode.ts';
 import { EncodedGroup } from '../../../workers/encoding/encoded-group.ts';
 import { GroupCache } from '../../../workers/encoding/group-cache.ts';
-import runAssignment from '../../../workers/thread.ts';
 import {
   assignDirectly,
   assignmentMember,
@@ -25,6 +24,7 @@ import {
 import { range } from '../../support/assignors/assignment-measures.ts';
 import { AssignmentScenario, SeededRandom } from '../../support/assignors/assignment-scenario.ts';
 import { listOf } from '../../support/assignors/keeping-assignor.ts';
+import runAssignment from '../../../workers/thread.ts';
 
 /** What a thread reads of a problem. */
 const INPUTS = [
@@ -67,36 +67,36 @@ function inputsOf({ dense, memberIds, numbering, candOffset }: EncodedProblem): 
 }
 
 /** Has a thread's work done in a problem's buffer, which is not to touch the problem itself. */
-function runIn({ dense: { buffer } }: EncodedProblem): void {
+function assignAndAnalyze({ dense: { buffer } }: EncodedProblem): void {
   if (runAssignment({ buffer }).status === 'assigned') runAssignment({ buffer, analyzeOnly: true });
 }
 
 /** The next problem as a group's maps have it: who did not change is the same value as before. */
-function follow(before: GroupProblem, next: AssignmentProblem): GroupProblem {
-  const made = toGroupProblem(next);
+function withSharedMaps(before: GroupProblem, next: AssignmentProblem): GroupProblem {
+  const groupProblem = toGroupProblem(next);
   return {
-    ...made,
-    members: shared(before.members, made.members),
-    reports: shared(before.reports, made.reports),
+    ...groupProblem,
+    members: shareUnchanged(before.members, groupProblem.members),
+    reports: shareUnchanged(before.reports, groupProblem.reports),
   };
 }
 
-function shared<V extends object>(
+function shareUnchanged<V extends object>(
   before: PersistentMap<V>,
   after: PersistentMap<V>,
 ): PersistentMap<V> {
   let map = before;
   for (const [key] of before) if (!after.has(key)) map = map.delete(key);
   for (const [key, value] of after) {
-    const was = before.get(key);
-    if (was === undefined || !isDeepStrictEqual(was, value)) map = map.set(key, value);
+    const previous = before.get(key);
+    if (previous === undefined || !isDeepStrictEqual(previous, value)) map = map.set(key, value);
   }
   return map;
 }
 
 function writeOnce(group: EncodedGroup, problem: GroupProblem): object {
-  group.follow(problem);
-  group.read();
+  group.update(problem);
+  group.readMembers();
   const written = writeProblem(group, problem, new BufferPool(), true);
   const inputs = inputsOf(written);
   written.release();
@@ -109,25 +109,31 @@ describe('EncodedGroup', () => {
       for (let seed = 0; seed < 60; seed++) {
         const scenario = new AssignmentScenario(seed, 'small');
         const assignor = placeAsKafka ? 'sticky' : (ASSIGNORS[seed % ASSIGNORS.length] ?? 'sticky');
-        const question = { assignor, placeAsKafka };
-        let problem = toGroupProblem({ ...scenario.problem, ...question });
+        const request = { assignor, placeAsKafka };
+        let problem = toGroupProblem({ ...scenario.problem, ...request });
         const group = new EncodedGroup(viewOf(problem));
         const buffers = new BufferPool();
         for (let round = 0; round < 6; round++) {
-          group.follow(problem);
-          while (!group.read(7));
-          if (seed % 2 === 0) group.settle();
-          const kept = writeProblem(group, problem, buffers, true);
-          const made = encodeProblem({ ...scenario.problem, ...question }, buffers);
-          expect(inputsOf(kept)).to.deep.equal(inputsOf(made), `seed ${seed}, round ${round}`);
-          runIn(kept);
-          expect(inputsOf(kept)).to.deep.equal(inputsOf(made), `seed ${seed}, after ${round}`);
+          group.update(problem);
+          while (!group.readMembers(7));
+          if (seed % 2 === 0) group.updateIndex();
+          const incremental = writeProblem(group, problem, buffers, true);
+          const fromScratch = encodeProblem({ ...scenario.problem, ...request }, buffers);
+          expect(inputsOf(incremental)).to.deep.equal(
+            inputsOf(fromScratch),
+            `seed ${seed}, round ${round}`,
+          );
+          assignAndAnalyze(incremental);
+          expect(inputsOf(incremental)).to.deep.equal(
+            inputsOf(fromScratch),
+            `seed ${seed}, after ${round}`,
+          );
           // A buffer that is not given back is lost with its thread.
-          if (seed % 3 > 0 || round % 3 > 0) kept.release();
-          buffers.release(made.dense.buffer);
+          if (seed % 3 > 0 || round % 3 > 0) incremental.release();
+          buffers.release(fromScratch.dense.buffer);
           if (round % 2 === 0) scenario.apply(assignDirectly(scenario.problem));
           scenario.change();
-          problem = follow(problem, { ...scenario.problem, ...question });
+          problem = withSharedMaps(problem, { ...scenario.problem, ...request });
         }
       }
     });
@@ -173,9 +179,9 @@ describe('EncodedGroup', () => {
     for (let seed = 0; seed < 40; seed++) {
       const chance = new SeededRandom(seed);
       const partition = () => chance.between(0, 59);
-      const tasks = (most: number) =>
+      const tasks = (max: number) =>
         listOf(
-          Array.from({ length: chance.between(0, most) }, () => ({
+          Array.from({ length: chance.between(0, max) }, () => ({
             subtopologyId: chance.pick(['0', '1', '2']),
             partition: partition(),
           })),
@@ -204,14 +210,14 @@ describe('EncodedGroup', () => {
       const group = new EncodedGroup(viewOf(problem));
       for (let step = 0; step < 40; step++) {
         const next = assignmentProblem({ subtopologies, members });
-        problem = follow(problem, next);
-        const kept = writeOnce(group, problem);
-        expect(kept).to.deep.equal(
+        problem = withSharedMaps(problem, next);
+        const incremental = writeOnce(group, problem);
+        expect(incremental).to.deep.equal(
           inputsOf(encodeProblem(next, new BufferPool())),
           `seed ${seed}, step ${step}`,
         );
         const memberId = `m${10 + chance.between(0, 19)}`;
-        members = members.filter((each) => each.memberId !== memberId);
+        members = members.filter((entry) => entry.memberId !== memberId);
         if (chance.between(0, 2) > 0) members = [...members, member(memberId)];
       }
     }
@@ -238,8 +244,8 @@ describe('EncodedGroup', () => {
     });
     const readsOf = (next: GroupProblem): number => {
       reads = 0;
-      group.follow(next);
-      group.read();
+      group.update(next);
+      group.readMembers();
       return reads;
     };
     const a = problem.members.get('a');
@@ -275,13 +281,13 @@ describe('a member that reports a great many sums', () => {
     ['not started', { taskOffsets: sums(2n ** 63n - 1n) }],
     ['of tasks that another one has, too', { active: [{ subtopologyId: '0', partitions }] }],
   ] as const;
-  for (const [name, what] of cases) {
+  for (const [name, overrides] of cases) {
     it(`is read in time that grows as they do: ${name}`, () => {
       const problem = assignmentProblem({
         subtopologies: [{ subtopologyId: '0', taskCount, stateful: true }],
         members: [
           assignmentMember('a', { active: [{ subtopologyId: '0', partitions }] }),
-          assignmentMember('b', what),
+          assignmentMember('b', overrides),
         ],
       });
       const { dense } = encodeProblem(problem, new BufferPool());
@@ -296,20 +302,20 @@ describe('GroupCache', () => {
       assignmentProblem({
         groupId,
         subtopologies: [{ subtopologyId: '0', taskCount, stateful: false }],
-        members: Array.from({ length: members }, (_, nth) => assignmentMember(`m${nth}`)),
+        members: Array.from({ length: members }, (_, index) => assignmentMember(`m${index}`)),
       }),
     );
 
   it('forgets the groups that were not asked for the longest when it keeps too much', () => {
     const groups = new GroupCache(new BufferPool(), { bytesMax: 28_000 });
     for (const groupId of ['g', 'h', 'i']) groups.prepare(problemOf(groupId, 40));
-    expect(groups.kept).to.deep.equal(['h', 'i']);
+    expect(groups.groupIds).to.deep.equal(['h', 'i']);
     groups.prepare(problemOf('h', 40));
     groups.prepare(problemOf('g', 1));
     groups.prepare(problemOf('j', 40));
-    expect(groups.kept).to.deep.equal(['h', 'g', 'j']);
+    expect(groups.groupIds).to.deep.equal(['h', 'g', 'j']);
     groups.prepare(problemOf('k', 1000));
-    expect(groups.kept).to.deep.equal([]);
+    expect(groups.groupIds).to.deep.equal([]);
   });
 
   it('keeps nothing of a group that is no more, nor of a run of it that ends later', async () => {
@@ -318,28 +324,28 @@ describe('GroupCache', () => {
     const running = groups.encode(problemOf('h', 40, 300));
     groups.forget('g');
     groups.forget('h');
-    expect(groups.kept).to.deep.equal([]);
+    expect(groups.groupIds).to.deep.equal([]);
     (await running).release();
-    expect(groups.kept).to.deep.equal([]);
+    expect(groups.groupIds).to.deep.equal([]);
     (await groups.encode(problemOf('h', 40))).release();
-    expect(groups.kept).to.deep.equal(['h']);
+    expect(groups.groupIds).to.deep.equal(['h']);
   });
 
   it('lets the event loop have its turn between the steps of a group that is new, and of one that is large', async () => {
     const groups = new GroupCache(new BufferPool());
-    const turnsOf = async (problem: GroupProblem) => {
-      let turns = 0;
+    const countYields = async (problem: GroupProblem) => {
+      let yields = 0;
       let next = setImmediate(function count() {
-        turns++;
+        yields++;
         next = setImmediate(count);
       });
       await groups.encode(problem);
       clearImmediate(next);
-      return turns;
+      return yields;
     };
-    expect(await turnsOf(problemOf('g', 40))).to.equal(4);
-    expect(await turnsOf(problemOf('g', 41))).to.equal(0);
-    expect(await turnsOf(problemOf('g', 41, 200))).to.equal(2);
+    expect(await countYields(problemOf('g', 40))).to.equal(4);
+    expect(await countYields(problemOf('g', 41))).to.equal(0);
+    expect(await countYields(problemOf('g', 41, 200))).to.equal(2);
   });
 
   it('counts the buffers of groups, too, those that are out as well', async () => {
@@ -348,10 +354,10 @@ describe('GroupCache', () => {
     for (const groupId of ['g', 'h', 'i', 'j']) {
       encoded.push(await groups.encode(problemOf(groupId, 20_000)));
     }
-    expect(groups.kept).to.deep.equal(['h', 'i', 'j']);
-    for (const each of encoded) each.release();
+    expect(groups.groupIds).to.deep.equal(['h', 'i', 'j']);
+    for (const entry of encoded) entry.release();
     await groups.encode(problemOf('k', 20_000));
-    expect(groups.kept).to.deep.equal(['i', 'j', 'k']);
+    expect(groups.groupIds).to.deep.equal(['i', 'j', 'k']);
   });
 
   it('writes two problems of one group down at once without mixing them', async () => {

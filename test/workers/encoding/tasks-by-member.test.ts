@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { type MemberTasks, NO_MEMBER_TASKS } from '../../../workers/encoding/member-tasks.ts';
-import { numbersBefore, TasksByMember } from '../../../workers/encoding/tasks-by-member.ts';
+import { previousNumbers, TasksByMember } from '../../../workers/encoding/tasks-by-member.ts';
 
 describe('TasksByMember', () => {
   it('has after any patches what each member has', () => {
@@ -12,17 +12,17 @@ describe('TasksByMember', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
         const lists = newLists(5);
-        const has: MemberTasks[] = Array.from({ length: 5 }, () => NO_MEMBER_TASKS);
+        const members: MemberTasks[] = Array.from({ length: 5 }, () => NO_MEMBER_TASKS);
         for (const { member, tasks } of changes) {
-          patch(lists, has, member, tasks);
-          const wanted = has.map(({ active }) => [...active].sort((a, b) => a - b));
+          patch(lists, members, member, tasks);
+          const expected = members.map(({ active }) => [...active].sort((a, b) => a - b));
           expect(
-            has.map((_, m) => [...lists.tasks.subarray(lists.start[m], lists.start[m + 1])]),
-          ).to.deep.equal(wanted);
+            members.map((_, m) => [...lists.tasks.subarray(lists.start[m], lists.start[m + 1])]),
+          ).to.deep.equal(expected);
           expect([...lists.stateful]).to.deep.equal(
-            wanted.map((each) => each.filter(isEven).length),
+            expected.map((entry) => entry.filter(isEven).length),
           );
-          expect(lists.tasks).to.have.length(wanted.flat().length);
+          expect(lists.tasks).to.have.length(expected.flat().length);
         }
       }),
     );
@@ -30,16 +30,16 @@ describe('TasksByMember', () => {
 
   it('keeps no memory of lists that are gone', () => {
     const many = Array.from({ length: 10_000 }, (_, task) => task);
-    for (const letGo of ['rebuild', 'patch'] as const) {
+    for (const method of ['rebuild', 'patch'] as const) {
       const lists = newLists(2);
-      const has = [NO_MEMBER_TASKS, NO_MEMBER_TASKS];
-      for (const tasks of [many, many.slice(1), many]) patch(lists, has, 0, tasks);
+      const members = [NO_MEMBER_TASKS, NO_MEMBER_TASKS];
+      for (const tasks of [many, many.slice(1), many]) patch(lists, members, 0, tasks);
       expect(lists.bytes).to.be.above(80_000);
-      for (let time = 0; time < 2; time++) {
-        if (letGo === 'rebuild') lists.rebuild(2, () => {});
-        else patch(lists, has, 0, []);
+      for (let round = 0; round < 2; round++) {
+        if (method === 'rebuild') lists.rebuild(2, () => {});
+        else patch(lists, members, 0, []);
       }
-      patch(lists, has, 0, []);
+      patch(lists, members, 0, []);
       expect(lists.bytes).to.be.below(1_000);
     }
   });
@@ -55,10 +55,10 @@ function newLists(memberCount: number): TasksByMember {
 }
 
 /** Gives a member other tasks. */
-function patch(lists: TasksByMember, has: MemberTasks[], m: number, tasks: readonly number[]) {
-  const before = has[m] as MemberTasks;
+function patch(lists: TasksByMember, members: MemberTasks[], m: number, tasks: readonly number[]) {
+  const before = members[m] as MemberTasks;
   const after = { ...NO_MEMBER_TASKS, active: tasks };
-  has[m] = after;
+  members[m] = after;
   const changes = [{ before, beforeNumber: m, after, afterNumber: m }];
-  lists.patch(has.length, changes, numbersBefore(has.length, changes, undefined));
+  lists.patch(members.length, changes, previousNumbers(members.length, changes, undefined));
 }

@@ -43,32 +43,32 @@ describe('headgate/assignor, in a folder that has the package installed', functi
   after(() => rmSync(folder, { recursive: true, force: true }));
 
   /** What the compiler says to a module, strictly; empty when it has nothing to say. */
-  async function complaints(name: string, text: string): Promise<string> {
+  async function typeErrors(name: string, text: string): Promise<string> {
     await writeFile(join(folder, name), text);
     const compiler = join(projectRoot, 'node_modules', '.bin', 'tsc');
-    const strictly = ['--noEmit', '--strict', '--noUncheckedIndexedAccess', '--checkJs'];
+    const strictFlags = ['--noEmit', '--strict', '--noUncheckedIndexedAccess', '--checkJs'];
     const target = ['--module', 'nodenext', '--target', 'es2023', '--types', ''];
-    return run(compiler, [...strictly, ...target, name], { cwd: folder }).then(
+    return run(compiler, [...strictFlags, ...target, name], { cwd: folder }).then(
       ({ stdout }) => stdout,
       ({ stdout }: { readonly stdout: string }) => stdout,
     );
   }
 
   it('types a module in TypeScript', async () => {
-    expect(await complaints('mine.mts', IN_TYPESCRIPT)).to.equal('');
+    expect(await typeErrors('mine.mts', IN_TYPESCRIPT)).to.equal('');
     const wrong = IN_TYPESCRIPT.replace('active:', 'actives:');
-    expect(await complaints('wrong.mts', wrong)).to.match(/^wrong\.mts.*'actives'/);
+    expect(await typeErrors('wrong.mts', wrong)).to.match(/^wrong\.mts.*'actives'/);
   });
 
   it('types a module in JavaScript by its comments, such as the one of docs/own-assignor.md', async () => {
     const text = moduleOfDocs();
-    expect(await complaints('mine.mjs', text)).to.equal('');
+    expect(await typeErrors('mine.mjs', text)).to.equal('');
     const wrong = text.replace('standbysPerTask', 'standbyCount');
-    expect(await complaints('wrong.mjs', wrong)).to.match(/^wrong\.mjs.*'standbyCount'/);
+    expect(await typeErrors('wrong.mjs', wrong)).to.match(/^wrong\.mjs.*'standbyCount'/);
   });
 
   it('types docs/examples/nvme-first.mjs', async () => {
     const text = readFileSync(join(projectRoot, 'docs/examples/nvme-first.mjs'), 'utf8');
-    expect(await complaints('nvme-first.mjs', text)).to.equal('');
+    expect(await typeErrors('nvme-first.mjs', text)).to.equal('');
   });
 });

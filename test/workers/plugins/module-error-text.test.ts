@@ -5,15 +5,15 @@ import { moduleErrorText } from '../../../workers/plugins/module-error-text.ts';
 const HREF = 'file:///own.mjs';
 
 /** An error without a place, so that its text is known. */
-function placeless<E extends Error>(error: E): E {
+function withoutStack<E extends Error>(error: E): E {
   error.stack = '';
   return error;
 }
 
 describe('moduleErrorText()', () => {
-  const endless = new Error('round and round');
-  endless.cause = endless;
-  const told: readonly [what: string, thrown: unknown, text: string][] = [
+  const circular = new Error('round and round');
+  circular.cause = circular;
+  const cases: readonly [what: string, thrown: unknown, text: string][] = [
     ['an error', new Error('no room'), 'no room'],
     ['an error with a name', new RangeError('no room'), 'RangeError: no room'],
     ['an error that says nothing', new TypeError(), 'TypeError'],
@@ -25,7 +25,7 @@ describe('moduleErrorText()', () => {
     ],
     [
       'an error that is its own cause',
-      endless,
+      circular,
       `round and round${'; cause: round and round'.repeat(3)}`,
     ],
     ['an object', { code: 5 }, 'It threw { code: 5 }, which is no Error'],
@@ -53,9 +53,9 @@ describe('moduleErrorText()', () => {
       'Something that cannot be told',
     ],
   ];
-  for (const [what, thrown, text] of told) {
-    it(`tells ${what}`, () => {
-      const error = thrown instanceof Error ? placeless(thrown) : thrown;
+  for (const [title, thrown, text] of cases) {
+    it(`tells ${title}`, () => {
+      const error = thrown instanceof Error ? withoutStack(thrown) : thrown;
       expect(moduleErrorText(error, HREF)).to.equal(text);
     });
   }

@@ -12,9 +12,7 @@ import type {
 } from '../../../workers/assignor-api.d.ts';
 import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import { encodeProblem, listResult, readResult } from '../../../workers/encoding/encode.ts';
-import { readAssignment, readQuestion } from '../../../workers/plugins/module-problem.ts';
-import { parseQuestion, writeQuestion } from '../../../workers/plugins/module-request.ts';
-import runAssignment, { type AssignmentOutcome } from '../../../workers/thread.ts';
+import { readAssignment, buildModuleProblem } from '../../../workers/plugins/module-problem.ts';
 import {
   assignDirectly,
   assignmentMember,
@@ -23,18 +21,25 @@ import {
 } from '../../support/assignors/assignment.ts';
 import { AssignmentScenario } from '../../support/assignors/assignment-scenario.ts';
 import { projectRoot } from '../../support/oracle.ts';
+import {
+  decodeModuleRequest,
+  encodeModuleRequest,
+} from '../../../workers/plugins/module-request.ts';
+import runAssignment, { type AssignmentOutcome } from '../../../workers/thread.ts';
 
 const buffers = new BufferPool();
 
 /** The way of a problem to a module and back, without the process in between. */
-function ask(problem: AssignmentProblem) {
+function simulateCall(problem: AssignmentProblem) {
   const encoded = encodeProblem(problem, buffers);
-  const question = readQuestion(parseQuestion(writeQuestion(toGroupProblem(problem), encoded)));
+  const moduleProblem = buildModuleProblem(
+    decodeModuleRequest(encodeModuleRequest(toGroupProblem(problem), encoded)),
+  );
   return {
-    problem: question.problem,
+    problem: moduleProblem.problem,
     /** What the checker says to an author's answer; the result, if nothing. */
-    answer: (assignment: unknown) => {
-      const placement = readAssignment(assignment, question);
+    respond: (assignment: unknown) => {
+      const placement = readAssignment(assignment, moduleProblem);
       const outcome = runAssignment({ buffer: encoded.dense.buffer, placement });
       return outcome.status === 'assigned' ? listResult(problem, readResult(encoded)) : outcome;
     },
@@ -183,12 +188,12 @@ describe('an assignor module', () => {
       standbysPerTask: 1,
       rackAwareAssignmentTags: ['zone'],
     };
-    expect(ask(GROUP).problem).to.deep.equal(expected);
+    expect(simulateCall(GROUP).problem).to.deep.equal(expected);
   });
 
-  for (const [title, [assignment, wanted]] of Object.entries(INVALID)) {
+  for (const [title, [assignment, expected]] of Object.entries(INVALID)) {
     it(`is told what is wrong with its answer: ${title}`, () => {
-      expect(() => ask(GROUP).answer(assignment)).to.throw(Error, wanted);
+      expect(() => simulateCall(GROUP).respond(assignment)).to.throw(Error, expected);
     });
   }
 
@@ -201,13 +206,15 @@ describe('an assignor module', () => {
       ],
       unassigned: [],
     };
-    expect(ask(GROUP).answer(assignment)).to.deep.equal(expected);
-    expect(ask(GROUP).answer(new Map(Object.entries(assignment)))).to.deep.equal(expected);
+    expect(simulateCall(GROUP).respond(assignment)).to.deep.equal(expected);
+    expect(simulateCall(GROUP).respond(new Map(Object.entries(assignment)))).to.deep.equal(
+      expected,
+    );
   });
 
   it('is held to the hard invariants (H5, ASG-11)', () => {
     const broken = (assignment: Assignment) => {
-      const outcome = ask(GROUP).answer(assignment) as AssignmentOutcome;
+      const outcome = simulateCall(GROUP).respond(assignment) as AssignmentOutcome;
       return outcome.status === 'broken' ? outcome.violation.split(':')[0] : outcome.status;
     };
     const all = ['0_0', '0_1', 'out_1_0'];
@@ -216,21 +223,24 @@ describe('an assignor module', () => {
   });
 
   it('is told which task has too few standbys', () => {
-    const fresh = {
+    const current = {
       ...GROUP,
-      members: GROUP.members.map((each) => ({ ...each, topologyEpoch: 1 })),
+      members: GROUP.members.map((member) => ({ ...member, topologyEpoch: 1 })),
     };
-    const answer = { a: { active: ['0_0', '0_1', 'out_1_0'] }, b: { standby: ['0_1'] } };
-    expect(() => ask(fresh).answer(answer)).to.throw(Error, 'Task 0_0 has 0 standbys, wanted 1');
+    const respond = { a: { active: ['0_0', '0_1', 'out_1_0'] }, b: { standby: ['0_1'] } };
+    expect(() => simulateCall(current).respond(respond)).to.throw(
+      Error,
+      'Task 0_0 has 0 standbys, wanted 1',
+    );
   });
 
   it('may do with its copy of the group what it likes', () => {
-    const { problem, answer } = ask(GROUP);
-    const { tasks: told, members } = problem as unknown as { tasks: Task[]; members: Member[] };
-    const [first] = told.splice(0);
-    told.push(...members.splice(0).map(() => first as Task));
+    const { problem, respond } = simulateCall(GROUP);
+    const { tasks: input, members } = problem as unknown as { tasks: Task[]; members: Member[] };
+    const [first] = input.splice(0);
+    input.push(...members.splice(0).map(() => first as Task));
     expect(
-      answer({ a: { active: ['out_1_0', '0_1', '0_0'] }, b: { standby: ['0_0'] } }),
+      respond({ a: { active: ['out_1_0', '0_1', '0_0'] }, b: { standby: ['0_0'] } }),
     ).to.have.property('members');
   });
 
@@ -240,7 +250,9 @@ describe('an assignor module', () => {
       members: [assignmentMember('a'), assignmentMember('b')],
     });
     const all = tasks({ 0: [0, 1, 2, 3] });
-    expect(ask(uneven).answer({ a: { active: ['0_0', '0_1', '0_2', '0_3'] } })).to.deep.equal({
+    expect(
+      simulateCall(uneven).respond({ a: { active: ['0_0', '0_1', '0_2', '0_3'] } }),
+    ).to.deep.equal({
       members: [
         { active: all, standby: [] },
         { active: [], standby: [] },
@@ -253,18 +265,18 @@ describe('an assignor module', () => {
     // Members are numbered in another order where tasks are placed as Kafka places them.
     const asKafka = randomProblems(20).map((problem) => ({ ...problem, placeAsKafka: true }));
     for (const problem of [...randomProblems(40), ...asKafka]) {
-      const ours = assignDirectly(problem);
-      const names = (list: (typeof ours)['unassigned']): TaskId[] =>
+      const builtIn = assignDirectly(problem);
+      const names = (list: (typeof builtIn)['unassigned']): TaskId[] =>
         list.flatMap(({ subtopologyId, partitions }) =>
           partitions.map((partition) => `${subtopologyId}_${partition}`),
         );
       const assignment = new Map(
         problem.members.map(({ memberId }, i) => {
-          const { active = [], standby = [] } = ours.members[i] ?? {};
+          const { active = [], standby = [] } = builtIn.members[i] ?? {};
           return [memberId, { active: names(active), standby: names(standby) }];
         }),
       );
-      expect(ask(problem).answer(assignment)).to.deep.equal(ours);
+      expect(simulateCall(problem).respond(assignment)).to.deep.equal(builtIn);
     }
   });
 });
@@ -277,10 +289,10 @@ describe('the example in docs/own-assignor.md', () => {
     const { default: assign } = (await import(url)) as { default: Assignor };
     let standbys = 0;
     for (const problem of randomProblems(80)) {
-      const { problem: told, answer } = ask(problem);
-      if (told.members.some(({ takesNewTasks }) => !takesNewTasks)) continue;
-      standbys += told.standbysPerTask;
-      expect(answer(await assign(told))).to.have.property('members');
+      const { problem: input, respond } = simulateCall(problem);
+      if (input.members.some(({ takesNewTasks }) => !takesNewTasks)) continue;
+      standbys += input.standbysPerTask;
+      expect(respond(await assign(input))).to.have.property('members');
     }
     expect(standbys).to.be.above(0);
   });
@@ -295,8 +307,8 @@ describe('docs/examples/nvme-first.mjs', () => {
 
   it('breaks no invariant, whatever the group (H1 to H6, ASG-11)', async () => {
     for (const problem of randomProblems(150)) {
-      const { problem: told, answer } = ask(problem);
-      expect(answer(await nvmeFirst(told))).to.have.property('members');
+      const { problem: input, respond } = simulateCall(problem);
+      expect(respond(await nvmeFirst(input))).to.have.property('members');
     }
   });
 
@@ -317,8 +329,8 @@ describe('docs/examples/nvme-first.mjs', () => {
       ],
       numStandbyReplicas: 1,
     });
-    const { problem: told, answer } = ask(problem);
-    expect(answer(await nvmeFirst(told))).to.deep.equal({
+    const { problem: input, respond } = simulateCall(problem);
+    expect(respond(await nvmeFirst(input))).to.deep.equal({
       members: [
         { active: tasks({ 0: [0, 1] }), standby: tasks({ 0: [3, 4] }) },
         { active: tasks({ 0: [2, 3] }), standby: tasks({ 0: [0, 1, 5] }) },
@@ -342,8 +354,8 @@ describe('docs/examples/nvme-first.mjs', () => {
         }),
       ),
     });
-    const { problem: told, answer } = ask(problem);
-    expect(answer(await nvmeFirst(told))).to.deep.equal({
+    const { problem: input, respond } = simulateCall(problem);
+    expect(respond(await nvmeFirst(input))).to.deep.equal({
       members: [
         { active: tasks({ 1: [0, 1] }), standby: [] },
         { active: tasks({ 0: [2, 3] }), standby: [] },

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import {
-  PATTERN_LETTERS_MAX,
+  PATTERN_LENGTH_MAX,
   PATTERNS_MAX,
   PatternPool,
 } from '../../../workers/regex/pattern-pool.ts';
@@ -19,7 +19,7 @@ describe('PatternPool', () => {
   const matchesOf = async (pattern: string, ...names: string[]) =>
     pool.match([pattern], names.join('\n'));
 
-  const whole: readonly [pattern: string, matches: readonly string[]][] = [
+  const cases: readonly [pattern: string, matches: readonly string[]][] = [
     ['a', ['a']],
     ['a|ab', ['a', 'ab']],
     ['^a|b$', ['a', 'b']],
@@ -32,7 +32,7 @@ describe('PatternPool', () => {
     ['(?:)', []],
     ['', []],
   ];
-  for (const [pattern, matches] of whole) {
+  for (const [pattern, matches] of cases) {
     it(`match() takes whole names alone: ${JSON.stringify(pattern)} (R-2)`, async () => {
       const names = ['a', 'aa', 'ab', 'b', 'bb', 'cab'];
       expect(await matchesOf(pattern, ...names)).to.deep.equal({
@@ -51,7 +51,7 @@ describe('PatternPool', () => {
   });
 
   it('match() takes patterns one by one that are too large together', async () => {
-    const patterns = Array.from({ length: PATTERNS_MAX }, (_, at) => `${at}(a{0,30}){0,30}`);
+    const patterns = Array.from({ length: PATTERNS_MAX }, (_, index) => `${index}(a{0,30}){0,30}`);
     const matches = patterns.map((): string[] => []);
     matches[3] = ['3aaa'];
     matches[42] = ['42'];
@@ -62,21 +62,21 @@ describe('PatternPool', () => {
   });
 
   it('match() agrees with a slow matcher of whole words, whatever the pattern (R-2)', async () => {
-    const everything = new PatternPool({ matchesMax: WORDS.length });
+    const unlimited = new PatternPool({ matchesMax: WORDS.length });
     try {
       await fc.assert(
         fc.asyncProperty(expressions, async (expression) => {
-          const wanted = WORDS.filter((word) => ends(expression, word, 0).has(word.length));
-          const shown = show(expression);
-          expect(await everything.match([shown], WORDS.join('\n')), shown).to.deep.equal({
+          const expected = WORDS.filter((word) => matchEnds(expression, word, 0).has(word.length));
+          const pattern = formatPattern(expression);
+          expect(await unlimited.match([pattern], WORDS.join('\n')), pattern).to.deep.equal({
             status: 'matched',
-            matches: [wanted],
+            matches: [expected],
           });
         }),
         { numRuns: 300 },
       );
     } finally {
-      await everything.close();
+      await unlimited.close();
     }
   });
 
@@ -89,7 +89,7 @@ describe('PatternPool', () => {
   }
 
   it('match() refuses patterns that are too long, and too many of them', async () => {
-    const long = 'a'.repeat(PATTERN_LETTERS_MAX + 1);
+    const long = 'a'.repeat(PATTERN_LENGTH_MAX + 1);
     expect(await matchesOf(long, 'a')).to.deep.equal({
       status: 'invalid',
       pattern: `${'a'.repeat(50)}…`,
@@ -120,7 +120,7 @@ describe('PatternPool', () => {
   ];
   for (const pattern of hostile) {
     it(`match() ends within its budget for ${pattern} (R-2)`, async () => {
-      const names = Array.from({ length: 2_000 }, (_, at) => `${'a'.repeat(240)}${at}`);
+      const names = Array.from({ length: 2_000 }, (_, index) => `${'a'.repeat(240)}${index}`);
       const outcome = await matchesOf(pattern, ...names);
       expect(outcome.status).to.be.oneOf(['invalid', 'matched', 'slow']);
     });
@@ -175,7 +175,7 @@ const expressions: fc.Arbitrary<Expression> = fc.letrec<{ any: Expression }>((ti
 })).any;
 
 /** As RE2 reads it. What stands alone stays bare, so that a choice or a flag meets whatever is put around it. */
-function show(expression: Expression, isInside = false): string {
+function formatPattern(expression: Expression, isInside = false): string {
   switch (expression.kind) {
     case 'letter':
       return expression.letter.replace('.', '\\.');
@@ -193,20 +193,20 @@ function show(expression: Expression, isInside = false): string {
     case 'end':
       return '$';
     case 'both':
-      return expression.of.map((each) => `(?:${show(each, true)})`).join('');
+      return expression.of.map((child) => `(?:${formatPattern(child, true)})`).join('');
     case 'either':
       return isInside
-        ? `(?:${expression.of.map((each) => show(each, true)).join('|')})`
-        : expression.of.map((each) => show(each, true)).join('|');
+        ? `(?:${expression.of.map((child) => formatPattern(child, true)).join('|')})`
+        : expression.of.map((child) => formatPattern(child, true)).join('|');
     case 'many':
-      return `(?:${show(expression.of, true)})*`;
+      return `(?:${formatPattern(expression.of, true)})*`;
     case 'maybe':
-      return `(?:${show(expression.of, true)})?`;
+      return `(?:${formatPattern(expression.of, true)})?`;
   }
 }
 
 /** Where a match that begins at `from` can end: found by trying everything. */
-function ends(expression: Expression, word: string, from: number): ReadonlySet<number> {
+function matchEnds(expression: Expression, word: string, from: number): ReadonlySet<number> {
   switch (expression.kind) {
     case 'letter':
     case 'quoted':
@@ -220,15 +220,18 @@ function ends(expression: Expression, word: string, from: number): ReadonlySet<n
       return new Set(from === word.length ? [from] : []);
     case 'both': {
       const [first, second] = expression.of;
-      return new Set([...ends(first, word, from)].flatMap((at) => [...ends(second, word, at)]));
+      return new Set(
+        [...matchEnds(first, word, from)].flatMap((index) => [...matchEnds(second, word, index)]),
+      );
     }
     case 'either':
-      return new Set(expression.of.flatMap((each) => [...ends(each, word, from)]));
+      return new Set(expression.of.flatMap((child) => [...matchEnds(child, word, from)]));
     case 'maybe':
-      return new Set([from, ...ends(expression.of, word, from)]);
+      return new Set([from, ...matchEnds(expression.of, word, from)]);
     case 'many': {
       const reached = new Set([from]);
-      for (const at of reached) for (const next of ends(expression.of, word, at)) reached.add(next);
+      for (const index of reached)
+        for (const next of matchEnds(expression.of, word, index)) reached.add(next);
       return reached;
     }
   }

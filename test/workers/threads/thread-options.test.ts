@@ -16,8 +16,8 @@ describe('threadOptions', () => {
   it('leave a thread no way to load its file but the one on which it can be ended', async () => {
     const { execArgv } = threadOptions;
     const worker = new Worker(REPORT, { eval: true, workerData: THREAD, execArgv });
-    const [told] = await once(worker, 'message');
+    const [report] = await once(worker, 'message');
     await worker.terminate();
-    expect(told).to.deep.equal(['ERR_REQUIRE_ESM', 'function']);
+    expect(report).to.deep.equal(['ERR_REQUIRE_ESM', 'function']);
   });
 });
