@@ -1,13 +1,13 @@
 /**
- * What a module of `assignors.modules` exports by default: given a group, who is to have which task. It may be async. It runs in
- * a process of its own; what it returns is checked before anyone sees it (docs/own-assignor.md).
+ * A custom assignor: the default export of a module listed in `assignors.modules`. It runs in a
+ * separate process, and its result is validated before use. See docs/custom-assignors.md.
  */
 export type Assignor = (problem: Problem) => Assignment | Promise<Assignment>;
 
-/** Subtopology and partition: `0_3`. */
+/** A subtopology id and a partition, such as `0_3`. */
 export type TaskId = string;
 
-/** Tasks by member id. A member that is left out gets none. */
+/** Tasks by member id. Omitted members get no tasks. */
 export type Assignment = ReadonlyMap<string, MemberTasks> | Readonly<Record<string, MemberTasks>>;
 
 export type MemberTasks = {
@@ -15,18 +15,21 @@ export type MemberTasks = {
   readonly standby?: readonly TaskId[];
 };
 
-/** A group at the moment its tasks are to be assigned. A copy: what is done to it reaches nobody. */
+/** A snapshot of the group to assign. Modifying it does not affect the coordinator. */
 export type Problem = {
   readonly groupId: string;
-  /** By subtopology id, then partition. */
+  /** Sorted by subtopology id, then by partition. */
   readonly tasks: readonly Task[];
-  /** By id. */
+  /** Sorted by member id. */
   readonly members: readonly Member[];
-  /** By id. */
+  /** Sorted by process id. */
   readonly processes: readonly Process[];
-  /** Standbys that each stateful task must have where all members take new tasks: the configured ones, or as many as there are other processes. */
+  /**
+   * The configured number of standbys, capped at the number of processes minus one. If all members
+   * take new tasks, every stateful task must have exactly this many.
+   */
   readonly standbysPerTask: number;
-  /** Keys of client tags over which copies are to be spread, the most important first. */
+  /** The client tag keys across which replicas should be spread, most important first. */
   readonly rackAwareAssignmentTags: readonly string[];
 };
 
@@ -34,23 +37,32 @@ export type Task = {
   readonly taskId: TaskId;
   readonly subtopologyId: string;
   readonly partition: number;
-  /** It has a changelog: it may have standbys, and its state is worth keeping in place. */
+  /** Whether the task has a changelog. Only stateful tasks can have standbys. */
   readonly stateful: boolean;
-  /** The member that runs it now; null: nobody in the group. */
+  /** The id of the member that currently runs the task, or null if there is none. */
   readonly activeOn: string | null;
-  /** Whoever else has its state, best first. Empty for a stateless task. */
+  /**
+   * The other members that have the task's state, best first. For a stateless task, only the role
+   * `active` can occur.
+   */
   readonly copies: readonly Copy[];
 };
 
-/** State of a task that a member has, now or on its disk. */
+/** A member's replica of a task's state, either running or left on disk. */
 export type Copy = {
   readonly memberId: string;
   readonly processId: string;
-  /** `disk`: left there by an earlier role. `active`: a second member that claims to run it. */
+  /**
+   * `disk` is state left over from an earlier assignment. `active` means that this member also
+   * claims to run the task, in addition to `activeOn`.
+   */
   readonly role: 'standby' | 'warmup' | 'disk' | 'active';
-  /** Its lag is within `acceptable.recovery.lag`. */
+  /** Whether the lag is within `acceptable.recovery.lag`. */
   readonly caughtUp: boolean;
-  /** Sum of the offsets reached, rounded above 2^53; 0: restoring has not begun; null: not reported. */
+  /**
+   * The sum of the changelog offsets reached, rounded above 2^53. It is 0 if restoration has not
+   * started, and null if the member has not reported it.
+   */
   readonly offset: number | null;
 };
 
@@ -60,15 +72,21 @@ export type Member = {
   readonly instanceId: string | null;
   readonly rackId: string | null;
   readonly clientTags: Readonly<Record<string, string>>;
-  /** False: it has another topology than the group; it may keep what it has in the same role, and get nothing else. */
+  /**
+   * False if the member's topology is stale. It may then keep its current tasks in the same roles,
+   * but must not receive others.
+   */
   readonly takesNewTasks: boolean;
   readonly active: readonly TaskId[];
   readonly standby: readonly TaskId[];
 };
 
-/** Members of one process share disk and memory: a task may be on one of them only. */
+/**
+ * A Kafka Streams instance. Its members share local state, so at most one of them may have a given
+ * task.
+ */
 export type Process = {
   readonly processId: string;
-  /** In the order of their ids. */
+  /** Sorted by member id. */
   readonly memberIds: readonly string[];
 };

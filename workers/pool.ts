@@ -21,9 +21,15 @@ import type { Placement } from './validation/placement.ts';
 import { encodeModuleRequest } from './plugins/module-request.ts';
 
 /**
- * Why a run gave no assignment: `noProcess` there are tasks but no members (assignors 1.3); `broken` the result breaks a
- * hard invariant; `deadline` it took too long, in the queue or on its thread; `crashed` its thread ended under it twice;
- * `failed` it threw; `full` too many runs wait; `closed` the pool was closed.
+ * The reason why a run produced no assignment. These values appear in logs and problem files.
+ *
+ * - `noProcess`: the group has tasks but no members.
+ * - `broken`: the result violates a hard invariant.
+ * - `deadline`: the run timed out, either in the queue or on a thread.
+ * - `crashed`: the worker thread exited on both attempts.
+ * - `failed`: the encoder or the assignor threw an error.
+ * - `full`: too many runs are queued.
+ * - `closed`: the pool was closed.
  */
 export type AssignorErrorName =
   | 'noProcess'
@@ -34,7 +40,7 @@ export type AssignorErrorName =
   | 'full'
   | 'closed';
 
-/** What {@link AssignorPool} rejects with. Nothing was changed; the group keeps its target (OFF-6). */
+/** A failed run of {@link AssignorPool}. The group keeps its current target assignment. */
 export class AssignorError extends Error {
   override readonly name = 'AssignorError';
   readonly error: AssignorErrorName;
@@ -45,39 +51,39 @@ export class AssignorError extends Error {
 }
 
 export type AssignorPoolOptions = {
-  /** Threads, all started at once and replaced when they end. */
+  /** The number of worker threads. They start immediately and are replaced if they exit. */
   readonly threads: number;
-  /** Runs that may wait for a thread; one more is refused. As many again for each module. */
+  /**
+   * The maximum number of queued runs. Each module's fallback runs have a separate limit of the
+   * same size.
+   */
   readonly queueMax: number;
   readonly log: Pick<Log, 'warn'>;
-  /** Assignors that are not ours; who gives them closes them. */
+  /** The custom assignors. The caller is responsible for closing them. */
   readonly modules?: AssignorModules;
-  /** The compiled file a thread runs; another one only in tests of what threads can do wrong. */
+  /** Overrides the worker's entry point, so that tests can inject faults. */
   readonly threadFile?: URL;
 };
 
-/** Unknown names that are warned about, each once; later ones are passed over in silence. */
+/** The maximum number of distinct unknown assignor names to warn about. */
 const WARNED_MAX = 100;
 
-/** What came of a run, and whose it was. */
 type CompletedRun = {
   readonly outcome: AssignmentOutcome;
   readonly deadlineMs: number;
-  /** A user's own assignor placed the tasks. */
+  /** Whether a custom assignor placed the tasks. */
   readonly isByModule?: boolean;
 };
 
 /**
- * Runs assignors on threads of their own. The event loop only writes the problem down and reads the result.
+ * Runs assignors on worker threads. The event loop only encodes the problem and decodes the result.
  *
- * Every run ends by its deadline, wherever it is then: its thread is ended and replaced, and its buffer is never used
- * again. A run whose thread ends without a word is tried once more, within the same deadline.
+ * If a run misses its deadline, its thread is replaced and its buffer is never reused. If the
+ * thread exits unexpectedly, the run is retried once within the same deadline.
  *
- * An assignor that is not ours is asked in a process of its own, and its answer checked on a thread like all others. If none
- * comes that may be used, one of ours assigns in its place, and the result says so. Its groups take no room from others: they
- * wait for it elsewhere, and the runs in its place have a bound of their own.
- *
- * Source: coordination OFF-6; assignors 9.3.
+ * A custom assignor runs in its own process, and a worker thread validates its result. If it fails,
+ * a built-in assignor is used and the result records the fallback. Each module has its own queue
+ * and its own limit on fallback runs, so it cannot crowd out other groups.
  */
 export class AssignorPool implements AssignorPort {
   readonly #pool: Piscina<AssignmentJob, AssignmentOutcome>;
@@ -85,7 +91,10 @@ export class AssignorPool implements AssignorPort {
   readonly #log: Pick<Log, 'warn'>;
   readonly #modules: AssignorModules | undefined;
   readonly #runsMax: number;
-  /** Runs that have a thread or wait for one, by the module in whose place they are; undefined: in nobody's. */
+  /**
+   * Counts of running and queued runs. The key is the module's name for fallback runs, and
+   * undefined for ordinary runs.
+   */
   readonly #runs = new Map<string | undefined, number>();
   readonly #warned = new Set<string>();
   #closed = false;
@@ -101,22 +110,26 @@ export class AssignorPool implements AssignorPort {
       filename: fileURLToPath(threadFile),
       minThreads: options.threads,
       maxThreads: options.threads,
-      // `assign` bounds the queue; here is room for the second try of every run, for a look back on as many, and for the
-      // check of what each module answers.
+      // `#withRunLimit` enforces the real limit. This one leaves space for a retry or an analysis
+      // of every run, and for one validation per module.
       maxQueue: 2 * this.#runsMax * (1 + modules) + modules,
     });
-    // An idle thread that ends is replaced; there is no run to fail.
+    // Piscina replaces the thread, and no run is affected.
     this.#pool.on('error', (error: unknown) => {
-      this.#log.warn({ error }, 'Assignor thread ended while idle');
+      this.#log.warn({ error }, 'Assignor thread exited while idle');
     });
   }
 
-  /** Rejects with {@link AssignorError}. `deadlineMs` counts from now and covers waiting for a thread. */
+  /**
+   * Computes an assignment. `deadlineMs` is a duration that includes waiting for a thread.
+   *
+   * @throws {@link AssignorError}
+   */
   async assign(
     problem: GroupProblem,
     options: { readonly deadlineMs: number },
   ): Promise<AssignedRun> {
-    if (this.#closed) throw new AssignorError('closed', 'Assignment refused: the pool is closed');
+    if (this.#closed) throw new AssignorError('closed', 'Assignment rejected: the pool is closed');
     this.#warnIfUnknown(problem.assignor);
     const { deadlineMs } = options;
     if (this.#modules?.has(problem.assignor) && hasMembersAndTasks(problem)) {
@@ -130,19 +143,19 @@ export class AssignorPool implements AssignorPort {
   }
 
   /**
-   * Takes note of a problem whose run is to come, so that it has less to write down then. To be called as often as anything
-   * changes; costs what changed.
+   * Does part of the encoding ahead of a run. The cost is proportional to what changed, so this can
+   * be called on every change.
    */
   prepare(problem: GroupProblem): void {
     if (!this.#closed) this.#groups.prepare(this.#withBuiltInAssignor(problem));
   }
 
-  /** Lets go of what is kept of a group that is no more. */
+  /** Drops the cached encoding of a group. */
   forget(groupId: string): void {
     this.#groups.forget(groupId);
   }
 
-  /** Ends all threads. Runs under way and later ones reject with `closed`. */
+  /** Terminates all threads. Pending and future runs reject with `closed`. */
   async close(): Promise<void> {
     this.#closed = true;
     await this.#pool.destroy();
@@ -159,20 +172,20 @@ export class AssignorPool implements AssignorPort {
     }
   }
 
-  /** The problem as one of our assignors takes it: the one asked for, or the one that stands in for a module. */
+  /** Replaces the name of a custom assignor with that of its fallback. */
   #withBuiltInAssignor(problem: GroupProblem): GroupProblem {
     return this.#modules?.has(problem.assignor) === true
       ? { ...problem, assignor: fallbackAssignorFor(problem) }
       : problem;
   }
 
-  /** Has the module fill in the result, else the one of ours that stands in for it, in a time of its own. */
+  /** Calls a custom assignor. If it fails, runs the fallback with a new deadline. */
   async #assignByModule(
     problem: GroupProblem,
     modules: AssignorModules,
     deadlineMs: number,
   ): Promise<AssignedRun> {
-    // Written down when somebody is to read it: a group that waits for its turn takes no memory.
+    // Encode lazily, so that a group in the module's queue does not hold a buffer.
     let encoding: Promise<EncodedProblem> | undefined;
     const encode = () => {
       encoding ??= this.#encode(this.#withBuiltInAssignor(problem), { withOffsets: true });
@@ -207,13 +220,15 @@ export class AssignorPool implements AssignorPort {
     });
   }
 
-  /** Does what takes a thread, unless too many runs do already in the place of the same module. */
+  /**
+   * Runs `work`, or rejects with `full` if the limit for `module` has been reached; see `#runs`.
+   */
   async #withRunLimit<T>(module: string | undefined, work: () => Promise<T>): Promise<T> {
     const running = this.#runs.get(module) ?? 0;
     if (running >= this.#runsMax) {
       throw new AssignorError(
         'full',
-        `Assignment refused: ${running} runs are under way, wanted fewer than ${this.#runsMax}`,
+        `Assignment rejected: the limit of ${this.#runsMax} running or queued assignments has been reached`,
       );
     }
     this.#runs.set(module, running + 1);
@@ -224,16 +239,18 @@ export class AssignorPool implements AssignorPort {
     }
   }
 
-  /** The result out of a buffer that is filled in; later its look back. */
+  /** Decodes the result and schedules its analysis. */
   #finish(problem: GroupProblem, encoded: EncodedProblem, run: CompletedRun): AssignedRun {
     const result = this.#readOutcome(problem, encoded, run.outcome);
     const fallback = fallbackForMissingAssignor(problem);
-    // Whoever waits for the result has the event loop first.
+    // Defer the analysis so that the caller can handle the result first.
     const analysis = setImmediate().then(() => this.#analyze(encoded, run));
     return { ...result, analysis, ...(fallback !== undefined && { fallback }) };
   }
 
-  /** @returns what is wrong with a placement; undefined: it is the result now. */
+  /**
+   * Copies a module's placement into the buffer and validates it. Returns the violation, if any.
+   */
   async #validate(
     job: AssignmentJob & { readonly placement: Placement },
     deadlineMs: number,
@@ -252,7 +269,7 @@ export class AssignorPool implements AssignorPort {
     try {
       return await this.#pool.run(job, { signal }).catch((error: unknown) => {
         if (!isThreadExit(error) || this.#closed || isTimedOut) throw error;
-        this.#log.warn({ error }, 'Assignor thread ended under a run; trying it once more');
+        this.#log.warn({ error }, 'Assignor thread exited during a run; retrying once');
         return this.#pool.run(job, { signal });
       });
     } catch (cause) {
@@ -262,7 +279,10 @@ export class AssignorPool implements AssignorPort {
     }
   }
 
-  /** Never rejects: a target without reasons is still a target. Then the buffer is free. */
+  /**
+   * Computes the quality metrics and move reasons, then releases the buffer. This never rejects,
+   * because the assignment is usable without its analysis.
+   */
   async #analyze(
     encoded: EncodedProblem,
     { deadlineMs, isByModule = false }: CompletedRun,
@@ -274,18 +294,18 @@ export class AssignorPool implements AssignorPort {
       encoded.release();
       return analysis;
     } catch (error) {
-      if (!this.#closed) this.#log.warn({ error }, 'Cannot say why tasks move');
+      if (!this.#closed) this.#log.warn({ error }, 'Assignment analysis failed; task moves will not be explained');
       return undefined;
     }
   }
 
   #toAssignorError(cause: unknown, isTimedOut: boolean, deadlineMs: number): AssignorError {
-    if (this.#closed) return new AssignorError('closed', 'Assignment given up: the pool is closed');
+    if (this.#closed) return new AssignorError('closed', 'Assignment cancelled: the pool is closed');
     if (isTimedOut) {
-      return new AssignorError('deadline', `Assignment given up: no result after ${deadlineMs} ms`);
+      return new AssignorError('deadline', `Assignment timed out after ${deadlineMs} ms`);
     }
     if (isThreadExit(cause)) {
-      return new AssignorError('crashed', 'Assignment failed: its thread ended twice', { cause });
+      return new AssignorError('crashed', 'Assignment failed: the worker thread exited twice', { cause });
     }
     return new AssignorError('failed', `Assignment failed: ${String(cause)}`, { cause });
   }
@@ -295,8 +315,8 @@ export class AssignorPool implements AssignorPort {
     encoded: EncodedProblem,
     outcome: AssignmentOutcome,
   ): GroupResult {
-    // The thread has answered, so nobody else touches the buffer. Of a result it is looked back on first; what broke a
-    // rule may have broken the problem, too, and goes.
+    // Only this outcome releases the buffer here. A valid result needs it for the analysis, and the
+    // buffer of an invalid result is discarded.
     if (outcome.status === 'noProcess') encoded.release();
     if (outcome.status === 'noProcess') {
       throw new AssignorError(
@@ -307,14 +327,14 @@ export class AssignorPool implements AssignorPort {
     if (outcome.status === 'broken') {
       throw new AssignorError(
         'broken',
-        `Assignment of group "${problem.groupId}" refused: ${outcome.violation}`,
+        `Invalid assignment for group "${problem.groupId}": ${outcome.violation}`,
       );
     }
     const { size } = encoded.dense;
     if (size.slots < size.replicas && problem.subtopologies.some(({ stateful }) => stateful)) {
       this.#log.warn(
         { groupId: problem.groupId, replicas: size.replicas, processes: size.processes },
-        'Too few processes for the standby replicas asked for',
+        'Too few processes for the configured number of standby replicas',
       );
     }
     return { ...readResult(encoded), threadMs: outcome.threadMs };
@@ -334,13 +354,13 @@ function hasMembersAndTasks({ members, subtopologies }: GroupProblem): boolean {
   return members.size > 0 && subtopologies.some(({ taskCount }) => taskCount > 0);
 }
 
-/** The assignor that would be used if nobody had selected one. */
+/** Returns the assignor that the group would use if it had not selected one. */
 function fallbackAssignorFor({ placeAsKafka, subtopologies }: GroupProblem): AssignorName {
   if (placeAsKafka === true) return ASSIGNORS[0];
   return defaultAssignorFor(subtopologies.some(({ stateful }) => stateful));
 }
 
-/** The assignor asked for stands in for one that the group selects and nobody has here. */
+/** Describes the fallback for a group that selected an assignor that is not registered. */
 function fallbackForMissingAssignor({
   assignor,
   assignorMissing,
@@ -350,7 +370,7 @@ function fallbackForMissingAssignor({
   return { assignor, insteadOf: assignorMissing, fault: 'missing', reason };
 }
 
-/** How Piscina says that a thread is gone without having thrown. */
+/** Piscina identifies a thread that exited without throwing only by this message. */
 function isThreadExit(error: unknown): boolean {
   return error instanceof Error && error.message.startsWith('worker exited with code');
 }

@@ -5,20 +5,22 @@ import { lowerThreadPriority } from './threads/thread-priority.ts';
 import { applyPlacement, type Placement } from './validation/placement.ts';
 import { findViolation } from './validation/validate.ts';
 
-/** What a thread is given: the problem, which is also the place for the result. */
+/** A job for a worker thread. `buffer` contains the encoded problem and receives the result. */
 export type AssignmentJob = {
   readonly buffer: SharedArrayBuffer;
-  /** Somebody else's assignment, only to be checked. */
+  /** A custom assignor's result. If present, it is validated instead of running an assignor. */
   readonly placement?: Placement;
-  /** The result is there and sound: only looks back on how it came about. */
+  /**
+   * The buffer already contains a valid result; compute only its quality metrics and move reasons.
+   */
   readonly analyzeOnly?: true;
 };
 
-/** What came of it. `broken` names the hard invariant that the result would break. */
+/** The outcome of a job. `broken` means that the result violates a hard invariant. */
 export type AssignmentOutcome =
   | {
       readonly status: 'assigned';
-      /** What it took; left out where the thread only checked. */
+      /** The time spent on the thread. Absent if the job did not run an assignor. */
       readonly threadMs?: number;
     }
   | { readonly status: 'noProcess' }
@@ -26,7 +28,7 @@ export type AssignmentOutcome =
 
 lowerThreadPriority();
 
-/** Runs one assignment and checks it, or looks back on one; the entry of a pool's thread. */
+/** The entry point of the `AssignorPool` threads: computes, validates or analyzes an assignment. */
 export default function runAssignment(job: AssignmentJob): AssignmentOutcome {
   const { buffer, placement, analyzeOnly } = job;
   const startedMs = performance.now();

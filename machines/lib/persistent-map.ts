@@ -1,10 +1,13 @@
 /**
- * A map that never changes: `set` and `delete` give a new one that shares nearly everything with the old.
+ * An immutable map with string keys, implemented as a hash array mapped trie (HAMT).
  *
- * Groups keep what grows with their members in such maps, so that a change costs the same in a group of ten
- * and of ten thousand, a roll-back is one pointer, and readers of the committed state need no copy. Keys are
- * strings. The order of iteration depends on the keys alone, never on the history, but is no useful order:
- * sort where order can be seen.
+ * Each level of the trie consumes five bits of the key's 32-bit hash. `get`, `set` and `delete`
+ * take O(log32 n) time. An update copies only the path to the changed leaf and shares the rest, so
+ * a snapshot or rollback of a group needs only a reference to the old map. The incremental problem
+ * encoder relies on {@link forEachChange}, which skips shared subtrees.
+ *
+ * Iteration order depends only on the keys, not on the history of updates. It is otherwise
+ * arbitrary, so sort any output that users see. Values must not be `undefined`.
  */
 export class PersistentMap<V> {
   readonly size: number;
@@ -21,7 +24,7 @@ export class PersistentMap<V> {
     return PersistentMap.#empty as PersistentMap<V>;
   }
 
-  /** Of a key the last entry counts. */
+  /** If a key is repeated, its last value wins. */
   static from<V>(entries: Iterable<readonly [string, V]>): PersistentMap<V> {
     const keys: string[] = [];
     const values: V[] = [];
@@ -40,7 +43,7 @@ export class PersistentMap<V> {
     return this.get(key) !== undefined;
   }
 
-  /** The same map when the key holds this very value already. */
+  /** Returns this map if the key already has an identical value. */
   set(key: string, value: V): PersistentMap<V> {
     const leaf: Leaf<V> = { kind: 'leaf', hash: hashOf(key), key, value };
     addedKeys = 0;
@@ -49,9 +52,8 @@ export class PersistentMap<V> {
   }
 
   /**
-   * As {@link set} one by one, of a key the last; what they share of the map is made once.
-   *
-   * @param values in the order of the keys.
+   * Sets each `keys[i]` to `values[i]`. Equivalent to repeated {@link set} calls, but avoids
+   * copying the same branches repeatedly.
    */
   setAll(keys: readonly string[], values: readonly V[]): PersistentMap<V> {
     if (keys.length > BATCH_MAX) {
@@ -66,21 +68,21 @@ export class PersistentMap<V> {
     return root === this.#root ? this : new PersistentMap(root, this.size + addedKeys);
   }
 
-  /** The same map when the key is not there. */
+  /** Returns this map if the key is absent. */
   delete(key: string): PersistentMap<V> {
     if (this.#root === undefined || this.get(key) === undefined) return this;
     return new PersistentMap(remove(this.#root, hashOf(key), key, 0), this.size - 1);
   }
 
   /**
-   * Calls back for each key that holds another value in `after`, or is only on one side; undefined = not there. Costs what
-   * changed, not what is there: shared parts are passed over. In no useful order.
+   * Calls `callback`, in arbitrary order, for each key that was added, removed or changed in
+   * `after`. If one map derives from the other, the cost is proportional to the number of changes.
    */
   forEachChange(after: PersistentMap<V>, callback: ChangeCallback<V>): void {
     diff(this.#root, after.#root, callback);
   }
 
-  /** Calls back for each key; the quickest way through a large map. */
+  /** Visits every entry. This is faster than the iterators. */
   forEach(callback: (key: string, value: V) => void): void {
     if (this.#root !== undefined) visit(this.#root, callback);
   }
@@ -102,7 +104,7 @@ export class PersistentMap<V> {
   }
 }
 
-/** A key, its value before and its value after. */
+/** Receives a key with its old and new values. A value is undefined where the key is absent. */
 export type ChangeCallback<V> = (key: string, before: V | undefined, after: V | undefined) => void;
 
 type Leaf<V> = {
@@ -111,11 +113,16 @@ type Leaf<V> = {
   readonly key: string;
   readonly value: V;
 };
+/** Two or more keys with the same 32-bit hash. */
 type Collision<V> = {
   readonly kind: 'collision';
   readonly hash: number;
   readonly leaves: readonly Leaf<V>[];
 };
+/**
+ * A sparse array of up to 32 children. Bit `d` of `bitmap` is set if there is a child for the
+ * five-bit hash digit `d`. That child's index is the number of set bits below `d`.
+ */
 type Branch<V> = {
   readonly kind: 'branch';
   readonly bitmap: number;
@@ -125,13 +132,13 @@ type Node<V> = Leaf<V> | Collision<V> | Branch<V>;
 
 const BITS = 5;
 const MASK = 31;
-/** So many leaves go into branches together; fewer go there one by one. */
+/** Batches smaller than this are inserted one leaf at a time. */
 const BULK_MIN = 4;
 
-/** Keys that were not there and are now, counted by what inserts them; whoever changes a map begins at 0. */
+/** A second return value of `insert`: the number of new keys. Reset it before each update. */
 let addedKeys = 0;
 
-/** One heartbeat looks the same member up in several maps: its hash is made once. */
+/** A heartbeat looks up the same member id in several maps, so the last hash is cached. */
 let lastKey = '';
 let lastHash = 0;
 
@@ -147,7 +154,7 @@ function computeHash(key: string): number {
   let hash = 0;
   for (let index = 0; index < key.length; index++)
     hash = (Math.imul(hash, 31) + key.charCodeAt(index)) | 0;
-  // Java's string hash leaves the low bits poor; mix them, since they pick the first branch.
+  // The low bits select the first branch, and Java's string hash distributes them poorly.
   hash ^= hash >>> 16;
   hash = Math.imul(hash, 0x45d9f3b);
   return (hash ^ (hash >>> 16)) | 0;
@@ -159,7 +166,7 @@ function popcount(bits: number): number {
   return Math.imul((count + (count >>> 4)) & 0x0f0f0f0f, 0x01010101) >>> 24;
 }
 
-/** @param shift how many bits of the hash led to the node. */
+/** @param shift The number of hash bits consumed above `root`. */
 function find<V>(root: Node<V>, key: string, hash: number, shift: number): V | undefined {
   let node: Node<V> | undefined = root;
   for (let levelShift = shift; node !== undefined; levelShift += BITS) {
@@ -172,7 +179,7 @@ function find<V>(root: Node<V>, key: string, hash: number, shift: number): V | u
   return undefined;
 }
 
-/** The same node when the key holds this very value already. */
+/** Returns `node` itself if the key already has an identical value. */
 function insert<V>(node: Node<V> | undefined, leaf: Leaf<V>, shift: number): Node<V> {
   if (node === undefined) {
     addedKeys++;
@@ -206,7 +213,7 @@ function insertIntoBranch<V>(branch: Branch<V>, leaf: Leaf<V>, shift: number): B
   };
 }
 
-/** The leaves in the order of the branches, those of one hash in the order given. */
+/** Sorts leaves into traversal order. The sort is stable, so a repeated key's last value wins. */
 function sortInTrieOrder<V>(leaves: readonly Leaf<V>[]): Leaf<V>[] {
   const ranks = new Float64Array(leaves.length);
   for (let index = 0; index < leaves.length; index++) {
@@ -216,10 +223,10 @@ function sortInTrieOrder<V>(leaves: readonly Leaf<V>[]): Leaf<V>[] {
   return leaves.map((_, index) => leaves[(ranks[index] as number) % BATCH_MAX] as Leaf<V>);
 }
 
-/** A rank and a place make one exact number. */
+/** A 32-bit rank and a 21-bit index fit exactly into the 53-bit precision of a double. */
 const BATCH_MAX = 2 ** 21;
 
-/** The hash with the bits that pick the first branch in front. */
+/** Reverses the hash's five-bit digits, so that numeric order equals traversal order. */
 function rankOf(hash: number): number {
   let rank = 0;
   let shift = 0;
@@ -227,13 +234,12 @@ function rankOf(hash: number): number {
   return (rank >>> 0) * 4 + (hash >>> shift);
 }
 
-/** Where the children of branches in the making wait; those of the innermost are on top. */
+/** Scratch space for the children of the branches that `insertAll` is building. */
 const childStack: Node<unknown>[] = [];
 
 /**
- * Inserts leaves in tree order, from one place up to another.
- *
- * @returns the same node when every key holds its very value already.
+ * Inserts the leaves at indexes `from` to `to` (exclusive), which must be in traversal order.
+ * Returns `node` itself if nothing changes.
  */
 function insertAll<V>(
   node: Node<V> | undefined,
@@ -271,12 +277,13 @@ function insertAll<V>(
   return isSame ? node : { kind: 'branch', bitmap, children };
 }
 
-/** Sorted, so that the order of iteration does not tell which key came first. */
+/** Sorts the leaves by key, so that iteration order is independent of insertion order. */
 function newCollision<V>(leaves: Leaf<V>[]): Collision<V> {
   const sorted = leaves.sort((a, b) => (a.key < b.key ? -1 : 1));
   return { kind: 'collision', hash: sorted[0]?.hash ?? 0, leaves: sorted };
 }
 
+/** Creates branches down to the first digit at which the two hashes differ. */
 function split<V>(node: Leaf<V> | Collision<V>, leaf: Leaf<V>, shift: number): Branch<V> {
   const nodeDigit = (node.hash >>> shift) & MASK;
   const leafDigit = (leaf.hash >>> shift) & MASK;
@@ -290,6 +297,7 @@ function split<V>(node: Leaf<V> | Collision<V>, leaf: Leaf<V>, shift: number): B
   };
 }
 
+/** Removes a key, which must be present. Returns undefined if the node becomes empty. */
 function remove<V>(node: Node<V>, hash: number, key: string, shift: number): Node<V> | undefined {
   if (node.kind === 'leaf') return undefined;
   if (node.kind === 'collision') {
@@ -302,7 +310,7 @@ function remove<V>(node: Node<V>, hash: number, key: string, shift: number): Nod
   if (child === undefined) return node;
   const newChild = remove(child, hash, key, shift + BITS);
   if (newChild !== undefined) {
-    // A branch left with one leaf is that leaf: otherwise the shape would remember what was deleted.
+    // Collapse a branch with a single leaf, so that the trie's shape depends only on its keys.
     if (node.children.length === 1 && newChild.kind !== 'branch') return newChild;
     return { kind: 'branch', bitmap: node.bitmap, children: node.children.with(index, newChild) };
   }
@@ -334,12 +342,12 @@ function diff<V>(
     diffBranches(before, after, callback);
     return;
   }
-  // Most often: what a key holds changed, and no key came or went.
+  // This is the common case: the value of an existing key changed.
   if (before.kind === 'leaf' && after.kind === 'leaf' && before.key === after.key) {
     if (before.value !== after.value) callback(after.key, before.value, after.value);
     return;
   }
-  // One of them is small.
+  // At least one side is a leaf or a collision, so there are no shared subtrees to skip.
   const removed = new Map(walk(before));
   visit(after, (key, value) => {
     const previous = removed.get(key);

@@ -1,4 +1,4 @@
-/** Does work that stops now and then without stopping, for who has to wait for it anyway. */
+/** Runs a generator to completion synchronously and returns its result. */
 export function runToCompletion<T>(work: Generator<void, T>): T {
   for (;;) {
     const { done, value } = work.next();

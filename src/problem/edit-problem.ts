@@ -2,21 +2,23 @@ import type { Offsets, Partitions, ProblemFile, ProblemMember } from './problem-
 import { readProblemFile } from './read-problem-file.ts';
 import { ProblemFileError } from './shape.ts';
 
-/** What if: changes of a problem, carried out in this order. */
+/**
+ * Hypothetical changes to a problem for `headgate assign`, applied in the order of these fields.
+ */
 export type ProblemEdits = {
   readonly assignor?: string | undefined;
   readonly standbys?: number | undefined;
   readonly tags?: readonly string[] | undefined;
-  /** int64, as a cell has it. */
+  /** The acceptable recovery lag: an int64 as a number or a decimal string. */
   readonly lag?: number | string | undefined;
-  /** New task counts; what is held or reported of tasks that go, goes with them. */
+  /** New task counts by subtopology. Assignments and offsets of removed tasks are dropped. */
   readonly tasks?: readonly { readonly id: string; readonly tasks: number }[];
   readonly removeProcesses?: readonly string[];
   readonly removeMembers?: readonly string[];
   readonly addMembers?: readonly NewMember[];
 };
 
-/** Who is not named gets a new name; without tags of its own it gets those of its process, if that is there. */
+/** A member to add. Missing ids are generated, and the tags default to those of its process. */
 export type NewMember = {
   readonly id?: string | undefined;
   readonly process?: string | undefined;
@@ -24,9 +26,10 @@ export type NewMember = {
 };
 
 /**
- * The cell after the changes; itself without any. Members that are taken away are `departed` in it.
+ * Returns a copy of the problem with the edits applied. Removed members move to `departed`.
  *
- * @throws {ProblemFileError} what is to be changed is not there, who is to come is there, or the outcome is no cell any more.
+ * @throws {ProblemFileError} If an edit refers to an unknown id, adds an existing member or makes
+ *   the problem invalid.
  */
 export function editProblem(problem: ProblemFile, edits: ProblemEdits): ProblemFile {
   const { assignor, standbys, tags, lag } = edits;
@@ -45,14 +48,14 @@ export function editProblem(problem: ProblemFile, edits: ProblemEdits): ProblemF
     edited = withoutMembers(
       edited,
       (member) => member.process === process,
-      `the problem has no process "${process}"`,
+      `process "${process}"`,
     );
   }
   for (const id of edits.removeMembers ?? []) {
     edited = withoutMembers(
       edited,
       (member) => member.id === id,
-      `the problem has no member "${id}"`,
+      `member "${id}"`,
     );
   }
   for (const added of edits.addMembers ?? []) edited = withMember(edited, added);
@@ -74,7 +77,7 @@ function withTaskCount(problem: ProblemFile, id: string, tasks: number): Problem
   };
 }
 
-/** Takes away what a member has of a subtopology from a partition on. */
+/** Drops the member's tasks and offsets in subtopology `id` for partitions `from` and above. */
 function withoutTasksFrom(member: ProblemMember, id: string, from: number): ProblemMember {
   const partitions = <K extends string>(holder: { readonly [F in K]?: Partitions }, key: K) =>
     holder[key] === undefined ? {} : { [key]: truncatePartitions(holder[key], id, from) };
@@ -120,7 +123,7 @@ function withoutMembers(
   description: string,
 ): ProblemFile {
   const removed = problem.members.filter(matches);
-  if (removed.length === 0) throw new ProblemFileError(`Cannot remove: ${description}`);
+  if (removed.length === 0) throw new ProblemFileError(`Cannot remove ${description}: it is not in the problem`);
   const departed = removed.map(({ id, process, active, standby, warmup }) => ({
     id,
     process,
@@ -141,7 +144,7 @@ function withMember(
 ): ProblemFile {
   const { members } = problem;
   if (id !== undefined && members.some((member) => member.id === id)) {
-    throw new ProblemFileError(`Cannot add member "${id}": the problem has it already`);
+    throw new ProblemFileError(`Cannot add member "${id}": it is already in the problem`);
   }
   const ids = new Set(members.map((member) => member.id));
   const processes = new Set(members.map((member) => member.process));
@@ -156,7 +159,7 @@ function withMember(
   return { ...problem, members: [...members, added] };
 }
 
-/** The name itself, or with the first number that makes it new. */
+/** Returns `name`, with a numeric suffix if the name is taken. */
 function uniqueName(name: string, taken: ReadonlySet<string>): string {
   let candidate = name;
   for (let number = 2; taken.has(candidate); number++) candidate = `${name}-${number}`;

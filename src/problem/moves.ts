@@ -9,29 +9,36 @@ import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import type { TaskList } from '../../machines/model/tasks.ts';
 import { type ProblemFile, taskListOf } from './problem-file.ts';
 
-/** A task that a result puts elsewhere. */
+/**
+ * One replica that an assignment adds, moves or drops. The field names and values are part of the
+ * output of `headgate assign --json`.
+ */
 export type Move = {
-  /** As people write it, `0_2`. */
+  /** The task id, such as `0_2`. */
   readonly task: string;
   readonly role: 'active' | 'standby';
-  /** Who has it; null: nobody has. */
+  /** The previous owner, or null if the replica is new. */
   readonly from: string | null;
-  /** The one who has it left before. */
+  /** Whether the previous owner has left the group. */
   readonly hasLeft: boolean;
-  /** Who is to have it; null: nobody is. */
+  /** The new owner, or null if the replica is dropped. */
   readonly to: string | null;
-  /** Null: nobody is to have it, or whoever assigned did not look back. */
+  /** Null if the replica is dropped or the assignment was not analyzed. */
   readonly reason: MoveReason | null;
-  /** Why nobody is to have it; null: somebody is, or it cannot be said. */
+  /** Null if the replica has a new owner or the reason for dropping it is unknown. */
   readonly dropped: DropReason | null;
-  /** Who is to have it is so by the target that was kept with the problem. */
+  /** Whether the target assignment saved in the problem file already includes this move. */
   readonly isUnderWay: boolean;
 };
 
 /**
- * Of an active task: `heldTwice` several members have it. Of a standby: `runsThere` its process is to have the task in another
- * role, or with another member; `stateless` the task has no state; `enoughCopies` there are as many standbys as there are to be;
- * `tooFewProcesses` there are not, since every process has a copy.
+ * The reason why a replica has no new owner.
+ *
+ * - `heldTwice`: several members claimed the active task, and another one owns it now.
+ * - `runsThere`: the standby's process gets the task in another role or on another member.
+ * - `stateless`: the task has no state, so it needs no standby.
+ * - `enoughCopies`: the task already has the configured number of standbys.
+ * - `tooFewProcesses`: the task needs more standbys, but every process already has a replica.
  */
 export type DropReason =
   | 'heldTwice'
@@ -41,8 +48,9 @@ export type DropReason =
   | 'tooFewProcesses';
 
 /**
- * What a result changes of what members have, in the order of tasks, an active before its copies. Copies that go and
- * copies that come are put together in the order of members' ids; who left gives last. Warm-ups are no matter of a result.
+ * Lists the differences between the members' current tasks and an assignment, sorted by task with
+ * the active before the standbys. Old and new owners are paired in member id order, with departed
+ * members last. Warm-up tasks are ignored, because assignors do not place them.
  */
 export function findMoves(
   problem: ProblemFile,
@@ -86,7 +94,7 @@ export function findMoves(
       });
     });
   });
-  // The order of roles is kept.
+  // The sort is stable, so each active task stays ahead of its standbys.
   return sortByTask(moves).map(({ move }) => move);
 }
 
@@ -98,7 +106,7 @@ function sortByTask<T extends TaskId>(items: readonly T[]): readonly T[] {
   );
 }
 
-/** Active tasks that several members have, in the order of tasks; the members by id. */
+/** Lists the active tasks that several members claim, sorted by task and then by member id. */
 export function contestedActives({
   members,
 }: ProblemFile): readonly { readonly task: string; readonly memberIds: readonly string[] }[] {
@@ -145,7 +153,7 @@ function reasonOf(
 
 type TaskOwners = TaskId & { readonly task: string; readonly memberIds: string[] };
 
-/** Where tasks are, members in the order of their ids. */
+/** Maps each task id to the members that have the task, sorted by member id. */
 function indexOwners(
   lists: readonly (readonly [memberId: string, tasks: TaskList])[],
 ): ReadonlyMap<string, TaskOwners> {

@@ -7,46 +7,45 @@ import { byCodeUnits } from '../../machines/model/ids.ts';
 import { taskKey, toTaskList } from '../../machines/model/task-list.ts';
 import type { TaskList, TaskOffset } from '../../machines/model/tasks.ts';
 
-/** Tasks by subtopology, as JSON has them: partitions, each once. */
+/** Distinct partitions by subtopology id. */
 export type Partitions = Readonly<Record<string, readonly number[]>>;
 
-/** Offset sums by subtopology and partition; int64: a number, or digits in a string where a number is not exact. */
+/** Offset sums by subtopology id and partition. Values of 2^53 and above are decimal strings. */
 export type Offsets = Readonly<Record<string, Readonly<Record<string, number | string>>>>;
 
-/** What one member has and reports. */
+/** A member with its current tasks and reported offsets. */
 export type ProblemMember = {
   readonly id: string;
   readonly process: string;
   readonly instance?: string;
   readonly rack?: string;
   readonly tags?: Readonly<Record<string, string>>;
-  /** Its topology epoch is not the group's: it gets nothing new. */
+  /** Whether the member has a stale topology epoch, and so must not receive new tasks. */
   readonly stale?: boolean;
   readonly active?: Partitions;
   readonly standby?: Partitions;
   readonly warmup?: Partitions;
   readonly offsets?: Offsets;
   readonly endOffsets?: Offsets;
-  /** What it was to have when the problem was kept; no assignor looks at it. */
+  /** The member's target assignment when the file was saved. Assignors ignore it. */
   readonly target?: { readonly active?: Partitions; readonly standby?: Partitions };
 };
 
 /**
- * One question to an assignor, as it is exchanged with others: one line of JSON. Everything but names, processes and task
- * counts may be left out. A problem file holds one. What assignors do not look at says where it is from.
- *
- * Source: test/oracle/README-assign.md.
+ * The complete input of an assignor as JSON; see docs/problem-files.md. The field names are a
+ * public format, which the benchmark cases also use.
  */
 export type ProblemFile = {
+  /** The name of the problem. */
   readonly cell: string;
-  /** Left out: `sticky`. */
+  /** Defaults to `sticky`. */
   readonly assignor?: string;
   readonly configs?: {
     readonly numStandbyReplicas?: number;
     readonly rackAwareAssignmentTags?: readonly string[];
-    /** int64, as offsets are. */
+    /** An int64, as a number or a decimal string. */
     readonly acceptableRecoveryLag?: number | string;
-    /** `sticky` takes the very one of equals that Kafka's takes. */
+    /** Whether `sticky` breaks ties exactly as Kafka's sticky assignor does. */
     readonly placeAsKafka?: boolean;
   };
   readonly topology: readonly {
@@ -55,16 +54,18 @@ export type ProblemFile = {
     readonly stateful?: boolean;
   }[];
   readonly members: readonly ProblemMember[];
-  /** Who made the assignment that an incremental cell starts from. */
+  /** In a benchmark case, the assignor that produced the members' current tasks. */
   readonly previousBy?: string;
-  /** Who left just before; read by graders alone. */
+  /**
+   * Members that have just left. Assignors ignore them; they are used to report and grade moves.
+   */
   readonly departed?: readonly Pick<
     ProblemMember,
     'id' | 'process' | 'active' | 'standby' | 'warmup'
   >[];
-  /** The group whose problem it was. */
+  /** The group from which the problem was taken. */
   readonly group?: ProblemGroup;
-  /** When and why it was written to a file. */
+  /** When and why the file was saved. */
   readonly dump?: ProblemDump;
 };
 
@@ -76,19 +77,19 @@ export type ProblemGroup = {
 };
 
 export type ProblemDump = {
-  /** As ISO 8601 writes it, in UTC. */
+  /** An ISO 8601 timestamp in UTC. */
   readonly at: string;
-  /** One word: what became of the run, or `asked`. */
+  /** The fault code of the failed run, or `asked` if a user requested the file. */
   readonly why: string;
   readonly detail?: string;
-  /** Name and version of the writer. */
+  /** The name and version of the program that wrote the file. */
   readonly by?: string;
 };
 
-/** `group.streams.acceptable.recovery.lag` by default. */
+/** The default of `group.streams.acceptable.recovery.lag`. */
 const DEFAULT_RECOVERY_LAG = 10_000;
 
-/** The cell as the coordinator would ask: lists sorted as its snapshots are. */
+/** Converts a problem file to an assignor's input, with lists sorted as in the coordinator. */
 export function problemFromFile(file: ProblemFile): AssignmentProblem {
   const { assignor = 'sticky', configs = {}, topology, members, group } = file;
   const topologyEpoch = group?.topologyEpoch ?? 1;
@@ -125,7 +126,7 @@ export function problemFromFile(file: ProblemFile): AssignmentProblem {
   };
 }
 
-/** The answer's words for a result. */
+/** Converts an assignment to JSON: the tasks of each member, and any unassigned tasks. */
 export function describeResult(
   problem: AssignmentProblem,
   { members, unassigned }: AssignmentResult,
@@ -142,12 +143,12 @@ export function describeResult(
   return { assignment, ...(unassigned.length > 0 && { unassigned: taskNames(unassigned) }) };
 }
 
-/** A list as JSON has it. */
+/** Converts a task list to its JSON form. */
 export function partitionsOf(list: TaskList): Partitions {
   return Object.fromEntries(list.map((entry) => [entry.subtopologyId, entry.partitions]));
 }
 
-/** Tasks as JSON has them, as a list. */
+/** The inverse of {@link partitionsOf}. */
 export function taskListOf(tasks: Partitions | undefined): TaskList {
   return toTaskList(
     Object.entries(tasks ?? {}).map(([subtopologyId, partitions]) => ({

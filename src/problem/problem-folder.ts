@@ -4,9 +4,9 @@ import type { Log } from '../../actors/ports.ts';
 
 export type ProblemFolderLimits = {
   readonly filesMax: number;
-  /** Of all files together; a file that alone is larger is not kept. */
+  /** The maximum total size. A single file that exceeds it is discarded. */
   readonly bytesMax: number;
-  /** Files that may wait to be written; one more is not kept. */
+  /** The maximum number of pending writes. Further files are discarded. */
   readonly waitingMax: number;
 };
 
@@ -15,19 +15,19 @@ const DEFAULT_LIMITS: ProblemFolderLimits = {
   bytesMax: 64 * 1_024 * 1_024,
   waitingMax: 3,
 };
-/** What is written at once; between two such parts everybody else has their turn. */
+/** The approximate size of one write. The event loop runs between writes. */
 const FLUSH_BYTES = 16 * 1_024;
-/** Names that this class gives: other files are left alone. By name means by age. */
+/** Only files with such names are ever deleted. The timestamp prefix sorts them by age. */
 const FILE_NAME_PATTERN = /^\d{8}T\d{9}Z-\d+-.*\.json(\.part)?$/;
 const TEMP_SUFFIX = '.part';
 const LABEL_MAX = 60;
 
-/** What is waited for when files are written: a text in pieces, each made when it is asked for. */
+/** A pending write. The chunks are generated lazily. */
 type Job = { readonly file: string; readonly chunks: Iterable<string> };
 
 /**
- * A folder of problem files with a bound on their number and size: the oldest go. Files appear whole or not at all. Writing
- * happens behind, one file after the other, and what goes wrong there is a warning and nothing else.
+ * A folder of problem files, bounded in count and size by deleting the oldest. Files are written in
+ * the background, one at a time, and appear atomically. A failed write only logs a warning.
  */
 export class ProblemFolder {
   readonly #folder: string;
@@ -37,7 +37,7 @@ export class ProblemFolder {
   #waiting = 0;
   #sequence = 0;
 
-  /** @param options.folder made when the first file comes; the folder above it is there. */
+  /** @param options.folder Created on the first write. Its parent must exist. */
   constructor(options: {
     readonly folder: string;
     readonly log: Pick<Log, 'warn'>;
@@ -49,11 +49,11 @@ export class ProblemFolder {
   }
 
   /**
-   * Takes a file and returns at once.
+   * Queues a file to be written and returns immediately.
    *
-   * @param label what the name tells beside the time; characters that not every file system takes are replaced.
-   * @param chunks must stay what they are until they are read.
-   * @returns the file's path; undefined when too many are waiting to be written, and this one is not kept.
+   * @param label Included in the file name, with non-portable characters replaced.
+   * @param chunks The contents. They are read later, so their source must not change.
+   * @returns The file's path, or undefined if the queue is full.
    */
   save(label: string, atMs: number, chunks: Iterable<string>): string | undefined {
     if (this.#waiting >= this.#limits.waitingMax) return undefined;
@@ -73,7 +73,7 @@ export class ProblemFolder {
     return file;
   }
 
-  /** Resolves when everything taken so far is written, or has failed to be. */
+  /** Resolves when all writes queued so far have succeeded or failed. */
   idle(): Promise<void> {
     return this.#writeQueue;
   }
@@ -93,7 +93,10 @@ export class ProblemFolder {
     }
   }
 
-  /** Removes what a process left unfinished, and the oldest files until there is room for one more. */
+  /**
+   * Deletes leftover temporary files other than `tempFile`, and then the oldest files until one
+   * more file of size `bytes` fits.
+   */
   async #prune(bytes: number, tempFile: string): Promise<void> {
     const names = (await readdir(this.#folder))
       .filter((name) => FILE_NAME_PATTERN.test(name))
@@ -114,7 +117,7 @@ export class ProblemFolder {
   }
 }
 
-/** Writes and syncs a file, part by part. Rejects when it grows above the bound. @returns its bytes. */
+/** Writes and syncs a file, and returns its size. Rejects if it exceeds `bytesMax`. */
 async function writeChunks(
   file: string,
   chunks: Iterable<string>,
@@ -129,7 +132,7 @@ async function writeChunks(
       buffered = '';
       bytes += data.length;
       if (bytes > bytesMax) {
-        throw new Error(`The problem takes more than ${bytesMax} bytes: wanted at most that`);
+        throw new Error(`The problem file exceeds the limit of ${bytesMax} bytes`);
       }
       await handle.writeFile(data);
     };

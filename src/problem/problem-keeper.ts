@@ -6,14 +6,14 @@ import { VERSION } from '../lib/version.ts';
 import type { ProblemFolder } from './problem-folder.ts';
 import { serializeGroupProblem } from './write-problem-file.ts';
 
-/** Faults of our assignors. The others say what is there to be assigned, or to be used, and no file would tell more. */
+/** Failures of built-in assignors that a problem file helps to diagnose, unlike a full queue. */
 const BUILT_IN_FAULTS: ReadonlySet<AssignorErrorName> = new Set([
   'broken',
   'failed',
   'deadline',
   'crashed',
 ]);
-/** Faults of assignors that are not ours, by the same measure. */
+/** Failures of custom assignors that a problem file helps to diagnose. */
 const CUSTOM_FAULTS: ReadonlySet<ModuleFaultName> = new Set([
   'threw',
   'timeout',
@@ -28,36 +28,35 @@ type Fault = {
   readonly reason: string;
 };
 
-/** How a fault is logged when it is new. */
+/** How the first occurrence of a failure is logged. */
 const LOG_LINES = {
-  /** The group has no new target. */
-  ours: { level: 'error', text: 'Assignment failed' },
-  /** The group has one, and whoever runs the module has warned; this says where the problem is. */
-  module: { level: 'info', text: 'Problem kept of an assignor module that failed' },
+  /** The group did not get a new target assignment. */
+  builtIn: { level: 'error', text: 'Assignment failed' },
+  /** The fallback succeeded and a warning was already logged, so this line only names the file. */
+  custom: { level: 'info', text: 'Saved the problem for an assignor module that failed' },
 } as const;
 
-/** A group whose runs fail, fails again and again: for so long one file is enough. */
+/** Failures tend to repeat, so at most one file per group and fault is saved in this interval. */
 const SAVE_INTERVAL_MS = 600_000;
-/** Groups whose last file is remembered. */
 const RECENT_FAILURES_MAX = 1_000;
 
 /**
- * An assignor that keeps the problems at which it fails: the fault is logged, the problem goes to a file, and the reason
- * that the group's journal gets names the file. So also where one of ours stood in for an assignor of the user's own: the
- * group is well then, and only the file is told of. What was asked for is answered as before, and as soon.
+ * Wraps an assignor and saves a problem file when it fails, or when a custom assignor needs its
+ * fallback. The file's path is logged and appended to the failure reason, which appears in the
+ * group's journal. Saving does not change or delay the assignment.
  */
 export class FailureRecorder implements AssignorPort {
   readonly #assignor: AssignorPort;
   readonly #folder: ProblemFolder | undefined;
   readonly #clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
   readonly #log: Pick<Log, 'error' | 'info' | 'debug'>;
-  /** The newest file by group and fault, oldest entry first. */
+  /** The latest file for each combination of fault, assignor and group, oldest first. */
   readonly #recentFailures = new Map<
     string,
     { readonly atMs: number; readonly file: string | undefined }
   >();
 
-  /** @param parts.folder undefined: nothing is kept on disk, and faults are only logged. */
+  /** @param dependencies.folder If undefined, failures are logged but no files are saved. */
   constructor(dependencies: {
     readonly assignor: AssignorPort;
     readonly folder: ProblemFolder | undefined;
@@ -70,7 +69,6 @@ export class FailureRecorder implements AssignorPort {
     this.#log = dependencies.log;
   }
 
-  /** As the assignor it stands for; the reasons of its faults name the file, where there is one. */
   async assign(
     problem: GroupProblem,
     options: { readonly deadlineMs: number },
@@ -79,12 +77,12 @@ export class FailureRecorder implements AssignorPort {
       const result = await this.#assignor.assign(problem, options);
       const { fallback } = result;
       if (fallback === undefined || !CUSTOM_FAULTS.has(fallback.fault)) return result;
-      const reason = this.#record(problem, fallback, 'module');
+      const reason = this.#record(problem, fallback, 'custom');
       return { ...result, fallback: { ...fallback, reason } };
     } catch (error) {
       if (!(error instanceof AssignorError) || !BUILT_IN_FAULTS.has(error.error)) throw error;
       const { error: fault, message } = error;
-      const reason = this.#record(problem, { fault, reason: message }, 'ours');
+      const reason = this.#record(problem, { fault, reason: message }, 'builtIn');
       throw new AssignorError(fault, reason, { cause: error });
     }
   }
@@ -97,7 +95,9 @@ export class FailureRecorder implements AssignorPort {
     this.#assignor.forget(groupId);
   }
 
-  /** @returns the reason to be told. */
+  /**
+   * Logs and saves a failure. Returns the reason, with the file's path appended if there is one.
+   */
   #record(problem: GroupProblem, { fault, reason }: Fault, source: keyof typeof LOG_LINES): string {
     const { level, text } = LOG_LINES[source];
     const { groupId, assignor } = problem;
@@ -110,14 +110,14 @@ export class FailureRecorder implements AssignorPort {
     if (isRepeat) {
       this.#log.debug(fields, `${text} again`);
     } else {
-      if (source === 'ours' || file !== undefined) this.#log[level](fields, text);
-      // Where there was no room for a file, the next failure may find some.
+      if (source === 'builtIn' || file !== undefined) this.#log[level](fields, text);
+      // If the write queue was full, let the next failure try again.
       if (file !== undefined || this.#folder === undefined) {
         this.#remember(key, { atMs: nowMs, file });
       }
     }
     if (file === undefined) return reason;
-    const note = isRepeat ? 'an earlier problem like it is in' : 'the problem is in';
+    const note = isRepeat ? 'a similar earlier problem is in' : 'the problem is in';
     return `${reason}; ${note} ${file}`;
   }
 

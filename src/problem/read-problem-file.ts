@@ -15,16 +15,18 @@ import {
   recordOf,
 } from './shape.ts';
 
-/** What is more is refused before it takes memory: a group of 10,000 members and 100,000 tasks needs about a tenth. */
+/**
+ * Larger input is rejected before parsing. A group with 10,000 members and 100,000 tasks needs
+ * about a tenth of this.
+ */
 export const PROBLEM_BYTES_MAX = 64 * 1_024 * 1_024;
 export const PROBLEM_MEMBERS_MAX = 100_000;
 export const PROBLEM_TASKS_MAX = 1_000_000;
 export const PROBLEM_STANDBYS_MAX = 100;
-/** Standbys of all tasks together. */
 export const PROBLEM_TOTAL_STANDBYS_MAX = 2_000_000;
 export const TAG_KEYS_MAX = 100;
 const INT32_MAX = 2 ** 31 - 1;
-/** Some editors put it first. */
+/** Some editors add this at the start of a file. */
 const BYTE_ORDER_MARK = /^\uFEFF/;
 
 const partitionNumber = integer(0, PROBLEM_TASKS_MAX - 1);
@@ -96,31 +98,28 @@ const problemSchema = objectOf<ProblemFile>({
 });
 
 /**
- * Reads one cell, strictly.
+ * Parses and validates a problem file. The rules are listed in docs/problem-files.md.
  *
- * @param json at most {@link PROBLEM_BYTES_MAX} long.
- * @throws {ProblemFileError} in one line, with the first place that is wrong and the value there: no JSON, a wrong type, an unknown
- *   field, a member or subtopology twice, a task that is not in the topology, an offset that is negative or no int64,
- *   a stale member where tasks are placed as Kafka does, more members or tasks than are taken.
+ * @throws {ProblemFileError} With the location and value of the first error.
  */
 export function parseProblemFile(json: string): ProblemFile {
   if (json.length > PROBLEM_BYTES_MAX) {
     throw new ProblemFileError(
-      `It is ${json.length} characters long: wanted at most ${PROBLEM_BYTES_MAX}`,
+      `The input is ${json.length} characters long, expected at most ${PROBLEM_BYTES_MAX}`,
     );
   }
   let value: unknown;
   try {
     value = JSON.parse(json.replace(BYTE_ORDER_MARK, ''));
   } catch (cause) {
-    // It shows a part of the text, whatever that is.
+    // The parser's message quotes the input, which may contain line breaks.
     const reason = String(cause).replaceAll(/\s+/g, ' ');
-    throw new ProblemFileError(`It is not JSON: ${reason}`, { cause });
+    throw new ProblemFileError(`The input is not JSON: ${reason}`, { cause });
   }
   return readProblemFile(value);
 }
 
-/** As {@link parseProblemFile}, from what JSON holds. */
+/** Like {@link parseProblemFile}, for JSON that has already been parsed. */
 export function readProblemFile(value: unknown): ProblemFile {
   const problem = problemSchema(value, undefined);
   const taskCounts = countTasks(problem);
@@ -147,7 +146,7 @@ function countTasks({ topology }: ProblemFile): ReadonlyMap<string, number> {
     total += tasks;
     if (total > PROBLEM_TASKS_MAX) {
       throw new ProblemFileError(
-        `topology[${index}] makes ${total} tasks: wanted at most ${PROBLEM_TASKS_MAX}`,
+        `topology[${index}] brings the total to ${total} tasks, expected at most ${PROBLEM_TASKS_MAX}`,
       );
     }
   });
@@ -163,7 +162,7 @@ function validateStandbyCount(
   const total = [...taskCounts.values()].reduce((sum, count) => sum + count * standbysPerTask, 0);
   if (total > PROBLEM_TOTAL_STANDBYS_MAX) {
     throw new ProblemFileError(
-      `configs.numStandbyReplicas makes up to ${total} standbys: wanted at most ${PROBLEM_TOTAL_STANDBYS_MAX}`,
+      `configs.numStandbyReplicas requires up to ${total} standbys, expected at most ${PROBLEM_TOTAL_STANDBYS_MAX}`,
     );
   }
 }
@@ -174,19 +173,22 @@ function rejectDuplicateIds(list: string, entries: readonly { readonly id: strin
     const firstIndex = seen.get(id);
     if (firstIndex !== undefined) {
       throw new ProblemFileError(
-        `${list}[${index}].id is ${formatValue(id)}, as ${list}[${firstIndex}].id: wanted each once`,
+        `${list}[${index}].id is ${formatValue(id)}, which duplicates ${list}[${firstIndex}].id`,
       );
     }
     seen.set(id, index);
   });
 }
 
-/** Kafka's way gives new tasks to whoever is there, which the check of its result then refuses of a stale member (ASG-11). */
+/**
+ * Rejects stale members if `placeAsKafka` is set. Kafka's algorithm would give them new tasks, and
+ * the result would then fail validation.
+ */
 function validateStaleMembers({ configs, members }: ProblemFile): void {
   const stale = configs?.placeAsKafka === true ? members.findIndex((member) => member.stale) : -1;
   if (stale === -1) return;
   throw new ProblemFileError(
-    `members[${stale}].stale is true, as configs.placeAsKafka is: wanted one of them at most`,
+    `members[${stale}].stale cannot be true when configs.placeAsKafka is true`,
   );
 }
 
@@ -225,7 +227,7 @@ function validatePartitions(
       const location = () => formatPath({ key: index, parent: { key: id, parent: path } });
       if (partition >= count) throw outOfRange(location(), partition, count);
       if (seen.has(partition))
-        throw new ProblemFileError(`${location()} is ${partition}: wanted each partition once`);
+        throw new ProblemFileError(`${location()} repeats partition ${partition}`);
       seen.add(partition);
     });
   }
@@ -250,12 +252,11 @@ function validateOffsets(
 function taskCountOf(id: string, path: JsonPath, taskCounts: ReadonlyMap<string, number>): number {
   const count = taskCounts.get(id);
   if (count === undefined) {
-    const expected = 'wanted a subtopology of the topology';
-    throw new ProblemFileError(`${formatPath(path)} has ${formatValue(id)}: ${expected}`);
+    throw new ProblemFileError(`${formatPath(path)} has unknown subtopology ${formatValue(id)}`);
   }
   return count;
 }
 
 function outOfRange(path: string, partition: number | string, count: number): ProblemFileError {
-  return new ProblemFileError(`${path} has partition ${partition}: wanted 0 to ${count - 1}`);
+  return new ProblemFileError(`${path} has partition ${partition}, expected 0 to ${count - 1}`);
 }

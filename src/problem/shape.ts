@@ -1,23 +1,25 @@
-/** Why a cell cannot be used: one clear line that names the place and the value, without the file's name. */
+/** Composable validators for parsed JSON, from which the problem file schema is built. */
+
+/** An invalid problem. The one-line message gives the location and value, but not the file name. */
 export class ProblemFileError extends Error {
   override readonly name = 'ProblemFileError';
 }
 
-/** Where a value is, from the inside out; undefined is the whole. */
+/** A location in a JSON document, as a linked list towards the root. The root is undefined. */
 export type JsonPath = { readonly key: string | number; readonly parent: JsonPath } | undefined;
 
 /**
- * Says that what JSON holds is a value of a type: the very value comes back. Nothing is copied: objects with numbers for
- * keys, built key by key, take a thousand times the memory they need. Throws {@link ProblemFileError}.
+ * Returns its input if it is a valid `T`, and otherwise throws {@link ProblemFileError}. The input
+ * is not copied, because rebuilding an object with sparse numeric keys can take a thousand times
+ * more memory.
  */
 export type Validator<T> = (value: unknown, path: JsonPath) => T;
 
 const VALUE_LENGTH_MAX = 60;
-/** The largest int64. */
 export const INT64_MAX = 2n ** 63n - 1n;
 const IDENTIFIER = /^[A-Za-z_]\w{0,59}$/;
 
-/** A place as programs write it: `members[3].offsets["0"]`. */
+/** Formats a path in JavaScript notation, such as `members[3].offsets["0"]`. */
 export function formatPath(path: JsonPath): string {
   if (path === undefined) return '';
   const { key } = path;
@@ -27,42 +29,40 @@ export function formatPath(path: JsonPath): string {
   return prefix === '' ? key : `${prefix}.${key}`;
 }
 
-/** Any text. */
 export const anyString: Validator<string> = (value, path) =>
-  typeof value === 'string' ? value : reject(value, path, 'text');
+  typeof value === 'string' ? value : reject(value, path, 'a string');
 
-/** Text that is not empty. */
 export const nonEmptyString: Validator<string> = (value, path) =>
-  typeof value === 'string' && value !== '' ? value : reject(value, path, 'text, not empty');
+  typeof value === 'string' && value !== '' ? value : reject(value, path, 'a non-empty string');
 
 export const boolean: Validator<boolean> = (value, path) =>
   typeof value === 'boolean' ? value : reject(value, path, 'true or false');
 
-/** Both ends included. */
+/** Accepts an integer from `min` to `max`, inclusive. */
 export function integer(min: number, max: number): Validator<number> {
   return (value, path) =>
     typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max
       ? value
-      : reject(value, path, `a whole number from ${min} to ${max}`);
+      : reject(value, path, `an integer from ${min} to ${max}`);
 }
 
-/** An int64 from 0 on: a number that is exact, or digits in a string. */
+/** Accepts a non-negative int64, as a safe integer or a decimal string. */
 export const int64: Validator<number | string> = (value, path) => {
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
   if (typeof value === 'string' && /^\d{1,19}$/.test(value) && BigInt(value) <= INT64_MAX) {
     return value;
   }
-  const expected = `a whole number from 0 to ${INT64_MAX}, above ${Number.MAX_SAFE_INTEGER} as digits in a string`;
+  const expected = `an integer from 0 to ${INT64_MAX} (as a string if above ${Number.MAX_SAFE_INTEGER})`;
   return reject(value, path, expected);
 };
 
-/** At most `max` entries. */
+/** Accepts an array of at most `max` valid entries. */
 export function arrayOf<T>(validate: Validator<T>, max: number): Validator<readonly T[]> {
   return (value, path) => {
-    if (!Array.isArray(value)) return reject(value, path, 'a list');
+    if (!Array.isArray(value)) return reject(value, path, 'an array');
     if (value.length > max) {
       throw new ProblemFileError(
-        `${formatPath(path)} has ${value.length} entries: wanted at most ${max}`,
+        `${formatPath(path)} has ${value.length} entries, expected at most ${max}`,
       );
     }
     for (let key = 0; key < value.length; key++) validate(value[key], { key, parent: path });
@@ -70,7 +70,7 @@ export function arrayOf<T>(validate: Validator<T>, max: number): Validator<reado
   };
 }
 
-/** Values by whatever keys there are. */
+/** Accepts an object with arbitrary keys and valid values. */
 export function recordOf<T>(validate: Validator<T>): Validator<Readonly<Record<string, T>>> {
   return (value, path) => {
     const object = asObject(value, path);
@@ -81,21 +81,21 @@ export function recordOf<T>(validate: Validator<T>): Validator<Readonly<Record<s
 
 type OptionalValidator<T> = Validator<T> & { readonly optional: true };
 
-/** For a field that may be left out. */
+/** Marks a field of {@link objectOf} as optional. */
 export function optional<T>(validate: Validator<T>): OptionalValidator<T> {
   return Object.assign((value: unknown, path: JsonPath) => validate(value, path), {
     optional: true as const,
   });
 }
 
-/** A reader of each field; of those that may be left out, one that says so. */
+/** A validator for each field of `T`. Optional fields must use {@link optional}. */
 type Fields<T> = {
   readonly [K in keyof T]-?: undefined extends T[K]
     ? OptionalValidator<Exclude<T[K], undefined>>
     : Validator<T[K]>;
 };
 
-/** An object with these fields and no others. */
+/** Accepts an object with the given fields and no others. */
 export function objectOf<T extends object>(fields: Fields<T>): Validator<T> {
   const known = new Map(Object.entries<Validator<unknown>>(fields));
   return (value, path) => {
@@ -104,7 +104,7 @@ export function objectOf<T extends object>(fields: Fields<T>): Validator<T> {
       if (known.has(key)) continue;
       const fieldNames = [...known.keys()].join(', ');
       throw new ProblemFileError(
-        `${formatPath({ key, parent: path })} is not known: wanted only ${fieldNames}`,
+        `${formatPath({ key, parent: path })} is an unknown field, expected one of: ${fieldNames}`,
       );
     }
     for (const [key, field] of known) {
@@ -124,13 +124,13 @@ function asObject(value: unknown, path: JsonPath): Readonly<Record<string, unkno
 }
 
 function reject(value: unknown, path: JsonPath, expected: string): never {
-  const where = path === undefined ? 'It' : formatPath(path);
-  throw new ProblemFileError(`${where} is ${formatValue(value)}: wanted ${expected}`);
+  const where = path === undefined ? 'The input' : formatPath(path);
+  throw new ProblemFileError(`${where} is ${formatValue(value)}, expected ${expected}`);
 }
 
-/** A value in a few characters: what kind of thing it is, where it holds others. */
+/** Describes a value briefly for an error message. */
 export function formatValue(value: unknown): string {
-  if (Array.isArray(value)) return 'a list';
+  if (Array.isArray(value)) return 'an array';
   if (typeof value === 'object' && value !== null) return 'an object';
   if (typeof value !== 'string') return String(value);
   return value.length <= VALUE_LENGTH_MAX

@@ -10,21 +10,21 @@ import type { TaskList, TaskOffset, TasksByRole } from '../../machines/model/tas
 import type { KeyValue } from '../../machines/model/topology.ts';
 import type { ProblemFile, ProblemGroup, ProblemMember } from './problem-file.ts';
 
-/** What a cell says beside the problem itself. */
+/** Information in a problem file that assignors do not use. */
 export type ProblemMetadata = Pick<ProblemFile, 'dump'> & {
   readonly epoch?: number;
   readonly assignmentEpoch?: number;
-  /** What a member is to have; undefined where that is not known. */
+  /** Returns a member's target assignment, or undefined if it is unknown. */
   readonly targetOf?: (memberId: string) => TasksByRole | undefined;
 };
 
 /**
- * A problem as a cell: one line of JSON with a line feed at its end, in pieces. A piece is about one member, and so takes
- * no longer to make than that member's heartbeat took to read: whoever has other things to do, does them between pieces.
+ * Serializes a problem as one newline-terminated line of JSON. It yields one chunk per member, so
+ * that the caller can avoid blocking the event loop.
  *
- * What an assignor leaves out is not written either: tasks and reports that the topology does not have, and positions below
- * zero, which no client can mean; an end below zero is written as zero, which is as near to any position. So an assignor
- * answers what is read back as it answers the problem.
+ * Data that assignors ignore is omitted: tasks and offsets outside the topology, and negative
+ * offsets. A negative end offset is written as zero, which gives the same lag. Replaying the file
+ * therefore produces the same assignment.
  */
 export function* serializeProblem(
   problem: AssignmentRequest & { readonly members: Iterable<AssignmentMember> },
@@ -44,7 +44,7 @@ export function* serializeProblem(
   yield ']}\n';
 }
 
-/** As {@link serializeProblem}, from a group as it is: with what is installed, and each member looked up when its turn comes. */
+/** Like {@link serializeProblem}, for a live group. Includes its epochs and target assignment. */
 export function serializeGroupProblem(
   problem: GroupProblem,
   { dump }: Pick<ProblemFile, 'dump'>,
@@ -61,15 +61,14 @@ export function serializeGroupProblem(
   });
 }
 
-/** All pieces together; for problems that are small, and where nothing else waits. */
+/** Serializes a problem synchronously. Use this only where blocking is acceptable. */
 export function stringifyProblem(problem: AssignmentProblem, metadata?: ProblemMetadata): string {
   return [...serializeProblem(problem, metadata)].join('');
 }
 
-/** So many characters are put together before everybody else has their turn. */
 const YIELD_AFTER_CHARS = 16 * 1_024;
 
-/** The pieces as one text; the event loop turns meanwhile. */
+/** Concatenates the chunks, yielding to the event loop periodically. */
 export async function joinChunks(chunks: Iterable<string>): Promise<string> {
   const collected: string[] = [];
   let length = 0;
@@ -83,7 +82,7 @@ export async function joinChunks(chunks: Iterable<string>): Promise<string> {
   return collected.join('');
 }
 
-/** A value for JSON, which leaves out what is undefined. */
+/** Allows undefined fields, which `JSON.stringify` omits. */
 type WithUndefined<T> = { readonly [K in keyof T]: T[K] | undefined };
 
 function buildHeader(
@@ -110,8 +109,8 @@ function buildHeader(
 type TaskCounts = ReadonlyMap<string, number>;
 
 /**
- * A {@link ProblemMember}. Its text is put together here: an object with partitions for keys would take memory for all the
- * partitions below them.
+ * Serializes a {@link ProblemMember}. The text is built directly, because V8 would store an object
+ * keyed by partition as an array with a slot for every lower partition.
  */
 function memberText(
   member: AssignmentMember,
@@ -129,8 +128,8 @@ function memberText(
     active: tasksText(member.active, counts),
     standby: tasksText(member.standby, counts),
     warmup: tasksText(member.warmup, counts),
-    offsets: reportsText(member.taskOffsets, counts, 'leftOut'),
-    endOffsets: reportsText(member.taskEndOffsets, counts, 'asZero'),
+    offsets: reportsText(member.taskOffsets, counts, 'omit'),
+    endOffsets: reportsText(member.taskEndOffsets, counts, 'clamp'),
     target:
       target &&
       objectText([
@@ -143,7 +142,7 @@ function memberText(
 
 type Field = readonly [key: string, text: string | undefined];
 
-/** An object of fields that are text already; undefined when it would be empty. */
+/** Builds a JSON object from serialized values, or returns undefined if it would be empty. */
 function objectText(fields: readonly Field[]): string | undefined {
   const written = fields
     .filter(([, text]) => text !== undefined)
@@ -151,7 +150,7 @@ function objectText(fields: readonly Field[]): string | undefined {
   return written.length === 0 ? undefined : `{${written.join(',')}}`;
 }
 
-/** By key; of one key twice the first counts. */
+/** Sorts tags by key. If a key is repeated, its first value wins. */
 function tagFields(tags: readonly KeyValue[]): Field[] {
   return tags
     .filter(({ key }, index) => tags.findIndex((other) => other.key === key) === index)
@@ -168,17 +167,17 @@ function tasksText(list: TaskList, counts: TaskCounts): string | undefined {
   return objectText(fields);
 }
 
-/** @param negatives what becomes of a sum that is: an end may be one less than the position of an empty store. */
+/** @param negatives How to write negative sums, such as the end offset of an empty store. */
 function reportsText(
   reports: readonly TaskOffset[],
   counts: TaskCounts,
-  negatives: 'leftOut' | 'asZero',
+  negatives: 'omit' | 'clamp',
 ): string | undefined {
   const bySubtopology = new Map<string, TaskOffset[]>();
   for (const report of reports) {
     const { subtopologyId, partition, offset } = report;
     if (partition < 0 || partition >= (counts.get(subtopologyId) ?? 0)) continue;
-    if (offset < 0n && negatives === 'leftOut') continue;
+    if (offset < 0n && negatives === 'omit') continue;
     const known = bySubtopology.get(subtopologyId);
     if (known === undefined) bySubtopology.set(subtopologyId, [report]);
     else known.push(report);

@@ -36,11 +36,11 @@ function errorMessageOf(work: () => unknown): string {
 }
 
 describe('editProblem()', () => {
-  it('leaves a cell as it is when nothing is to be changed', () => {
+  it('returns an equal problem when there are no edits', () => {
     expect(editProblem(PROBLEM, {})).to.deep.equal(PROBLEM);
   });
 
-  it('changes the question', () => {
+  it('changes the assignor and its settings', () => {
     const edited = editProblem(PROBLEM, {
       assignor: 'balanced',
       standbys: 2,
@@ -59,7 +59,7 @@ describe('editProblem()', () => {
     });
   });
 
-  it('takes members and processes away, and says who left', () => {
+  it('removes members and processes, and lists the members as departed', () => {
     const edited = editProblem(PROBLEM, { removeMembers: ['a'], removeProcesses: ['q'] });
     expect(edited.members).to.deep.equal([]);
     expect(edited.departed).to.deep.equal([
@@ -74,7 +74,7 @@ describe('editProblem()', () => {
     ]);
   });
 
-  it('adds members under new names, or to a process, whose tags they share if they bring none', () => {
+  it('adds members, generating missing ids and inheriting the tags of their process', () => {
     const edited = editProblem(PROBLEM, {
       addMembers: [
         {},
@@ -95,7 +95,7 @@ describe('editProblem()', () => {
     ]);
   });
 
-  it('replaces a member: it goes before its successor comes', () => {
+  it('applies removals before additions, so that a member can be replaced', () => {
     const edited = editProblem(PROBLEM, {
       removeMembers: ['b'],
       addMembers: [{ id: 'b', process: 'r' }],
@@ -103,7 +103,7 @@ describe('editProblem()', () => {
     expect(edited.members.at(-1)).to.deep.equal({ id: 'b', process: 'r' });
   });
 
-  it('takes what is held and reported of tasks that go, with them', () => {
+  it('drops the assignments and offsets of removed tasks', () => {
     const edited = editProblem(PROBLEM, { tasks: [{ id: '0', tasks: 3 }] });
     expect(edited.topology[0]).to.deep.equal({ id: '0', tasks: 3, stateful: true });
     expect(edited.members[0]).to.deep.equal({
@@ -118,7 +118,7 @@ describe('editProblem()', () => {
     expect(editProblem(PROBLEM, { tasks: [{ id: '1', tasks: 9 }] }).topology[1]?.tasks).to.equal(9);
   });
 
-  it('refuses what is not there, who is there already, and what makes no cell', () => {
+  it('rejects unknown ids, duplicate members and invalid values', () => {
     const messages = [
       { removeMembers: ['x'] },
       { removeProcesses: ['x'] },
@@ -128,12 +128,12 @@ describe('editProblem()', () => {
       { lag: 'ten' },
     ].map((edits) => errorMessageOf(() => editProblem(PROBLEM, edits)));
     expect(messages).to.deep.equal([
-      'Cannot remove: the problem has no member "x"',
-      'Cannot remove: the problem has no process "x"',
-      'Cannot add member "a": the problem has it already',
+      'Cannot remove member "x": it is not in the problem',
+      'Cannot remove process "x": it is not in the problem',
+      'Cannot add member "a": it is already in the problem',
       'Cannot change tasks: the problem has no subtopology "x"',
-      'configs.numStandbyReplicas is -1: wanted a whole number from 0 to 100',
-      'configs.acceptableRecoveryLag is "ten": wanted a whole number from 0 to 9223372036854775807, above 9007199254740991 as digits in a string',
+      'configs.numStandbyReplicas is -1, expected an integer from 0 to 100',
+      'configs.acceptableRecoveryLag is "ten", expected an integer from 0 to 9223372036854775807 (as a string if above 9007199254740991)',
     ]);
   });
 });

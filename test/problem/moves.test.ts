@@ -20,7 +20,7 @@ const member = (id: string, active: object, standby: object = {}) => ({
   standby: standby as Record<string, number[]>,
 });
 
-/** Members a, b and so on, with these tasks. */
+/** Builds a result that gives these tasks to members a, b and c, in that order. */
 function resultOf(tasksOf: readonly { readonly active: TaskList; readonly standby: TaskList }[]) {
   return {
     memberIds: tasksOf.map((_, index) => 'abc'.charAt(index)),
@@ -28,8 +28,8 @@ function resultOf(tasksOf: readonly { readonly active: TaskList; readonly standb
   };
 }
 
-describe('movesOf()', () => {
-  it('names what leaves whom and comes to whom, in the order of tasks', () => {
+describe('findMoves()', () => {
+  it('lists the old and new owner of each moved task, in task order', () => {
     const file: ProblemFile = {
       cell: 'c',
       topology,
@@ -53,7 +53,7 @@ describe('movesOf()', () => {
     ]);
   });
 
-  it('says why nobody is to have a task, if it can be said', () => {
+  it('gives the reason for a dropped replica when it is known', () => {
     const file: ProblemFile = {
       cell: 'c',
       configs: { numStandbyReplicas: 1 },
@@ -86,7 +86,7 @@ describe('movesOf()', () => {
     ]);
   });
 
-  it('says of a standby that nobody is to have whether any could', () => {
+  it('distinguishes the reasons for dropping a standby', () => {
     const problemWith = (numStandbyReplicas: number, ...removed: string[]): ProblemFile => {
       const all = [
         { ...member('a', { '10': [0, 1] }), process: 'p' },
@@ -119,11 +119,11 @@ describe('movesOf()', () => {
       ['10_1', 'c', 'enoughCopies'],
       ['3_0', 'c', 'stateless'],
     ]);
-    // A process could have it: whoever assigned left it out.
+    // A process was available but the assignor did not use it, so the reason is unknown.
     expect(dropped(problemWith(1))[1]).to.deep.equal(['10_1', 'c', null]);
   });
 
-  it('says what the target kept with the problem has already', () => {
+  it('marks moves that the saved target assignment already includes', () => {
     const file: ProblemFile = {
       cell: 'c',
       topology,
@@ -149,7 +149,7 @@ describe('movesOf()', () => {
     ]);
   });
 
-  it('lets who left give last, and says what of it nobody is to have', () => {
+  it('reports the moved and dropped tasks of departed members', () => {
     const file: ProblemFile = {
       cell: 'c',
       topology,
@@ -174,7 +174,7 @@ describe('movesOf()', () => {
     ]);
   });
 
-  it('turns what is held into the result, whatever is held', () => {
+  it('returns moves that transform the current assignment into the result', () => {
     for (let seed = 0; seed < 60; seed++) {
       forEachState(seed, 'small', (scenario) => {
         const { problem } = scenario;

@@ -21,7 +21,7 @@ describe('ProblemFolder', () => {
       await work(folder, new ProblemFolder({ folder, log, limits: bounds }));
     });
 
-  it('writes a file whole, under a name that every file system takes', () =>
+  it('writes a complete file with a portable name', () =>
     inFolder(async (folder, problems) => {
       const file = problems.save('a/b:ü-broken', 0, ['x'.repeat(100_000), 'ü\n']);
       expect(file).to.equal(join(folder, '19700101T000000000Z-1-a_b__-broken.json'));
@@ -31,7 +31,7 @@ describe('ProblemFolder', () => {
       expect(log.told).to.deep.equal([]);
     }));
 
-  it('lets the oldest files go when there are too many, and leaves files of others alone', () =>
+  it('deletes the oldest files above the count limit, and ignores unrelated files', () =>
     inFolder(
       async (folder, problems) => {
         await mkdir(folder);
@@ -50,7 +50,7 @@ describe('ProblemFolder', () => {
       { filesMax: 2 },
     ));
 
-  it('lets the oldest files go when they take too much', () =>
+  it('deletes the oldest files above the size limit', () =>
     inFolder(
       async (folder, problems) => {
         for (const [second, bytes] of [60, 30, 50].entries()) {
@@ -65,7 +65,7 @@ describe('ProblemFolder', () => {
       { bytesMax: 100 },
     ));
 
-  it('gives a file up that alone takes too much, with a warning, and keeps what is there', () =>
+  it('discards an oversized file with a warning, and keeps existing files', () =>
     inFolder(
       async (folder, problems) => {
         problems.save('small', 0, ['x']);
@@ -77,7 +77,7 @@ describe('ProblemFolder', () => {
       { bytesMax: 100 },
     ));
 
-  it('only warns when it cannot write, or when the text cannot be made', () =>
+  it('logs a warning instead of throwing when a file cannot be written', () =>
     inFolder(async (folder, problems) => {
       await writeFile(folder, 'a file is in the way');
       problems.save('g', 0, ['{}']);
@@ -93,7 +93,7 @@ describe('ProblemFolder', () => {
       expect(log.texts('warn')).to.deep.equal(Array(2).fill('Problem file could not be written'));
     }));
 
-  it('takes no more than may wait, and takes more when those are written', () =>
+  it('rejects files while the write queue is full', () =>
     inFolder(
       async (_, problems) => {
         const trySave = () => problems.save('g', 0, ['{}']) !== undefined;
@@ -105,7 +105,7 @@ describe('ProblemFolder', () => {
       { waitingMax: 2 },
     ));
 
-  it('lets the event loop turn between parts', () =>
+  it('yields to the event loop between writes', () =>
     inFolder(async (_, problems) => {
       let ticks = 0;
       const ticksSeen: number[] = [];

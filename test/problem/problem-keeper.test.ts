@@ -25,7 +25,7 @@ import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const LONG_DEADLINE = { deadlineMs: 15_000 };
 
-/** A group of two members at which the faulty thread does something wrong. */
+/** A group of two members. The task count selects the fault that the test thread injects. */
 function faultyProblem(taskCount: number, groupId = 'orders') {
   return assignmentProblem({
     groupId,
@@ -38,7 +38,7 @@ function faultyProblem(taskCount: number, groupId = 'orders') {
   });
 }
 
-describe('ProblemKeeper', () => {
+describe('FailureRecorder', () => {
   let pool: AssignorPool;
   let log: RecordingLogger;
   let clock: ManualClock;
@@ -64,7 +64,7 @@ describe('ProblemKeeper', () => {
       await work(folder, new ProblemFolder({ folder, log }));
     });
 
-  it('keeps a problem whose result was broken, logs rule and file, and tells both to the journal', () =>
+  it('saves the problem of an invalid assignment, and names the file in the log and the error', () =>
     inFolder(async (folder, problems) => {
       const problem = faultyProblem(FAULT.break);
       const request = {
@@ -75,7 +75,7 @@ describe('ProblemKeeper', () => {
         ]),
       };
       const thrown = await rejectionOf(newRecorder(problems).assign(request, LONG_DEADLINE));
-      const reason = 'Assignment of group "orders" refused: H1: on purpose';
+      const reason = 'Invalid assignment for group "orders": H1: on purpose';
       const [name = ''] = await problems.idle().then(() => readdir(folder));
       const file = join(folder, name);
       expect(thrown).to.include({
@@ -95,18 +95,18 @@ describe('ProblemKeeper', () => {
           text: 'Assignment failed',
         },
       ]);
-      const cell = parseProblemFile(await readFile(file, 'utf8'));
-      expect(cell.group).to.deep.equal({
+      const saved = parseProblemFile(await readFile(file, 'utf8'));
+      expect(saved.group).to.deep.equal({
         id: 'orders',
         epoch: 7,
         assignmentEpoch: 6,
         topologyEpoch: 1,
       });
-      expect(cell.members.map(({ target }) => target)).to.deep.equal([
+      expect(saved.members.map(({ target }) => target)).to.deep.equal([
         undefined,
         { active: { '0': [0] } },
       ]);
-      expect(cell.dump).to.include({
+      expect(saved.dump).to.include({
         why: 'broken',
         detail: reason,
         at: new Date(clock.nowMs()).toISOString(),
@@ -118,7 +118,7 @@ describe('ProblemKeeper', () => {
     ['crashed', FAULT.exit, 15_000],
     ['deadline', FAULT.hang, 100],
   ] as const) {
-    it(`keeps a problem that can be replayed: ${fault}`, () =>
+    it(`saves a problem that can be replayed: ${fault}`, () =>
       inFolder(async (folder, problems) => {
         const problem = faultyProblem(taskCount);
         const run = assign(newRecorder(problems), problem, { deadlineMs });
@@ -133,7 +133,7 @@ describe('ProblemKeeper', () => {
       }));
   }
 
-  it('keeps nothing where nothing is wrong with the assignor', () =>
+  it('saves nothing when the assignor is not at fault', () =>
     inFolder(async (folder, problems) => {
       const emptyGroup = { ...faultyProblem(2), members: [] };
       expect(
@@ -151,7 +151,7 @@ describe('ProblemKeeper', () => {
       expect(log.lines).to.deep.equal([]);
     }));
 
-  it('keeps one problem of a group and fault in ten minutes, and names that one again', () =>
+  it('saves one file per group and fault in ten minutes, and refers to it on repeats', () =>
     inFolder(async (folder, problems) => {
       const recorder = newRecorder(problems);
       const messageOf = async (groupId: string) => {
@@ -164,7 +164,7 @@ describe('ProblemKeeper', () => {
       const first = await messageOf('a');
       expect(first).to.match(/; the problem is in .*-1-a-broken\.json$/);
       expect(await messageOf('a')).to.equal(
-        first.replace('the problem is', 'an earlier problem like it is'),
+        first.replace('the problem is', 'a similar earlier problem is'),
       );
       expect(await messageOf('b')).to.match(/; the problem is in .*-2-b-broken\.json$/);
       await clock.pass(600_000);
@@ -177,8 +177,8 @@ describe('ProblemKeeper', () => {
       ]);
     }));
 
-  it('only logs where there is no folder, or no room', async () => {
-    const message = 'Assignment of group "orders" refused: H1: on purpose';
+  it('only logs when there is no folder or the write queue is full', async () => {
+    const message = 'Invalid assignment for group "orders": H1: on purpose';
     const problem = faultyProblem(FAULT.break);
     expect(await rejectionOf(assign(newRecorder(undefined), problem, LONG_DEADLINE))).to.include({
       message,
@@ -190,17 +190,17 @@ describe('ProblemKeeper', () => {
     expect(log.texts('error')).to.deep.equal(['Assignment failed', 'Assignment failed']);
   });
 
-  it("keeps what an assignor of the user's own failed at, and passes the result on", () =>
+  it('saves the problem when a custom assignor fails, and returns the fallback result', () =>
     inFolder(async (folder, problems) => {
-      const problem = { ...faultyProblem(2), assignor: 'own' };
+      const problem = { ...faultyProblem(2), assignor: 'custom' };
       const fallbackFor = (fault: ModuleFaultName): AssignorFallback => ({
         assignor: 'sticky',
-        insteadOf: 'own',
+        insteadOf: 'custom',
         fault,
         reason: 'Why',
       });
       const result = await pool.assign(toGroupProblem(faultyProblem(2)), LONG_DEADLINE);
-      const request = async (fault: ModuleFaultName) => {
+      const assignWithFault = async (fault: ModuleFaultName) => {
         const assignor = {
           assign: async () => ({ ...result, fallback: fallbackFor(fault) }),
           prepare() {},
@@ -215,9 +215,9 @@ describe('ProblemKeeper', () => {
         return recorder.assign(toGroupProblem(problem), LONG_DEADLINE);
       };
       for (const fault of ['busy', 'resting', 'load'] as const) {
-        expect((await request(fault)).fallback).to.deep.equal(fallbackFor(fault));
+        expect((await assignWithFault(fault)).fallback).to.deep.equal(fallbackFor(fault));
       }
-      const { fallback, ...rest } = await request('invalid');
+      const { fallback, ...rest } = await assignWithFault('invalid');
       await problems.idle();
       const file = join(folder, (await readdir(folder))[0] ?? '');
       expect(fallback).to.deep.equal({
@@ -225,10 +225,10 @@ describe('ProblemKeeper', () => {
         reason: `Why; the problem is in ${file}`,
       });
       expect(Object.entries(rest)).to.deep.equal(Object.entries(result));
-      const fields = { groupId: 'orders', assignor: 'own', fault: 'invalid', reason: 'Why', file };
+      const fields = { groupId: 'orders', assignor: 'custom', fault: 'invalid', reason: 'Why', file };
       expect(log.lines).to.deep.equal([
-        { level: 'info', fields, text: 'Problem kept of an assignor module that failed' },
+        { level: 'info', fields, text: 'Saved the problem for an assignor module that failed' },
       ]);
-      expect(parseProblemFile(await readFile(file, 'utf8'))).to.include({ assignor: 'own' });
+      expect(parseProblemFile(await readFile(file, 'utf8'))).to.include({ assignor: 'custom' });
     }));
 });

@@ -41,8 +41,8 @@ const problem = assignmentProblem({
   placeAsKafka: true,
 });
 
-describe('cellText()', () => {
-  it('says what an assignor looks at and where it is from, in one line', () => {
+describe('stringifyProblem()', () => {
+  it('writes the assignor input and its metadata on one line', () => {
     const text = stringifyProblem(problem, {
       epoch: 7,
       assignmentEpoch: 6,
@@ -84,26 +84,26 @@ describe('cellText()', () => {
     });
   });
 
-  it('comes in pieces of one member each', () => {
+  it('yields one chunk per member', () => {
     const chunks = [...serializeProblem(problem)];
     expect(chunks.length).to.equal(4);
     expect(chunks[2]).to.match(/^,\{"id":"b",.*\}$/);
   });
 
   for (const shape of ['small', 'large'] as const) {
-    it(`is read back as a problem that is answered alike and written alike: ${shape} groups`, () => {
+    it(`round-trips to the same assignment and the same text: ${shape} groups`, () => {
       for (const seed of seeds(shape === 'small' ? 20 : 1)) {
         const scenario = new AssignmentScenario(seed, shape);
         for (let change = 0; change < 4; change++) {
           const result = assignDirectly(scenario.problem);
-          // As the coordinator's snapshots have them.
+          // The coordinator sorts subtopologies by id.
           const subtopologies = scenario.problem.subtopologies.toSorted((a, b) =>
             byCodeUnits(a.subtopologyId, b.subtopologyId),
           );
           const input = { ...scenario.problem, subtopologies };
           for (const assignor of ['sticky', 'balanced', 'highly_available', 'kafka']) {
             const isKafka = assignor === 'kafka';
-            // Where Kafka's way is taken, no member is stale to an assignor.
+            // With placeAsKafka, the assignor never sees stale members.
             const currentMembers = input.members.map((member) => ({ ...member, topologyEpoch: 1 }));
             const variant = {
               ...input,
@@ -124,7 +124,7 @@ describe('cellText()', () => {
     });
   }
 
-  it('is answered alike whatever clients report', () => {
+  it('round-trips to the same assignment for arbitrary reported offsets', () => {
     const sum = fc.constantFrom(-(2n ** 63n), -1n, 0n, 1n, 9_999n, 2n ** 63n - 1n);
     const report = fc.record({
       subtopologyId: fc.constantFrom('0', '1', 'gone'),

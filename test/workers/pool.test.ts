@@ -10,7 +10,7 @@ import {
 import { AssignmentScenario } from '../support/assignors/assignment-scenario.ts';
 import { FAULT } from '../support/assignors/faulty-thread.ts';
 
-/** Long enough for any machine, short enough to fail a test. */
+/** Long enough for a slow machine, but shorter than the test timeout. */
 const LONG_DEADLINE = { deadlineMs: 15_000 };
 
 describe('AssignorPool', () => {
@@ -38,7 +38,7 @@ describe('AssignorPool', () => {
     warnings.length = 0;
   });
 
-  it('gives what a direct run gives, many at a time, on buffers used before (P8)', async () => {
+  it('matches a direct run when runs are concurrent and reuse buffers (P8)', async () => {
     const pool = start({ threads: 2, queueMax: 100 });
     const problems = Array.from({ length: 50 }, (_, seed) => {
       const scenario = new AssignmentScenario(seed, 'small');
@@ -61,7 +61,7 @@ describe('AssignorPool', () => {
     expect(await errorOf(assign(pool, problem, LONG_DEADLINE))).to.equal('noProcess');
   });
 
-  it('gives up at the deadline, ends the thread and goes on with another (OFF-6)', async () => {
+  it('rejects at the deadline and replaces the thread (OFF-6)', async () => {
     const pool = start({ faulty: true });
     expect(await errorOf(assign(pool, taskProblem(FAULT.hang), { deadlineMs: 100 }))).to.equal(
       'deadline',
@@ -71,7 +71,7 @@ describe('AssignorPool', () => {
     );
   });
 
-  it('gives up a run that waits behind another until its deadline', async () => {
+  it('rejects a run whose deadline expires in the queue', async () => {
     const pool = start({ faulty: true });
     const hanging = errorOf(assign(pool, taskProblem(FAULT.hang), { deadlineMs: 400 }));
     const waiting = errorOf(assign(pool, taskProblem(2), { deadlineMs: 50 }));
@@ -82,7 +82,7 @@ describe('AssignorPool', () => {
     );
   });
 
-  it('tries a run once more when its thread ends under it, and no oftener', async () => {
+  it('retries a run exactly once when its thread exits', async () => {
     const pool = start({ faulty: true });
     const once = taskProblem(FAULT.exitOnce);
     expect(await assign(pool, once, LONG_DEADLINE)).to.deep.equal(assignDirectly(once));
@@ -91,22 +91,22 @@ describe('AssignorPool', () => {
       assignDirectly(taskProblem(2)),
     );
     expect(warnings).to.deep.equal(
-      Array(2).fill('Assignor thread ended under a run; trying it once more'),
+      Array(2).fill('Assignor thread exited during a run; retrying once'),
     );
   });
 
-  it('does not repeat a run that threw', async () => {
+  it('does not retry a run that threw', async () => {
     const pool = start({ faulty: true });
     expect(await errorOf(assign(pool, taskProblem(FAULT.throw), LONG_DEADLINE))).to.equal('failed');
     expect(warnings).to.deep.equal([]);
   });
 
-  it('hands out nothing that breaks an invariant (ASG-11)', async () => {
+  it('rejects a result that violates an invariant (ASG-11)', async () => {
     const pool = start({ faulty: true });
     expect(await errorOf(assign(pool, taskProblem(FAULT.break), LONG_DEADLINE))).to.equal('broken');
   });
 
-  it('refuses a run when too many wait', async () => {
+  it('rejects a run when the queue is full', async () => {
     const pool = start({ faulty: true, queueMax: 1 });
     const running = errorOf(assign(pool, taskProblem(FAULT.hang), { deadlineMs: 200 }));
     const waiting = assign(pool, taskProblem(2), LONG_DEADLINE);
@@ -115,7 +115,7 @@ describe('AssignorPool', () => {
     expect(await waiting).to.deep.equal(assignDirectly(taskProblem(2)));
   });
 
-  it('ends runs under way when it is closed, and refuses new ones', async () => {
+  it('rejects pending and new runs after it is closed', async () => {
     const pool = start({ faulty: true });
     const running = errorOf(assign(pool, taskProblem(FAULT.hang), LONG_DEADLINE));
     const waiting = errorOf(assign(pool, taskProblem(2), LONG_DEADLINE));
@@ -125,7 +125,7 @@ describe('AssignorPool', () => {
     expect(await errorOf(assign(pool, taskProblem(2), LONG_DEADLINE))).to.equal('closed');
   });
 
-  it('looks back on a run after its result, and says nothing once it is closed', async () => {
+  it('analyzes a run after returning its result, unless the pool is closed', async () => {
     const pool = start();
     const { analysis } = await pool.assign(toGroupProblem(taskProblem(2)), LONG_DEADLINE);
     expect((await analysis)?.quality).to.deep.include({ tasks: 2, sharers: 1, moved: 0 });
@@ -135,7 +135,7 @@ describe('AssignorPool', () => {
     expect(warnings).to.deep.equal([]);
   });
 
-  it('uses sticky for a name it does not know, and says so once', async () => {
+  it('uses sticky for an unknown assignor, and warns once', async () => {
     const pool = start();
     const problem = { ...taskProblem(2), assignor: 'unheard_of' };
     for (let run = 0; run < 2; run++) {
@@ -146,14 +146,14 @@ describe('AssignorPool', () => {
     expect(warnings).to.deep.equal(['Unknown assignor']);
   });
 
-  it('says once per run that there are too few processes for the standbys (assignors 7)', async () => {
+  it('warns once per run when there are too few processes for the standbys', async () => {
     const pool = start();
     await assign(pool, { ...taskProblem(3), numStandbyReplicas: 1 }, LONG_DEADLINE);
-    expect(warnings).to.deep.equal(['Too few processes for the standby replicas asked for']);
+    expect(warnings).to.deep.equal(['Too few processes for the configured number of standby replicas']);
   });
 });
 
-/** One member and this many stateful tasks. */
+/** Builds a problem with one member and `taskCount` stateful tasks. */
 function taskProblem(taskCount: number) {
   return assignmentProblem({
     subtopologies: [{ subtopologyId: '0', taskCount, stateful: true }],
@@ -161,7 +161,7 @@ function taskProblem(taskCount: number) {
   });
 }
 
-/** What the run is rejected with. */
+/** Returns the error code with which the run rejects. */
 async function errorOf(run: Promise<unknown>): Promise<string> {
   try {
     await run;

@@ -1,26 +1,34 @@
 import { at, type Workspace } from '../buffer/layout.ts';
 
-/** Lists by task, as {@link Workspace} has them, with room for more at their ends. */
+/**
+ * The candidates of every task, in the layout of {@link Dense}. The per-candidate arrays may have
+ * unused capacity at the end.
+ */
 export type CandidateLists = Pick<
   Workspace,
   'candStart' | 'candDisk' | 'candMember' | 'candRole' | 'candCaughtUp'
 > & {
-  /** Offset sum, rounded above 2^53: -1 unknown, Infinity not started. The order of the list is the exact one. */
+  /**
+   * The offset sum, rounded above 2^53. It is -1 if unreported and Infinity if restoration has not
+   * started. The lists are ranked by the exact sums.
+   */
   readonly candOffset: Float64Array;
 };
 
-/** Room for candidates grows by a quarter, so that lists can be used again. */
+/**
+ * Capacities are rounded up in geometric steps, so that arrays can be reused after small changes.
+ */
 const CAPACITY_GROWTH = 1.25;
 const CAPACITY_MIN = 16;
 
-/** For how many candidates lists are made that are to hold so many. */
+/** Returns the capacity to allocate for `count` elements. */
 export function capacityFor(count: number): number {
   if (count === 0) return 0;
   const steps = Math.ceil(Math.log(count / CAPACITY_MIN) / Math.log(CAPACITY_GROWTH));
   return Math.max(count, Math.ceil(CAPACITY_MIN * CAPACITY_GROWTH ** Math.max(0, steps)));
 }
 
-/** Lists with nothing in them. */
+/** Allocates empty lists with capacity for `count` candidates in total. */
 export function allocateCandidateLists(taskCount: number, count: number): CandidateLists {
   const capacity = capacityFor(count);
   return {
@@ -33,7 +41,10 @@ export function allocateCandidateLists(taskCount: number, count: number): Candid
   };
 }
 
-/** Copies the lists of some tasks; the first one's start is known. */
+/**
+ * Copies the lists of tasks `fromTask` to `toTask` (exclusive) from `old` to `lists`. The caller
+ * must have set `lists.candStart[fromTask]`.
+ */
 export function copyLists(
   old: CandidateLists,
   lists: CandidateLists,
@@ -60,7 +71,10 @@ export function copyLists(
   lists.candCaughtUp.set(old.candCaughtUp.subarray(from, to), start);
 }
 
-/** Writes the new numbers of some members; -1 stays nobody. */
+/**
+ * Maps `count` member numbers through `renumbered` and writes them to `target`, beginning at
+ * `start`. The value -1 (no member) is preserved.
+ */
 export function renumber(
   members: Int32Array,
   target: Int32Array,

@@ -1,3 +1,8 @@
+/**
+ * Converts assignment problems into the typed arrays that the assignors use, and decodes the
+ * results. Tasks, members and processes are identified there by consecutive numbers.
+ */
+
 import {
   type AssignmentProblem,
   type AssignmentRequest,
@@ -20,34 +25,33 @@ import { EncodedGroup } from './encoded-group.ts';
 import { kafkaView, type ProblemView, defaultView } from './problem-view.ts';
 import type { BufferLease } from './kept-buffer.ts';
 
-/** A problem in numbers, and what it takes to read the result in words again. */
+/** A problem in a shared buffer, with the ids needed to decode its result. */
 export type EncodedProblem = BufferLease & {
   readonly numbering: TaskNumbering;
-  /** In the order of their numbers. */
+  /** Indexed by member number. */
   readonly memberIds: readonly string[];
   readonly installed: GroupResult['installed'];
-  /** In the order of their keys. */
+  /** The rack-aware tag keys, in the order used in the buffer. */
   readonly tags: readonly string[];
-  /** See {@link EncodedGroup.offsets}; left out where nobody asks for them. */
+  /** See {@link EncodedGroup.offsets}. Present only if requested. */
   readonly candOffset?: Float64Array;
 };
 
-/** How the assignor asked for looks at problems. */
+/** Returns the ordering and candidate rules of the requested assignor. */
 export function viewOf(request: AssignmentRequest): ProblemView {
   return ALGORITHMS[algorithmOf(request)] === 'kafka_sticky' ? kafkaView : defaultView;
 }
 
 /**
- * Writes a problem as dense arrays into one shared buffer, which the caller releases when no thread can touch it any
- * more. Everything that does not fit the topology is left out: tasks unknown or out of range, copies
- * and offsets of stateless tasks. Order of lists in the problem does not matter (section 8).
+ * Writes a problem into a shared buffer. The caller must release the buffer once no thread can
+ * access it.
  *
- * Candidates are sorted, and judged caught up or not, by their exact sums before those become doubles.
+ * Tasks outside the topology are omitted, and {@link defaultView} also omits the standbys and
+ * offsets of stateless tasks. The order of the input lists does not affect the output. Ranks and
+ * lags are computed from the exact int64 offset sums.
  *
- * @param group that follows the problem and has read all of it.
- * @param withOffsets whether the sums themselves are wanted, for an assignor that is not ours.
- *
- * Source: assignors 4, 9.1, 9.2.
+ * @param group Must have been updated to `problem` and have no unread members.
+ * @param withOffsets Whether to include the offset sums, which only custom assignors need.
  */
 export function writeProblem(
   group: EncodedGroup,
@@ -67,7 +71,7 @@ export function writeProblem(
   };
 }
 
-/** A problem that nothing is kept of. Refuses two members of one id. */
+/** Encodes a problem from scratch, without caching. Throws if two members have the same id. */
 export function encodeProblem(problem: AssignmentProblem, buffers: BufferPool): EncodedProblem {
   const groupProblem = toGroupProblem(problem);
   const group = new EncodedGroup(viewOf(problem));
@@ -76,7 +80,7 @@ export function encodeProblem(problem: AssignmentProblem, buffers: BufferPool): 
   return writeProblem(group, groupProblem, buffers, true);
 }
 
-/** Copies the result out of the buffer; afterwards nothing refers to it. Lists are made when they are read. */
+/** Copies the assignment out of the buffer. Each member's task lists are decoded on access. */
 export function readResult(encoded: EncodedProblem): GroupResult {
   const { dense, numbering, memberIds, installed } = encoded;
   const actives = { start: dense.activeStart.slice(), tasks: dense.activeTask.slice() };
@@ -95,9 +99,10 @@ export function readResult(encoded: EncodedProblem): GroupResult {
 }
 
 /**
- * As {@link readResult}, after the thread has looked back.
+ * Copies the quality metrics and move reasons out of the buffer, after a worker has analyzed the
+ * assignment.
  *
- * @param isByModule a user's own assignor placed the tasks.
+ * @param isByModule Whether a custom assignor placed the tasks.
  */
 export function readAnalysis(
   { dense, numbering, memberIds, tags }: EncodedProblem,
@@ -116,7 +121,7 @@ export function readAnalysis(
   };
 }
 
-/** The result for a problem that was given member by member, in that order. */
+/** Lists each member's tasks in the order of `problem.members`. */
 export function listResult(problem: AssignmentProblem, result: GroupResult): AssignmentResult {
   const targets = new Map(
     result.memberIds.map((memberId, index) => [memberId, result.targets.at(index)]),
@@ -130,7 +135,10 @@ export function listResult(problem: AssignmentProblem, result: GroupResult): Ass
   };
 }
 
-/** Kafka's own placement is that of its sticky; the other assignors are ours in both profiles. */
+/**
+ * Returns the index in {@link ALGORITHMS}, or that of `sticky` for an unknown name. Only `sticky`
+ * has a variant that reproduces Kafka's placement.
+ */
 function algorithmOf({ assignor, placeAsKafka }: AssignmentRequest): number {
   const name = placeAsKafka === true && assignor === 'sticky' ? 'kafka_sticky' : assignor;
   return Math.max(0, (ALGORITHMS as readonly string[]).indexOf(name));

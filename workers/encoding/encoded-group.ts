@@ -20,7 +20,7 @@ import { OrderedSet } from './ordered.ts';
 
 type EncodeRequest = AssignmentRequest & Pick<GroupProblem, 'assignToStaleMembers'>;
 
-/** Bytes of a group without anything, and of what it has, measured on a heap of thousands of groups. */
+/** Estimates of heap usage, measured with thousands of groups. */
 const GROUP_BYTES = 6_000;
 const MEMBER_BYTES = 1_500;
 const TASK_BYTES = 48;
@@ -29,13 +29,13 @@ const REPLICA_BYTES = 32;
 const NO_REPORTS: TaskReports = { taskOffsets: [], taskEndOffsets: [] };
 
 /**
- * A group's problem in numbers, kept from run to run and brought up to date by what changed in between: the group's maps tell
- * that at the cost of the changes alone. What every run writes anew are numbers only, one pass over tasks and one over
- * candidates.
+ * Encodes one group's assignment problem incrementally, from one run to the next.
  *
- * It follows from the problem it was last brought to, whatever came before.
+ * Call {@link update} with the new problem, {@link readMembers} until it returns true, and then
+ * {@link write}. Diffing the group's persistent maps finds the changed members, and only those are
+ * read again. Writing takes time linear in the number of tasks, members and candidates.
  *
- * Source: assignors 9.1 to 9.3.
+ * The output depends only on the latest problem, never on earlier ones.
  */
 export class EncodedGroup {
   readonly #view: ProblemView;
@@ -50,16 +50,16 @@ export class EncodedGroup {
   readonly #memberOrder: OrderedSet<MemberEntry>;
   readonly #processOrder: OrderedSet<ProcessEntry>;
   #unread: MemberEntry[] = [];
-  /** Those that may have to be written otherwise than last time. */
+  /** Members that were added, removed or invalidated since `#state` was last updated. */
   #changed = new Set<MemberEntry>();
   #state: StateByTask;
   readonly #buffer = new GroupBuffer();
-  /** The members as last written, with what was read of each. */
+  /** The members that `#state` reflects, and their tasks, by member number. */
   #indexedMembers: readonly MemberEntry[] = [];
   #memberTasks: MemberTasks[] = [];
-  /** Their targets; undefined: to be gathered. */
+  /** The cached value of {@link installed}, or undefined if it must be rebuilt. */
   #installed: readonly (TasksByRole | undefined)[] | undefined;
-  /** How many members have each topology epoch. */
+  /** The number of members at each topology epoch. */
   readonly #topologyEpochs = new Map<number, number>();
 
   constructor(view: ProblemView) {
@@ -69,17 +69,16 @@ export class EncodedGroup {
     this.#state = this.#newState();
   }
 
-  /** Whether it knows nobody yet. */
   get isEmpty(): boolean {
     return this.#entries.size === 0;
   }
 
-  /** The members of the last problem, in the order of their numbers. */
+  /** Member ids, indexed by member number. */
   get memberIds(): readonly string[] {
     return this.#memberOrder.ids;
   }
 
-  /** What each of these members has installed. */
+  /** Each member's current target assignment, indexed by member number. */
   get installed(): readonly (TasksByRole | undefined)[] {
     return this.#installed ?? [];
   }
@@ -88,7 +87,7 @@ export class EncodedGroup {
     return this.#numbers;
   }
 
-  /** About how many bytes it keeps, what only it holds on to of the group's maps not counted. */
+  /** Estimated memory usage, excluding the persistent maps that it references. */
   get bytes(): number {
     const replicas = this.#state.ownedCount + this.#state.candidateCount;
     return (
@@ -101,7 +100,10 @@ export class EncodedGroup {
     );
   }
 
-  /** Takes note of a problem. What members have is read by {@link readMembers}, before anything is written. */
+  /**
+   * Records the differences from the previous problem, and queues changed members for
+   * {@link readMembers}.
+   */
   update(problem: GroupProblem): void {
     const isSameTopology = this.#numbers.matches(problem.subtopologies);
     if (!isSameTopology) {
@@ -134,9 +136,10 @@ export class EncodedGroup {
   }
 
   /**
-   * Reads members that changed, until so many tasks and offsets are read.
+   * Converts the tasks and offsets of changed members to task numbers.
    *
-   * @returns whether all are.
+   * @param budget The approximate number of members and tasks to process in this call.
+   * @returns Whether all members have been read.
    */
   readMembers(budget = Infinity): boolean {
     let remaining = budget;
@@ -155,12 +158,17 @@ export class EncodedGroup {
     return this.#unread.length === 0;
   }
 
-  /** Does the larger half of {@link write} ahead of it. To be called when all is read. */
+  /**
+   * Performs the most expensive part of {@link write} in advance, so that the caller can yield in
+   * between. All members must have been read.
+   */
   updateIndex(): void {
     this.#updateState(this.#memberOrder.items);
   }
 
-  /** Writes the problem down, in a buffer that is the caller's until it releases it. To be called when all is read. */
+  /**
+   * Writes the problem to a buffer that the caller must release. All members must have been read.
+   */
   write(request: EncodeRequest, algorithm: number, buffers: BufferPool): BufferLease {
     const members = this.#memberOrder.items;
     const processes =
@@ -204,7 +212,7 @@ export class EncodedGroup {
     return written;
   }
 
-  /** See {@link StateByTask.offsets}; those of the problem written last. */
+  /** Returns the candidates' offset sums for the problem that was last written. */
   offsets(): Float64Array {
     return this.#state.offsets();
   }
@@ -331,7 +339,12 @@ export class EncodedGroup {
     this.#state.update(this.#memberTasks, changes, renumbered);
   }
 
-  /** Gives members their numbers; tells the new number by the old one, or that those who were there keep theirs. */
+  /**
+   * Assigns member numbers.
+   *
+   * @returns A mapping from old to new numbers (-1 for a removed member), or undefined if every
+   *   previous member keeps its number.
+   */
   #renumber(members: readonly MemberEntry[]): Int32Array | undefined {
     this.#installed = undefined;
     const before = this.#indexedMembers;
@@ -353,7 +366,7 @@ function tasksOf({ tasks }: MemberEntry): MemberTasks {
   return tasks;
 }
 
-/** Marks the members of another topology epoch, who get nothing new. */
+/** Marks the members with a stale topology epoch, which must not receive new tasks. */
 function markStaleMembers(
   { isStale: frozen }: Workspace,
   members: readonly MemberEntry[],

@@ -5,29 +5,31 @@ import { type EncodedProblem, viewOf, writeProblem } from './encode.ts';
 import { EncodedGroup } from './encoded-group.ts';
 import type { ProblemView } from './problem-view.ts';
 
-/** Bytes kept at most, of all groups together. */
+/** The default memory limit for the whole cache. */
 const BYTES_MAX = 128 << 20;
-/** Tasks and offsets read in one go; the event loop has its turn before the next ones. */
+/** The approximate number of tasks and offsets to read before yielding to the event loop. */
 const READ_BUDGET = 5_000;
-/** A group of so many members is written down in steps, too: each may have taken note of an epoch since. */
+/**
+ * Encoding a group of this size yields to the event loop even if the group is cached, because every
+ * member's epoch may have changed since the last run.
+ */
 const LARGE_GROUP_MEMBERS = 200;
 
 type CacheEntry = {
   readonly view: ProblemView;
   readonly group: EncodedGroup;
-  /** A run is being written down. */
   isEncoding: boolean;
-  /** Its group may be asked for again. */
+  /** False once the group is forgotten, so that a run in progress does not cache it again. */
   isCacheable: boolean;
-  /** As they were counted. */
+  /** The size that this entry currently contributes to the cache's total. */
   bytes: number;
 };
 
-/** Groups in numbers, each kept from run to run, those that have not been asked for the longest forgotten first. */
+/** An LRU cache of {@link EncodedGroup}s, bounded by estimated memory usage. */
 export class GroupCache {
   readonly #buffers: BufferPool;
   readonly #bytesMax: number;
-  /** The one asked for last comes last. */
+  /** Ordered from least to most recently used. */
   readonly #entries = new Map<string, CacheEntry>();
   #bytes = 0;
 
@@ -36,18 +38,19 @@ export class GroupCache {
     this.#bytesMax = bytesMax;
   }
 
-  /** The ids of the groups kept, the one asked for last at the end. */
+  /** The ids of the cached groups, from least to most recently used. */
   get groupIds(): readonly string[] {
     return [...this.#entries.keys()];
   }
 
   /**
-   * Writes a problem into a buffer of its own. The event loop has its turn before each step of a group that is new here,
-   * before the first and the last one of a large group, and where much has changed since the group was last asked for.
+   * Encodes a problem into a buffer that the caller must release. Yields to the event loop between
+   * steps if the group is new, large or has changed substantially.
    */
   async encode(problem: GroupProblem, { withOffsets = false } = {}): Promise<EncodedProblem> {
     const entry = this.#getOrCreate(problem);
-    // Two runs of one group under way at once, as after a roll-back: the second one starts from nothing.
+    // Two runs for one group can overlap, for example after a rollback. The second one encodes from
+    // scratch.
     const group = entry.isEncoding ? new EncodedGroup(entry.view) : entry.group;
     const isCached = group === entry.group;
     if (isCached) entry.isEncoding = true;
@@ -70,7 +73,7 @@ export class GroupCache {
     }
   }
 
-  /** Follows a problem without writing it down; reads no more than one go. */
+  /** Updates the cached group ahead of a run, reading at most {@link READ_BUDGET} items. */
   prepare(problem: GroupProblem): void {
     const entry = this.#getOrCreate(problem);
     if (entry.isEncoding) return;
@@ -79,7 +82,7 @@ export class GroupCache {
     this.#put(problem.groupId, entry);
   }
 
-  /** Keeps nothing of a group any more, nor of a run of it that is being written down. */
+  /** Removes a group, even if it is being encoded. */
   forget(groupId: string): void {
     const entry = this.#entries.get(groupId);
     if (entry !== undefined) entry.isCacheable = false;
@@ -103,7 +106,9 @@ export class GroupCache {
     return created;
   }
 
-  /** Keeps a group as the one asked for last, at the cost of others if need be. */
+  /**
+   * Marks a group as most recently used, then evicts groups until the cache is within its limit.
+   */
   #put(groupId: string, entry: CacheEntry): void {
     if (!entry.isCacheable) return;
     this.#evict(groupId);

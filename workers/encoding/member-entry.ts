@@ -2,20 +2,21 @@ import type { AssignableMember, TaskReports } from '../../machines/model/assignm
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { MemberTasks } from './member-tasks.ts';
 
-/** A member with what was read of it, which no run that finds it as the last one did reads again. */
+/** The encoder's cached state for one member. */
 export type MemberEntry = {
   readonly id: string;
   member: AssignableMember;
   reports: TaskReports;
-  /** Undefined: to be read. */
+  /** Undefined if the member has changed and must be read again. */
   tasks: MemberTasks | undefined;
   process: ProcessEntry;
-  /** As it was last written; -1 and undefined: not yet. */
+  /** The member's number as of the last index update, or -1 if it is not indexed. */
   number: number;
+  /** The value of `tasks` as of the last index update. */
   indexedTasks: MemberTasks | undefined;
-  /** The target installed. */
+  /** The member's current target assignment. */
   target: TasksByRole | undefined;
 };
 
-/** A process of the group, with how many members it has. */
+/** The encoder's cached state for one Kafka Streams process. */
 export type ProcessEntry = { readonly id: string; number: number; memberCount: number };

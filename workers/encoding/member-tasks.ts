@@ -4,23 +4,34 @@ import type { TaskOffset } from '../../machines/model/tasks.ts';
 import { at, CANDIDATE } from '../buffer/layout.ts';
 import type { TaskNumbers } from './task-numbers.ts';
 
-/** What one member has and may have state of, in task numbers; tasks that the topology does not have are left out. */
+/**
+ * One member's tasks as task numbers, excluding tasks that are not in the topology.
+ *
+ * A member is a *candidate* for a task if it may have the task's state: either it runs a replica,
+ * or it reports an offset for state on its disk.
+ */
 export type MemberTasks = {
   readonly active: readonly number[];
-  /** Tasks it is a candidate of, each once, those that it holds first; the lists below go with this one. */
+  /**
+   * The distinct tasks for which the member is a candidate, replicas first. `roles`, `sums` and
+   * `caughtUp` are parallel to this array.
+   */
   readonly tasks: readonly number[];
   readonly roles: readonly number[];
-  /** Offset sum, rounded above 2^53: -1 unknown, Infinity not started. */
+  /** Offset sums, rounded above 2^53: -1 if unreported, Infinity if restoration has not started. */
   readonly sums: readonly number[];
-  /** 1 = the lag is within the bound, judged by the exact sums. */
+  /** 1 if the exact lag is within `acceptable.recovery.lag`, otherwise 0. */
   readonly caughtUp: readonly number[];
-  /** By task, the sums that doubles do not tell apart. */
+  /** The exact sums, by task, of those that are too large for a double. */
   readonly exactSums: ReadonlyMap<number, bigint>;
-  /** How many of the tasks it holds; the others it only has on disk. */
+  /** The number of leading `tasks` that are replicas. The rest are only on disk. */
   readonly replicaCount: number;
 };
 
-/** What a member had and has, and its number before and after; undefined and -1: it was not there, or is no more. */
+/**
+ * A member's tasks and number before and after a change. They are undefined and -1 on the side
+ * where the member is absent.
+ */
 export type MemberChange = {
   readonly before: MemberTasks | undefined;
   readonly beforeNumber: number;
@@ -40,26 +51,26 @@ export const NO_MEMBER_TASKS: MemberTasks = {
   replicaCount: 0,
 };
 
-/** Reads members one after the other; what it remembers of one is forgotten at the next. */
+/** Converts members to {@link MemberTasks}, reusing its scratch arrays from call to call. */
 export class MemberReader {
   readonly #numbers: TaskNumbers;
   readonly #seenStamps: Int32Array;
   readonly #offsets: StampedSums;
   readonly #endOffsets: StampedSums;
-  /** Only what bears the present stamp counts, so that nothing has to be cleared between members. */
+  /** Incremented for each member. Entries with an older stamp are ignored instead of cleared. */
   #stamp = 0;
 
   constructor(numbers: TaskNumbers) {
     this.#numbers = numbers;
     this.#seenStamps = new Int32Array(numbers.count);
-    // No state is behind its own beginning; but the end of an empty store may be one less than its position.
+    // A negative position is invalid, but the end offset of an empty store can be negative.
     this.#offsets = new StampedSums(numbers, 0n);
     this.#endOffsets = new StampedSums(numbers, INT64_MIN);
   }
 
   /**
-   * A member is a candidate of the tasks it has as standby or warm-up, and of those it only reports an offset for; never
-   * of one it has as active.
+   * Reads a member for Headgate's assignors. It is a candidate for its standby and warm-up tasks
+   * and for tasks with a reported offset, but never for its own active tasks.
    */
   read(
     { assigned }: AssignableMember,
@@ -100,8 +111,9 @@ export class MemberReader {
   }
 
   /**
-   * As Kafka's sticky reads it: candidate is who has a standby, and whoever reports an offset, also of a task it runs
-   * itself; a warm-up counts only by its offset.
+   * Reads a member as Kafka's sticky assignor does. It is a candidate for its standby tasks and for
+   * every task with a reported offset, including its own active tasks. A warm-up task counts only
+   * if it has an offset.
    */
   readAsKafka({ assigned }: AssignableMember, { taskOffsets }: TaskReports): MemberTasks {
     const list = newCandidates();
@@ -122,7 +134,10 @@ export class MemberReader {
     return { active: actives, ...list, exactSums: list.exactSums ?? NO_EXACT_SUMS };
   }
 
-  /** What was read of a member, if some of its active tasks count as others': then it is a candidate of them. */
+  /**
+   * Makes the member a candidate for `tasks`: those of its active tasks that another member also
+   * claims and is considered to own.
+   */
   withLostClaims(
     memberTasks: MemberTasks,
     tasks: readonly number[],
@@ -189,7 +204,10 @@ function pushCandidate(
 
 const INT64_MIN = -(2n ** 63n);
 
-/** The offset sums one member reports, by task; what is less than the least there can be is no report. */
+/**
+ * One member's offset sums for stateful tasks, by task number. Sums below `minOffset` are treated
+ * as unreported.
+ */
 class StampedSums {
   readonly #numbers: TaskNumbers;
   readonly #minOffset: bigint;
@@ -209,7 +227,7 @@ class StampedSums {
     let range: ReturnType<TaskNumbers['rangeOf']>;
     let rangeId: string | undefined;
     for (const { subtopologyId, partition, offset } of reports) {
-      // Reports come by subtopology, as a rule.
+      // Reports are usually grouped by subtopology, so the previous lookup can be reused.
       if (subtopologyId !== rangeId) range = this.#numbers.rangeOf(subtopologyId);
       rangeId = subtopologyId;
       if (range === undefined || !range.stateful) continue;

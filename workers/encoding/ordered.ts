@@ -1,6 +1,6 @@
 import type { Identified, Order } from './problem-view.ts';
 
-/** Items in an order of their ids, which is found anew only when items have come or gone. */
+/** A set ordered by id. Additions and removals are buffered and applied on the next read. */
 export class OrderedSet<T extends Identified> {
   readonly #order: Order;
   #items: readonly T[] = [];
@@ -20,13 +20,13 @@ export class OrderedSet<T extends Identified> {
     if (!this.#added.delete(item)) this.#removed.add(item);
   }
 
-  /** An array that never changes. */
+  /** An immutable snapshot. The same array is returned until the set changes. */
   get items(): readonly T[] {
     this.#applyChanges();
     return this.#items;
   }
 
-  /** As {@link items}, their ids. */
+  /** The ids of {@link items}, in the same order. */
   get ids(): readonly string[] {
     this.#applyChanges();
     this.#ids ??= this.#items.map(({ id }) => id);

@@ -3,23 +3,28 @@ import { byCodeUnits } from '../../machines/model/ids.ts';
 import { computeIfAbsentOrder, hashMapOrder } from '../assignors/kafka-sticky/java-collections.ts';
 import type { MemberReader, MemberTasks } from './member-tasks.ts';
 
-/** Something with an id that is told from all others by it. */
 export type Identified = { readonly id: string };
 
-/** The items of `before` without those that are gone, and those that were added, in order. */
+/** Applies additions and removals to an ordered list, and returns a new ordered list. */
 export type Order = <T extends Identified>(
   before: readonly T[],
   added: readonly T[],
   removed: ReadonlySet<T>,
 ) => readonly T[];
 
-/** How an assignor looks at a problem: whom it takes of equals, and who may have state of a task. */
+/**
+ * The encoding rules that differ between assignors: the numbering of members and processes, which
+ * breaks ties, and which members are candidates for a task.
+ */
 export type ProblemView = {
-  /** Orders members for their numbers. */
+  /** The order in which members are numbered. */
   readonly order: Order;
-  /** Orders the members of one process; left out, they come in the order of their numbers. */
+  /** Orders the members of one process. The default is by member number. */
   readonly orderWithinProcess?: <T extends Identified>(items: readonly T[]) => readonly T[];
-  /** Orders processes for their numbers, from those of the members in their order; left out, they are ordered as members are. */
+  /**
+   * The order in which processes are numbered, given each member's process in member order. The
+   * default is {@link order}.
+   */
   readonly orderProcesses?: <T extends Identified>(memberProcesses: readonly T[]) => readonly T[];
   read(
     reader: MemberReader,
@@ -27,17 +32,20 @@ export type ProblemView = {
     reports: TaskReports,
     acceptableRecoveryLag: bigint,
   ): MemberTasks;
-  /** Of two members that claim one active task the first one has it, and the other is a candidate; else the last. */
+  /**
+   * Resolves an active task that several members claim. If true, the first member owns it and the
+   * others become candidates. If false, the last member owns it.
+   */
   readonly firstClaimWins: boolean;
-  /** What the sum "not started" is worth when candidates are ranked: the larger sum is the better. */
+  /**
+   * The offset sum by which to rank a candidate that has not started restoring. Higher is better.
+   */
   readonly notStartedScore: number;
 };
 
 /**
- * Everything by id; of equals the smaller number is taken everywhere, so the first id is preferred. "Not started" counts as
- * nothing.
- *
- * Source: assignors 4, section 7.
+ * The rules of Headgate's assignors. Members and processes are numbered by id, so ties go to the
+ * smallest id.
  */
 export const defaultView: ProblemView = {
   order: mergeById,
@@ -47,9 +55,9 @@ export const defaultView: ProblemView = {
 };
 
 /**
- * As the sticky assignor of Apache Kafka 4.4.0 looks at it. Members and processes come in the order of its hash maps. Where
- * two member ids fall into one bin Kafka has them in the order of another map, which depends on the group's past;
- * here they come by id.
+ * The rules of the sticky assignor in Apache Kafka 4.4.0, which visits members and processes in
+ * `HashMap` iteration order. For member ids in the same hash bucket, Kafka's order depends on the
+ * group's history; here they are sorted by id.
  */
 export const kafkaView: ProblemView = {
   order: (before, added, removed) =>
@@ -81,7 +89,7 @@ function mergeById<T extends Identified>(
   return merged;
 }
 
-/** The place of the first one whose id is not smaller. */
+/** Returns the first index at or after `from` whose id is not less than `id`. */
 function lowerBound(items: readonly Identified[], id: string, from: number): number {
   let low = from;
   let high = items.length;
@@ -93,7 +101,7 @@ function lowerBound(items: readonly Identified[], id: string, from: number): num
   return low;
 }
 
-/** The items as their ids are ordered, each id once. */
+/** Reorders items with a function that orders and deduplicates their ids. */
 function orderById<T extends Identified>(
   items: readonly T[],
   order: (ids: readonly string[]) => readonly string[],

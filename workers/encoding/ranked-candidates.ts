@@ -8,33 +8,32 @@ import {
 } from './candidate-lists.ts';
 import type { MemberChange, MemberTasks } from './member-tasks.ts';
 
-/** Longer lists than this are left to the library; an insertion sort would take its time. */
+/** Longer lists use `Array.prototype.sort`, because insertion sort is quadratic. */
 const INSERTION_SORT_MAX = 16;
 
 /**
- * The candidates of each task by rank: first those that hold the task now, then those that have it on disk; of these the
- * larger sum first, then the member with the smaller number. Sums that doubles do not tell apart are compared exactly.
- *
- * Source: assignors 4.
+ * The candidates of each task, best first. Members that run a replica precede members that only
+ * have state on disk. Within each class, the order is by descending exact offset sum and then by
+ * member number.
  */
 export class RankedCandidates {
   readonly #taskCount: number;
   readonly #notStartedScore: number;
   #lists: CandidateLists;
-  /** Lists of a time before, to be filled anew. */
+  /** The lists from before the last patch. The next patch reuses their memory. */
   #spare: CandidateLists | undefined;
   #members: readonly MemberTasks[] = [];
   #replicaCount = 0;
   #version = 0;
 
-  /** @param notStartedScore what the sum "not started" is worth. */
+  /** @param notStartedScore The offset sum to assume if restoration has not started. */
   constructor(taskCount: number, notStartedScore: number) {
     this.#taskCount = taskCount;
     this.#notStartedScore = notStartedScore;
     this.#lists = allocateCandidateLists(taskCount, 0);
   }
 
-  /** To be read until the next change. */
+  /** Valid until the next rebuild or patch. */
   get lists(): CandidateLists {
     return this.#lists;
   }
@@ -43,17 +42,16 @@ export class RankedCandidates {
     return at(this.#lists.candStart, this.#taskCount);
   }
 
-  /** How many of them hold the task, in whatever role. */
+  /** The number of candidates that run a replica, in any role. */
   get replicaCount(): number {
     return this.#replicaCount;
   }
 
-  /** Changes whenever a task may have other candidates. */
   get version(): number {
     return this.#version;
   }
 
-  /** Bytes that the lists take, those to be filled anew included. */
+  /** Memory usage, including the spare lists. */
   get bytes(): number {
     return [this.#lists, this.#spare]
       .filter((lists) => lists !== undefined)
@@ -61,7 +59,7 @@ export class RankedCandidates {
       .reduce((sum, { byteLength }) => sum + byteLength, 0);
   }
 
-  /** Makes all lists anew. */
+  /** Builds all lists from scratch. `members` is indexed by member number. */
   rebuild(members: readonly MemberTasks[]): void {
     this.#members = members;
     this.#version++;
@@ -76,6 +74,7 @@ export class RankedCandidates {
     if (count > 0) this.#rank(this.#lists);
   }
 
+  /** Groups the candidates by task with a counting sort, and ranks each task's list. */
   #rank({ candStart, candDisk }: CandidateLists): void {
     const members = this.#members;
     for (let m = 0; m < members.length; m++) {
@@ -103,7 +102,7 @@ export class RankedCandidates {
     }
   }
 
-  /** Copies the lists of the tasks that nothing changed about, as many at once as lie together, and makes the others anew. */
+  /** Rebuilds the lists of the tasks that `changes` affect, and copies the others in bulk. */
   patch(
     members: readonly MemberTasks[],
     changes: readonly MemberChange[],
@@ -148,7 +147,7 @@ export class RankedCandidates {
     this.#lists = lists;
   }
 
-  /** Lists to be filled, with anything in them. */
+  /** Returns lists with capacity for `count` candidates. They may contain stale data. */
   #nextLists(count: number): CandidateLists {
     const spare = this.#spare;
     this.#spare = undefined;
@@ -157,7 +156,7 @@ export class RankedCandidates {
       : allocateCandidateLists(this.#taskCount, count);
   }
 
-  /** Makes one list out of the old one without those that changed, and those that were added. */
+  /** Writes one task's list: its old candidates, minus the `changed` members, plus `added`. */
   #patchList(
     old: CandidateLists,
     lists: CandidateLists,
@@ -186,9 +185,11 @@ export class RankedCandidates {
     lists.candStart[task + 1] = start + candidates.length;
   }
 
-  // --- ranks ------------------------------------------------------------------------------------------------------
 
-  /** Puts a member's candidate in at its rank; the list begins at `start`, and ends before `next`. */
+  /**
+   * Inserts candidate `i` of member `m` into its task's list, which spans `start[task]` to
+   * `next[task]`. A short list is kept sorted; a long one is sorted afterwards.
+   */
   #insert(m: number, i: number, start: Int32Array, next: Int32Array): void {
     const { candMember, candOffset, candRole, candCaughtUp } = this.#lists;
     const { tasks, sums, roles, caughtUp } = this.#members[m] as MemberTasks;
@@ -211,7 +212,10 @@ export class RankedCandidates {
     candCaughtUp[index] = caughtUp[i] as number;
   }
 
-  /** Whether a member goes before the one at a place, whose number is smaller. */
+  /**
+   * Whether member `m` ranks above the candidate at `index`. That candidate has a smaller member
+   * number, so it wins ties.
+   */
   #outranks(m: number, task: number, sum: number, index: number): boolean {
     const { candMember, candOffset } = this.#lists;
     const score = this.#score(sum);

@@ -4,14 +4,14 @@ import type { MemberChange, MemberTasks } from './member-tasks.ts';
 import { RankedCandidates } from './ranked-candidates.ts';
 import { TasksByMember, previousNumbers } from './tasks-by-member.ts';
 
-/** What of a view bears on who is a candidate of what. */
+/** The rules that determine the owner and the candidates of a task. */
 export type StateRules = {
   readonly isStateful: (task: number) => boolean;
-  /** Of two members that claim one active task the first one has it, and the other is a candidate; else the last. */
+  /** See `ProblemView.firstClaimWins`. */
   readonly firstClaimWins: boolean;
-  /** What the sum "not started" is worth when candidates are ranked. */
+  /** See `ProblemView.notStartedScore`. */
   readonly notStartedScore: number;
-  /** What was read of a member, with the tasks as ones that it is a candidate of. */
+  /** Makes a member a candidate for `tasks`, which it claims but another member owns. */
   readonly withLostClaims: (
     memberTasks: MemberTasks,
     member: number,
@@ -19,27 +19,25 @@ export type StateRules = {
   ) => MemberTasks;
 };
 
-/** More changes than this share of all state, and making everything anew is faster. */
+/** Rebuilding is faster than patching once more than this fraction of the index has changed. */
 const PATCH_FRACTION_MAX = 1 / 8;
 
 /**
- * Who has which task as active, and who else may have state of it: by task, and by member.
+ * An index of where each task's state is: its active owner and its ranked candidates, plus the
+ * inverse lists by member.
  *
- * Few changes are put into what is there, at the cost of copying numbers; what comes of it does not depend on the way.
- *
- * Source: assignors 4.
+ * Small changes are patched in and large ones trigger a rebuild. Both give identical results.
  */
 export class StateByTask {
   readonly #rules: StateRules;
   readonly #prevActive: Int32Array;
   readonly #candidates: RankedCandidates;
   #members: readonly MemberTasks[] = [];
-  /** The same by member: actives, copies and what is on disk. */
   readonly #activesByMember: TasksByMember;
   readonly #replicasByMember: TasksByMember;
   readonly #onDiskByMember: TasksByMember;
   #ownedCount = 0;
-  /** Somebody claims an active task of another member. */
+  /** Whether several members claim the same active task. Only a rebuild can resolve that. */
   #hasDuplicateClaims = false;
   #activesVersion = 0;
 
@@ -59,7 +57,7 @@ export class StateByTask {
     );
   }
 
-  /** Tasks that somebody has as active. */
+  /** The number of tasks that have an active owner. */
   get ownedCount(): number {
     return this.#ownedCount;
   }
@@ -68,17 +66,14 @@ export class StateByTask {
     return this.#candidates.count;
   }
 
-  /** Changes whenever a task may be somebody else's. */
   get activesVersion(): number {
     return this.#activesVersion;
   }
 
-  /** Changes whenever a task may have other candidates. */
   get candidatesVersion(): number {
     return this.#candidates.version;
   }
 
-  /** Bytes that its lists take. */
   get bytes(): number {
     const lists = [
       this.#candidates,
@@ -89,18 +84,18 @@ export class StateByTask {
     return lists.reduce((sum, { bytes }) => sum + bytes, this.#prevActive.byteLength);
   }
 
-  /** Candidates that hold the task, in whatever role. */
+  /** The number of candidates that run a replica, in any role. */
   get replicaCount(): number {
     return this.#candidates.replicaCount;
   }
 
   /**
-   * Takes the members as they are now.
+   * Updates the index to the current members.
    *
-   * @param members by number.
-   * @param changes all there are since the last update.
-   * @param renumbered the number now by the number before, -1 for who is gone, in the same order; undefined: no number
-   *   is another one.
+   * @param members Every member's tasks, indexed by member number.
+   * @param changes All changes since the last update.
+   * @param renumbered Maps old member numbers to new ones (-1 if removed), or is undefined if none
+   *   changed. Patching requires that the members keep their relative order.
    */
   update(
     members: readonly MemberTasks[],
@@ -135,13 +130,11 @@ export class StateByTask {
     heldTask.fill(-1, this.#ownedCount);
   }
 
-  /** Where each member's list of actives is. */
   copyHeldLists({ heldStart, heldStateful }: Workspace): void {
     heldStart.set(this.#activesByMember.start);
     heldStateful.set(this.#activesByMember.stateful);
   }
 
-  /** Where each task's list of candidates is. */
   copyLists({ candStart, candDisk }: Workspace): void {
     candStart.set(this.#candidates.lists.candStart);
     candDisk.set(this.#candidates.lists.candDisk);
@@ -170,12 +163,11 @@ export class StateByTask {
     candTask.set(this.#onDiskByMember.tasks, replicaCount);
   }
 
-  /** The offset sums of all candidates, rounded above 2^53: -1 unknown, Infinity not started. The order of the lists is the exact one. */
+  /** Returns a copy of the candidates' offset sums; see {@link CandidateLists.candOffset}. */
   offsets(): Float64Array {
     return this.#candidates.lists.candOffset.slice(0, this.candidateCount);
   }
 
-  // --- everything anew --------------------------------------------------------------------------------------------
 
   #rebuild(): void {
     this.#activesVersion++;
@@ -208,7 +200,11 @@ export class StateByTask {
     });
   }
 
-  /** @returns what was read, where those whose claims do not count are candidates instead. */
+  /**
+   * Determines the owner of each active task.
+   *
+   * @returns `members`, with each losing claimant made a candidate for the contested task.
+   */
   #claimActives(members: readonly MemberTasks[]): readonly MemberTasks[] {
     const prevActive = this.#prevActive;
     const { firstClaimWins, withLostClaims } = this.#rules;
@@ -233,9 +229,8 @@ export class StateByTask {
     });
   }
 
-  // --- what changed -----------------------------------------------------------------------------------------------
 
-  /** @returns whether no active task is claimed twice; else everything has to be made anew. */
+  /** @returns False if an active task is claimed twice, in which case the caller must rebuild. */
   #patchActives(changes: readonly MemberChange[], renumbered: Int32Array | undefined): boolean {
     const prevActive = this.#prevActive;
     const isTouched =

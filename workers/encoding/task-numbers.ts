@@ -3,15 +3,15 @@ import type { TaskNumbering } from '../../machines/model/encoded-tasks.ts';
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import type { TaskList } from '../../machines/model/tasks.ts';
 
-/** The numbers of a subtopology's tasks: from `base` up to `end`. */
+/** The task numbers of one subtopology, from `base` to `end` (exclusive). */
 export type TaskRange = { readonly base: number; readonly end: number; readonly stateful: boolean };
 
-/** Numbers tasks by (subtopology id, partition), ids in code-unit order. */
+/** Numbers tasks consecutively by subtopology id, in UTF-16 code unit order, then by partition. */
 export class TaskNumbers implements TaskNumbering {
   readonly subtopologyIds: readonly string[];
   readonly base: Int32Array;
   readonly subtopologyOf: Int32Array;
-  /** By subtopology: 1 = has a changelog. */
+  /** 1 for each subtopology that has a changelog, otherwise 0. */
   readonly stateful: Uint8Array;
   readonly #ranges = new Map<string, TaskRange>();
 
@@ -38,12 +38,12 @@ export class TaskNumbers implements TaskNumbering {
     return this.subtopologyOf.length;
   }
 
-  /** Undefined: the topology has no such subtopology. */
+  /** Returns undefined for an unknown subtopology. */
   rangeOf(subtopologyId: string): TaskRange | undefined {
     return this.#ranges.get(subtopologyId);
   }
 
-  /** Whether these are the numbers of other subtopologies, too. */
+  /** Whether this numbering is still valid for `subtopologies`. */
   matches(subtopologies: readonly AssignmentSubtopology[]): boolean {
     if (subtopologies.length !== this.subtopologyIds.length) return false;
     return subtopologies.every(({ subtopologyId, taskCount, stateful }) => {
@@ -54,7 +54,7 @@ export class TaskNumbers implements TaskNumbering {
     });
   }
 
-  /** Visits the tasks of a list that the topology has; with `statefulOnly` only those with a changelog. */
+  /** Visits the number of each task in `list`, skipping tasks that are not in the topology. */
   forEachIn(list: TaskList, statefulOnly: boolean, visit: (task: number) => void): void {
     for (const { subtopologyId, partitions } of list) {
       const range = this.rangeOf(subtopologyId);

@@ -2,10 +2,10 @@ import { at } from '../buffer/layout.ts';
 import { capacityFor } from './candidate-lists.ts';
 import type { MemberChange, MemberTasks } from './member-tasks.ts';
 
-/** Which tasks of a member are meant, in any order. */
+/** Selects which of a member's tasks to index. The result need not be sorted. */
 type TaskSelector = (memberTasks: MemberTasks) => readonly number[];
 
-/** In memory of this thread alone. */
+/** An array that is not backed by shared memory. */
 type LocalInt32Array = Int32Array<ArrayBuffer>;
 
 type Lists = Pick<TasksByMember, 'start' | 'tasks' | 'stateful'>;
@@ -16,21 +16,16 @@ const NO_LISTS: Lists = {
   stateful: new Int32Array(0),
 };
 
-/**
- * Ascending lists of tasks, one for each member, one behind the other: what is also told by task, seen from the other
- * side. Kept from run to run: who did not change is copied with its neighbours.
- *
- * Source: assignors 9.1.
- */
+/** A sorted list of task numbers for each member, in compressed sparse row (CSR) form. */
 export class TasksByMember {
   readonly #selectTasks: TaskSelector;
   readonly #isStateful: (task: number) => boolean;
-  /** Member m has `tasks` from `start[m]` up to `start[m + 1]`. */
+  /** The list of member `m` spans `start[m]` to `start[m + 1]` (exclusive) in `tasks`. */
   start: LocalInt32Array = new Int32Array(1);
   tasks: LocalInt32Array = new Int32Array(0);
-  /** How many of a member's tasks are stateful. */
+  /** The number of stateful tasks in each member's list. */
   stateful: LocalInt32Array = new Int32Array(0);
-  /** The lists before the last patch, whose memory the next one takes. */
+  /** The lists from before the last patch. The next patch reuses their memory. */
   #spare = NO_LISTS;
 
   constructor(selectTasks: TaskSelector, isStateful: (task: number) => boolean) {
@@ -45,9 +40,9 @@ export class TasksByMember {
   }
 
   /**
-   * Makes all lists anew.
+   * Builds all lists from scratch.
    *
-   * @param forEach visits each task with a member that has it, tasks ascending; asked twice.
+   * @param forEach Visits every (task, member) pair in ascending task order. It is called twice.
    */
   rebuild(
     memberCount: number,
@@ -74,9 +69,9 @@ export class TasksByMember {
   }
 
   /**
-   * Takes what changed since the lists were made.
+   * Replaces the lists of changed members, and copies consecutive unchanged lists in bulk.
    *
-   * @param before see {@link previousNumbers}.
+   * @param before The result of {@link previousNumbers}.
    */
   patch(memberCount: number, changes: readonly MemberChange[], before: Int32Array): void {
     const lists = this.#changedLists(changes);
@@ -131,14 +126,17 @@ export class TasksByMember {
   }
 }
 
-/** So many numbers, any at first, in the memory of an array that nobody reads any more, where it has the size for them. */
+/**
+ * Returns an array of `length` elements, which may contain stale data. Reuses the given array's
+ * memory unless it is too small or much too large.
+ */
 function reuseOrAllocate({ buffer }: LocalInt32Array, length: number): LocalInt32Array {
   const capacity = capacityFor(length);
   const fits = buffer.byteLength >= 4 * length && buffer.byteLength <= 4 * 2 * capacity;
   return new Int32Array(fits ? buffer : new ArrayBuffer(4 * capacity), 0, length);
 }
 
-/** By number: that of the member before, or -1 for who came or changed; from what `StateByTask.update` is told. */
+/** Maps each current member number to the previous one, or to -1 for a new or changed member. */
 export function previousNumbers(
   memberCount: number,
   changes: readonly MemberChange[],

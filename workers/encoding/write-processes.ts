@@ -3,7 +3,7 @@ import { at, type Workspace } from '../buffer/layout.ts';
 import type { ProblemView } from './problem-view.ts';
 import type { MemberEntry, ProcessEntry } from './member-entry.ts';
 
-/** Writes which process each member is of, and the members of each process; gives processes their numbers. */
+/** Numbers the processes, and writes each member's process and each process's members. */
 export function writeProcesses(
   { procOf, procStart, procMember, procCapacity, indexInProcess: placeInProcess }: Workspace,
   members: readonly MemberEntry[],
@@ -19,7 +19,7 @@ export function writeProcesses(
     start += process.memberCount;
   }
   procStart[processes.length] = start;
-  // Each start serves as the place for the next member of its process, and is put back afterwards.
+  // Use each start offset as its process's write cursor. The following loop restores it.
   for (let m = 0; m < members.length; m++) {
     const p = (members[m] as MemberEntry).process.number;
     const index = at(procStart, p);
@@ -48,15 +48,21 @@ export function writeProcesses(
   }
 }
 
-/** By process: the number of its value of each key, and the group of processes with equal values that it is in. */
+/** The rack-aware tags of all processes. */
 type EncodedTags = {
+  /**
+   * A row per process and a column per tag key: the number of the value, or -1 if it is missing.
+   */
   readonly values: readonly number[];
-  /** Undefined: all are in one. */
+  /**
+   * Each process's tag group; processes with equal values share one. Undefined if there are no tag
+   * keys.
+   */
   readonly groups: Int32Array | undefined;
   readonly groupCount: number;
 };
 
-/** A process has the tags of its first member; all are expected to report the same. */
+/** Encodes each process's tags, taken from its first member. Its members are expected to agree. */
 export function encodeTags(
   members: readonly MemberEntry[],
   processes: readonly ProcessEntry[],

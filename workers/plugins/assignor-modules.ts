@@ -6,57 +6,58 @@ import type { Placement } from '../validation/placement.ts';
 import { ModuleFault, CircuitBreaker } from './circuit-breaker.ts';
 import { ModuleProcess, type ModuleCall } from './module-process.ts';
 
-/** Assignors of the user's own, and their bounds. */
+/** The custom assignors to load, and their resource limits. */
 export type AssignorModulesOptions = {
   readonly modules: readonly { readonly name: string; readonly file: string }[];
-  /** For one assignment. */
+  /** The time limit for one assignment. */
   readonly timeoutMs: number;
-  /** So long a group waits for its turn; `timeoutMs` when left out. */
+  /** How long a group may wait while the module is busy. Defaults to `timeoutMs`. */
   readonly queueTimeoutMs?: number;
-  /** So many groups wait for their turn with one module; 1,000 when left out. */
+  /** The maximum number of groups queued for one module. Defaults to 1,000. */
   readonly waitingMax?: number;
   readonly memoryMaxBytes: number;
-  /** Aborted while modules load, it ends that; afterwards it means nothing. */
+  /** Cancels the initial loading. It has no effect afterwards. */
   readonly signal?: AbortSignal | undefined;
   readonly log: Pick<Log, 'warn' | 'info'>;
-  /** Told of each process of a module that ends by itself while nothing is asked of it. */
+  /** Called when a module's process exits unexpectedly while idle. */
   readonly onIdleExit?: (assignor: string, fault: ModuleFaultName) => void;
-  /** A clock that never runs backwards, ms. */
   readonly monotonicMs?: () => number;
-  /** The clock on the wall, ms since 1970: by it people are told until when a module rests. */
+  /** Unix time. Used only to report how long a circuit breaker stays open. */
   readonly wallMs?: () => number;
 };
 
-/** What a module is asked for. */
+/**
+ * One assignment to compute. Errors thrown by the callbacks propagate to the caller and do not
+ * count as failures of the module.
+ */
 export type ModuleJob = {
   readonly groupId: string;
-  /** Called when its turn has come. What it throws is thrown on, and is no fault of the module. */
+  /** Called once the job reaches the front of the queue. */
   readonly buildCall: () => Promise<ModuleCall>;
-  /** Says what is wrong with a placement. What it throws is thrown on, and is no fault of the module. */
+  /** Returns a description of the violated invariant, or undefined if the placement is valid. */
   readonly validate: (placement: Placement) => Promise<string | undefined>;
 };
 
-/** A module that cannot be used, found at the start. Its message is one line for each. */
+/** Thrown at startup if modules cannot be loaded. The message has one line per module. */
 export class AssignorModuleError extends Error {
   override readonly name = 'AssignorModuleError';
 }
 
-/** Groups that wait for their turn with one module, where nothing else is said. */
 const WAITING_MAX = 1_000;
-/** Groups with which a module has failed that are remembered; of more, those that were heard of the longest ago are not. */
+/** The number of failing groups tracked per module. The least recent failure is evicted first. */
 const FAILING_GROUPS_MAX = 1_000;
-/** So long after a warning that a process of a module ended between two questions there is no other; the next one counts them. */
+/** The minimum interval between warnings about idle exits. The next warning includes the count. */
 const IDLE_EXIT_LOG_INTERVAL_MS = 60_000;
 
 /**
- * The assignors of the user's own. Each runs in a process of its own and answers one group after the other, so whatever one of
- * them does costs the groups that selected it a bounded time, and nobody else anything. What it answers is a proposal: whether
- * it counts is for the caller's check to say. After any fault its process is ended; the next question starts another.
+ * Hosts the custom assignors (docs/custom-assignors.md).
  *
- * A process that ends by itself between two questions fails nobody: it is told of, and the next question starts another.
+ * Each module runs in its own process and handles one group at a time, so a faulty module delays
+ * only the groups that selected it, and only for a bounded time. After a failed call the process is
+ * killed, and the next call starts a new one. An exit while idle is logged but is not a failure.
  *
- * A module that fails three times in a row with a group rests ({@link CircuitBreaker}) for that group alone, since others may
- * well give it no trouble; one that cannot be loaded rests for all.
+ * Each group has its own {@link CircuitBreaker}, because a module may fail only on certain input.
+ * Load failures use a separate breaker that applies to all groups.
  */
 export class AssignorModules {
   readonly #modules: ReadonlyMap<string, CustomAssignor>;
@@ -68,10 +69,10 @@ export class AssignorModules {
   }
 
   /**
-   * Starts all processes and loads the modules, all at the same time; one that is not loaded within 20 s cannot be used.
+   * Starts the processes and loads all modules concurrently. No process is left running on failure.
    *
-   * @throws {@link AssignorModuleError} naming every module that cannot be used, or the signal's reason; nothing is left
-   *   running then.
+   * @throws {@link AssignorModuleError} listing every module that failed to load, or the signal's
+   *   abort reason.
    */
   static async open(options: AssignorModulesOptions): Promise<AssignorModules> {
     const { signal } = options;
@@ -99,30 +100,29 @@ export class AssignorModules {
   }
 
   /**
-   * Asks a module for an assignment.
+   * Calls a module and passes its placement to `job.validate`.
    *
-   * @returns undefined when the check found nothing wrong; else why there is no assignment.
+   * @returns Undefined if the placement was valid, otherwise the fault.
    */
   async assign(name: string, job: ModuleJob): Promise<ModuleFault | undefined> {
     const assignor = this.#modules.get(name);
-    if (assignor === undefined) throw new Error(`Cannot ask assignor module: "${name}" is none`);
+    if (assignor === undefined) throw new Error(`Unknown assignor module "${name}"`);
     return assignor.assign(job);
   }
 
-  /** Ends all processes. */
+  /** Kills all module processes. */
   async close(): Promise<void> {
     await Promise.all([...this.#modules.values()].map((assignor) => assignor.close()));
   }
 }
 
-/** A group without an assignment of its own assignor. */
+/** A group whose latest call to the module failed or was rejected. */
 type FailingGroup = {
   readonly breaker: CircuitBreaker;
-  /** What was warned about last. */
   lastLoggedFault: ModuleFaultName | undefined;
 };
 
-/** One module: its process, who waits for it, and how it has behaved. */
+/** One module with its process, its queue of waiting groups and its circuit breakers. */
 class CustomAssignor {
   readonly #name: string;
   readonly #file: string;
@@ -133,7 +133,7 @@ class CustomAssignor {
   readonly #monotonicMs: () => number;
   readonly #wallMs: () => number;
   readonly #waiting: ((isAcquired: boolean) => void)[] = [];
-  /** Groups with which it has failed since it last assigned for them; the one heard of last comes last. */
+  /** Ordered from least to most recent failure. A success removes the group. */
   readonly #failingGroups = new Map<string, FailingGroup>();
   readonly #loadBreaker = new CircuitBreaker();
   readonly #onIdleExit: NonNullable<AssignorModulesOptions['onIdleExit']>;
@@ -159,11 +159,11 @@ class CustomAssignor {
     this.#wallMs = options.wallMs ?? Date.now;
   }
 
-  /** @returns why it cannot be used, in a line; undefined when it can. */
+  /** @returns A one-line error message, or undefined if the module was loaded. */
   async load(): Promise<string | undefined> {
     try {
       const stats = statSync(this.#file, { throwIfNoEntry: false });
-      if (stats === undefined) throw new ModuleFault('load', 'There is no such file');
+      if (stats === undefined) throw new ModuleFault('load', 'The file does not exist');
       await this.#process.load();
       return undefined;
     } catch (error) {
@@ -185,10 +185,10 @@ class CustomAssignor {
     const breakerFault = this.#checkBreakers(groupId);
     if (breakerFault !== undefined) return breakerFault;
     if (this.#waiting.length >= this.#waitingMax) {
-      return new ModuleFault('busy', `As many as ${this.#waitingMax} groups wait for it already`);
+      return new ModuleFault('busy', `The module's queue is full (${this.#waitingMax} groups)`);
     }
     if (!(await this.#acquire())) {
-      return new ModuleFault('busy', `It had no turn within ${this.#queueTimeoutMs} ms`);
+      return new ModuleFault('busy', `The module was still busy after ${this.#queueTimeoutMs} ms`);
     }
     try {
       const breakerFaultAfterWait = this.#checkBreakers(groupId);
@@ -222,7 +222,7 @@ class CustomAssignor {
   }
 
   async #recordFailure(fault: ModuleFault, groupId: string): Promise<void> {
-    // Nobody knows what state it is in; the next group meets a new one.
+    // The module's state can no longer be trusted, so the next call gets a new process.
     await this.#process.kill();
     const breaker =
       fault.fault === 'load' ? this.#loadBreaker : this.#trackFailingGroup(groupId).breaker;
@@ -247,33 +247,37 @@ class CustomAssignor {
     return group;
   }
 
-  /** Warns once for each change of what is wrong. */
+  /** Logs a warning only when the group's kind of fault changes. */
   #logFault({ fault, message: reason }: ModuleFault, groupId: string): void {
     const group = this.#trackFailingGroup(groupId);
     if (fault === group.lastLoggedFault) return;
     group.lastLoggedFault = fault;
     const fields = { assignor: this.#name, groupId, fault, reason };
-    this.#log.warn(fields, 'Assignor module gave no assignment');
+    this.#log.warn(fields, 'Assignor module failed to provide an assignment');
   }
 
   #recordSuccess(groupId: string): void {
     if (!this.#failingGroups.delete(groupId)) return;
-    this.#log.info({ assignor: this.#name, groupId }, 'Assignor module assigns again');
+    this.#log.info({ assignor: this.#name, groupId }, 'Assignor module recovered');
   }
 
-  /** Nobody asked, so no group has trouble. */
+  /** No call was in progress, so the exit does not count towards any circuit breaker. */
   #handleIdleExit({ fault, message: reason }: ModuleFault): void {
     this.#onIdleExit(this.#name, fault);
     this.#unloggedIdleExits++;
     const nowMs = this.#monotonicMs();
     if (nowMs - this.#idleExitLoggedAtMs < IDLE_EXIT_LOG_INTERVAL_MS) return;
     const fields = { assignor: this.#name, fault, reason, ends: this.#unloggedIdleExits };
-    this.#log.warn(fields, 'Process of assignor module ended while nothing was asked of it');
+    this.#log.warn(fields, 'Assignor module process exited while idle');
     this.#idleExitLoggedAtMs = nowMs;
     this.#unloggedIdleExits = 0;
   }
 
-  /** @returns whether its turn came in time; then {@link #endTurn} is to be called. */
+  /**
+   * Waits for exclusive use of the process.
+   *
+   * @returns False on timeout or shutdown. If true, the caller must call `#release`.
+   */
   #acquire(): Promise<boolean> | boolean {
     if (!this.#isBusy) {
       this.#isBusy = true;

@@ -1,6 +1,6 @@
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 
-/** Why an assignor module gave no assignment that could be used. */
+/** The reason why an assignor module did not provide a usable assignment. */
 export class ModuleFault extends Error {
   override readonly name = 'ModuleFault';
   readonly fault: ModuleFaultName;
@@ -10,16 +10,15 @@ export class ModuleFault extends Error {
   }
 }
 
-/** After so many faults in a row a module is left alone for a while. */
 const FAILURE_THRESHOLD = 3;
-/** The first rest; each further fault doubles it. */
 const OPEN_MIN_MS = 10_000;
 const OPEN_MAX_MS = 600_000;
 
 /**
- * How an assignor module has behaved of late. After three faults in a row it rests: it is not to be asked for 10 s, then once
- * more; each further fault doubles the rest, up to 10 minutes. Times are of a clock that never runs backwards, ms; people are
- * told the end of a rest by the clock on the wall.
+ * Suspends calls to a failing assignor module.
+ *
+ * The breaker opens for 10 s after three consecutive failures, and then allows another attempt.
+ * Each further failure doubles the delay, up to 10 minutes. Delays use a monotonic clock.
  */
 export class CircuitBreaker {
   #consecutiveFailures = 0;
@@ -40,21 +39,24 @@ export class CircuitBreaker {
     this.#openUntilMs = 0;
   }
 
-  /** @returns why it is not to be asked now, in words that stay true; undefined when it may be. */
+  /**
+   * Returns a fault with the public reason code `resting` while the breaker is open. The message
+   * gives an absolute time because it is stored and displayed later.
+   */
   check({ monotonicMs, wallMs }: Instant): ModuleFault | undefined {
     const remainingMs = this.#openUntilMs - monotonicMs;
     if (remainingMs <= 0) return undefined;
     return new ModuleFault(
       'resting',
-      `It rests until ${formatTime(wallMs + remainingMs)}, and is asked at the next assignment after that; ${this.#consecutiveFailures} faults in a row, the last: ${this.#lastMessage}`,
+      `The circuit breaker is open until ${formatTime(wallMs + remainingMs)} after ${this.#consecutiveFailures} consecutive failures; the first rebalance after that retries the module. Last failure: ${this.#lastMessage}`,
     );
   }
 }
 
-/** One moment by two clocks. */
+/** One point in time, read from both the monotonic clock and the wall clock. */
 export type Instant = { readonly monotonicMs: number; readonly wallMs: number };
 
-/** A moment as people and programs read it, not before it has come. */
+/** Formats a time as ISO 8601, rounded up to the next second. */
 function formatTime(wallMs: number): string {
   const text = new Date(Math.ceil(wallMs / 1_000) * 1_000).toISOString();
   return text.replace('.000Z', 'Z');

@@ -1,22 +1,23 @@
-/** Bytes of the length before each frame. */
+/** Length-prefixed framing for the pipes between the coordinator and a module's process. */
+
 const LENGTH_BYTES = 4;
 
-/** What stands before so many bytes to make them a frame. */
+/** Encodes the big-endian length prefix for a payload of the given size. */
 export function encodeFrameHeader(bytes: number): Buffer {
   const length = Buffer.alloc(LENGTH_BYTES);
   length.writeUInt32BE(bytes);
   return length;
 }
 
-/** The parts as one frame: their length in all, then they themselves. */
+/** Concatenates the chunks into one length-prefixed frame. */
 export function encodeFrame(...chunks: readonly Uint8Array[]): Buffer {
   const bytes = chunks.reduce((sum, chunk) => sum + chunk.byteLength, 0);
   return Buffer.concat([encodeFrameHeader(bytes), ...chunks]);
 }
 
 /**
- * Cuts a stream of bytes into the frames that {@link encodeFrame} made. A frame longer than `bytesMax` is refused as soon as its
- * length is read, so that no more than that is ever kept.
+ * Splits a byte stream into frames. An oversized frame is rejected as soon as its length is read,
+ * which bounds memory usage.
  */
 export class FrameReader {
   #bytesMax: number;
@@ -27,12 +28,16 @@ export class FrameReader {
     this.#bytesMax = bytesMax;
   }
 
-  /** The longest frame taken from now on, bytes. */
+  /** Sets the maximum size of subsequent frames. */
   setLimit(bytesMax: number): void {
     this.#bytesMax = bytesMax;
   }
 
-  /** @returns the frames that these bytes complete. @throws `RangeError`: one is too long. */
+  /**
+   * Returns the payloads of the frames that this chunk completes.
+   *
+   * @throws `RangeError` if a frame exceeds the limit.
+   */
   push(chunk: Buffer): readonly Buffer[] {
     this.#chunks.push(chunk);
     this.#bufferedBytes += chunk.byteLength;
@@ -42,7 +47,7 @@ export class FrameReader {
       const head = this.#peek(LENGTH_BYTES);
       const length = head.readUInt32BE();
       if (length > this.#bytesMax) {
-        throw new RangeError(`Frame refused: ${length} bytes, wanted at most ${this.#bytesMax}`);
+        throw new RangeError(`Frame is ${length} bytes long, expected at most ${this.#bytesMax}`);
       }
       if (this.#bufferedBytes < LENGTH_BYTES + length) return frames;
       const data = this.#peek(LENGTH_BYTES + length);
@@ -53,7 +58,7 @@ export class FrameReader {
     }
   }
 
-  /** The first chunk, with at least so many bytes; joins chunks only when they are needed together. */
+  /** Returns at least `bytes` contiguous buffered bytes, concatenating chunks only if necessary. */
   #peek(bytes: number): Buffer {
     const [first] = this.#chunks;
     if (first !== undefined && first.byteLength >= bytes) return first;

@@ -1,3 +1,8 @@
+/**
+ * The entry point of the child process that runs one custom assignor; see `module-process.ts`. It
+ * loads the module, then serves the requests that arrive on standard input.
+ */
+
 import { spawnSync } from 'node:child_process';
 import { writeFileSync, writeSync } from 'node:fs';
 import { Socket } from 'node:net';
@@ -13,9 +18,8 @@ import type { GuardOptions } from './module-guard.ts';
 import { decodeModuleRequest } from './module-request.ts';
 import { killProcessGroup } from './process-group.ts';
 
-/** The program of the process in which one assignor module runs; `module-process.ts` starts it. */
 
-/** Where answers go; standard output is the module's own. */
+/** Responses use a separate pipe, because the module may print to standard output. */
 const RESPONSE_FD = 3;
 
 type AssignFunction = (problem: unknown) => unknown;
@@ -33,9 +37,9 @@ async function main(memoryMaxBytes: number): Promise<void> {
   const send = (response: ModuleResponse) =>
     responses.write(encodeFrame(...encodeModuleResponse(response)));
 
-  // What a module throws while nobody waits for it: it has lost its way, and begins anew.
+  // An uncaught error leaves the module in an unknown state, so report it and exit.
   process.on('uncaughtException', (error) => {
-    const text = `An error was left to itself: ${moduleErrorText(error, href)}`;
+    const text = `Uncaught error: ${moduleErrorText(error, href)}`;
     writeSync(
       RESPONSE_FD,
       encodeFrame(...encodeModuleResponse({ kind: 'fault', fault: 'ended', text })),
@@ -50,22 +54,25 @@ async function main(memoryMaxBytes: number): Promise<void> {
   for await (const chunk of process.stdin) {
     for (const frame of reader.push(chunk as Buffer)) send(await handleRequest(assign, frame));
   }
-  // Nobody asks any more, whatever the module still has open or running.
+  // The parent closed the pipe. Exit even if the module has open handles or child processes.
   killProcessGroup(process.pid);
 }
 
-/** The first to go where processors or memory are short; and no signal of a terminal ends it before its parent does. */
+/**
+ * Lowers the CPU priority and makes this process the OOM killer's first choice. Termination signals
+ * are ignored because the parent decides when this process stops.
+ */
 function configureProcess(): void {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => {});
   lowerPriority();
   try {
     writeFileSync('/proc/self/oom_score_adj', '1000');
   } catch {
-    // There is no such thing here.
+    // The file exists only on Linux.
   }
 }
 
-/** @returns undefined where there is none; its parent was told why. */
+/** Returns the module's default export, or reports a `load` fault and returns undefined. */
 async function load(send: (response: ModuleResponse) => void): Promise<AssignFunction | undefined> {
   let defaultExport: unknown;
   try {
@@ -78,7 +85,7 @@ async function load(send: (response: ModuleResponse) => void): Promise<AssignFun
     return undefined;
   }
   if (typeof defaultExport === 'function') return defaultExport as AssignFunction;
-  const text = `Its default export is of type ${typeof defaultExport}, wanted a function`;
+  const text = `The default export has type ${typeof defaultExport}, expected a function`;
   send({ kind: 'fault', fault: 'load', text });
   return undefined;
 }
@@ -101,10 +108,10 @@ async function handleRequest(assign: AssignFunction, frame: Buffer): Promise<Mod
 const SYNTAX_CHECK_TIMEOUT_MS = 5_000;
 
 /**
- * Where the module does not parse: an error that is caught does not tell, one that nobody catches does. The module is read
- * once more, by a process that runs nothing of it.
+ * Finds the line of a syntax error with `node --check`, which does not run the module. The error
+ * thrown by `import()` has no location.
  *
- * @returns nothing where it is not the module itself that does not parse, but one that it imports.
+ * @returns A suffix for the error message. It is empty if the error is in an imported file.
  */
 function locateSyntaxError(): string {
   const { error, stderr } = spawnSync(process.execPath, ['--check', file], {

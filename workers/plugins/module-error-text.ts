@@ -1,25 +1,25 @@
 import { inspect, types } from 'node:util';
 
-/** So many causes behind an error are told. */
+/** The maximum depth to which an error's `cause` chain is reported. */
 const CAUSES_MAX = 3;
-/** So much is shown of what was thrown and is no error. */
+/** Thrown values that are not errors are truncated to this many characters. */
 const VALUE_LENGTH_MAX = 300;
 
 /**
- * What a module threw, for people: an error's name, message and place in the module, and the causes behind it; of anything
- * else, what it looks like. Runs none of the module's code but its getters.
+ * Describes a value that a module threw. For an error, this gives its name, message, location and
+ * causes. None of the module's code is run, except for getters.
  *
- * @param href of the module: the place told is the first of the error's stack that lies in it.
+ * @param href The module's URL. The location is the first stack frame in that file.
  */
 export function moduleErrorText(thrown: unknown, href: string): string {
   try {
-    if (!isError(thrown)) return `It threw ${formatValue(thrown)}, which is no Error`;
+    if (!isError(thrown)) return `The module threw ${formatValue(thrown)}, which is not an Error`;
     const frame = (thrown.stack ?? '').split('\n').find((line) => line.includes(href));
     const summary =
       frame === undefined ? formatError(thrown) : `${formatError(thrown)} (${frame.trim()})`;
     return summary + formatCauses(thrown);
   } catch {
-    return 'Something that cannot be told';
+    return 'The module threw a value that cannot be inspected';
   }
 }
 
@@ -38,12 +38,12 @@ function formatError({ name, message }: Error): string {
   return name === 'Error' ? message : `${name}: ${message}`;
 }
 
-/** Those of other realms, as of `node:vm`, are no instances of the class that is known here. */
+/** `instanceof` alone misses errors from another realm, such as a `node:vm` context. */
 function isError(value: unknown): value is Error {
   return value instanceof Error || types.isNativeError(value);
 }
 
-/** In one line. */
+/** Formats any value on one line. */
 function formatValue(value: unknown): string {
   const text = inspect(value, {
     breakLength: Number.POSITIVE_INFINITY,

@@ -1,7 +1,10 @@
 import { MODULE_FAULTS, type ModuleFaultName } from '../../machines/model/assignors.ts';
 import type { Placement } from '../validation/placement.ts';
 
-/** What the process of a module says. */
+/**
+ * A message from a module's process to the coordinator. It is encoded as one byte for the kind,
+ * followed by either the placement's int32 arrays or a fault code and UTF-8 text.
+ */
 export type ModuleResponse =
   | { readonly kind: 'ready' }
   | { readonly kind: 'placed'; readonly placement: Placement }
@@ -9,17 +12,17 @@ export type ModuleResponse =
 
 const KINDS = { ready: 0, placed: 1, fault: 2 } as const;
 
-/** Longer texts are cut. */
+/** Fault messages are truncated to this many characters. */
 const TEXT_MAX = 2_000;
-/** The longest frame of an answer without a placement, bytes. */
+/** The maximum size of a response that has no placement. */
 export const PLAIN_RESPONSE_BYTES_MAX = 64 * 1_024;
 
-/** The longest frame of an answer to a problem of this size, bytes. */
+/** Returns the maximum size of a response to a problem of the given size. */
 export function maxResponseBytes(tasks: number, standbysPerTask: number): number {
   return Math.max(PLAIN_RESPONSE_BYTES_MAX, 1 + tasks * (1 + standbysPerTask) * 4);
 }
 
-/** The answer as the parts of a frame. */
+/** Encodes a response as the chunks of one frame. */
 export function encodeModuleResponse(response: ModuleResponse): readonly Uint8Array[] {
   const head = Uint8Array.of(KINDS[response.kind]);
   if (response.kind === 'ready') return [head];
@@ -31,12 +34,16 @@ export function encodeModuleResponse(response: ModuleResponse): readonly Uint8Ar
   return [head, fault, Buffer.from(response.text.slice(0, TEXT_MAX))];
 }
 
-/** @param tasks of the problem that was asked. @returns undefined for what no process of ours says. */
+/**
+ * Decodes a response, or returns undefined if it is malformed.
+ *
+ * @param tasks The number of tasks in the request.
+ */
 export function decodeModuleResponse(frame: Buffer, tasks: number): ModuleResponse | undefined {
   const [kind, faultIndex] = frame;
   if (kind === KINDS.ready && frame.byteLength === 1) return { kind: 'ready' };
   if (kind === KINDS.placed && frame.byteLength % 4 === 1 && frame.byteLength >= 1 + tasks * 4) {
-    // A copy, so that the numbers are aligned and nothing refers to the frame.
+    // Copy the bytes so that they are aligned for int32 access and the frame can be freed.
     const numbers = new Int32Array(new Uint8Array(frame.subarray(1)).buffer);
     const placement = { active: numbers.subarray(0, tasks), standby: numbers.subarray(tasks) };
     return { kind: 'placed', placement };
@@ -45,7 +52,7 @@ export function decodeModuleResponse(frame: Buffer, tasks: number): ModuleRespon
   return fault && { kind: 'fault', fault, text: sanitize(frame.toString('utf8', 2)) };
 }
 
-/** Text that may stand in a line of a log or a terminal, whatever a module put into its error. */
+/** Replaces line breaks and control characters, so that the text is safe for logs and terminals. */
 function sanitize(text: string): string {
   return text
     .replace(/[\s\p{Cc}]+/gu, ' ')

@@ -1,38 +1,39 @@
+/**
+ * A watchdog thread inside a module's process. It kills the process group if the memory limit is
+ * exceeded or the coordinator has exited. The main thread cannot do this, because the module may be
+ * blocking it.
+ */
+
 import { writeSync } from 'node:fs';
 import { workerData } from 'node:worker_threads';
 import { encodeModuleResponse } from './module-frames.ts';
 import { encodeFrame } from './frames.ts';
 import { killProcessGroup } from './process-group.ts';
 
-/** What the guard is told. */
 export type GuardOptions = {
-  /** The process that the module's belongs to. */
+  /** The coordinator's process id. */
   readonly parentPid: number;
-  /** The module's process may take so much. */
+  /** The limit on the process's resident set size. */
   readonly memoryMaxBytes: number;
-  /** Where the parent listens. */
+  /** The pipe on which to report the fault to the coordinator. */
   readonly responseFd: number;
 };
 
 const POLL_INTERVAL_MS = 50;
 
-/**
- * A thread beside an assignor module that ends their process, with all it has started, when it takes too much memory, or when
- * nobody is left to answer: the module's own thread may be in a loop then, and see nothing.
- */
 const { parentPid, memoryMaxBytes, responseFd } = workerData as GuardOptions;
 
 setInterval(() => {
   const rssBytes = process.memoryUsage.rss();
   if (rssBytes <= memoryMaxBytes && process.ppid === parentPid) return;
   try {
-    const text = `It took ${rssBytes} bytes of memory, allowed are ${memoryMaxBytes}`;
+    const text = `The module used ${rssBytes} bytes of memory, exceeding the limit of ${memoryMaxBytes}`;
     writeSync(
       responseFd,
       encodeFrame(...encodeModuleResponse({ kind: 'fault', fault: 'memory', text })),
     );
   } catch {
-    // Whoever listened is gone, or full.
+    // The pipe is closed or full. Kill the process group regardless.
   }
   killProcessGroup(process.pid);
 }, POLL_INTERVAL_MS);

@@ -1,3 +1,8 @@
+/**
+ * Converts between the encoded problem and the public `headgate/assignor` types. This code runs in
+ * the module's process.
+ */
+
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import type { Copy, Member, MemberTasks, Problem, Process, Task } from '../assignor-api.d.ts';
 import { at, CANDIDATE, isSet, openWorkspace, type Workspace } from '../buffer/layout.ts';
@@ -13,18 +18,18 @@ const ROLES = Object.fromEntries(
   } satisfies Record<Copy['role'], number>).map(([role, number]) => [number, role]),
 ) as Readonly<Record<number, Copy['role']>>;
 
-/** A question in the words of the API, and what it takes to read the answer in numbers. */
+/** The input of a custom assignor, with the ids needed to encode its result. */
 export type ModuleProblem = {
   readonly problem: Problem;
   readonly dense: Workspace;
-  /** By dense number; kept apart from the problem, which its author may have put in another order by now. */
+  /** Indexed by member number. Stored separately because the module may modify `problem`. */
   readonly memberIds: readonly string[];
-  /** Of each member. */
+  /** Each member's process id, indexed by member number. */
   readonly processIds: readonly string[];
   readonly taskIds: readonly string[];
 };
 
-/** Puts a question into the words of the API. */
+/** Builds the {@link Problem} that is passed to a custom assignor. */
 export function buildModuleProblem(request: ModuleRequest): ModuleProblem {
   const buffer = new SharedArrayBuffer(request.dense.byteLength);
   new Uint8Array(buffer).set(request.dense);
@@ -130,10 +135,10 @@ function processesOf({ members }: ModuleRequest): readonly Process[] {
 }
 
 /**
- * Reads what an author's assignor returned.
+ * Validates and encodes the value that a custom assignor returned. The rules for members with a
+ * stale topology are checked later, when the coordinator validates the placement.
  *
- * @throws `Error` whose message tells the author, in the names of the problem, what is wrong with it. What only stale members
- *   can get wrong is left for the checker to find.
+ * @throws `Error` with a message for the module's author that names the task or member.
  */
 export function readAssignment(value: unknown, moduleProblem: ModuleProblem): Placement {
   const { dense, memberIds, taskIds } = moduleProblem;
@@ -144,29 +149,29 @@ export function readAssignment(value: unknown, moduleProblem: ModuleProblem): Pl
   const standby = new Int32Array(size.tasks * size.slots).fill(-1);
   for (const [memberId, tasks] of entriesOf(value)) {
     const member = memberNumbers.get(memberId as string);
-    if (member === undefined) throw new Error(`No member is called ${formatValue(memberId)}`);
+    if (member === undefined) throw new Error(`Unknown member ${formatValue(memberId)}`);
     if (!isObject(tasks)) {
       throw new Error(
-        `Tasks of member "${memberId}" are ${formatValue(tasks)}, wanted { active, standby }`,
+        `The assignment of member "${memberId}" is ${formatValue(tasks)}, expected { active, standby }`,
       );
     }
     const unknown = Object.keys(tasks).find((key) => !ROLE_KEYS.has(key));
     if (unknown !== undefined) {
       throw new Error(
-        `${formatValue(unknown)} of member "${memberId}" is not known: wanted only ${[...ROLE_KEYS].join(', ')}`,
+        `Unknown key ${formatValue(unknown)} for member "${memberId}", expected ${[...ROLE_KEYS].join(' or ')}`,
       );
     }
     const lists: MemberTasks = tasks;
-    for (const t of parseTaskList(lists.active, `active of member "${memberId}"`, taskNumbers)) {
+    for (const t of parseTaskList(lists.active, `active list of member "${memberId}"`, taskNumbers)) {
       const other = memberIds[at(active, t)];
       if (other !== undefined) {
         throw new Error(`Task ${taskIds[t]} is active on both "${other}" and "${memberId}"`);
       }
       active[t] = member;
     }
-    for (const t of parseTaskList(lists.standby, `standby of member "${memberId}"`, taskNumbers)) {
+    for (const t of parseTaskList(lists.standby, `standby list of member "${memberId}"`, taskNumbers)) {
       if (!isSet(stateful, at(subtopologyOf, t))) {
-        throw new Error(`Task ${taskIds[t]} has no state, so it can have no standby`);
+        throw new Error(`Task ${taskIds[t]} is stateless and cannot have a standby`);
       }
       const freeIndex = standby.indexOf(-1, t * size.slots);
       if (freeIndex === -1 || freeIndex >= (t + 1) * size.slots) {
@@ -185,7 +190,7 @@ const ROLE_KEYS: ReadonlySet<string> = new Set([
   'standby',
 ] satisfies (keyof MemberTasks)[]);
 
-/** Refuses tasks that are nowhere, twice on a process, or short of standbys. */
+/** Throws if a task has no active owner, appears twice on a process or has too few standbys. */
 function validateReplicas({ active, standby }: Placement, moduleProblem: ModuleProblem): void {
   const { dense, memberIds, processIds, taskIds } = moduleProblem;
   const { size, isStale: frozen, procOf, stateful, subtopologyOf } = dense;
@@ -193,7 +198,7 @@ function validateReplicas({ active, standby }: Placement, moduleProblem: ModuleP
   const areAllCurrent = !frozen.includes(1);
   for (const [t, taskId] of taskIds.entries()) {
     const owner = at(active, t);
-    if (owner === -1 && hasCurrentMember) throw new Error(`Task ${taskId} is active on no member`);
+    if (owner === -1 && hasCurrentMember) throw new Error(`Task ${taskId} is not active on any member`);
     const holders = owner === -1 ? [] : [owner];
     for (const member of standby.subarray(t * size.slots, (t + 1) * size.slots)) {
       if (member === -1) continue;
@@ -201,7 +206,7 @@ function validateReplicas({ active, standby }: Placement, moduleProblem: ModuleP
       if (other !== undefined) {
         const role = other === owner ? 'active' : 'standby';
         throw new Error(
-          `Task ${taskId} is twice on process "${processIds[member]}": ${role} on "${memberIds[other]}" and standby on "${memberIds[member]}"`,
+          `Task ${taskId} appears twice on process "${processIds[member]}": ${role} on "${memberIds[other]}" and standby on "${memberIds[member]}"`,
         );
       }
       holders.push(member);
@@ -209,7 +214,7 @@ function validateReplicas({ active, standby }: Placement, moduleProblem: ModuleP
     const isStateful = isSet(stateful, at(subtopologyOf, t));
     const standbys = holders.length - (owner === -1 ? 0 : 1);
     if (isStateful && areAllCurrent && standbys < size.slots) {
-      throw new Error(`Task ${taskId} has ${standbys} standbys, wanted ${size.slots}`);
+      throw new Error(`Task ${taskId} has ${standbys} standbys, expected ${size.slots}`);
     }
   }
 }
@@ -217,10 +222,13 @@ function validateReplicas({ active, standby }: Placement, moduleProblem: ModuleP
 function entriesOf(value: unknown): Iterable<readonly [unknown, unknown]> {
   if (value instanceof Map) return value.entries();
   if (isObject(value) && !Array.isArray(value)) return Object.entries(value);
-  throw new Error(`It returned ${formatValue(value)}, wanted a Map or an object by member id`);
+  throw new Error(`The module returned ${formatValue(value)}, expected a Map or an object keyed by member id`);
 }
 
-/** The tasks of a list as numbers; none where the list is left out. What is no task is told before that there are too many. */
+/**
+ * Converts an optional list of task ids to task numbers. An unknown task is reported in preference
+ * to an overlong list, because that error is more specific.
+ */
 function parseTaskList(
   list: unknown,
   name: string,
@@ -228,15 +236,15 @@ function parseTaskList(
 ): readonly number[] {
   if (list === undefined) return [];
   if (!Array.isArray(list))
-    throw new Error(`List ${name} is ${formatValue(list)}, wanted an array`);
+    throw new Error(`The ${name} is ${formatValue(list)}, expected an array`);
   const numbers: number[] = [];
   for (const taskId of list as readonly unknown[]) {
     const t = taskNumbers.get(taskId);
     if (t === undefined)
-      throw new Error(`List ${name} names ${formatValue(taskId)}, which is no task`);
+      throw new Error(`The ${name} contains ${formatValue(taskId)}, which is not a known task id`);
     if (numbers.length === taskNumbers.size) {
       throw new Error(
-        `List ${name} has ${list.length} entries; there are ${taskNumbers.size} tasks`,
+        `The ${name} has ${list.length} entries, but there are only ${taskNumbers.size} tasks`,
       );
     }
     numbers.push(t);
@@ -250,7 +258,7 @@ function isObject(value: unknown): value is object {
 
 const VALUE_LENGTH_MAX = 100;
 
-/** A value in a few characters, whatever it is. */
+/** Describes any value briefly for an error message. */
 function formatValue(value: unknown): string {
   const text =
     typeof value === 'string'

@@ -16,35 +16,38 @@ import { killProcessGroup } from './process-group.ts';
 export type ModuleProcessOptions = {
   /** Absolute path of the module. */
   readonly file: string;
-  /** For one assignment, from when its process has it. */
+  /** The time limit for one assignment, excluding the time to start the process. */
   readonly timeoutMs: number;
   readonly memoryMaxBytes: number;
-  /** Told when the process ends by itself while nothing is asked of it; the next question starts another. */
+  /** Called when the process exits unexpectedly while idle. The next call starts a new one. */
   readonly onIdleExit: (fault: ModuleFault) => void;
 };
 
-/** A question, and what its answer may look like. */
+/** An encoded request, with the dimensions needed to bound and decode its response. */
 export type ModuleCall = {
   readonly payload: Uint8Array;
   readonly tasks: number;
   readonly standbysPerTask: number;
 };
 
-/** A process that starts and loads its module takes no longer. */
+/** The time limit for starting the process and loading the module. */
 const START_TIMEOUT_MS = 20_000;
-/** A process that was killed is gone by then; what is left of it is the system's. */
+/** How long to wait for a killed process to exit. */
 const EXIT_TIMEOUT_MS = 2_000;
-/** What a process says that is about to end. */
+/** Faults that the process reports just before it exits. */
 const FATAL_FAULTS: ReadonlySet<ModuleFaultName> = new Set(['memory', 'ended']);
 const MEGABYTE = 1_024 * 1_024;
 const CHILD_FILE = fileURLToPath(new URL('./module-child.js', import.meta.url));
 
 /**
- * The process of one assignor module. A thread would not do: one that runs out of memory takes the whole process along as
- * often as not, and one that hangs in a system call cannot be ended. One question at a time.
+ * Runs one assignor module in a child process, which is restarted on demand. Calls must not
+ * overlap.
  *
- * It leads a process group of its own. What the module starts is in that group, and ends with it; only what leaves the group
- * is out of reach.
+ * A worker thread would not isolate the module: running out of memory there can crash the whole
+ * coordinator, and a thread blocked in a system call cannot be terminated.
+ *
+ * The child leads its own process group. Processes that the module spawns are killed with it,
+ * unless they leave that group.
  */
 export class ModuleProcess {
   readonly #options: ModuleProcessOptions;
@@ -55,12 +58,12 @@ export class ModuleProcess {
     this.#options = options;
   }
 
-  /** Sees to it that the module is loaded. @throws {@link ModuleFault} `load` */
+  /** Starts the process if necessary. Rejects with a `load` {@link ModuleFault} on failure. */
   async load(): Promise<void> {
     await this.#start();
   }
 
-  /** @throws {@link ModuleFault} */
+  /** Requests a placement from the module. Rejects with a {@link ModuleFault} on failure. */
   async call({ payload, tasks, standbysPerTask }: ModuleCall): Promise<Placement> {
     const handle = await this.#start();
     const { timeoutMs } = this.#options;
@@ -71,15 +74,15 @@ export class ModuleProcess {
     );
     if (response.kind === 'placed') return response.placement;
     if (response.kind === 'fault') throw new ModuleFault(response.fault, response.text);
-    throw await this.#killWithFault(handle, 'invalid', 'Its process answered out of turn');
+    throw await this.#killWithFault(handle, 'invalid', 'The module process sent an unexpected response');
   }
 
-  /** Ends the process, if there is one; the next question starts another. Resolves when it is gone, or soon after. */
+  /** Kills the process, if any, and waits up to {@link EXIT_TIMEOUT_MS} for it to exit. */
   async kill(): Promise<void> {
     await this.#handle?.kill();
   }
 
-  /** Ends the process for good: what is asked now or later fails. */
+  /** Kills the process permanently. Pending and future calls fail. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.kill();
@@ -87,21 +90,21 @@ export class ModuleProcess {
 
   async #start(): Promise<ProcessHandle> {
     if (this.#handle?.isAlive === true) return this.#handle;
-    if (this.#isClosed) throw new ModuleFault('ended', 'Its process was closed');
+    if (this.#isClosed) throw new ModuleFault('ended', 'The module process has been shut down');
     const handle = new ProcessHandle(this.#options);
     this.#handle = handle;
     try {
       const response = await this.#awaitOrKill(handle, START_TIMEOUT_MS, handle.loadResponse);
       if (response.kind === 'ready') return handle;
       const text =
-        response.kind === 'fault' ? response.text : 'Its process began with an assignment';
+        response.kind === 'fault' ? response.text : 'The module process sent an assignment before it had loaded';
       throw await this.#killWithFault(handle, 'load', text);
     } catch (error) {
       throw error instanceof ModuleFault ? new ModuleFault('load', error.message) : error;
     }
   }
 
-  /** The answer, or a fault after which the process is gone. */
+  /** Waits for a response. On a timeout or error, kills the process and rethrows. */
   async #awaitOrKill(
     handle: ProcessHandle,
     timeoutMs: number,
@@ -125,9 +128,9 @@ export class ModuleProcess {
   }
 }
 
-/** One life of the process. */
+/** One spawned child process and its pipes. */
 class ProcessHandle {
-  /** What it says when its module is loaded, or is not. */
+  /** The first response, which reports whether the module was loaded. */
   readonly loadResponse: Promise<ModuleResponse>;
   readonly #child: ChildProcess;
   readonly #reader = new FrameReader(PLAIN_RESPONSE_BYTES_MAX);
@@ -141,14 +144,14 @@ class ProcessHandle {
   constructor({ file, memoryMaxBytes, onIdleExit }: ModuleProcessOptions) {
     this.#onIdleExit = onIdleExit;
     const heap = `--max-old-space-size=${Math.ceil(memoryMaxBytes / MEGABYTE)}`;
-    // Whatever the module prints is for people, and standard output is the program's own.
+    // Send the module's output to standard error, so that it cannot corrupt a command's output.
     this.#child = spawn(process.execPath, [heap, CHILD_FILE, file, String(memoryMaxBytes)], {
       stdio: ['pipe', 2, 2, 'pipe'],
       detached: true,
     });
     this.#child.once('exit', () => this.#killGroup());
     this.loadResponse = this.#expectResponse(0);
-    // Who waits for nothing yet must not make it an unhandled rejection.
+    // Avoid an unhandled rejection if the process fails before the caller awaits this.
     this.loadResponse.catch(() => {});
     this.#exited = new Promise((resolve) => {
       this.#child.once('close', (code, signal) => {
@@ -156,25 +159,25 @@ class ProcessHandle {
         resolve();
       });
       this.#child.once('error', (error) => {
-        this.#fail(new ModuleFault('ended', `Its process could not be started: ${error.message}`));
+        this.#fail(new ModuleFault('ended', `The module process could not be started: ${error.message}`));
         resolve();
       });
     });
-    // A process that is gone says so by its end.
+    // A pipe error means that the process has exited, which the `close` handler reports.
     this.#child.stdin?.on('error', () => {});
     const responses = this.#child.stdio[3] as Readable | null | undefined;
     responses?.on('error', () => {});
     responses?.on('data', (chunk: Buffer) => this.#read(chunk));
   }
 
-  /** Sends a question; what comes back is bounded. */
+  /** Sends a request and returns its response, which may be at most `bytesMax` bytes long. */
   send(
     payload: Uint8Array,
     { tasks, bytesMax }: { readonly tasks: number; readonly bytesMax: number },
   ): Promise<ModuleResponse> {
     this.#reader.setLimit(bytesMax);
     const response = this.#expectResponse(tasks);
-    // A question can be large: it is not copied to be made a frame.
+    // Write the header separately to avoid copying a large payload.
     this.#child.stdin?.write(encodeFrameHeader(payload.byteLength));
     this.#child.stdin?.write(payload);
     return response;
@@ -188,7 +191,7 @@ class ProcessHandle {
 
   #killIfRunning(): void {
     const { exitCode, signalCode } = this.#child;
-    // Once it is gone, its number can be that of another.
+    // After the process has exited, its pid may be reused.
     if (exitCode === null && signalCode === null) this.#killGroup();
   }
 
@@ -208,7 +211,7 @@ class ProcessHandle {
       for (const frame of this.#reader.push(chunk)) this.#handleFrame(frame);
     } catch (error) {
       this.#killIfRunning();
-      this.#fail(new ModuleFault('invalid', `Its answer cannot be read: ${String(error)}`));
+      this.#fail(new ModuleFault('invalid', `The module's response cannot be read: ${String(error)}`));
     }
   }
 
@@ -219,13 +222,16 @@ class ProcessHandle {
       this.#fail(new ModuleFault(response.fault, response.text));
       return;
     }
-    if (response === undefined) throw new Error('Frame is of no known kind');
-    if (pending === undefined) throw new Error('Nothing was asked');
+    if (response === undefined) throw new Error('Malformed response');
+    if (pending === undefined) throw new Error('No request is pending');
     this.#pending = undefined;
     pending.resolve(response);
   }
 
-  /** The first reason counts. Who asked is told, and where nobody did, whoever listens for that. */
+  /**
+   * Rejects the pending call, or reports an idle exit if there is none. Only the first fault is
+   * reported.
+   */
   #fail(fault: ModuleFault): void {
     const { isAlive } = this;
     const pending = this.#pending;
@@ -241,21 +247,21 @@ function exitFault(
   signal: NodeJS.Signals | null,
   memoryMaxBytes: number,
 ): ModuleFault {
-  // That is how Node ends when its heap is full.
+  // Node.js aborts with one of these signals when its heap is exhausted.
   if (signal === 'SIGABRT' || signal === 'SIGTRAP') {
     return new ModuleFault(
       'memory',
-      `It took more memory than the ${memoryMaxBytes} bytes allowed`,
+      `The module exceeded its memory limit of ${memoryMaxBytes} bytes`,
     );
   }
-  return new ModuleFault('ended', `Its process ended with ${signal ?? `code ${code}`}`);
+  return new ModuleFault('ended', `The module process exited with ${signal ?? `code ${code}`}`);
 }
 
-/** As the promise settles, if that is soon enough. */
+/** Rejects with a `timeout` fault unless the promise settles in time. */
 function withModuleTimeout<T>(timeoutMs: number, promise: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
-      reject(new ModuleFault('timeout', `It gave no answer within ${timeoutMs} ms`));
+      reject(new ModuleFault('timeout', `The module did not respond within ${timeoutMs} ms`));
     }, timeoutMs);
     promise.then(resolve, reject).finally(() => clearTimeout(timer));
   });

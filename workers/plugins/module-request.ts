@@ -5,16 +5,16 @@ import type { KeyValue } from '../../machines/model/topology.ts';
 import { workspaceBytes } from '../buffer/layout.ts';
 import type { EncodedProblem } from '../encoding/encode.ts';
 
-/** What the process of an assignor module is asked: a problem in numbers, and the names they stand for. */
+/** A request to a module's process: the encoded problem and the ids that its numbers stand for. */
 export type ModuleRequest = {
-  /** A copy of the problem's buffer: nothing done to it reaches anybody. */
+  /** A copy of the problem's buffer, so the module cannot corrupt the original. */
   readonly dense: Uint8Array;
-  /** What the candidates report: the sum of their offsets, -1 unknown, Infinity not started. */
+  /** Each candidate's offset sum: -1 if unreported, Infinity if restoration has not started. */
   readonly candOffset: Float64Array;
   readonly groupId: string;
-  /** By dense number. */
+  /** Indexed by subtopology number. */
   readonly subtopologyIds: readonly string[];
-  /** By dense number. */
+  /** Indexed by member number. */
   readonly members: readonly MemberIdentity[];
   readonly rackAwareAssignmentTags: readonly string[];
 };
@@ -24,22 +24,22 @@ export type MemberIdentity = Pick<
   'memberId' | 'processId' | 'instanceId' | 'rackId' | 'clientTags'
 >;
 
-/** How a question travels: the members as columns, which are written ten times as fast as an object for each. */
+/** Members are sent as columns, which serialize ten times faster than one object per member. */
 type SerializedRequest = Omit<ModuleRequest, 'members'> & {
   readonly memberIds: readonly string[];
   readonly processIds: readonly string[];
   readonly instanceIds: readonly (string | null)[];
   readonly rackIds: readonly (string | null)[];
-  /** Key and value in turn, member by member. */
+  /** Alternating keys and values of all client tags, in member order. */
   readonly tagStrings: readonly string[];
-  /** How many of these words each member has. */
+  /** The number of entries in `tagStrings` for each member. */
   readonly tagCounts: Int32Array;
 };
 
-/** The question as bytes. The one copy of the problem is made here. */
+/** Serializes a request with the V8 serializer. `encoded` must include the offset sums. */
 export function encodeModuleRequest(problem: GroupProblem, encoded: EncodedProblem): Buffer {
   const { memberIds, candOffset } = encoded;
-  invariant(candOffset !== undefined, 'a problem for a module is written with its offsets');
+  invariant(candOffset !== undefined, 'a problem for a custom assignor is encoded with its offsets');
   const { buffer, size } = encoded.dense;
   const processIds: string[] = [];
   const instanceIds: (string | null)[] = [];
@@ -70,7 +70,7 @@ export function encodeModuleRequest(problem: GroupProblem, encoded: EncodedProbl
   return serialize(request);
 }
 
-/** What {@link encodeModuleRequest} wrote. */
+/** The inverse of {@link encodeModuleRequest}. */
 export function decodeModuleRequest(bytes: Uint8Array): ModuleRequest {
   const { memberIds, processIds, instanceIds, rackIds, tagStrings, tagCounts, ...request } =
     deserialize(bytes) as SerializedRequest;
@@ -95,6 +95,6 @@ export function decodeModuleRequest(bytes: Uint8Array): ModuleRequest {
 
 function memberOf({ members }: GroupProblem, memberId: string): AssignableMember {
   const member = members.get(memberId);
-  if (member === undefined) throw new Error(`Cannot ask assignor module: no member "${memberId}"`);
+  if (member === undefined) throw new Error(`Cannot encode the request for an assignor module: unknown member "${memberId}"`);
   return member;
 }

@@ -1,12 +1,13 @@
 /**
- * Ends all processes of a group at once, as far as there are any: whoever starts another one meanwhile takes it along.
+ * Sends SIGKILL to every process in a process group. One signal covers the whole group, so a
+ * concurrently spawned child cannot escape.
  *
- * @param leaderPid the id of the process that the group was made with; the group is there as long as anyone in it.
+ * @param leaderPid The pid of the group's leader, which may already have exited.
  */
 export function killProcessGroup(leaderPid: number): void {
   try {
     process.kill(-leaderPid, 'SIGKILL');
   } catch {
-    // Nobody is left.
+    // The group has no processes left.
   }
 }

@@ -3,16 +3,16 @@ import { Piscina } from 'piscina';
 import { threadOptions } from '../threads/thread-options.ts';
 import type { PatternJob, PatternOutcome } from './pattern-thread.ts';
 
-/** Letters of one pattern. A topic's name has 249 at most. */
+/** The maximum length of a pattern. For comparison, a topic name has at most 249 characters. */
 export const PATTERN_LENGTH_MAX = 1_000;
-/** Patterns matched together: those of one topology. */
+/** The maximum number of patterns in one topology. */
 export const PATTERNS_MAX = 100;
-/** Of a job on its thread. */
+/** The running time after which a job stops itself. */
 const BUDGET_MS = 2_000;
-/** Of a job from its call on; its thread is ended then, should it not have stopped by itself. */
+/** The hard limit for a job, including time in the queue. Its thread is then terminated. */
 const DEADLINE_MS = 5_000;
 const QUEUE_MAX = 100;
-/** The thread is there only while patterns are asked for. */
+/** The idle time after which the thread exits. */
 const IDLE_MS = 60_000;
 
 export type PatternPoolOptions = {
@@ -22,11 +22,9 @@ export type PatternPoolOptions = {
 };
 
 /**
- * Matches names of topics against RE2 patterns, on one thread of its own that starts when first needed. RE2 takes a
- * time that grows with the names alone, but how fast it grows is the pattern's doing: a job that takes longer than its
- * budget is given up.
- *
- * Source: topology-and-admin R-1, R-2, R-6.
+ * Matches topic names against source topic patterns on a worker thread that starts on demand. RE2
+ * runs in time linear in the input, but a complex pattern can still be slow, so every job has a
+ * time budget.
  */
 export class PatternPool {
   readonly #pool: Piscina<PatternJob, PatternOutcome>;
@@ -47,8 +45,10 @@ export class PatternPool {
   }
 
   /**
-   * @param names between line feeds.
-   * @throws when it could not be done now: too many wait, the deadline, a thread that ended, a closed pool.
+   * Finds the topics that each pattern matches.
+   *
+   * @param names Topic names separated by line feeds.
+   * @throws If the queue is full, the deadline expires, the thread exits or the pool is closed.
    */
   async match(patterns: readonly string[], names: string): Promise<PatternOutcome> {
     const rejection = checkLimits(patterns);
@@ -65,7 +65,7 @@ export class PatternPool {
     }
   }
 
-  /** Ends the thread; what is under way rejects. */
+  /** Terminates the thread and rejects pending jobs. */
   async close(): Promise<void> {
     await this.#pool.destroy();
   }
@@ -73,11 +73,11 @@ export class PatternPool {
 
 function checkLimits(patterns: readonly string[]): PatternOutcome | undefined {
   if (patterns.length > PATTERNS_MAX) {
-    const reason = `there are ${patterns.length} patterns, wanted at most ${PATTERNS_MAX}`;
+    const reason = `there are ${patterns.length} patterns, expected at most ${PATTERNS_MAX}`;
     return { status: 'invalid', pattern: patterns[PATTERNS_MAX] ?? '', reason };
   }
   const tooLong = patterns.find((pattern) => pattern.length > PATTERN_LENGTH_MAX);
   if (tooLong === undefined) return undefined;
-  const reason = `it has ${tooLong.length} letters, wanted at most ${PATTERN_LENGTH_MAX}`;
+  const reason = `it has ${tooLong.length} characters, expected at most ${PATTERN_LENGTH_MAX}`;
   return { status: 'invalid', pattern: `${tooLong.slice(0, 50)}…`, reason };
 }

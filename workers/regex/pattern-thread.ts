@@ -1,22 +1,20 @@
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { loadRe2, type Re2 } from './re2.ts';
 
-/** What the thread is given. */
 export type PatternJob = {
   readonly patterns: readonly string[];
-  /** Names between line feeds, which no topic's name has: one text goes to a thread faster than many. */
+  /** Topic names separated by line feeds. One string is faster to transfer than an array. */
   readonly names: string;
-  /** A pattern may match so many names. */
+  /** The maximum number of topics that one pattern may match. */
   readonly matchesMax: number;
-  /** When this time is over, ms, the thread stops by itself. */
+  /** The running time after which the job stops with the status `slow`. */
   readonly budgetMs: number;
 };
 
-/** What came of it. */
 export type PatternOutcome =
-  /** The names each pattern matches, in their order; by the pattern's place in the job. */
+  /** `matches[i]` lists the topics that match pattern `i`, in input order. */
   | { readonly status: 'matched'; readonly matches: readonly (readonly string[])[] }
-  /** RE2 does not take the pattern. */
+  /** The pattern is not valid RE2 syntax, or exceeds a limit. */
   | { readonly status: 'invalid'; readonly pattern: string; readonly reason: string }
   | {
       readonly status: 'tooMany';
@@ -25,13 +23,13 @@ export type PatternOutcome =
       readonly max: number;
     }
   | { readonly status: 'slow' }
-  /** The package is not installed. */
+  /** The optional `re2` package is not installed. */
   | { readonly status: 'noRe2' };
 
-/** Names matched between two looks at the clock. */
+/** The number of names matched between checks of the deadline. */
 const CLOCK_CHECK_INTERVAL = 64;
 
-/** Matches whole names against patterns; the entry of the pool's thread. */
+/** The entry point of the `PatternPool` thread. A pattern must match the entire topic name. */
 export default async function matchPatterns(job: PatternJob): Promise<PatternOutcome> {
   let re2: Re2;
   try {
@@ -64,16 +62,16 @@ export default async function matchPatterns(job: PatternJob): Promise<PatternOut
 type PatternSet = InstanceType<Re2['Set']>;
 
 /**
- * Compiles patterns that match whole names alone. A set is anchored from outside: nothing a pattern has in it, such as an
- * alternative, a flag or an open quotation, can reach the anchors, as it could in a text put around it.
+ * Compiles patterns for full matches, using RE2's anchor option. Wrapping a pattern in `^(?:...)$`
+ * would be unreliable, because syntax such as an unterminated `\Q` can swallow the anchors.
  */
 function compile(re2: Re2, patterns: readonly string[]): PatternSet {
-  // By itself first: the fault of a set does not tell what is wrong.
+  // Compile a single pattern on its own first, because a set's errors do not describe the cause.
   if (patterns.length === 1) new re2(patterns[0] ?? '', 'u');
   return new re2.Set(patterns, 'u', { anchor: 'both' });
 }
 
-/** One pass over the names for all patterns. @returns undefined when they are too large for one set. */
+/** Matches all patterns in one pass, or returns undefined if they are too large for one set. */
 function matchTogether(
   re2: Re2,
   patterns: readonly string[],
@@ -109,7 +107,7 @@ function matchSeparately(
   return matches;
 }
 
-/** @returns whether the time was enough. */
+/** @returns Whether all names were visited before the deadline. */
 function forEachUntil(
   names: readonly string[],
   deadlineMs: number,

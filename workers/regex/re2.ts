@@ -1,8 +1,11 @@
-/** RE2, as far as it is used here. */
+/** The subset of the `re2` package's API that Headgate uses. */
 export type Re2 = {
-  /** Throws a SyntaxError for what RE2 does not take. */
+  /** Throws a `SyntaxError` for an invalid pattern. */
   new (pattern: string, flags: string): { test(text: string): boolean };
-  /** Patterns that are matched together; `match` gives the places of those that match. Throws for what is too large. */
+  /**
+   * Matches several patterns at once; `match` returns the indexes of those that match. The
+   * constructor throws if the set is too large.
+   */
   readonly Set: new (
     patterns: readonly string[],
     flags: string,
@@ -11,13 +14,13 @@ export type Re2 = {
 };
 
 /**
- * Loads RE2, a native package that is compiled where no ready one can be had, and left out where that fails: loaded
- * when first asked for, so that an installation without it lacks patterns alone.
+ * Loads `re2` on demand. It is an optional native dependency that may fail to install, and only
+ * pattern matching needs it.
  *
- * @throws whatever the import throws where the package is not there.
+ * @throws The import error if the package is not installed.
  */
 export async function loadRe2(): Promise<Re2> {
-  // Named by a variable: the compiler must not look for what may not be there.
+  // A non-literal specifier stops TypeScript from resolving a package that may be missing.
   const name: string = 're2';
   const { default: RE2 }: { default: Re2 } = await import(name);
   return RE2;

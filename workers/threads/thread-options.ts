@@ -1,10 +1,10 @@
-/** Has `require` refuse the modules of threads, so that they are imported. */
+/** Makes `require` reject ES modules, so that Piscina falls back to `import`. */
 const NO_REQUIRE = '--no-experimental-require-module';
 
 /**
- * What all pools start their threads with. A pool tries `require` before it imports a thread's file, and Node 20 aborts the
- * whole process when a thread is ended while it loads a module that way: at a stop soon after the start, or at a
- * deadline on a machine under load.
+ * Options for all worker pools. Piscina tries to load a worker's file with `require` first, and
+ * Node.js 20 aborts the whole process if the thread is terminated meanwhile. That can happen on an
+ * early shutdown, or when a deadline expires on a loaded machine.
  */
 export const threadOptions: { readonly execArgv: string[]; readonly recordTiming: false } = {
   execArgv: process.allowedNodeEnvironmentFlags.has(NO_REQUIRE) ? [NO_REQUIRE] : [],

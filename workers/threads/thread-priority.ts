@@ -3,24 +3,26 @@ import { isMainThread } from 'node:worker_threads';
 
 const NICENESS_MAX = constants.priority.PRIORITY_LOW;
 
-/** By how much a thread is nicer: where all are busy, it gets a third of what the event loop gets. */
+/**
+ * Added to the nice value. Under contention, a worker gets a third of the main thread's CPU time.
+ */
 export const THREAD_NICENESS = 5;
 
 /**
- * Has the calling thread stand back where processors are short, so that the event loop goes on answering while
- * assignments are computed. On the main thread it does nothing. Only Linux has a priority for each thread; elsewhere the
- * call would lower the whole process, so it is left out there, as it is where the system refuses.
+ * Lowers the calling worker thread's priority, so that the event loop stays responsive while
+ * assignments are computed. This applies only on Linux; elsewhere it would affect the whole
+ * process.
  */
 export function lowerThreadPriority(): void {
   if (!isMainThread && process.platform === 'linux') lowerPriority();
 }
 
-/** As {@link lowerThreadPriority}, for a whole process: to be called on its main thread before it makes others. */
+/** Lowers the caller's priority. To cover a whole process, call this before it starts threads. */
 export function lowerPriority(): void {
   try {
-    // Process 0 stands for the caller, which on Linux is a thread.
+    // Pid 0 means the caller, which on Linux is the calling thread.
     setPriority(0, Math.min(NICENESS_MAX, getPriority(0) + THREAD_NICENESS));
   } catch {
-    // It goes without.
+    // The priority is only an optimization, so continue without it.
   }
 }

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { PersistentMap } from '../../../machines/lib/persistent-map.ts';
 
-/** Few keys, so that they meet; `Aa` and `BB`, and whatever is built of them, have one hash. */
+/** A small key space makes repeats likely. `Aa` and `BB` have the same hash, forcing collisions. */
 const key = fc.oneof(
   fc.array(fc.constantFrom('Aa', 'BB'), { maxLength: 4 }).map((blocks) => blocks.join('')),
   fc.nat({ max: 60 }).map((number) => `k${number}`),
@@ -32,7 +32,7 @@ function setAll(map: PersistentMap<number>, entries: readonly (readonly [string,
 }
 
 describe('PersistentMap', () => {
-  it('tells what changed from one map to another, whatever they share', () => {
+  it('reports exactly the keys that differ between two maps', () => {
     fc.assert(
       fc.property(
         fc.array(change, { maxLength: 80 }),
@@ -58,7 +58,7 @@ describe('PersistentMap', () => {
     );
   });
 
-  it('takes many at once as one by one', () => {
+  it('gives the same result for setAll() as for repeated set()', () => {
     const entry = fc.tuple(key, fc.nat({ max: 3 }));
     fc.assert(
       fc.property(fc.array(change, { maxLength: 80 }), fc.array(entry), (before, entries) => {
@@ -73,7 +73,7 @@ describe('PersistentMap', () => {
     );
   });
 
-  it('holds what a Map would hold', () => {
+  it('behaves like a Map', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 80 }), key, (changes, other) => {
         const { plain, map } = applyChanges(changes);
@@ -87,7 +87,7 @@ describe('PersistentMap', () => {
     );
   });
 
-  it('goes through its keys in an order that does not tell what happened before', () => {
+  it('iterates in an order that is independent of the update history', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 80 }), (changes) => {
         const { plain, map } = applyChanges(changes);
@@ -96,7 +96,7 @@ describe('PersistentMap', () => {
     );
   });
 
-  it('never changes: an older map still holds what it held', () => {
+  it('leaves the original unchanged after an update', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 40 }), fc.array(change), (before, after) => {
         const { map } = applyChanges(before);
@@ -110,13 +110,13 @@ describe('PersistentMap', () => {
     );
   });
 
-  it('is the same map when nothing changes', () => {
+  it('returns the same instance when nothing changes', () => {
     const map = PersistentMap.from([['a', 1]]);
     expect(map.set('a', 1)).to.equal(map);
     expect(map.delete('b')).to.equal(map);
   });
 
-  it('grows to many keys', () => {
+  it('grows to 20,000 keys and shrinks again', () => {
     const keys = Array.from({ length: 20_000 }, (_, index) => `member-${index}`);
     const map = PersistentMap.from(keys.map((name, index) => [name, index] as const));
     expect(map.size).to.equal(20_000);

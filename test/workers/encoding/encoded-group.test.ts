@@ -26,7 +26,7 @@ import { AssignmentScenario, SeededRandom } from '../../support/assignors/assign
 import { listOf } from '../../support/assignors/keeping-assignor.ts';
 import runAssignment from '../../../workers/thread.ts';
 
-/** What a thread reads of a problem. */
+/** The input arrays of an encoded problem. */
 const INPUTS = [
   'subtopologyStart',
   'stateful',
@@ -66,12 +66,12 @@ function inputsOf({ dense, memberIds, numbering, candOffset }: EncodedProblem): 
   };
 }
 
-/** Has a thread's work done in a problem's buffer, which is not to touch the problem itself. */
+/** Runs both worker jobs on the buffer. Neither may modify the input arrays. */
 function assignAndAnalyze({ dense: { buffer } }: EncodedProblem): void {
   if (runAssignment({ buffer }).status === 'assigned') runAssignment({ buffer, analyzeOnly: true });
 }
 
-/** The next problem as a group's maps have it: who did not change is the same value as before. */
+/** Converts `next` so that unchanged members keep their identity, as in a live group. */
 function withSharedMaps(before: GroupProblem, next: AssignmentProblem): GroupProblem {
   const groupProblem = toGroupProblem(next);
   return {
@@ -105,7 +105,7 @@ function writeOnce(group: EncodedGroup, problem: GroupProblem): object {
 
 describe('EncodedGroup', () => {
   for (const placeAsKafka of [false, true]) {
-    it(`writes what nothing but the present problem gives, whatever came before${placeAsKafka ? ', as Kafka' : ''}`, () => {
+    it(`encodes incrementally with the same result as from scratch${placeAsKafka ? ', with placeAsKafka' : ''}`, () => {
       for (let seed = 0; seed < 60; seed++) {
         const scenario = new AssignmentScenario(seed, 'small');
         const assignor = placeAsKafka ? 'sticky' : (ASSIGNORS[seed % ASSIGNORS.length] ?? 'sticky');
@@ -128,7 +128,7 @@ describe('EncodedGroup', () => {
             inputsOf(fromScratch),
             `seed ${seed}, after ${round}`,
           );
-          // A buffer that is not given back is lost with its thread.
+          // Skip some releases, as happens when a thread is terminated.
           if (seed % 3 > 0 || round % 3 > 0) incremental.release();
           buffers.release(fromScratch.dense.buffer);
           if (round % 2 === 0) scenario.apply(assignDirectly(scenario.problem));
@@ -139,7 +139,7 @@ describe('EncodedGroup', () => {
     });
   }
 
-  it('tells the same by member as by task, whatever was claimed twice', () => {
+  it('keeps the lists by member consistent with the lists by task, even with duplicate claims', () => {
     for (let seed = 0; seed < 60; seed++) {
       const scenario = new AssignmentScenario(seed, 'small');
       for (let round = 0; round < 4; round++) {
@@ -175,7 +175,7 @@ describe('EncodedGroup', () => {
     }
   });
 
-  it('puts one change after another into what is there (S12: claims, copies and state on disk)', () => {
+  it('patches a sequence of changes to active tasks, replicas and state on disk (S12)', () => {
     for (let seed = 0; seed < 40; seed++) {
       const chance = new SeededRandom(seed);
       const partition = () => chance.between(0, 59);
@@ -223,7 +223,7 @@ describe('EncodedGroup', () => {
     }
   });
 
-  it('reads a member again only when what it has or reports is new', () => {
+  it('reads a member again only when its tasks or offsets change', () => {
     const members = ['a', 'b', 'c'].map((memberId) =>
       assignmentMember(memberId, { active: [{ subtopologyId: '0', partitions: [0] }] }),
     );
@@ -267,7 +267,7 @@ describe('EncodedGroup', () => {
   });
 });
 
-describe('a member that reports a great many sums', () => {
+describe('a member with 60,000 tasks', () => {
   const taskCount = 60_000;
   const sums = (offset: bigint) =>
     Array.from({ length: taskCount }, (_, partition) => ({
@@ -277,12 +277,12 @@ describe('a member that reports a great many sums', () => {
     }));
   const partitions = Array.from({ length: taskCount }, (_, partition) => partition);
   const cases = [
-    ['larger than doubles tell apart', { taskOffsets: sums(2n ** 60n) }],
-    ['not started', { taskOffsets: sums(2n ** 63n - 1n) }],
-    ['of tasks that another one has, too', { active: [{ subtopologyId: '0', partitions }] }],
+    ['offset sums above 2^53', { taskOffsets: sums(2n ** 60n) }],
+    ['restoration not started', { taskOffsets: sums(2n ** 63n - 1n) }],
+    ['active tasks that another member also claims', { active: [{ subtopologyId: '0', partitions }] }],
   ] as const;
   for (const [name, overrides] of cases) {
-    it(`is read in time that grows as they do: ${name}`, () => {
+    it(`is encoded in linear time: ${name}`, () => {
       const problem = assignmentProblem({
         subtopologies: [{ subtopologyId: '0', taskCount, stateful: true }],
         members: [
@@ -306,7 +306,7 @@ describe('GroupCache', () => {
       }),
     );
 
-  it('forgets the groups that were not asked for the longest when it keeps too much', () => {
+  it('evicts the least recently used groups above the memory limit', () => {
     const groups = new GroupCache(new BufferPool(), { bytesMax: 28_000 });
     for (const groupId of ['g', 'h', 'i']) groups.prepare(problemOf(groupId, 40));
     expect(groups.groupIds).to.deep.equal(['h', 'i']);
@@ -318,7 +318,7 @@ describe('GroupCache', () => {
     expect(groups.groupIds).to.deep.equal([]);
   });
 
-  it('keeps nothing of a group that is no more, nor of a run of it that ends later', async () => {
+  it('does not cache a forgotten group again when its pending run finishes', async () => {
     const groups = new GroupCache(new BufferPool());
     for (const groupId of ['g', 'h']) groups.prepare(problemOf(groupId, 40));
     const running = groups.encode(problemOf('h', 40, 300));
@@ -331,7 +331,7 @@ describe('GroupCache', () => {
     expect(groups.groupIds).to.deep.equal(['h']);
   });
 
-  it('lets the event loop have its turn between the steps of a group that is new, and of one that is large', async () => {
+  it('yields to the event loop while encoding a new or large group', async () => {
     const groups = new GroupCache(new BufferPool());
     const countYields = async (problem: GroupProblem) => {
       let yields = 0;
@@ -348,7 +348,7 @@ describe('GroupCache', () => {
     expect(await countYields(problemOf('g', 41, 200))).to.equal(2);
   });
 
-  it('counts the buffers of groups, too, those that are out as well', async () => {
+  it('counts buffers towards the memory limit, including those in use', async () => {
     const groups = new GroupCache(new BufferPool(), { bytesMax: 12 << 20 });
     const encoded = [];
     for (const groupId of ['g', 'h', 'i', 'j']) {
@@ -360,7 +360,7 @@ describe('GroupCache', () => {
     expect(groups.groupIds).to.deep.equal(['i', 'j', 'k']);
   });
 
-  it('writes two problems of one group down at once without mixing them', async () => {
+  it('encodes concurrent problems of one group independently', async () => {
     const groups = new GroupCache(new BufferPool());
     const many = Array.from({ length: 3 }, (_, i) => problemOf('g', 6000 + i));
     const busy = many.map((problem) =>

@@ -4,7 +4,7 @@ import { type MemberTasks, NO_MEMBER_TASKS } from '../../../workers/encoding/mem
 import { previousNumbers, TasksByMember } from '../../../workers/encoding/tasks-by-member.ts';
 
 describe('TasksByMember', () => {
-  it('has after any patches what each member has', () => {
+  it('lists the tasks of each member after any sequence of patches', () => {
     const change = fc.record({
       member: fc.nat({ max: 4 }),
       tasks: fc.uniqueArray(fc.nat({ max: 99 }), { maxLength: 60 }),
@@ -28,7 +28,7 @@ describe('TasksByMember', () => {
     );
   });
 
-  it('keeps no memory of lists that are gone', () => {
+  it('frees the memory of removed lists', () => {
     const many = Array.from({ length: 10_000 }, (_, task) => task);
     for (const method of ['rebuild', 'patch'] as const) {
       const lists = newLists(2);
@@ -47,14 +47,14 @@ describe('TasksByMember', () => {
 
 const isEven = (task: number) => task % 2 === 0;
 
-/** Of members that have nothing. */
+/** Creates an empty list for each member. */
 function newLists(memberCount: number): TasksByMember {
   const lists = new TasksByMember(({ active }) => active, isEven);
   lists.rebuild(memberCount, () => {});
   return lists;
 }
 
-/** Gives a member other tasks. */
+/** Replaces the tasks of member `m`. */
 function patch(lists: TasksByMember, members: MemberTasks[], m: number, tasks: readonly number[]) {
   const before = members[m] as MemberTasks;
   const after = { ...NO_MEMBER_TASKS, active: tasks };

@@ -19,14 +19,14 @@ const first: Assignor = async ({ tasks, members: [member] }) => {
 export default first;
 `;
 
-/** The first module that docs/own-assignor.md shows. */
+/** Returns the first example in docs/custom-assignors.md. */
 function moduleOfDocs(): string {
-  const text = readFileSync(join(projectRoot, 'docs/own-assignor.md'), 'utf8');
+  const text = readFileSync(join(projectRoot, 'docs/custom-assignors.md'), 'utf8');
   const [, code = ''] = /```js\n([\s\S]*?)```/.exec(text) ?? [];
   return code;
 }
 
-describe('headgate/assignor, in a folder that has the package installed', function () {
+describe('the headgate/assignor types of the installed package', function () {
   this.timeout(60_000);
   let folder: string;
 
@@ -35,14 +35,14 @@ describe('headgate/assignor, in a folder that has the package installed', functi
     const pack = ['pack', '--offline', '--ignore-scripts', '--json', '--pack-destination', folder];
     const { stdout } = await run('npm', pack, { cwd: projectRoot });
     const [{ filename }] = JSON.parse(stdout) as [{ filename: string }];
-    // Installed as npm would, without what the program needs when it runs.
+    // Unpack the package as npm would, but without its runtime dependencies.
     const installed = join(folder, 'node_modules', 'headgate');
     await mkdir(installed, { recursive: true });
     await run('tar', ['-xzf', join(folder, filename), '-C', installed, '--strip-components=1']);
   });
   after(() => rmSync(folder, { recursive: true, force: true }));
 
-  /** What the compiler says to a module, strictly; empty when it has nothing to say. */
+  /** Type-checks a module in strict mode and returns the errors, or an empty string. */
   async function typeErrors(name: string, text: string): Promise<string> {
     await writeFile(join(folder, name), text);
     const compiler = join(projectRoot, 'node_modules', '.bin', 'tsc');
@@ -54,20 +54,20 @@ describe('headgate/assignor, in a folder that has the package installed', functi
     );
   }
 
-  it('types a module in TypeScript', async () => {
+  it('check a TypeScript module', async () => {
     expect(await typeErrors('mine.mts', IN_TYPESCRIPT)).to.equal('');
     const wrong = IN_TYPESCRIPT.replace('active:', 'actives:');
     expect(await typeErrors('wrong.mts', wrong)).to.match(/^wrong\.mts.*'actives'/);
   });
 
-  it('types a module in JavaScript by its comments, such as the one of docs/own-assignor.md', async () => {
+  it('check the JSDoc-annotated example in docs/custom-assignors.md', async () => {
     const text = moduleOfDocs();
     expect(await typeErrors('mine.mjs', text)).to.equal('');
     const wrong = text.replace('standbysPerTask', 'standbyCount');
     expect(await typeErrors('wrong.mjs', wrong)).to.match(/^wrong\.mjs.*'standbyCount'/);
   });
 
-  it('types docs/examples/nvme-first.mjs', async () => {
+  it('accept docs/examples/nvme-first.mjs', async () => {
     const text = readFileSync(join(projectRoot, 'docs/examples/nvme-first.mjs'), 'utf8');
     expect(await typeErrors('nvme-first.mjs', text)).to.equal('');
   });

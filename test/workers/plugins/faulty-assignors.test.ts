@@ -11,104 +11,107 @@ import { encodeFrame } from '../../../workers/plugins/frames.ts';
 
 const HOUR_MS = 3_600_000;
 
-/** Code that answers in numbers itself, behind the back of whoever reads what a module returns. */
+/**
+ * Returns code that writes a placement directly to the response pipe, skipping the validation in
+ * the module's process.
+ */
 function forgeResponse(...members: readonly number[]): string {
   const placement = Buffer.from(Int32Array.from(members).buffer);
   const frame = [...encodeFrame(Uint8Array.of(PLACED), placement)];
   return `(await import('node:fs')).writeSync(3, Uint8Array.from([${frame}])); await new Promise(() => {})`;
 }
 
-/** The first byte of an answer with a placement. */
+/** The first byte of a response that contains a placement. */
 const PLACED = 1;
 
-/** What a module can do wrong, by the group that it is asked about; `allToFirst` is what it does right. */
+/** Faulty behaviours, keyed by the group id that triggers them. Other groups get a valid result. */
 const FAULT_CASES: Readonly<
   Record<string, readonly [ModuleFaultName, reason: RegExp, code: string]>
 > = {
   throws: ['threw', /^RangeError: no \(at .*mine.mjs:3:\d+\)+$/, "throw new RangeError('no')"],
-  'throws a screenful': [
+  'throws control characters': [
     'threw',
     /^one two \[2J three \(at /,
     "throw new Error('one\\n\\ttwo\\x1b[2J\\r\\n three')",
   ],
-  'throws nothing': ['threw', /^It threw undefined, which is no Error$/, 'throw undefined'],
-  'throws something pendingExplanation': [
+  'throws nothing': ['threw', /^The module threw undefined, which is not an Error$/, 'throw undefined'],
+  'throws an unreadable error': [
     'threw',
-    /cannot be told/,
+    /cannot be inspected/,
     "throw Object.defineProperty(new Error(), 'message', { get() { throw 1 } })",
   ],
-  'throws an object': ['threw', /^It threw { code: 5 }, which is no Error$/, 'throw { code: 5 }'],
+  'throws an object': ['threw', /^The module threw { code: 5 }, which is not an Error$/, 'throw { code: 5 }'],
   'rejects later': [
     'threw',
     /^late/,
     "await new Promise((go) => setTimeout(go, 1)); throw new Error('late')",
   ],
-  'runs for ever': ['timeout', /within 400 ms$/, 'for (;;);'],
+  'hangs': ['timeout', /within 400 ms$/, 'for (;;);'],
   'never resolves': ['timeout', /within 400 ms$/, 'await new Promise(() => {})'],
-  'hangs in the system': [
+  'blocks in a system call': [
     'timeout',
     /within 400 ms$/,
     "(await import('node:child_process')).execSync('sleep 5')",
   ],
-  'matches for ever': ['timeout', /within 400 ms$/, "/^(a+)+$/.test('a'.repeat(50) + 'b')"],
-  'returns rubbish': ['invalid', /^It returned 7, wanted a Map/, 'return 7'],
-  'returns a trap': [
+  'matches for ever': ['timeout', /within 400 ms$/, 'backtracks in a regular expression'],
+  'returns a number': ['invalid', /^The module returned 7, expected a Map/, 'return 7'],
+  'returns a proxy that throws': [
     'invalid',
     /trap/,
     "return new Proxy({}, { ownKeys() { throw new Error('trap') } })",
   ],
-  'returns a trap without end': [
+  'returns a proxy that hangs': [
     'timeout',
     /within/,
     'return new Proxy({}, { ownKeys() { for (;;); } })',
   ],
-  'forgets a task': ['invalid', /^Task 0_0 is active on no member$/, 'return {}'],
+  'forgets a task': ['invalid', /^Task 0_0 is not active on any member$/, 'return {}'],
   'forgets standbys': [
     'invalid',
-    /^Task 0_0 has 0 standbys, wanted 1$/,
+    /^Task 0_0 has 0 standbys, expected 1$/,
     "return { a: { active: ['0_0', '0_1'] } }",
   ],
   'forges an assignment': ['broken', /^H5: /, forgeResponse(0, 0, -1, -1)],
   'forges a member': ['broken', /^H2: /, forgeResponse(0, 9, -1, -1)],
   'forges too few tasks': ['invalid', /cannot be read/, forgeResponse(0)],
   'forges too many tasks': ['broken', /^H2: /, forgeResponse(0, 0, 1, 1, 1)],
-  exits: ['ended', /^Its process ended with code 7$/, 'process.exit(7)'],
+  exits: ['ended', /^The module process exited with code 7$/, 'process.exit(7)'],
   'kills itself': [
     'ended',
-    /^Its process ended with SIGKILL$/,
+    /^The module process exited with SIGKILL$/,
     "process.kill(process.pid, 'SIGKILL')",
   ],
-  'leaves a rejection': [
+  'leaves a rejection unhandled': [
     'ended',
-    /^An error was left to itself: forgotten \(at .*\)$/,
+    /^Uncaught error: forgotten \(at .*\)$/,
     "Promise.reject(new Error('forgotten')); await new Promise(() => {})",
   ],
-  'eats the heap': [
+  'exhausts the heap gradually': [
     'memory',
     /memory/,
-    'const eaten = []; for (;;) eaten.push(new Array(1e6).fill(1))',
+    'const allocations = []; for (;;) allocations.push(new Array(1e6).fill(1))',
   ],
-  'eats the heap at once': [
+  'exhausts the heap in one allocation': [
     'memory',
     /memory/,
-    'globalThis.eaten = new Array(3e7).fill({ a: 1 }); await new Promise(() => {})',
+    'globalThis.allocations = new Array(3e7).fill({ a: 1 }); await new Promise(() => {})',
   ],
-  'eats memory beside the heap': [
+  'exhausts off-heap memory': [
     'memory',
     /memory/,
-    'const eaten = []; for (;;) eaten.push(Buffer.alloc(1e7, 1))',
+    'const allocations = []; for (;;) allocations.push(Buffer.alloc(1e7, 1))',
   ],
-  'writes answers itself': [
+  'writes garbage to the response pipe': [
     'invalid',
     /cannot be read/,
     "const { writeSync } = await import('node:fs'); writeSync(3, Buffer.alloc(64, 255)); await new Promise(() => {})",
   ],
-  'answers too much': [
+  'sends an oversized response': [
     'invalid',
-    /bytes, wanted at most/,
+    /bytes, expected at most/,
     "const { writeSync } = await import('node:fs'); writeSync(3, Buffer.from([64, 0, 0, 0])); await new Promise(() => {})",
   ],
-  'spoils what all use': [
+  'overwrites built-in prototypes': [
     'invalid',
     /./,
     'Array.prototype.map = Map.prototype.get = Array.isArray = () => []; Int32Array.prototype.fill = () => ({ indexOf: () => -1 })',
@@ -116,20 +119,19 @@ const FAULT_CASES: Readonly<
 };
 
 const FAULTY_MODULE = `
-const misdeeds = {
+const faults = {
 ${Object.entries(FAULT_CASES)
   .map(([group, [, , code]]) => `  ${JSON.stringify(group)}: async () => { ${code} },`)
   .join('\n')}
 };
 export default async function bad({ groupId, tasks, members, standbysPerTask }) {
-  if (groupId in misdeeds) return misdeeds[groupId]();
+  if (groupId in faults) return faults[groupId]();
   const [first, second] = members;
   const all = tasks.map(({ taskId }) => taskId);
   return { [first.memberId]: { active: all }, [second.memberId]: { standby: all } };
 }
 `;
 
-/** What one of our assignors makes of it. */
 function fallbackResult(groupId: string) {
   return assignDirectly({ ...customAssignorProblem(groupId), assignor: 'highly_available' });
 }
@@ -143,19 +145,19 @@ const ALL_TO_FIRST = {
   unassigned: [],
 };
 
-describe("what assignors of one's own do wrong", () => {
+describe('a faulty custom assignor', () => {
   const fixture = new CustomAssignorFixture();
 
   afterEach(() => fixture.close());
 
-  it('ends in an assignment of ours, and the next group has it again (OFF-6)', () =>
+  it('is replaced by the fallback, and still serves the next group (OFF-6)', () =>
     inTemporaryFolder(async (folder) => {
-      // Who hangs does so for a moment; everybody else has the time that a busy machine needs.
+      // Only cases that hang use the short timeout. The others may be slow on a busy machine.
       const withShortTimeout = await fixture.start(folder, FAULTY_MODULE, { timeoutMs: 400 });
       const withLongTimeout = await fixture.start(folder, FAULTY_MODULE, { timeoutMs: 10_000 });
       for (const [groupId, [fault, reason]] of Object.entries(FAULT_CASES)) {
         const assign = fault === 'timeout' ? withShortTimeout : withLongTimeout;
-        // Every time after any rest.
+        // Let any open circuit breaker expire.
         fixture.nowMs += HOUR_MS;
         const { fallback, ...result } = await assign(groupId);
         expect(fallback, groupId).to.include({

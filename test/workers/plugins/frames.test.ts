@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { encodeFrame, FrameReader } from '../../../workers/plugins/frames.ts';
 
 describe('FrameReader', () => {
-  it('gives back the frames, however the stream was cut', () => {
+  it('reassembles frames from arbitrary chunks', () => {
     const frames = fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 6 });
     fc.assert(
       fc.property(frames, fc.array(fc.nat({ max: 9 })), (sent, cuts) => {
@@ -20,11 +20,11 @@ describe('FrameReader', () => {
     );
   });
 
-  it('refuses a frame that is too long before it keeps any of it', () => {
+  it('rejects an oversized frame before buffering its payload', () => {
     const reader = new FrameReader(10);
     expect(() => reader.push(encodeFrame(new Uint8Array(11)).subarray(0, 4))).to.throw(
       RangeError,
-      'Frame refused: 11 bytes, wanted at most 10',
+      'Frame is 11 bytes long, expected at most 10',
     );
   });
 });

@@ -29,7 +29,7 @@ import runAssignment, { type AssignmentOutcome } from '../../../workers/thread.t
 
 const buffers = new BufferPool();
 
-/** The way of a problem to a module and back, without the process in between. */
+/** Encodes and decodes a problem as a call to a module does, but without a child process. */
 function simulateCall(problem: AssignmentProblem) {
   const encoded = encodeProblem(problem, buffers);
   const moduleProblem = buildModuleProblem(
@@ -37,7 +37,7 @@ function simulateCall(problem: AssignmentProblem) {
   );
   return {
     problem: moduleProblem.problem,
-    /** What the checker says to an author's answer; the result, if nothing. */
+    /** Validates a module's return value. Returns the result, or the outcome if it is invalid. */
     respond: (assignment: unknown) => {
       const placement = readAssignment(assignment, moduleProblem);
       const outcome = runAssignment({ buffer: encoded.dense.buffer, placement });
@@ -76,61 +76,61 @@ const GROUP = assignmentProblem({
 });
 
 const INVALID: Readonly<Record<string, [unknown, string]>> = {
-  nothing: [undefined, 'It returned undefined, wanted a Map or an object by member id'],
-  'a list': [[], 'It returned an array, wanted a Map or an object by member id'],
-  'a member that is none': [{ z: {} }, 'No member is called "z"'],
-  'a member by something else than its id': [new Map([[7, {}]]), 'No member is called 7'],
-  'tasks that are none': [{ a: 3 }, 'Tasks of member "a" are 3, wanted { active, standby }'],
-  'a list that is none': [
+  nothing: [undefined, 'The module returned undefined, expected a Map or an object keyed by member id'],
+  'a list': [[], 'The module returned an array, expected a Map or an object keyed by member id'],
+  'an unknown member': [{ z: {} }, 'Unknown member "z"'],
+  'a member id that is not a string': [new Map([[7, {}]]), 'Unknown member 7'],
+  'a member assignment that is not an object': [{ a: 3 }, 'The assignment of member "a" is 3, expected { active, standby }'],
+  'a task list that is not an array': [
     { a: { active: '0_0' } },
-    'List active of member "a" is "0_0", wanted an array',
+    'The active list of member "a" is "0_0", expected an array',
   ],
-  'a task that is none': [
+  'an unknown task': [
     { a: { active: ['0_9'] } },
-    'List active of member "a" names "0_9", which is no task',
+    'The active list of member "a" contains "0_9", which is not a known task id',
   ],
-  'a task in another form': [
+  'a task id that is not a string': [
     { a: { active: [{ taskId: '0_0' }] } },
-    'List active of member "a" names an object, which is no task',
+    'The active list of member "a" contains an object, which is not a known task id',
   ],
-  'a list with holes': [
+  'a sparse array': [
     { a: { active: new Array(2) } },
-    'List active of member "a" names undefined, which is no task',
+    'The active list of member "a" contains undefined, which is not a known task id',
   ],
-  'a list of holes without end': [
+  'a huge sparse array': [
     { a: { active: new Array(1e9) } },
-    'List active of member "a" names undefined, which is no task',
+    'The active list of member "a" contains undefined, which is not a known task id',
   ],
-  'a task that is none beside all others': [
+  'an unknown task after all known tasks': [
     { a: { active: ['0_0', '0_1', 'out_1_0', '9_9'] } },
-    'List active of member "a" names "9_9", which is no task',
+    'The active list of member "a" contains "9_9", which is not a known task id',
   ],
-  'more tasks than there are': [
+  'too many tasks': [
     { a: { active: ['0_0', '0_1', 'out_1_0', '0_0'] } },
-    'List active of member "a" has 4 entries; there are 3 tasks',
+    'The active list of member "a" has 4 entries, but there are only 3 tasks',
   ],
-  'a list by another name': [
+  'an unknown key': [
     { a: { actives: ['0_0', '0_1', 'out_1_0'] } },
-    '"actives" of member "a" is not known: wanted only active, standby',
+    'Unknown key "actives" for member "a", expected active or standby',
   ],
-  'a task twice': [
+  'a task with two active owners': [
     { a: { active: ['0_0'] }, b: { active: ['0_0'] } },
     'Task 0_0 is active on both "a" and "b"',
   ],
-  'a standby without state': [
+  'a standby of a stateless task': [
     { a: { standby: ['out_1_0'] } },
-    'Task out_1_0 has no state, so it can have no standby',
+    'Task out_1_0 is stateless and cannot have a standby',
   ],
   'too many standbys': [{ a: { standby: ['0_0', '0_0'] } }, 'Task 0_0 has more than 1 standbys'],
   'a task twice on a process': [
     { a: { active: ['0_0', '0_1', 'out_1_0'], standby: ['0_0'] } },
-    'Task 0_0 is twice on process "P2": active on "a" and standby on "a"',
+    'Task 0_0 appears twice on process "P2": active on "a" and standby on "a"',
   ],
-  'not all tasks': [{ a: { active: ['0_0', 'out_1_0'] } }, 'Task 0_1 is active on no member'],
+  'an unassigned task': [{ a: { active: ['0_0', 'out_1_0'] } }, 'Task 0_1 is not active on any member'],
 };
 
 describe('an assignor module', () => {
-  it('is told the group in names', () => {
+  it('receives the group with member and task ids', () => {
     const expected: Problem = {
       groupId: 'g',
       tasks: [
@@ -192,12 +192,12 @@ describe('an assignor module', () => {
   });
 
   for (const [title, [assignment, expected]] of Object.entries(INVALID)) {
-    it(`is told what is wrong with its answer: ${title}`, () => {
+    it(`gets a specific error for an invalid result: ${title}`, () => {
       expect(() => simulateCall(GROUP).respond(assignment)).to.throw(Error, expected);
     });
   }
 
-  it('may answer with a Map or an object, and gets what it asked for', () => {
+  it('may return a Map or an object', () => {
     const assignment = { a: { active: ['out_1_0', '0_1', '0_0'] }, b: { standby: ['0_0'] } };
     const expected = {
       members: [
@@ -212,7 +212,7 @@ describe('an assignor module', () => {
     );
   });
 
-  it('is held to the hard invariants (H5, ASG-11)', () => {
+  it('must satisfy the hard invariants (H5, ASG-11)', () => {
     const broken = (assignment: Assignment) => {
       const outcome = simulateCall(GROUP).respond(assignment) as AssignmentOutcome;
       return outcome.status === 'broken' ? outcome.violation.split(':')[0] : outcome.status;
@@ -222,19 +222,19 @@ describe('an assignor module', () => {
     expect(broken({ b: { active: all } })).to.equal('ASG-11');
   });
 
-  it('is told which task has too few standbys', () => {
+  it('gets an error that names the task with too few standbys', () => {
     const current = {
       ...GROUP,
       members: GROUP.members.map((member) => ({ ...member, topologyEpoch: 1 })),
     };
-    const respond = { a: { active: ['0_0', '0_1', 'out_1_0'] }, b: { standby: ['0_1'] } };
-    expect(() => simulateCall(current).respond(respond)).to.throw(
+    const assignment = { a: { active: ['0_0', '0_1', 'out_1_0'] }, b: { standby: ['0_1'] } };
+    expect(() => simulateCall(current).respond(assignment)).to.throw(
       Error,
-      'Task 0_0 has 0 standbys, wanted 1',
+      'Task 0_0 has 0 standbys, expected 1',
     );
   });
 
-  it('may do with its copy of the group what it likes', () => {
+  it('may modify its input', () => {
     const { problem, respond } = simulateCall(GROUP);
     const { tasks: input, members } = problem as unknown as { tasks: Task[]; members: Member[] };
     const [first] = input.splice(0);
@@ -244,7 +244,7 @@ describe('an assignor module', () => {
     ).to.have.property('members');
   });
 
-  it('is not held to the quotas of sticky (H7)', () => {
+  it('need not satisfy the quotas of sticky (H7)', () => {
     const uneven = assignmentProblem({
       subtopologies: [{ subtopologyId: '0', taskCount: 4, stateful: false }],
       members: [assignmentMember('a'), assignmentMember('b')],
@@ -261,8 +261,8 @@ describe('an assignor module', () => {
     });
   });
 
-  it('says with the words of the API what an assignor of ours says in numbers', () => {
-    // Members are numbered in another order where tasks are placed as Kafka places them.
+  it('can express the result of a built-in assignor', () => {
+    // Members are numbered in a different order with placeAsKafka.
     const asKafka = randomProblems(20).map((problem) => ({ ...problem, placeAsKafka: true }));
     for (const problem of [...randomProblems(40), ...asKafka]) {
       const builtIn = assignDirectly(problem);
@@ -281,9 +281,9 @@ describe('an assignor module', () => {
   });
 });
 
-describe('the example in docs/own-assignor.md', () => {
-  it('breaks no invariant, with standbys or without, while all members take new tasks (H1 to H6)', async () => {
-    const text = readFileSync(join(projectRoot, 'docs/own-assignor.md'), 'utf8');
+describe('the example in docs/custom-assignors.md', () => {
+  it('satisfies the invariants when all members take new tasks (H1 to H6)', async () => {
+    const text = readFileSync(join(projectRoot, 'docs/custom-assignors.md'), 'utf8');
     const [, code = ''] = /^```js\n(.*?)^```$/ms.exec(text) ?? [];
     const url = `data:text/javascript,${encodeURIComponent(code)}`;
     const { default: assign } = (await import(url)) as { default: Assignor };
@@ -305,14 +305,14 @@ describe('docs/examples/nvme-first.mjs', () => {
     ({ default: nvmeFirst } = (await import(href)) as { default: Assignor });
   });
 
-  it('breaks no invariant, whatever the group (H1 to H6, ASG-11)', async () => {
+  it('satisfies the invariants for random groups (H1 to H6, ASG-11)', async () => {
     for (const problem of randomProblems(150)) {
       const { problem: input, respond } = simulateCall(problem);
       expect(respond(await nvmeFirst(input))).to.have.property('members');
     }
   });
 
-  it('keeps standbys where they are when a member comes, up to an even share', async () => {
+  it('keeps standbys in place when a member joins, up to an even share', async () => {
     const member = (memberId: string, active: readonly number[], standby: readonly number[]) =>
       assignmentMember(memberId, {
         processId: memberId,
@@ -340,7 +340,7 @@ describe('docs/examples/nvme-first.mjs', () => {
     });
   });
 
-  it('puts state on the members with the tag, and leaves it there', async () => {
+  it('places stateful tasks on tagged members and keeps them there', async () => {
     const problem = assignmentProblem({
       subtopologies: [
         { subtopologyId: '0', taskCount: 4, stateful: true },
@@ -366,7 +366,7 @@ describe('docs/examples/nvme-first.mjs', () => {
   });
 });
 
-/** Small groups that lived through some changes, stale members and tasks on disk among them. */
+/** Generates small groups after random changes, including stale members and state on disk. */
 function randomProblems(count: number): AssignmentProblem[] {
   return Array.from({ length: count }, (_, seed) => {
     const scenario = new AssignmentScenario(seed, 'small');

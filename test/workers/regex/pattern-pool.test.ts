@@ -33,7 +33,7 @@ describe('PatternPool', () => {
     ['', []],
   ];
   for (const [pattern, matches] of cases) {
-    it(`match() takes whole names alone: ${JSON.stringify(pattern)} (R-2)`, async () => {
+    it(`match() matches only entire names: ${JSON.stringify(pattern)} (R-2)`, async () => {
       const names = ['a', 'aa', 'ab', 'b', 'bb', 'cab'];
       expect(await matchesOf(pattern, ...names)).to.deep.equal({
         status: 'matched',
@@ -42,7 +42,7 @@ describe('PatternPool', () => {
     });
   }
 
-  it('match() keeps patterns apart, and the order of names', async () => {
+  it('match() returns the matches of each pattern in input order', async () => {
     expect(await pool.match(['a.*', 'z', '.*a'], 'a\nba\nab')).to.deep.equal({
       status: 'matched',
       matches: [['a', 'ab'], [], ['a', 'ba']],
@@ -50,7 +50,7 @@ describe('PatternPool', () => {
     expect(await pool.match(['.*'], '')).to.deep.equal({ status: 'matched', matches: [[]] });
   });
 
-  it('match() takes patterns one by one that are too large together', async () => {
+  it('match() handles patterns separately when they are too large for one set', async () => {
     const patterns = Array.from({ length: PATTERNS_MAX }, (_, index) => `${index}(a{0,30}){0,30}`);
     const matches = patterns.map((): string[] => []);
     matches[3] = ['3aaa'];
@@ -61,7 +61,7 @@ describe('PatternPool', () => {
     });
   });
 
-  it('match() agrees with a slow matcher of whole words, whatever the pattern (R-2)', async () => {
+  it('match() agrees with a reference matcher on random patterns (R-2)', async () => {
     const unlimited = new PatternPool({ matchesMax: WORDS.length });
     try {
       await fc.assert(
@@ -82,27 +82,27 @@ describe('PatternPool', () => {
 
   const invalid = ['(', 'a)|(b', '[a', 'a**', '(?=a)', '(a)\\1', 'a{1001}', 'ab\\', '(?z)a'];
   for (const pattern of invalid) {
-    it(`match() refuses what RE2 does not know: ${pattern} (R-1)`, async () => {
+    it(`match() rejects invalid RE2 syntax: ${pattern} (R-1)`, async () => {
       const outcome = await matchesOf(pattern, 'a');
       expect(outcome).to.include({ status: 'invalid', pattern });
     });
   }
 
-  it('match() refuses patterns that are too long, and too many of them', async () => {
+  it('match() rejects overlong patterns and too many patterns', async () => {
     const long = 'a'.repeat(PATTERN_LENGTH_MAX + 1);
     expect(await matchesOf(long, 'a')).to.deep.equal({
       status: 'invalid',
       pattern: `${'a'.repeat(50)}…`,
-      reason: 'it has 1001 letters, wanted at most 1000',
+      reason: 'it has 1001 characters, expected at most 1000',
     });
     expect(await pool.match(Array(PATTERNS_MAX + 1).fill('b'), 'a')).to.deep.equal({
       status: 'invalid',
       pattern: 'b',
-      reason: 'there are 101 patterns, wanted at most 100',
+      reason: 'there are 101 patterns, expected at most 100',
     });
   });
 
-  it('match() counts what a pattern matches when that is too much', async () => {
+  it('match() reports the count when a pattern matches too many topics', async () => {
     expect(await matchesOf('a.*', 'a', 'ab', 'b', 'aa', 'ac')).to.deep.equal({
       status: 'tooMany',
       pattern: 'a.*',
@@ -119,14 +119,14 @@ describe('PatternPool', () => {
     '(.{0,31}){0,31}b',
   ];
   for (const pattern of hostile) {
-    it(`match() ends within its budget for ${pattern} (R-2)`, async () => {
+    it(`match() finishes within its budget for ${pattern} (R-2)`, async () => {
       const names = Array.from({ length: 2_000 }, (_, index) => `${'a'.repeat(240)}${index}`);
       const outcome = await matchesOf(pattern, ...names);
       expect(outcome.status).to.be.oneOf(['invalid', 'matched', 'slow']);
     });
   }
 
-  it('match() is given up by its own thread when the budget is over', async () => {
+  it('match() returns slow when its time budget is exhausted', async () => {
     const slow = new PatternPool({ matchesMax: 1, budgetMs: 0 });
     try {
       expect(await slow.match(['a'], 'a')).to.deep.equal({ status: 'slow' });
@@ -135,7 +135,7 @@ describe('PatternPool', () => {
     }
   });
 
-  it('match() rejects when the pool is closed under it', async () => {
+  it('match() rejects when the pool is closed during the call', async () => {
     const closed = new PatternPool({ matchesMax: 1 });
     const outcome = rejectionOf(closed.match(['a'], 'a'));
     await closed.close();
@@ -143,7 +143,10 @@ describe('PatternPool', () => {
   });
 });
 
-/** Every word of up to five letters over a, b and a full stop, the one sign that names and patterns share. */
+/**
+ * All strings of up to five characters over `a`, `b` and `.`. The dot is the only metacharacter
+ * that can occur in a topic name.
+ */
 const WORDS = wordsOf(5);
 
 function wordsOf(length: number): string[] {
@@ -154,7 +157,7 @@ function wordsOf(length: number): string[] {
   return [...shorter.filter((word) => word !== ''), ...longer];
 }
 
-/** A pattern before it is written down. */
+/** The syntax tree of a pattern. */
 type Expression =
   | { readonly kind: 'letter' | 'quoted' | 'anyCase'; readonly letter: string }
   | { readonly kind: 'any' | 'begin' | 'end' }
@@ -174,13 +177,16 @@ const expressions: fc.Arbitrary<Expression> = fc.letrec<{ any: Expression }>((ti
   ) as fc.Arbitrary<Expression>,
 })).any;
 
-/** As RE2 reads it. What stands alone stays bare, so that a choice or a flag meets whatever is put around it. */
+/**
+ * Formats an expression in RE2 syntax. The top level is not parenthesized, so that alternations and
+ * flags expose any error in the anchoring.
+ */
 function formatPattern(expression: Expression, isInside = false): string {
   switch (expression.kind) {
     case 'letter':
       return expression.letter.replace('.', '\\.');
     case 'quoted':
-      // Left open where nothing follows.
+      // At the top level, leave the quotation unterminated.
       return isInside ? `\\Q${expression.letter}\\E` : `\\Q${expression.letter}`;
     case 'anyCase': {
       const letter = expression.letter.toUpperCase().replace('.', '\\.');
@@ -205,7 +211,7 @@ function formatPattern(expression: Expression, isInside = false): string {
   }
 }
 
-/** Where a match that begins at `from` can end: found by trying everything. */
+/** Finds, by brute force, every position at which a match that starts at `from` can end. */
 function matchEnds(expression: Expression, word: string, from: number): ReadonlySet<number> {
   switch (expression.kind) {
     case 'letter':

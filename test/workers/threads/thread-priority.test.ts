@@ -6,12 +6,13 @@ import { AssignorPool } from '../../../workers/pool.ts';
 import { THREAD_NICENESS } from '../../../workers/threads/thread-priority.ts';
 import { assignmentMember, assignmentProblem } from '../../support/assignors/assignment.ts';
 
-/** How nice each thread of this process is, by its id, as the kernel has it. */
+/** Reads the nice value of each thread in this process, by thread id. */
 function nicenessOfThreads(): ReadonlyMap<string, number> {
   return new Map(
     readdirSync('/proc/self/task').map((id) => {
       const stat = readFileSync(`/proc/self/task/${id}/stat`, 'utf8');
-      // The name of a thread stands in brackets and may hold blanks; niceness is the 17th field behind it.
+      // The thread name is in parentheses and may contain spaces. The nice value is the 17th field
+      // after it.
       const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
       return [id, Number(fields[16])];
     }),
@@ -19,7 +20,7 @@ function nicenessOfThreads(): ReadonlyMap<string, number> {
 }
 
 describe('lowerThreadPriority()', () => {
-  it('has the thread of a pool stand back, and no other', async function () {
+  it('lowers the priority of the worker thread only', async function () {
     if (process.platform !== 'linux') this.skip();
     const before = nicenessOfThreads();
     const pool = new AssignorPool({ threads: 1, queueMax: 1, log: { warn: () => {} } });
