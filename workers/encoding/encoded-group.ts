@@ -8,7 +8,7 @@ import type {
 import { invariant } from '../../machines/model/errors.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { BufferPool } from '../buffer/buffer-pool.ts';
-import { at, isSet, type Workspace } from '../buffer/layout.ts';
+import { at, isSet, type ProblemSizes, type ProblemStats, type Workspace } from '../buffer/layout.ts';
 import { type MemberChange, MemberReader, type MemberTasks } from './member-tasks.ts';
 import type { ProblemView } from './problem-view.ts';
 import { StateByTask } from './state-by-task.ts';
@@ -181,7 +181,7 @@ export class EncodedGroup {
     const stale = request.assignToStaleMembers
       ? 0
       : members.length - (this.#topologyEpochs.get(request.topologyEpoch) ?? 0);
-    const size = {
+    const size: ProblemSizes = {
       subtopologies: this.#numbers.subtopologyIds.length,
       tasks: this.#numbers.count,
       members: members.length,
@@ -192,24 +192,25 @@ export class EncodedGroup {
       tagGroups: tags.groupCount,
       candidates: this.#state.candidateCount,
     };
-    const facts = {
+    const stats: ProblemStats = {
       algorithm,
       held: this.#state.ownedCount,
       copies: this.#state.replicaCount,
       stale,
     };
-    const written = this.#buffer.write(
-      { size, facts, numbers: this.#numbers, state: this.#state },
-      buffers,
-    );
-    const { dense } = written;
+    const lease = this.#buffer.acquire(size, stats, buffers);
+    const { dense } = lease;
+    dense.subtopologyStart.set(this.#numbers.base);
+    dense.subtopologyOf.set(this.#numbers.subtopologyOf);
+    dense.stateful.set(this.#numbers.stateful);
+    this.#state.writeTo(dense);
     dense.isStale.fill(0);
     if (stale > 0) markStaleMembers(dense, members, request.topologyEpoch);
     dense.tagValue.set(tags.values);
     if (tags.groups === undefined) dense.tagGroup.fill(0);
     else dense.tagGroup.set(tags.groups);
     writeProcesses(dense, members, processes, this.#view);
-    return written;
+    return lease;
   }
 
   /** Returns the candidates' offset sums for the problem that was last written. */
@@ -331,10 +332,7 @@ export class EncodedGroup {
       return { before, beforeNumber, after, afterNumber: entry.number };
     });
     this.#changed = new Set();
-    if (renumbered !== undefined) this.#memberTasks = members.map(tasksOf);
-    else
-      for (const { after, afterNumber } of changes)
-        if (after) this.#memberTasks[afterNumber] = after;
+    if (renumbered !== undefined) {this.#memberTasks = members.map(tasksOf);} else {for (const { after, afterNumber } of changes) {        if (after) this.#memberTasks[afterNumber] = after;}}
     this.#indexedMembers = members;
     this.#state.update(this.#memberTasks, changes, renumbered);
   }

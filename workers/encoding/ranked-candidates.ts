@@ -24,7 +24,6 @@ export class RankedCandidates {
   #spare: CandidateLists | undefined;
   #members: readonly MemberTasks[] = [];
   #replicaCount = 0;
-  #version = 0;
 
   /** @param notStartedScore The offset sum to assume if restoration has not started. */
   constructor(taskCount: number, notStartedScore: number) {
@@ -47,10 +46,6 @@ export class RankedCandidates {
     return this.#replicaCount;
   }
 
-  get version(): number {
-    return this.#version;
-  }
-
   /** Memory usage, including the spare lists. */
   get bytes(): number {
     return [this.#lists, this.#spare]
@@ -62,7 +57,6 @@ export class RankedCandidates {
   /** Builds all lists from scratch. `members` is indexed by member number. */
   rebuild(members: readonly MemberTasks[]): void {
     this.#members = members;
-    this.#version++;
     let count = 0;
     this.#replicaCount = 0;
     for (let m = 0; m < members.length; m++) {
@@ -129,11 +123,9 @@ export class RankedCandidates {
     }
     if (added.size === 0) {
       if (renumbered === undefined || count === 0) return;
-      this.#version++;
       renumber(old.candMember, old.candMember, renumbered, 0, count);
       return;
     }
-    this.#version++;
     const lists = this.#nextLists(count);
     const touched = Int32Array.from(added.keys()).sort();
     let from = 0;

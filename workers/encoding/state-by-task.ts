@@ -39,7 +39,6 @@ export class StateByTask {
   #ownedCount = 0;
   /** Whether several members claim the same active task. Only a rebuild can resolve that. */
   #hasDuplicateClaims = false;
-  #activesVersion = 0;
 
   constructor(taskCount: number, rules: StateRules) {
     this.#rules = rules;
@@ -64,14 +63,6 @@ export class StateByTask {
 
   get candidateCount(): number {
     return this.#candidates.count;
-  }
-
-  get activesVersion(): number {
-    return this.#activesVersion;
-  }
-
-  get candidatesVersion(): number {
-    return this.#candidates.version;
   }
 
   get bytes(): number {
@@ -122,45 +113,39 @@ export class StateByTask {
     }
   }
 
-  copyActives({ prevActive, heldTask }: Workspace): void {
+  /** Copies the whole index into the input arrays of a workspace. */
+  writeTo(workspace: Workspace): void {
+    this.#writeActives(workspace);
+    this.#writeCandidates(workspace);
+  }
+
+  #writeActives({ prevActive, heldTask, heldStart, heldStateful }: Workspace): void {
     // Filling is several times faster than copying into shared memory.
     if (this.#ownedCount === 0) prevActive.fill(-1);
     else prevActive.set(this.#prevActive);
     heldTask.set(this.#activesByMember.tasks);
     heldTask.fill(-1, this.#ownedCount);
-  }
-
-  copyHeldLists({ heldStart, heldStateful }: Workspace): void {
     heldStart.set(this.#activesByMember.start);
     heldStateful.set(this.#activesByMember.stateful);
   }
 
-  copyLists({ candStart, candDisk }: Workspace): void {
-    candStart.set(this.#candidates.lists.candStart);
-    candDisk.set(this.#candidates.lists.candDisk);
-  }
+  #writeCandidates(workspace: Workspace): void {
+    const { count, lists } = this.#candidates;
+    workspace.candStart.set(lists.candStart);
+    workspace.candDisk.set(lists.candDisk);
+    workspace.candMember.set(lists.candMember.subarray(0, count));
+    workspace.candRole.set(lists.candRole.subarray(0, count));
+    workspace.candCaughtUp.set(lists.candCaughtUp.subarray(0, count));
 
-  copyCandidates(dense: Workspace): void {
-    const {
-      candMember,
-      candRole,
-      candCaughtUp,
-      replicaStart: copyStart,
-      diskStart,
-      candTask,
-    } = dense;
+    // `candTask` holds the replica lists of all members, followed by their on-disk lists.
+    const { candTask, replicaStart, diskStart } = workspace;
     const replicaCount = this.#replicasByMember.tasks.length;
-    copyStart.set(this.#replicasByMember.start);
+    candTask.set(this.#replicasByMember.tasks);
+    candTask.set(this.#onDiskByMember.tasks, replicaCount);
+    replicaStart.set(this.#replicasByMember.start);
     for (let m = 0; m < diskStart.length; m++) {
       diskStart[m] = replicaCount + at(this.#onDiskByMember.start, m);
     }
-    const { count, lists } = this.#candidates;
-    if (count === 0) return;
-    candMember.set(lists.candMember.subarray(0, count));
-    candRole.set(lists.candRole.subarray(0, count));
-    candCaughtUp.set(lists.candCaughtUp.subarray(0, count));
-    candTask.set(this.#replicasByMember.tasks);
-    candTask.set(this.#onDiskByMember.tasks, replicaCount);
   }
 
   /** Returns a copy of the candidates' offset sums; see {@link CandidateLists.candOffset}. */
@@ -170,7 +155,6 @@ export class StateByTask {
 
 
   #rebuild(): void {
-    this.#activesVersion++;
     this.#members = this.#claimActives(this.#members);
     this.#candidates.rebuild(this.#members);
     this.#listByMember(this.#candidates.lists);
@@ -237,7 +221,6 @@ export class StateByTask {
       changes.some(({ before, after }) => hasActives(before) || hasActives(after)) ||
       (renumbered !== undefined && this.#ownedCount > 0);
     if (!isTouched) return true;
-    this.#activesVersion++;
     for (const { before, beforeNumber } of changes) {
       for (const task of before?.active ?? []) {
         if (at(prevActive, task) !== beforeNumber) continue;
