@@ -15,10 +15,10 @@ import { BufferPool } from './buffer/buffer-pool.ts';
 import { type EncodedProblem, readAnalysis, readResult } from './encoding/encode.ts';
 import { GroupCache } from './encoding/group-cache.ts';
 import type { AssignorModules } from './plugins/assignor-modules.ts';
+import { encodeModuleRequest } from './plugins/module-request.ts';
 import type { AssignmentJob, AssignmentOutcome } from './thread.ts';
 import { threadOptions } from './threads/thread-options.ts';
 import type { Placement } from './validation/placement.ts';
-import { encodeModuleRequest } from './plugins/module-request.ts';
 
 /**
  * The reason why a run produced no assignment. These values appear in logs and problem files.
@@ -294,18 +294,22 @@ export class AssignorPool implements AssignorPort {
       encoded.release();
       return analysis;
     } catch (error) {
-      if (!this.#closed) this.#log.warn({ error }, 'Assignment analysis failed; task moves will not be explained');
+      if (!this.#closed)
+        this.#log.warn({ error }, 'Assignment analysis failed; task moves will not be explained');
       return undefined;
     }
   }
 
   #toAssignorError(cause: unknown, isTimedOut: boolean, deadlineMs: number): AssignorError {
-    if (this.#closed) return new AssignorError('closed', 'Assignment cancelled: the pool is closed');
+    if (this.#closed)
+      return new AssignorError('closed', 'Assignment cancelled: the pool is closed');
     if (isTimedOut) {
       return new AssignorError('deadline', `Assignment timed out after ${deadlineMs} ms`);
     }
     if (isThreadExit(cause)) {
-      return new AssignorError('crashed', 'Assignment failed: the worker thread exited twice', { cause });
+      return new AssignorError('crashed', 'Assignment failed: the worker thread exited twice', {
+        cause,
+      });
     }
     return new AssignorError('failed', `Assignment failed: ${String(cause)}`, { cause });
   }

@@ -45,18 +45,10 @@ export function editProblem(problem: ProblemFile, edits: ProblemEdits): ProblemF
   };
   for (const { id, tasks } of edits.tasks ?? []) edited = withTaskCount(edited, id, tasks);
   for (const process of edits.removeProcesses ?? []) {
-    edited = withoutMembers(
-      edited,
-      (member) => member.process === process,
-      `process "${process}"`,
-    );
+    edited = withoutMembers(edited, (member) => member.process === process, `process "${process}"`);
   }
   for (const id of edits.removeMembers ?? []) {
-    edited = withoutMembers(
-      edited,
-      (member) => member.id === id,
-      `member "${id}"`,
-    );
+    edited = withoutMembers(edited, (member) => member.id === id, `member "${id}"`);
   }
   for (const added of edits.addMembers ?? []) edited = withMember(edited, added);
   return readProblemFile(edited);
@@ -123,7 +115,8 @@ function withoutMembers(
   description: string,
 ): ProblemFile {
   const removed = problem.members.filter(matches);
-  if (removed.length === 0) throw new ProblemFileError(`Cannot remove ${description}: it is not in the problem`);
+  if (removed.length === 0)
+    throw new ProblemFileError(`Cannot remove ${description}: it is not in the problem`);
   const departed = removed.map(({ id, process, active, standby, warmup }) => ({
     id,
     process,

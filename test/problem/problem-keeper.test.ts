@@ -225,7 +225,13 @@ describe('FailureRecorder', () => {
         reason: `Why; the problem is in ${file}`,
       });
       expect(Object.entries(rest)).to.deep.equal(Object.entries(result));
-      const fields = { groupId: 'orders', assignor: 'custom', fault: 'invalid', reason: 'Why', file };
+      const fields = {
+        groupId: 'orders',
+        assignor: 'custom',
+        fault: 'invalid',
+        reason: 'Why',
+        file,
+      };
       expect(log.lines).to.deep.equal([
         { level: 'info', fields, text: 'Saved the problem for an assignor module that failed' },
       ]);

@@ -86,11 +86,7 @@ describe('parseProblemFile()', () => {
     [['members', 1, 'process'], '', 'members[1].process is "", expected a non-empty string'],
     [['members', 1, 'id'], 'a', 'members[1].id is "a", which duplicates members[0].id'],
     [['topology', 1, 'id'], '0', 'topology[1].id is "0", which duplicates topology[0].id'],
-    [
-      ['members', 0, 'standby', '7'],
-      [0],
-      'members[0].standby has unknown subtopology "7"',
-    ],
+    [['members', 0, 'standby', '7'], [0], 'members[0].standby has unknown subtopology "7"'],
     [
       ['members', 0, 'offsets', 'x y'],
       { '0': 1 },
@@ -101,11 +97,7 @@ describe('parseProblemFile()', () => {
       4,
       'members[0].active["0"][1] has partition 4, expected 0 to 3',
     ],
-    [
-      ['members', 0, 'active', '0', 1],
-      0,
-      'members[0].active["0"][1] repeats partition 0',
-    ],
+    [['members', 0, 'active', '0', 1], 0, 'members[0].active["0"][1] repeats partition 0'],
     [
       ['members', 0, 'active', '0', 1],
       -1,
@@ -205,7 +197,9 @@ describe('parseProblemFile()', () => {
       `The input is ${PROBLEM_BYTES_MAX + 1} characters long, expected at most ${PROBLEM_BYTES_MAX}`,
     );
     expect(errorMessageOf(() => parseProblemFile('{"cell":'))).to.match(/^The input is not JSON: /);
-    expect(errorMessageOf(() => parseProblemFile('[]'))).to.equal('The input is an array, expected an object');
+    expect(errorMessageOf(() => parseProblemFile('[]'))).to.equal(
+      'The input is an array, expected an object',
+    );
   });
 
   it('ignores a byte order mark', () => {

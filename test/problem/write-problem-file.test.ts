@@ -1,8 +1,9 @@
 import { expect } from 'chai';
+import fc from 'fast-check';
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import { problemFromFile } from '../../src/problem/problem-file.ts';
 import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
-import { stringifyProblem, serializeProblem } from '../../src/problem/write-problem-file.ts';
+import { serializeProblem, stringifyProblem } from '../../src/problem/write-problem-file.ts';
 import {
   assignDirectly,
   assignmentMember,
@@ -11,7 +12,6 @@ import {
 } from '../support/assignors/assignment.ts';
 import { AssignmentScenario } from '../support/assignors/assignment-scenario.ts';
 import { seeds } from '../support/seeds.ts';
-import fc from 'fast-check';
 
 const problem = assignmentProblem({
   groupId: 'orders',

@@ -149,7 +149,9 @@ describe('AssignorPool', () => {
   it('warns once per run when there are too few processes for the standbys', async () => {
     const pool = start();
     await assign(pool, { ...taskProblem(3), numStandbyReplicas: 1 }, LONG_DEADLINE);
-    expect(warnings).to.deep.equal(['Too few processes for the configured number of standby replicas']);
+    expect(warnings).to.deep.equal([
+      'Too few processes for the configured number of standby replicas',
+    ]);
   });
 });
 

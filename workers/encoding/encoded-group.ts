@@ -8,15 +8,21 @@ import type {
 import { invariant } from '../../machines/model/errors.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { BufferPool } from '../buffer/buffer-pool.ts';
-import { at, isSet, type ProblemSizes, type ProblemStats, type Workspace } from '../buffer/layout.ts';
+import {
+  at,
+  isSet,
+  type ProblemSizes,
+  type ProblemStats,
+  type Workspace,
+} from '../buffer/layout.ts';
+import { type BufferLease, GroupBuffer } from './kept-buffer.ts';
+import type { MemberEntry, ProcessEntry } from './member-entry.ts';
 import { type MemberChange, MemberReader, type MemberTasks } from './member-tasks.ts';
+import { OrderedSet } from './ordered.ts';
 import type { ProblemView } from './problem-view.ts';
 import { StateByTask } from './state-by-task.ts';
 import { TaskNumbers } from './task-numbers.ts';
-import { writeProcesses, encodeTags } from './write-processes.ts';
-import { type BufferLease, GroupBuffer } from './kept-buffer.ts';
-import type { MemberEntry, ProcessEntry } from './member-entry.ts';
-import { OrderedSet } from './ordered.ts';
+import { encodeTags, writeProcesses } from './write-processes.ts';
 
 type EncodeRequest = AssignmentRequest & Pick<GroupProblem, 'assignToStaleMembers'>;
 
@@ -332,7 +338,13 @@ export class EncodedGroup {
       return { before, beforeNumber, after, afterNumber: entry.number };
     });
     this.#changed = new Set();
-    if (renumbered !== undefined) {this.#memberTasks = members.map(tasksOf);} else {for (const { after, afterNumber } of changes) {        if (after) this.#memberTasks[afterNumber] = after;}}
+    if (renumbered !== undefined) {
+      this.#memberTasks = members.map(tasksOf);
+    } else {
+      for (const { after, afterNumber } of changes) {
+        if (after) this.#memberTasks[afterNumber] = after;
+      }
+    }
     this.#indexedMembers = members;
     this.#state.update(this.#memberTasks, changes, renumbered);
   }

@@ -177,7 +177,6 @@ export class RankedCandidates {
     lists.candStart[task + 1] = start + candidates.length;
   }
 
-
   /**
    * Inserts candidate `i` of member `m` into its task's list, which spans `start[task]` to
    * `next[task]`. A short list is kept sorted; a long one is sorted afterwards.

@@ -1,8 +1,8 @@
 import { at, type Workspace } from '../buffer/layout.ts';
-import { renumber, type CandidateLists } from './candidate-lists.ts';
+import { type CandidateLists, renumber } from './candidate-lists.ts';
 import type { MemberChange, MemberTasks } from './member-tasks.ts';
 import { RankedCandidates } from './ranked-candidates.ts';
-import { TasksByMember, previousNumbers } from './tasks-by-member.ts';
+import { previousNumbers, TasksByMember } from './tasks-by-member.ts';
 
 /** The rules that determine the owner and the candidates of a task. */
 export type StateRules = {
@@ -153,7 +153,6 @@ export class StateByTask {
     return this.#candidates.lists.candOffset.slice(0, this.candidateCount);
   }
 
-
   #rebuild(): void {
     this.#members = this.#claimActives(this.#members);
     this.#candidates.rebuild(this.#members);
@@ -212,7 +211,6 @@ export class StateByTask {
       return tasks === undefined ? memberTasks : withLostClaims(memberTasks, m, tasks);
     });
   }
-
 
   /** @returns False if an active task is claimed twice, in which case the caller must rebuild. */
   #patchActives(changes: readonly MemberChange[], renumbered: Int32Array | undefined): boolean {

@@ -1,7 +1,7 @@
 import type { KeyValue } from '../../machines/model/topology.ts';
 import { at, type Workspace } from '../buffer/layout.ts';
-import type { ProblemView } from './problem-view.ts';
 import type { MemberEntry, ProcessEntry } from './member-entry.ts';
+import type { ProblemView } from './problem-view.ts';
 
 /** Numbers the processes, and writes each member's process and each process's members. */
 export function writeProcesses(

@@ -3,8 +3,8 @@ import type { Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 import type { Placement } from '../validation/placement.ts';
-import { ModuleFault, CircuitBreaker } from './circuit-breaker.ts';
-import { ModuleProcess, type ModuleCall } from './module-process.ts';
+import { CircuitBreaker, ModuleFault } from './circuit-breaker.ts';
+import { type ModuleCall, ModuleProcess } from './module-process.ts';
 
 /** The custom assignors to load, and their resource limits. */
 export type AssignorModulesOptions = {

@@ -6,8 +6,8 @@
 
 import { writeSync } from 'node:fs';
 import { workerData } from 'node:worker_threads';
-import { encodeModuleResponse } from './module-frames.ts';
 import { encodeFrame } from './frames.ts';
+import { encodeModuleResponse } from './module-frames.ts';
 import { killProcessGroup } from './process-group.ts';
 
 export type GuardOptions = {

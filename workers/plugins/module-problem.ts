@@ -162,14 +162,22 @@ export function readAssignment(value: unknown, moduleProblem: ModuleProblem): Pl
       );
     }
     const lists: MemberTasks = tasks;
-    for (const t of parseTaskList(lists.active, `active list of member "${memberId}"`, taskNumbers)) {
+    for (const t of parseTaskList(
+      lists.active,
+      `active list of member "${memberId}"`,
+      taskNumbers,
+    )) {
       const other = memberIds[at(active, t)];
       if (other !== undefined) {
         throw new Error(`Task ${taskIds[t]} is active on both "${other}" and "${memberId}"`);
       }
       active[t] = member;
     }
-    for (const t of parseTaskList(lists.standby, `standby list of member "${memberId}"`, taskNumbers)) {
+    for (const t of parseTaskList(
+      lists.standby,
+      `standby list of member "${memberId}"`,
+      taskNumbers,
+    )) {
       if (!isSet(stateful, at(subtopologyOf, t))) {
         throw new Error(`Task ${taskIds[t]} is stateless and cannot have a standby`);
       }
@@ -198,7 +206,8 @@ function validateReplicas({ active, standby }: Placement, moduleProblem: ModuleP
   const areAllCurrent = !frozen.includes(1);
   for (const [t, taskId] of taskIds.entries()) {
     const owner = at(active, t);
-    if (owner === -1 && hasCurrentMember) throw new Error(`Task ${taskId} is not active on any member`);
+    if (owner === -1 && hasCurrentMember)
+      throw new Error(`Task ${taskId} is not active on any member`);
     const holders = owner === -1 ? [] : [owner];
     for (const member of standby.subarray(t * size.slots, (t + 1) * size.slots)) {
       if (member === -1) continue;
@@ -222,7 +231,9 @@ function validateReplicas({ active, standby }: Placement, moduleProblem: ModuleP
 function entriesOf(value: unknown): Iterable<readonly [unknown, unknown]> {
   if (value instanceof Map) return value.entries();
   if (isObject(value) && !Array.isArray(value)) return Object.entries(value);
-  throw new Error(`The module returned ${formatValue(value)}, expected a Map or an object keyed by member id`);
+  throw new Error(
+    `The module returned ${formatValue(value)}, expected a Map or an object keyed by member id`,
+  );
 }
 
 /**

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 import type { Placement } from '../validation/placement.ts';
 import { ModuleFault } from './circuit-breaker.ts';
-import { FrameReader, encodeFrameHeader } from './frames.ts';
+import { encodeFrameHeader, FrameReader } from './frames.ts';
 import {
   decodeModuleResponse,
   type ModuleResponse,
@@ -74,7 +74,11 @@ export class ModuleProcess {
     );
     if (response.kind === 'placed') return response.placement;
     if (response.kind === 'fault') throw new ModuleFault(response.fault, response.text);
-    throw await this.#killWithFault(handle, 'invalid', 'The module process sent an unexpected response');
+    throw await this.#killWithFault(
+      handle,
+      'invalid',
+      'The module process sent an unexpected response',
+    );
   }
 
   /** Kills the process, if any, and waits up to {@link EXIT_TIMEOUT_MS} for it to exit. */
@@ -97,7 +101,9 @@ export class ModuleProcess {
       const response = await this.#awaitOrKill(handle, START_TIMEOUT_MS, handle.loadResponse);
       if (response.kind === 'ready') return handle;
       const text =
-        response.kind === 'fault' ? response.text : 'The module process sent an assignment before it had loaded';
+        response.kind === 'fault'
+          ? response.text
+          : 'The module process sent an assignment before it had loaded';
       throw await this.#killWithFault(handle, 'load', text);
     } catch (error) {
       throw error instanceof ModuleFault ? new ModuleFault('load', error.message) : error;
@@ -159,7 +165,9 @@ class ProcessHandle {
         resolve();
       });
       this.#child.once('error', (error) => {
-        this.#fail(new ModuleFault('ended', `The module process could not be started: ${error.message}`));
+        this.#fail(
+          new ModuleFault('ended', `The module process could not be started: ${error.message}`),
+        );
         resolve();
       });
     });
@@ -211,7 +219,9 @@ class ProcessHandle {
       for (const frame of this.#reader.push(chunk)) this.#handleFrame(frame);
     } catch (error) {
       this.#killIfRunning();
-      this.#fail(new ModuleFault('invalid', `The module's response cannot be read: ${String(error)}`));
+      this.#fail(
+        new ModuleFault('invalid', `The module's response cannot be read: ${String(error)}`),
+      );
     }
   }
 

@@ -39,7 +39,10 @@ type SerializedRequest = Omit<ModuleRequest, 'members'> & {
 /** Serializes a request with the V8 serializer. `encoded` must include the offset sums. */
 export function encodeModuleRequest(problem: GroupProblem, encoded: EncodedProblem): Buffer {
   const { memberIds, candOffset } = encoded;
-  invariant(candOffset !== undefined, 'a problem for a custom assignor is encoded with its offsets');
+  invariant(
+    candOffset !== undefined,
+    'a problem for a custom assignor is encoded with its offsets',
+  );
   const { buffer, size } = encoded.dense;
   const processIds: string[] = [];
   const instanceIds: (string | null)[] = [];
@@ -95,6 +98,9 @@ export function decodeModuleRequest(bytes: Uint8Array): ModuleRequest {
 
 function memberOf({ members }: GroupProblem, memberId: string): AssignableMember {
   const member = members.get(memberId);
-  if (member === undefined) throw new Error(`Cannot encode the request for an assignor module: unknown member "${memberId}"`);
+  if (member === undefined)
+    throw new Error(
+      `Cannot encode the request for an assignor module: unknown member "${memberId}"`,
+    );
   return member;
 }

@@ -16,6 +16,7 @@ import {
 } from '../../../workers/encoding/encode.ts';
 import { EncodedGroup } from '../../../workers/encoding/encoded-group.ts';
 import { GroupCache } from '../../../workers/encoding/group-cache.ts';
+import runAssignment from '../../../workers/thread.ts';
 import {
   assignDirectly,
   assignmentMember,
@@ -24,7 +25,6 @@ import {
 import { range } from '../../support/assignors/assignment-measures.ts';
 import { AssignmentScenario, SeededRandom } from '../../support/assignors/assignment-scenario.ts';
 import { listOf } from '../../support/assignors/keeping-assignor.ts';
-import runAssignment from '../../../workers/thread.ts';
 
 /** The input arrays of an encoded problem. */
 const INPUTS = [
@@ -279,7 +279,10 @@ describe('a member with 60,000 tasks', () => {
   const cases = [
     ['offset sums above 2^53', { taskOffsets: sums(2n ** 60n) }],
     ['restoration not started', { taskOffsets: sums(2n ** 63n - 1n) }],
-    ['active tasks that another member also claims', { active: [{ subtopologyId: '0', partitions }] }],
+    [
+      'active tasks that another member also claims',
+      { active: [{ subtopologyId: '0', partitions }] },
+    ],
   ] as const;
   for (const [name, overrides] of cases) {
     it(`is encoded in linear time: ${name}`, () => {

@@ -6,7 +6,10 @@ import type { TaskList } from '../../../machines/model/tasks.ts';
 import { listResult } from '../../../workers/encoding/encode.ts';
 import { AssignorModuleError } from '../../../workers/plugins/assignor-modules.ts';
 import { assignmentMember, tasks } from '../../support/assignors/assignment.ts';
-import { CustomAssignorFixture, customAssignorProblem } from '../../support/assignors/custom-assignor-fixture.ts';
+import {
+  CustomAssignorFixture,
+  customAssignorProblem,
+} from '../../support/assignors/custom-assignor-fixture.ts';
 import { found, gone } from '../../support/found.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
@@ -80,10 +83,9 @@ describe('custom assignors', function () {
       inTemporaryFolder(async (folder) => {
         const assign = await fixture.start(folder, FAILS_UNTIL_FIXED);
         const faults = faultCollector(assign);
-        expect(await faults('failing', 'healthy', 'failing', 'failing', 'failing', 'healthy')).to.deep.equal([
-          ...['threw', undefined, 'threw', 'threw'],
-          ...['resting', undefined],
-        ]);
+        expect(
+          await faults('failing', 'healthy', 'failing', 'failing', 'failing', 'healthy'),
+        ).to.deep.equal([...['threw', undefined, 'threw', 'threw'], ...['resting', undefined]]);
         fixture.nowMs += 9_999;
         expect(await faults('failing')).to.deep.equal(['resting']);
         fixture.nowMs += 1;
@@ -160,7 +162,7 @@ describe('custom assignors', function () {
       );
       await Promise.all([...overflow, ...builtIn]);
       expect(order.splice(0).toSorted()).to.deep.equal([
-        ...Array(2).fill('overflow: The module\'s queue is full (4 groups)'),
+        ...Array(2).fill("overflow: The module's queue is full (4 groups)"),
         ...Array(2).fill('built-in: good'),
       ]);
       await Promise.all(waiting);
@@ -229,7 +231,9 @@ describe('custom assignors', function () {
       const assignAndAwaitExit = async (groupId: string) => {
         const { length } = fixture.idleEnds;
         expect((await assign(groupId)).fallback, groupId).to.equal(undefined);
-        await found('the idle exit', async () => (fixture.idleEnds.length > length ? true : undefined));
+        await found('the idle exit', async () =>
+          fixture.idleEnds.length > length ? true : undefined,
+        );
       };
       await assignAndAwaitExit('late');
       await assignAndAwaitExit('killed');
@@ -270,7 +274,10 @@ describe('custom assignors', function () {
         'export default () => { throw new Error("called"); }',
       );
       const { fallback, ...result } = await assign('empty', { subtopologies: [] });
-      const { unassigned } = listResult({ ...customAssignorProblem('empty'), subtopologies: [] }, result);
+      const { unassigned } = listResult(
+        { ...customAssignorProblem('empty'), subtopologies: [] },
+        result,
+      );
       expect([fallback, unassigned]).to.deep.equal([undefined, []]);
     }));
 
@@ -328,6 +335,8 @@ describe('custom assignors', function () {
       );
       expect(throws).to.match(/"throws" \(\/throws.mjs\): at once/);
       expect(exits).to.match(/"exits" \(\/exits.mjs\): The module process exited with code 3$/);
-      expect(gone).to.equal('Cannot use assignor module "gone" (/gone.mjs): The file does not exist');
+      expect(gone).to.equal(
+        'Cannot use assignor module "gone" (/gone.mjs): The file does not exist',
+      );
     }));
 });

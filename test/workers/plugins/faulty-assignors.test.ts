@@ -1,13 +1,13 @@
 import { expect } from 'chai';
 import type { AssignorFallback, ModuleFaultName } from '../../../machines/model/assignors.ts';
 import { listResult } from '../../../workers/encoding/encode.ts';
+import { encodeFrame } from '../../../workers/plugins/frames.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
 import {
   CustomAssignorFixture,
   customAssignorProblem,
 } from '../../support/assignors/custom-assignor-fixture.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
-import { encodeFrame } from '../../../workers/plugins/frames.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -34,19 +34,27 @@ const FAULT_CASES: Readonly<
     /^one two \[2J three \(at /,
     "throw new Error('one\\n\\ttwo\\x1b[2J\\r\\n three')",
   ],
-  'throws nothing': ['threw', /^The module threw undefined, which is not an Error$/, 'throw undefined'],
+  'throws nothing': [
+    'threw',
+    /^The module threw undefined, which is not an Error$/,
+    'throw undefined',
+  ],
   'throws an unreadable error': [
     'threw',
     /cannot be inspected/,
     "throw Object.defineProperty(new Error(), 'message', { get() { throw 1 } })",
   ],
-  'throws an object': ['threw', /^The module threw { code: 5 }, which is not an Error$/, 'throw { code: 5 }'],
+  'throws an object': [
+    'threw',
+    /^The module threw { code: 5 }, which is not an Error$/,
+    'throw { code: 5 }',
+  ],
   'rejects later': [
     'threw',
     /^late/,
     "await new Promise((go) => setTimeout(go, 1)); throw new Error('late')",
   ],
-  'hangs': ['timeout', /within 400 ms$/, 'for (;;);'],
+  hangs: ['timeout', /within 400 ms$/, 'for (;;);'],
   'never resolves': ['timeout', /within 400 ms$/, 'await new Promise(() => {})'],
   'blocks in a system call': [
     'timeout',

@@ -12,7 +12,12 @@ import type {
 } from '../../../workers/assignor-api.d.ts';
 import { BufferPool } from '../../../workers/buffer/buffer-pool.ts';
 import { encodeProblem, listResult, readResult } from '../../../workers/encoding/encode.ts';
-import { readAssignment, buildModuleProblem } from '../../../workers/plugins/module-problem.ts';
+import { buildModuleProblem, readAssignment } from '../../../workers/plugins/module-problem.ts';
+import {
+  decodeModuleRequest,
+  encodeModuleRequest,
+} from '../../../workers/plugins/module-request.ts';
+import runAssignment, { type AssignmentOutcome } from '../../../workers/thread.ts';
 import {
   assignDirectly,
   assignmentMember,
@@ -21,11 +26,6 @@ import {
 } from '../../support/assignors/assignment.ts';
 import { AssignmentScenario } from '../../support/assignors/assignment-scenario.ts';
 import { projectRoot } from '../../support/oracle.ts';
-import {
-  decodeModuleRequest,
-  encodeModuleRequest,
-} from '../../../workers/plugins/module-request.ts';
-import runAssignment, { type AssignmentOutcome } from '../../../workers/thread.ts';
 
 const buffers = new BufferPool();
 
@@ -76,11 +76,17 @@ const GROUP = assignmentProblem({
 });
 
 const INVALID: Readonly<Record<string, [unknown, string]>> = {
-  nothing: [undefined, 'The module returned undefined, expected a Map or an object keyed by member id'],
+  nothing: [
+    undefined,
+    'The module returned undefined, expected a Map or an object keyed by member id',
+  ],
   'a list': [[], 'The module returned an array, expected a Map or an object keyed by member id'],
   'an unknown member': [{ z: {} }, 'Unknown member "z"'],
   'a member id that is not a string': [new Map([[7, {}]]), 'Unknown member 7'],
-  'a member assignment that is not an object': [{ a: 3 }, 'The assignment of member "a" is 3, expected { active, standby }'],
+  'a member assignment that is not an object': [
+    { a: 3 },
+    'The assignment of member "a" is 3, expected { active, standby }',
+  ],
   'a task list that is not an array': [
     { a: { active: '0_0' } },
     'The active list of member "a" is "0_0", expected an array',
@@ -126,7 +132,10 @@ const INVALID: Readonly<Record<string, [unknown, string]>> = {
     { a: { active: ['0_0', '0_1', 'out_1_0'], standby: ['0_0'] } },
     'Task 0_0 appears twice on process "P2": active on "a" and standby on "a"',
   ],
-  'an unassigned task': [{ a: { active: ['0_0', 'out_1_0'] } }, 'Task 0_1 is not active on any member'],
+  'an unassigned task': [
+    { a: { active: ['0_0', 'out_1_0'] } },
+    'Task 0_1 is not active on any member',
+  ],
 };
 
 describe('an assignor module', () => {
