@@ -1,8 +1,8 @@
 import { at, type Workspace } from '../buffer/layout.ts';
 
 /**
- * The candidates of every task, in the layout of {@link Dense}. The per-candidate arrays may have
- * unused capacity at the end.
+ * The candidates of every task, in the layout of {@link Workspace}. The per-candidate arrays may
+ * have unused capacity at the end.
  */
 export type CandidateLists = Pick<
   Workspace,

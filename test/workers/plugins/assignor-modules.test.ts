@@ -162,8 +162,8 @@ describe('custom assignors', function () {
       );
       await Promise.all([...overflow, ...builtIn]);
       expect(order.splice(0).toSorted()).to.deep.equal([
-        ...Array(2).fill("overflow: The module's queue is full (4 groups)"),
         ...Array(2).fill('built-in: good'),
+        ...Array(2).fill("overflow: The module's queue is full (4 groups)"),
       ]);
       await Promise.all(waiting);
       expect(order).to.deep.equal([

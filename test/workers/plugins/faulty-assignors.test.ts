@@ -61,7 +61,11 @@ const FAULT_CASES: Readonly<
     /within 400 ms$/,
     "(await import('node:child_process')).execSync('sleep 5')",
   ],
-  'matches for ever': ['timeout', /within 400 ms$/, 'backtracks in a regular expression'],
+  'backtracks in a regular expression': [
+    'timeout',
+    /within 400 ms$/,
+    "/^(a+)+$/.test('a'.repeat(50) + 'b')",
+  ],
   'returns a number': ['invalid', /^The module returned 7, expected a Map/, 'return 7'],
   'returns a proxy that throws': [
     'invalid',

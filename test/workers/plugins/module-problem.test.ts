@@ -228,7 +228,7 @@ describe('an assignor module', () => {
     };
     const all = ['0_0', '0_1', 'out_1_0'];
     expect(broken({ a: { active: all } })).to.equal('H5');
-    expect(broken({ b: { active: all } })).to.equal('ASG-11');
+    expect(broken({ b: { active: all } })).to.equal('Stale topology');
   });
 
   it('gets an error that names the task with too few standbys', () => {
