@@ -32,24 +32,28 @@ lowerThreadPriority();
 export default function runAssignment(job: AssignmentJob): AssignmentOutcome {
   const { buffer, placement, analyzeOnly } = job;
   const startedMs = performance.now();
-  const dense = openWorkspace(buffer);
+  const workspace = openWorkspace(buffer);
   if (analyzeOnly) {
-    analyzeAssignment(dense);
+    analyzeAssignment(workspace);
     return { status: 'assigned' };
   }
-  if (dense.size.tasks > 0 && dense.size.members === 0) return { status: 'noProcess' };
+  if (workspace.size.tasks > 0 && workspace.size.members === 0) return { status: 'noProcess' };
   const violation =
-    placement === undefined ? assignAndValidate(dense) : validatePlacement(dense, placement);
+    placement === undefined
+      ? assignAndValidate(workspace)
+      : validatePlacement(workspace, placement);
   if (violation !== undefined) return { status: 'broken', violation };
   if (placement !== undefined) return { status: 'assigned' };
   return { status: 'assigned', threadMs: performance.now() - startedMs };
 }
 
-function assignAndValidate(dense: Workspace): string | undefined {
-  runAlgorithm(dense);
-  return findViolation(dense);
+function assignAndValidate(workspace: Workspace): string | undefined {
+  runAlgorithm(workspace);
+  return findViolation(workspace);
 }
 
-function validatePlacement(dense: Workspace, placement: Placement): string | undefined {
-  return applyPlacement(dense, placement) ?? findViolation(dense, { promisesQuotas: false });
+function validatePlacement(workspace: Workspace, placement: Placement): string | undefined {
+  return (
+    applyPlacement(workspace, placement) ?? findViolation(workspace, { promisesQuotas: false })
+  );
 }

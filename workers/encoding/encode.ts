@@ -59,10 +59,10 @@ export function writeProblem(
   buffers: BufferPool,
   withOffsets = false,
 ): EncodedProblem {
-  const written = group.write(problem, algorithmOf(problem), buffers);
+  const lease = group.write(problem, algorithmOf(problem), buffers);
   const { rackAwareAssignmentTags: tags } = problem;
   return {
-    ...written,
+    ...lease,
     numbering: group.numbers,
     memberIds: group.memberIds,
     installed: group.installed,
@@ -82,13 +82,15 @@ export function encodeProblem(problem: AssignmentProblem, buffers: BufferPool): 
 
 /** Copies the assignment out of the buffer. Each member's task lists are decoded on access. */
 export function readResult(encoded: EncodedProblem): GroupResult {
-  const { dense, numbering, memberIds, installed } = encoded;
-  const actives = { start: dense.activeStart.slice(), tasks: dense.activeTask.slice() };
-  const standbys = { start: dense.standbyStart.slice(), tasks: dense.standbyTask.slice() };
-  const unassigned = new Int32Array(dense.size.tasks - at(actives.start, dense.size.members));
+  const { dense: workspace, numbering, memberIds, installed } = encoded;
+  const actives = { start: workspace.activeStart.slice(), tasks: workspace.activeTask.slice() };
+  const standbys = { start: workspace.standbyStart.slice(), tasks: workspace.standbyTask.slice() };
+  const unassigned = new Int32Array(
+    workspace.size.tasks - at(actives.start, workspace.size.members),
+  );
   let unassignedCount = 0;
-  for (let t = 0; unassignedCount < unassigned.length && t < dense.size.tasks; t++) {
-    if (at(dense.active, t) === -1) unassigned[unassignedCount++] = t;
+  for (let t = 0; unassignedCount < unassigned.length && t < workspace.size.tasks; t++) {
+    if (at(workspace.active, t) === -1) unassigned[unassignedCount++] = t;
   }
   return {
     memberIds,
@@ -105,17 +107,17 @@ export function readResult(encoded: EncodedProblem): GroupResult {
  * @param isByModule Whether a custom assignor placed the tasks.
  */
 export function readAnalysis(
-  { dense, numbering, memberIds, tags }: EncodedProblem,
+  { dense: workspace, numbering, memberIds, tags }: EncodedProblem,
   isByModule: boolean,
 ): AssignmentAnalysis {
   return {
-    quality: readQualityMetrics(dense, tags),
+    quality: readQualityMetrics(workspace, tags),
     reasons: new EncodedReasons({
       numbering,
       memberIds,
-      standbys: { start: dense.standbyStart.slice(), tasks: dense.standbyTask.slice() },
-      activeCodes: dense.activeReason.slice(),
-      standbyCodes: dense.standbyReason.slice(),
+      standbys: { start: workspace.standbyStart.slice(), tasks: workspace.standbyTask.slice() },
+      activeCodes: workspace.activeReason.slice(),
+      standbyCodes: workspace.standbyReason.slice(),
       isByModule,
     }),
   };

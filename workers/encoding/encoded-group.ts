@@ -205,17 +205,17 @@ export class EncodedGroup {
       stale,
     };
     const lease = this.#buffer.acquire(size, stats, buffers);
-    const { dense } = lease;
-    dense.subtopologyStart.set(this.#numbers.base);
-    dense.subtopologyOf.set(this.#numbers.subtopologyOf);
-    dense.stateful.set(this.#numbers.stateful);
-    this.#state.writeTo(dense);
-    dense.isStale.fill(0);
-    if (stale > 0) markStaleMembers(dense, members, request.topologyEpoch);
-    dense.tagValue.set(tags.values);
-    if (tags.groups === undefined) dense.tagGroup.fill(0);
-    else dense.tagGroup.set(tags.groups);
-    writeProcesses(dense, members, processes, this.#view);
+    const { dense: workspace } = lease;
+    workspace.subtopologyStart.set(this.#numbers.base);
+    workspace.subtopologyOf.set(this.#numbers.subtopologyOf);
+    workspace.stateful.set(this.#numbers.stateful);
+    this.#state.writeTo(workspace);
+    workspace.isStale.fill(0);
+    if (stale > 0) markStaleMembers(workspace, members, request.topologyEpoch);
+    workspace.tagValue.set(tags.values);
+    if (tags.groups === undefined) workspace.tagGroup.fill(0);
+    else workspace.tagGroup.set(tags.groups);
+    writeProcesses(workspace, members, processes, this.#view);
     return lease;
   }
 
@@ -378,11 +378,11 @@ function tasksOf({ tasks }: MemberEntry): MemberTasks {
 
 /** Marks the members with a stale topology epoch, which must not receive new tasks. */
 function markStaleMembers(
-  { isStale: frozen }: Workspace,
+  { isStale }: Workspace,
   members: readonly MemberEntry[],
   topologyEpoch: number,
 ): void {
   for (let m = 0; m < members.length; m++) {
-    if ((members[m] as MemberEntry).member.topologyEpoch !== topologyEpoch) frozen[m] = 1;
+    if ((members[m] as MemberEntry).member.topologyEpoch !== topologyEpoch) isStale[m] = 1;
   }
 }

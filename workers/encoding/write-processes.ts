@@ -5,7 +5,7 @@ import type { ProblemView } from './problem-view.ts';
 
 /** Numbers the processes, and writes each member's process and each process's members. */
 export function writeProcesses(
-  { procOf, procStart, procMember, procCapacity, indexInProcess: placeInProcess }: Workspace,
+  { procOf, procStart, procMember, procCapacity, indexInProcess }: Workspace,
   members: readonly MemberEntry[],
   processes: readonly ProcessEntry[],
   { orderWithinProcess }: ProblemView,
@@ -43,7 +43,7 @@ export function writeProcesses(
       );
     }
     for (let index = 0; index < at(procCapacity, p); index++) {
-      placeInProcess[at(procMember, from + index)] = index;
+      indexInProcess[at(procMember, from + index)] = index;
     }
   }
 }

@@ -21,7 +21,7 @@ const ROLES = Object.fromEntries(
 /** The input of a custom assignor, with the ids needed to encode its result. */
 export type ModuleProblem = {
   readonly problem: Problem;
-  readonly dense: Workspace;
+  readonly workspace: Workspace;
   /** Indexed by member number. Stored separately because the module may modify `problem`. */
   readonly memberIds: readonly string[];
   /** Each member's process id, indexed by member number. */
@@ -31,51 +31,51 @@ export type ModuleProblem = {
 
 /** Builds the {@link Problem} that is passed to a custom assignor. */
 export function buildModuleProblem(request: ModuleRequest): ModuleProblem {
-  const buffer = new SharedArrayBuffer(request.dense.byteLength);
-  new Uint8Array(buffer).set(request.dense);
-  const dense = openWorkspace(buffer);
-  const tasks = tasksOf(request, dense);
-  const { size } = dense;
+  const buffer = new SharedArrayBuffer(request.workspaceCopy.byteLength);
+  new Uint8Array(buffer).set(request.workspaceCopy);
+  const workspace = openWorkspace(buffer);
+  const tasks = tasksOf(request, workspace);
+  const { size } = workspace;
   return {
     problem: {
       groupId: request.groupId,
       tasks,
-      members: membersOf(request, dense, tasks),
+      members: membersOf(request, workspace, tasks),
       processes: processesOf(request),
       standbysPerTask: size.slots,
       rackAwareAssignmentTags: request.rackAwareAssignmentTags,
     },
-    dense,
+    workspace,
     memberIds: request.members.map(({ memberId }) => memberId),
     processIds: request.members.map(({ processId }) => processId),
     taskIds: tasks.map(({ taskId }) => taskId),
   };
 }
 
-function tasksOf(request: ModuleRequest, dense: Workspace): readonly Task[] {
+function tasksOf(request: ModuleRequest, workspace: Workspace): readonly Task[] {
   const { subtopologyIds, members } = request;
-  const { size, subtopologyStart: base, subtopologyOf, stateful, prevActive } = dense;
+  const { size, subtopologyStart, subtopologyOf, stateful, prevActive } = workspace;
   return Array.from({ length: size.tasks }, (_, t) => {
     const s = at(subtopologyOf, t);
     const subtopologyId = subtopologyIds[s] ?? '';
-    const partition = t - at(base, s);
+    const partition = t - at(subtopologyStart, s);
     return {
       taskId: `${subtopologyId}_${partition}`,
       subtopologyId,
       partition,
       stateful: isSet(stateful, s),
       activeOn: members[at(prevActive, t)]?.memberId ?? null,
-      copies: copiesOf(request, dense, t),
+      copies: copiesOf(request, workspace, t),
     };
   });
 }
 
 function copiesOf(
   { members, candOffset }: ModuleRequest,
-  dense: Workspace,
+  workspace: Workspace,
   t: number,
 ): readonly Copy[] {
-  const { candStart, candMember, candRole, candCaughtUp } = dense;
+  const { candStart, candMember, candRole, candCaughtUp } = workspace;
   const copies: Copy[] = [];
   for (let c = at(candStart, t); c < at(candStart, t + 1); c++) {
     const member = members[at(candMember, c)];
@@ -96,7 +96,7 @@ function copiesOf(
 
 function membersOf(
   { members }: ModuleRequest,
-  dense: Workspace,
+  workspace: Workspace,
   tasks: readonly Task[],
 ): readonly Member[] {
   const tasksByMember = new Map(
@@ -112,7 +112,7 @@ function membersOf(
     .map(({ clientTags, ...member }, m) => ({
       ...member,
       clientTags: Object.fromEntries(clientTags.map(({ key, value }) => [key, value])),
-      takesNewTasks: !isSet(dense.isStale, m),
+      takesNewTasks: !isSet(workspace.isStale, m),
       active: tasksByMember.get(member.memberId)?.active ?? [],
       standby: tasksByMember.get(member.memberId)?.standby ?? [],
     }))
@@ -141,8 +141,8 @@ function processesOf({ members }: ModuleRequest): readonly Process[] {
  * @throws `Error` with a message for the module's author that names the task or member.
  */
 export function readAssignment(value: unknown, moduleProblem: ModuleProblem): Placement {
-  const { dense, memberIds, taskIds } = moduleProblem;
-  const { size, stateful, subtopologyOf } = dense;
+  const { workspace, memberIds, taskIds } = moduleProblem;
+  const { size, stateful, subtopologyOf } = workspace;
   const memberNumbers = new Map(memberIds.map((memberId, m) => [memberId, m]));
   const taskNumbers = new Map(taskIds.map((taskId, t) => [taskId, t]));
   const active = new Int32Array(size.tasks).fill(-1);
@@ -200,10 +200,10 @@ const ROLE_KEYS: ReadonlySet<string> = new Set([
 
 /** Throws if a task has no active owner, appears twice on a process or has too few standbys. */
 function validateReplicas({ active, standby }: Placement, moduleProblem: ModuleProblem): void {
-  const { dense, memberIds, processIds, taskIds } = moduleProblem;
-  const { size, isStale: frozen, procOf, stateful, subtopologyOf } = dense;
-  const hasCurrentMember = frozen.includes(0);
-  const areAllCurrent = !frozen.includes(1);
+  const { workspace, memberIds, processIds, taskIds } = moduleProblem;
+  const { size, isStale, procOf, stateful, subtopologyOf } = workspace;
+  const hasCurrentMember = isStale.includes(0);
+  const areAllCurrent = !isStale.includes(1);
   for (const [t, taskId] of taskIds.entries()) {
     const owner = at(active, t);
     if (owner === -1 && hasCurrentMember)

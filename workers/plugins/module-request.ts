@@ -8,7 +8,7 @@ import type { EncodedProblem } from '../encoding/encode.ts';
 /** A request to a module's process: the encoded problem and the ids that its numbers stand for. */
 export type ModuleRequest = {
   /** A copy of the problem's buffer, so the module cannot corrupt the original. */
-  readonly dense: Uint8Array;
+  readonly workspaceCopy: Uint8Array;
   /** Each candidate's offset sum: -1 if unreported, Infinity if restoration has not started. */
   readonly candOffset: Float64Array;
   readonly groupId: string;
@@ -58,7 +58,7 @@ export function encodeModuleRequest(problem: GroupProblem, encoded: EncodedProbl
     tagCounts[m] = member.clientTags.length * 2;
   });
   const request: SerializedRequest = {
-    dense: new Uint8Array(buffer, 0, workspaceBytes(size)).slice(),
+    workspaceCopy: new Uint8Array(buffer, 0, workspaceBytes(size)).slice(),
     candOffset,
     groupId: problem.groupId,
     subtopologyIds: encoded.numbering.subtopologyIds,

@@ -53,12 +53,12 @@ const INPUTS = [
   'candTask',
 ] as const;
 
-function inputsOf({ dense, memberIds, numbering, candOffset }: EncodedProblem): object {
-  const { size, stats: facts } = dense;
-  const arrays = INPUTS.map((name) => [name, Array.from(dense[name])]);
+function inputsOf({ dense: workspace, memberIds, numbering, candOffset }: EncodedProblem): object {
+  const { size, stats } = workspace;
+  const arrays = INPUTS.map((name) => [name, Array.from(workspace[name])]);
   return {
     size,
-    facts,
+    facts: stats,
     memberIds,
     ids: numbering.subtopologyIds,
     candOffset: Array.from(candOffset ?? []),
@@ -97,9 +97,9 @@ function shareUnchanged<V extends object>(
 function writeOnce(group: EncodedGroup, problem: GroupProblem): object {
   group.update(problem);
   group.readMembers();
-  const written = writeProblem(group, problem, new BufferPool(), true);
-  const inputs = inputsOf(written);
-  written.release();
+  const encoded = writeProblem(group, problem, new BufferPool(), true);
+  const inputs = inputsOf(encoded);
+  encoded.release();
   return inputs;
 }
 
@@ -143,32 +143,33 @@ describe('EncodedGroup', () => {
     for (let seed = 0; seed < 60; seed++) {
       const scenario = new AssignmentScenario(seed, 'small');
       for (let round = 0; round < 4; round++) {
-        const { dense } = encodeProblem(scenario.problem, new BufferPool());
-        const { size, stats: facts, prevActive, candStart, candDisk, candMember } = dense;
+        const { dense: workspace } = encodeProblem(scenario.problem, new BufferPool());
+        const { size, stats, prevActive, candStart, candDisk, candMember } = workspace;
         const tasks = range(0, size.tasks - 1);
         const members = range(0, size.members - 1);
         const isCandidate = (m: number, from: number | undefined, to: number | undefined) =>
           candMember.subarray(from, to).includes(m);
         const rows = (start: Int32Array, list: Int32Array) =>
           members.map((m) => [...list.subarray(start[m], start[m + 1])]);
-        expect(rows(dense.heldStart, dense.heldTask)).to.deep.equal(
+        expect(rows(workspace.heldStart, workspace.heldTask)).to.deep.equal(
           members.map((m) => tasks.filter((t) => prevActive[t] === m)),
         );
-        expect([...dense.heldStateful]).to.deep.equal(
+        expect([...workspace.heldStateful]).to.deep.equal(
           members.map(
             (m) =>
               tasks.filter(
-                (t) => prevActive[t] === m && dense.stateful[dense.subtopologyOf[t] ?? 0] === 1,
+                (t) =>
+                  prevActive[t] === m && workspace.stateful[workspace.subtopologyOf[t] ?? 0] === 1,
               ).length,
           ),
         );
-        expect(rows(dense.replicaStart, dense.candTask)).to.deep.equal(
+        expect(rows(workspace.replicaStart, workspace.candTask)).to.deep.equal(
           members.map((m) => tasks.filter((t) => isCandidate(m, candStart[t], candDisk[t]))),
         );
-        expect(rows(dense.diskStart, dense.candTask)).to.deep.equal(
+        expect(rows(workspace.diskStart, workspace.candTask)).to.deep.equal(
           members.map((m) => tasks.filter((t) => isCandidate(m, candDisk[t], candStart[t + 1]))),
         );
-        expect(dense.replicaStart[size.members]).to.equal(facts.copies);
+        expect(workspace.replicaStart[size.members]).to.equal(stats.copies);
         scenario.apply(assignDirectly(scenario.problem));
         scenario.change();
       }
@@ -177,24 +178,24 @@ describe('EncodedGroup', () => {
 
   it('patches a sequence of changes to active tasks, replicas and state on disk (S12)', () => {
     for (let seed = 0; seed < 40; seed++) {
-      const chance = new SeededRandom(seed);
-      const partition = () => chance.between(0, 59);
+      const random = new SeededRandom(seed);
+      const partition = () => random.between(0, 59);
       const tasks = (max: number) =>
         listOf(
-          Array.from({ length: chance.between(0, max) }, () => ({
-            subtopologyId: chance.pick(['0', '1', '2']),
+          Array.from({ length: random.between(0, max) }, () => ({
+            subtopologyId: random.pick(['0', '1', '2']),
             partition: partition(),
           })),
         );
-      const sum = () => chance.pick([0n, 5n, 5n, 7n, 2n ** 60n, 2n ** 60n + 1n, 2n ** 63n - 1n]);
+      const sum = () => random.pick([0n, 5n, 5n, 7n, 2n ** 60n, 2n ** 60n + 1n, 2n ** 63n - 1n]);
       const member = (memberId: string) =>
         assignmentMember(memberId, {
-          processId: `p${chance.between(0, 4)}`,
+          processId: `p${random.between(0, 4)}`,
           active: tasks(4),
           standby: tasks(3),
           warmup: tasks(1),
-          taskOffsets: Array.from({ length: chance.between(0, 5) }, () => ({
-            subtopologyId: chance.pick(['0', '1']),
+          taskOffsets: Array.from({ length: random.between(0, 5) }, () => ({
+            subtopologyId: random.pick(['0', '1']),
             partition: partition(),
             offset: sum(),
           })),
@@ -216,9 +217,9 @@ describe('EncodedGroup', () => {
           inputsOf(encodeProblem(next, new BufferPool())),
           `seed ${seed}, step ${step}`,
         );
-        const memberId = `m${10 + chance.between(0, 19)}`;
+        const memberId = `m${10 + random.between(0, 19)}`;
         members = members.filter((entry) => entry.memberId !== memberId);
-        if (chance.between(0, 2) > 0) members = [...members, member(memberId)];
+        if (random.between(0, 2) > 0) members = [...members, member(memberId)];
       }
     }
   });
@@ -293,8 +294,8 @@ describe('a member with 60,000 tasks', () => {
           assignmentMember('b', overrides),
         ],
       });
-      const { dense } = encodeProblem(problem, new BufferPool());
-      expect(dense.size.candidates).to.equal(taskCount);
+      const { dense: workspace } = encodeProblem(problem, new BufferPool());
+      expect(workspace.size.candidates).to.equal(taskCount);
     }).timeout(10_000);
   }
 });
@@ -381,9 +382,9 @@ describe('GroupCache', () => {
       }),
     );
     groups.prepare(problemOf('g', 1));
-    const sizes = (await Promise.all(busy)).map(({ dense }) => [
-      dense.size.tasks,
-      dense.size.members,
+    const sizes = (await Promise.all(busy)).map(({ dense: workspace }) => [
+      workspace.size.tasks,
+      workspace.size.members,
     ]);
     expect(sizes).to.deep.equal([6000, 6001, 6002].map((tasks) => [tasks, 6000]));
   });
