@@ -22,7 +22,7 @@ import { readQualityMetrics } from '../analysis/quality.ts';
 import type { BufferPool } from '../buffer/buffer-pool.ts';
 import { ALGORITHMS, at } from '../buffer/layout.ts';
 import { EncodedGroup } from './encoded-group.ts';
-import type { BufferLease } from './kept-buffer.ts';
+import type { BufferLease } from './group-buffer.ts';
 import { defaultView, kafkaView, type ProblemView } from './problem-view.ts';
 
 /** A problem in a shared buffer, with the ids needed to decode its result. */

@@ -15,10 +15,10 @@ import {
   type ProblemStats,
   type Workspace,
 } from '../buffer/layout.ts';
-import { type BufferLease, GroupBuffer } from './kept-buffer.ts';
+import { type BufferLease, GroupBuffer } from './group-buffer.ts';
 import type { MemberEntry, ProcessEntry } from './member-entry.ts';
 import { type MemberChange, MemberReader, type MemberTasks } from './member-tasks.ts';
-import { OrderedSet } from './ordered.ts';
+import { OrderedSet } from './ordered-set.ts';
 import type { ProblemView } from './problem-view.ts';
 import { StateByTask } from './state-by-task.ts';
 import { TaskNumbers } from './task-numbers.ts';
