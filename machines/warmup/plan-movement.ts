@@ -13,7 +13,7 @@ import { loadOf, membersOf, processOf, replicasOn } from './find-movements.ts';
 import type { Reports } from './reports.ts';
 
 /** Builds a plan for a task with no replica on the target process. Such plans can be shared. */
-const planWithoutReplica = (
+const basicPlan = (
   outcome: MovementOutcome,
   overrides: Partial<MovementPlan> = {},
 ): MovementPlan => ({
@@ -27,14 +27,14 @@ const planWithoutReplica = (
   claim: overrides.claim ?? 'none',
 });
 
-const UNASSIGNED = planWithoutReplica('unassigned');
-const OWNER_GONE = planWithoutReplica('staged', { warming: 'ownerGone' });
-const AWAITING_HEARTBEAT = planWithoutReplica('staged', { warming: 'unheard' });
-const NEEDS_WARMUP = planWithoutReplica('staged', { claim: 'new' });
-const SAME_PROCESS = planWithoutReplica('sameProcess');
-const ON_DISK = planWithoutReplica('onDisk');
-const COLD = planWithoutReplica('cold');
-const NEVER_REPORTS = planWithoutReplica('neverReports');
+const UNASSIGNED = basicPlan('unassigned');
+const OWNER_GONE = basicPlan('staged', { warming: 'ownerGone' });
+const AWAITING_HEARTBEAT = basicPlan('staged', { warming: 'unheard' });
+const NEEDS_WARMUP = basicPlan('staged', { claim: 'new' });
+const SAME_PROCESS = basicPlan('sameProcess');
+const ON_DISK = basicPlan('onDisk');
+const COLD = basicPlan('cold');
+const NEVER_REPORTS = basicPlan('neverReports');
 
 /**
  * Decides whether a moving task is granted to its target owner or staged. For a staged task, it
@@ -57,7 +57,7 @@ export function planMovement(
     const interimReplica = pickInterimReplica(index, reports, movement);
     return interimReplica === NONE
       ? UNASSIGNED
-      : planWithoutReplica('staged', { warming: 'ownerGone', interimReplica });
+      : basicPlan('staged', { warming: 'ownerGone', interimReplica });
   }
   const process = processOf(index, targetOwner);
   const replicas = replicasOn(index, movement, process);
@@ -84,7 +84,7 @@ function decideWithoutReplica(
   const reportsOffsets = index.members[index.targetOwners[movement] ?? NONE]?.reportsOffsets;
   if (reportsOffsets === 'no') return NEVER_REPORTS;
   const plan = reportsOffsets === 'unknown' ? AWAITING_HEARTBEAT : NEEDS_WARMUP;
-  return holderIsRunning ? plan : planWithoutReplica('staged', { ...plan, interimReplica });
+  return holderIsRunning ? plan : basicPlan('staged', { ...plan, interimReplica });
 }
 
 /** Handles a target process that has a replica: the task is staged while waiting is useful. */
@@ -208,10 +208,10 @@ function pickInterimReplica(index: MovementIndex, reports: Reports, movement: nu
 }
 
 /** A sort key, with the most significant criterion first. */
-export type Rank = readonly number[];
+type Rank = readonly number[];
 
 /** Whether `a` is lexicographically less than `b`. Both must have the same length. */
-export function isBefore(a: Rank, b: Rank): boolean {
+function isBefore(a: Rank, b: Rank): boolean {
   for (let i = 0; i < a.length; i++) {
     const left = a[i] ?? 0;
     const right = b[i] ?? 0;

@@ -7,29 +7,29 @@ import { UNREFINED } from '../../machines/model/refinement.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { CachedRefinement } from '../../machines/model/transient-state.ts';
 import type { RefinerInput } from '../../machines/warmup/refine.ts';
-import { plain, refineSoundly } from '../support/warmup/refiner.ts';
+import { materialize, refineOrThrow } from '../support/warmup/refiner.ts';
 import { checkRefinement } from '../support/warmup/refiner-invariants.ts';
 
 /**
  * Checks each of a coordinator's refinements against the invariants, and against a full refinement
  * of all members with their reports reversed. Call `check` after every decision.
  */
-export class RefinementWatch {
+export class RefinementChecker {
   #last: CachedRefinement | undefined;
   /** The number of checked refinements in which tasks moved. */
   checked = 0;
 
-  look({ transient }: GroupEntry): void {
-    const { cachedRefinement: derived } = transient;
+  check({ transient }: GroupEntry): void {
+    const { cachedRefinement: cached } = transient;
     const before = this.#last;
-    this.#last = derived;
-    if (derived === undefined || derived === before || derived.refinement === UNREFINED) return;
-    const input = inputOf(derived, transient.members, before?.refinement.waits ?? UNREFINED.waits);
-    checkRefinement(input, derived.refinement);
-    const [found, again] = [plain(derived.refinement), plain(refineSoundly(input))];
+    this.#last = cached;
+    if (cached === undefined || cached === before || cached.refinement === UNREFINED) return;
+    const input = inputOf(cached, transient.members, before?.refinement.waits ?? UNREFINED.waits);
+    checkRefinement(input, cached.refinement);
+    const [actual, expected] = [materialize(cached.refinement), materialize(refineOrThrow(input))];
     // Chai's comparison is slow, so use it only to print the diff.
-    if (!isDeepStrictEqual(found, again))
-      expect(found, 'the cached refinement must equal a full refinement').to.deep.equal(again);
+    if (!isDeepStrictEqual(actual, expected))
+      expect(actual, 'the cached refinement must equal a full refinement').to.deep.equal(expected);
     this.checked++;
   }
 }
@@ -37,7 +37,7 @@ export class RefinementWatch {
 /** Rebuilds the refiner's input with all members and with their offset lists reversed. */
 function inputOf(
   { members, targets, configured, limits }: CachedRefinement,
-  heard: GroupEntry['transient']['members'],
+  memberStates: GroupEntry['transient']['members'],
   waits: RefinerInput['waits'],
 ): RefinerInput {
   return {
@@ -45,17 +45,17 @@ function inputOf(
     members: [...members.values()]
       .sort((a, b) => (a.memberId < b.memberId ? -1 : 1))
       .map(({ memberId, processId, assigned, pendingRevocation }): RefinerMember => {
-        const said = heard.get(memberId) ?? INITIAL_MEMBER_TRANSIENT;
+        const memberState = memberStates.get(memberId) ?? INITIAL_MEMBER_TRANSIENT;
         return {
           memberId,
           processId,
           assigned,
           revokedWarmups: pendingRevocation.warmup,
           target: targets.get(memberId) ?? NO_TASKS_BY_ROLE,
-          taskOffsets: said.taskOffsets.toReversed(),
-          taskEndOffsets: said.taskEndOffsets.toReversed(),
-          reportedAtMs: said.reportedAtMs,
-          reportsOffsets: said.heartbeatVersion === undefined ? 'unknown' : 'yes',
+          taskOffsets: memberState.taskOffsets.toReversed(),
+          taskEndOffsets: memberState.taskEndOffsets.toReversed(),
+          reportedAtMs: memberState.reportedAtMs,
+          reportsOffsets: memberState.heartbeatVersion === undefined ? 'unknown' : 'yes',
         };
       }),
     isSubset: false,

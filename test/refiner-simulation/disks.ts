@@ -59,13 +59,13 @@ export class Disks {
   }
 
   /** Discards all state of a process, as if its machine were lost. */
-  lose(processId: string): void {
+  wipe(processId: string): void {
     this.#positions.delete(processId);
   }
 
   #put(processId: string, task: string, position: number): void {
-    const known = this.#positions.get(processId) ?? new Map<string, number>();
-    this.#positions.set(processId, known);
-    known.set(task, position);
+    const positions = this.#positions.get(processId) ?? new Map<string, number>();
+    this.#positions.set(processId, positions);
+    positions.set(task, position);
   }
 }

@@ -66,78 +66,80 @@ export type Scenario = {
 };
 
 /** Generates a scenario deterministically from a seed and a shape. */
-export function drawScenario(seed: number, shape: Shape): Scenario {
-  const chance = new Chance(seed);
-  const tasks = drawTasks(chance, shape);
-  const cast = new Cast(chance, shape);
-  const first = Array.from({ length: chance.between(...shape.processes) }, () => cast.addProcess());
-  const restoreRate = chance.between(2_000, 9_999);
-  const acceptableRecoveryLag = chance.pick([0, 100, 10_000]);
-  const warmups = drawBudget(chance);
-  const standbys = chance.between(0, 2);
-  const later = Array.from({ length: chance.between(...shape.episodes) }, () => {
-    const events = [drawEvent(chance, cast)];
-    if (chance.percent(20)) events.push(drawEvent(chance, cast));
+export function generateScenario(seed: number, shape: Shape): Scenario {
+  const random = new Chance(seed);
+  const tasks = generateTasks(random, shape);
+  const membership = new Membership(random, shape);
+  const first = Array.from({ length: random.between(...shape.processes) }, () =>
+    membership.addProcess(),
+  );
+  const restoreRate = random.between(2_000, 9_999);
+  const acceptableRecoveryLag = random.pick([0, 100, 10_000]);
+  const warmups = pickSlotCount(random);
+  const standbys = random.between(0, 2);
+  const later = Array.from({ length: random.between(...shape.episodes) }, () => {
+    const events = [generateEvent(random, membership)];
+    if (random.percent(20)) events.push(generateEvent(random, membership));
     return events;
   });
   const episodes = [first, ...later];
   return { seed, tasks, restoreRate, acceptableRecoveryLag, warmups, standbys, episodes };
 }
 
-function drawTasks(chance: Chance, shape: Shape): readonly SimulatedTask[] {
-  const subtopologies = chance.between(...shape.subtopologies);
-  return Array.from({ length: subtopologies }, (_, at) => {
-    const isStateful = at === 0 || chance.percent(70);
-    return Array.from({ length: chance.between(...shape.partitions) }, (_, partition) => {
-      const isEmpty = chance.percent(20);
+function generateTasks(random: Chance, shape: Shape): readonly SimulatedTask[] {
+  const subtopologies = random.between(...shape.subtopologies);
+  return Array.from({ length: subtopologies }, (_, i) => {
+    const isStateful = i === 0 || random.percent(70);
+    return Array.from({ length: random.between(...shape.partitions) }, (_, partition) => {
+      const isEmpty = random.percent(20);
       return {
-        subtopologyId: String(at).padStart(3, '0'),
+        subtopologyId: String(i).padStart(3, '0'),
         partition,
         isStateful,
-        records: isEmpty ? 0 : chance.between(1, 30_000),
-        writeRate: isEmpty ? 0 : chance.between(0, 199),
+        records: isEmpty ? 0 : random.between(1, 30_000),
+        writeRate: isEmpty ? 0 : random.between(0, 199),
       };
     });
   }).flat();
 }
 
-function drawBudget(chance: Chance): number {
-  return chance.pick([1, 1, 2, 2, 3, 5, 20]);
+function pickSlotCount(random: Chance): number {
+  return random.pick([1, 1, 2, 2, 3, 5, 20]);
 }
 
-function drawEvent(chance: Chance, cast: Cast): Event {
-  const kind = chance.between(0, 99);
-  if (kind < 18) return cast.addProcess();
-  if (kind < 30) return cast.removeProcess() ?? cast.addProcess();
-  if (kind < 44) return cast.restartProcess();
-  if (kind < 54) return cast.addMember();
-  if (kind < 62) return cast.removeMember() ?? cast.addMember();
-  if (kind < 68) return { type: 'standbys', count: chance.between(0, 2) };
-  if (kind < 74) return { type: 'budget', warmups: drawBudget(chance) };
+function generateEvent(random: Chance, membership: Membership): Event {
+  const kind = random.between(0, 99);
+  if (kind < 18) return membership.addProcess();
+  if (kind < 30) return membership.removeProcess() ?? membership.addProcess();
+  if (kind < 44) return membership.restartProcess();
+  if (kind < 54) return membership.addMember();
+  if (kind < 62) return membership.removeMember() ?? membership.addMember();
+  if (kind < 68) return { type: 'standbys', count: random.between(0, 2) };
+  if (kind < 74) return { type: 'budget', warmups: pickSlotCount(random) };
   if (kind < 82) return { type: 'failOver' };
-  const seed = chance.between(1, 1_000_000);
-  if (!chance.percent(50)) return { type: 'reshuffle', seed };
-  const leaving = cast.removeMember();
+  const seed = random.between(1, 1_000_000);
+  if (!random.percent(50)) return { type: 'reshuffle', seed };
+  const leaving = membership.removeMember();
   if (leaving === undefined) return { type: 'reshuffle', seed };
   return { type: 'lateTarget', seed, memberIds: leaving.memberIds };
 }
 
 /** Tracks the group's membership while events are generated. */
-class Cast {
-  readonly #chance: Chance;
+class Membership {
+  readonly #random: Chance;
   readonly #shape: Shape;
   readonly #processes = new Map<string, string[]>();
-  #processesMade = 0;
-  #membersMade = 0;
+  #lastProcessNumber = 0;
+  #lastMemberNumber = 0;
 
-  constructor(chance: Chance, shape: Shape) {
-    this.#chance = chance;
+  constructor(random: Chance, shape: Shape) {
+    this.#random = random;
     this.#shape = shape;
   }
 
   addProcess(): Event {
-    const processId = `p${String(++this.#processesMade).padStart(3, '0')}`;
-    const memberIds = this.#newMembers(this.#chance.between(...this.#shape.membersPerProcess));
+    const processId = `p${String(++this.#lastProcessNumber).padStart(3, '0')}`;
+    const memberIds = this.#newMembers(this.#random.between(...this.#shape.membersPerProcess));
     this.#processes.set(processId, [...memberIds]);
     return { type: 'join', processId, memberIds };
   }
@@ -168,17 +170,20 @@ class Cast {
   removeMember(): Extract<Event, { type: 'leave' }> | undefined {
     if ([...this.#processes.values()].flat().length < 2) return undefined;
     const [processId, members] = this.#anyProcess();
-    const memberId = this.#chance.pick(members);
+    const memberId = this.#random.pick(members);
     if (members.length === 1) this.#processes.delete(processId);
     else members.splice(members.indexOf(memberId), 1);
     return { type: 'leave', memberIds: [memberId] };
   }
 
   #anyProcess(): [string, string[]] {
-    return this.#chance.pick([...this.#processes]);
+    return this.#random.pick([...this.#processes]);
   }
 
   #newMembers(count: number): readonly string[] {
-    return Array.from({ length: count }, () => `m${String(++this.#membersMade).padStart(5, '0')}`);
+    return Array.from(
+      { length: count },
+      () => `m${String(++this.#lastMemberNumber).padStart(5, '0')}`,
+    );
   }
 }

@@ -1,5 +1,5 @@
 /** The results of a simulation, measured against the ground truth instead of reported offsets. */
-export type Measures = {
+export type SimulationMetrics = {
   /** Stateful tasks assigned to a process whose lag exceeded the acceptable lag. */
   coldHandovers: number;
   /** Cold handovers in which no process in the group was caught up. */
@@ -13,12 +13,12 @@ export type Measures = {
   /** The peak number of concurrent warm-ups. */
   warmupsMax: number;
   /** The peak number of replicas of one task beyond its configured standbys. */
-  extraCopiesMax: number;
+  extraReplicasMax: number;
   /** Warm-ups that were revoked without being promoted. */
   wastedWarmups: number;
 };
 
-export const NO_MEASURES: Measures = {
+export const ZERO_METRICS: SimulationMetrics = {
   coldHandovers: 0,
   unavoidable: 0,
   diskOnly: 0,
@@ -26,16 +26,16 @@ export const NO_MEASURES: Measures = {
   ticks: 0,
   refinementSteps: 0,
   warmupsMax: 0,
-  extraCopiesMax: 0,
+  extraReplicasMax: 0,
   wastedWarmups: 0,
 };
 
 /** Aggregates several simulations: the maximum for `...Max` fields and the sum for the rest. */
-export function sumMeasures(all: readonly Measures[]): Measures {
-  const sum = { ...NO_MEASURES };
-  for (const one of all) {
-    for (const name of Object.keys(sum) as (keyof Measures)[]) {
-      sum[name] = name.endsWith('Max') ? Math.max(sum[name], one[name]) : sum[name] + one[name];
+export function aggregateMetrics(runs: readonly SimulationMetrics[]): SimulationMetrics {
+  const sum = { ...ZERO_METRICS };
+  for (const run of runs) {
+    for (const name of Object.keys(sum) as (keyof SimulationMetrics)[]) {
+      sum[name] = name.endsWith('Max') ? Math.max(sum[name], run[name]) : sum[name] + run[name];
     }
   }
   return sum;

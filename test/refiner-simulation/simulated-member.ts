@@ -14,15 +14,15 @@ export class SimulatedMember {
   readonly processId: string;
   /** 0 until the member has joined. */
   epoch = 0;
-  has: TasksByRole = NO_TASKS_BY_ROLE;
+  assigned: TasksByRole = NO_TASKS_BY_ROLE;
   /** Sent with the next heartbeat. Changing the rack triggers a new target. */
   rackId: string | null = null;
   readonly #topology: Topology;
   readonly #disks: Disks;
   readonly #running = new Set<string>();
-  #said: TasksByRole | undefined;
-  #saidOffsets = '';
-  #saidEnds = '';
+  #sentTasks: TasksByRole | undefined;
+  #sentOffsets = '';
+  #sentEnds = '';
 
   constructor(memberId: string, processId: string, topology: Topology, disks: Disks) {
     this.memberId = memberId;
@@ -35,8 +35,8 @@ export class SimulatedMember {
   request(isHeld: (task: string) => boolean): HeartbeatRequest {
     const { offsets, ends } = this.#reports(isHeld);
     const reported = {
-      taskOffsets: this.#news('offsets', offsets),
-      taskEndOffsets: this.#news('ends', ends),
+      taskOffsets: this.#ifChanged('offsets', offsets),
+      taskEndOffsets: this.#ifChanged('ends', ends),
     };
     const { rackId } = this;
     this.rackId = null;
@@ -53,23 +53,23 @@ export class SimulatedMember {
         processId: this.processId,
       };
     }
-    const own = this.has === this.#said ? undefined : this.has;
-    this.#said = this.has;
+    const changed = this.assigned === this.#sentTasks ? undefined : this.assigned;
+    this.#sentTasks = this.assigned;
     return {
       ...idleHeartbeat(GROUP_ID, this.memberId, this.epoch),
       ...reported,
       rackId,
-      activeTasks: own?.active ?? null,
-      standbyTasks: own?.standby ?? null,
-      warmupTasks: own?.warmup ?? null,
+      activeTasks: changed?.active ?? null,
+      standbyTasks: changed?.standby ?? null,
+      warmupTasks: changed?.warmup ?? null,
     };
   }
 
   /** Makes the next heartbeat resend tasks and offsets, as after a coordinator failover. */
-  meetCoordinator(): void {
-    this.#said = undefined;
-    this.#saidOffsets = '';
-    this.#saidEnds = '';
+  resetSentFields(): void {
+    this.#sentTasks = undefined;
+    this.#sentOffsets = '';
+    this.#sentEnds = '';
   }
 
   leave(): HeartbeatRequest {
@@ -77,19 +77,19 @@ export class SimulatedMember {
   }
 
   /** Applies a response. Returns the previous tasks if the response contained an assignment. */
-  read(answer: HeartbeatResponse): TasksByRole | undefined {
-    if (answer.error !== 'NONE') throw new Error(`${this.memberId}: ${answer.errorMessage}`);
-    this.epoch = answer.memberEpoch;
-    const { activeTasks, standbyTasks, warmupTasks } = answer;
+  applyResponse(response: HeartbeatResponse): TasksByRole | undefined {
+    if (response.error !== 'NONE') throw new Error(`${this.memberId}: ${response.errorMessage}`);
+    this.epoch = response.memberEpoch;
+    const { activeTasks, standbyTasks, warmupTasks } = response;
     if (activeTasks === null || standbyTasks === null || warmupTasks === null) return undefined;
-    const before = this.has;
-    this.has = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
+    const before = this.assigned;
+    this.assigned = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
     for (const task of this.#running) if (!this.holds('active', task)) this.#running.delete(task);
     return before;
   }
 
   holds(role: keyof TasksByRole, task: string): boolean {
-    return keysOf(this.has[role]).includes(task);
+    return keysOf(this.assigned[role]).includes(task);
   }
 
   runs(task: string): boolean {
@@ -105,7 +105,7 @@ export class SimulatedMember {
 
   /** Restores for one tick. Replicas advance only once all active tasks are restored. */
   restore(): void {
-    const restoring = keysOf(this.has.active).filter((task) => !this.#running.has(task));
+    const restoring = keysOf(this.assigned.active).filter((task) => !this.#running.has(task));
     for (const task of restoring) {
       if (this.#disks.isStateful(task) && this.#disks.lagOn(this.processId, task) > 0) {
         this.#disks.restore(this.processId, task);
@@ -113,7 +113,7 @@ export class SimulatedMember {
     }
     if (restoring.some((task) => !this.#running.has(task))) return;
     for (const role of ['standby', 'warmup'] as const) {
-      for (const task of keysOf(this.has[role])) this.#disks.restore(this.processId, task);
+      for (const task of keysOf(this.assigned[role])) this.#disks.restore(this.processId, task);
     }
   }
 
@@ -124,7 +124,7 @@ export class SimulatedMember {
     const offsets: TaskOffset[] = [];
     const ends: TaskOffset[] = [];
     const { processId } = this;
-    const say = (task: string, isOpen: boolean): void => {
+    const report = (task: string, isOpen: boolean): void => {
       const { subtopologyId = '', partition = 0 } = this.#disks.tasks.get(task) ?? {};
       const offset = BigInt(this.#disks.positionOn(processId, task) ?? 0);
       offsets.push({ subtopologyId, partition, offset });
@@ -133,21 +133,27 @@ export class SimulatedMember {
       const end = this.#disks.isEmpty(task) ? NOT_STARTED : BigInt(this.#disks.endOf(task));
       ends.push({ subtopologyId, partition, offset: end });
     };
-    for (const task of keysOf(this.has.active)) {
-      if (this.#disks.isStateful(task) && !this.#running.has(task)) say(task, true);
+    for (const task of keysOf(this.assigned.active)) {
+      if (this.#disks.isStateful(task) && !this.#running.has(task)) report(task, true);
     }
-    for (const task of [...keysOf(this.has.standby), ...keysOf(this.has.warmup)]) say(task, true);
-    for (const task of this.#disks.tasksOn(processId)) if (!isHeld(task)) say(task, false);
+    for (const task of [...keysOf(this.assigned.standby), ...keysOf(this.assigned.warmup)])
+      report(task, true);
+    for (const task of this.#disks.tasksOn(processId)) if (!isHeld(task)) report(task, false);
     return { offsets, ends };
   }
 
   /** Returns the list if it differs from the one last sent, and null otherwise. */
-  #news(list: 'offsets' | 'ends', now: readonly TaskOffset[]): readonly TaskOffset[] | null {
-    const text = now.map((one) => `${one.subtopologyId}_${one.partition}:${one.offset}`).join();
-    const known = list === 'offsets' ? this.#saidOffsets : this.#saidEnds;
-    if (list === 'offsets') this.#saidOffsets = text;
-    else this.#saidEnds = text;
-    return text === known ? null : now;
+  #ifChanged(
+    list: 'offsets' | 'ends',
+    current: readonly TaskOffset[],
+  ): readonly TaskOffset[] | null {
+    const text = current
+      .map((entry) => `${entry.subtopologyId}_${entry.partition}:${entry.offset}`)
+      .join();
+    const previous = list === 'offsets' ? this.#sentOffsets : this.#sentEnds;
+    if (list === 'offsets') this.#sentOffsets = text;
+    else this.#sentEnds = text;
+    return text === previous ? null : current;
   }
 }
 

@@ -7,7 +7,7 @@ import { InMemoryCoordinator, type Outcome } from '../support/machines/in-memory
 import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
 import { Disks } from './disks.ts';
 import type { Event, Scenario } from './generate-scenario.ts';
-import { type Measures, NO_MEASURES } from './metrics.ts';
+import { type SimulationMetrics, ZERO_METRICS } from './metrics.ts';
 import { keysOf, SimulatedMember } from './simulated-member.ts';
 import { syntheticAssignor } from './synthetic-assignor.ts';
 
@@ -16,11 +16,11 @@ const TICK_MS = 5_000;
 /** An episode that takes more ticks is considered not to converge. */
 const TICKS_MAX = 4_000;
 /** Bounds the heartbeats that a client sends in a row, one after each assignment change. */
-const BEATS_PER_TICK_MAX = 4;
+const HEARTBEATS_PER_TICK_MAX = 4;
 const CLIENT = { clientId: 'c', clientHost: '/1.1.1.1', apiVersion: 1 };
 
-export type Simulated = {
-  readonly measures: Measures;
+export type SimulationResult = {
+  readonly metrics: SimulationMetrics;
   /** Tasks that returned to a previous holder under the same target. */
   readonly pingPongs: readonly string[];
 };
@@ -34,27 +34,27 @@ export type Simulated = {
  */
 export function simulate(
   scenario: Scenario,
-  refines: boolean,
-  onHeartbeat: (slot: GroupEntry) => void = () => {},
-): Simulated {
-  const simulation = new Simulation(scenario, refines, onHeartbeat);
-  scenario.episodes.forEach((events, at) => {
-    for (const event of events) simulation.happen(event);
-    simulation.settle(`seed ${scenario.seed}, episode ${at}: ${JSON.stringify(events)}`);
+  useRefiner: boolean,
+  onHeartbeat: (entry: GroupEntry) => void = () => {},
+): SimulationResult {
+  const simulation = new Simulation(scenario, useRefiner, onHeartbeat);
+  scenario.episodes.forEach((events, i) => {
+    for (const event of events) simulation.applyEvent(event);
+    simulation.runUntilConverged(`seed ${scenario.seed}, episode ${i}: ${JSON.stringify(events)}`);
     // Exclude the first episode: no state exists yet, so cold starts are unavoidable.
-    if (at === 0) Object.assign(simulation.measures, NO_MEASURES);
+    if (i === 0) Object.assign(simulation.metrics, ZERO_METRICS);
   });
   return simulation;
 }
 
-class Simulation implements Simulated {
-  readonly measures: Measures = { ...NO_MEASURES };
+class Simulation implements SimulationResult {
+  readonly metrics: SimulationMetrics = { ...ZERO_METRICS };
   readonly pingPongs: string[] = [];
   readonly #coordinator = new InMemoryCoordinator(stickyAssignor);
   readonly #disks: Disks;
   readonly #members = new Map<string, SimulatedMember>();
   readonly #topology;
-  readonly #onHeartbeat: (slot: GroupEntry) => void;
+  readonly #onHeartbeat: (entry: GroupEntry) => void;
   /**
    * The members that held each task in any role, at the start of this tick and the previous one.
    */
@@ -64,7 +64,7 @@ class Simulation implements Simulated {
   readonly #runners = new Map<string, string[]>();
   #racks = 0;
 
-  constructor(scenario: Scenario, refines: boolean, onHeartbeat: (slot: GroupEntry) => void) {
+  constructor(scenario: Scenario, useRefiner: boolean, onHeartbeat: (entry: GroupEntry) => void) {
     this.#disks = new Disks(scenario);
     this.#onHeartbeat = onHeartbeat;
     const counts = new Map<string, { tasks: number; isStateful: boolean }>();
@@ -73,7 +73,7 @@ class Simulation implements Simulated {
       counts.set(subtopologyId, { tasks, isStateful });
     }
     const coordinator = this.#coordinator;
-    coordinator.behaviour = { ...coordinator.behaviour, warmups: refines };
+    coordinator.behaviour = { ...coordinator.behaviour, warmups: useRefiner };
     coordinator.settings = {
       ...coordinator.settings,
       numStandbyReplicas: scenario.standbys,
@@ -90,7 +90,7 @@ class Simulation implements Simulated {
     this.#topology = topology(...subtopologies);
   }
 
-  happen(event: Event): void {
+  applyEvent(event: Event): void {
     const coordinator = this.#coordinator;
     const { settings } = coordinator;
     switch (event.type) {
@@ -111,7 +111,7 @@ class Simulation implements Simulated {
         return;
       case 'failOver':
         coordinator.failOver();
-        for (const member of this.#members.values()) member.meetCoordinator();
+        for (const member of this.#members.values()) member.resetSentFields();
         return;
       case 'reshuffle':
         this.#retarget(event.seed);
@@ -122,20 +122,20 @@ class Simulation implements Simulated {
   }
 
   /** Ticks until every member has reached its target and every task is running. */
-  settle(what: string): void {
+  runUntilConverged(label: string): void {
     for (let tick = 0; tick < TICKS_MAX; tick++) {
       this.#tick();
-      if (this.#isAtRest()) return;
+      if (this.#hasConverged()) return;
     }
-    throw new Error(`The group did not converge in ${TICKS_MAX} ticks: ${what}`);
+    throw new Error(`The group did not converge in ${TICKS_MAX} ticks: ${label}`);
   }
 
   #tick(): void {
-    const { measures } = this;
-    measures.ticks++;
+    const { metrics } = this;
+    metrics.ticks++;
     this.#holdersBefore = this.#holders;
-    this.#holders = this.#whoHolds();
-    for (const member of [...this.#members.values()]) this.#hear(member);
+    this.#holders = this.#indexHolders();
+    for (const member of [...this.#members.values()]) this.#heartbeatUntilUnchanged(member);
     // Process before restoring, so that replicas see the records written in this tick.
     for (const member of this.#members.values()) member.process();
     for (const member of this.#members.values()) member.restore();
@@ -143,35 +143,35 @@ class Simulation implements Simulated {
     this.#coordinator.advance(TICK_MS);
   }
 
-  #hear(member: SimulatedMember): void {
-    for (let beat = 0; beat < BEATS_PER_TICK_MAX; beat++) {
-      if (!this.#beat(member)) return;
+  #heartbeatUntilUnchanged(member: SimulatedMember): void {
+    for (let i = 0; i < HEARTBEATS_PER_TICK_MAX; i++) {
+      if (!this.#heartbeat(member)) return;
     }
   }
 
   /** Sends one heartbeat and returns whether the member's tasks changed. */
-  #beat(member: SimulatedMember): boolean {
+  #heartbeat(member: SimulatedMember): boolean {
     const { processId } = member;
     const isHeld = (task: string): boolean => this.#holds(processId, task);
-    return this.#take(member, this.#send(member.request(isHeld)));
+    return this.#deliver(member, this.#send(member.request(isHeld)));
   }
 
   /** Delivers the response, unless it is deferred. Returns whether the member's tasks changed. */
-  #take(member: SimulatedMember, { answer, because }: Outcome): boolean {
-    this.#note(because);
-    if (answer === undefined) return false;
-    const before = member.read(answer);
+  #deliver(member: SimulatedMember, { answer: response, because }: Outcome): boolean {
+    this.#scanJournal(because);
+    if (response === undefined) return false;
+    const before = member.applyResponse(response);
     if (before === undefined) return false;
-    for (const task of keysOf(member.has.active)) {
-      if (!keysOf(before.active).includes(task)) this.#noteRunner(member, task);
+    for (const task of keysOf(member.assigned.active)) {
+      if (!keysOf(before.active).includes(task)) this.#recordRunner(member, task);
     }
     for (const task of keysOf(before.warmup)) {
-      const isKept = (['active', 'standby', 'warmup'] as const).some((role) =>
+      const isRetained = (['active', 'standby', 'warmup'] as const).some((role) =>
         member.holds(role, task),
       );
-      if (!isKept) this.measures.wastedWarmups++;
+      if (!isRetained) this.metrics.wastedWarmups++;
     }
-    return !sameTasksByRole(before, member.has);
+    return !sameTasksByRole(before, member.assigned);
   }
 
   #send(request: HeartbeatRequest): Outcome {
@@ -180,13 +180,13 @@ class Simulation implements Simulated {
     return outcome;
   }
 
-  #note(because: readonly string[]): void {
-    const isSaid = (start: string): boolean => because.some((words) => words.startsWith(start));
-    if (isSaid('Target of epoch')) this.#runners.clear();
-    if (isSaid('The warm-up plan changed')) this.measures.refinementSteps++;
+  #scanJournal(because: readonly string[]): void {
+    const hasLine = (start: string): boolean => because.some((line) => line.startsWith(start));
+    if (hasLine('Target of epoch')) this.#runners.clear();
+    if (hasLine('The warm-up plan changed')) this.metrics.refinementSteps++;
   }
 
-  #noteRunner(member: SimulatedMember, task: string): void {
+  #recordRunner(member: SimulatedMember, task: string): void {
     const { memberId } = member;
     const runners = this.#runners.get(task) ?? [];
     this.#runners.set(task, runners);
@@ -194,59 +194,62 @@ class Simulation implements Simulated {
     runners.push(memberId);
     if (!this.#disks.isStateful(task)) return;
     const lag = Number(this.#coordinator.settings.acceptableRecoveryLag);
-    const isNear = (each: SimulatedMember): boolean =>
-      this.#disks.lagOn(each.processId, task) <= lag;
-    if (isNear(member)) return;
-    this.measures.coldHandovers++;
-    const near = [...this.#members.values()].filter(isNear);
-    const held = (each: SimulatedMember): boolean =>
-      [this.#holders, this.#holdersBefore].some((holders) => holders.get(task)?.has(each) === true);
-    if (near.length === 0) this.measures.unavoidable++;
-    else if (!near.some(held)) this.measures.diskOnly++;
+    const isCaughtUp = (candidate: SimulatedMember): boolean =>
+      this.#disks.lagOn(candidate.processId, task) <= lag;
+    if (isCaughtUp(member)) return;
+    this.metrics.coldHandovers++;
+    const caughtUp = [...this.#members.values()].filter(isCaughtUp);
+    const held = (candidate: SimulatedMember): boolean =>
+      [this.#holders, this.#holdersBefore].some(
+        (holders) => holders.get(task)?.has(candidate) === true,
+      );
+    if (caughtUp.length === 0) this.metrics.unavoidable++;
+    else if (!caughtUp.some(held)) this.metrics.diskOnly++;
   }
 
   #measure(): void {
-    const { measures } = this;
+    const { metrics } = this;
     const members = [...this.#members.values()];
     const processes = new Set(members.map(({ processId }) => processId)).size;
     const { numStandbyReplicas } = this.#coordinator.settings;
     const standbys = Math.max(0, Math.min(numStandbyReplicas, processes - 1));
     const running = new Set<string>();
-    const copies = new Map<string, number>();
+    const replicas = new Map<string, number>();
     let warmups = 0;
     for (const member of members) {
-      for (const task of keysOf(member.has.active)) if (member.runs(task)) running.add(task);
+      for (const task of keysOf(member.assigned.active)) if (member.runs(task)) running.add(task);
       for (const role of ['standby', 'warmup'] as const) {
-        for (const task of keysOf(member.has[role])) copies.set(task, (copies.get(task) ?? 0) + 1);
+        for (const task of keysOf(member.assigned[role]))
+          replicas.set(task, (replicas.get(task) ?? 0) + 1);
       }
-      warmups += keysOf(member.has.warmup).length;
+      warmups += keysOf(member.assigned.warmup).length;
     }
-    measures.taskTicksNotProcessing += this.#disks.tasks.size - running.size;
-    measures.warmupsMax = Math.max(measures.warmupsMax, warmups);
-    for (const count of copies.values()) {
-      measures.extraCopiesMax = Math.max(measures.extraCopiesMax, count - standbys);
+    metrics.taskTicksNotProcessing += this.#disks.tasks.size - running.size;
+    metrics.warmupsMax = Math.max(metrics.warmupsMax, warmups);
+    for (const count of replicas.values()) {
+      metrics.extraReplicasMax = Math.max(metrics.extraReplicasMax, count - standbys);
     }
   }
 
-  #isAtRest(): boolean {
+  #hasConverged(): boolean {
     const { group } = this.#coordinator.slot;
     if (group === undefined || group.state !== 'Stable') return false;
     if (group.assignmentEpoch !== group.groupEpoch) return false;
     return [...this.#members.values()].every((member) => {
       const target = group.targets.get(member.memberId) ?? NO_TASKS_BY_ROLE;
-      const runs = keysOf(member.has.active).every((task) => member.runs(task));
-      return runs && sameTasksByRole(member.has, target);
+      const runs = keysOf(member.assigned.active).every((task) => member.runs(task));
+      return runs && sameTasksByRole(member.assigned, target);
     });
   }
 
-  #whoHolds(): ReadonlyMap<string, ReadonlySet<SimulatedMember>> {
+  #indexHolders(): ReadonlyMap<string, ReadonlySet<SimulatedMember>> {
     const holders = new Map<string, Set<SimulatedMember>>();
     for (const member of this.#members.values()) {
       for (const role of ['active', 'standby', 'warmup'] as const) {
-        for (const task of keysOf(member.has[role])) {
-          const known = holders.get(task);
-          if (known === undefined) holders.set(task, new Set([member]));
-          else known.add(member);
+        for (const task of keysOf(member.assigned[role])) {
+          const members = holders.get(task);
+          if (members === undefined) holders.set(task, new Set([member]));
+          else members.add(member);
         }
       }
     }
@@ -269,51 +272,53 @@ class Simulation implements Simulated {
   }
 
   #leave(memberIds: readonly string[]): void {
-    const processes = new Set(memberIds.map((memberId) => this.#dismiss(memberId)));
-    const stay = new Set([...this.#members.values()].map(({ processId }) => processId));
-    for (const processId of processes) if (!stay.has(processId)) this.#disks.lose(processId);
+    const processes = new Set(memberIds.map((memberId) => this.#removeMember(memberId)));
+    const remaining = new Set([...this.#members.values()].map(({ processId }) => processId));
+    for (const processId of processes) if (!remaining.has(processId)) this.#disks.wipe(processId);
   }
 
   #restart(processId: string, memberIds: readonly string[]): void {
     for (const member of [...this.#members.values()]) {
-      if (member.processId === processId) this.#dismiss(member.memberId);
+      if (member.processId === processId) this.#removeMember(member.memberId);
     }
     this.#join(processId, memberIds);
   }
 
   /** Makes a member leave and returns its process id. */
-  #dismiss(memberId: string): string {
+  #removeMember(memberId: string): string {
     const member = this.#members.get(memberId);
     if (member === undefined) throw new Error(`Cannot remove unknown member ${memberId}`);
     this.#members.delete(memberId);
-    if (member.epoch > 0) this.#note(this.#send(member.leave()).because);
+    if (member.epoch > 0) this.#scanJournal(this.#send(member.leave()).because);
     return member.processId;
   }
 
   /** Starts a random assignment and removes members before it is installed. */
   #retargetLate(seed: number, leaving: readonly string[]): void {
     const coordinator = this.#coordinator;
-    const asking = [...this.#members.values()].find(({ memberId }) => !leaving.includes(memberId));
-    if (asking === undefined) return;
+    const requester = [...this.#members.values()].find(
+      ({ memberId }) => !leaving.includes(memberId),
+    );
+    if (requester === undefined) return;
     coordinator.holdRuns = true;
-    this.#retarget(seed, asking);
+    this.#retarget(seed, requester);
     this.#leave(leaving);
     coordinator.holdRuns = false;
     coordinator.assignor = syntheticAssignor(seed);
     while (coordinator.heldRuns.length > 0) {
       const outcome = coordinator.release();
       this.#onHeartbeat(coordinator.slot);
-      this.#take(asking, outcome);
+      this.#deliver(requester, outcome);
     }
     coordinator.assignor = stickyAssignor;
   }
 
   /** Triggers a random assignment by changing a member's rack. */
-  #retarget(seed: number, asking = [...this.#members.values()][0]): void {
-    if (asking === undefined) return;
+  #retarget(seed: number, requester = [...this.#members.values()][0]): void {
+    if (requester === undefined) return;
     this.#coordinator.assignor = syntheticAssignor(seed);
-    asking.rackId = `rack-${++this.#racks}`;
-    this.#beat(asking);
+    requester.rackId = `rack-${++this.#racks}`;
+    this.#heartbeat(requester);
     this.#coordinator.assignor = stickyAssignor;
   }
 }

@@ -26,7 +26,7 @@ function change(memberId: string, before: TasksByRole, after: TasksByRole): Targ
   return { memberId, before, after };
 }
 
-function tell(
+function explain(
   changes: readonly TargetChange[],
   run?: AnalyzedRun,
   holder?: Member,
@@ -34,32 +34,31 @@ function tell(
   const lines: string[] = [];
   const base = newGroup('g');
   const members = holder === undefined ? base.members : base.members.set(holder.memberId, holder);
-  const draft = {
+  const builder = {
     group: { ...base, members, assignmentEpoch: 3 },
     explain: (line: string) => void lines.push(line.replace(/^Target of epoch 3: /, '')),
   };
-  const { result: report } = toEnd(explainMoves(draft, changes, run));
+  const { result: report } = toEnd(explainMoves(builder, changes, run));
   return { lines, report };
 }
 
-function said(...changes: readonly TargetChange[]): readonly string[] {
-  return tell(changes).lines;
+function linesFor(...changes: readonly TargetChange[]): readonly string[] {
+  return explain(changes).lines;
 }
 
 const none = NO_TASKS_BY_ROLE;
-const upTo = (count: number) => Array.from({ length: count }, (_, at) => at);
+const upTo = (count: number) => Array.from({ length: count }, (_, i) => i);
 
 describe('explainMoves()', () => {
   it('writes one line for tasks with the same source and destination', () => {
-    expect(said(change('A', none, active(0, 1, 2)), change('B', none, active(3)))).to.deep.equal([
-      '0_0, 0_1, 0_2 are assigned to A',
-      '0_3 is assigned to B',
-    ]);
+    expect(
+      linesFor(change('A', none, active(0, 1, 2)), change('B', none, active(3))),
+    ).to.deep.equal(['0_0, 0_1, 0_2 are assigned to A', '0_3 is assigned to B']);
   });
 
   it('writes one line per previous owner, and one for tasks that had none', () => {
     expect(
-      said(
+      linesFor(
         change('A', active(0, 1, 2), active(0)),
         change('B', active(3), none),
         change('C', none, active(1, 2, 3, 4)),
@@ -68,23 +67,21 @@ describe('explainMoves()', () => {
   });
 
   it('reports tasks that are removed without a new owner', () => {
-    expect(said(change('A', active(0, 1, 2), none), change('B', none, active(2)))).to.deep.equal([
-      '0_2 moves from A to B',
-      '0_0, 0_1 are removed from A',
-    ]);
-    expect(said(change('A', active(0), none))).to.deep.equal(['0_0 is removed from A']);
+    expect(
+      linesFor(change('A', active(0, 1, 2), none), change('B', none, active(2))),
+    ).to.deep.equal(['0_2 moves from A to B', '0_0, 0_1 are removed from A']);
+    expect(linesFor(change('A', active(0), none))).to.deep.equal(['0_0 is removed from A']);
   });
 
   it('reports new standbys', () => {
-    expect(said(change('A', none, standby(0)), change('B', none, standby(1, 2)))).to.deep.equal([
-      'standby of 1_0 is assigned to A',
-      'standbys of 1_1, 1_2 are assigned to B',
-    ]);
+    expect(linesFor(change('A', none, standby(0)), change('B', none, standby(1, 2)))).to.deep.equal(
+      ['standby of 1_0 is assigned to A', 'standbys of 1_1, 1_2 are assigned to B'],
+    );
   });
 
   it('pairs new standbys with revoked ones and reports the rest as removed', () => {
     expect(
-      said(change('A', standby(0, 1, 2), none), change('B', none, standby(0, 1))),
+      linesFor(change('A', standby(0, 1, 2), none), change('B', none, standby(0, 1))),
     ).to.deep.equal([
       'standbys of 1_0, 1_1 move from A to B',
       'standby of 1_2 is removed from A: the new target has fewer standbys',
@@ -92,13 +89,13 @@ describe('explainMoves()', () => {
   });
 
   it('reports that no tasks move', () => {
-    expect(said(change('A', none, none))).to.deep.equal(['no tasks move']);
+    expect(linesFor(change('A', none, none))).to.deep.equal(['no tasks move']);
   });
 
   it('names at most 20 tasks in a line and has at most 20 lines, with a count of the rest', () => {
-    const [many] = said(change('A', none, active(...upTo(25))));
+    const [many] = linesFor(change('A', none, active(...upTo(25))));
     expect(many).to.match(/^0_0, .*, 0_19 and 5 more are assigned to A$/);
-    const lines = said(...upTo(22).map((at) => change(`M${at}`, none, active(at))));
+    const lines = linesFor(...upTo(22).map((i) => change(`M${i}`, none, active(i))));
     expect(lines.slice(19)).to.deep.equal(['0_19 is assigned to M19', 'and 2 more moves']);
   });
 });
@@ -119,11 +116,11 @@ describe('explainMoves() with an assignment analysis', () => {
 
   const toShare: MoveReason = { leaving: 'aboveStatefulShare', landing: 'belowShare' };
   const toDisk: MoveReason = { leaving: 'aboveStatefulShare', landing: 'onDisk' };
-  const copy: MoveReason = { leaving: 'tooFewCopies', landing: 'assignor' };
+  const newStandby: MoveReason = { leaving: 'tooFewCopies', landing: 'assignor' };
   const run = runOf({
     forActives: () => (partition) =>
       partition === 4 ? toDisk : partition === 0 ? undefined : toShare,
-    forStandbys: (memberId) => () => (memberId === 'B' ? copy : undefined),
+    forStandbys: (memberId) => () => (memberId === 'B' ? newStandby : undefined),
   });
 
   it('writes one line per source, destination and reason, and includes the quota', () => {
@@ -131,7 +128,7 @@ describe('explainMoves() with an assignment analysis', () => {
       change('A', active(0, 1, 2, 3, 4), active(1)),
       change('B', none, { ...active(2, 3, 4), standby: standby(1, 2).standby }),
     ];
-    expect(tell(changes, run)).to.deep.equal({
+    expect(explain(changes, run)).to.deep.equal({
       lines: [
         '0_2, 0_3 move from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); B was below its quota',
         '0_4 moves from A to B: the previous owner exceeded its quota of stateful active tasks (2.5); the process of B has the state on disk',
@@ -170,7 +167,7 @@ describe('explainMoves() with an assignment analysis', () => {
             role: 'standby',
             from: null,
             to: 'B',
-            reason: copy,
+            reason: newStandby,
             said: 'is assigned to B: more standbys were needed; placed by the sticky assignor',
             tasks: ['1_1', '1_2'],
           },
@@ -186,20 +183,20 @@ describe('explainMoves() with an assignment analysis', () => {
       ...newMember('B'),
       assigned: { ...none, active: withEpoch(active(0).active, 2) },
     };
-    expect(tell(changes, run, holder).lines).to.deep.equal([
+    expect(explain(changes, run, holder).lines).to.deep.equal([
       '0_0 moves from A to B: B already has it',
     ]);
-    expect(tell(changes, run, newMember('B')).lines).to.deep.equal(['0_0 moves from A to B']);
+    expect(explain(changes, run, newMember('B')).lines).to.deep.equal(['0_0 moves from A to B']);
   });
 
   it('reports the first 200 moved tasks and counts the rest', () => {
-    const { report } = tell([change('A', none, active(...upTo(230)))], run);
+    const { report } = explain([change('A', none, active(...upTo(230)))], run);
     expect(report?.moves.map(({ tasks }) => tasks.length)).to.deep.equal([1, 199]);
     expect(report?.movesLeftOut).to.equal(30);
   });
 
   it('returns a report even if no tasks move', () => {
-    expect(tell([change('A', none, none)], run)).to.deep.equal({
+    expect(explain([change('A', none, none)], run)).to.deep.equal({
       lines: ['no tasks move'],
       report: { assignor: 'sticky', figures, moves: [], movesLeftOut: 0 },
     });

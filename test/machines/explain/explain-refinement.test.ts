@@ -8,27 +8,27 @@ type Staged = Extract<TaskMove, { kind: 'staged' }>;
 
 /** Builds a move that keeps a task on A until B has caught up. */
 function staged(partition: number, change: Partial<Staged> = {}): TaskMove {
-  const way = { holder: 'A', owner: 'B', runner: 'A' };
+  const members = { holder: 'A', owner: 'B', runner: 'A' };
   return {
     subtopologyId: '0',
     partition,
     lag: undefined,
     kind: 'staged',
     warming: 'noRoom',
-    ...way,
+    ...members,
     ...change,
   };
 }
 
-function said(moves: readonly TaskMove[], before: readonly TaskMove[] = []): readonly string[] {
-  const words: string[] = [];
+function linesFor(moves: readonly TaskMove[], before: readonly TaskMove[] = []): readonly string[] {
+  const texts: string[] = [];
   const group = { ...newGroup('G'), assignmentEpoch: 7 };
   explainRefinement(
-    { context: idleContext(1), group, explain: (text) => words.push(text) },
+    { context: idleContext(1), group, explain: (text) => texts.push(text) },
     before,
     moves,
   );
-  return words;
+  return texts;
 }
 
 describe('explainRefinement()', () => {
@@ -42,7 +42,7 @@ describe('explainRefinement()', () => {
       staged(5, { lag: 3n }),
       staged(6, { runner: 'C' }),
     ];
-    expect(said(moves)).to.deep.equal([
+    expect(linesFor(moves)).to.deep.equal([
       'Warm-ups of epoch 7: 0_0, 0_2 stay with A until the warm-up on B catches up (lag 50000, acceptable lag 10000)',
       'Warm-ups of epoch 7: 0_1, 0_5 stay with A until a warm-up slot is free for B (num.warmup.replicas is 2)',
       'Warm-ups of epoch 7: 0_3, 0_4 stay with A until the warm-up on B catches up (lag 0, acceptable lag 10000)',
@@ -60,7 +60,7 @@ describe('explainRefinement()', () => {
       staged(4, { owner: 'C' }),
       { ...staged(9, { subtopologyId: '1' }) },
     ];
-    expect(said(moves, before)).to.deep.equal([
+    expect(linesFor(moves, before)).to.deep.equal([
       'Warm-ups of epoch 7: 0_0, 0_2, 0_3, 1_9 stay with A until a warm-up slot is free for B (num.warmup.replicas is 2)',
       'Warm-ups of epoch 7: 0_4 stays with A until a warm-up slot is free for C (num.warmup.replicas is 2)',
     ]);
@@ -74,19 +74,19 @@ describe('explainRefinement()', () => {
       { ...granted, partition: 2, holder: undefined, reason: 'onDisk' },
       { ...granted, partition: 3, holder: 'A', reason: 'cold' },
     ];
-    expect(said(moves)).to.deep.equal([
+    expect(linesFor(moves)).to.deep.equal([
       'Warm-ups of epoch 7: 0_2 is assigned to B: the process of B has the state on disk',
       'Warm-ups of epoch 7: 0_3 moves from A to B: warm-up skipped, because no member has a caught-up replica',
     ]);
   });
 
   it('writes at most 20 lines and counts the remaining tasks', () => {
-    const moves = Array.from({ length: 60 }, (_, at) => staged(at, { owner: `B${at % 30}` }));
-    const words = said(moves);
-    expect(words.length).to.equal(21);
-    expect(words[0]).to.equal(
+    const moves = Array.from({ length: 60 }, (_, i) => staged(i, { owner: `B${i % 30}` }));
+    const texts = linesFor(moves);
+    expect(texts.length).to.equal(21);
+    expect(texts[0]).to.equal(
       'Warm-ups of epoch 7: 0_0, 0_30 stay with A until a warm-up slot is free for B0 (num.warmup.replicas is 2)',
     );
-    expect(words[20]).to.equal('Warm-ups of epoch 7: and 20 more moves');
+    expect(texts[20]).to.equal('Warm-ups of epoch 7: and 20 more moves');
   });
 });

@@ -45,8 +45,8 @@ function changesOf(before: Target, after: Target): TargetChange[] {
 }
 
 /** Formats each moved task as `active 0_1 A B`. */
-function linesOf(ways: readonly MoveGroup[]): string[] {
-  return ways.flatMap(({ role, from, to, tasks }) =>
+function linesOf(groups: readonly MoveGroup[]): string[] {
+  return groups.flatMap(({ role, from, to, tasks }) =>
     tasks.flatMap(({ subtopologyId, partitions }) =>
       partitions.map((partition) => `${role} ${taskKey(subtopologyId, partition)} ${from} ${to}`),
     ),
@@ -56,49 +56,55 @@ function linesOf(ways: readonly MoveGroup[]): string[] {
 function expectedMoves(before: Target, after: Target): string[] {
   return TASKS.flatMap(({ subtopologyId, partitions: [partition = 0] }, t) => {
     const task = taskKey(subtopologyId, partition);
-    const was = before[t];
-    const is = after[t];
+    const previous = before[t];
+    const current = after[t];
     return [
-      ...(was?.active === is?.active ? [] : [`active ${task} ${was?.active} ${is?.active}`]),
+      ...(previous?.active === current?.active
+        ? []
+        : [`active ${task} ${previous?.active} ${current?.active}`]),
       ...pairs(
-        (was?.standby ?? []).filter((memberId) => is?.standby.includes(memberId) !== true),
-        (is?.standby ?? []).filter((memberId) => was?.standby.includes(memberId) !== true),
+        (previous?.standby ?? []).filter(
+          (memberId) => current?.standby.includes(memberId) !== true,
+        ),
+        (current?.standby ?? []).filter(
+          (memberId) => previous?.standby.includes(memberId) !== true,
+        ),
       ).map(([from, to]) => `standby ${task} ${from} ${to}`),
     ];
   });
 }
 
-function pairs(taken: readonly string[], given: readonly string[]) {
-  const count = Math.max(taken.length, given.length);
-  return Array.from({ length: count }, (_, at) => [taken[at], given[at]] as const);
+function pairs(revoked: readonly string[], added: readonly string[]) {
+  const count = Math.max(revoked.length, added.length);
+  return Array.from({ length: count }, (_, i) => [revoked[i], added[i]] as const);
 }
 
-const all = { groups: Number.POSITIVE_INFINITY, tasks: 0 };
-const nothing = () => () => undefined;
+const unlimited = { groups: Number.POSITIVE_INFINITY, tasks: 0 };
+const noReasons = () => () => undefined;
 
 describe('findMoves()', () => {
   it('finds each task that moves once, and nothing else', () => {
     fc.assert(
       fc.property(target, target, (before, after) => {
-        const found = findMoves(changesOf(before, after), nothing, all);
-        const { groups: ways, taskCount } = toEnd(found).result;
-        const lines = linesOf(ways);
+        const generator = findMoves(changesOf(before, after), noReasons, unlimited);
+        const { groups, taskCount } = toEnd(generator).result;
+        const lines = linesOf(groups);
         expect(lines.sort()).to.deep.equal(expectedMoves(before, after).sort());
         expect(taskCount).to.equal(lines.length);
         // No two groups have the same role, source and destination.
-        const names = ways.map(({ role, from, to }) => `${role} ${from} ${to}`);
+        const names = groups.map(({ role, from, to }) => `${role} ${from} ${to}`);
         expect(new Set(names).size).to.equal(names.length);
       }),
     );
   });
 
   it('yields after every 100 changes', () => {
-    const changes = Array.from({ length: 250 }, (_, nth) => ({
-      memberId: `m${nth}`,
+    const changes = Array.from({ length: 250 }, (_, i) => ({
+      memberId: `m${i}`,
       before: NO_TASKS_BY_ROLE,
-      after: { ...NO_TASKS_BY_ROLE, active: [{ subtopologyId: '0', partitions: [nth] }] },
+      after: { ...NO_TASKS_BY_ROLE, active: [{ subtopologyId: '0', partitions: [i] }] },
     }));
-    const { result, stops } = toEnd(findMoves(changes, nothing, { groups: 1, tasks: 1 }));
+    const { result, stops } = toEnd(findMoves(changes, noReasons, { groups: 1, tasks: 1 }));
     expect(result.taskCount).to.equal(250);
     // Each of the six passes over the changes yields twice.
     expect(stops).to.equal(6 * 2);
@@ -106,14 +112,14 @@ describe('findMoves()', () => {
 
   it('stops collecting once both limits are reached, but still counts every move', () => {
     fc.assert(
-      fc.property(target, target, fc.nat(6), fc.nat(8), (before, after, ways, tasks) => {
+      fc.property(target, target, fc.nat(6), fc.nat(8), (before, after, groups, tasks) => {
         const changes = changesOf(before, after);
-        const whole = toEnd(findMoves(changes, nothing, all)).result;
-        const part = toEnd(findMoves(changes, nothing, { groups: ways, tasks })).result;
+        const whole = toEnd(findMoves(changes, noReasons, unlimited)).result;
+        const part = toEnd(findMoves(changes, noReasons, { groups, tasks })).result;
         expect(part.taskCount).to.equal(whole.taskCount);
         expect(part.groups).to.deep.equal(whole.groups.slice(0, part.groups.length));
         if (part.groups.length < whole.groups.length) {
-          expect(part.groups.length).to.be.at.least(ways);
+          expect(part.groups.length).to.be.at.least(groups);
           expect(linesOf(part.groups).length).to.be.at.least(tasks);
         }
       }),
@@ -125,18 +131,18 @@ describe('findMoves()', () => {
     const changes = changesOf([], owners);
     const even = { leaving: 'unheard', landing: 'belowShare' } as const;
     const odd = { leaving: 'unowned', landing: 'onDisk' } as const;
-    const asked: string[] = [];
-    const found = findMoves(
+    const lookups: string[] = [];
+    const generator = findMoves(
       changes,
       (memberId, role, subtopologyId) => {
-        asked.push(`${role} ${subtopologyId} ${memberId}`);
+        lookups.push(`${role} ${subtopologyId} ${memberId}`);
         return (partition) => (partition % 2 === 0 ? even : odd);
       },
       { groups: 1, tasks: 1 },
     );
-    const { groups: ways } = toEnd(found).result;
+    const { groups } = toEnd(generator).result;
     const toA = { role: 'active', from: undefined, to: 'A' };
-    expect(ways).to.deep.equal([
+    expect(groups).to.deep.equal([
       {
         ...toA,
         reason: even,
@@ -154,6 +160,6 @@ describe('findMoves()', () => {
         ],
       },
     ]);
-    expect(asked).to.deep.equal(['active 0 A', 'active 1 A']);
+    expect(lookups).to.deep.equal(['active 0 A', 'active 1 A']);
   });
 });

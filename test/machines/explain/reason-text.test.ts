@@ -7,35 +7,32 @@ import {
 
 describe('reasonText()', () => {
   const context = { to: 'B', assignor: 'sticky', statefulShare: 10.4, activeShare: 20 };
-  const leftWords = (isOne: boolean) =>
+  const departureTexts = (isSingular: boolean) =>
     DEPARTURE_REASONS.map((leaving) =>
-      reasonText({ leaving, landing: 'assignor' }, { ...context, isSingular: isOne }).replace(
-        /;.*$/,
-        '',
-      ),
+      reasonText({ leaving, landing: 'assignor' }, { ...context, isSingular }).replace(/;.*$/, ''),
     );
-  const landedWords = (isOne: boolean) =>
+  const placementTexts = (isSingular: boolean) =>
     PLACEMENT_REASONS.map((landing) =>
-      reasonText({ leaving: 'unowned', landing }, { ...context, isSingular: isOne }).replace(
+      reasonText({ leaving: 'unowned', landing }, { ...context, isSingular }).replace(
         /^[^;]+; /,
         '',
       ),
     );
 
   it('mentions that the previous owner left, if that is known', () => {
-    const words = (leaving: (typeof DEPARTURE_REASONS)[number]) =>
+    const texts = (leaving: (typeof DEPARTURE_REASONS)[number]) =>
       reasonText(
         { leaving, landing: 'belowShare' },
         { ...context, isSingular: true, hasLeft: true },
       );
-    expect([words('unowned'), words('unheard')]).to.deep.equal([
+    expect([texts('unowned'), texts('unheard')]).to.deep.equal([
       'the previous owner left; B was below its quota',
       'the previous owner left and no member reported local state; B was below its quota',
     ]);
   });
 
   it('formats every departure reason in singular and plural', () => {
-    expect(leftWords(true)).to.deep.equal([
+    expect(departureTexts(true)).to.deep.equal([
       'it had no owner and no member reported local state',
       'it had no owner',
       'the previous owner has a stale topology',
@@ -50,7 +47,7 @@ describe('reasonText()', () => {
       'the previous standby owner has reached its task quota',
       'reassigned by the sticky assignor',
     ]);
-    expect(leftWords(false)).to.deep.equal([
+    expect(departureTexts(false)).to.deep.equal([
       'they had no owner and no member reported local state',
       'they had no owner',
       'the previous owner has a stale topology',
@@ -68,7 +65,7 @@ describe('reasonText()', () => {
   });
 
   it('formats every placement reason in singular and plural', () => {
-    expect(landedWords(true)).to.deep.equal([
+    expect(placementTexts(true)).to.deep.equal([
       'B was the active owner',
       'B had a standby',
       'B had a warm-up',
@@ -80,7 +77,7 @@ describe('reasonText()', () => {
       'every other eligible process already has a replica',
       'placed by the sticky assignor',
     ]);
-    expect(landedWords(false)).to.deep.equal([
+    expect(placementTexts(false)).to.deep.equal([
       'B was the active owner',
       'B had standbys',
       'B had warm-ups',

@@ -6,11 +6,11 @@ describe('fallbackText()', () => {
     const texts = MODULE_FAULTS.map((fault) =>
       fallbackText({ assignor: 'sticky', insteadOf: 'mine', fault, reason: 'details' }),
     );
-    const because = (what: string) => `Assigned by sticky, because ${what}: details`;
+    const message = (fault: string) => `Assigned by sticky, because ${fault}: details`;
     expect(texts).to.deep.equal([
-      ...Array(7).fill(because('the custom assignor mine failed')),
-      ...Array(2).fill(because('the custom assignor mine was skipped')),
-      because('the configured assignor mine is not registered'),
+      ...Array(7).fill(message('the custom assignor mine failed')),
+      ...Array(2).fill(message('the custom assignor mine was skipped')),
+      message('the configured assignor mine is not registered'),
     ]);
   });
 });

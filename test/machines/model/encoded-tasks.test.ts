@@ -20,19 +20,19 @@ function numberingOf(taskCount: number): TaskNumbering {
 }
 
 /** Encodes a target in the second row, so that it does not start at index 0. */
-function numbered(numbering: TaskNumbering, active: number[], standby: number[]): EncodedTasks {
-  const list = (own: number[]) => ({
-    start: Int32Array.of(0, 2, 2 + own.length),
-    tasks: Int32Array.of(0, 1, ...own),
+function encoded(numbering: TaskNumbering, active: number[], standby: number[]): EncodedTasks {
+  const list = (taskNumbers: number[]) => ({
+    start: Int32Array.of(0, 2, 2 + taskNumbers.length),
+    tasks: Int32Array.of(0, 1, ...taskNumbers),
   });
   return new EncodedTasks(new EncodedTargets(numbering, list(active), list(standby)), 1);
 }
 
 /** Builds the same target as plain lists. */
 function plain(taskCount: number, active: number[], standby: number[]): TasksByRole {
-  const list = (own: number[]) =>
+  const list = (taskNumbers: number[]) =>
     listOf(
-      own.map((task) => ({
+      taskNumbers.map((task) => ({
         subtopologyId: IDS[Math.floor(task / taskCount)] ?? '',
         partition: task % taskCount,
       })),
@@ -40,29 +40,29 @@ function plain(taskCount: number, active: number[], standby: number[]): TasksByR
   return { active: list(active), standby: list(standby), warmup: [] };
 }
 
-const own = fc
+const taskNumbers = fc
   .uniqueArray(fc.nat({ max: 8 }), { maxLength: 5 })
   .map((tasks) => tasks.sort((a, b) => a - b));
 
 describe('EncodedTasks', () => {
   it('behaves like plain lists when read, serialized, counted or detached', () => {
     fc.assert(
-      fc.property(own, own, (active, standby) => {
-        const tasks = numbered(numberingOf(3), active, standby);
-        const wanted = plain(3, active, standby);
+      fc.property(taskNumbers, taskNumbers, (active, standby) => {
+        const tasks = encoded(numberingOf(3), active, standby);
+        const expected = plain(3, active, standby);
         expect({
           active: tasks.active,
           standby: tasks.standby,
           warmup: tasks.warmup,
-        }).to.deep.equal(wanted);
-        expect(JSON.parse(JSON.stringify(tasks))).to.deep.equal(wanted);
-        expect([countTasksIn(tasks, 'active'), countTasksIn(wanted, 'active')]).to.deep.equal(
+        }).to.deep.equal(expected);
+        expect(JSON.parse(JSON.stringify(tasks))).to.deep.equal(expected);
+        expect([countTasksIn(tasks, 'active'), countTasksIn(expected, 'active')]).to.deep.equal(
           Array(2).fill(active.length),
         );
         const { active: first } = tasks;
         tasks.detach();
         expect(tasks.active).to.equal(first);
-        expect(tasks.standby).to.deep.equal(wanted.standby);
+        expect(tasks.standby).to.deep.equal(expected.standby);
       }),
     );
   });
@@ -70,29 +70,36 @@ describe('EncodedTasks', () => {
   it('compares by tasks against any numbering and against plain lists', () => {
     const numbering = numberingOf(3);
     fc.assert(
-      fc.property(own, own, own, own, fc.boolean(), (active, standby, other, others, equal) => {
-        const a = numbered(numbering, active, standby);
-        const theirs = [equal ? active : other, equal ? standby : others] as const;
-        const isSame =
-          String(theirs[0]) === String(active) && String(theirs[1]) === String(standby);
-        const all = [
-          numbered(numbering, ...theirs),
-          numbered(numberingOf(3), ...theirs),
-          plain(3, ...theirs),
-        ];
-        for (const b of all) {
-          expect(sameTasksByRole(a, b)).to.equal(isSame);
-          expect(sameTasksByRole(b, a)).to.equal(isSame);
-        }
-        // With more tasks per subtopology, the same number denotes a different task.
-        const grown = numberingOf(9);
-        expect(sameTasksByRole(a, numbered(grown, active, standby))).to.equal(
-          [...active, ...standby].every((task) => task < 3),
-        );
-        expect(
-          sameTasksByRole({ ...plain(3, active, standby), warmup: plain(3, [0], []).active }, a),
-        ).to.equal(false);
-      }),
+      fc.property(
+        taskNumbers,
+        taskNumbers,
+        taskNumbers,
+        taskNumbers,
+        fc.boolean(),
+        (active, standby, other, otherStandby, equal) => {
+          const a = encoded(numbering, active, standby);
+          const comparison = [equal ? active : other, equal ? standby : otherStandby] as const;
+          const isSame =
+            String(comparison[0]) === String(active) && String(comparison[1]) === String(standby);
+          const all = [
+            encoded(numbering, ...comparison),
+            encoded(numberingOf(3), ...comparison),
+            plain(3, ...comparison),
+          ];
+          for (const b of all) {
+            expect(sameTasksByRole(a, b)).to.equal(isSame);
+            expect(sameTasksByRole(b, a)).to.equal(isSame);
+          }
+          // With more tasks per subtopology, the same number denotes a different task.
+          const grown = numberingOf(9);
+          expect(sameTasksByRole(a, encoded(grown, active, standby))).to.equal(
+            [...active, ...standby].every((task) => task < 3),
+          );
+          expect(
+            sameTasksByRole({ ...plain(3, active, standby), warmup: plain(3, [0], []).active }, a),
+          ).to.equal(false);
+        },
+      ),
     );
   });
 });

@@ -37,7 +37,7 @@ describe('metadata hash', () => {
   });
 
   it('xxh3() matches an independent implementation at every length boundary', () => {
-    const known: readonly [length: number, hash: bigint][] = [
+    const vectors: readonly [length: number, hash: bigint][] = [
       [0, 0x2d06800538d394c2n],
       [1, 0x4c5cca45d0f4811fn],
       [3, 0x15f7093b173d005cn],
@@ -54,10 +54,10 @@ describe('metadata hash', () => {
       [1025, 0x20ad773bf5588ad7n],
       [3000, 0x8b11a55b96e92130n],
     ];
-    const hashes = known.map(([length]) => {
-      const bytes = Uint8Array.from({ length }, (_, at) => (at * 31 + 7 + (at >> 3)) & 0xff);
+    const hashes = vectors.map(([length]) => {
+      const bytes = Uint8Array.from({ length }, (_, i) => (i * 31 + 7 + (i >> 3)) & 0xff);
       return [length, BigInt.asUintN(64, xxh3(bytes))];
     });
-    expect(hashes).to.deep.equal(known);
+    expect(hashes).to.deep.equal(vectors);
   });
 });

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { TaskIndex } from '../../../machines/model/task-index.ts';
 
 describe('TaskIndex', () => {
-  const places = new TaskIndex([
+  const index = new TaskIndex([
     { subtopologyId: '0', taskCount: 2, stateful: true },
     { subtopologyId: '1', taskCount: 5, stateful: false },
     { subtopologyId: '2', taskCount: 3, stateful: true },
@@ -10,10 +10,10 @@ describe('TaskIndex', () => {
 
   it('indexes stateful tasks and returns undefined for stateless or unknown ones', () => {
     expect([
-      places.indexOf('0', 1),
-      places.indexOf('2', 0),
-      places.indexOf('2', 2),
-      places.count,
+      index.indexOf('0', 1),
+      index.indexOf('2', 0),
+      index.indexOf('2', 2),
+      index.count,
     ]).to.deep.equal([1, 2, 4, 5]);
     for (const [subtopologyId, partition] of [
       ['0', -1],
@@ -23,7 +23,7 @@ describe('TaskIndex', () => {
       ['2', 3],
       ['9', 0],
     ] as const) {
-      expect(places.indexOf(subtopologyId, partition)).to.equal(undefined);
+      expect(index.indexOf(subtopologyId, partition)).to.equal(undefined);
     }
   });
 });

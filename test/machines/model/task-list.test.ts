@@ -20,7 +20,7 @@ import {
 } from '../../../machines/model/task-list.ts';
 import type { ActiveTaskList, TaskIds, TaskList } from '../../../machines/model/tasks.ts';
 
-const sent = fc.array(
+const rawTasks = fc.array(
   fc.record({
     subtopologyId: fc.constantFrom('0', '1', '10', 'b'),
     partitions: fc.array(fc.nat({ max: 5 }), { maxLength: 5 }),
@@ -49,7 +49,7 @@ function checkOrder(tasks: TaskList): void {
 describe('task lists', () => {
   it('are sorted and deduplicated for any input (SC-9)', () => {
     fc.assert(
-      fc.property(sent, (tasks) => {
+      fc.property(rawTasks, (tasks) => {
         const list = toTaskList(tasks);
         checkOrder(list);
         expect(names(list)).to.deep.equal(names(tasks));
@@ -61,8 +61,8 @@ describe('task lists', () => {
 
   it('agree with plain sets in every operation', () => {
     fc.assert(
-      fc.property(sent, sent, (one, other) => {
-        const [a, b] = [toTaskList(one), toTaskList(other)];
+      fc.property(rawTasks, rawTasks, (first, other) => {
+        const [a, b] = [toTaskList(first), toTaskList(other)];
         const [setA, setB] = [names(a), names(b)];
         const both = [...setA].filter((name) => setB.has(name));
         const results: readonly [TaskList, readonly string[]][] = [
@@ -77,8 +77,8 @@ describe('task lists', () => {
         expect(areDisjoint(a, b)).to.equal(both.length === 0);
         expect(isSubset(a, b)).to.equal(both.length === setA.size);
         expect(sameTasks(a, b)).to.equal(both.length === setA.size && both.length === setB.size);
-        forEachTask(a, (id, at) => {
-          expect(hasTask(b, id, at)).to.equal(setB.has(taskKey(id, at)));
+        forEachTask(a, (id, partition) => {
+          expect(hasTask(b, id, partition)).to.equal(setB.has(taskKey(id, partition)));
         });
       }),
     );
@@ -87,20 +87,20 @@ describe('task lists', () => {
   it('keep the epoch of each active task (REC-5)', () => {
     const epochsOf = (list: ActiveTaskList) => {
       const epochs = new Map<string, number>();
-      forEachTask(list, (id, at, epoch) => epochs.set(taskKey(id, at), epoch));
+      forEachTask(list, (id, partition, epoch) => epochs.set(taskKey(id, partition), epoch));
       return epochs;
     };
     fc.assert(
-      fc.property(sent, sent, (one, other) => {
-        const old = withEpoch(toTaskList(one), 3);
+      fc.property(rawTasks, rawTasks, (first, other) => {
+        const old = withEpoch(toTaskList(first), 3);
         const added = withEpoch(subtractTasks(toTaskList(other), old), 7);
         const all = unionActiveTasks(old, added);
         const expected = new Map([...epochsOf(old), ...epochsOf(added)]);
         expect(epochsOf(all)).to.deep.equal(expected);
-        const kept = intersectTasks(all, added);
-        expect(epochsOf(kept)).to.deep.equal(epochsOf(added));
+        const common = intersectTasks(all, added);
+        expect(epochsOf(common)).to.deep.equal(epochsOf(added));
         expect(sameActiveTasks(subtractTasks(all, added), old)).to.equal(true);
-        expect(withoutEpochs(all)).to.deep.equal(unionTasks(toTaskList(one), toTaskList(other)));
+        expect(withoutEpochs(all)).to.deep.equal(unionTasks(toTaskList(first), toTaskList(other)));
       }),
     );
   });
@@ -118,18 +118,18 @@ describe('task lists', () => {
 
   it('are compared in O(n log n) for n subtopologies', () => {
     let reads = 0;
-    const many = (partition: number) =>
-      Array.from({ length: 4_096 }, (_, at) => ({
+    const buildList = (partition: number) =>
+      Array.from({ length: 4_096 }, (_, i) => ({
         get subtopologyId() {
           reads++;
-          return String(at).padStart(4, '0');
+          return String(i).padStart(4, '0');
         },
         partitions: [partition],
       }));
-    expect([areDisjoint(many(0), many(1)), areDisjoint(many(0), many(0))]).to.deep.equal([
-      true,
-      false,
-    ]);
+    expect([
+      areDisjoint(buildList(0), buildList(1)),
+      areDisjoint(buildList(0), buildList(0)),
+    ]).to.deep.equal([true, false]);
     // Each binary search takes at most 13 probes, with two reads per probe.
     expect(reads).to.be.below(2 * 4_096 * 30);
   });

@@ -8,12 +8,12 @@ import {
 } from '../../../machines/warmup/refine.ts';
 import { isReportRelevant } from '../../../machines/warmup/relevant-reports.ts';
 import { times } from '../../support/times.ts';
-import { plain, refinedSoundly } from '../../support/warmup/refiner.ts';
-import { inputOf, LAG, PROCESSES, start } from '../../support/warmup/refiner-states.ts';
+import { materialize, refineWithState } from '../../support/warmup/refiner.ts';
+import { groupSpec, inputOf, LAG, PROCESSES } from '../../support/warmup/refiner-states.ts';
 
 const NOT_STARTED = 2n ** 63n - 1n;
 
-const saying = (...offsets: readonly bigint[]) =>
+const offsetList = (...offsets: readonly bigint[]) =>
   fc.uniqueArray(
     fc.record({
       subtopologyId: fc.constantFrom('0', '0', '0', '1'),
@@ -25,8 +25,8 @@ const saying = (...offsets: readonly bigint[]) =>
       maxLength: 4,
     },
   );
-const offsets = saying(0n, 50n, 5_000n, 9_950n, 10_000n, NOT_STARTED);
-const ends = saying(10_000n, NOT_STARTED, NOT_STARTED);
+const offsets = offsetList(0n, 50n, 5_000n, 9_950n, 10_000n, NOT_STARTED);
+const ends = offsetList(10_000n, NOT_STARTED, NOT_STARTED);
 
 /** Generates a member's report, optionally followed by a refinement. */
 const event = fc.record({
@@ -35,35 +35,35 @@ const event = fc.record({
   taskEndOffsets: ends,
   reportsOffsets: fc.constantFrom<RefinerMember['reportsOffsets']>('yes', 'yes', 'no'),
   afterMs: fc.constantFrom(0, 1_000, 10_000, 80_000, 600_000),
-  isAskedFor: fc.constantFrom(true, true, false),
+  shouldRefine: fc.constantFrom(true, true, false),
 });
 type Event = typeof event extends fc.Arbitrary<infer T> ? T : never;
 
 /** The state that the coordinator keeps between refinements. */
-type Kept = {
+type Cache = {
   readonly input: RefinerInput;
   readonly refined: RefinerResult;
   /** The members that have sent a relevant report since the last refinement. */
   readonly reporters: ReadonlyMap<string, RefinerMember>;
 };
 
-function hear(kept: Kept, { member, afterMs, ...said }: Event): Kept {
-  const { input, refined } = kept;
+function applyReport(cache: Cache, { member, afterMs, ...report }: Event): Cache {
+  const { input, refined } = cache;
   const nowMs = input.nowMs + afterMs;
   const before = input.members[member];
   if (before === undefined) throw new Error('Member index out of range');
-  const { taskOffsets, taskEndOffsets, reportsOffsets } = said;
+  const { taskOffsets, taskEndOffsets, reportsOffsets } = report;
   const after = {
     ...before,
     taskOffsets,
     taskEndOffsets,
-    reportsOffsets: reportsOffsets,
+    reportsOffsets,
     reportedAtMs: nowMs,
   };
-  const { state: basis } = refined;
-  const isCounted = basis !== undefined && isReportRelevant(basis.index, before, after, LAG);
-  const reporters = new Map(kept.reporters);
-  if (isCounted || reporters.has(before.memberId)) reporters.set(before.memberId, after);
+  const { state } = refined;
+  const isRelevant = state !== undefined && isReportRelevant(state.index, before, after, LAG);
+  const reporters = new Map(cache.reporters);
+  if (isRelevant || reporters.has(before.memberId)) reporters.set(before.memberId, after);
   return {
     input: { ...input, nowMs, members: input.members.with(member, after) },
     refined,
@@ -71,34 +71,36 @@ function hear(kept: Kept, { member, afterMs, ...said }: Event): Kept {
   };
 }
 
-function ask({ input, refined, reporters }: Kept): Kept {
-  const { state: basis, refinement } = refined;
-  const anew = refinedSoundly({ ...input, waits: refinement.waits });
-  const isWaitOver = input.nowMs >= refinement.expiresAtMs;
-  if (basis === undefined || (reporters.size === 0 && !isWaitOver)) {
-    expect(plain(anew.refinement)).to.deep.equal(plain(refinement));
+function refineAndCompare({ input, refined, reporters }: Cache): Cache {
+  const { state, refinement } = refined;
+  const full = refineWithState({ ...input, waits: refinement.waits });
+  const hasExpired = input.nowMs >= refinement.expiresAtMs;
+  if (state === undefined || (reporters.size === 0 && !hasExpired)) {
+    expect(materialize(full.refinement)).to.deep.equal(materialize(refinement));
     return { input, refined, reporters };
   }
-  const again = refineIncrementally({ refinement, state: basis }, [...reporters.values()], input);
-  expect(again && plain(again.refinement)).to.deep.equal(plain(anew.refinement));
-  return { input, refined: again ?? anew, reporters: new Map() };
+  const incremental = refineIncrementally({ refinement, state }, [...reporters.values()], input);
+  expect(incremental && materialize(incremental.refinement)).to.deep.equal(
+    materialize(full.refinement),
+  );
+  return { input, refined: incremental ?? full, reporters: new Map() };
 }
 
 describe('refineIncrementally()', () => {
   it('matches a full refinement after any sequence of reports and delays (WU-2)', () => {
     const seen = new Set<string>();
     fc.assert(
-      fc.property(start, fc.array(event, { minLength: 1, maxLength: 12 }), (given, events) => {
+      fc.property(groupSpec, fc.array(event, { minLength: 1, maxLength: 12 }), (spec, events) => {
         // Exclude tasks that have neither a holder nor a target owner.
         const subtopologies = [
-          { subtopologyId: '0', taskCount: given.tasks.length, stateful: true },
+          { subtopologyId: '0', taskCount: spec.tasks.length, stateful: true },
         ];
-        const input = { ...inputOf(given), subtopologies };
-        let kept: Kept = { input, refined: refinedSoundly(input), reporters: new Map() };
-        for (const each of events) {
-          kept = hear(kept, each);
-          if (each.isAskedFor) kept = ask(kept);
-          for (const move of kept.refined.refinement.moves) {
+        const input = { ...inputOf(spec), subtopologies };
+        let cache: Cache = { input, refined: refineWithState(input), reporters: new Map() };
+        for (const nextEvent of events) {
+          cache = applyReport(cache, nextEvent);
+          if (nextEvent.shouldRefine) cache = refineAndCompare(cache);
+          for (const move of cache.refined.refinement.moves) {
             seen.add(move.kind === 'staged' ? move.warming : move.reason);
           }
         }

@@ -13,9 +13,15 @@ import { surplusOf } from '../../../machines/warmup/assemble.ts';
 import { type RefinerInput, refine } from '../../../machines/warmup/refine.ts';
 import { isReportRelevant } from '../../../machines/warmup/relevant-reports.ts';
 import { times } from '../../support/times.ts';
-import { plain, refinedSoundly, refineSoundly } from '../../support/warmup/refiner.ts';
+import { materialize, refineOrThrow, refineWithState } from '../../support/warmup/refiner.ts';
 import { checkRefinement } from '../../support/warmup/refiner-invariants.ts';
-import { inputOf, LAG, PROCESSES, STATEFUL, start } from '../../support/warmup/refiner-states.ts';
+import {
+  groupSpec,
+  inputOf,
+  LAG,
+  PROCESSES,
+  STATEFUL_TASKS,
+} from '../../support/warmup/refiner-states.ts';
 
 /** Returns the members after reconciling to a refinement, with replica lags from `lagOf`. */
 function reconciled(
@@ -52,12 +58,12 @@ function run(
   const holders = new Map<string, string[]>();
   let input = from;
   for (let round = 1; round <= 100; round++) {
-    const refinement = refineSoundly(input);
+    const refinement = refineOrThrow(input);
     checkRefinement(input, refinement);
     const members = reconciled(input, refinement, (_, key) => lagOf(round, key));
-    noteHolders(holders, members);
-    const isHome = members.every(({ assigned, target }) => sameTasksByRole(assigned, target));
-    if (isHome) {
+    recordHolders(holders, members);
+    const isOnTarget = members.every(({ assigned, target }) => sameTasksByRole(assigned, target));
+    if (isOnTarget) {
       for (const [key, past] of holders) {
         expect(new Set(past).size, `${key} must not return to a previous holder: ${past}`).to.equal(
           past.length,
@@ -71,7 +77,7 @@ function run(
   throw new Error('The target was not reached in 100 steps');
 }
 
-function noteHolders(holders: Map<string, string[]>, members: readonly RefinerMember[]): void {
+function recordHolders(holders: Map<string, string[]>, members: readonly RefinerMember[]): void {
   for (const { memberId, assigned } of members) {
     forEachTask(assigned.active, (subtopologyId, partition) => {
       const key = taskKey(subtopologyId, partition);
@@ -85,9 +91,9 @@ function noteHolders(holders: Map<string, string[]>, members: readonly RefinerMe
 describe('refine(): properties', () => {
   it('satisfies invariants H9 to H19 for any valid input', () => {
     fc.assert(
-      fc.property(start, (given) => {
-        const input = inputOf(given);
-        checkRefinement(input, refineSoundly(input));
+      fc.property(groupSpec, (spec) => {
+        const input = inputOf(spec);
+        checkRefinement(input, refineOrThrow(input));
       }),
       { numRuns: 500 },
     );
@@ -95,19 +101,21 @@ describe('refine(): properties', () => {
 
   it('is deterministic and independent of the order of members and reports', () => {
     fc.assert(
-      fc.property(start, (given) => {
-        const input = inputOf(given);
+      fc.property(groupSpec, (spec) => {
+        const input = inputOf(spec);
         const members = input.members.map((member) => ({
           ...member,
           taskOffsets: member.taskOffsets.toReversed(),
           taskEndOffsets: member.taskEndOffsets.toReversed(),
         }));
-        const refinement = refineSoundly(input);
-        expect(plain(refineSoundly(input))).to.deep.equal(plain(refinement));
-        expect(plain(refineSoundly({ ...input, members }))).to.deep.equal(plain(refinement));
+        const refinement = refineOrThrow(input);
+        expect(materialize(refineOrThrow(input))).to.deep.equal(materialize(refinement));
+        expect(materialize(refineOrThrow({ ...input, members }))).to.deep.equal(
+          materialize(refinement),
+        );
         const backwards = input.members.toReversed();
-        expect(plain(refineSoundly({ ...input, members: backwards }))).to.deep.equal(
-          plain(refinement),
+        expect(materialize(refineOrThrow({ ...input, members: backwards }))).to.deep.equal(
+          materialize(refinement),
         );
       }),
       { numRuns: 300 },
@@ -117,8 +125,8 @@ describe('refine(): properties', () => {
   it('returns the same result when it reuses a previous index', () => {
     fc.assert(
       fc.property(
-        start,
-        start,
+        groupSpec,
+        groupSpec,
         fc.array(fc.boolean(), { minLength: PROCESSES.length, maxLength: PROCESSES.length }),
         fc.nat({ max: PROCESSES.length }),
         (first, second, changes, shift) => {
@@ -126,19 +134,19 @@ describe('refine(): properties', () => {
           const other = inputOf(second);
           const { subtopologies } = before;
           // Change the tasks of some members, then reorder the members and drop some.
-          const mixed = before.members.map((member, at) =>
-            changes[at] === true ? (other.members[at] ?? member) : member,
+          const mixed = before.members.map((member, i) =>
+            changes[i] === true ? (other.members[i] ?? member) : member,
           );
           const members = [...mixed.slice(shift), ...mixed.slice(0, shift)].slice(
             0,
             1 + (shift % PROCESSES.length) + 3,
           );
-          const { state: basis } = refinedSoundly(before);
+          const { state } = refineWithState(before);
           const input = { ...other, members, subtopologies };
-          const anew = refine(input);
-          const fromKnown = refine({ ...input, previousIndex: basis?.index });
-          expect(fromKnown && plain(fromKnown.refinement)).to.deep.equal(
-            anew && plain(anew.refinement),
+          const full = refine(input);
+          const reused = refine({ ...input, previousIndex: state?.index });
+          expect(reused && materialize(reused.refinement)).to.deep.equal(
+            full && materialize(full.refinement),
           );
         },
       ),
@@ -148,13 +156,13 @@ describe('refine(): properties', () => {
 
   it('computes slice presence and active task surplus consistently with the built slice (WU-15)', () => {
     fc.assert(
-      fc.property(start, (given) => {
-        const { state: basis, refinement } = refinedSoundly(inputOf(given));
-        basis?.index.members.forEach(({ memberId, target }, member) => {
-          const isThere = refinement.slices.has(memberId);
+      fc.property(groupSpec, (spec) => {
+        const { state, refinement } = refineWithState(inputOf(spec));
+        state?.index.members.forEach(({ memberId, target }, member) => {
+          const hasSlice = refinement.slices.has(memberId);
           const slice = refinement.slices.get(memberId);
-          expect(isThere).to.equal(slice !== undefined);
-          expect(surplusOf(basis, member)).to.equal(
+          expect(hasSlice).to.equal(slice !== undefined);
+          expect(surplusOf(state, member)).to.equal(
             countTasks(slice?.active ?? target.active) - countTasks(target.active),
           );
         });
@@ -164,44 +172,50 @@ describe('refine(): properties', () => {
   });
 
   it('is unaffected by reports that isReportRelevant() rejects (WU-2)', () => {
-    let unwatched = 0;
+    let irrelevant = 0;
     const reports = fc.uniqueArray(
       fc.record({
         subtopologyId: fc.constant('0'),
-        partition: fc.nat({ max: STATEFUL - 1 }),
+        partition: fc.nat({ max: STATEFUL_TASKS - 1 }),
         offset: fc.constantFrom(0n, 9_950n, 10_000n, 2n ** 63n - 1n),
       }),
       { selector: ({ partition }) => partition, maxLength: 3 },
     );
-    const which = fc.nat({ max: PROCESSES.length - 1 });
+    const memberIndex = fc.nat({ max: PROCESSES.length - 1 });
     fc.assert(
-      fc.property(start, which, reports, reports, (given, at, taskOffsets, taskEndOffsets) => {
-        // Exclude tasks with neither a holder nor a target owner: they also count as movements.
-        const taskCount = given.tasks.length;
-        const subtopologies = [{ subtopologyId: '0', taskCount, stateful: true }];
-        const input = { ...inputOf(given), subtopologies };
-        const before = input.members[at];
-        if (before === undefined) throw new Error('Member index out of range');
-        const after = { ...before, taskOffsets, taskEndOffsets, reportedAtMs: 5_000 };
-        const { refinement, state: basis } = refinedSoundly(input);
-        if (basis !== undefined && isReportRelevant(basis.index, before, after, LAG)) return;
-        unwatched++;
-        const again = refineSoundly({ ...input, members: input.members.with(at, after) });
-        expect(plain(again)).to.deep.equal(plain(refinement));
-      }),
+      fc.property(
+        groupSpec,
+        memberIndex,
+        reports,
+        reports,
+        (spec, i, taskOffsets, taskEndOffsets) => {
+          // Exclude tasks with neither a holder nor a target owner: they also count as movements.
+          const taskCount = spec.tasks.length;
+          const subtopologies = [{ subtopologyId: '0', taskCount, stateful: true }];
+          const input = { ...inputOf(spec), subtopologies };
+          const before = input.members[i];
+          if (before === undefined) throw new Error('Member index out of range');
+          const after = { ...before, taskOffsets, taskEndOffsets, reportedAtMs: 5_000 };
+          const { refinement, state } = refineWithState(input);
+          if (state !== undefined && isReportRelevant(state.index, before, after, LAG)) return;
+          irrelevant++;
+          const recomputed = refineOrThrow({ ...input, members: input.members.with(i, after) });
+          expect(materialize(recomputed)).to.deep.equal(materialize(refinement));
+        },
+      ),
       { numRuns: 1_000 },
     );
-    expect(unwatched).to.be.greaterThan(100);
+    expect(irrelevant).to.be.greaterThan(100);
   });
 
   it('reaches the target in a number of steps bounded by the slots if replicas catch up', () => {
     fc.assert(
-      fc.property(start, (given) => {
-        const input = inputOf(given);
+      fc.property(groupSpec, (spec) => {
+        const input = inputOf(spec);
         const steps = run(input, () => 0n, 1000);
         // Each round takes one step to start warm-ups and one to grant. The constant allows for
         // members that have not reported yet.
-        const rounds = Math.ceil(given.tasks.length / given.warmupsMax);
+        const rounds = Math.ceil(spec.tasks.length / spec.warmupsMax);
         expect(steps).to.be.at.most(2 * rounds + 3);
       }),
       { numRuns: 300 },
@@ -214,10 +228,10 @@ describe('refine(): properties', () => {
       maxLength: 20,
     });
     fc.assert(
-      fc.property(start, lags, (given, some) => {
+      fc.property(groupSpec, lags, (spec, samples) => {
         const lagOf = (round: number, key: string) =>
-          some[(round * 7 + key.charCodeAt(key.length - 1)) % some.length];
-        run(inputOf(given), lagOf, 200_000);
+          samples[(round * 7 + key.charCodeAt(key.length - 1)) % samples.length];
+        run(inputOf(spec), lagOf, 200_000);
       }),
       { numRuns: 300 },
     );
@@ -225,8 +239,8 @@ describe('refine(): properties', () => {
 
   it('reaches the target without any reports, because waits time out', () => {
     fc.assert(
-      fc.property(start, (given) => {
-        run(inputOf(given), () => undefined, 200_000);
+      fc.property(groupSpec, (spec) => {
+        run(inputOf(spec), () => undefined, 200_000);
       }),
       { numRuns: 150 },
     );

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import { refined } from '../../support/warmup/refiner.ts';
+import { refineToText } from '../../support/warmup/refiner.ts';
 
 describe('refine(): warm-up slots (WU-11, WU-12)', () => {
   it('starts one warm-up per slot and makes the other tasks wait', () => {
     expect(
-      refined({ A: { has: '0:[0-4]', target: '0:[0]' }, B: { target: '0:[1-4]' } }),
+      refineToText({ A: { has: '0:[0-4]', target: '0:[0]' }, B: { target: '0:[1-4]' } }),
     ).to.deep.equal({
       slices: { A: '0:[0-4]|[]|[]', B: '[]|[]|0:[1-2]' },
       moves: [
@@ -17,10 +17,10 @@ describe('refine(): warm-up slots (WU-11, WU-12)', () => {
   });
 
   it('prefers a started warm-up to a new one', () => {
-    const { slices } = refined(
+    const { slices } = refineToText(
       {
         A: { has: '0:[0-4]', target: '0:[0]' },
-        B: { has: '[]|[]|0:[3]', target: '0:[1-4]', says: '0_3:1/1000' },
+        B: { has: '[]|[]|0:[3]', target: '0:[1-4]', reports: '0_3:1/1000' },
       },
       { warmupsMax: 1 },
     );
@@ -28,10 +28,10 @@ describe('refine(): warm-up slots (WU-11, WU-12)', () => {
   });
 
   it('revokes excess warm-ups when the number of slots is reduced', () => {
-    const { slices } = refined(
+    const { slices } = refineToText(
       {
         A: { has: '0:[0-2]', target: '0:[0]' },
-        B: { has: '[]|[]|0:[1-2]', target: '0:[1-2]', says: '0_1:1/1000,0_2:1/1000' },
+        B: { has: '[]|[]|0:[1-2]', target: '0:[1-2]', reports: '0_1:1/1000,0_2:1/1000' },
       },
       { warmupsMax: 1 },
     );
@@ -39,7 +39,7 @@ describe('refine(): warm-up slots (WU-11, WU-12)', () => {
   });
 
   it('uses a standby on the target owner as the warm-up, without a slot', () => {
-    const { slices, moves } = refined(
+    const { slices, moves } = refineToText(
       {
         A: { has: '0:[0-2]', target: '0:[0]|0:[1]' },
         B: { has: '[]|0:[1]', target: '0:[1-2]' },
@@ -56,7 +56,7 @@ describe('refine(): warm-up slots (WU-11, WU-12)', () => {
       B1: { process: 'pB', target: '0:[1]' },
       B2: { process: 'pB', has: '[]|0:[1]' },
     };
-    expect(refined(threads)).to.deep.equal({
+    expect(refineToText(threads)).to.deep.equal({
       slices: { A: '0:[1]|[]|[]', B1: '[]|[]|0:[1]', B2: '[]|[]|[]' },
       moves: ['0_1 stays A, warmup'],
     });
@@ -65,14 +65,14 @@ describe('refine(): warm-up slots (WU-11, WU-12)', () => {
       B1: { ...threads.B1, target: '0:[0-1]' },
       B2: threads.B2,
     };
-    expect(refined(busy, { warmupsMax: 1 })).to.deep.equal({
+    expect(refineToText(busy, { warmupsMax: 1 })).to.deep.equal({
       slices: { A: '0:[0-1]|[]|[]', B1: '[]|[]|0:[0]', B2: '[]|0:[1]|[]' },
       moves: ['0_0 stays A, warmup', '0_1 stays A, standby'],
     });
   });
 
   it('moves a warm-up to the target owner from another member of its process (H11)', () => {
-    const { slices } = refined({
+    const { slices } = refineToText({
       A: { has: '0:[1]' },
       B1: { process: 'pB', target: '0:[1]' },
       B2: { process: 'pB', has: '[]|[]|0:[1]' },
@@ -81,10 +81,10 @@ describe('refine(): warm-up slots (WU-11, WU-12)', () => {
   });
 
   it('prefers target owners that are not restoring an active task', () => {
-    const { slices } = refined(
+    const { slices } = refineToText(
       {
         A: { has: '0:[0-3]', target: '0:[2-3]' },
-        B: { has: '0:[5]', target: '0:[0,5]', says: '0_5:0/5000' },
+        B: { has: '0:[5]', target: '0:[0,5]', reports: '0_5:0/5000' },
         C: { has: '0:[6-7]', target: '0:[1,6-7]' },
       },
       { warmupsMax: 1 },
@@ -94,42 +94,42 @@ describe('refine(): warm-up slots (WU-11, WU-12)', () => {
   });
 
   it('drops an unstarted warm-up on a blocked member in favour of an unblocked member', () => {
-    const crowd = (has: string, says: string) =>
-      refined(
+    const slicesFor = (has: string, reports: string) =>
+      refineToText(
         {
           A: { has: '0:[0-3]', target: '0:[2-3]' },
-          B: { has, target: '0:[0,5]', says: `0_5:0/5000${says}` },
+          B: { has, target: '0:[0,5]', reports: `0_5:0/5000${reports}` },
           C: { target: '0:[1]' },
         },
         { warmupsMax: 1 },
       ).slices;
     // The slot becomes free only after the warm-up has been revoked.
-    expect(crowd('0:[5]|[]|0:[0]', '')).to.include({ B: '0:[5]|[]|[]', C: '[]|[]|[]' });
-    expect(crowd('0:[5]', '')).to.include({ B: '0:[5]|[]|[]', C: '[]|[]|0:[1]' });
-    expect(crowd('0:[5]|[]|0:[0]', ',0_0:1/5000')).to.include({
+    expect(slicesFor('0:[5]|[]|0:[0]', '')).to.include({ B: '0:[5]|[]|[]', C: '[]|[]|[]' });
+    expect(slicesFor('0:[5]', '')).to.include({ B: '0:[5]|[]|[]', C: '[]|[]|0:[1]' });
+    expect(slicesFor('0:[5]|[]|0:[0]', ',0_0:1/5000')).to.include({
       B: '0:[5]|[]|0:[0]',
       C: '[]|[]|[]',
     });
   });
 
   it('does not reuse the slot of a warm-up that is being promoted or revoked', () => {
-    const waits = {
+    const promoting = {
       A: { has: '0:[0-2]', target: '0:[0]' },
-      B: { has: '[]|[]|0:[1]', target: '0:[1-2]', says: '0_1:1000/1000' },
+      B: { has: '[]|[]|0:[1]', target: '0:[1-2]', reports: '0_1:1000/1000' },
     };
-    expect(refined(waits, { warmupsMax: 1 })).to.deep.equal({
+    expect(refineToText(promoting, { warmupsMax: 1 })).to.deep.equal({
       slices: { A: '0:[0,2]|[]|[]', B: '0:[1]|[]|[]' },
       moves: ['0_1 to B, caughtUp', '0_2 stays A, noRoom'],
     });
-    const goes = { ...waits, B: { ...waits.B, has: '[]|[]|0:[7]', target: '0:[1-2]' } };
-    expect(refined(goes, { warmupsMax: 1 }).slices['B']).to.equal('[]|[]|[]');
-    expect(refined(goes, { warmupsMax: 2 }).slices['B']).to.equal('[]|[]|0:[1]');
-    const owes = { ...waits, B: { target: '0:[1-2]', owes: '[]|[]|0:[7]' } };
-    expect(refined(owes, { warmupsMax: 1 }).slices['B']).to.equal('[]|[]|[]');
+    const obsolete = { ...promoting, B: { ...promoting.B, has: '[]|[]|0:[7]', target: '0:[1-2]' } };
+    expect(refineToText(obsolete, { warmupsMax: 1 }).slices['B']).to.equal('[]|[]|[]');
+    expect(refineToText(obsolete, { warmupsMax: 2 }).slices['B']).to.equal('[]|[]|0:[1]');
+    const revoking = { ...promoting, B: { target: '0:[1-2]', revoking: '[]|[]|0:[7]' } };
+    expect(refineToText(revoking, { warmupsMax: 1 }).slices['B']).to.equal('[]|[]|[]');
   });
 
   it('treats a member as blocked if it is granted a task that it must restore', () => {
-    const { slices } = refined(
+    const { slices } = refineToText(
       {
         A: { has: '0:[0-3]', target: '0:[2-3]' },
         B: { target: '0:[0,5]' },
@@ -142,7 +142,7 @@ describe('refine(): warm-up slots (WU-11, WU-12)', () => {
   });
 
   it('prefers the least loaded target process, then the most loaded source process', () => {
-    const lighter = refined(
+    const lighter = refineToText(
       {
         A: { has: '0:[0-3]', target: '0:[2-3]' },
         B: { has: '0:[5]', target: '0:[0,5]' },
@@ -151,7 +151,7 @@ describe('refine(): warm-up slots (WU-11, WU-12)', () => {
       { warmupsMax: 1 },
     );
     expect(lighter.slices['C']).to.equal('[]|[]|0:[1]');
-    const heavier = refined(
+    const heavier = refineToText(
       {
         A: { has: '0:[0]' },
         B: { has: '0:[1-3]', target: '0:[2-3]' },
@@ -163,7 +163,7 @@ describe('refine(): warm-up slots (WU-11, WU-12)', () => {
   });
 
   it('spreads warm-ups by counting each one toward the load of its process', () => {
-    const { slices } = refined({
+    const { slices } = refineToText({
       A: { has: '0:[0-3]' },
       B: { target: '0:[0-1]' },
       C: { target: '0:[2-3]' },
@@ -174,7 +174,7 @@ describe('refine(): warm-up slots (WU-11, WU-12)', () => {
 
 describe('refine(): withheld standbys (WU-13)', () => {
   it('withholds the standby of the process that still runs the task', () => {
-    const { slices } = refined({
+    const { slices } = refineToText({
       A1: { process: 'pA', has: '0:[0]' },
       A2: { process: 'pA', target: '[]|0:[0]' },
       B: { target: '0:[0]' },
@@ -183,7 +183,7 @@ describe('refine(): withheld standbys (WU-13)', () => {
   });
 
   it('withholds the first relocated standby while an old standby serves as the warm-up', () => {
-    const { slices } = refined({
+    const { slices } = refineToText({
       A: { has: '0:[0]' },
       B: { has: '[]|0:[0]', target: '0:[0]' },
       C: { target: '[]|0:[0]' },
@@ -198,7 +198,7 @@ describe('refine(): withheld standbys (WU-13)', () => {
   });
 
   it('does not withhold a standby that the member already has', () => {
-    const { slices } = refined({
+    const { slices } = refineToText({
       A: { has: '0:[0]' },
       B: { has: '[]|0:[0]', target: '0:[0]' },
       C: { has: '[]|0:[0]', target: '[]|0:[0]' },

@@ -4,9 +4,9 @@ import {
   handOver,
   movesOf,
   NOT_STARTED,
-  refined,
+  refineOrThrow,
   refinerInput,
-  refineSoundly,
+  refineToText,
 } from '../../support/warmup/refiner.ts';
 
 const WAIT = {
@@ -33,7 +33,7 @@ describe('refine(): versions and waits (WU-16)', () => {
     expect(handOver({ reportsOffsets: 'unknown', has: '[]|[]|0:[1]' }).moves).to.deep.equal([
       '0_1 stays A, warmup',
     ]);
-    const sibling = refined({
+    const sibling = refineToText({
       A: { has: '0:[1]' },
       B1: { process: 'pB', target: '0:[1]', reportsOffsets: 'unknown' },
       B2: { process: 'pB', has: '[]|0:[1]' },
@@ -43,14 +43,16 @@ describe('refine(): versions and waits (WU-16)', () => {
   });
 
   /** Refines after each of B's reports for 0_1. Returns each outcome and its expiry time. */
-  function history(...beats: readonly (readonly [atMs: number, says: string, has?: string])[]) {
+  function history(
+    ...heartbeats: readonly (readonly [atMs: number, reports: string, has?: string])[]
+  ) {
     let waits: RefinerInput['waits'] = new Map();
-    return beats.map(([nowMs, says, has = '[]|[]|0:[1]']) => {
+    return heartbeats.map(([nowMs, reports, has = '[]|[]|0:[1]']) => {
       const input = refinerInput(
-        { A: { has: '0:[1]' }, B: { has, target: '0:[1]', says } },
+        { A: { has: '0:[1]' }, B: { has, target: '0:[1]', reports } },
         { waits, nowMs, waitMaxMs: 1000 },
       );
-      const refinement = refineSoundly(input);
+      const refinement = refineOrThrow(input);
       waits = refinement.waits;
       return [movesOf(refinement)[0]?.slice(4), refinement.expiresAtMs];
     });
@@ -85,14 +87,14 @@ describe('refine(): versions and waits (WU-16)', () => {
   });
 
   /** Like `history`, but without a wait limit and with an optional earlier report time. */
-  function endless(
-    ...beats: readonly (readonly [atMs: number, says: string, saidAtMs?: number])[]
+  function idleHistory(
+    ...heartbeats: readonly (readonly [atMs: number, reports: string, reportedAtMs?: number])[]
   ) {
     let waits: RefinerInput['waits'] = new Map();
-    return beats.map(([nowMs, says, saidAtMs = nowMs]) => {
-      const b = { has: '0:[7]|[]|0:[1]', target: '0:[1,7]', says, saidAtMs };
+    return heartbeats.map(([nowMs, reports, reportedAtMs = nowMs]) => {
+      const b = { has: '0:[7]|[]|0:[1]', target: '0:[1,7]', reports, reportedAtMs };
       const limits = { waits, nowMs, waitMaxMs: 0, reportIntervalMs: 5000 };
-      const refinement = refineSoundly(refinerInput({ A: { has: '0:[1]' }, B: b }, limits));
+      const refinement = refineOrThrow(refinerInput({ A: { has: '0:[1]' }, B: b }, limits));
       waits = refinement.waits;
       return [movesOf(refinement)[0]?.slice(4), refinement.expiresAtMs];
     });
@@ -102,33 +104,33 @@ describe('refine(): versions and waits (WU-16)', () => {
 
   it('grants a task whose replica is idle and has an unknown end offset', () => {
     const [at0, at90] = [`0_1:0/${NOT_STARTED}`, `0_1:90/${NOT_STARTED}`];
-    expect(endless([5000, ''], [14_999, at0], [15_000, at0])).to.deep.equal([
+    expect(idleHistory([5000, ''], [14_999, at0], [15_000, at0])).to.deep.equal([
       staged(never),
       staged(20_000),
       atRest,
     ]);
-    expect(endless([5000, ''], [15_000, at90]).at(-1)).to.deep.equal(atRest);
+    expect(idleHistory([5000, ''], [15_000, at90]).at(-1)).to.deep.equal(atRest);
     // Silence for a whole report interval means that the offset has not changed.
     expect(
-      endless([5000, ''], [6000, at90], [19_999, at90, 6000], [20_000, at90, 6000]),
+      idleHistory([5000, ''], [6000, at90], [19_999, at90, 6000], [20_000, at90, 6000]),
     ).to.deep.equal([staged(never), staged(20_000), staged(20_000), atRest]);
   });
 
   it('restarts the idle timer when a replica with an unknown end offset advances', () => {
-    const says = (offset: number) => `0_1:${offset}/${NOT_STARTED}`;
+    const reports = (offset: number) => `0_1:${offset}/${NOT_STARTED}`;
     expect(
-      endless([0, ''], [20_000, says(101)], [29_999, says(202)], [40_000, says(302)]),
+      idleHistory([0, ''], [20_000, reports(101)], [29_999, reports(202)], [40_000, reports(302)]),
     ).to.deep.equal([staged(never), staged(35_000), staged(44_999), atRest]);
   });
 
   it('does not treat an unstarted or blocked replica as idle', () => {
     const unknown = `0_1:${NOT_STARTED}/${NOT_STARTED}`;
-    expect(endless([0, ''], [60_000, unknown]).at(-1)).to.deep.equal(staged(never));
-    expect(endless([0, ''], [60_000, '0_1:0']).at(-1)).to.deep.equal(staged(never));
+    expect(idleHistory([0, ''], [60_000, unknown]).at(-1)).to.deep.equal(staged(never));
+    expect(idleHistory([0, ''], [60_000, '0_1:0']).at(-1)).to.deep.equal(staged(never));
     const restoring = `0_1:0/${NOT_STARTED},0_7:0/5000`;
     const restored = `0_1:0/${NOT_STARTED},0_7:4990/5000`;
     expect(
-      endless(
+      idleHistory(
         [0, ''],
         [60_000, restoring],
         [60_001, restored],
@@ -140,17 +142,17 @@ describe('refine(): versions and waits (WU-16)', () => {
 
   it('extends the wait while the target owner makes progress restoring active tasks', () => {
     const restoring = '0:[7]|[]|0:[1]';
-    const owner = (says: string, nowMs: number, waits: RefinerInput['waits']) => {
-      const sketches = { A: { has: '0:[1]' }, B: { has: restoring, target: '0:[1,7]', says } };
-      return refineSoundly(refinerInput(sketches, { waits, nowMs, waitMaxMs: 1000 }));
+    const refineAt = (reports: string, nowMs: number, waits: RefinerInput['waits']) => {
+      const members = { A: { has: '0:[1]' }, B: { has: restoring, target: '0:[1,7]', reports } };
+      return refineOrThrow(refinerInput(members, { waits, nowMs, waitMaxMs: 1000 }));
     };
-    const first = owner('0_1:0/5000,0_7:0/90000', 0, new Map());
-    const second = owner('0_1:0/5000,0_7:5000/90000', 900, first.waits);
-    expect(movesOf(owner('0_1:0/5000,0_7:9000/90000', 1800, second.waits))).to.deep.equal([
+    const first = refineAt('0_1:0/5000,0_7:0/90000', 0, new Map());
+    const second = refineAt('0_1:0/5000,0_7:5000/90000', 900, first.waits);
+    expect(movesOf(refineAt('0_1:0/5000,0_7:9000/90000', 1800, second.waits))).to.deep.equal([
       '0_1 stays A, warmup',
     ]);
-    const stuck = owner('0_1:0/5000,0_7:5000/90000', 1800, second.waits);
-    expect(movesOf(owner('0_1:0/5000,0_7:5000/90000', 1900, stuck.waits))).to.deep.equal([
+    const stuck = refineAt('0_1:0/5000,0_7:5000/90000', 1800, second.waits);
+    expect(movesOf(refineAt('0_1:0/5000,0_7:5000/90000', 1900, stuck.waits))).to.deep.equal([
       '0_1 to B, waited',
     ]);
   });

@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import { findMovements, loadOf } from '../../../machines/warmup/find-movements.ts';
-import { handOver, NOT_STARTED, refined, refinerInput } from '../../support/warmup/refiner.ts';
+import { handOver, NOT_STARTED, refinerInput, refineToText } from '../../support/warmup/refiner.ts';
 
 describe('refine(): which tasks move (WU-8, WU-9)', () => {
   it('returns the target unchanged if no stateful active task moves (WU-8, H17)', () => {
-    const { slices, moves } = refined({
+    const { slices, moves } = refineToText({
       A: { has: '0:[0];1:[0-1]', target: '0:[0];1:[0]' },
-      B: { has: '0:[1]|[]|0:[5]', target: '0:[1];1:[1]|0:[0]', says: '0_5:0/900' },
+      B: { has: '0:[1]|[]|0:[5]', target: '0:[1];1:[1]|0:[0]', reports: '0_5:0/900' },
     });
     expect(slices).to.deep.equal({ A: '0:[0];1:[0]|[]|[]', B: '0:[1];1:[1]|0:[0]|[]' });
     expect(moves).to.deep.equal([]);
@@ -24,28 +24,32 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
       slices: { A: '0:[0]|[]|[]', B: '0:[1]|[]|[]' },
       moves: ['0_1 to B, caughtUp'],
     };
-    expect(handOver({ has: '[]|[]|0:[1]', says: '0_1:900/1000' })).to.deep.equal(granted);
-    expect(handOver({ has: '[]|0:[1]', says: '0_1:1001/1000' })).to.deep.equal(granted);
-    expect(handOver({ has: '[]|[]|0:[1]', says: '0_1:899/1000' }).moves).to.deep.equal([
+    expect(handOver({ has: '[]|[]|0:[1]', reports: '0_1:900/1000' })).to.deep.equal(granted);
+    expect(handOver({ has: '[]|0:[1]', reports: '0_1:1001/1000' })).to.deep.equal(granted);
+    expect(handOver({ has: '[]|[]|0:[1]', reports: '0_1:899/1000' }).moves).to.deep.equal([
       '0_1 stays A, warmup',
     ]);
-    const sibling = refined({
+    const sibling = refineToText({
       A: { has: '0:[1]' },
       B1: { process: 'pB', target: '0:[1]' },
-      B2: { process: 'pB', has: '[]|0:[1]', says: '0_1:1000/1000' },
+      B2: { process: 'pB', has: '[]|0:[1]', reports: '0_1:1000/1000' },
     });
     expect(sibling.moves).to.deep.equal(['0_1 to B1, caughtUp']);
   });
 
   it('treats the lag as unknown without an end offset or before restoration starts (WU-6, OFS-3)', () => {
     const staged = ['0_1 stays A, warmup'];
-    for (const says of ['0_1:1000', `0_1:${NOT_STARTED}/${NOT_STARTED}`, `0_1:5/${NOT_STARTED}`]) {
-      expect(handOver({ has: '[]|[]|0:[1]', says }).moves, says).to.deep.equal(staged);
+    for (const reports of [
+      '0_1:1000',
+      `0_1:${NOT_STARTED}/${NOT_STARTED}`,
+      `0_1:5/${NOT_STARTED}`,
+    ]) {
+      expect(handOver({ has: '[]|[]|0:[1]', reports }).moves, reports).to.deep.equal(staged);
     }
   });
 
   it('compares offsets with full 64-bit precision (S17)', () => {
-    const moveAt = (says: string) => handOver({ has: '[]|[]|0:[1]', says }).moves;
+    const moveAt = (reports: string) => handOver({ has: '[]|[]|0:[1]', reports }).moves;
     expect(moveAt('0_1:9007199254740892/9007199254740993')).to.deep.equal(['0_1 stays A, warmup']);
     expect(moveAt('0_1:9007199254740893/9007199254740993')).to.deep.equal(['0_1 to B, caughtUp']);
     expect(moveAt('0_1:9223372036854775000/9223372036854775806')).to.deep.equal([
@@ -54,7 +58,7 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
   });
 
   it('moves a task within a process immediately (WU-9.3)', () => {
-    const { moves, slices } = refined({
+    const { moves, slices } = refineToText({
       A1: { process: 'pA', has: '0:[0]' },
       A2: { process: 'pA', target: '0:[0]' },
     });
@@ -63,69 +67,74 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
   });
 
   it('runs a task without a target owner on its holder or a caught-up replica (WU-9.2)', () => {
-    expect(refined({ A: { has: '0:[0]' } })).to.deep.equal({
+    expect(refineToText({ A: { has: '0:[0]' } })).to.deep.equal({
       slices: { A: '0:[0]|[]|[]' },
       moves: ['0_0 stays A, ownerGone'],
     });
-    const copies = {
-      A: { has: '[]|0:[0]', target: '[]|0:[0]', says: '0_0:800/1000' },
-      B: { has: '[]|0:[0]', target: '[]|0:[0]', says: '0_0:950/1000' },
+    const replicas = {
+      A: { has: '[]|0:[0]', target: '[]|0:[0]', reports: '0_0:800/1000' },
+      B: { has: '[]|0:[0]', target: '[]|0:[0]', reports: '0_0:950/1000' },
     };
-    expect(refined(copies)).to.deep.equal({
+    expect(refineToText(replicas)).to.deep.equal({
       slices: { A: '[]|0:[0]|[]', B: '0:[0]|[]|[]' },
       moves: ['0_0 runs on B, ownerGone'],
     });
-    expect(refined({ A: copies.A })).to.deep.equal({ slices: { A: '[]|0:[0]|[]' }, moves: [] });
+    expect(refineToText({ A: replicas.A })).to.deep.equal({
+      slices: { A: '[]|0:[0]|[]' },
+      moves: [],
+    });
   });
 
   it('grants a task without a holder if the target process has its state on disk (WU-9.5)', () => {
-    const { moves } = refined({
-      A: { has: '[]|0:[0]', target: '[]|0:[0]', says: '0_0:1000/1000' },
-      B: { target: '0:[0]', says: '0_0:10' },
+    const { moves } = refineToText({
+      A: { has: '[]|0:[0]', target: '[]|0:[0]', reports: '0_0:1000/1000' },
+      B: { target: '0:[0]', reports: '0_0:10' },
     });
     expect(moves).to.deep.equal(['0_0 to B, onDisk']);
   });
 
   it('picks the interim replica by avoiding target standbys, then by load, then by id (WU-9.6, WU-10)', () => {
-    const crowd = {
-      A: { has: '[]|0:[0]', target: '[]|0:[0]', says: '0_0:1000/1000' },
-      B: { has: '[]|0:[0,3-4]', target: '[]|0:[3-4]', says: '0_0:1000/1000' },
-      C: { has: '[]|0:[0]', says: '0_0:1000/1000' },
-      D: { has: '[]|0:[0]', says: '0_0:1000/1000' },
-      E: { has: '[]|0:[0]', says: '0_0:10/1000' },
+    const members = {
+      A: { has: '[]|0:[0]', target: '[]|0:[0]', reports: '0_0:1000/1000' },
+      B: { has: '[]|0:[0,3-4]', target: '[]|0:[3-4]', reports: '0_0:1000/1000' },
+      C: { has: '[]|0:[0]', reports: '0_0:1000/1000' },
+      D: { has: '[]|0:[0]', reports: '0_0:1000/1000' },
+      E: { has: '[]|0:[0]', reports: '0_0:10/1000' },
       O: { target: '0:[0]' },
     };
-    const { moves, slices } = refined(crowd);
+    const { moves, slices } = refineToText(members);
     expect(moves).to.deep.equal(['0_0 runs on C, warmup']);
     expect(slices['C']).to.equal('0:[0]|[]|[]');
     expect(slices['O']).to.equal('[]|[]|0:[0]');
-    const { C, D, ...fewer } = crowd;
-    expect(refined({ ...fewer, D: { ...D, has: '[]|0:[0,1-3]' } }).moves).to.deep.equal([
+    const { C, D, ...fewer } = members;
+    expect(refineToText({ ...fewer, D: { ...D, has: '[]|0:[0,1-3]' } }).moves).to.deep.equal([
       '0_0 runs on B, warmup',
     ]);
-    expect(refined({ A: crowd.A, O: crowd.O }).moves).to.deep.equal(['0_0 runs on A, warmup']);
-    expect(C.says).to.equal(D.says);
+    expect(refineToText({ A: members.A, O: members.O }).moves).to.deep.equal([
+      '0_0 runs on A, warmup',
+    ]);
+    expect(C.reports).to.equal(D.reports);
   });
 
   it('grants a task that has no holder and no replica (WU-9.6)', () => {
-    expect(refined({ A: {}, B: { target: '0:[0]' } }).moves).to.deep.equal(['0_0 to B, cold']);
+    expect(refineToText({ A: {}, B: { target: '0:[0]' } }).moves).to.deep.equal(['0_0 to B, cold']);
   });
 
   it('does not keep a task on a restoring holder unless the holder is caught up (WU-6, WU-9.6, X18)', () => {
-    const from = (says: string) => handOver({}, {}, { has: '0:[0-1]', says }).moves;
-    expect(from('0_1:10/1000')).to.deep.equal(['0_1 to B, cold']);
-    expect(from('0_1:950/1000')).to.deep.equal(['0_1 stays A, warmup']);
-    expect(from('0_1:1000/1000')).to.deep.equal(['0_1 stays A, warmup']);
+    const movesFor = (reports: string) => handOver({}, {}, { has: '0:[0-1]', reports }).moves;
+    expect(movesFor('0_1:10/1000')).to.deep.equal(['0_1 to B, cold']);
+    expect(movesFor('0_1:950/1000')).to.deep.equal(['0_1 stays A, warmup']);
+    expect(movesFor('0_1:1000/1000')).to.deep.equal(['0_1 stays A, warmup']);
   });
 
   it('ignores the offset of a holder as stale if it has no end offset', () => {
-    expect(handOver({}, {}, { has: '0:[0-1]', says: '0_1:10' }).moves).to.deep.equal([
+    expect(handOver({}, {}, { has: '0:[0-1]', reports: '0_1:10' }).moves).to.deep.equal([
       '0_1 stays A, warmup',
     ]);
   });
 
   it('uses the lower member id if a task has two holders', () => {
-    const { moves } = refined({
+    const { moves } = refineToText({
       A: { has: '0:[0]' },
       B: { has: '0:[0]' },
       C: { target: '0:[0]' },
@@ -134,8 +143,8 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
   });
 
   it('ignores tasks that the topology does not have', () => {
-    const { moves } = refined({
-      A: { has: '0:[9];7:[0]|0:[12]', target: '7:[0]', says: '0_9:1/2,7_0:1/9' },
+    const { moves } = refineToText({
+      A: { has: '0:[9];7:[0]|0:[12]', target: '7:[0]', reports: '0_9:1/2,7_0:1/9' },
     });
     expect(moves).to.deep.equal([]);
   });
@@ -143,12 +152,12 @@ describe('refine(): which tasks move (WU-8, WU-9)', () => {
 
 describe('loadOf()', () => {
   it('divides the stateful tasks of a process, in all roles, by its member count (WU-7)', () => {
-    const survey = findMovements(
+    const index = findMovements(
       refinerInput({
         A1: { process: 'pA', has: '0:[0-2];1:[0-7]|0:[3]|0:[4]' },
         A2: { process: 'pA' },
       }),
     );
-    expect(loadOf(survey, 0)).to.equal(2.5);
+    expect(loadOf(index, 0)).to.equal(2.5);
   });
 });

@@ -7,32 +7,35 @@ import { ROLES, type Role } from '../../../machines/model/tasks.ts';
 import type { RefinerInput } from '../../../machines/warmup/refine.ts';
 import { slicesOf } from './refiner.ts';
 
-type Place = { readonly member: RefinerMember; readonly role: Role };
+type Placement = { readonly member: RefinerMember; readonly role: Role };
 
 /** Maps each task to the members that have it and their roles. */
-export function placesOf(
+export function placementsOf(
   members: readonly RefinerMember[],
   tasksOf: (member: RefinerMember) => TasksByRole,
-): ReadonlyMap<string, readonly Place[]> {
-  const places = new Map<string, Place[]>();
+): ReadonlyMap<string, readonly Placement[]> {
+  const placements = new Map<string, Placement[]>();
   for (const member of members) {
     for (const role of ROLES) {
       forEachTask(tasksOf(member)[role], (subtopologyId, partition) => {
         const key = taskKey(subtopologyId, partition);
-        places.set(key, [...(places.get(key) ?? []), { member, role }]);
+        placements.set(key, [...(placements.get(key) ?? []), { member, role }]);
       });
     }
   }
-  return places;
+  return placements;
 }
 
-const inRole = (places: readonly Place[] | undefined, role: Role): readonly RefinerMember[] =>
-  (places ?? []).filter((place) => place.role === role).map(({ member }) => member);
+const inRole = (
+  placements: readonly Placement[] | undefined,
+  role: Role,
+): readonly RefinerMember[] =>
+  (placements ?? []).filter((placement) => placement.role === role).map(({ member }) => member);
 
 /** A deliberately naive lag check, independent of the refiner's own. */
 function isCaughtUp(input: RefinerInput, member: RefinerMember, key: string): boolean {
   const find = (list: RefinerMember['taskOffsets']) =>
-    list.find((each) => taskKey(each.subtopologyId, each.partition) === key)?.offset;
+    list.find((item) => taskKey(item.subtopologyId, item.partition) === key)?.offset;
   const offset = find(member.taskOffsets);
   const end = find(member.taskEndOffsets);
   const unknown = 2n ** 63n - 1n;
@@ -43,20 +46,20 @@ function isCaughtUp(input: RefinerInput, member: RefinerMember, key: string): bo
 }
 
 /** Asserts with a lazily built message, because this runs hundreds of thousands of times. */
-function hold(isSo: boolean, law: () => string): void {
-  if (!isSo) expect.fail(law());
+function check(condition: boolean, message: () => string): void {
+  if (!condition) expect.fail(message());
 }
 
 /** Checks a refinement against the refiner's invariants. Each assertion message states one. */
 export function checkRefinement(input: RefinerInput, refinement: Refinement): void {
   const { members, warmupsMax } = input;
   const stateful = new Set(
-    input.subtopologies.filter((each) => each.stateful).map(({ subtopologyId }) => subtopologyId),
+    input.subtopologies.filter((item) => item.stateful).map(({ subtopologyId }) => subtopologyId),
   );
   const isStateful = (key: string) => stateful.has(key.slice(0, key.lastIndexOf('_')));
-  const now = placesOf(members, ({ assigned }) => assigned);
-  const wanted = placesOf(members, ({ target }) => target);
-  const given = placesOf(
+  const current = placementsOf(members, ({ assigned }) => assigned);
+  const targeted = placementsOf(members, ({ target }) => target);
+  const intermediate = placementsOf(
     members,
     ({ memberId, target }) => refinement.slices.get(memberId) ?? target,
   );
@@ -65,64 +68,67 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
   );
   for (const { memberId, target } of members) {
     const slice = refinement.slices.get(memberId);
-    const isOff = slice === undefined || !sameTasksByRole(slice, target);
-    hold(isOff, () => `${memberId} must have a slice only if it differs from the target`);
+    const differs = slice === undefined || !sameTasksByRole(slice, target);
+    check(differs, () => `${memberId} must have a slice only if it differs from the target`);
   }
   let warmups = 0;
-  let planted = 0;
-  let isOneParked = false;
-  for (const key of new Set([...wanted.keys(), ...given.keys()])) {
-    const [owner, ...more] = inRole(wanted.get(key), 'active');
-    const [runner, ...others] = inRole(given.get(key), 'active');
-    hold(more.length === 0, () => `${key} must have at most one target owner`);
-    hold(others.length === 0, () => `${key} must be active on at most one member`);
+  let newWarmups = 0;
+  let isAnyWaitingForSlot = false;
+  for (const key of new Set([...targeted.keys(), ...intermediate.keys()])) {
+    const [owner, ...otherOwners] = inRole(targeted.get(key), 'active');
+    const [runner, ...others] = inRole(intermediate.get(key), 'active');
+    check(otherOwners.length === 0, () => `${key} must have at most one target owner`);
+    check(others.length === 0, () => `${key} must be active on at most one member`);
     // The converse does not hold: a holder keeps running a task that has no target owner.
-    hold(
+    check(
       owner === undefined || runner !== undefined,
       () => `${key} has a target owner and must be active`,
     );
     if (!isStateful(key)) {
-      expect(given.get(key), `stateless task ${key} must follow the target`).to.deep.equal(
-        wanted.get(key),
+      expect(intermediate.get(key), `stateless task ${key} must follow the target`).to.deep.equal(
+        targeted.get(key),
       );
       continue;
     }
-    const places = given.get(key) ?? [];
-    const holdersBefore = now.get(key);
-    const processes = places.map(({ member }) => member.processId);
-    const isAlone = new Set(processes).size === processes.length;
-    hold(isAlone, () => `${key} must appear at most once per process`);
-    for (const member of inRole(places, 'warmup')) {
+    const placements = intermediate.get(key) ?? [];
+    const holdersBefore = current.get(key);
+    const processes = placements.map(({ member }) => member.processId);
+    const isOncePerProcess = new Set(processes).size === processes.length;
+    check(isOncePerProcess, () => `${key} must appear at most once per process`);
+    for (const member of inRole(placements, 'warmup')) {
       warmups++;
       // A warm-up that moves within a process is not new: the old one is revoked first.
       const { processId } = member;
-      if (!inRole(holdersBefore, 'warmup').some((each) => each.processId === processId)) planted++;
-      hold(member === owner, () => `the warm-up of ${key} must be on the target owner`);
-      hold(runner !== owner, () => `${key} must have no warm-up once it is granted`);
+      if (!inRole(holdersBefore, 'warmup').some((item) => item.processId === processId))
+        newWarmups++;
+      check(member === owner, () => `the warm-up of ${key} must be on the target owner`);
+      check(runner !== owner, () => `${key} must have no warm-up once it is granted`);
     }
     const holders = holdersBefore ?? [];
     if (runner !== owner) {
       const [holder] = inRole(holders, 'active');
-      const isCopy = holders.some(({ member, role }) => member === runner && role !== 'active');
+      const isReplica = holders.some(({ member, role }) => member === runner && role !== 'active');
       const mayRun =
-        runner === holder || (isCopy && runner !== undefined && isCaughtUp(input, runner, key));
-      hold(mayRun, () => `staged task ${key} must run on its holder or a caught-up replica`);
+        runner === holder || (isReplica && runner !== undefined && isCaughtUp(input, runner, key));
+      check(mayRun, () => `staged task ${key} must run on its holder or a caught-up replica`);
     }
-    const standbys = inRole(places, 'standby');
-    const standbysWanted = inRole(wanted.get(key), 'standby');
+    const standbys = inRole(placements, 'standby');
+    const targetStandbys = inRole(targeted.get(key), 'standby');
     for (const member of standbys) {
-      const isCopy = holders.some((place) => place.member === member && place.role !== 'active');
-      hold(
-        isCopy || standbysWanted.includes(member),
+      const isReplica = holders.some(
+        (placement) => placement.member === member && placement.role !== 'active',
+      );
+      check(
+        isReplica || targetStandbys.includes(member),
         () => `a standby of ${key} must be an existing replica or in the target`,
       );
     }
-    hold(
-      standbys.length <= standbysWanted.length + 1,
+    check(
+      standbys.length <= targetStandbys.length + 1,
       () => `${key} must have at most one extra standby`,
     );
     const move = moves.get(key);
-    if (move?.kind === 'staged' && move.warming === 'noRoom') isOneParked = true;
+    if (move?.kind === 'staged' && move.warming === 'noRoom') isAnyWaitingForSlot = true;
     if (move?.kind === 'granted' && move.reason === 'caughtUp') {
       const isReady = holders.some(
         ({ member, role }) =>
@@ -130,31 +136,34 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
           member.processId === owner?.processId &&
           isCaughtUp(input, member, key),
       );
-      hold(isReady, () => `${key} must have a caught-up replica on the target process`);
+      check(isReady, () => `${key} must have a caught-up replica on the target process`);
     }
     // KIP-1071: a caught-up warm-up becomes active or standby, or is revoked.
     const ready = inRole(holders, 'warmup').filter((member) => isCaughtUp(input, member, key));
     for (const member of ready) {
-      const still = inRole(places, 'warmup').includes(member);
-      hold(!still, () => `a caught-up warm-up of ${key} must not remain a warm-up`);
+      const isStillWarmup = inRole(placements, 'warmup').includes(member);
+      check(!isStillWarmup, () => `a caught-up warm-up of ${key} must not remain a warm-up`);
     }
   }
   expect(warmups, 'warm-ups must fit in the slots').to.be.at.most(warmupsMax);
   // A warm-up occupies its slot until it has been revoked or promoted.
-  const there = [...now.keys()]
+  const existingWarmups = [...current.keys()]
     .filter(isStateful)
-    .reduce((sum, key) => sum + inRole(now.get(key), 'warmup').length, 0);
-  if (planted > 0)
-    expect(there + planted, 'new warm-ups must fit in the free slots').to.be.at.most(warmupsMax);
-  if (isOneParked)
-    expect(there + planted, 'a task may wait only if all slots are used').to.be.at.least(
+    .reduce((sum, key) => sum + inRole(current.get(key), 'warmup').length, 0);
+  if (newWarmups > 0)
+    expect(existingWarmups + newWarmups, 'new warm-ups must fit in the free slots').to.be.at.most(
       warmupsMax,
     );
-  const isAtHome = [...given.keys(), ...wanted.keys()].every((key) => {
-    const [owner] = inRole(wanted.get(key), 'active');
-    return !isStateful(key) || inRole(now.get(key), 'active')[0] === owner;
+  if (isAnyWaitingForSlot)
+    expect(
+      existingWarmups + newWarmups,
+      'a task may wait only if all slots are used',
+    ).to.be.at.least(warmupsMax);
+  const isOnTarget = [...intermediate.keys(), ...targeted.keys()].every((key) => {
+    const [owner] = inRole(targeted.get(key), 'active');
+    return !isStateful(key) || inRole(current.get(key), 'active')[0] === owner;
   });
-  if (isAtHome) {
+  if (isOnTarget) {
     const target = slicesOf(input, { ...refinement, slices: new Map() });
     expect(
       slicesOf(input, refinement),

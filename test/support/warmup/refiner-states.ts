@@ -9,11 +9,11 @@ import { listOf } from '../assignors/keeping-assignor.ts';
 /** The process of each member. */
 export const PROCESSES = ['pA', 'pA', 'pB', 'pB', 'pC', 'pD'];
 /** The number of stateful tasks. */
-export const STATEFUL = 7;
+export const STATEFUL_TASKS = 7;
 export const LAG = 100n;
 
 /** One task on one process: its current and target role and member, and its reported lag. */
-const spot = fc.record({
+const taskOnProcess = fc.record({
   now: fc.constantFrom<Role | undefined>(undefined, undefined, 'active', 'standby', 'warmup'),
   next: fc.constantFrom<Role | undefined>(undefined, undefined, 'active', 'standby'),
   member: fc.nat({ max: 1 }),
@@ -30,11 +30,14 @@ const spot = fc.record({
     5000n,
   ),
 });
-type Spot = typeof spot extends fc.Arbitrary<infer T> ? T : never;
+type TaskOnProcess = typeof taskOnProcess extends fc.Arbitrary<infer T> ? T : never;
 
 /** A compact group state, which {@link inputOf} expands. */
-export const start = fc.record({
-  tasks: fc.array(fc.tuple(spot, spot, spot, spot), { minLength: 1, maxLength: STATEFUL }),
+export const groupSpec = fc.record({
+  tasks: fc.array(fc.tuple(taskOnProcess, taskOnProcess, taskOnProcess, taskOnProcess), {
+    minLength: 1,
+    maxLength: STATEFUL_TASKS,
+  }),
   versions: fc.array(
     fc.constantFrom<RefinerMember['reportsOffsets']>('yes', 'yes', 'yes', 'no', 'unknown'),
     {
@@ -44,13 +47,13 @@ export const start = fc.record({
   ),
   warmupsMax: fc.integer({ min: 1, max: 4 }),
 });
-export type Start = typeof start extends fc.Arbitrary<infer T> ? T : never;
+export type GroupSpec = typeof groupSpec extends fc.Arbitrary<infer T> ? T : never;
 
 /**
  * Builds a valid input. Each task has at most one holder and exactly one target owner, and appears
  * at most once per process.
  */
-export function inputOf({ tasks, versions, warmupsMax }: Start): RefinerInput {
+export function inputOf({ tasks, versions, warmupsMax }: GroupSpec): RefinerInput {
   const empty = () => ({ active: [], standby: [], warmup: [] }) as Record<Role, Task[]>;
   const members = PROCESSES.map(() => ({
     now: empty(),
@@ -58,38 +61,38 @@ export function inputOf({ tasks, versions, warmupsMax }: Start): RefinerInput {
     offsets: [] as TaskOffset[],
     ends: [] as TaskOffset[],
   }));
-  tasks.forEach((spots, partition) => {
-    const holder = spots.findIndex(({ now }) => now === 'active');
+  tasks.forEach((placements, partition) => {
+    const holder = placements.findIndex(({ now }) => now === 'active');
     const owner = Math.max(
       0,
-      spots.findIndex(({ next }) => next === 'active'),
+      placements.findIndex(({ next }) => next === 'active'),
     );
-    spots.forEach((each, process) => {
+    placements.forEach((placement, process) => {
       const task = { subtopologyId: '0', partition };
-      const at = memberAt(process, each.member);
-      const now = each.now === 'active' && process !== holder ? undefined : each.now;
-      if (now !== undefined) members[at]?.now[now].push(task);
-      const nextAt = memberAt(process, each.nextMember);
-      if (process === owner) members[nextAt]?.next.active.push(task);
-      else if (each.next === 'standby') members[nextAt]?.next.standby.push(task);
-      report(each, task, members[at]);
+      const memberIndex = memberAt(process, placement.member);
+      const now = placement.now === 'active' && process !== holder ? undefined : placement.now;
+      if (now !== undefined) members[memberIndex]?.now[now].push(task);
+      const targetIndex = memberAt(process, placement.nextMember);
+      if (process === owner) members[targetIndex]?.next.active.push(task);
+      else if (placement.next === 'standby') members[targetIndex]?.next.standby.push(task);
+      report(placement, task, members[memberIndex]);
     });
   });
   return {
     subtopologies: [
-      { subtopologyId: '0', taskCount: STATEFUL, stateful: true },
+      { subtopologyId: '0', taskCount: STATEFUL_TASKS, stateful: true },
       { subtopologyId: '1', taskCount: 2, stateful: false },
     ],
-    members: members.map(({ now, next, offsets, ends }, at) => ({
-      memberId: `m${at}`,
-      processId: PROCESSES[at] ?? '',
+    members: members.map(({ now, next, offsets, ends }, memberIndex) => ({
+      memberId: `m${memberIndex}`,
+      processId: PROCESSES[memberIndex] ?? '',
       assigned: rolesOf(now),
       revokedWarmups: [],
       target: rolesOf(next),
       taskOffsets: offsets,
       taskEndOffsets: ends,
       reportedAtMs: 0,
-      reportsOffsets: versions[at] ?? 'yes',
+      reportsOffsets: versions[memberIndex] ?? 'yes',
     })),
     isSubset: false,
     warmupsMax,
@@ -104,8 +107,8 @@ export function inputOf({ tasks, versions, warmupsMax }: Start): RefinerInput {
 type Task = { readonly subtopologyId: string; readonly partition: number };
 
 /** Processes pA and pB have two members. */
-function memberAt(process: number, which: number): number {
-  return process < 2 ? 2 * process + which : process + 2;
+function memberAt(process: number, thread: number): number {
+  return process < 2 ? 2 * process + thread : process + 2;
 }
 
 function rolesOf(tasks: Record<Role, Task[]>): TasksByRole {
@@ -117,7 +120,7 @@ function rolesOf(tasks: Record<Role, Task[]>): TasksByRole {
 }
 
 function report(
-  { lag }: Spot,
+  { lag }: TaskOnProcess,
   task: Task,
   to: { readonly offsets: TaskOffset[]; readonly ends: TaskOffset[] } | undefined,
 ): void {

@@ -21,9 +21,9 @@ export function writeRoles({ active, standby, warmup }: TasksByRole): string {
 export function readReports(text = ''): Pick<RefinerMember, 'taskOffsets' | 'taskEndOffsets'> {
   const taskOffsets: TaskOffset[] = [];
   const taskEndOffsets: TaskOffset[] = [];
-  for (const word of text.split(',').filter((each) => each !== '')) {
+  for (const entry of text.split(',').filter((part) => part !== '')) {
     const [, subtopologyId = '', partition, offset = '0', , end] =
-      /^(.+)_(\d+):(-?\d+)(\/(-?\d+))?$/.exec(word) ?? [];
+      /^(.+)_(\d+):(-?\d+)(\/(-?\d+))?$/.exec(entry) ?? [];
     const task = { subtopologyId, partition: Number(partition) };
     taskOffsets.push({ ...task, offset: BigInt(offset) });
     if (end !== undefined) taskEndOffsets.push({ ...task, offset: BigInt(end) });
@@ -32,19 +32,19 @@ export function readReports(text = ''): Pick<RefinerMember, 'taskOffsets' | 'tas
 }
 
 /** A member in the notation of {@link readRoles} and {@link readReports}. */
-export type Sketch = {
+export type MemberSpec = {
   readonly process?: string;
   readonly has?: string;
-  readonly owes?: string;
+  readonly revoking?: string;
   readonly target?: string;
-  readonly says?: string;
-  readonly saidAtMs?: number;
+  readonly reports?: string;
+  readonly reportedAtMs?: number;
   readonly reportsOffsets?: RefinerMember['reportsOffsets'];
 };
 
 /** Builds an input. By default, subtopology `0` is stateful and `1` is stateless. */
 export function refinerInput(
-  sketches: Readonly<Record<string, Sketch>>,
+  specs: Readonly<Record<string, MemberSpec>>,
   options: Partial<RefinerInput> = {},
 ): RefinerInput {
   return {
@@ -52,17 +52,17 @@ export function refinerInput(
       { subtopologyId: '0', taskCount: 8, stateful: true },
       { subtopologyId: '1', taskCount: 8, stateful: false },
     ],
-    members: Object.entries(sketches)
+    members: Object.entries(specs)
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([memberId, sketch]) => ({
+      .map(([memberId, spec]) => ({
         memberId,
-        processId: sketch.process ?? `p${memberId}`,
-        assigned: readRoles(sketch.has),
-        revokedWarmups: readRoles(sketch.owes).warmup,
-        target: readRoles(sketch.target),
-        ...readReports(sketch.says),
-        reportedAtMs: sketch.saidAtMs ?? (sketch.says === undefined ? undefined : 0),
-        reportsOffsets: sketch.reportsOffsets ?? 'yes',
+        processId: spec.process ?? `p${memberId}`,
+        assigned: readRoles(spec.has),
+        revokedWarmups: readRoles(spec.revoking).warmup,
+        target: readRoles(spec.target),
+        ...readReports(spec.reports),
+        reportedAtMs: spec.reportedAtMs ?? (spec.reports === undefined ? undefined : 0),
+        reportsOffsets: spec.reportsOffsets ?? 'yes',
       })),
     isSubset: false,
     warmupsMax: 2,
@@ -89,32 +89,32 @@ export function slicesOf(input: RefinerInput, { slices }: Refinement): Record<st
 export function movesOf({ moves }: Refinement): readonly string[] {
   return moves.map((move) => {
     const task = taskKey(move.subtopologyId, move.partition);
-    return `${task} ${wordsOf(move)}`;
+    return `${task} ${formatOutcome(move)}`;
   });
 }
 
-function wordsOf(move: TaskMove): string {
+function formatOutcome(move: TaskMove): string {
   if (move.kind === 'granted') return `to ${move.owner}, ${move.reason}`;
   const verb = move.runner === move.holder ? 'stays' : 'runs on';
   return `${verb} ${move.runner}, ${move.warming}`;
 }
 
 /** Refines, and throws if the refiner detects a lost or duplicated active task. */
-export function refineSoundly(input: RefinerInput): Refinement {
-  return refinedSoundly(input).refinement;
+export function refineOrThrow(input: RefinerInput): Refinement {
+  return refineWithState(input).refinement;
 }
 
 /** Like {@link refineOrThrow}, but also returns the refiner's state. */
-export function refinedSoundly(input: RefinerInput): RefinerResult {
-  const refined = refine(input);
-  if (refined === undefined)
+export function refineWithState(input: RefinerInput): RefinerResult {
+  const result = refine(input);
+  if (result === undefined)
     throw new Error('The refinement would lose or duplicate an active task');
-  return refined;
+  return result;
 }
 
 /** Evaluates all lazy parts of a refinement for a deep comparison. */
-export function plain({ slices, ...rest }: Refinement): object {
-  const { moves, waits, expiresAtMs: expiresAtMs } = rest;
+export function materialize({ slices, ...rest }: Refinement): object {
+  const { moves, waits, expiresAtMs } = rest;
   return {
     slices: new Map([...slices].sort(([a], [b]) => (a < b ? -1 : 1))),
     moves,
@@ -127,18 +127,18 @@ export function plain({ slices, ...rest }: Refinement): object {
 export const NOT_STARTED = 2n ** 63n - 1n;
 
 /** Refines and returns the slices and moves as text. */
-export function refined(
-  sketches: Readonly<Record<string, Sketch>>,
+export function refineToText(
+  specs: Readonly<Record<string, MemberSpec>>,
   options?: Partial<RefinerInput>,
 ) {
-  const input = refinerInput(sketches, options);
-  const refinement = refineSoundly(input);
+  const input = refinerInput(specs, options);
+  const refinement = refineOrThrow(input);
   return { slices: slicesOf(input, refinement), moves: movesOf(refinement) };
 }
 
 /** Refines a group in which A runs 0_0 and 0_1, and the target moves 0_1 to B. */
-export function handOver(b: Sketch, options?: Partial<RefinerInput>, a: Sketch = {}) {
-  return refined(
+export function handOver(b: MemberSpec, options?: Partial<RefinerInput>, a: MemberSpec = {}) {
+  return refineToText(
     {
       A: { has: '0:[0-1]', target: '0:[0]', ...a },
       B: { target: '0:[1]', ...b },

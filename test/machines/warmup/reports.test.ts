@@ -34,13 +34,18 @@ describe('sumRestoringLags()', () => {
       fc.property(reports, reports, (offsets, ends) => {
         const member = memberOf(offsets, ends);
         let expected = 0n;
-        for (const at of offsets) {
+        for (const position of offsets) {
           for (const end of ends) {
-            if (at.subtopologyId !== end.subtopologyId || at.partition !== end.partition) continue;
-            if (!hasTask(member.assigned.active, at.subtopologyId, at.partition)) continue;
+            if (
+              position.subtopologyId !== end.subtopologyId ||
+              position.partition !== end.partition
+            )
+              continue;
+            if (!hasTask(member.assigned.active, position.subtopologyId, position.partition))
+              continue;
             const isUnknown = end.offset === NOT_STARTED;
-            const left = at.offset === NOT_STARTED ? end.offset : end.offset - at.offset;
-            if (!isUnknown && left > LAG) expected += left;
+            const lag = position.offset === NOT_STARTED ? end.offset : end.offset - position.offset;
+            if (!isUnknown && lag > LAG) expected += lag;
           }
         }
         expect(sumRestoringLags(member, LAG)).to.equal(expected);
@@ -50,19 +55,19 @@ describe('sumRestoringLags()', () => {
 
   it('reads each reported offset only once', () => {
     let reads = 0;
-    const many = (from: bigint) =>
-      Array.from({ length: 2_000 }, (_, at) => ({
+    const buildList = (from: bigint) =>
+      Array.from({ length: 2_000 }, (_, i) => ({
         subtopologyId: '0',
         get partition() {
           reads++;
-          return at;
+          return i;
         },
         offset: from,
       }));
-    const { assigned, ...member } = memberOf(many(0n), many(1_000n));
-    const partitions = Array.from({ length: 2_000 }, (_, at) => at);
+    const { assigned, ...member } = memberOf(buildList(0n), buildList(1_000n));
+    const partitions = Array.from({ length: 2_000 }, (_, i) => i);
     const active = [{ subtopologyId: '0', partitions }];
-    const left = sumRestoringLags({ ...member, assigned: { ...assigned, active } }, LAG);
-    expect([left, reads]).to.deep.equal([2_000_000n, 4_000]);
+    const lag = sumRestoringLags({ ...member, assigned: { ...assigned, active } }, LAG);
+    expect([lag, reads]).to.deep.equal([2_000_000n, 4_000]);
   });
 });
