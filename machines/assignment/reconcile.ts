@@ -1,4 +1,4 @@
-import { nextMemberState } from '../charts/member-machine.ts';
+import { heartbeatTransition, type MemberAction, NO_ACTIONS } from '../charts/member-machine.ts';
 import type { Holders } from '../model/group.ts';
 import type { CurrentAssignment, Member } from '../model/member.ts';
 import {
@@ -15,10 +15,10 @@ import {
 } from '../model/task-list.ts';
 import {
   type HeldTasks,
-  type TaskList,
-  type TasksByRole,
   NO_HELD_TASKS,
   NO_TASKS_BY_ROLE,
+  type TaskList,
+  type TasksByRole,
 } from '../model/tasks.ts';
 import { isBlocked } from './blocked.ts';
 
@@ -35,9 +35,23 @@ export type ReconcileInput = {
 };
 
 export type ReconcileResult = {
+  /** The same object as the input if nothing changed. */
   readonly member: Member;
   /** Target tasks that have not been released yet. */
   readonly waitingFor: TasksByRole;
+  /** The actions of the transition. The caller must execute the timer actions among them. */
+  readonly actions: readonly MemberAction[];
+};
+
+type TaskDiff = {
+  /** Assigned tasks that are not in the target. */
+  readonly revoke: HeldTasks;
+  /** Target tasks that have not been released yet. */
+  readonly blocked: TasksByRole;
+  /** What the member may run until it has revoked `revoke`: retained tasks and role changes. */
+  readonly duringRevocation: HeldTasks;
+  /** What the member may run afterwards, which includes all free target tasks. */
+  readonly afterRevocation: HeldTasks;
 };
 
 /** Whether the member has finished reconciling the target of the given epoch. */
@@ -52,21 +66,52 @@ export function isReconciledTo(member: Member, assignmentEpoch: number): boolean
 export function reconcile(input: ReconcileInput): ReconcileResult {
   const { member, assignmentEpoch, owned } = input;
   if (isReconciledTo(member, assignmentEpoch)) return unchanged(member);
-  switch (member.state) {
-    case 'stable':
-    case 'unreleasedTasks':
-      return stepFrom(input, member.memberEpoch);
-    case 'unrevokedTasks':
-      if (!isReleased(member.pendingRevocation, owned)) return unchanged(member);
-      // Never above the target: after a load the target's slice may be another one than what is owed follows from (WU-4).
-      return stepFrom(input, Math.min(member.memberEpoch + 1, assignmentEpoch));
-    case 'unknown':
-      return stepFrom(input, assignmentEpoch);
+  const diff = diffTasks(input);
+  const { to: state, actions } = heartbeatTransition(member.state, {
+    type: 'HEARTBEAT',
+    revocationConfirmed: isReleased(member.pendingRevocation, owned),
+    mustRevoke: !isEmpty(diff.revoke) && !isReleased(diff.revoke, owned),
+    mustWait: !isEmpty(diff.blocked),
+  });
+  if (state === member.state && actions.length === 0) return unchanged(member);
+
+  let { memberEpoch, assigned, pendingRevocation } = member;
+  for (const action of actions) {
+    switch (action) {
+      case 'revokeTasks':
+        assigned = diff.duringRevocation;
+        pendingRevocation = diff.revoke;
+        break;
+      case 'assignTasks':
+        assigned = diff.afterRevocation;
+        pendingRevocation = NO_HELD_TASKS;
+        break;
+      case 'advanceEpoch':
+        memberEpoch = assignmentEpoch;
+        break;
+      case 'incrementEpoch':
+        // The member may already be at the assignment epoch: a load recomputes the intermediate
+        // assignment, which can revoke more tasks without a new epoch.
+        memberEpoch = Math.min(memberEpoch + 1, assignmentEpoch);
+        break;
+    }
   }
+  const next: CurrentAssignment = {
+    memberEpoch,
+    previousMemberEpoch: member.memberEpoch,
+    state,
+    assigned: sameHeld(assigned, member.assigned) ? member.assigned : assigned,
+    pendingRevocation,
+  };
+  return {
+    member: sameAssignment(next, member) ? member : { ...member, ...next },
+    waitingFor: diff.blocked,
+    actions,
+  };
 }
 
 function unchanged(member: Member): ReconcileResult {
-  return { member, waitingFor: NO_TASKS_BY_ROLE };
+  return { member, waitingFor: NO_TASKS_BY_ROLE, actions: NO_ACTIONS };
 }
 
 /** Whether the member has reported its tasks and owns none of `tasks` in the same role. */
@@ -79,42 +124,11 @@ function isReleased(tasks: HeldTasks, owned: TasksByRole | undefined): boolean {
   );
 }
 
-/** STEP(epoch): REC-4 to REC-9, ROL-1 to ROL-3, OUT-1 to OUT-4. */
-function stepFrom(input: ReconcileInput, epoch: number): ReconcileResult {
-  const { member, assignmentEpoch, owned } = input;
-  const wanted = diffTasks(input);
-  const mustRevoke = !isEmpty(wanted.revoke) && !isReleased(wanted.revoke, owned);
-  const mustWait = !isEmpty(wanted.blocked);
-  const state = nextMemberState(member.state, {
-    type: 'HEARTBEAT',
-    letGo: true,
-    mustRevoke,
-    mustWait,
-  });
-  const assigned = mustRevoke ? wanted.duringRevocation : wanted.afterRevocation;
-  const next: CurrentAssignment = {
-    memberEpoch: mustRevoke ? epoch : assignmentEpoch,
-    previousMemberEpoch: member.memberEpoch,
-    state,
-    assigned: sameHeld(assigned, member.assigned) ? member.assigned : assigned,
-    pendingRevocation: mustRevoke ? wanted.revoke : NO_HELD_TASKS,
-  };
-  return {
-    member: sameAssignment(next, member) ? member : { ...member, ...next },
-    waitingFor: wanted.blocked,
-  };
-}
-
 /**
  * Compares the member's assigned tasks with its target. A standby or warm-up task that is to become
  * active is not revoked: it keeps running until it can be promoted.
  */
-function diffTasks({ member, target, holders, assignmentEpoch }: ReconcileInput): {
-  readonly revoke: HeldTasks;
-  readonly blocked: TasksByRole;
-  readonly duringRevocation: HeldTasks;
-  readonly afterRevocation: HeldTasks;
-} {
+function diffTasks({ member, target, holders, assignmentEpoch }: ReconcileInput): TaskDiff {
   const { active, standby, warmup } = member.assigned;
   // In a large group, a rebalance leaves most members unchanged.
   if (sameTasksByRole(target, member.assigned)) return emptyDiff(member.assigned);
@@ -172,7 +186,7 @@ function diffTasks({ member, target, holders, assignmentEpoch }: ReconcileInput)
   };
 }
 
-function emptyDiff(assigned: HeldTasks): ReturnType<typeof diffTasks> {
+function emptyDiff(assigned: HeldTasks): TaskDiff {
   return {
     revoke: NO_HELD_TASKS,
     blocked: NO_TASKS_BY_ROLE,

@@ -1,11 +1,4 @@
 import { setup } from 'xstate';
-import { step } from './step.ts';
-
-/**
- * What is known of the topology description that a plugin keeps for a group (SC-3): nothing is there; an
- * operation was begun and its end is not recorded; it is there; the plugin refused it for good.
- */
-export type DescriptionState = 'none' | 'uncertain' | 'stored' | 'refused';
 
 export type DescriptionEvent =
   | { readonly type: 'OPERATION_BEGUN' }
@@ -13,7 +6,11 @@ export type DescriptionEvent =
   | { readonly type: 'REFUSED' }
   | { readonly type: 'ERASED' };
 
-/** Every operation passes through `uncertain`, so that a crash in the middle is never taken for its end. */
+/**
+ * Planned for KIP-1331 and not yet used by the coordinator: tracks whether a plugin has stored a
+ * group's topology description or has permanently rejected it (`refused`). Every operation passes
+ * through `uncertain`, so that one interrupted by a crash is not mistaken for a completed one.
+ */
 export const descriptionMachine = setup({
   types: { events: {} as DescriptionEvent },
 }).createMachine({
@@ -26,11 +23,3 @@ export const descriptionMachine = setup({
     refused: { on: { OPERATION_BEGUN: 'uncertain' } },
   },
 });
-
-/** The state of a description after an event (topology-and-admin 16.4). */
-export function nextDescriptionState(
-  current: DescriptionState,
-  event: DescriptionEvent,
-): DescriptionState {
-  return step(descriptionMachine, current, event);
-}

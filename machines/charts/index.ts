@@ -4,17 +4,24 @@ import { groupMachine } from './group-machine.ts';
 import { memberMachine } from './member-machine.ts';
 import { shardMachine } from './shard-machine.ts';
 
-/** A state chart that runs, with the words to show it under. */
+/** A state machine with its public name and display title. */
 export type Chart = {
   readonly name: 'group' | 'member' | 'shard' | 'description';
   readonly title: string;
   readonly machine: AnyStateMachine;
+  /** Set if the coordinator does not run this machine yet. */
+  readonly planned?: boolean;
 };
 
-/** Every chart that runs, for `visualize` and the console. */
+/** The machines that `headgate visualize` and the admin API can draw. */
 export const charts: readonly Chart[] = [
   { name: 'group', title: 'Streams group', machine: groupMachine },
   { name: 'member', title: 'Member of a streams group', machine: memberMachine },
   { name: 'shard', title: 'Shard of groups', machine: shardMachine },
-  { name: 'description', title: 'Topology description', machine: descriptionMachine },
+  {
+    name: 'description',
+    title: 'Topology description',
+    machine: descriptionMachine,
+    planned: true,
+  },
 ];

@@ -1,64 +1,190 @@
-import { setup } from 'xstate';
+import { createMachine } from 'xstate';
+import { invariant } from '../model/errors.ts';
 import type { MemberState } from '../model/member.ts';
-import { step } from './step.ts';
+import { stepWithActions, type Transition } from './step.ts';
 
-/** What the next state of a member follows from, once its tasks were compared with its target. */
-export type MemberEvent =
+/** A heartbeat of a member that is not yet reconciled to the current target. */
+export type HeartbeatEvent = {
+  readonly type: 'HEARTBEAT';
+  /** The member reported its tasks, and none of them is pending revocation. */
+  readonly revocationConfirmed: boolean;
+  /** The member may still own assigned tasks that are not in its target. */
+  readonly mustRevoke: boolean;
+  /** Some tasks in the member's target have not been released yet. */
+  readonly mustWait: boolean;
+};
+
+export type RemovalEvent =
+  | { readonly type: 'LEAVE' }
+  | { readonly type: 'FENCED' }
+  | { readonly type: 'SESSION_EXPIRED' }
   | {
-      readonly type: 'HEARTBEAT';
-      /** Nothing it was told to give up is among what it says it owns; true when it owes nothing (REC-2). */
-      readonly letGo: boolean;
-      /** The target takes tasks away that it has not let go of (OUT-1). */
-      readonly mustRevoke: boolean;
-      /** Tasks of its target are still held elsewhere (OUT-2, OUT-3). */
-      readonly mustWait: boolean;
-    }
-  | { readonly type: 'REMOVED' };
+      readonly type: 'REBALANCE_TIMEOUT';
+      readonly timerEpoch: number;
+      readonly memberEpoch: number;
+    };
 
-const machine = setup({
-  types: { events: {} as MemberEvent },
-  guards: {
-    hasNotLetGo: ({ event }) => event.type === 'HEARTBEAT' && !event.letGo,
-    mustRevoke: ({ event }) => event.type === 'HEARTBEAT' && event.mustRevoke,
-    mustWait: ({ event }) => event.type === 'HEARTBEAT' && event.mustWait,
-  },
-});
+/** LOADED is sent when the member has been read from the log, with no timers running. */
+export type MemberEvent = HeartbeatEvent | RemovalEvent | { readonly type: 'LOADED' };
 
-/** First match wins: the outcomes of a step (coordination, section 7). */
-const stepped = [
-  { guard: 'mustRevoke', target: 'unrevokedTasks' },
-  { guard: 'mustWait', target: 'unreleasedTasks' },
-  { target: 'stable' },
-] as const;
+/** Executed by `reconcile` (tasks and epochs), `rebalanceTimerEffect` and `handleRemovalEvent`. */
+export type MemberAction =
+  /** Marks the tasks that are not in the target as pending revocation. */
+  | 'revokeTasks'
+  /** Assigns the target tasks that are free, and releases all tasks that are not in the target. */
+  | 'assignTasks'
+  /** Sets the member epoch to the assignment epoch. */
+  | 'advanceEpoch'
+  /** Adds one to the member epoch, which distinguishes consecutive revocations. */
+  | 'incrementEpoch'
+  | 'startRebalanceTimer'
+  | 'cancelRebalanceTimer'
+  /** Deletes the member with its timers, and bumps the group epoch. */
+  | 'removeMember';
+
+const REVOKE = ['revokeTasks', 'startRebalanceTimer'] as const;
+const ASSIGN = ['advanceEpoch', 'assignTasks'] as const;
+const REMOVE = { target: 'removed', actions: 'removeMember' } as const;
+
+const REMOVALS = {
+  LEAVE: { ...REMOVE, description: 'left the group' },
+  FENCED: { ...REMOVE, description: 'was fenced' },
+  SESSION_EXPIRED: { ...REMOVE, description: 'session expired' },
+} as const;
 
 /**
- * The life of a member. It keeps its tasks while it owes some (`unrevokedTasks`), and works with what it has
- * while others hold the rest (`unreleasedTasks`). `unknown` is a state written by a newer version (REC-12).
+ * The lifecycle of a member (KIP-1071). A member first revokes the tasks that it loses, then
+ * advances to the assignment epoch and receives new tasks as their previous owners release them.
+ *
+ * A static member keeps its state during a temporary leave, and its replacement inherits it.
+ * Epochs and task sets are stored in the member's records, not in the machine.
  */
-export const memberMachine = machine.createMachine({
-  id: 'member',
-  initial: 'stable',
-  states: {
-    stable: { on: { HEARTBEAT: stepped, REMOVED: 'removed' } },
-    unrevokedTasks: {
-      on: {
-        HEARTBEAT: [{ guard: 'hasNotLetGo', target: 'unrevokedTasks' }, ...stepped],
-        REMOVED: 'removed',
+export const memberMachine = createMachine(
+  {
+    types: {} as { events: MemberEvent; actions: { type: MemberAction } },
+    id: 'member',
+    initial: 'stable',
+    states: {
+      stable: {
+        on: {
+          HEARTBEAT: [
+            {
+              guard: 'mustRevoke',
+              target: 'unrevokedTasks',
+              actions: REVOKE,
+              description: 'a new target takes tasks away',
+            },
+            {
+              guard: 'mustWait',
+              target: 'unreleasedTasks',
+              actions: ASSIGN,
+              description: 'its new tasks are held by others',
+            },
+            { target: 'stable', actions: ASSIGN },
+          ],
+          ...REMOVALS,
+        },
       },
+      // The member has been told to revoke tasks and must confirm within its rebalance timeout.
+      unrevokedTasks: {
+        on: {
+          HEARTBEAT: [
+            { guard: 'revocationIsPending', target: 'unrevokedTasks' },
+            {
+              guard: 'mustRevoke',
+              target: 'unrevokedTasks',
+              actions: ['incrementEpoch', ...REVOKE],
+            },
+            {
+              guard: 'mustWait',
+              target: 'unreleasedTasks',
+              actions: [...ASSIGN, 'cancelRebalanceTimer'],
+              description: 'revoked; new tasks are held by others',
+            },
+            {
+              target: 'stable',
+              actions: [...ASSIGN, 'cancelRebalanceTimer'],
+              description: 'revoked; nothing to wait for',
+            },
+          ],
+          ...REMOVALS,
+          REBALANCE_TIMEOUT: {
+            ...REMOVE,
+            guard: 'timerIsCurrent',
+            description: 'rebalance timeout expired',
+          },
+          LOADED: { actions: 'startRebalanceTimer' },
+        },
+      },
+      // The member runs part of its target and waits for other members to release the rest.
+      unreleasedTasks: {
+        on: {
+          HEARTBEAT: [
+            {
+              guard: 'mustRevoke',
+              target: 'unrevokedTasks',
+              actions: REVOKE,
+              description: 'a new target takes tasks away',
+            },
+            { guard: 'mustWait', target: 'unreleasedTasks', actions: ASSIGN },
+            { target: 'stable', actions: ASSIGN, description: 'its new tasks were released' },
+          ],
+          ...REMOVALS,
+        },
+      },
+      unknown: {
+        description: "read from a newer version's log",
+        on: {
+          HEARTBEAT: [
+            // A safeguard: `rejectUnknownState` admits only members that have nothing to revoke.
+            { guard: 'mustRevoke', target: 'unrevokedTasks', actions: ['advanceEpoch', ...REVOKE] },
+            {
+              guard: 'mustWait',
+              target: 'unreleasedTasks',
+              actions: ASSIGN,
+              description: 'owns no tasks; must wait for some',
+            },
+            {
+              target: 'stable',
+              actions: ASSIGN,
+              description: 'owns no tasks; nothing to wait for',
+            },
+          ],
+          ...REMOVALS,
+        },
+      },
+      removed: { type: 'final' },
     },
-    unreleasedTasks: { on: { HEARTBEAT: stepped, REMOVED: 'removed' } },
-    unknown: {
-      description: "read from a newer version's log",
-      on: { HEARTBEAT: stepped, REMOVED: 'removed' },
-    },
-    removed: { type: 'final' },
   },
-});
+  {
+    guards: {
+      revocationIsPending: ({ event }) => event.type === 'HEARTBEAT' && !event.revocationConfirmed,
+      mustRevoke: ({ event }) => event.type === 'HEARTBEAT' && event.mustRevoke,
+      mustWait: ({ event }) => event.type === 'HEARTBEAT' && event.mustWait,
+      timerIsCurrent: ({ event }) =>
+        event.type === 'REBALANCE_TIMEOUT' && event.timerEpoch === event.memberEpoch,
+    },
+  },
+);
 
-/** The state of a member after a heartbeat (coordination, section 7). */
-export function nextMemberState(
+export const NO_ACTIONS: readonly MemberAction[] = [];
+
+/** Returns the member's next state and the actions to execute for a heartbeat. */
+export function heartbeatTransition(
   current: MemberState,
-  event: MemberEvent & { readonly type: 'HEARTBEAT' },
-): MemberState {
-  return step(memberMachine, current, event);
+  event: HeartbeatEvent,
+): Transition<MemberState, MemberAction> {
+  const transition = stepWithActions<MemberState, MemberAction>(memberMachine, current, event);
+  invariant(transition !== undefined, 'every member state must handle a heartbeat');
+  return transition;
+}
+
+/** Returns the actions to execute for any other event, or none if the state does not handle it. */
+export function memberActions(
+  current: MemberState,
+  event: Exclude<MemberEvent, HeartbeatEvent>,
+): readonly MemberAction[] {
+  return (
+    stepWithActions<MemberState, MemberAction>(memberMachine, current, event)?.actions ?? NO_ACTIONS
+  );
 }

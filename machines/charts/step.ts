@@ -1,74 +1,126 @@
+/**
+ * Runs the XState machines in this folder.
+ *
+ * XState's `transition()` creates an actor on every call, which is about 100 times slower than a
+ * table lookup. Each machine is therefore compiled once into a transition table, and a test checks
+ * that the two agree. Machines must be flat, with named guards and named transition actions.
+ */
 import type { AnyStateMachine } from 'xstate';
 
-/**
- * Runs a chart for one event: the one place where that happens.
- *
- * XState builds a throw-away actor for every pure transition; a coordinator asks thousands of times a second.
- * So the chart is read once into a table of "in this state, on this event, these candidates", and a step is a
- * look-up and the guards. The charts here are flat, hold no context and run no actions, which is checked when
- * the table is made; a test holds the table against XState's own `transition()`.
- *
- * @param current the name of a state of the chart.
- * @returns the name of the next state; `current` when the chart has no answer to the event.
- */
-export function step<S extends string>(
-  machine: AnyStateMachine,
-  current: S,
-  event: { readonly type: string },
-): S {
-  const candidates = tableOf(machine).get(current)?.get(event.type);
-  if (candidates === undefined) return current;
-  for (const { holds, target } of candidates) {
-    if (holds === undefined || holds({ event })) return (target ?? current) as S;
-  }
-  return current;
-}
-
-type Guard = (args: { readonly event: { readonly type: string } }) => boolean;
-
-type Candidate = {
-  readonly holds: Guard | undefined;
-  /** Undefined: the event is taken and the state stays. */
-  readonly target: string | undefined;
+/** A transition of a machine. The same object is returned every time it is taken. */
+export type Transition<TState extends string = string, TAction extends string = string> = {
+  readonly from: TState;
+  readonly event: string;
+  readonly guard: string | null;
+  readonly to: TState;
+  /** The actions that the caller must execute, in order. */
+  readonly actions: readonly TAction[];
+  /** The transition's `description`, which labels its arrow in diagrams. */
+  readonly cause: string | null;
 };
 
-type Table = ReadonlyMap<string, ReadonlyMap<string, readonly Candidate[]>>;
+type MachineEvent = { readonly type: string };
+type Guard = (args: { readonly event: MachineEvent }) => boolean;
+type Candidate = { readonly guard: Guard | undefined; readonly transition: Transition };
+type TransitionObserver = (transition: Transition) => void;
 
-const tables = new WeakMap<AnyStateMachine, Table>();
+type CompiledMachine = {
+  /** Candidates by state and event type, in the order in which their guards are evaluated. */
+  readonly table: ReadonlyMap<string, ReadonlyMap<string, readonly Candidate[]>>;
+  readonly transitions: readonly Transition[];
+  /** The argument of every guard call, reused to avoid an allocation. */
+  readonly guardArgs: { event: MachineEvent };
+  observer: TransitionObserver | undefined;
+};
 
-function tableOf(machine: AnyStateMachine): Table {
-  const known = tables.get(machine);
-  if (known !== undefined) return known;
-  const made = readChart(machine);
-  tables.set(machine, made);
-  return made;
-}
+const compiledMachines = new WeakMap<AnyStateMachine, CompiledMachine>();
 
-function readChart(machine: AnyStateMachine): Table {
-  const table = new Map<string, Map<string, Candidate[]>>();
-  for (const [name, node] of Object.entries(machine.states)) {
-    const byEvent = new Map<string, Candidate[]>();
-    for (const [eventType, transitions] of node.transitions) {
-      byEvent.set(
-        eventType,
-        transitions.map((transition) => {
-          if (transition.actions.length > 0) throw new Error(`Chart ${machine.id}: has actions`);
-          return {
-            holds: guardOf(machine, transition.guard),
-            target: transition.target?.[0]?.key,
-          };
-        }),
-      );
-    }
-    if (Object.keys(node.states).length > 0) throw new Error(`Chart ${machine.id}: is not flat`);
-    table.set(name, byEvent);
+/**
+ * Sends one event to a machine, without allocating.
+ *
+ * @returns The first transition whose guard passes, or undefined if the event is unhandled.
+ */
+export function stepWithActions<TState extends string, TAction extends string>(
+  machine: AnyStateMachine,
+  current: TState,
+  event: MachineEvent,
+): Transition<TState, TAction> | undefined {
+  const { table, guardArgs, observer } = compiledMachines.get(machine) ?? compile(machine);
+  const candidates = table.get(current)?.get(event.type);
+  if (candidates === undefined) return undefined;
+  guardArgs.event = event;
+  for (const { guard, transition } of candidates) {
+    if (guard !== undefined && !guard(guardArgs)) continue;
+    observer?.(transition);
+    return transition as Transition<TState, TAction>;
   }
-  return table;
+  return undefined;
 }
 
-function guardOf(machine: AnyStateMachine, guard: unknown): Guard | undefined {
-  if (guard === undefined) return undefined;
-  const named = typeof guard === 'string' ? machine.implementations.guards[guard] : undefined;
-  if (typeof named !== 'function') throw new Error(`Chart ${machine.id}: guards go by name`);
-  return named as unknown as Guard;
+/** Returns the next state of a machine without actions. An unhandled event changes nothing. */
+export function step<TState extends string>(
+  machine: AnyStateMachine,
+  current: TState,
+  event: MachineEvent,
+): TState {
+  return stepWithActions(machine, current, event)?.to ?? current;
+}
+
+/** Lists a machine's transitions in definition order. */
+export function transitionsOf(machine: AnyStateMachine): readonly Transition[] {
+  return (compiledMachines.get(machine) ?? compile(machine)).transitions;
+}
+
+/** Sets or clears a callback for each transition taken. Tests use it to measure coverage. */
+export function observeTransitions(
+  machine: AnyStateMachine,
+  observer: TransitionObserver | undefined,
+): void {
+  (compiledMachines.get(machine) ?? compile(machine)).observer = observer;
+}
+
+function compile(machine: AnyStateMachine): CompiledMachine {
+  const table = new Map<string, Map<string, Candidate[]>>();
+  const transitions: Transition[] = [];
+  for (const [from, node] of Object.entries(machine.states)) {
+    if (Object.keys(node.states).length > 0) throw unsupported(machine, 'nested states');
+    if (node.entry.length + node.exit.length > 0)
+      throw unsupported(machine, 'entry and exit actions');
+    const byEvent = new Map<string, Candidate[]>();
+    for (const [event, definitions] of node.transitions) {
+      const candidates = definitions.map(({ guard, target, actions, description }) => ({
+        guard: resolveGuard(machine, guard),
+        transition: {
+          from,
+          event,
+          guard: guard === undefined ? null : String(guard),
+          to: target?.[0]?.key ?? from,
+          actions: actions.map((action) => actionName(machine, action)),
+          cause: description ?? null,
+        },
+      }));
+      byEvent.set(event, candidates);
+      transitions.push(...candidates.map(({ transition }) => transition));
+    }
+    table.set(from, byEvent);
+  }
+  const compiled = { table, transitions, guardArgs: { event: { type: '' } }, observer: undefined };
+  compiledMachines.set(machine, compiled);
+  return compiled;
+}
+
+function resolveGuard(machine: AnyStateMachine, name: unknown): Guard | undefined {
+  if (name === undefined) return undefined;
+  const guard = typeof name === 'string' ? machine.implementations.guards[name] : undefined;
+  if (typeof guard !== 'function') throw unsupported(machine, 'inline or undeclared guards');
+  return guard as unknown as Guard;
+}
+
+function actionName(machine: AnyStateMachine, action: unknown): string {
+  if (typeof action !== 'string') throw unsupported(machine, 'inline actions');
+  return action;
+}
+
+function unsupported(machine: AnyStateMachine, feature: string): Error {
+  return new Error(`Cannot compile state machine "${machine.id}": ${feature} are not supported`);
 }

@@ -2,6 +2,7 @@ import type { Delay } from '../assignment/assignment-run.ts';
 import { isReconciledTo, reconcile } from '../assignment/reconcile.ts';
 import { explainReconciliation } from '../explain/explain-reconciliation.ts';
 import { ownedTasks } from '../membership/owned.ts';
+import { rebalanceTimerEffect } from '../membership/rebalance-timer.ts';
 import { resumeStaticMember } from '../membership/static-member.ts';
 import type { Member } from '../model/member.ts';
 import { sameTasksByRole } from '../model/task-list.ts';
@@ -119,7 +120,11 @@ function reconcileMember(
   const { group } = builder;
   // Idle heartbeats return here.
   if (isReconciledTo(before, group.assignmentEpoch) && isIntermediateKnown(builder)) return before;
-  const { member: after, waitingFor } = reconcile({
+  const {
+    member: after,
+    waitingFor,
+    actions,
+  } = reconcile({
     member: before,
     assignmentEpoch: group.assignmentEpoch,
     target: intermediateTarget(builder, before.memberId),
@@ -137,12 +142,8 @@ function reconcileMember(
   });
   if (builder.group.state === 'Stable')
     builder.explain(`All members are reconciled at epoch ${memberEpoch}`);
-  if (after.state === 'unrevokedTasks') {
-    const delayMs = Math.max(0, after.rebalanceTimeoutMs);
-    builder.addEffect({ type: 'armRebalance', memberId, delayMs, memberEpoch });
-  } else if (before.state === 'unrevokedTasks') {
-    builder.addEffect({ type: 'cancelRebalance', memberId });
-  }
+  const timerEffect = rebalanceTimerEffect(after, actions);
+  if (timerEffect !== undefined) builder.addEffect(timerEffect);
   return after;
 }
 

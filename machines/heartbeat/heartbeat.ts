@@ -3,7 +3,7 @@ import { requireGroup, requireMember } from '../membership/find-member.ts';
 import { classifyJoin } from '../membership/join.ts';
 import { ownedTasks } from '../membership/owned.ts';
 import { dropDuplicateReplicas } from '../membership/process-change.ts';
-import { removeMember } from '../membership/remove-member.ts';
+import { handleRemovalEvent } from '../membership/remove-member.ts';
 import {
   hasTemporarilyLeft,
   replaceMember,
@@ -137,14 +137,16 @@ function fenceIfEpochInvalid(
     throw new ApiError('FENCED_MEMBER_EPOCH', text);
   }
   const reason = `${memberId} was fenced and removed (it sent epoch ${memberEpoch}, expected ${member.memberEpoch})`;
-  removeMember(builder, memberId, reason);
+  handleRemovalEvent(builder, memberId, { type: 'FENCED' }, reason);
   return builder.build({
     kind: 'answer',
     value: heartbeatErrorResponse('FENCED_MEMBER_EPOCH', text),
   });
 }
 
+/** How the sender of a heartbeat was admitted to the group. */
 type Admission = {
+  /** Whether this heartbeat adds the member. */
   readonly isNew: boolean;
   /** Whether this heartbeat creates the group. */
   readonly created: boolean;
@@ -169,32 +171,20 @@ function processHeartbeat(
   const reasons = registerMember(builder, stored, member, request, isNew);
   if (joined && !isNew && member.processId !== stored.processId)
     dropDuplicateReplicas(builder, memberId);
-  const adopted = adoptTopology(builder, request);
-  if (adopted !== undefined) reasons.push(adopted);
-  settlePatterns(builder, request);
-  const { metadataHash, reason } = refreshTopology(builder);
-  if (reason !== undefined) reasons.push(reason);
+  const metadataHash = updateTopology(builder, request, reasons);
   validateTaskOffsets(request);
   validateOwnedTasks(request, member, builder.transient.configured, context.behaviour);
   recordTaskOffsets(builder, request, client);
   // A heartbeat bumps the group epoch at most once.
   if (!bumpIfNeeded(builder, reasons, metadataHash)) maybeAdvanceWarmups(builder, memberId);
-  const { initialRebalanceDelayMs } = context.settings;
-  if (joined && wasEmpty && initialRebalanceDelayMs > 0 && !builder.transient.inInitialDelay) {
-    builder.updateTransient({ inInitialDelay: true });
-    builder.addEffect({ type: 'armInitialDelay', delayMs: initialRebalanceDelayMs });
-    builder.explain(
-      `The first assignment is delayed by ${initialRebalanceDelayMs} ms to let more members join`,
-    );
-  }
+  if (joined && wasEmpty) startInitialDelay(builder);
+
   // Update transient state now, even if the response is deferred, so that a failed write rolls it
   // back too.
   recordShutdownRequest(builder, request);
   const endpointEpochRaised = !sameEndpoint(stored.userEndpoint, member.userEndpoint);
-  const isCounted = !created || context.behaviour.countEndpointsOfCreatingJoin;
-  if (endpointEpochRaised && isCounted) {
-    builder.updateTransient({ endpointEpoch: builder.transient.endpointEpoch + 1 });
-  }
+  if (endpointEpochRaised) bumpEndpointEpoch(builder, created);
+
   const target = updateTarget(builder, memberId);
   if (target.kind === 'defer') {
     // Record the rejoin now, so that no other member takes the instance id during the deferral.
@@ -210,6 +200,40 @@ function processHeartbeat(
     kind: 'answer',
     value: concludeHeartbeat(builder, heartbeat, target.delay),
   });
+}
+
+/**
+ * Adopts the request's topology, if any, and resolves the group's topology against the current
+ * topics. Appends any reasons for a group epoch bump to `reasons`, and returns the metadata hash.
+ */
+function updateTopology(
+  builder: DecisionBuilder,
+  request: HeartbeatRequest,
+  reasons: string[],
+): bigint {
+  const adopted = adoptTopology(builder, request);
+  if (adopted !== undefined) reasons.push(adopted);
+  settlePatterns(builder, request);
+  const { metadataHash, reason } = refreshTopology(builder);
+  if (reason !== undefined) reasons.push(reason);
+  return metadataHash;
+}
+
+function startInitialDelay(builder: DecisionBuilder): void {
+  const { initialRebalanceDelayMs } = builder.context.settings;
+  if (initialRebalanceDelayMs > 0 && !builder.transient.inInitialDelay) {
+    builder.updateTransient({ inInitialDelay: true });
+    builder.addEffect({ type: 'armInitialDelay', delayMs: initialRebalanceDelayMs });
+    builder.explain(
+      `The first assignment is delayed by ${initialRebalanceDelayMs} ms to let more members join`,
+    );
+  }
+}
+
+/** Kafka discards the bump made by the join that creates the group, as does the kafka profile. */
+function bumpEndpointEpoch(builder: DecisionBuilder, createdGroup: boolean): void {
+  if (createdGroup && !builder.context.behaviour.countEndpointsOfCreatingJoin) return;
+  builder.updateTransient({ endpointEpoch: builder.transient.endpointEpoch + 1 });
 }
 
 function writeResumedMember(builder: DecisionBuilder, memberId: string): void {
@@ -261,13 +285,13 @@ function recordTaskOffsets(
   client: Client,
 ): void {
   const { memberId, taskOffsets, taskEndOffsets } = request;
-  const admission = builder.transientOf(memberId);
+  const previous = builder.transientOf(memberId);
   const hasNoOffsets = taskOffsets === null && taskEndOffsets === null;
-  if (hasNoOffsets && admission.heartbeatVersion === client.apiVersion) return;
+  if (hasNoOffsets && previous.heartbeatVersion === client.apiVersion) return;
   recordReport(builder, memberId, {
-    taskOffsets: taskOffsets ?? admission.taskOffsets,
-    taskEndOffsets: taskEndOffsets ?? admission.taskEndOffsets,
-    reportedAtMs: hasNoOffsets ? admission.reportedAtMs : builder.context.nowMs,
+    taskOffsets: taskOffsets ?? previous.taskOffsets,
+    taskEndOffsets: taskEndOffsets ?? previous.taskEndOffsets,
+    reportedAtMs: hasNoOffsets ? previous.reportedAtMs : builder.context.nowMs,
     heartbeatVersion: client.apiVersion,
   });
 }
@@ -275,10 +299,8 @@ function recordTaskOffsets(
 /** Tells the operator if newly configured tags are misspelled or not yet set on every member. */
 function explainMissingTags(builder: DecisionBuilder): void {
   const members = [...builder.group.members.values()];
-  for (const missing of findMissingTags(
-    members,
-    builder.context.settings.rackAwareAssignmentTags,
-  )) {
+  const { rackAwareAssignmentTags } = builder.context.settings;
+  for (const missing of findMissingTags(members, rackAwareAssignmentTags)) {
     builder.explain(missingTagText(missing, members));
   }
 }

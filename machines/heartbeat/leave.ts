@@ -1,6 +1,6 @@
 import { requireGroup, requireMember } from '../membership/find-member.ts';
 import { cancelDeferral } from '../membership/forget-member.ts';
-import { removeMember } from '../membership/remove-member.ts';
+import { handleRemovalEvent } from '../membership/remove-member.ts';
 import { leaveTemporarily } from '../membership/static-member.ts';
 import { ApiError } from '../model/errors.ts';
 import type { GroupEntry } from '../model/group.ts';
@@ -42,7 +42,7 @@ export function decideLeave(
     leaveTemporarily(builder, member);
     cancelDeferral(builder, member.memberId);
   } else {
-    removeMember(builder, member.memberId, `${member.memberId} left`);
+    handleRemovalEvent(builder, member.memberId, { type: 'LEAVE' }, `${member.memberId} left`);
   }
   return builder.build({ kind: 'answer', value: leaveResponse(request) });
 }

@@ -1,3 +1,5 @@
+import { memberActions } from '../charts/member-machine.ts';
+import { rebalanceTimerEffect } from '../membership/rebalance-timer.ts';
 import type { GroupEntry } from '../model/group.ts';
 import type { DecisionContext, Effect } from '../state/decision.ts';
 
@@ -9,16 +11,12 @@ export function decideLoaded(entry: GroupEntry, context: DecisionContext): reado
   const effects: Effect[] = [];
   const delayMs = context.settings.sessionTimeoutMs;
   for (const member of entry.group?.members.values() ?? []) {
-    const { memberId, memberEpoch, rebalanceTimeoutMs } = member;
-    effects.push({ type: 'armSession', memberId, delayMs });
-    if (member.state === 'unrevokedTasks') {
-      effects.push({
-        type: 'armRebalance',
-        memberId,
-        delayMs: Math.max(0, rebalanceTimeoutMs),
-        memberEpoch,
-      });
-    }
+    effects.push({ type: 'armSession', memberId: member.memberId, delayMs });
+    const timerEffect = rebalanceTimerEffect(
+      member,
+      memberActions(member.state, { type: 'LOADED' }),
+    );
+    if (timerEffect !== undefined) effects.push(timerEffect);
   }
   return effects;
 }

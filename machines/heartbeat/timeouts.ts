@@ -2,7 +2,7 @@
 
 import { startRun } from '../assignment/assignment-run.ts';
 import { installEmptyTarget } from '../assignment/install.ts';
-import { removeMember } from '../membership/remove-member.ts';
+import { handleRemovalEvent } from '../membership/remove-member.ts';
 import type { GroupEntry } from '../model/group.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
@@ -19,9 +19,10 @@ export function decideSessionExpired(
   if (entry?.group?.members.has(memberId) !== true) return undefined;
   const builder = new DecisionBuilder(entry, context);
   const { sessionTimeoutMs } = context.settings;
-  removeMember(
+  handleRemovalEvent(
     builder,
     memberId,
+    { type: 'SESSION_EXPIRED' },
     `${memberId} was removed because it missed its session timeout (${sessionTimeoutMs} ms)`,
   );
   return builder.build(NO_RESPONSE);
@@ -39,12 +40,11 @@ export function decideRebalanceExpired(
   context: DecisionContext,
 ): GroupDecision<undefined> | undefined {
   const member = entry?.group?.members.get(memberId);
-  if (entry === undefined || member === undefined || member.memberEpoch !== timerEpoch) {
-    return undefined;
-  }
+  if (entry === undefined || member === undefined) return undefined;
   const builder = new DecisionBuilder(entry, context);
   const reason = `${memberId} was removed because it did not revoke its tasks within ${member.rebalanceTimeoutMs} ms`;
-  removeMember(builder, memberId, reason);
+  const event = { type: 'REBALANCE_TIMEOUT', timerEpoch, memberEpoch: member.memberEpoch } as const;
+  if (!handleRemovalEvent(builder, memberId, event, reason)) return undefined;
   return builder.build(NO_RESPONSE);
 }
 

@@ -1,13 +1,32 @@
+import { memberActions, type RemovalEvent } from '../charts/member-machine.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
 import { memberTombstones } from '../state/tombstones.ts';
 import { forgetMember } from './forget-member.ts';
 
 /**
+ * Sends an event to the member machine and executes its `removeMember` action.
+ *
+ * @param reason The journal text for the removal.
+ * @returns Whether the member was removed.
+ */
+export function handleRemovalEvent(
+  builder: DecisionBuilder,
+  memberId: string,
+  event: RemovalEvent,
+  reason: string,
+): boolean {
+  const actions = memberActions(builder.member(memberId).state, event);
+  if (!actions.includes('removeMember')) return false;
+  removeMember(builder, memberId, reason);
+  return true;
+}
+
+/**
  * Deletes the member and bumps the group epoch. The assignor runs on a later heartbeat. An empty
  * group has nothing to assign, so its assignment epoch advances immediately.
  */
-export function removeMember(builder: DecisionBuilder, memberId: string, reason: string): void {
+function removeMember(builder: DecisionBuilder, memberId: string, reason: string): void {
   const { behaviour } = builder.context;
   const member = builder.member(memberId);
   const { groupId } = builder.group;

@@ -1,19 +1,18 @@
 import { endGroup } from '../admin/end-group.ts';
+import { canDeleteGroup } from '../charts/group-machine.ts';
 import { ApiError } from '../model/errors.ts';
 import type { GroupEntry } from '../model/group.ts';
 import type { GroupDecision } from '../state/decision.ts';
 
 /**
- * An empty streams group gives way to a classic one that takes its id: the group goes, its offsets stay for the other
- * (EX-10). Refuses a group with members (INCONSISTENT_GROUP_PROTOCOL) and an id without a streams group
- * (GROUP_ID_NOT_FOUND): there the way is free.
+ * Deletes an empty streams group so that a classic group can take over its id and offsets.
  *
- * Source: topology-and-admin O-3, O-6; coordination MEM-2.
+ * @throws ApiError INCONSISTENT_GROUP_PROTOCOL if the group has members, or GROUP_ID_NOT_FOUND if
+ * there is no streams group, in which case the id is already free.
  */
 export function decideConvertToClassic(entry: GroupEntry | undefined): GroupDecision<undefined> {
   if (entry?.group === undefined) throw new ApiError('GROUP_ID_NOT_FOUND', null);
-  const { state } = entry.group;
-  if (state !== 'Empty' && state !== 'Dead') {
+  if (!canDeleteGroup(entry.group.state)) {
     throw new ApiError('INCONSISTENT_GROUP_PROTOCOL', null);
   }
   const { records, transient, effects } = endGroup(entry);
@@ -22,6 +21,6 @@ export function decideConvertToClassic(entry: GroupEntry | undefined): GroupDeci
     transient,
     reply: { kind: 'answer', value: undefined },
     effects,
-    because: ['The group gave way to a classic one: its topology is forgotten, its offsets stay'],
+    because: ['Converted to a classic group: the topology was deleted and the offsets were kept'],
   };
 }

@@ -211,12 +211,12 @@ function deriveState(group: Group): Group {
   const { topology, members, stableMembersByEpoch, assignmentEpoch } = group;
   const reconciledMembers = stableMembersByEpoch.get(String(assignmentEpoch)) ?? 0;
   const state = nextGroupState(group.state, {
-    type: 'SETTLED',
+    type: 'RECORD_APPLIED',
     memberCount: members.size,
     topologyReady: topology !== undefined && topology.epoch === group.validatedTopologyEpoch,
     groupEpoch: group.groupEpoch,
     assignmentEpoch,
-    unsettledMembers: members.size - reconciledMembers,
+    unreconciledMembers: members.size - reconciledMembers,
   });
   return state === group.state ? group : { ...group, state };
 }

@@ -1,30 +1,41 @@
-import { type ChartDrawing, choiceLabel } from './chart-drawing.ts';
+import type { ChartDrawing, Frame } from './chart-drawing.ts';
 
-/** A chart in Mermaid's language, as Markdown renderers draw it. A framed state leads to the choice by itself here. */
-export function chartMermaid({ model, framed, choices, exits, edges }: ChartDrawing): string {
-  const inMermaid = (text: string) => text.replaceAll(':', ' -').replaceAll('\n', ' ');
+/** Renders a diagram as a Mermaid state diagram, in which frames are composite states. */
+export function chartMermaid({ model, title, arrows, frames }: ChartDrawing): string {
+  const marked = Object.keys(model.marks);
   const lines = [
+    ...compositeLines(frames, 0),
     `[*] --> ${model.initial}`,
-    ...choices.flatMap(({ event, ways }) => [
-      `state on_${event} <<choice>>`,
-      ...framed.map((state) => `${state} --> on_${event} : ${event}`),
-      ...ways.map((way, at) => `on_${event} --> ${way.target} : ${choiceLabel(way, at)}`),
-    ]),
-    ...edges.map(({ from, to, labels }) => `${from} --> ${to} : ${inMermaid(labels.join(', '))}`),
-    ...exits.flatMap(({ to, labels }) =>
-      framed.map((state) => `${state} --> ${to} : ${inMermaid(labels.join(', '))}`),
-    ),
+    ...arrows.map(({ from, to, label }) => `${from} --> ${to} : ${sanitize(label)}`),
+    ...frames.map(({ to, label }, depth) => `frame${depth} --> ${to} : ${sanitize(label)}`),
     ...model.states.filter(({ final }) => final).map(({ name }) => `${name} --> [*]`),
     ...model.states.flatMap(({ name, note }) => {
-      const said = [note, model.marks[name]].filter((text) => typeof text === 'string');
-      return said.length === 0 ? [] : [`note right of ${name} : ${inMermaid(said.join(', '))}`];
+      const notes = [note, model.marks[name]].filter((text) => typeof text === 'string');
+      return notes.length === 0 ? [] : [`note right of ${name} : ${sanitize(notes.join(', '))}`];
     }),
-    ...(Object.keys(model.marks).length === 0
+    ...(marked.length === 0
       ? []
       : [
           'classDef now fill:#ffd479,stroke:#b7791f,stroke-width:2px',
-          `class ${Object.keys(model.marks).join(',')} now`,
+          `class ${marked.join(',')} now`,
         ]),
   ];
-  return `---\ntitle: ${inMermaid(model.title)}\n---\nstateDiagram-v2\n${lines.map((line) => `  ${line}\n`).join('')}`;
+  return `---\ntitle: ${sanitize(title)}\n---\nstateDiagram-v2\n${lines.map((line) => `  ${line}\n`).join('')}`;
+}
+
+function compositeLines(frames: readonly Frame[], depth: number): readonly string[] {
+  const frame = frames[depth];
+  if (frame === undefined) return [];
+  const ownStates = frame.states.filter((state) => !frames[depth + 1]?.states.includes(state));
+  const body = [...compositeLines(frames, depth + 1), ...ownStates];
+  return [
+    `state "any of these states" as frame${depth} {`,
+    ...body.map((line) => `  ${line}`),
+    '}',
+  ];
+}
+
+/** Replaces the characters that end a label in Mermaid. */
+function sanitize(text: string): string {
+  return text.replaceAll(':', ' -').replaceAll(';', ',').replaceAll('\n', ' ');
 }

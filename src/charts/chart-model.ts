@@ -1,58 +1,91 @@
 import type { Chart } from '../../machines/charts/index.ts';
+import { transitionsOf } from '../../machines/charts/step.ts';
 
-/** A state chart as plain data: what the charts that run say of themselves. */
+/** A state machine as plain data. This is the public JSON format of `visualize` and `/charts`. */
 export type ChartModel = {
   readonly name: string;
   readonly title: string;
+  /** Whether the machine belongs to a feature that is not implemented yet. */
+  readonly planned: boolean;
   readonly initial: string;
-  readonly states: readonly ChartState[];
-  /** State to a note about who is in it now; empty when nobody is looked at. */
+  /** The states to highlight, each with a caption: `{ Stable: 'group orders' }`. */
   readonly marks: Readonly<Record<string, string>>;
+  readonly states: readonly ChartState[];
+  /** For each state and event, the first transition whose guard passes is taken. */
+  readonly transitions: readonly ChartTransition[];
 };
 
 export type ChartState = {
   readonly name: string;
-  /** Nothing leads out of it. */
   readonly final: boolean;
-  /** What the chart says of it, mostly how it comes about; null: its name says enough. */
   readonly note: string | null;
-  readonly on: readonly ChartReaction[];
+  /** The state's transitions under their legacy names. Prefer {@link ChartModel.transitions}. */
+  readonly on: readonly LegacyHandler[];
 };
 
-/** What a state makes of an event: the first way whose guard holds is taken. */
-export type ChartReaction = { readonly event: string; readonly ways: readonly ChartWay[] };
+export type ChartTransition = {
+  readonly from: string;
+  readonly event: string;
+  readonly guard: string | null;
+  readonly to: string;
+  readonly actions: readonly string[];
+  /** The label of the transition's arrow, or null if it is not drawn. */
+  readonly cause: string | null;
+};
 
-/** `guard` null: always. */
-export type ChartWay = { readonly guard: string | null; readonly target: string };
+type LegacyHandler = {
+  readonly event: string;
+  /** The event's transitions, in guard order. */
+  readonly ways: readonly { readonly guard: string | null; readonly target: string }[];
+};
 
-/**
- * Reads a chart's states, events and guards out of the machine itself.
- *
- * @param marks notes for the states that something is in now, as `{ Stable: 'group orders' }`.
- */
+/** The released names of events and guards, which {@link ChartState.on} must keep. */
+const LEGACY_NAMES: Readonly<Record<string, string>> = {
+  RECORD_APPLIED: 'SETTLED',
+  LEAVE: 'REMOVED',
+  FENCED: 'REMOVED',
+  SESSION_EXPIRED: 'REMOVED',
+  REBALANCE_TIMEOUT: 'REMOVED',
+  membersAreReconciling: 'membersAreMoving',
+  revocationIsPending: 'hasNotLetGo',
+};
+
+/** Builds the model from the transition table that the coordinator runs. */
 export function readChartModel(
-  { name, title, machine }: Chart,
-  marks: Readonly<Record<string, string>> = {},
+  { name, title, machine, planned = false }: Chart,
+  marks: ChartModel['marks'] = {},
 ): ChartModel {
-  const nodes = Object.entries(machine.states);
   const initial = machine.root.initial.target?.[0]?.key;
-  if (initial === undefined) throw new Error(`Chart ${name}: has no initial state`);
-  return {
-    name,
-    title,
-    initial,
-    marks,
-    states: nodes.map(([state, node]) => ({
-      name: state,
-      final: node.type === 'final',
-      note: node.description ?? null,
-      on: [...node.transitions].map(([event, transitions]) => ({
-        event,
-        ways: transitions.map(({ guard, target }) => ({
-          guard: guard === undefined ? null : String(guard),
-          target: target?.[0]?.key ?? state,
-        })),
-      })),
-    })),
-  };
+  if (initial === undefined) throw new Error(`State machine "${name}" has no initial state`);
+  // A machine that describes none of its transitions is labelled with its event names.
+  const hasCauses = transitionsOf(machine).some(({ cause }) => cause !== null);
+  const transitions = transitionsOf(machine).map(({ from, event, guard, to, actions, cause }) => ({
+    from,
+    event,
+    guard,
+    to,
+    actions,
+    cause: hasCauses ? cause : event,
+  }));
+  const states = Object.entries(machine.states).map(([state, node]) => ({
+    name: state,
+    final: node.type === 'final',
+    note: node.description ?? null,
+    on: legacyHandlers(transitions.filter(({ from }) => from === state)),
+  }));
+  return { name, title, planned, initial, marks, states, transitions };
+}
+
+/** If several events share a legacy name, the first one represents them all. */
+function legacyHandlers(transitions: readonly ChartTransition[]): readonly LegacyHandler[] {
+  const legacyName = (name: string) => LEGACY_NAMES[name] ?? name;
+  const handlers: LegacyHandler[] = [];
+  for (const { event } of transitions) {
+    if (handlers.some((handler) => handler.event === legacyName(event))) continue;
+    const ways = transitions
+      .filter((transition) => transition.event === event)
+      .map(({ guard, to }) => ({ guard: guard === null ? null : legacyName(guard), target: to }));
+    handlers.push({ event: legacyName(event), ways });
+  }
+  return handlers;
 }

@@ -1,13 +1,9 @@
 import { instance } from '@viz-js/viz';
 
-/** Graphviz is WebAssembly and takes a moment to start: once, when first asked. */
+/** The Graphviz WebAssembly module is slow to start, so it is loaded once, on first use. */
 let graphviz: ReturnType<typeof instance> | undefined;
 
-/**
- * Draws Graphviz's language as an SVG of its own size.
- *
- * @throws {Error} when the text is not in that language.
- */
+/** Renders Graphviz DOT as SVG. Throws if the input is invalid. */
 export async function dotSvg(dot: string): Promise<string> {
   graphviz ??= instance();
   const viz = await graphviz;

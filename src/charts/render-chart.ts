@@ -4,11 +4,10 @@ import { chartMermaid } from './chart-mermaid.ts';
 import type { ChartModel } from './chart-model.ts';
 import { dotSvg } from './chart-svg.ts';
 
-/** What a chart can be written as. */
 export const CHART_FORMATS = ['svg', 'dot', 'mermaid', 'json'] as const;
 export type ChartFormat = (typeof CHART_FORMATS)[number];
 
-/** A chart's text in one of the formats; ends with a line feed. */
+/** Renders a chart in the given format, with a trailing newline. */
 export async function renderChart(model: ChartModel, format: ChartFormat): Promise<string> {
   switch (format) {
     case 'json':

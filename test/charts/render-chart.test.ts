@@ -1,30 +1,48 @@
 import { readFileSync } from 'node:fs';
 import { expect } from 'chai';
 import { type Chart, charts } from '../../machines/charts/index.ts';
-import { arrangeChart, FRAME } from '../../src/charts/chart-drawing.ts';
-import { type ChartModel, readChartModel } from '../../src/charts/chart-model.ts';
+import { arrangeChart } from '../../src/charts/chart-drawing.ts';
+import { readChartModel } from '../../src/charts/chart-model.ts';
 import { dotSvg } from '../../src/charts/chart-svg.ts';
 import { CHART_FORMATS, renderChart } from '../../src/charts/render-chart.ts';
 
 function chart(name: Chart['name']): Chart {
-  const found = charts.find((candidate) => candidate.name === name);
-  if (found === undefined) throw new Error(`No chart ${name}`);
-  return found;
+  const match = charts.find((candidate) => candidate.name === name);
+  if (match === undefined) throw new Error(`No chart ${name}`);
+  return match;
 }
 
 const statesOf = ({ machine }: Chart) => Object.keys(machine.states);
 
-/** Every way of every state: from, event, guard, to. */
-function allWays({ states }: ChartModel): readonly string[] {
-  return states
-    .flatMap(({ name, on }) =>
-      on.flatMap(({ event, ways }) => ways.map(({ target }) => `${name} ${event} ${target}`)),
-    )
-    .sort();
-}
-
 describe('readChartModel()', () => {
-  it('tells states, events and guards of the group chart as it runs', () => {
+  it('keeps the released member event and guard names in `on`', () => {
+    expect(readChartModel(chart('member')).states[1]?.on).to.deep.equal([
+      {
+        event: 'HEARTBEAT',
+        ways: [
+          { guard: 'hasNotLetGo', target: 'unrevokedTasks' },
+          { guard: 'mustRevoke', target: 'unrevokedTasks' },
+          { guard: 'mustWait', target: 'unreleasedTasks' },
+          { guard: null, target: 'stable' },
+        ],
+      },
+      { event: 'REMOVED', ways: [{ guard: null, target: 'removed' }] },
+      { event: 'LOADED', ways: [{ guard: null, target: 'unrevokedTasks' }] },
+    ]);
+  });
+
+  it('lists current names, actions and causes in `transitions`', () => {
+    expect(readChartModel(chart('member')).transitions).to.deep.include({
+      from: 'unrevokedTasks',
+      event: 'REBALANCE_TIMEOUT',
+      guard: 'timerIsCurrent',
+      to: 'removed',
+      actions: ['removeMember'],
+      cause: 'rebalance timeout expired',
+    });
+  });
+
+  it('keeps the released group state, event and guard names', () => {
     const model = readChartModel(chart('group'));
     expect(model.initial).to.equal('Empty');
     expect(model.states.map(({ name }) => name)).to.deep.equal(statesOf(chart('group')));
@@ -45,10 +63,10 @@ describe('readChartModel()', () => {
 });
 
 describe('renderChart() with notes', () => {
-  it('says of a state what the chart says of it, and who is in it', async () => {
+  it('shows both the description and the mark of a state', async () => {
     const model = readChartModel(chart('member'), { unknown: 'A' });
-    const said = model.states.flatMap(({ name, note }) => (note === null ? [] : [[name, note]]));
-    expect(said).to.deep.equal([['unknown', "read from a newer version's log"]]);
+    const notes = model.states.flatMap(({ name, note }) => (note === null ? [] : [[name, note]]));
+    expect(notes).to.deep.equal([['unknown', "read from a newer version's log"]]);
     expect(await renderChart(model, 'mermaid')).to.contain(
       "note right of unknown : read from a newer version's log, A\n",
     );
@@ -58,68 +76,79 @@ describe('renderChart() with notes', () => {
     expect(line).to.contain("  unknown  \\n  (read from a newer  \\n  version's log)  \\n  A  ");
   });
 
-  it('says at a frame without a choice what leads out of it', async () => {
-    const dot = await renderChart(readChartModel(chart('shard')), 'dot');
-    expect(dot).to.contain('From each of these states: CLOSE"');
+  it('labels only the description chart as planned', async () => {
+    for (const subject of charts) {
+      for (const format of ['dot', 'mermaid'] as const) {
+        const text = await renderChart(readChartModel(subject), format);
+        expect(text.includes('(planned)'), subject.name).to.equal(subject.name === 'description');
+      }
+    }
   });
 });
 
 describe('arrangeChart()', () => {
-  for (const one of charts) {
-    it(`draws every way of the ${one.name} chart, and no other`, () => {
-      const model = readChartModel(one);
-      const { framed, choices, exits, edges } = arrangeChart(model);
-      const eventOf = (label: string) => label.split(/[:,]/)[0];
-      const drawn = [
-        ...framed.flatMap((state) => [
-          ...choices.flatMap(({ event, ways }) =>
-            ways.map(({ target }) => `${state} ${event} ${target}`),
-          ),
-          ...exits.flatMap(({ to, labels }) =>
-            labels.map((text) => `${state} ${eventOf(text)} ${to}`),
-          ),
-        ]),
-        ...edges.flatMap(({ from, to, labels }) =>
-          labels.map((text) => `${from} ${eventOf(text)} ${to}`),
-        ),
-      ].sort();
-      expect(drawn).to.deep.equal(allWays(model));
-    });
-  }
-
-  it('frames the states that judge an event alike, and keeps what one of them asks first', () => {
-    const { framed, choices, exits, edges } = arrangeChart(readChartModel(chart('member')));
-    expect(framed).to.deep.equal(['stable', 'unrevokedTasks', 'unreleasedTasks', 'unknown']);
-    expect(choices.map(({ event }) => event)).to.deep.equal(['HEARTBEAT']);
-    expect(exits).to.deep.equal([{ from: FRAME, to: 'removed', labels: ['REMOVED'] }]);
-    expect(edges).to.deep.equal([
-      {
-        from: 'unrevokedTasks',
-        to: 'unrevokedTasks',
-        labels: ['HEARTBEAT: has not let go, asked first'],
-      },
+  it('draws shared transitions once, from nested frames', () => {
+    const { frames } = arrangeChart(readChartModel(chart('group')));
+    expect(frames.map(({ states, to }) => [states, to])).to.deep.equal([
+      [['NotReady', 'Assigning', 'Reconciling', 'Stable'], 'Empty'],
+      [['Assigning', 'Reconciling', 'Stable'], 'NotReady'],
     ]);
+  });
+
+  it('labels arrows with their causes', () => {
+    expect(arrangeChart(readChartModel(chart('group'))).arrows).to.deep.include({
+      from: 'Stable',
+      to: 'Assigning',
+      label: 'a member joined or left, or metadata changed',
+    });
+  });
+
+  it('uses event names if the machine describes no causes', () => {
+    expect(arrangeChart(readChartModel(chart('description'))).arrows).to.deep.include({
+      from: 'uncertain',
+      to: 'stored',
+      label: 'STORED',
+    });
   });
 });
 
 describe('renderChart()', () => {
-  for (const one of charts) {
+  for (const subject of charts) {
     for (const format of CHART_FORMATS) {
-      it(`names every state of the ${one.name} chart as ${format}`, async () => {
-        const text = await renderChart(readChartModel(one), format);
-        for (const state of statesOf(one)) expect(text).to.contain(state);
+      it(`names every state of the ${subject.name} chart as ${format}`, async () => {
+        const text = await renderChart(readChartModel(subject), format);
+        for (const state of statesOf(subject)) expect(text).to.contain(state);
         expect(text.endsWith('\n')).to.equal(true);
       });
     }
 
-    it(`is what docs/images/${one.name}.svg holds`, async () => {
-      const written = readFileSync(`docs/images/${one.name}.svg`, 'utf8');
-      const hint = `run: headgate visualize ${one.name} --out docs/images/${one.name}.svg`;
-      expect(written, hint).to.equal(await renderChart(readChartModel(one), 'svg'));
+    it(`renders every arrow of the ${subject.name} chart and no others`, async () => {
+      const model = readChartModel(subject);
+      const { arrows, frames } = arrangeChart(model);
+      const expected = [
+        ...arrows.map(({ from, to }) => `${from} ${to}`),
+        ...frames.map(({ to }, depth) => `frame${depth} ${to}`),
+      ];
+      const mermaid = (await renderChart(model, 'mermaid')).matchAll(/(\w+) --> (\w+) :/g);
+      expect([...mermaid].map(([, from, to]) => `${from} ${to}`)).to.have.members(expected);
+      const dot = (await renderChart(model, 'dot')).matchAll(
+        /"(\w+)" -> "(\w+)" \[(dir=back)?(?:.*cluster_(\d))?/g,
+      );
+      const dotArrows = [...dot].map(([, tail, head, reversed, depth]) => {
+        const [from, to] = reversed ? [head, tail] : [tail, head];
+        return `${depth ? `frame${depth}` : from} ${to}`;
+      });
+      expect(dotArrows).to.have.members(expected);
+    });
+
+    it(`matches docs/images/${subject.name}.svg`, async () => {
+      const written = readFileSync(`docs/images/${subject.name}.svg`, 'utf8');
+      const hint = `run: headgate visualize ${subject.name} --out docs/images/${subject.name}.svg`;
+      expect(written, hint).to.equal(await renderChart(readChartModel(subject), 'svg'));
     });
   }
 
-  it('marks the state that something is in, with its note', async () => {
+  it('highlights a marked state and shows its caption', async () => {
     const model = readChartModel(chart('group'), { Stable: 'group "orders"' });
     expect(await renderChart(model, 'dot')).to.match(
       /"Stable" \[label=" {2}Stable {2}\\n {2}group \\"orders\\" {2}", fillcolor="#ffd479"/,
@@ -131,14 +160,14 @@ describe('renderChart()', () => {
     });
   });
 
-  it('gives the same text every time', async () => {
+  it('is deterministic', async () => {
     const model = readChartModel(chart('shard'));
     expect(await renderChart(model, 'svg')).to.equal(await renderChart(model, 'svg'));
   });
 });
 
 describe('dotSvg()', () => {
-  it('refuses what Graphviz cannot read', async () => {
+  it('rejects invalid DOT', async () => {
     const failure = await dotSvg('digraph {').catch((error: unknown) => error);
     expect(failure)
       .to.be.instanceOf(Error)

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import fc from 'fast-check';
 import type { AssignmentProblem, AssignmentResult } from '../../machines/model/assignment.ts';
 import { emptyGroupEntry } from '../../machines/model/empty.ts';
 import { type Profile, resolveBehaviour } from '../../machines/model/profile.ts';
@@ -8,15 +9,14 @@ import { apply } from '../../machines/state/apply.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
 import { keepingAssignor, listOf } from '../support/assignors/keeping-assignor.ts';
 import {
-  type Outcome,
   GROUP_ID,
   InMemoryCoordinator,
+  type Outcome,
 } from '../support/machines/in-memory-coordinator.ts';
 import { plainGroup, slowHolders, slowState } from '../support/machines/plain-group.ts';
 import { type Said, SimulatedMember } from '../support/machines/simulated-member.ts';
 import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
 import { times } from '../support/times.ts';
-import fc from 'fast-check';
 
 /** One stateless and one stateful subtopology. */
 const TOPOLOGY = topology(
@@ -47,7 +47,7 @@ const action: fc.Arbitrary<Action> = fc.oneof(
     arbitrary: fc.record({
       kind: fc.constant('heartbeat' as const),
       clientIndex,
-      said: fc.constantFrom<Said>('silent', 'told', 'all'),
+      report: fc.constantFrom<Said>('silent', 'told', 'all'),
       lost: fc.boolean(),
       lag: fc.constantFrom(undefined, undefined, 0, 10_000, 10_001),
     }),

@@ -234,6 +234,21 @@ const TABLE: readonly (readonly [string, Scenario, string])[] = [
     'unrevoked 3/2 has []|[]|[] revoking 0:[0]|[]|[]',
   ],
   [
+    'REC-2 revokes a warm-up that the member still reports',
+    { has: '[]|[]|0:[0]', target: '[]', owns: '[]|[]|0:[0]' },
+    'unrevoked 2/2 has []|[]|[] revoking []|[]|0:[0]',
+  ],
+  [
+    'REC-2 changes nothing while the member reports a revoked warm-up',
+    { state: 'unrevoked 2/2', revoking: '[]|[]|0:[0]', target: '[]', owns: '[]|[]|0:[0]' },
+    'same',
+  ],
+  [
+    'WU-4 caps the member epoch at the assignment epoch on a further revocation',
+    { state: 'unrevoked 3/2', has: '0:[0]', revoking: '0:[1]', target: '[]', owns: '0:[0]' },
+    'unrevoked 3/3 has []|[]|[] revoking 0:[0]|[]|[]',
+  ],
+  [
     'BLK-O delays a revoked task by one heartbeat if a newer target returns it',
     {
       state: 'unrevoked 2/2',

@@ -2,115 +2,146 @@ import { expect } from 'chai';
 import { LogError } from '../../../actors/ports.ts';
 import { type Chart, charts } from '../../../machines/charts/index.ts';
 import type { ShardEvent } from '../../../machines/charts/shard-machine.ts';
+import {
+  observeTransitions,
+  type Transition,
+  transitionsOf,
+} from '../../../machines/charts/step.ts';
 import { emptyGroupEntry } from '../../../machines/model/empty.ts';
+import type { MemberState } from '../../../machines/model/member.ts';
+import { apply } from '../../../machines/state/apply.ts';
+import { arrangeChart } from '../../../src/charts/chart-drawing.ts';
+import { readChartModel } from '../../../src/charts/chart-model.ts';
 import { wander } from '../../model/walks.ts';
 import { PLANS } from '../../model/worlds.ts';
 import { Harness } from '../../support/actors/harness.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
 import { GroupFixture } from '../../support/machines/group-fixture.ts';
 import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';
-import type { Said } from '../../support/machines/simulated-member.ts';
 import { readTasks } from '../../support/machines/task-notation.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 import { recordKey } from '../../support/store/group-records.ts';
 import { MemoryLog } from '../../support/store/memory-log.ts';
-import { edgesOf, edgeTo } from './chart-edges.ts';
-import { WalkedEdges } from './walked-edges.ts';
 
 function chartNamed(name: Chart['name']): Chart {
-  const chart = charts.find((each) => each.name === name);
+  const chart = charts.find((candidate) => candidate.name === name);
   if (chart === undefined) throw new Error(`No chart is named ${name}`);
   return chart;
 }
 
-/** Edges that no history reaches, and why. Every other one has to be walked, and none of these. */
-const UNREACHED: Readonly<Record<Chart['name'], Readonly<Record<string, string>>>> = {
-  group: {
-    'Assigning SETTLED [always] Stable':
-      'no member is at an epoch before the target of that epoch is there (REC-3)',
-    'Stable SETTLED [hasNoMembers] Empty':
-      'the tombstone of its assignment unsettles a member before that of its registration takes it out (LOG-3)',
-  },
-  member: {
-    'unknown HEARTBEAT [mustRevoke] unrevokedTasks':
-      'only a member that owns nothing is let go on, and so owes nothing (REC-12)',
-  },
-  shard: {},
-  description: Object.fromEntries(
-    edgesOf(chartNamed('description')).map((edge) => [edge, 'nothing keeps descriptions yet']),
-  ),
-};
-
-function expectWalked(name: Chart['name'], walked: ReadonlySet<string>): void {
-  const missing = edgesOf(chartNamed(name)).filter((edge) => !walked.has(edge));
-  expect(missing.sort()).to.deep.equal(Object.keys(UNREACHED[name]).sort());
+/** The state changes in a diagram, with each frame expanded into one arrow per state. */
+function drawnArrows(name: Chart['name']): ReadonlySet<string> {
+  const { arrows, frames } = arrangeChart(readChartModel(chartNamed(name)));
+  return new Set([
+    ...arrows.map(({ from, to }) => `${from} -> ${to}`),
+    ...frames.flatMap(({ states, to }) => states.map((from) => `${from} -> ${to}`)),
+  ]);
 }
 
-describe('every edge is walked by real commands, or named with the reason why none does it', () => {
-  const edges = new WalkedEdges();
+describe('the state machines under real commands', () => {
+  const taken = new Set<Transition>();
+  /** Group state changes from before a command to after it, which is what clients can observe. */
+  const groupChanges = new Set<string>();
 
-  before(() => {
-    const random = new SeededRandom(1);
-    for (const { setup } of PLANS) {
-      for (let walk = 0; walk < 20; walk++) {
-        for (const { before, move, played } of wander(setup, random, 60)) {
-          edges.watch(before, move, played);
-        }
-      }
+  const untaken = (name: Chart['name']) =>
+    transitionsOf(chartNamed(name).machine)
+      .filter((transition) => !taken.has(transition))
+      .map(({ from, event, to }) => `${from} ${event} ${to}`);
+
+  before(async function () {
+    this.timeout(60_000);
+    for (const { machine } of charts) {
+      observeTransitions(machine, (transition) => taken.add(transition));
     }
+    runRandomCommands(groupChanges);
+    loadCompacted({ waiting: false });
+    loadCompacted({ waiting: true });
+    changeTargetsDuringRebalance();
+    recoverFromUnknownState();
+    removeInEveryState();
+    await runShardLifecycles();
   });
 
-  it('of the chart of a group', () => {
-    loadCompacted(edges, { waiting: false });
-    loadCompacted(edges, { waiting: true });
-    expectWalked('group', edges.group);
+  after(() => {
+    for (const { machine } of charts) observeTransitions(machine, undefined);
   });
 
-  it('of the chart of a member', () => {
-    moveTargets(edges);
-    for (const next of ['waits', 'gets its tasks', 'leaves'] as const) leaveUnknown(edges, next);
-    expectWalked('member', edges.member);
+  it('take every reachable group transition', () => {
+    expect(untaken('group')).to.deep.equal([
+      // The target is written before any member reaches its epoch, so this takes two records.
+      'Assigning RECORD_APPLIED Stable',
+      // A member's assignment is deleted before the member, so this also takes several records.
+      'Stable RECORD_APPLIED Empty',
+    ]);
   });
 
-  it('of the chart of a shard', async () => {
-    expectWalked('shard', await walkShards());
+  it('take every reachable member transition', () => {
+    // A member in an unknown state is admitted only if it owns no tasks.
+    expect(untaken('member')).to.deep.equal(['unknown HEARTBEAT unrevokedTasks']);
   });
 
-  it('of the chart of a topology description', () => {
-    expectWalked('description', new Set());
+  it('take every shard transition', () => {
+    expect(untaken('shard')).to.deep.equal([]);
   });
+
+  it('make exactly the state changes in the group diagram', () => {
+    expect([...groupChanges].sort()).to.deep.equal([...drawnArrows('group')].sort());
+  });
+
+  for (const name of ['member', 'shard'] as const) {
+    it(`make exactly the state changes in the ${name} diagram`, () => {
+      const changes = transitionsOf(chartNamed(name).machine)
+        .filter((transition) => taken.has(transition) && transition.from !== transition.to)
+        .map(({ from, to }) => `${from} -> ${to}`);
+      expect(new Set(changes)).to.deep.equal(drawnArrows(name));
+    });
+  }
 });
 
-/**
- * A log as Kafka's compaction leaves it: the last record of each key, in the order of their offsets. A static member
- * that names a new endpoint is registered anew without a new group epoch, so its registration comes after all else;
- * `waiting`: the run for its first tasks is still out, so there is nothing of it before.
- */
-function loadCompacted(edges: WalkedEdges, { waiting }: { readonly waiting: boolean }): void {
-  const stage = new GroupFixture();
-  const { coordinator } = stage;
-  const as = (port: number) => ({
-    with: { instanceId: 'i', userEndpoint: { host: 'h', port } },
-  });
-  stage.join('A', as(1));
-  if (waiting) {
-    stage.leave('A', { instanceId: 'i' });
-    coordinator.holdRuns = true;
-    stage.join('A', as(1));
+function runRandomCommands(groupChanges: Set<string>): void {
+  const random = new SeededRandom(1);
+  for (const { setup } of PLANS) {
+    // With slow runs, the end of an assignor run is a command of its own, as it is in a shard.
+    const slowSetup = { ...setup, may: { ...setup.may, slowRuns: true } };
+    for (let walk = 0; walk < 20; walk++) {
+      for (const { before, played } of wander(slowSetup, random, 60)) {
+        const from = before.coordinator.slot.group?.state;
+        const to = played.world.coordinator.slot.group?.state;
+        if (from !== to) groupChanges.add(`${from ?? 'Empty'} -> ${to ?? 'Dead'}`);
+      }
+    }
   }
-  stage.join('A', as(2));
-  const last = new Map(coordinator.log.map((record, at) => [recordKey(record), at]));
-  const compacted = coordinator.log.filter((record, at) => last.get(recordKey(record)) === at);
-  edges.applied(
-    emptyGroupEntry(GROUP_ID),
-    compacted.filter(({ value }) => value !== null),
-  );
 }
 
-/** Targets that change while members still move: A owes more before it has let go, B owes while it waits. */
-function moveTargets(edges: WalkedEdges): void {
-  const stage = new GroupFixture({ in: 4 });
-  const { coordinator } = stage;
+/**
+ * Replays a log as Kafka's compaction leaves it: the last record of each key, in offset order. A
+ * static member changes its endpoint without an epoch bump, which puts its metadata record last.
+ * With `waiting`, its first assignor run has not finished, so that is its only record.
+ */
+function loadCompacted({ waiting }: { readonly waiting: boolean }): void {
+  const fixture = new GroupFixture();
+  const { coordinator } = fixture;
+  const onPort = (port: number) => ({
+    with: { instanceId: 'i', userEndpoint: { host: 'h', port } },
+  });
+  fixture.join('A', onPort(1));
+  if (waiting) {
+    fixture.leave('A', { instanceId: 'i' });
+    coordinator.holdRuns = true;
+    fixture.join('A', onPort(1));
+  }
+  fixture.join('A', onPort(2));
+  const last = new Map(coordinator.log.map((record, index) => [recordKey(record), index]));
+  const compacted = coordinator.log.filter(
+    (record, index) => last.get(recordKey(record)) === index,
+  );
+  compacted.filter(({ value }) => value !== null).reduce(apply, emptyGroupEntry(GROUP_ID));
+}
+
+/** Changes the target while A is revoking tasks and while B is waiting for tasks. */
+function changeTargetsDuringRebalance(): void {
+  const fixture = new GroupFixture({ in: 4 });
+  const { coordinator } = fixture;
   const join = (name: string, target: Readonly<Record<string, string>>) => {
     coordinator.assignor = ({ members }) => ({
       members: members.map(({ memberId }) => ({
@@ -119,62 +150,71 @@ function moveTargets(edges: WalkedEdges): void {
       })),
       unassigned: [],
     });
-    stage.join(name);
-  };
-  const beat = (name: string, said: Said) => {
-    const before = coordinator.slot;
-    stage.beat(name, said);
-    edges.concluded(name, before, coordinator.slot);
+    fixture.join(name);
   };
   join('A', { A: '0:[0-3]' });
   join('B', { A: '0:[0-2]', B: '0:[3]' });
-  beat('A', 'silent');
+  fixture.beat('A', 'silent');
   join('C', { A: '0:[0]', B: '0:[2-3]', C: '0:[1]' });
-  beat('A', 'told');
-  beat('B', 'silent');
+  fixture.beat('A', 'told');
+  fixture.beat('B', 'silent');
   join('D', { A: '0:[0]', B: '0:[2]', C: '0:[1]', D: '0:[3]' });
-  beat('B', 'told');
-  beat('B', 'silent');
+  fixture.beat('B', 'told');
+  fixture.beat('B', 'silent');
+  join('E', { A: '0:[0,3]', B: '0:[2]', C: '0:[1]' });
+  fixture.beat('A', 'told');
 }
 
-/**
- * B waits for tasks that A has, and a newer version writes a state of B that this one does not know. B owns nothing,
- * so that it is let go on; before or after A let go, or it leaves.
- */
-function leaveUnknown(edges: WalkedEdges, next: 'waits' | 'gets its tasks' | 'leaves'): void {
-  const stage = new GroupFixture();
-  const { coordinator } = stage;
-  stage.join('A');
-  stage.beat('A', 'told');
-  stage.join('B');
-  if (next === 'gets its tasks') {
-    stage.beat('A');
-    stage.beat('A', 'told');
+/** Returns a group in which member A is in the given state. */
+function groupWithMemberIn(state: MemberState): GroupFixture {
+  const fixture = new GroupFixture();
+  const { coordinator } = fixture;
+  const ownsTasks = state === 'stable' || state === 'unrevokedTasks';
+  for (const name of ownsTasks ? ['A', 'B'] : ['B', 'A']) fixture.join(name);
+  if (state === 'unrevokedTasks') fixture.beat('A');
+  if (state === 'unknown') {
+    const last = coordinator.log.findLast((record) => record.type === 'currentAssignment');
+    if (!last?.value) throw new Error('A has no assignment record');
+    coordinator.log.push({ ...last, value: { ...last.value, state } });
+    coordinator.failOver();
   }
-  const last = coordinator.log.findLast(
-    (record) => record.type === 'currentAssignment' && record.memberId === 'B',
-  );
-  if (last?.type !== 'currentAssignment' || last.value === null) throw new Error('B has nothing');
-  coordinator.log.push({ ...last, value: { ...last.value, state: 'unknown' } });
-  coordinator.failOver();
-  const before = coordinator.slot;
-  const written = coordinator.log.length;
-  if (next === 'leaves') stage.leave('B');
-  else stage.beat('B', 'told');
-  edges.applied(before, coordinator.log.slice(written));
-  edges.concluded('B', before, coordinator.slot);
+  expect(coordinator.slot.group?.members.get('A')?.state).to.equal(state);
+  return fixture;
 }
 
-/** A log whose loads end when they are told to. */
+function recoverFromUnknownState(): void {
+  for (const tasksAreFree of [false, true]) {
+    const fixture = groupWithMemberIn('unknown');
+    if (tasksAreFree) fixture.leave('B');
+    fixture.beat('A', 'told');
+  }
+}
+
+function removeInEveryState(): void {
+  const removals: readonly ((fixture: GroupFixture) => unknown)[] = [
+    (fixture) => fixture.leave('A'),
+    (fixture) => fixture.beat('A', 'told', { with: { memberEpoch: 99 } }),
+    (fixture) => fixture.coordinator.fire('session A'),
+  ];
+  for (const state of ['stable', 'unrevokedTasks', 'unreleasedTasks', 'unknown'] as const) {
+    for (const remove of removals) {
+      const fixture = groupWithMemberIn(state);
+      remove(fixture);
+      expect(fixture.coordinator.slot.group?.members.has('A'), state).to.equal(false);
+    }
+  }
+}
+
+/** A log whose loads block until the test completes or fails them. */
 class GatedLog extends MemoryLog {
   #end: (failed: boolean) => void = () => {};
 
-  override async load(...given: Parameters<MemoryLog['load']>): Promise<void> {
+  override async load(...args: Parameters<MemoryLog['load']>): Promise<void> {
     const failed = await new Promise<boolean>((resolve) => {
       this.#end = resolve;
     });
-    if (failed) throw new LogError('KAFKA_STORAGE_ERROR', 'Load from the log: it is broken');
-    await super.load(...given);
+    if (failed) throw new LogError('KAFKA_STORAGE_ERROR', 'Simulated load failure');
+    await super.load(...args);
   }
 
   endLoad(failed: boolean): void {
@@ -182,7 +222,7 @@ class GatedLog extends MemoryLog {
   }
 }
 
-const SHARD_LIVES: readonly (readonly ShardEvent['type'][])[] = [
+const SHARD_LIFECYCLES: readonly (readonly ShardEvent['type'][])[] = [
   ['CLOSE'],
   ['LOAD', 'CLOSE'],
   ['LOAD', 'LOADED', 'CLOSE'],
@@ -190,26 +230,22 @@ const SHARD_LIVES: readonly (readonly ShardEvent['type'][])[] = [
   ['LOAD', 'LOAD_FAILED', 'LOAD', 'LOADED'],
 ];
 
-/** Shards that are loaded, well or not, and closed at every moment of it. */
-async function walkShards(): Promise<ReadonlySet<string>> {
-  const walked = new Set<string>();
-  for (const life of SHARD_LIVES) {
+/** Loads shards, with and without failures, and closes them in every state. */
+async function runShardLifecycles(): Promise<void> {
+  for (const lifecycle of SHARD_LIFECYCLES) {
     const recordLog = new GatedLog();
     const [shard] = new Harness({ recordLog, compute: assignDirectly }).shards.all;
     if (shard === undefined) throw new Error('There is no shard');
     let loading = Promise.resolve();
-    for (const event of life) {
-      const before = shard.state;
+    for (const event of lifecycle) {
       if (event === 'LOAD') loading = shard.load();
       else if (event === 'CLOSE') shard.close();
       else {
         recordLog.endLoad(event === 'LOAD_FAILED');
         await loading;
       }
-      walked.add(edgeTo(chartNamed('shard'), before, event, shard.state));
     }
     recordLog.endLoad(false);
     await loading;
   }
-  return walked;
 }

@@ -1,77 +1,116 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import type { AnyStateMachine } from 'xstate';
-import { transition } from 'xstate';
-import type {
-  DescriptionEvent,
-  DescriptionState,
+import { createMachine, transition } from 'xstate';
+import {
+  type DescriptionEvent,
+  descriptionMachine,
 } from '../../../machines/charts/description-machine.ts';
-import { nextDescriptionState } from '../../../machines/charts/description-machine.ts';
 import type { GroupEvent } from '../../../machines/charts/group-machine.ts';
-import { groupMachine, nextGroupState } from '../../../machines/charts/group-machine.ts';
+import {
+  canDeleteGroup,
+  groupMachine,
+  nextGroupState,
+} from '../../../machines/charts/group-machine.ts';
 import { charts } from '../../../machines/charts/index.ts';
-import { memberMachine, nextMemberState } from '../../../machines/charts/member-machine.ts';
+import {
+  heartbeatTransition,
+  memberActions,
+  memberMachine,
+} from '../../../machines/charts/member-machine.ts';
 import type { ShardEvent, ShardState } from '../../../machines/charts/shard-machine.ts';
 import { nextShardState } from '../../../machines/charts/shard-machine.ts';
-import { step } from '../../../machines/charts/step.ts';
+import { step, stepWithActions } from '../../../machines/charts/step.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import { times } from '../../support/times.ts';
 
 const small = fc.nat({ max: 3 });
 
-const settled = fc.record({
-  type: fc.constant('SETTLED' as const),
+const recordApplied = fc.record({
+  type: fc.constant('RECORD_APPLIED' as const),
   memberCount: small,
   topologyReady: fc.boolean(),
   groupEpoch: small,
   assignmentEpoch: small,
-  unsettledMembers: small,
+  unreconciledMembers: small,
 });
 
-const beaten = fc.record({
+const heartbeat = fc.record({
   type: fc.constant('HEARTBEAT' as const),
-  letGo: fc.boolean(),
+  revocationConfirmed: fc.boolean(),
   mustRevoke: fc.boolean(),
   mustWait: fc.boolean(),
 });
 
+const rebalanceTimeout = fc.record({
+  type: fc.constant('REBALANCE_TIMEOUT'),
+  timerEpoch: small,
+  memberEpoch: small,
+});
+
 const bare = fc.constantFrom(
   ...[...charts.flatMap(({ machine }) => machine.events), 'NONSENSE']
-    .filter((type) => type !== 'SETTLED' && type !== 'HEARTBEAT')
+    .filter((type) => type !== 'RECORD_APPLIED' && type !== 'HEARTBEAT')
     .map((type) => ({ type })),
 );
 
-/** XState's own answer, which builds an actor for it. */
-function slowly(machine: AnyStateMachine, current: string, event: { type: string }): string {
+function runXState(machine: AnyStateMachine, current: string, event: { type: string }) {
   const snapshot = machine.resolveState({ value: current, context: {} });
-  return String(transition(machine, snapshot, event)[0].value);
+  const [next, actions] = transition(machine, snapshot, event);
+  return {
+    state: String(next.value),
+    actions: actions.map(({ type }) => type),
+    handled: snapshot.can(event),
+  };
 }
 
 describe('step()', () => {
-  it('gives what transition() of XState gives, over random charts, states and events', () => {
+  it('agrees with XState on the next state, the actions and whether the event is handled', () => {
     fc.assert(
       fc.property(
         fc.constantFrom(...charts),
         small,
         small,
-        fc.oneof(settled, beaten, bare),
+        fc.oneof(recordApplied, heartbeat, rebalanceTimeout, bare),
         ({ machine }, row, column, event) => {
           const states = Object.keys(machine.states);
           const current = states[(row * 4 + column) % states.length] ?? '';
-          expect(step(machine, current, event)).to.equal(slowly(machine, current, event));
+          const taken = stepWithActions(machine, current, event);
+          expect({
+            state: step(machine, current, event),
+            actions: taken?.actions ?? [],
+            handled: taken !== undefined,
+          }).to.deep.equal(runXState(machine, current, event));
         },
       ),
       { numRuns: times(10_000) },
     );
   }).timeout(60_000);
 
-  it('leaves a final state alone', () => {
-    expect(step(groupMachine, 'Dead', { type: 'SETTLED' })).to.equal('Dead');
+  it('returns the same transition object on every call', () => {
+    const leave = () => stepWithActions(memberMachine, 'stable', { type: 'LEAVE' });
+    expect(leave()).to.equal(leave()).and.to.include({ to: 'removed' });
+  });
+
+  for (const [feature, state] of [
+    ['nested states', { initial: 'inner', states: { inner: {} } }],
+    ['entry and exit actions', { entry: 'log' }],
+    ['inline actions', { on: { GO: { actions: () => {} } } }],
+    ['inline or undeclared guards', { on: { GO: { guard: () => true } } }],
+  ] as const) {
+    it(`rejects a machine with ${feature}`, () => {
+      const machine = createMachine({ initial: 'state', states: { state } });
+      expect(() => step(machine, 'state', { type: 'GO' })).to.throw(feature);
+    });
+  }
+
+  it('ignores events in a final state', () => {
+    expect(step(groupMachine, 'Dead', { type: 'RECORD_APPLIED' })).to.equal('Dead');
     expect(step(memberMachine, 'removed', { type: 'HEARTBEAT' })).to.equal('removed');
   });
 });
 
-describe('the group chart', () => {
+describe('the group machine', () => {
   const live = fc.constantFrom<GroupState>(
     'Empty',
     'NotReady',
@@ -80,80 +119,100 @@ describe('the group chart', () => {
     'Stable',
   );
 
-  it('lands in the same state whatever state it came from', () => {
+  it('derives the state independently of the previous one', () => {
     fc.assert(
-      fc.property(live, live, settled, (one, other, event) => {
-        expect(nextGroupState(one, event)).to.equal(nextGroupState(other, event));
+      fc.property(live, live, recordApplied, (first, second, event) => {
+        expect(nextGroupState(first, event)).to.equal(nextGroupState(second, event));
       }),
     );
   });
 
-  const facts: Omit<GroupEvent & { type: 'SETTLED' }, 'type'> = {
+  const facts: Omit<GroupEvent & { type: 'RECORD_APPLIED' }, 'type'> = {
     memberCount: 2,
     topologyReady: true,
     groupEpoch: 3,
     assignmentEpoch: 3,
-    unsettledMembers: 0,
+    unreconciledMembers: 0,
   };
   const table: readonly [GroupState, Partial<typeof facts>][] = [
     ['Stable', {}],
-    ['Reconciling', { unsettledMembers: 1 }],
-    ['Assigning', { assignmentEpoch: 2, unsettledMembers: 1 }],
+    ['Reconciling', { unreconciledMembers: 1 }],
+    ['Assigning', { assignmentEpoch: 2, unreconciledMembers: 1 }],
     ['NotReady', { topologyReady: false, assignmentEpoch: 2 }],
     ['Empty', { memberCount: 0, topologyReady: false, assignmentEpoch: 2 }],
   ];
   for (const [state, change] of table) {
-    it(`is ${state} with ${JSON.stringify(change)} (coordination, section 5)`, () => {
-      expect(nextGroupState('Stable', { type: 'SETTLED', ...facts, ...change })).to.equal(state);
+    it(`is ${state} with ${JSON.stringify(change)}`, () => {
+      expect(nextGroupState('Stable', { type: 'RECORD_APPLIED', ...facts, ...change })).to.equal(
+        state,
+      );
     });
   }
 
   it('is deleted only when empty (GS-4)', () => {
+    expect(table.map(([state]) => state).filter(canDeleteGroup)).to.deep.equal(['Empty']);
     expect(nextGroupState('Empty', { type: 'DELETED' })).to.equal('Dead');
     expect(nextGroupState('Stable', { type: 'DELETED' })).to.equal('Stable');
   });
 });
 
-describe('the member chart', () => {
-  const event = { type: 'HEARTBEAT', letGo: true, mustRevoke: false, mustWait: false } as const;
+describe('the member machine', () => {
+  const event = {
+    type: 'HEARTBEAT',
+    revocationConfirmed: true,
+    mustRevoke: false,
+    mustWait: false,
+  } as const;
 
-  it('keeps a member that holds on to its tasks where it is (REC-3)', () => {
-    const stays = { ...event, letGo: false, mustWait: true };
-    expect(nextMemberState('unrevokedTasks', stays)).to.equal('unrevokedTasks');
+  it('does nothing until a revocation is confirmed (REC-3)', () => {
+    const pending = { ...event, revocationConfirmed: false, mustWait: true };
+    expect(heartbeatTransition('unrevokedTasks', pending)).to.deep.include({
+      to: 'unrevokedTasks',
+      actions: [],
+    });
   });
 
-  it('asks for revocation before anything else (OUT-1 before OUT-2, REC-7)', () => {
-    const next = nextMemberState('stable', { ...event, mustRevoke: true, mustWait: true });
-    expect(next).to.equal('unrevokedTasks');
+  it('revokes tasks before assigning new ones (OUT-1, OUT-2, REC-7)', () => {
+    expect(
+      heartbeatTransition('stable', { ...event, mustRevoke: true, mustWait: true }),
+    ).to.deep.include({ to: 'unrevokedTasks', actions: ['revokeTasks', 'startRebalanceTimer'] });
   });
 
-  it('waits only when it owes nothing (OUT-3)', () => {
-    expect(nextMemberState('unrevokedTasks', { ...event, mustWait: true })).to.equal(
-      'unreleasedTasks',
-    );
+  it('waits for unreleased tasks once the revocation is confirmed (OUT-3)', () => {
+    expect(heartbeatTransition('unrevokedTasks', { ...event, mustWait: true })).to.deep.include({
+      to: 'unreleasedTasks',
+      actions: ['advanceEpoch', 'assignTasks', 'cancelRebalanceTimer'],
+    });
+  });
+
+  it('accepts a rebalance timeout only for the current revocation (FENCE-3)', () => {
+    const timeout = { type: 'REBALANCE_TIMEOUT', timerEpoch: 2, memberEpoch: 2 } as const;
+    expect(memberActions('unrevokedTasks', timeout)).to.deep.equal(['removeMember']);
+    expect(memberActions('unrevokedTasks', { ...timeout, memberEpoch: 3 })).to.deep.equal([]);
+    expect(memberActions('stable', timeout)).to.deep.equal([]);
   });
 });
 
-describe('the shard chart', () => {
+describe('the shard machine', () => {
   const reach = (...events: readonly ShardEvent['type'][]): string =>
     events.reduce<ShardState>((state, type) => nextShardState(state, { type }), 'initial');
 
-  it('answers only between a whole load and a close (BA-11)', () => {
+  it('is active from a completed load until it is closed (BA-11)', () => {
     expect(reach('LOAD')).to.equal('loading');
     expect(reach('LOAD', 'LOADED')).to.equal('active');
     expect(reach('LOAD', 'LOADED', 'CLOSE')).to.equal('closed');
   });
 
-  it('may try a failed load again, and comes back from no close (BA-11, BA-15)', () => {
+  it('can retry a failed load but cannot reopen (BA-11, BA-15)', () => {
     expect(reach('LOAD', 'LOAD_FAILED')).to.equal('failed');
     expect(reach('LOAD', 'LOAD_FAILED', 'LOAD', 'LOADED')).to.equal('active');
     expect(reach('LOAD', 'CLOSE', 'LOADED', 'LOAD')).to.equal('closed');
   });
 });
 
-describe('the description chart', () => {
+describe('the description machine', () => {
   const reach = (...events: readonly DescriptionEvent['type'][]): string =>
-    events.reduce<DescriptionState>((state, type) => nextDescriptionState(state, { type }), 'none');
+    events.reduce<string>((state, type) => step(descriptionMachine, state, { type }), 'none');
 
   it('is uncertain from the beginning of an operation to its recorded end (SC-3)', () => {
     expect(reach('OPERATION_BEGUN')).to.equal('uncertain');
@@ -162,7 +221,7 @@ describe('the description chart', () => {
     expect(reach('OPERATION_BEGUN', 'STORED', 'OPERATION_BEGUN', 'ERASED')).to.equal('none');
   });
 
-  it('never takes a late end for the end of something that was not begun', () => {
+  it('ignores a completion if no operation is in progress', () => {
     expect(reach('STORED')).to.equal('none');
   });
 });
