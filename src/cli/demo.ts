@@ -160,7 +160,7 @@ function newMember(connection: ClientConnection, memberId: string): ScriptedMemb
   return new ScriptedMember(connection, {
     groupId: GROUP,
     memberId,
-    processId: `process-of-${memberId}`,
+    processId: `${memberId}-app`,
     topology: { epoch: 0, subtopologies: [{ subtopologyId: '0', sourceTopics: [SOURCE_TOPIC] }] },
   });
 }

@@ -83,9 +83,7 @@ function formatNextSteps(config: Config, { address, adminAddress }: CoordinatorH
       ? []
       : [`  Admin API       http://${formatHostPort(adminAddress)}/`]),
     ...(config.upstream === undefined
-      ? [
-          '  Mode            standalone (no topic data); Kafka Streams applications need --upstream HOST:PORT',
-        ]
+      ? ['  Mode            standalone (Kafka Streams applications need --upstream HOST:PORT)']
       : []),
     '',
     '  Try these in another terminal:',

@@ -104,7 +104,7 @@ describe('a coordinator with a custom assignor', () => {
   it('rejects an unknown assignor name', async () => {
     expect(await select('working', 'owned')).to.equal(1);
     expect(io.output + io.errors).to.contain(
-      'is "owned", wanted one of sticky, balanced, highly_available, own',
+      'is "owned", expected one of sticky, balanced, highly_available, own',
     );
   });
 
@@ -115,7 +115,7 @@ describe('a coordinator with a custom assignor', () => {
       [2, 3],
     ]);
     const expected = new RegExp(
-      `Assigned by sticky, because the own assignor own failed: ${REASON.source}`,
+      `Assigned by sticky, because the custom assignor own failed: ${REASON.source}`,
     );
     await io.run('groups', 'describe', 'failing', ...bootstrap(), ...admin());
     expect(io.output)
@@ -145,13 +145,13 @@ describe('a coordinator with a custom assignor', () => {
     expect(await io.run(...replay)).to.equal(1);
     // The epoch is absent if the run finishes before the group's first commit.
     expect(io.output).to.match(
-      /^Group failing(?: at epoch \d+)?: 4 tasks, .*\nKept .*, threw: .*out of ideas/,
+      /^Group failing(?: at epoch \d+)?: 4 tasks, .*\nSaved at .* after an assignor failure \(threw\): .*out of ideas/,
     );
     expect(io.errors).to.match(/^Assignor own failed: .*out of ideas/);
     expect(await io.run(...replay, '--assignor', 'sticky')).to.equal(0);
     expect(io.output).to.match(/^TASK +ROLE +FROM +TO +REASON\n0_0 +active +- +A /m);
     expect(await io.run('assign', '--problem', file)).to.equal(2);
-    expect(io.errors).to.contain('Cannot run assignor "own" does: ');
+    expect(io.errors).to.contain('Cannot run assignor "own": ');
   });
 
   it('reports a missing assignor after a restart without starting a rebalance', async () => {
@@ -180,7 +180,7 @@ describe('a coordinator with a custom assignor', () => {
     const newMember = new ScriptedMember(second.connection, { groupId, topics: ['in'] });
     await newMember.join();
     const expected =
-      'Assigned by sticky, because the assignor own that the group selects is missing: ' +
+      'Assigned by sticky, because the configured assignor own is not registered: ' +
       'it is not among the assignors that this coordinator was started with';
     const admin = ['--admin', formatHostPort(second.running.adminAddress ?? NO_ADDRESS)];
     const bootstrap = ['--bootstrap', formatHostPort(second.running.address)];

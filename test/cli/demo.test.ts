@@ -19,10 +19,10 @@ describe('headgate demo', () => {
       expect(tasksOf(index), `part ${index}`).to.deep.equal(allTasks);
     expect(sections[4]).not.to.match(/^ {2}alpha/m);
     expect(sections[5]).to.match(
-      /epoch 3: 0_\d, 0_\d, 0_\d move from alpha to beta: their owner had more than an even share of tasks \(3\); beta needs them/,
+      /epoch 3: 0_\d, 0_\d, 0_\d move from alpha to beta: the previous owner exceeded its quota of active tasks \(3\); beta was below its quota/,
     );
     expect(sections[5]).to.contain(
-      '    Quality: 3 of 6 active tasks moved (3 ); spread: active tasks 0\n',
+      '    Quality: 3 of 6 active tasks moved (minimum for balance: 3); spread: active tasks 0\n',
     );
     expect(sections[5]).to.contain('alpha left');
   });

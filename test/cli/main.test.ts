@@ -91,7 +91,7 @@ describe('the headgate executable', function () {
     const wrong = await run('bench', 'refine', '--seconds', 'x');
     expect([wrong.code, wrong.out]).to.deep.equal([2, '']);
     expect(wrong.err).to.match(
-      /^Cannot use --seconds "x": .*\nCannot start refine. Use --help to list the options.\n$/,
+      /^Cannot use --seconds "x": .*\nInvalid arguments for refine\. Use --help to list the options\.\n$/,
     );
   });
 

@@ -148,7 +148,7 @@ describe('headgate serve', () => {
     expect(io.started).to.deep.equal([]);
     expect(io.output).to.equal('');
     expect(io.errors.split('\n').map((line) => line.trim().split(' ')[0])).to.deep.equal([
-      'Cannot',
+      'Invalid',
       'Cannot',
       '--set',
       'port',

@@ -178,7 +178,7 @@ describe("Kafka's settings", () => {
     });
 
     it(`${name}: IncrementalAlterConfigs ${row.dynamic ? 'accepts valid changes' : 'reports that a restart is required'}`, async () => {
-      const restart = `INVALID_REQUEST Cannot alter configs: ${name} takes effect at the start alone`;
+      const restart = `INVALID_REQUEST Cannot alter configs: ${name} cannot be changed without a restart`;
       const allowed = isSettingName(name) ? settingsByName[name].allowed : '';
       for (const text of row.valid.slice(0, 1)) {
         expect(await alter(name, text), text).to.equal(row.dynamic ? 'NONE' : restart);

@@ -54,7 +54,7 @@ describe('parseProperties()', () => {
 
   it('reports the line of an invalid escape', () => {
     expect(() => parseProperties('a=1\nb=\\u00g1'))
-      .to.throw(PropertiesError, 'Cannot read "\\u" must be followed by four hexadecimal digits')
+      .to.throw(PropertiesError, 'Escape "\\u" must be followed by four hexadecimal digits')
       .with.property('line', 2);
   });
 

@@ -67,12 +67,12 @@ describe('resolveConfig()', () => {
       flags: { 'group.streams.sesion.timeout.ms': '1', 'protocol.profile': 'kip2' },
     });
     expect(errors).to.deep.equal([
-      'group.streams.max.size = "many" (a.properties)": expected an integer from 1 to 2147483647',
+      'group.streams.max.size = "many" (a.properties): expected an integer from 1 to 2147483647',
       'port = "70000" (a.properties): expected an integer from 0 to 65535',
       'not.a.setting.at.all = "1" (a.properties): unknown setting',
       'HEADGATE_STORE = "disk" (environment): expected level or memory',
-      'group.streams.sesion.timeout.ms = "1" (command line): unknown setting; ' +
-        'the nearest is group.streams.session.timeout.ms',
+      'group.streams.sesion.timeout.ms = "1" (command line): unknown setting. ' +
+        'Did you mean group.streams.session.timeout.ms?',
       'protocol.profile = "kip2" (command line): expected kip or kafka',
     ]);
   });
@@ -80,23 +80,23 @@ describe('resolveConfig()', () => {
   it('explains how to set a per-group setting', () => {
     const flags = { 'streams.assignor.name': 'sticky', 'consumer.session.timeout.ms': '1' };
     expect(configErrors({ flags })).to.deep.equal([
-      'streams.assignor.name = "sticky" (command line): it is a setting of a group, ' +
-        'wanted headgate groups config GROUP --set, or set group.streams.assignors',
-      'consumer.session.timeout.ms = "1" (command line): this is a per-group setting. Use "headgate groups config GROUP --set"',
+      'streams.assignor.name = "sticky" (command line): this is a per-group setting. ' +
+        'Use "headgate groups config GROUP --set", or set group.streams.assignors for all groups.',
+      'consumer.session.timeout.ms = "1" (command line): this is a per-group setting. Use "headgate groups config GROUP --set".',
     ]);
   });
 
   it('suggests the closest name for a misspelled environment variable', () => {
     expect(configErrors({ environment: { HEADGATE_DATA_DIT: 'x' } })).to.deep.equal([
-      'HEADGATE_DATA_DIT = "x" (environment): unknown setting; the nearest is HEADGATE_DATA_DIR',
+      'HEADGATE_DATA_DIT = "x" (environment): unknown setting. Did you mean HEADGATE_DATA_DIR?',
     ]);
   });
 
   it('suggests a prefix if no full name is close', () => {
     const environment = { HEADGATE_GROUP_STREAM_X: '1' };
     expect(configErrors({ environment, flags: { 'grop.streams.x': '1' } })).to.deep.equal([
-      'HEADGATE_GROUP_STREAM_X = "1" (environment): unknown setting. Did you mean a name that starts with " HEADGATE_GROUP_STREAMS_',
-      'grop.streams.x = "1" (command line): unknown setting. Did you mean a name that starts with " group.streams.',
+      'HEADGATE_GROUP_STREAM_X = "1" (environment): unknown setting. Did you mean a name that starts with "HEADGATE_GROUP_STREAMS_"?',
+      'grop.streams.x = "1" (command line): unknown setting. Did you mean a name that starts with "group.streams."?',
     ]);
   });
 
@@ -108,7 +108,7 @@ describe('resolveConfig()', () => {
     expect(
       configErrors({ properties: file('a=1\nb=\\uzzzz'), flags: { port: 'x' } }),
     ).to.deep.equal([
-      'Cannot read "\\u" must be followed by four hexadecimal digits (a.properties, line 2): expected a Java properties file',
+      'Syntax error (a.properties, line 2): Escape "\\u" must be followed by four hexadecimal digits',
       'port = "x" (command line): expected an integer from 0 to 65535',
     ]);
   });
@@ -242,7 +242,7 @@ describe('resolveConfig()', () => {
       'cluster',
     ]);
     expect(configErrors({ flags: { [tags]: 'a, b,a' } })).to.deep.equal([
-      `${tags} = "a, b,a" (command line): "a" appears more than once; expected names comma-separated list of unique`,
+      `${tags} = "a, b,a" (command line): "a" appears more than once; expected a comma-separated list of unique names`,
     ]);
     expect(configErrors({ flags: { [tags]: 'a,,b' } })).to.have.length(1);
   });
@@ -300,7 +300,7 @@ describe('resolveConfig()', () => {
       expect(configErrors({ flags: { 'assignors.modules': wrong } }), wrong).to.have.length(1);
     }
     expect(configErrors({ flags: { 'assignors.modules': 'mine=a.mjs,a b=c.mjs' } })[0]).to.match(
-      /: "a b" is not a valid name (1 to 64 letters, digits, ".", "-" or "_"); expected name=path, between/,
+      /: "a b" is not a valid name \(1 to 64 letters, digits, "\.", "-" or "_"\); expected a comma-separated list of up to 16 name=path/,
     );
   });
 
@@ -321,7 +321,9 @@ describe('resolveConfig()', () => {
     expect(
       configErrors({ flags: { ...custom, 'group.streams.assignors': 'mine,theirs' } }),
     ).to.deep.equal([
-      'group.streams.assignors = "mine,theirs" (command line): there is no "theirs"; expected sticky, balanced or highly_availableor a name from assignors.modules) comma-separated list of unique, at least one (mine=a.mjs,other=b.mjs)',
+      'group.streams.assignors = "mine,theirs" (command line): unknown assignor "theirs"; ' +
+        'expected a non-empty, comma-separated list of unique assignor names ' +
+        '(sticky, balanced, highly_available or a name from assignors.modules) (mine=a.mjs,other=b.mjs)',
     ]);
   });
 

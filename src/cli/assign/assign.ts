@@ -215,7 +215,10 @@ function warnAboutDuplicateOwners(problem: ProblemFile, io: CommandIo): void {
   );
   const subject = contested.length === 1 ? '1 task is' : `${contested.length} tasks are`;
   const isKafkaCompatible = problem.configs?.placeAsKafka === true;
-  const ownerRule = `the first by id counts as the owner${isKafkaCompatible ? `The member with the lowest id counts as the owner${isKafkaCompatible ? " (Kafka-compatible sticky uses the last in Kafka's order)" : ''}.` : ''}`;
+  const exception = isKafkaCompatible
+    ? " (Kafka-compatible sticky uses the last in Kafka's order)"
+    : '';
+  const ownerRule = `The member with the lowest id counts as the owner${exception}.`;
   const line = `${subject} active on several members: ${truncateList(descriptions)}. ${ownerRule}`;
   io.err(`${escapeLine(line)}\n`);
 }

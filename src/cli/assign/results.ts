@@ -65,7 +65,7 @@ export function formatProblemHeader(problem: ProblemFile): string {
   const detail = dump?.detail === undefined ? '' : `: ${dump.detail}`;
   const isFromFailure = dump !== null && dump.why !== 'asked';
   const failureLine = isFromFailure
-    ? `${escapeLine(`${escapeLine(`Saved at ${dump.at} after an assignor failure (${dump.why})${detail}`)}\n`)}\n`
+    ? `${escapeLine(`Saved at ${dump.at} after an assignor failure (${dump.why})${detail}`)}\n`
     : '';
   return `${escapeLine(name)}${epoch}: ${sizes}\n${failureLine}`;
 }

@@ -29,25 +29,25 @@ describe('headgate assign', () => {
         'Group orders at epoch 7: 3 tasks, 1 standby replica, 3 members in 3 processes',
         '',
         'TASK  ROLE     FROM  TO  REASON',
-        '0_1   active   a     c   its owner had more than an even share of tasks with state (1); c had a standby',
-        '0_1   standby  c     a   a process with a standby runs it now; a had it as active',
+        '0_1   active   a     c   the previous owner exceeded its quota of stateful active tasks (1); c had a standby',
+        '0_1   standby  c     a   a standby was promoted to active; a was the active owner',
         '',
-        'METRIC                               sticky  BEST',
-        'active tasks moved   1 of 3  the minimum',
-        '  minimum for balance                  1',
-        'stateful active tasks moved          1 of 3  the minimum',
-        '  minimum for balance                  1',
-        'active tasks without a previous owner      0',
-        'standby tasks moved  1       few',
-        'standby tasks without a previous owner     0',
-        'standby tasks missing             0       0',
-        'replicas to build              0       few',
-        'replicas kept (Q8)                 3 of 3  all',
-        'stateful active task spread (Q1)     0       0 or 1',
-        'active task spread (Q2)                0       0 or 1',
-        'process load spread (Q4b)     2       small',
-        'unassigned tasks            0       0',
-        'replica diversity by zone (Q10)     1       1',
+        'METRIC                                  sticky  BEST',
+        'active tasks moved                      1 of 3  the minimum',
+        '  minimum for balance                   1',
+        'stateful active tasks moved             1 of 3  the minimum',
+        '  minimum for balance                   1',
+        'active tasks without a previous owner   0',
+        'standby tasks moved                     1       low',
+        'standby tasks without a previous owner  0',
+        'standby tasks missing                   0       0',
+        'replicas to build                       0       low',
+        'replicas kept (Q8)                      3 of 3  all',
+        'stateful active task spread (Q1)        0       0 or 1',
+        'active task spread (Q2)                 0       0 or 1',
+        'process load spread (Q4b)               2       low',
+        'unassigned tasks                        0       0',
+        'replica diversity by zone (Q10)         1       1',
         '',
       ].join('\n'),
     );
@@ -175,19 +175,21 @@ describe('headgate assign', () => {
     saveProblem(contested);
     expect(await assign()).to.equal(0);
     expect(io.errors).to.equal(
-      '4 tasks are active on several members: the first by id counts as the owner: ' +
-        '0_0 (a, b), 0_1 (a, b), 0_2 (a, b) and 1 more\n',
+      '4 tasks are active on several members: 0_0 (a, b), 0_1 (a, b), 0_2 (a, b) and 1 more. ' +
+        'The member with the lowest id counts as the owner.\n',
     );
     saveProblem({ ...contested, configs: { placeAsKafka: true } });
     await assign();
     expect(io.errors).to.match(
-      / the first by id counts as the owner, to sticky as Kafka has it the last in its order: 0_0 /,
+      /: 0_0 .* lowest id counts as the owner \(Kafka-compatible sticky uses the last in Kafka's order\)\.\n$/,
     );
     const names = ['d', 'c', 'b', 'a\nb'];
     const members = names.map((id) => ({ id, process: id, active: { '0': [0] } }));
     saveProblem({ ...contested, members });
     await assign();
-    expect(io.errors).to.match(/: 0_0 \(a\\u000ab, b, c and 1 more\)\n$/);
+    expect(io.errors).to.match(
+      /: 0_0 \(a\\u000ab, b, c and 1 more\)\. The member with the lowest id counts as the owner\.\n$/,
+    );
   });
 
   it('reports that no tasks would move', async () => {
@@ -213,7 +215,9 @@ describe('headgate assign', () => {
       dump: { at: '2026-11-30T16:03:14.106Z', why: 'broken', detail: 'H1: twice' },
     });
     await assign();
-    expect(lines()[1]).to.deep.equal(['Kept 2026-11-30T16:03:14.106Z, broken: H1: twice']);
+    expect(lines()[1]).to.deep.equal([
+      'Saved at 2026-11-30T16:03:14.106Z after an assignor failure (broken): H1: twice',
+    ]);
   });
 
   it('exits with code 1 and the reason if the assignor fails', async () => {
@@ -233,7 +237,7 @@ describe('headgate assign', () => {
         ['--problem', file, '--group', 'g'],
         /^error: --problem and --group cannot be used together\n/,
       ],
-      [['--problem', file, '--once'], /^error: option '--once' is only for --cells\n/],
+      [['--problem', file, '--once'], /^error: option '--once' requires --cells\n/],
       [['--problem', file, '--module', 'x'], /invalid\. "x" is not of the form name=path\.\n/],
       [['--problem', file, '--module', 'a b=x'], /invalid\. "a b" is not a valid name /],
       [
@@ -246,7 +250,7 @@ describe('headgate assign', () => {
       ],
       [['--problem', file, '--add-member', 'c,zone'], /Expected \[ID\]\[@PROCESS\]\[,TAG=VALUE/],
       [['--cells', '--standbys', '1'], /'--cells' cannot be used with option '--standbys/],
-      [['--problem', file, '--assignor', 'x'], /^Unknown assignor "x": wanted one of sticky, /],
+      [['--problem', file, '--assignor', 'x'], /^Unknown assignor "x"\. Use one of sticky, /],
       [
         ['--problem', file, '--standbys', '-1'],
         /'--standbys <number>' .*Expected an integer from 0 to 100\./,
@@ -281,8 +285,8 @@ describe('headgate assign', () => {
     saveProblem({ ...SAMPLE_PROBLEM, assignor: 'own' });
     expect(await assign()).to.equal(2);
     expect(io.errors).to.equal(
-      'Cannot run assignor "own" does: it is none of sticky, balanced, highly_available: if it is one of your own, ' +
-        'add --module own=PATH, or select another with --assignor.\n',
+      'Cannot run assignor "own": not a built-in assignor (sticky, balanced, highly_available). ' +
+        'Load it with --module own=PATH, or select another with --assignor.\n',
     );
     expect(await assign('--assignor', 'sticky')).to.equal(0);
   });
@@ -292,8 +296,8 @@ describe('headgate assign', () => {
     expect(await assign('--compare')).to.equal(0);
     expect(lines()[2]).to.deep.equal(['METRIC', 'sticky', 'balanced', 'highly_available', 'BEST']);
     expect(lines().at(-2)).to.deep.equal([
-      'own: it is none of sticky, balanced, highly_available). Load it with --module own=PATH, ' +
-        'or name another one with --assignor',
+      'own: not a built-in assignor (sticky, balanced, highly_available). ' +
+        'Load it with --module own=PATH, or select another with --assignor.',
     ]);
   });
 

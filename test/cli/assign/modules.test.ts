@@ -35,7 +35,7 @@ describe('headgate assign with custom assignors', () => {
 
   it('warns about a module that --assignor does not select', async () => {
     expect(await assign(...writeModule('keeps', KEEPS), '--assignor', 'sticky')).to.equal(0);
-    expect(io.errors).to.equal('Module "keeps": it is not selected by --assignor\n');
+    expect(io.errors).to.equal('Skipping module "keeps": it is not selected by --assignor\n');
   });
 
   it('compares several modules', async () => {

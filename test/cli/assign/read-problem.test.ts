@@ -40,7 +40,7 @@ describe('headgate assign input', () => {
     writeFileSync(file, ' '.repeat(64 * 1024 * 1024 + 1));
     expect(await runWithFile()).to.deep.equal([
       1,
-      `Cannot read ${file}: It is 67108865 bytes exceeds the limit of 67108864\n`,
+      `Cannot read ${file}: the file size of 67108865 bytes exceeds the limit of 67108864 bytes\n`,
     ]);
     await rm(file);
     expect((await runWithFile())[1]).to.equal(`Cannot read ${file}: no such file\n`);
@@ -94,7 +94,9 @@ describe('headgate assign input', () => {
     const prefix = `Cannot read ${file}: gzip decompression failed:`;
     writeFileSync(file, gzipSync(Buffer.alloc(PROBLEM_BYTES_MAX + 1, ' ')));
     expect(await assign()).to.equal(1);
-    expect(io.errors).to.equal(`${prefix} wanted at most ${PROBLEM_BYTES_MAX} bytes in it\n`);
+    expect(io.errors).to.equal(
+      `${prefix} the content exceeds the limit of ${PROBLEM_BYTES_MAX} bytes\n`,
+    );
     writeFileSync(file, gzipSync(JSON.stringify(SAMPLE_PROBLEM)).subarray(0, 40));
     expect(await assign()).to.equal(1);
     expect(io.errors).to.equal(`${prefix} unexpected end of file\n`);

@@ -48,9 +48,9 @@ describe('headgate assign with simulated changes', () => {
       'Group orders at epoch 7: 4 tasks, 0 standby replicas, 4 members in 4 processes',
     ]);
     expect(lines().slice(3, 6)).to.deep.equal([
-      ['0_0', 'active', 'a (left)', 'd', 'its owner left; d needs it for an even share'],
+      ['0_0', 'active', 'a (left)', 'd', 'the previous owner left; d was below its quota'],
       ['0_0', 'standby', 'b', '-', 'the task has enough standbys'],
-      ['0_1', 'active', 'a (left)', 'b', 'its owner left; b needs it for an even share'],
+      ['0_1', 'active', 'a (left)', 'b', 'the previous owner left; b was below its quota'],
     ]);
     const { assignor, configs, topology, members } = parseProblemFile(
       readFileSync(written, 'utf8'),
@@ -78,7 +78,7 @@ describe('headgate assign with simulated changes', () => {
   it('warns about an added member without the rack-aware tags', async () => {
     expect(await assign('--add-member', 'd')).to.equal(0);
     expect(io.errors).to.equal(
-      '1 of 4 members lack the client tag zone, which rack.aware.assignment.tags names: d (process process-of-d)\n' +
+      '1 of 4 members lack the client tag zone, which is listed in rack.aware.assignment.tags: d (process process-of-d)\n' +
         'Member "d" has no tag zone: add it with --add-member ID@PROCESS,zone=VALUE\n',
     );
     io.errors = '';
@@ -89,7 +89,7 @@ describe('headgate assign with simulated changes', () => {
   it('warns about a tag that no member has without suggesting to add it', async () => {
     expect(await assign('--tags', 'zoen,zone', '--add-member', 'd,zone=x')).to.equal(0);
     expect(io.errors).to.equal(
-      'No member has the client tag zoen, which rack.aware.assignment.tags names\n',
+      'No member has the client tag zoen, which is listed in rack.aware.assignment.tags\n',
     );
   });
 
@@ -98,7 +98,7 @@ describe('headgate assign with simulated changes', () => {
       io.errors = '';
       expect(await assign('--add-member', text), text).to.equal(2);
       expect(io.errors).to.match(
-        /Expected \[ID\]\[@PROCESS\]\[,TAG=VALUE,\.\.\]: a tag stands behind a comma, as in NAME,zone=a\./,
+        /Expected \[ID\]\[@PROCESS\]\[,TAG=VALUE,\.\.\]\. Put a comma before each tag, as in NAME,zone=a\./,
       );
     }
   });

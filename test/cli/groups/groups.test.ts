@@ -118,7 +118,7 @@ describe('headgate groups', () => {
       expect(await io.run('groups', 'members', 'a/b?', ...admin())).to.equal(0);
       expect([io.output, io.errors]).to.deep.equal([
         '',
-        'Group "a/b?" has no members (state: Empty\n',
+        'Group "a/b?" has no members (state: Empty)\n',
       ]);
     });
 
@@ -131,8 +131,9 @@ describe('headgate groups', () => {
       const [brokerPort, adminPort] = [broker.port, fixture.server.address.port];
       expect([io.output, io.errors]).to.deep.equal([
         '',
-        `--bootstrap ${host}:${brokerPort} and --admin ${host}:${adminPort}: the one leads to ${host}:${brokerPort}, ` +
-          'the other is of other:9092,other:9192: Correct or omit one of the options.\n',
+        `--bootstrap ${host}:${brokerPort} and --admin ${host}:${adminPort} refer to different coordinators: ` +
+          `the first advertises ${host}:${brokerPort} and the second other:9092,other:9192. ` +
+          'Correct or omit one of the options.\n',
       ]);
     });
   });
@@ -359,13 +360,13 @@ describe('headgate groups', () => {
         'Cannot change the settings of group "g": INVALID_CONFIG: Nine is too many\n',
       );
       expect(await run('config', 'g', '--set', STANDBYS)).to.equal(1);
-      expect(io.errors).to.equal(`Cannot use --set ${STANDBYS}": expected key=value\n`);
+      expect(io.errors).to.equal(`Invalid --set "${STANDBYS}": expected key=value\n`);
       const both = ['--set', `${STANDBYS}=1`, '--unset', STANDBYS];
       expect(await run('config', 'g', ...both)).to.equal(1);
-      expect(io.errors).to.equal(`Cannot set ${STANDBYS} \n`);
+      expect(io.errors).to.equal(`Cannot both set and unset ${STANDBYS}\n`);
       const twice = ['--set', `${STANDBYS}=1`, '--set', `${STANDBYS}=2`];
       expect(await run('config', 'g', ...twice)).to.equal(1);
-      expect(io.errors).to.equal(`Cannot set ${STANDBYS} twice at once\n`);
+      expect(io.errors).to.equal(`Cannot set ${STANDBYS} more than once\n`);
       expect(overrides.size).to.equal(0);
     });
   });

@@ -136,7 +136,7 @@ describe('headgate groups against a coordinator', () => {
   it('describe --admin shows what a group is waiting for', async () => {
     await io.run('groups', 'describe', 'orders', ...bootstrap(), ...admin());
     expect(io.output).to.contain(
-      '\n\nQuality: 1 of 2 active tasks moved (1 ); spread: active tasks 0\n' +
+      '\n\nQuality: 1 of 2 active tasks moved (minimum for balance: 1); spread: active tasks 0\n' +
         '\nB is waiting for 0_1 (until revoked by A)\n',
     );
     await io.run('groups', 'describe', 'warming', ...bootstrap(), ...admin());
@@ -155,7 +155,8 @@ describe('headgate groups against a coordinator', () => {
     const setting = ['--set', 'streams.rack.aware.assignment.tags=zoen'];
     expect(await io.run('groups', 'config', 'tagged', ...setting, ...bootstrap())).to.equal(0);
     await member.heartbeat();
-    const line = 'No member has the client tag zoen, which rack.aware.assignment.tags names\n';
+    const line =
+      'No member has the client tag zoen, which is listed in rack.aware.assignment.tags\n';
     await io.run('groups', 'describe', 'tagged', ...bootstrap(), ...admin());
     expect(io.output).to.contain(`\n${line}`);
     await io.run('groups', 'why', 'tagged', ...admin());
@@ -176,10 +177,10 @@ describe('headgate groups against a coordinator', () => {
   it('why explains a blocked member and a task move', async () => {
     await io.run('groups', 'why', 'orders', '--member', 'B', ...admin());
     expect(io.output).to.contain('    B joined: group epoch 2 -> 3\n');
-    expect(io.output).to.contain('    B waits for 0_1, held by process pA\n');
+    expect(io.output).to.contain('    Member B is waiting for process pA to release 0_1\n');
     await io.run('groups', 'why', 'orders', '--task', '0_1', ...admin());
     expect(io.output).to.contain(
-      '    Target of epoch 3: 0_1 moves from A to B: its owner had more than an even share of tasks (1); B needs it for an even share\n',
+      '    Target of epoch 3: 0_1 moves from A to B: the previous owner exceeded its quota of active tasks (1); B was below its quota\n',
     );
   });
 
@@ -190,13 +191,7 @@ describe('headgate groups against a coordinator', () => {
       ['Group orders at epoch 3: 2 tasks, 0 standby replicas, 2 members in 2 processes'],
       [''],
       ['TASK', 'ROLE', 'FROM', 'TO', 'REASON'],
-      [
-        '0_1',
-        'active',
-        '-',
-        'B',
-        'already in progress: no member was assigned it; B needs it for an even share',
-      ],
+      ['0_1', 'active', '-', 'B', 'already in progress: it had no owner; B was below its quota'],
     ]);
     const warming = ['assign', '--group', 'warming', ...admin(), '--json'];
     await io.run(...warming, '--remove-process', 'pD', '--compare');

@@ -37,8 +37,8 @@ describe('commands that use the admin API', () => {
   beforeEach(async () => {
     io = new FakeIo();
     journal = [
-      entry(0, 'A', ['A must give up 0_2 within 1000 ms', 'A keeps 10_2']),
-      entry(1, 'B', ['B gets 10_2, 0_21']),
+      entry(0, 'A', ['A must revoke 0_2 within 1000 ms', 'A keeps 10_2']),
+      entry(1, 'B', ['B was assigned 10_2, 0_21']),
       entry(2, null, ['Target of epoch 4: 0_2 moves from A to B']),
     ];
     const base = newGroup('orders');
@@ -72,10 +72,10 @@ describe('commands that use the admin API', () => {
     expect(io.output).to.equal(
       [
         '1970-01-01 00:00:00.000  heartbeat from A: state Assigning, group epoch 4, assignment epoch 3',
-        '    A must give up 0_2 within 1000 ms',
+        '    A must revoke 0_2 within 1000 ms',
         '    A keeps 10_2',
         '1970-01-01 00:00:00.001  heartbeat from B: state Assigning, group epoch 4, assignment epoch 3',
-        '    B gets 10_2, 0_21',
+        '    B was assigned 10_2, 0_21',
         '1970-01-01 00:00:00.002  heartbeat: state Assigning, group epoch 4, assignment epoch 3',
         '    Target of epoch 4: 0_2 moves from A to B',
         '',
@@ -84,7 +84,8 @@ describe('commands that use the admin API', () => {
   });
 
   it('why names the member that caused each entry', async () => {
-    journal = ['target ready', 'session expired', 'rebalance timed out', 'join'].map((cause) => ({
+    const causes = ['target ready', 'session expired', 'rebalance timed out', 'join'] as const;
+    journal = causes.map((cause) => ({
       ...entry(0, 'A', []),
       cause,
     }));
@@ -104,7 +105,7 @@ describe('commands that use the admin API', () => {
   it('why --task keeps only lines with that exact task id', async () => {
     await run('groups', 'why', 'orders', '--task', '0_2', '--json');
     expect(linesOf()).to.deep.equal([
-      ['A must give up 0_2 within 1000 ms'],
+      ['A must revoke 0_2 within 1000 ms'],
       ['Target of epoch 4: 0_2 moves from A to B'],
     ]);
   });
@@ -143,7 +144,7 @@ describe('commands that use the admin API', () => {
     ],
     movesLeftOut: 7,
   };
-  const truncatedJournal = () => [
+  const truncatedJournal = (): JournalEntry[] => [
     {
       ...entry(3, 'A', [
         'Target of epoch 3: 0_2, 0_3 move from A to B: their owner …',
@@ -190,8 +191,9 @@ describe('commands that use the admin API', () => {
       return io.output.split('\n').filter((line) => line.startsWith('    Quality: '));
     };
     expect(await qualityOf({})).to.deep.equal([
-      '    Quality: 4 of 8 active tasks moved (4 ), 3 of 6 with state (2 at least), 1 without a previous owner; 5 copies to build, 1 of 2 kept, ' +
-        '2 of 3 states on disk used; spread: active tasks 1, with state 0, load 0.50; diversity of zone 0.75',
+      '    Quality: 4 of 8 active tasks moved (minimum for balance: 4), 3 of 6 stateful (minimum: 2), ' +
+        '1 without a previous owner; 5 replicas to build, 1 of 2 kept, 2 of 3 on-disk states reused; ' +
+        'spread: active tasks 1, stateful 0, process load 0.50; replica diversity: zone 0.75',
     ]);
     const none = { held: 0, statefulTasks: 0, statefulHeld: 0, tagDiversity: [], unassigned: 8 };
     expect(await qualityOf(none)).to.deep.equal([
@@ -202,18 +204,18 @@ describe('commands that use the admin API', () => {
   it('why --member keeps entries that the member caused or is mentioned in', async () => {
     await run('groups', 'why', 'orders', '--member', 'B', '--json');
     expect(linesOf()).to.deep.equal([
-      ['B gets 10_2, 0_21'],
+      ['B was assigned 10_2, 0_21'],
       ['Target of epoch 4: 0_2 moves from A to B'],
     ]);
   });
 
   it('why reports an empty result, an invalid task id and an unknown group', async () => {
     expect(await run('groups', 'why', 'orders', '--task', '9_9')).to.equal(0);
-    expect(io.errors).to.equal('The journal of group " task 9_9 " has no entries aboutorders"\n');
+    expect(io.errors).to.equal('The journal of group "orders" has no entries about task 9_9\n');
     io.errors = '';
     await run('groups', 'why', 'orders', '--task', '0_2', '--member', 'nobody');
     expect(io.errors).to.equal(
-      'The journal of group " task 0_2 and member "nobody" " has no entries aboutorders"\n',
+      'The journal of group "orders" has no entries about task 0_2 and member "nobody"\n',
     );
     io.errors = '';
     expect(await run('groups', 'why', 'orders', '--task', 'foo')).to.equal(2);
@@ -250,7 +252,7 @@ describe('headgate visualize', () => {
     const io = new FakeIo();
     expect(await io.run('visualize', 'cat')).to.equal(2);
     expect(io.errors).to.equal(
-      'Cannot draw "cat": wanted one of group, member, shard, description\n',
+      'Unknown chart "cat": expected one of group, member, shard, description\n',
     );
     expect(await io.run('visualize', 'group', '--format', 'png')).to.equal(2);
     expect(await io.run('visualize', 'group', '--out', '/nowhere/x.svg')).to.equal(1);
