@@ -43,10 +43,12 @@ function explainActives(workspace: InputAndResult, tally: Tally, shareReasons: S
         departure = hasNoKnownState ? DEPARTURE.unheard : DEPARTURE.unowned;
       } else {
         departure = departures[holder] as number;
-        if (departure === 0 && counts.isAboveShare(s, holder))
+        if (departure === 0 && counts.isAboveShare(s, holder)) {
           departure = DEPARTURE.aboveSubtopologyShare;
-        if (departure === 0)
+        }
+        if (departure === 0) {
           departure = (shareReasons.ownerFull[holder] as number) || DEPARTURE.assignor;
+        }
       }
       const state = localStateReason(workspace, task, owner, isStateful);
       activeReason[task] =
@@ -129,9 +131,9 @@ function standbyDepartureReason(
     const holder = at(candMember, c);
     if (isStandby(workspace, task, holder)) continue;
     let holderReason: number = DEPARTURE.assignor;
-    if (owner !== -1 && at(procOf, owner) === at(procOf, holder))
+    if (owner !== -1 && at(procOf, owner) === at(procOf, holder)) {
       holderReason = DEPARTURE.copyPromoted;
-    else if (tags.improvesDiversity(task, member, holder)) holderReason = DEPARTURE.sameTags;
+    } else if (tags.improvesDiversity(task, member, holder)) holderReason = DEPARTURE.sameTags;
     else holderReason = (shareReasons.holderFull[holder] as number) || DEPARTURE.assignor;
     reason = Math.min(reason, holderReason);
   }

@@ -24,7 +24,8 @@ const IMPLEMENTATIONS: Readonly<
  */
 export function runAlgorithm(workspace: Workspace): void {
   const name = ALGORITHMS[workspace.stats.algorithm];
-  if (name === undefined)
+  if (name === undefined) {
     throw new Error(`Cannot assign tasks: unknown algorithm index ${workspace.stats.algorithm}`);
+  }
   IMPLEMENTATIONS[name](workspace);
 }

@@ -34,8 +34,9 @@ export class BufferPool {
 
   release(buffer: SharedArrayBuffer): void {
     const freeList = this.#free.get(buffer.byteLength) ?? [];
-    if (freeList.length >= this.#maxPerClass || this.#bytes + buffer.byteLength > this.#maxBytes)
+    if (freeList.length >= this.#maxPerClass || this.#bytes + buffer.byteLength > this.#maxBytes) {
       return;
+    }
     freeList.push(buffer);
     this.#bytes += buffer.byteLength;
     this.#free.set(buffer.byteLength, freeList);

@@ -32,8 +32,9 @@ export function countTasks(workspace: WorkspaceInput, kind: TaskKind): number {
   const { size, subtopologyStart } = workspace;
   let tasks = 0;
   for (let s = 0; s < size.subtopologies; s++) {
-    if (isOfKind(workspace, s, kind))
+    if (isOfKind(workspace, s, kind)) {
       tasks += at(subtopologyStart, s + 1) - at(subtopologyStart, s);
+    }
   }
   return tasks;
 }
@@ -47,8 +48,9 @@ export function forEachTask(
   const { size, subtopologyStart } = workspace;
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isOfKind(workspace, s, kind)) continue;
-    for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++)
+    for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
       visit(task);
+    }
   }
 }
 

@@ -36,19 +36,23 @@ function readActives(workspace: InputAndResult, owner: Int32Array): string | und
   if (at(activeStart, 0) !== 0) return 'H2: the active task lists do not start at offset 0';
   for (let m = 0; m < size.members; m++) {
     const to = at(activeStart, m + 1);
-    if (to < at(activeStart, m) || to > size.tasks)
+    if (to < at(activeStart, m) || to > size.tasks) {
       return `H2: the active task list of member ${m} ends at invalid offset ${to}`;
+    }
     let last = -1;
     for (let i = at(activeStart, m); i < to; i++) {
       const t = at(activeTask, i);
-      if (t <= last || t >= size.tasks)
+      if (t <= last || t >= size.tasks) {
         return `H2: active task ${t} of member ${m} is unknown or out of order`;
+      }
       last = t;
-      if (at(owner, t) !== -1)
+      if (at(owner, t) !== -1) {
         return `H1: task ${t} is active on both members ${at(owner, t)} and ${m}`;
+      }
       owner[t] = m;
-      if (isSet(isStale, m) && at(prevActive, t) !== m)
+      if (isSet(isStale, m) && at(prevActive, t) !== m) {
         return `Stale topology: member ${m} cannot receive new active task ${t}`;
+      }
     }
   }
   return undefined;
@@ -64,26 +68,31 @@ function readStandbys(
   if (at(standbyStart, 0) !== 0) return 'H2: the standby task lists do not start at offset 0';
   for (let m = 0; m < size.members; m++) {
     const to = at(standbyStart, m + 1);
-    if (to < at(standbyStart, m) || to > standbyProcesses.length)
+    if (to < at(standbyStart, m) || to > standbyProcesses.length) {
       return `H2: the standby task list of member ${m} ends at invalid offset ${to}`;
+    }
     let last = -1;
     for (let i = at(standbyStart, m); i < to; i++) {
       const t = at(standbyTask, i);
-      if (t <= last || t >= size.tasks)
+      if (t <= last || t >= size.tasks) {
         return `H2: standby task ${t} of member ${m} is unknown or out of order`;
+      }
       last = t;
       if (!isSet(stateful, at(subtopologyOf, t))) return `H4: stateless task ${t} has a standby`;
-      if (isSet(isStale, m) && !heldAsStandby(workspace, t, m))
+      if (isSet(isStale, m) && !heldAsStandby(workspace, t, m)) {
         return `Stale topology: member ${m} cannot receive new standby task ${t}`;
+      }
       const process = at(procOf, m);
       const active = at(owner, t);
-      if (active !== -1 && at(procOf, active) === process)
+      if (active !== -1 && at(procOf, active) === process) {
         return `H3: task ${t} is assigned twice to process ${process}`;
+      }
       let slot = t * size.slots;
       const end = slot + size.slots;
       while (slot < end && at(standbyProcesses, slot) !== -1) {
-        if (at(standbyProcesses, slot) === process)
+        if (at(standbyProcesses, slot) === process) {
           return `H3: task ${t} is assigned twice to process ${process}`;
+        }
         slot++;
       }
       if (slot === end) return `H5: task ${t} has more than ${size.slots} standbys`;
@@ -120,8 +129,9 @@ function checkStandbyCounts(
     const active = at(owner, t);
     const activeProcess = active === -1 ? -1 : at(procOf, active);
     let available = eligibleCount - (active !== -1 && isSet(procEligible, activeProcess) ? 1 : 0);
-    if (eligibleCount < size.processes)
+    if (eligibleCount < size.processes) {
       available += countStaleHolders(workspace, t, activeProcess, procEligible);
+    }
     const expected = Math.min(size.slots, available);
     let actual = 0;
     while (actual < size.slots && at(standbyProcesses, t * size.slots + actual) !== -1) actual++;
@@ -165,14 +175,16 @@ function checkQuotas(workspace: InputAndResult): string | undefined {
   const maxStateful = Math.ceil(statefulTasks / size.members);
   for (let m = 0; m < size.members; m++) {
     const count = at(activeStart, m + 1) - at(activeStart, m);
-    if (count > maxActives)
+    if (count > maxActives) {
       return `H7: member ${m} has ${count} active tasks, expected at most ${maxActives}`;
+    }
     let statefulCount = 0;
     for (let i = at(activeStart, m); i < at(activeStart, m + 1); i++) {
       if (isSet(stateful, at(subtopologyOf, at(activeTask, i)))) statefulCount++;
     }
-    if (statefulCount > maxStateful)
+    if (statefulCount > maxStateful) {
       return `H7: member ${m} has ${statefulCount} stateful active tasks, expected at most ${maxStateful}`;
+    }
   }
   return undefined;
 }

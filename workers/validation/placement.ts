@@ -31,10 +31,12 @@ export function applyPlacement(
     const member = at(standby, index);
     if (member === -1) continue;
     const task = Math.floor(index / size.slots);
-    if (!isMember(workspace, member))
+    if (!isMember(workspace, member)) {
       return `H2: standby task ${task} is on unknown member ${member}`;
-    if (!isSet(stateful, at(subtopologyOf, task)))
+    }
+    if (!isSet(stateful, at(subtopologyOf, task))) {
       return `H4: stateless task ${task} has a standby`;
+    }
   }
   workspace.active.set(active);
   workspace.standby.set(standby);

@@ -21,7 +21,7 @@ export type ExplainedMove = {
 
 export type AnalyzedAssignment = {
   readonly result: AssignmentResult;
-  readonly figures: QualityMetrics;
+  readonly quality: QualityMetrics;
   readonly moves: readonly ExplainedMove[];
 };
 
@@ -62,7 +62,7 @@ export function assignAndAnalyze(problem: AssignmentProblem): AnalyzedAssignment
   const key = ({ task, role, to }: ExplainedMove): string => `${task} ${role} ${to}`;
   return {
     result: listResult(problem, read),
-    figures: analysis.quality,
+    quality: analysis.quality,
     moves: moves.sort((a, b) => (key(a) < key(b) ? -1 : 1)),
   };
 }

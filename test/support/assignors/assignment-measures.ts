@@ -97,7 +97,7 @@ export function subtopologyExcess(problem: AssignmentProblem, result: Assignment
     ...problem.subtopologies.map(({ subtopologyId, taskCount }) => {
       const counts = result.members.map(
         ({ active }) =>
-          active.find((each) => each.subtopologyId === subtopologyId)?.partitions.length ?? 0,
+          active.find((entry) => entry.subtopologyId === subtopologyId)?.partitions.length ?? 0,
       );
       return spread(counts) - (taskCount % counts.length === 0 ? 0 : 1);
     }),

@@ -79,7 +79,7 @@ export class AssignmentScenario {
       { length: isSmall ? random.between(1, 6) : random.between(4, 20) },
       (_, s) => this.#newSubtopology(s),
     );
-    const taskCount = subtopologies.reduce((sum, each) => sum + each.taskCount, 0);
+    const taskCount = subtopologies.reduce((sum, subtopology) => sum + subtopology.taskCount, 0);
     const perMember = random.pick([2, 2, 3, 3, 3, 4, 4, 4, 6, 8]);
     const processCount = isSmall
       ? random.between(1, 8)
@@ -148,8 +148,10 @@ export class AssignmentScenario {
       const grown = random.pick(subtopologies);
       this.problem = {
         ...this.problem,
-        subtopologies: subtopologies.map((each) =>
-          each === grown ? { ...each, taskCount: each.taskCount + random.between(1, 4) } : each,
+        subtopologies: subtopologies.map((subtopology) =>
+          subtopology === grown
+            ? { ...subtopology, taskCount: subtopology.taskCount + random.between(1, 4) }
+            : subtopology,
         ),
       };
     }

@@ -33,7 +33,7 @@ export function keepingAssignor(problem: AssignmentProblem): AssignmentResult {
     receivers.find((owned) => owned.length === least)?.push(task);
   }
   for (const task of tasks.filter(({ stateful }) => stateful)) {
-    const owner = active.findIndex((owned) => owned.some((each) => sameTask(each, task)));
+    const owner = active.findIndex((owned) => owned.some((other) => sameTask(other, task)));
     const taken = new Set([members[owner]?.processId]);
     for (let replica = 0; replica < problem.numStandbyReplicas; replica++) {
       for (let step = 1; step < members.length; step++) {

@@ -62,12 +62,14 @@ export class MovePredicates {
   /** Returns the first departure reason and the first placement reason that apply to the move. */
   reasonFor({ task, role, to }: Omit<ExplainedMove, 'why'>): Partial<MoveReason> {
     const receiver = this.#outcomes.find(({ member }) => member.memberId === to);
-    const leaving = DEPARTURE_REASONS.find((each) =>
+    const leaving = DEPARTURE_REASONS.find((reason) =>
       role === 'active'
-        ? this.#isActiveDeparture(task, each)
-        : receiver !== undefined && this.#isStandbyDeparture(task, receiver, each),
+        ? this.#isActiveDeparture(task, reason)
+        : receiver !== undefined && this.#isStandbyDeparture(task, receiver, reason),
     );
-    const landing = PLACEMENT_REASONS.find((each) => this.#isPlacement(task, role, receiver, each));
+    const landing = PLACEMENT_REASONS.find((reason) =>
+      this.#isPlacement(task, role, receiver, reason),
+    );
     return { ...(leaving && { leaving }), ...(landing && { landing }) };
   }
 
@@ -80,8 +82,10 @@ export class MovePredicates {
       const hasKnownState = this.#problem.members.some((member) => this.#hasState(member, task));
       return leaving === (stateful && !hasKnownState ? 'unheard' : 'unowned');
     }
-    const process = this.#problem.members.filter((each) => each.processId === holder.processId);
-    const participants = process.filter((each) => this.#participates(each)).length;
+    const process = this.#problem.members.filter(
+      (candidate) => candidate.processId === holder.processId,
+    );
+    const participants = process.filter((candidate) => this.#participates(candidate)).length;
     const held = (
       members: readonly AssignmentMember[],
       predicate: (task: string) => boolean,
@@ -97,9 +101,8 @@ export class MovePredicates {
       return count > 1 && count * this.#participantCount() > all(predicate) * shares;
     };
     const any = (): boolean => true;
-    const isStateful = (each: string): boolean => this.#kind(each).stateful;
-    const inSubtopology = (each: string): boolean =>
-      this.#kind(each).subtopologyId === subtopologyId;
+    const isStateful = (key: string): boolean => this.#kind(key).stateful;
+    const inSubtopology = (key: string): boolean => this.#kind(key).subtopologyId === subtopologyId;
     switch (leaving) {
       case 'staleOwner':
         return this.#isStale(holder);
@@ -133,7 +136,7 @@ export class MovePredicates {
     const now = this.#outcomes.filter(({ assigned }) =>
       this.#taskKeys(assigned.standby).includes(task),
     );
-    const former = holders.filter((each) => !now.includes(each));
+    const former = holders.filter((candidate) => !now.includes(candidate));
     const owner = this.#ownerOf(task);
     switch (leaving) {
       case 'tooFewCopies':
@@ -142,16 +145,18 @@ export class MovePredicates {
         return former.some(({ member }) => member.processId === owner?.member.processId);
       case 'sameTags':
         return former.some(({ member }) => {
-          const others = [owner, ...now].filter((each) => each !== undefined && each !== receiver);
+          const others = [owner, ...now].filter(
+            (candidate) => candidate !== undefined && candidate !== receiver,
+          );
           return this.#problem.rackAwareAssignmentTags.some((tag) => {
-            const isNew = (each: AssignmentMember): boolean =>
-              this.#tag(each, tag) !== undefined &&
-              others.every((other) => this.#tag(other?.member, tag) !== this.#tag(each, tag));
+            const isNew = (candidate: AssignmentMember): boolean =>
+              this.#tag(candidate, tag) !== undefined &&
+              others.every((other) => this.#tag(other?.member, tag) !== this.#tag(candidate, tag));
             return isNew(receiver.member) && !isNew(member);
           });
         });
       case 'holderFull':
-        return former.some((each) => this.#countTasks(each) + 1 > this.#taskShare());
+        return former.some((candidate) => this.#countTasks(candidate) + 1 > this.#taskShare());
       default:
         return leaving === 'assignor';
     }
@@ -166,10 +171,12 @@ export class MovePredicates {
     if (receiver === undefined) return false;
     const { member, assigned } = receiver;
     const siblings = this.#problem.members.filter(
-      (each) => each.processId === member.processId && each !== member,
+      (candidate) => candidate.processId === member.processId && candidate !== member,
     );
-    const holds = (each: AssignmentMember): boolean =>
-      [each.active, each.standby, each.warmup].some((list) => this.#taskKeys(list).includes(task));
+    const holds = (candidate: AssignmentMember): boolean =>
+      [candidate.active, candidate.standby, candidate.warmup].some((list) =>
+        this.#taskKeys(list).includes(task),
+      );
     const { stateful } = this.#kind(task);
     switch (landing) {
       case 'wasActive':
@@ -182,14 +189,17 @@ export class MovePredicates {
         return siblings.some(holds);
       case 'onDisk':
         return (
-          stateful && !holds(member) && [member, ...siblings].some((each) => reports(each, task))
+          stateful &&
+          !holds(member) &&
+          [member, ...siblings].some((candidate) => reports(candidate, task))
         );
       case 'newTags': {
         const others = [this.#ownerOf(task), ...this.#outcomes].filter(
-          (each) =>
-            each !== undefined &&
-            each !== receiver &&
-            (each === this.#ownerOf(task) || this.#taskKeys(each.assigned.standby).includes(task)),
+          (candidate) =>
+            candidate !== undefined &&
+            candidate !== receiver &&
+            (candidate === this.#ownerOf(task) ||
+              this.#taskKeys(candidate.assigned.standby).includes(task)),
         );
         return (
           role === 'standby' &&
@@ -203,19 +213,19 @@ export class MovePredicates {
       case 'belowShare': {
         if (role === 'standby') return this.#countTasks(receiver) - 1 < this.#taskShare();
         const counted = this.#taskKeys(assigned.active).filter(
-          (each) => !stateful || this.#kind(each).stateful,
+          (key) => !stateful || this.#kind(key).stateful,
         );
-        const all = [...this.#kinds.values()].filter((each) => !stateful || each.stateful);
+        const all = [...this.#kinds.values()].filter((kind) => !stateful || kind.stateful);
         return (counted.length - 1) * this.#participantCount() < all.length;
       }
       case 'noOtherProcess': {
-        const eligible = this.#problem.members.filter((each) => !this.#isStale(each));
+        const eligible = this.#problem.members.filter((candidate) => !this.#isStale(candidate));
         return (
           role === 'standby' &&
-          eligible.every((each) =>
+          eligible.every((candidate) =>
             this.#outcomes.some(
               (other) =>
-                other.member.processId === each.processId &&
+                other.member.processId === candidate.processId &&
                 this.#taskKeys([...other.assigned.active, ...other.assigned.standby]).includes(
                   task,
                 ),
@@ -261,7 +271,7 @@ export class MovePredicates {
   }
 
   #participates(member: AssignmentMember): boolean {
-    const after = this.#outcomes.find((each) => each.member === member);
+    const after = this.#outcomes.find((outcome) => outcome.member === member);
     return !this.#isStale(member) || this.#taskKeys(after?.assigned.active ?? []).length > 0;
   }
 
@@ -275,7 +285,7 @@ export class MovePredicates {
 
   #taskShare(): number {
     return (
-      this.#outcomes.reduce((sum, each) => sum + this.#countTasks(each), 0) /
+      this.#outcomes.reduce((sum, outcome) => sum + this.#countTasks(outcome), 0) /
       this.#participantCount()
     );
   }
@@ -291,6 +301,6 @@ export class MovePredicates {
 
 function reports({ taskOffsets }: AssignmentMember, task: string): boolean {
   return taskOffsets.some(
-    (each: TaskOffset) => taskKey(each.subtopologyId, each.partition) === task,
+    (report: TaskOffset) => taskKey(report.subtopologyId, report.partition) === task,
   );
 }

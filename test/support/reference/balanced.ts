@@ -31,7 +31,7 @@ class ReferenceBalanced extends ReferenceGroup {
   }
 
   distributeActives(subset: readonly Task[]): void {
-    for (const task of subset.filter((each) => !this.active.has(each))) {
+    for (const task of subset.filter((other) => !this.active.has(other))) {
       const processId = this.least(this.eligibleProcesses(), (p) => this.activesOn(p));
       if (processId !== undefined) this.actives.push({ task, processId });
     }
@@ -84,7 +84,7 @@ class ReferenceBalanced extends ReferenceGroup {
     for (let isMoving = true; isMoving; ) {
       isMoving = false;
       for (const from of this.processIds) {
-        for (const to of this.eligibleProcesses().filter((each) => hasSameTags(from, each))) {
+        for (const to of this.eligibleProcesses().filter((other) => hasSameTags(from, other))) {
           for (const task of stateful) {
             const replicas = this.standbyProcesses.get(task) ?? [];
             if (!replicas.includes(from) || replicas.includes(to) || this.holds(to, task)) continue;
@@ -117,7 +117,7 @@ class ReferenceBalanced extends ReferenceGroup {
 
   fanOutActives(subset: readonly Task[], sticky: boolean): void {
     for (const processId of this.processIds) {
-      const own = this.actives.filter((each) => each.processId === processId);
+      const own = this.actives.filter((placement) => placement.processId === processId);
       const tasks = own.map(({ task }) => task).filter((task) => subset.includes(task));
       this.fanOut(processId, tasks, { sticky }, (task, member) => this.active.set(task, member));
     }
@@ -139,7 +139,7 @@ class ReferenceBalanced extends ReferenceGroup {
 
   activesOn(processId: string): number {
     const assigned = [...this.active.values()].filter((m) => m.processId === processId).length;
-    return assigned + this.actives.filter((each) => each.processId === processId).length;
+    return assigned + this.actives.filter((placement) => placement.processId === processId).length;
   }
 
   tasksOn(processId: string): number {

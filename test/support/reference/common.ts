@@ -30,13 +30,14 @@ export function inPartitionOrder(tasks: readonly Task[]): Task[] {
 
 export function has(list: TaskList, task: Task): boolean {
   return list.some(
-    (each) => each.subtopologyId === task.subtopologyId && each.partitions.includes(task.partition),
+    (entry) =>
+      entry.subtopologyId === task.subtopologyId && entry.partitions.includes(task.partition),
   );
 }
 
 export function offsetOf(reports: readonly TaskOffset[], task: Task): bigint | undefined {
   return reports.findLast(
-    (each) => each.subtopologyId === task.subtopologyId && each.partition === task.partition,
+    (entry) => entry.subtopologyId === task.subtopologyId && entry.partition === task.partition,
   )?.offset;
 }
 

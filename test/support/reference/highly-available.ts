@@ -139,9 +139,9 @@ class ReferenceHighlyAvailable extends ReferenceStandbys {
       this.subtopologyCountOn(p, task) - this.shareFloor(p, task, unplaced);
     if (surplus(processId) < 0) return true;
     if (surplus(processId) > 0 || !this.isFractional(processId, task, unplaced)) return false;
-    const parts = this.processIds.map((p) => this.shareFloor(p, task, unplaced));
+    const floors = this.processIds.map((p) => this.shareFloor(p, task, unplaced));
     const count = unplaced.filter((other) => other.subtopologyId === task.subtopologyId).length;
-    const mayBeAbove = count - parts.reduce((sum, subset) => sum + subset, 0);
+    const mayBeAbove = count - floors.reduce((sum, subset) => sum + subset, 0);
     const above = this.processIds.reduce((sum, p) => sum + Math.max(0, surplus(p)), 0);
     return above < mayBeAbove;
   }
@@ -196,9 +196,9 @@ class ReferenceHighlyAvailable extends ReferenceStandbys {
 }
 
 function bySubtopology(tasks: readonly Task[]): readonly Task[][] {
-  const parts = new Map<string, Task[]>();
+  const groups = new Map<string, Task[]>();
   for (const task of tasks) {
-    parts.set(task.subtopologyId, [...(parts.get(task.subtopologyId) ?? []), task]);
+    groups.set(task.subtopologyId, [...(groups.get(task.subtopologyId) ?? []), task]);
   }
-  return [...parts.values()];
+  return [...groups.values()];
 }

@@ -73,7 +73,7 @@ export abstract class ReferenceStandbys extends ReferenceGroup {
       this.confirmTentative(plans, quota);
       for (const task of stateful.toReversed()) placeOnCandidates(task, replicas);
     }
-    for (const task of this.tasks.filter((each) => each.stateful).reverse()) {
+    for (const task of this.tasks.filter((other) => other.stateful).reverse()) {
       while (needsStandby(task)) {
         const process = this.leastLoaded(
           this.processIds.filter(
@@ -109,7 +109,7 @@ export abstract class ReferenceStandbys extends ReferenceGroup {
     { plans, quota }: Planning,
   ): void {
     const plan = (m: AssignmentMember): number =>
-      [...plans.values()].flat().filter((each) => each === m).length;
+      [...plans.values()].flat().filter((other) => other === m).length;
     const floor = quota.members > 0 ? Math.floor(quota.tasks / quota.members) : 0;
     const surplus = (processId: string): number =>
       this.eligibleMembersOf(processId).reduce(
@@ -260,7 +260,7 @@ export abstract class ReferenceStandbys extends ReferenceGroup {
     const tagsOf = (p: string): string =>
       this.problem.rackAwareAssignmentTags.map((key) => this.tagOf(p, key) ?? '-').join();
     const withCapacity = available.filter((p) => {
-      const least = this.leastLoaded(available.filter((each) => tagsOf(each) === tagsOf(p))) ?? p;
+      const least = this.leastLoaded(available.filter((other) => tagsOf(other) === tagsOf(p))) ?? p;
       return this.count(this.leastLoadedMember(least)) < limitOf(p);
     });
     const eligible = withCapacity.length > 0 ? withCapacity : available;

@@ -55,7 +55,7 @@ class ReferenceSticky extends ReferenceStandbys {
         .find((m) => this.isEligible(m) && plan(m) < floor);
     const assign = (task: Task, member: AssignmentMember): void => {
       this.active.set(task, member);
-      for (const each of updated) recordCount(each, this.count(member));
+      for (const affected of updated) recordCount(affected, this.count(member));
     };
     for (const replicas of [true, false]) {
       for (const task of stateful) {
@@ -76,7 +76,7 @@ class ReferenceSticky extends ReferenceStandbys {
       const holder = this.holderOf(task);
       if (holder === undefined || plan(holder) <= floor) continue;
       if (plan(holder) === floor + 1 && excessAtCeiling <= 0) continue;
-      for (const other of this.tasks.filter((each) => each.stateful)) {
+      for (const other of this.tasks.filter((other) => other.stateful)) {
         const sibling = this.holderOf(other);
         if (sibling === holder || sibling?.processId !== holder.processId) continue;
         const receiver = receiverOf(this.restartedCandidates(other));
@@ -94,7 +94,7 @@ class ReferenceSticky extends ReferenceStandbys {
   placeActives(subset: readonly Task[], quota: Quota, updated: readonly Quota[]): void {
     const place = (task: Task, member: AssignmentMember): void => {
       this.active.set(task, member);
-      for (const each of updated) recordCount(each, this.count(member));
+      for (const affected of updated) recordCount(affected, this.count(member));
     };
     for (const task of subset) {
       const holder = this.holderOf(task);
@@ -111,7 +111,7 @@ class ReferenceSticky extends ReferenceStandbys {
       }
     }
     for (const task of this.tasks.filter(
-      (each) => subset.includes(each) && !this.active.has(each),
+      (other) => subset.includes(other) && !this.active.has(other),
     )) {
       // Only processes with a member below the quota are considered.
       const process = this.leastLoaded(

@@ -56,7 +56,7 @@ describe('analyzeAssignment()', () => {
 
 /** Makes all members eligible and removes warm-up tasks, as Kafka's algorithm requires. */
 function toKafkaProblem(problem: AssignmentProblem): AssignmentProblem {
-  const members = problem.members.map((each) => ({ ...each, topologyEpoch: 1, warmup: [] }));
+  const members = problem.members.map((member) => ({ ...member, topologyEpoch: 1, warmup: [] }));
   return { ...problem, members, placeAsKafka: true };
 }
 

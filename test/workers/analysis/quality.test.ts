@@ -15,7 +15,7 @@ const SEEDS = seeds(40);
 
 describe('computeQualityMetrics()', () => {
   it('measures an assignment in which a member rejoins with state on disk', () => {
-    const { figures } = assignAndAnalyze(
+    const { quality } = assignAndAnalyze(
       assignmentProblem({
         subtopologies: [
           { subtopologyId: '0', taskCount: 4, stateful: true },
@@ -37,7 +37,7 @@ describe('computeQualityMetrics()', () => {
         ],
       }),
     );
-    expect(figures).to.deep.equal({
+    expect(quality).to.deep.equal({
       tasks: 6,
       statefulTasks: 4,
       sharers: 2,
@@ -70,9 +70,9 @@ describe('computeQualityMetrics()', () => {
         forEachState(seed, 'small', (scenario) => {
           // The grader counts tasks with two owners or two roles differently.
           const problem = withoutDuplicateClaims({ ...scenario.problem, assignor });
-          const { result, figures } = assignAndAnalyze(problem);
-          expect(toGraderMetrics(figures)).to.deep.equal(measured(grade(problem, result)));
-          expect(figures.unassigned).to.equal(
+          const { result, quality } = assignAndAnalyze(problem);
+          expect(toGraderMetrics(quality)).to.deep.equal(measured(grade(problem, result)));
+          expect(quality.unassigned).to.equal(
             result.unassigned.reduce((count, { partitions }) => count + partitions.length, 0),
           );
           return result;

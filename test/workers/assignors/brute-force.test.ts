@@ -75,8 +75,8 @@ describe('assignors compared with exhaustive search (P10)', () => {
         const result = assignDirectly({ ...problem, assignor });
         const metrics = measure(problem, ownersIn(problem, result));
         Object.values(ORDERS).forEach((order, index) => {
-          const wanted = best[index];
-          if (order.every((name) => metrics[name] === wanted?.[name])) {
+          const optimum = best[index];
+          if (order.every((name) => metrics[name] === optimum?.[name])) {
             counts[index] = (counts[index] ?? 0) + 1;
           }
         });
@@ -91,7 +91,7 @@ type Owners = readonly number[];
 
 /** Enumerates all active assignments. Standbys are omitted because they never constrain them. */
 function everyAssignment({ subtopologies, members }: AssignmentProblem): Owners[] {
-  const taskCount = subtopologies.reduce((sum, each) => sum + each.taskCount, 0);
+  const taskCount = subtopologies.reduce((sum, subtopology) => sum + subtopology.taskCount, 0);
   const choices = Array.from({ length: members.length ** taskCount }, (_, choice) => choice);
   return choices.map((choice) =>
     Array.from(

@@ -189,8 +189,8 @@ describe('a process that restarts with state on disk (Q9)', () => {
     for (const seed of seeds(400)) {
       const before = diskScenario(seed);
       for (const [assignor, reference] of REFERENCES) {
-        const each = { ...before, assignor };
-        expect(assignDirectly(each), `${assignor}, seed ${seed}`).to.deep.equal(reference(each));
+        const input = { ...before, assignor };
+        expect(assignDirectly(input), `${assignor}, seed ${seed}`).to.deep.equal(reference(input));
       }
     }
   }).timeout(20_000);
@@ -209,12 +209,12 @@ describe('a process that restarts with state on disk (Q9)', () => {
 
     // Moved tasks are excluded because their standbys stay with the previous owner. No process may
     // give up a standby that needs restoring while it keeps one that p0 has on disk.
-    const settled = [...standby].filter(([name]) => active.get(name) === activeBefore.get(name));
-    const movedWithoutState = settled.filter(
+    const unmoved = [...standby].filter(([name]) => active.get(name) === activeBefore.get(name));
+    const movedWithoutState = unmoved.filter(
       ([name, processId]) =>
         processId !== standbyBefore.get(name) && !(processId === 'p0' && disk.has(name)),
     );
-    const retainedDespiteDisk = settled.filter(
+    const retainedDespiteDisk = unmoved.filter(
       ([name, processId]) => processId === standbyBefore.get(name) && disk.has(name),
     );
     const donors = new Set(movedWithoutState.map(([name]) => standbyBefore.get(name)));

@@ -77,7 +77,7 @@ for (const assignor of ['sticky', 'highly_available'] as const) {
         current = { ...current, members: [...current.members, ...restarted] };
         const result = assignDirectly(current);
         expect(spread(countActives(current, result, true)), 'Q1').to.be.at.most(1);
-        const known = new Set(disk.map((each) => `${each.subtopologyId}_${each.partition}`));
+        const known = new Set(disk.map((report) => `${report.subtopologyId}_${report.partition}`));
         const returned = current.members.flatMap((m, i) =>
           isLeaving(m) ? statefulTasks(result.members[i]?.active ?? []) : [],
         );
@@ -126,15 +126,15 @@ describe('a rolling bounce without tags (Q1, Q2, Q4a, Q7x, Q9)', () => {
       const restarted = leaving.flatMap((p, i) => membersOf(p, wave, disks[i]));
       current = { ...current, members: [...current.members, ...restarted] };
       const result = assignDirectly(current);
-      const settled = applyResult(current, result);
+      const stable = applyResult(current, result);
 
       expect(spread(countActives(current, result, true)), 'Q1').to.equal(0);
       expect(spread(countActives(current, result, false)), 'Q2').to.equal(0);
       expect(excessStatefulMoves(current, result), 'Q7x').to.equal(0);
-      const tasksOf = (each: AssignmentProblem, processId: string) =>
-        new Set(each.members.filter((m) => m.processId === processId).flatMap(replicasOf));
+      const tasksOf = (group: AssignmentProblem, processId: string) =>
+        new Set(group.members.filter((m) => m.processId === processId).flatMap(replicasOf));
       const actual = leaving.map((p, i) => {
-        const tasks = tasksOf(settled, `p${p}`);
+        const tasks = tasksOf(stable, `p${p}`);
         return (disks[i] ?? []).filter((task) => tasks.has(task)).length;
       });
       expect(actual, `wave ${wave}: states reused per process`).to.deep.equal([SHARE, SHARE]);
@@ -142,10 +142,10 @@ describe('a rolling bounce without tags (Q1, Q2, Q4a, Q7x, Q9)', () => {
         .filter((p) => !leaving.includes(p))
         .flatMap((p) => {
           const before = tasksOf(current, `p${p}`);
-          return [...tasksOf(settled, `p${p}`)].filter((task) => !before.has(task));
+          return [...tasksOf(stable, `p${p}`)].filter((task) => !before.has(task));
         });
       expect(built, `wave ${wave}: built elsewhere`).to.deep.equal([]);
-      current = settled;
+      current = stable;
     }
   });
 });

@@ -19,7 +19,7 @@ function processOf(processId: string, members: number) {
 }
 
 /** Returns the problem after applying one assignment and then the given changes. */
-function settled(
+function afterAssignment(
   from: AssignmentProblem,
   change: Partial<AssignmentProblem> = {},
 ): AssignmentProblem {
@@ -58,12 +58,12 @@ for (const assignor of ASSIGNORS) {
 
     it('S11 converges in one run after a scale-out', () => {
       const members = processOf('P1', 10);
-      const before = settled(problem({ assignor, subtopologies: stateful(450), members }));
+      const before = afterAssignment(problem({ assignor, subtopologies: stateful(450), members }));
       const grown = { ...before, members: [...before.members, ...processOf('P2', 10)] };
       const result = assignDirectly(grown);
       expect(new Set(activesPer('member', grown, result))).to.deep.equal(new Set([22, 23]));
       const perProcess = activesPer('process', grown, result);
-      for (const each of perProcess) expect(each).to.be.within(220, 230);
+      for (const count of perProcess) expect(count).to.be.within(220, 230);
       if (assignor !== 'sticky') expect(perProcess).to.deep.equal([225, 225]);
       else expect(activesMoved(grown, result)).to.equal(220);
       let after = applyResult(grown, result);
@@ -95,7 +95,7 @@ for (const assignor of ASSIGNORS) {
         const members = processes.flatMap((processId) => processOf(processId, 1));
         return assignDirectly(problem({ assignor, subtopologies, members })).members.map(
           ({ active }) =>
-            ['0', '1'].map((id) => size(active.filter((each) => each.subtopologyId === id))),
+            ['0', '1'].map((id) => size(active.filter((entry) => entry.subtopologyId === id))),
         );
       };
       expect(counts(['A', 'B'])).to.deep.equal([
@@ -103,7 +103,7 @@ for (const assignor of ASSIGNORS) {
         [2, 2],
       ]);
       for (const perKind of counts(['A', 'B', 'C'])) {
-        for (const each of perKind) expect(each).to.be.within(1, 2);
+        for (const count of perKind) expect(count).to.be.within(1, 2);
       }
     });
 
@@ -136,7 +136,7 @@ for (const assignor of ASSIGNORS) {
       for (const processes of [['A'], ['A', 'B'], ['A', 'B', 'C'], ['A', 'B'], ['A']]) {
         const members = processes.map(
           (processId) =>
-            current.members.find((each) => each.processId === processId) ??
+            current.members.find((m) => m.processId === processId) ??
             member(`${processId}-0`, { processId }),
         );
         current = { ...current, members };
@@ -156,9 +156,9 @@ for (const assignor of ASSIGNORS) {
         members,
         numStandbyReplicas: 1,
       });
-      const before = settled(input);
-      const [gone, ...staying] = before.members;
-      const current = [...(gone?.active ?? []), ...(gone?.standby ?? [])];
+      const before = afterAssignment(input);
+      const [departed, ...staying] = before.members;
+      const current = [...(departed?.active ?? []), ...(departed?.standby ?? [])];
       const restarted = member('A-again', {
         processId: 'A',
         taskOffsets: current.flatMap(({ partitions }) => reports(...partitions)),

@@ -99,8 +99,9 @@ function hasReplicaOn(workspace: InputAndResult, task: number, process: number):
   for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
     const slotValue = at(standby, slot);
     if (slotValue === -1) continue;
-    if ((slotValue < -1 ? decodeProcess(slotValue) : at(procOf, slotValue)) === process)
+    if ((slotValue < -1 ? decodeProcess(slotValue) : at(procOf, slotValue)) === process) {
       return true;
+    }
   }
   return false;
 }

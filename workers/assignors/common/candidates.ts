@@ -155,8 +155,9 @@ function placeOnMembers(
     for (c++; c < end; c++) {
       const other = candMember[c] as number;
       const otherLoad = count[other] as number;
-      if (otherLoad >= load || (candCaughtUp[c] as number) < (candCaughtUp[best] as number))
+      if (otherLoad >= load || (candCaughtUp[c] as number) < (candCaughtUp[best] as number)) {
         continue;
+      }
       if (!isLessLoaded(workspace, procOf[other] as number, procOf[member] as number)) continue;
       member = other;
       load = otherLoad;

@@ -47,10 +47,14 @@ export function startRun(workspace: Workspace, { keepCurrent = false } = {}): Ru
   else workspace.active.fill(-1);
   workspace.standby.fill(-1);
   workspace.marks.fill(UNMARKED);
-  for (const counter of [workspace.count, workspace.procCount, workspace.procStateless])
+  for (const counter of [workspace.count, workspace.procCount, workspace.procStateless]) {
     counter.fill(0);
-  for (const counter of size.slots > 0 ? [workspace.standbyCount, workspace.finalStandbyCount] : [])
+  }
+  for (const counter of size.slots > 0
+    ? [workspace.standbyCount, workspace.finalStandbyCount]
+    : []) {
     counter.fill(0);
+  }
   const statefulCount = countTasks(workspace, 'stateful');
   const eligibleCount = size.members - stats.stale;
   let staleStateful = 0;

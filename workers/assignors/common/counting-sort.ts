@@ -19,9 +19,9 @@ export function sortByKey(
   let minKey = INT32_MAX;
   let maxKey = 0;
   for (let i = from; i < to; i++) {
-    const item = at(key, at(list, i));
-    if (item > maxKey) maxKey = item;
-    if (item < minKey) minKey = item;
+    const value = at(key, at(list, i));
+    if (value > maxKey) maxKey = value;
+    if (value < minKey) minKey = value;
   }
   if (maxKey <= minKey) return false;
   const range = maxKey - minKey + 1;

@@ -42,8 +42,9 @@ export function assignHighlyAvailable(workspace: Workspace): void {
     placeOnProcesses({ run, kind, shares, spread: new Spread(workspace, shares) }, placed);
     fanOutActives(run, kind, { sticky: true, balanceSubtopologies: true });
   }
-  for (let m = 0; m < workspace.size.members; m++)
+  for (let m = 0; m < workspace.size.members; m++) {
     run.totalQuota.recordCount(at(workspace.count, m));
+  }
   listActives(workspace, workspace.count, COUNT_MASK);
   if (workspace.size.slots > 0) placeStandbys(run);
   listStandbys(workspace, workspace.count, COUNT_MASK);

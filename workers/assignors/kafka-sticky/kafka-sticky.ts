@@ -39,8 +39,9 @@ type KafkaRun = {
 export function assignAsKafka(workspace: Workspace): void {
   const { size } = workspace;
   for (const result of [workspace.active, workspace.standby]) result.fill(-1);
-  for (const counter of [workspace.standbyCount, workspace.count, workspace.procCount])
+  for (const counter of [workspace.standbyCount, workspace.count, workspace.procCount]) {
     counter.fill(0);
+  }
   const partitionOf = (task: number) =>
     task - at(workspace.subtopologyStart, at(workspace.subtopologyOf, task));
   const order = Array.from({ length: size.tasks }, (_, task) => task);

@@ -29,8 +29,9 @@ export function placeRemaining(run: RunContext): void {
         let member = members.leastLoaded(least);
         // If the quota must be exceeded anyway, prefer a member that has a replica. Otherwise the
         // standby could move back and forth between runs.
-        if (at(count, member) >= run.totalQuota.limit)
+        if (at(count, member) >= run.totalQuota.limit) {
           member = findReplicaHolder(workspace, task, member);
+        }
         const process = at(procOf, member);
         standby[first + i] = member;
         if (i + 1 < standbysPerTask) marks[process] = task;

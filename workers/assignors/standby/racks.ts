@@ -134,8 +134,9 @@ function findReceiverInProcess(
 function groupQualifies(pass: DiversityPass, process: number, key: number): boolean {
   const { workspace, processes, task, tagIndex } = pass;
   const group = at(workspace.tagGroup, process);
-  if (key === USE_GROUP_BEST || tagIndex === undefined)
+  if (key === USE_GROUP_BEST || tagIndex === undefined) {
     return at(workspace.groupBest, group) !== -1;
+  }
   if (!tagIndex.matches(pass, key, process)) return false;
   const best = processes.firstUnmarked(task, group);
   return best !== -1 && hasCapacity(pass, best);

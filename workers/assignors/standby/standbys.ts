@@ -36,13 +36,15 @@ export function placeStandbys(run: RunContext): void {
     if (run.missingStandbys === 0) return;
     const anyCandidates = hasCandidates(workspace, kind);
     let contestedCount = anyCandidates ? planUncontested(workspace, kind) : 0;
-    if (kind === 'replica' && (anyCandidates || stats.held > 0))
+    if (kind === 'replica' && (anyCandidates || stats.held > 0)) {
       run.missingStandbys -= placeForMovedActives(run);
+    }
     if (!anyCandidates) continue;
     contestedCount = confirmTentative(run, kind, contestedCount);
     run.missingStandbys -= placeContested(run, kind, contestedCount);
-    if (run.missingStandbys > 0 && kind === 'replica')
+    if (run.missingStandbys > 0 && kind === 'replica') {
       workspace.finalStandbyCount.set(standbyCount);
+    }
   }
   if (run.missingStandbys > 0) placeRemaining(run);
 }
@@ -124,8 +126,9 @@ function selectMovedTasks(workspace: Workspace): number {
     if (!isSet(stateful, s)) continue;
     const to = at(subtopologyStart, s + 1);
     for (let task = at(subtopologyStart, s); task < to; task++) {
-      if (hasMoved(workspace, task) && (finalStandbyCount[task] as number) < standbysPerTask)
+      if (hasMoved(workspace, task) && (finalStandbyCount[task] as number) < standbysPerTask) {
         selected[length++] = task;
+      }
     }
   }
   return length;

@@ -38,8 +38,9 @@ function countTentativeActives(
     const held = (heldStart[m + 1] as number) - (heldStart[m] as number);
     tentativeActives[m] = held - (heldStateful[m] as number);
   }
-  for (let m = 0; stats.stale > 0 && m < tentativeActives.length; m++)
+  for (let m = 0; stats.stale > 0 && m < tentativeActives.length; m++) {
     if (isSet(isStale, m)) tentativeActives[m] = 0;
+  }
 }
 
 /**
@@ -63,8 +64,9 @@ function confirmGuaranteed(run: RunContext, kind: TaskKind): boolean {
     count[m] = load;
     const process = procOf[m] as number;
     procCount[process] = (procCount[process] as number) + tentative;
-    if (kind === 'stateless')
+    if (kind === 'stateless') {
       procStateless[process] = (procStateless[process] as number) + tentative;
+    }
     if (load < threshold) continue;
     updateQuotas(run, load, kind);
     threshold = lowestLimit(run, kind);

@@ -51,8 +51,9 @@ export function shedActives(run: RunContext): boolean {
 
 function countDonors({ tentativeActives }: Workspace, floor: number): number {
   let donors = 0;
-  for (let m = 0; m < tentativeActives.length; m++)
+  for (let m = 0; m < tentativeActives.length; m++) {
     if ((tentativeActives[m] as number) > floor) donors++;
+  }
   return donors;
 }
 
@@ -181,8 +182,9 @@ function listRestartedTasksByOwner(workspace: Workspace): void {
   listByProcess(workspace, (visit) => {
     for (let i = 0; i < length; i++) {
       const holder = at(prevActive, at(selected, i));
-      if (holder !== -1 && at(count, holder) < STALE_OFFSET)
+      if (holder !== -1 && at(count, holder) < STALE_OFFSET) {
         visit(at(selected, i), at(procOf, holder));
+      }
     }
   });
 }
@@ -195,8 +197,9 @@ function selectDonorTasks(workspace: Workspace, floor: number): number {
     if (at(tentativeActives, m) === 0 || currentLoad(workspace, m) <= floor) continue;
     for (let i = at(heldStart, m); i < at(heldStart, m + 1); i++) {
       const task = at(heldTask, i);
-      if (at(active, task) === m && isTaskOfKind(workspace, task, 'stateful'))
+      if (at(active, task) === m && isTaskOfKind(workspace, task, 'stateful')) {
         selected[length++] = task;
+      }
     }
   }
   return length;
@@ -215,8 +218,9 @@ function selectSheddableTasks(workspace: Workspace, floor: number, kind: Candida
     const end = start[m + 1] as number;
     for (let i = start[m] as number; i < end; i++) {
       const task = candTask[i] as number;
-      if (!isOnDonor(workspace, task, floor) || !isTaskOfKind(workspace, task, 'stateful'))
+      if (!isOnDonor(workspace, task, floor) || !isTaskOfKind(workspace, task, 'stateful')) {
         continue;
+      }
       length = selectTask(workspace, task, length);
     }
   }

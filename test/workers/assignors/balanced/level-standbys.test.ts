@@ -33,9 +33,11 @@ describe('levelStandbys()', () => {
         const problem = { ...scenario, assignor: 'balanced', rackAwareAssignmentTags: [] };
         const { topologyEpoch, subtopologies } = problem;
         const result = assignDirectly(problem);
-        if (problem.members.some((each) => each.topologyEpoch !== topologyEpoch)) return result;
+        if (problem.members.some((m) => m.topologyEpoch !== topologyEpoch)) return result;
         const stateful = new Set(
-          subtopologies.flatMap((each) => (each.stateful ? [each.subtopologyId] : [])),
+          subtopologies.flatMap((subtopology) =>
+            subtopology.stateful ? [subtopology.subtopologyId] : [],
+          ),
         );
         const processes = new Map<
           string,

@@ -12,7 +12,7 @@ const item = fc.record({
 
 /** A query, a count increment or a removal. */
 const step = fc.record({
-  kind: fc.constantFrom('first' as const, 'except' as const, 'rise' as const, 'drop' as const),
+  kind: fc.constantFrom('first' as const, 'except' as const, 'increment' as const, 'drop' as const),
   item: fc.nat({ max: 7 }),
   other: fc.nat({ max: 7 }),
   group: fc.nat({ max: 2 }),
@@ -27,7 +27,7 @@ describe('LeastLoaded', () => {
         (items, steps) => {
           const [group, capacity, count, tie] = (
             ['group', 'capacity', 'count', 'tie'] as const
-          ).map((field) => Int32Array.from(items, (each) => each[field])) as [
+          ).map((field) => Int32Array.from(items, (sample) => sample[field])) as [
             Int32Array,
             Int32Array,
             Int32Array,
@@ -42,23 +42,23 @@ describe('LeastLoaded', () => {
           const dropped = new Set<number>();
           const load = (i: number) => (count[i] ?? 0) / (capacity[i] ?? 1);
           const tieLoad = (i: number) => (tie[i] ?? 0) / (capacity[i] ?? 1);
-          const linearScan = (wanted: number, except: readonly number[]): number =>
+          const linearScan = (groupIndex: number, except: readonly number[]): number =>
             [...items.keys()]
-              .filter((i) => group[i] === wanted && !dropped.has(i) && !except.includes(i))
+              .filter((i) => group[i] === groupIndex && !dropped.has(i) && !except.includes(i))
               .sort((a, b) => load(a) - load(b) || tieLoad(a) - tieLoad(b) || a - b)[0] ?? -1;
-          for (const each of steps) {
-            const except = [each.item, each.other];
-            if (each.kind === 'rise') count[each.item] = (count[each.item] ?? 0) + 1;
-            if (each.kind === 'drop') dropped.add(each.item);
-            if (each.kind === 'drop') leastLoaded.drop(each.item);
-            if (each.kind === 'first') {
-              expect(leastLoaded.first(each.group)).to.equal(linearScan(each.group, []));
+          for (const sample of steps) {
+            const except = [sample.item, sample.other];
+            if (sample.kind === 'increment') count[sample.item] = (count[sample.item] ?? 0) + 1;
+            if (sample.kind === 'drop') dropped.add(sample.item);
+            if (sample.kind === 'drop') leastLoaded.drop(sample.item);
+            if (sample.kind === 'first') {
+              expect(leastLoaded.first(sample.group)).to.equal(linearScan(sample.group, []));
             }
-            if (each.kind === 'except') {
+            if (sample.kind === 'except') {
               mark += 1;
               for (const i of except) scratch.marks[i] = mark;
-              const actual = leastLoaded.firstUnmarked(mark, each.group);
-              expect(actual).to.equal(linearScan(each.group, except));
+              const actual = leastLoaded.firstUnmarked(mark, sample.group);
+              expect(actual).to.equal(linearScan(sample.group, except));
             }
           }
         },

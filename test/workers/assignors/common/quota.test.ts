@@ -9,12 +9,12 @@ describe('Quota', () => {
         fc.integer({ min: 1, max: 6 }),
         fc.nat({ max: 20 }),
         fc.infiniteStream(fc.nat()),
-        (memberCount, taskCount, turns) => {
+        (memberCount, taskCount, choices) => {
           const quota = new Quota(taskCount, memberCount);
           const counts: number[] = Array(memberCount).fill(0);
           for (let left = taskCount; left > 0; left--) {
             const open = [...counts.keys()].filter((m) => (counts[m] ?? 0) < quota.limit);
-            const member = open[turns.next().value % open.length] as number;
+            const member = open[choices.next().value % open.length] as number;
             const count = (counts[member] ?? 0) + 1;
             counts[member] = count;
             quota.recordCount(count);

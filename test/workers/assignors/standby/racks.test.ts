@@ -13,9 +13,9 @@ import { seeds } from '../../../support/seeds.ts';
 
 /** Creates members a, b, … in separate processes A, B, …. */
 function soloMembers(...overrides: readonly Partial<AssignmentMember>[]): AssignmentMember[] {
-  return overrides.map((each, i) => {
+  return overrides.map((override, i) => {
     const memberId = String.fromCharCode(97 + i);
-    return assignmentMember(memberId, { processId: memberId.toUpperCase(), ...each });
+    return assignmentMember(memberId, { processId: memberId.toUpperCase(), ...override });
   });
 }
 

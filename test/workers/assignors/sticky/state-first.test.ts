@@ -81,7 +81,7 @@ describe('assignSticky() state reuse (Q9)', () => {
   });
 
   it('prefers a caught-up replica to a less loaded one', () => {
-    const ends = reports(5).map((each) => ({ ...each, offset: 9_100n }));
+    const ends = reports(5).map((original) => ({ ...original, offset: 9_100n }));
     const members = [
       member('a', {
         processId: 'A',
@@ -114,7 +114,7 @@ describe('computeRackLimits() (Q10)', () => {
           (active[0]?.partitions.length ?? 0) + (standby[0]?.partitions.length ?? 0),
       );
     expect(replicasOf(members)).to.deep.equal([4, 4, 4, 12]);
-    const own = members.map((each, i) => ({ ...each, ...zone(`${i}`) }));
+    const own = members.map((original, i) => ({ ...original, ...zone(`${i}`) }));
     expect(replicasOf(own)).to.deep.equal([6, 6, 6, 6]);
   });
 });

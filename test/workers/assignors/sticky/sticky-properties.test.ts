@@ -55,7 +55,7 @@ describe('assignSticky() over random groups that change', () => {
         const actives = [0, 1, 2, 3].map((numStandbyReplicas) =>
           assignDirectly({ ...problem, numStandbyReplicas }).members.map(({ active }) => active),
         );
-        for (const each of actives) expect(each, 'P5').to.deep.equal(actives[0]);
+        for (const assignment of actives) expect(assignment, 'P5').to.deep.equal(actives[0]);
         const withoutTags = assignDirectly({ ...problem, rackAwareAssignmentTags: [] });
         const unknownTags = assignDirectly({
           ...problem,

@@ -33,9 +33,9 @@ const NOT_STARTED = 2n ** 63n - 1n;
 
 /** Creates members a, b, … in separate processes A, B, …. */
 function soloMembers(...overrides: readonly Partial<AssignmentMember>[]): AssignmentMember[] {
-  return overrides.map((each, i) => {
+  return overrides.map((override, i) => {
     const memberId = String.fromCharCode(97 + i);
-    return member(memberId, { processId: memberId.toUpperCase(), ...each });
+    return member(memberId, { processId: memberId.toUpperCase(), ...override });
   });
 }
 
@@ -215,7 +215,7 @@ describe('assignSticky() edge cases', () => {
 
   it('rejects a duplicate member', () => {
     expect(() => assignDirectly(problem({ members: [member('a'), member('a')] }))).to.throw(
-      'Cannot gather assignment problem: member "a" is there twice',
+      'Invalid assignment problem: duplicate member id "a"',
     );
   });
 });
@@ -227,11 +227,11 @@ describe('assignSticky(), scenarios', () => {
       subtopologies,
       members: Array.from({ length: 10 }, (_, i) => member(`a${i}`, { processId: 'A' })),
     });
-    const settled = applyResult(first, assignDirectly(first));
+    const stable = applyResult(first, assignDirectly(first));
     const grown = {
-      ...settled,
+      ...stable,
       members: [
-        ...settled.members,
+        ...stable.members,
         ...Array.from({ length: 10 }, (_, i) => member(`b${i}`, { processId: 'B' })),
       ],
     };
@@ -290,13 +290,13 @@ describe('assignSticky(), scenarios', () => {
       numStandbyReplicas: 1,
       members: soloMembers({}, {}, {}),
     });
-    const settled = applyResult(start, assignDirectly(start));
-    const [a, b, c] = settled.members as [AssignmentMember, AssignmentMember, AssignmentMember];
+    const stable = applyResult(start, assignDirectly(start));
+    const [a, b, c] = stable.members as [AssignmentMember, AssignmentMember, AssignmentMember];
     const reports = [...b.active, ...b.standby].flatMap(({ subtopologyId, partitions }) =>
       partitions.map((partition) => offset(subtopologyId, partition, 50n)),
     );
     const restarted = member('b2', { processId: 'B', taskOffsets: reports });
-    const result = assignDirectly({ ...settled, members: [a, restarted, c] });
+    const result = assignDirectly({ ...stable, members: [a, restarted, c] });
     expect(result.members[1]).to.deep.equal({ active: b.active, standby: b.standby });
   });
 });
