@@ -11,7 +11,7 @@ import type { GroupProblem, GroupResult, RunProblem } from '../machines/model/as
 import { VERSION } from '../src/lib/version.ts';
 import { describeResult, type ProblemFile, problemFromFile } from '../src/problem/problem-file.ts';
 import { parseProblemFile } from '../src/problem/read-problem-file.ts';
-import { ProblemFileError } from '../src/problem/shape.ts';
+import { ProblemFileError } from '../src/problem/validators.ts';
 import { runAlgorithm } from '../workers/assignors/index.ts';
 import { BufferPool } from '../workers/buffer/buffer-pool.ts';
 import { encodeProblem, listResult, readResult } from '../workers/encoding/encode.ts';
@@ -149,7 +149,7 @@ async function timeKernel(
   limits: TimingLimits,
 ): Promise<Timing> {
   const encoded = encodeProblem(problem, new BufferPool());
-  const timing = await timeRuns(() => runAlgorithm(encoded.dense), limits);
+  const timing = await timeRuns(() => runAlgorithm(encoded.workspace), limits);
   // Read once more, so that no run was for nothing.
   readResult(encoded);
   return timing;

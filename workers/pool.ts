@@ -137,7 +137,7 @@ export class AssignorPool implements AssignorPort {
     }
     return this.#withRunLimit(undefined, async () => {
       const encoded = await this.#encode(this.#withBuiltInAssignor(problem));
-      const outcome = await this.#run({ buffer: encoded.dense.buffer }, deadlineMs);
+      const outcome = await this.#run({ buffer: encoded.workspace.buffer }, deadlineMs);
       return this.#finish(problem, encoded, { outcome, deadlineMs });
     });
   }
@@ -195,11 +195,11 @@ export class AssignorPool implements AssignorPort {
       groupId: problem.groupId,
       buildCall: async () => {
         const encoded = await encode();
-        const { tasks, slots } = encoded.dense.size;
+        const { tasks, slots } = encoded.workspace.size;
         return { payload: encodeModuleRequest(problem, encoded), tasks, standbysPerTask: slots };
       },
       validate: async (placement) => {
-        const { buffer } = (await encode()).dense;
+        const { buffer } = (await encode()).workspace;
         return this.#validate({ buffer, placement }, deadlineMs);
       },
     });
@@ -209,7 +209,7 @@ export class AssignorPool implements AssignorPort {
     }
     return this.#withRunLimit(problem.assignor, async () => {
       const encoded = await encode();
-      const outcome = await this.#run({ buffer: encoded.dense.buffer }, deadlineMs);
+      const outcome = await this.#run({ buffer: encoded.workspace.buffer }, deadlineMs);
       const fallback: AssignorFallback = {
         assignor: fallbackAssignorFor(problem),
         insteadOf: problem.assignor,
@@ -289,7 +289,7 @@ export class AssignorPool implements AssignorPort {
   ): Promise<AssignmentAnalysis | undefined> {
     if (this.#closed) return undefined;
     try {
-      await this.#run({ buffer: encoded.dense.buffer, analyzeOnly: true }, deadlineMs);
+      await this.#run({ buffer: encoded.workspace.buffer, analyzeOnly: true }, deadlineMs);
       const analysis = readAnalysis(encoded, isByModule);
       encoded.release();
       return analysis;
@@ -334,7 +334,7 @@ export class AssignorPool implements AssignorPort {
         `Invalid assignment for group "${problem.groupId}": ${outcome.violation}`,
       );
     }
-    const { size } = encoded.dense;
+    const { size } = encoded.workspace;
     if (size.slots < size.replicas && problem.subtopologies.some(({ stateful }) => stateful)) {
       this.#log.warn(
         { groupId: problem.groupId, replicas: size.replicas, processes: size.processes },

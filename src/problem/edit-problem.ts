@@ -1,6 +1,6 @@
 import type { Offsets, Partitions, ProblemFile, ProblemMember } from './problem-file.ts';
 import { readProblemFile } from './read-problem-file.ts';
-import { ProblemFileError } from './shape.ts';
+import { ProblemFileError } from './validators.ts';
 
 /**
  * Hypothetical changes to a problem for `headgate assign`, applied in the order of these fields.

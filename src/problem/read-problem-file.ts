@@ -13,7 +13,7 @@ import {
   optional,
   ProblemFileError,
   recordOf,
-} from './shape.ts';
+} from './validators.ts';
 
 /**
  * Larger input is rejected before parsing. A group with 10,000 members and 100,000 tasks needs

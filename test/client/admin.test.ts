@@ -61,7 +61,7 @@ describe('AdminClient', () => {
       { clientId: 'test' },
     );
     other.close();
-    expect(second.asked('ApiVersions')).to.have.length(1);
+    expect(second.requests('ApiVersions')).to.have.length(1);
     const failure = await rejectionOf(
       AdminClient.connect([{ host, port: first.port }], { clientId: 'test' }),
     );
@@ -76,7 +76,7 @@ describe('AdminClient', () => {
     second.on('ListGroups', () => groups('b', 'a'));
     const listed = await client.listGroups(['streams']);
     expect(listed.map(({ groupId }) => groupId)).to.deep.equal(['a', 'b', 'c']);
-    expect(first.asked('ListGroups').at(0)?.typesFilter).to.deep.equal(['streams']);
+    expect(first.requests('ListGroups').at(0)?.typesFilter).to.deep.equal(['streams']);
   });
 
   it('asks the coordinator, and again while it moves or loads', async () => {
@@ -92,7 +92,7 @@ describe('AdminClient', () => {
     expect(group).to.include({ groupId: 'g', groupState: 'Stable' });
     expect(coordinator).to.deep.equal({ nodeId: 2, host, port: second.port });
     expect(waits).to.deep.equal([100, 200]);
-    expect(first.asked('FindCoordinator')).to.have.length(3);
+    expect(first.requests('FindCoordinator')).to.have.length(3);
   });
 
   it('gives up when an error does not pass, and at once on any other', async () => {
@@ -191,12 +191,12 @@ describe('AdminClient', () => {
     const brokers = [first, second].map(({ nodeId, port }) => ({ nodeId, host, port }));
     first.on('Metadata', () => ({ brokers, controllerId: 2 }));
     await client.createTopic('new', 3);
-    expect(second.asked('CreateTopics').at(0)?.topics.at(0)).to.include({
+    expect(second.requests('CreateTopics').at(0)?.topics.at(0)).to.include({
       name: 'new',
       numPartitions: 3,
       replicationFactor: 1,
     });
-    expect(first.asked('CreateTopics')).to.deep.equal([]);
+    expect(first.requests('CreateTopics')).to.deep.equal([]);
     expect(await rejectionOf(client.createTopic('old', 3))).to.include({
       error: 'TOPIC_ALREADY_EXISTS',
       message: 'Cannot create topic "old": TOPIC_ALREADY_EXISTS: It is there',

@@ -36,7 +36,7 @@ describe('ScriptedMember', () => {
 
   /** What was said about tasks, beat by beat. */
   const said = () =>
-    broker.asked('StreamsGroupHeartbeat').map(({ memberEpoch, activeTasks }) => ({
+    broker.requests('StreamsGroupHeartbeat').map(({ memberEpoch, activeTasks }) => ({
       memberEpoch,
       activeTasks,
     }));
@@ -45,7 +45,7 @@ describe('ScriptedMember', () => {
     answers.push({ memberEpoch: 2 });
     await member.join();
     expect(member.memberEpoch).to.equal(2);
-    const [join] = broker.asked('StreamsGroupHeartbeat');
+    const [join] = broker.requests('StreamsGroupHeartbeat');
     expect(join).to.include({ groupId: 'g', memberId: 'A', memberEpoch: 0, processId: 'p' });
     expect(join?.topology?.subtopologies.map(({ sourceTopics }) => sourceTopics)).to.deep.equal([
       ['in'],

@@ -3,7 +3,7 @@ import type { Feature } from '../../src/server/api-versions.ts';
 import type { VersionRange } from '../../src/server/dispatch.ts';
 import { versionsWithoutStreams } from '../support/gateway/fake-broker.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
-import type { OpenGateway } from '../support/gateway/open-gateway.ts';
+import type { RunningGateway } from '../support/gateway/open-gateway.ts';
 import { openGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { until } from '../support/server/open-server.ts';
@@ -19,13 +19,13 @@ const KRAFT: Feature = { name: 'kraft.version', supported: { min: 0, max: 1 }, l
 describe('GatewayAbilities', () => {
   let clock: ManualClock;
   let cluster: FakeCluster;
-  let open: OpenGateway | undefined;
+  let open: RunningGateway | undefined;
 
   async function start(
     versions: ReadonlyMap<number, VersionRange>,
     features: readonly Feature[] = [],
     brokers = 1,
-  ): Promise<OpenGateway> {
+  ): Promise<RunningGateway> {
     clock = new ManualClock();
     cluster = await FakeCluster.open(clock, brokers, { versions, features });
     open = await openGateway(cluster, clock);

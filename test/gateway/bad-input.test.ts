@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { isFlexibleApi } from '../../src/wire/apis.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
-import type { OpenGateway } from '../support/gateway/open-gateway.ts';
+import type { RunningGateway } from '../support/gateway/open-gateway.ts';
 import { openGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 
@@ -23,7 +23,7 @@ function request(apiKey: number, version: number, body: Uint8Array): Buffer {
 describe('Gateway, bad input', () => {
   let clock: ManualClock;
   let cluster: FakeCluster;
-  let open: OpenGateway;
+  let open: RunningGateway;
   const escaped: unknown[] = [];
   const note = (error: unknown): void => {
     escaped.push(error);

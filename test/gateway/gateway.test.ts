@@ -119,7 +119,7 @@ describe('createGateway()', () => {
     cluster.broker(1).on('JoinGroup', () => new Promise(() => undefined));
     const client = await open.client(1);
     const answer = client.call('StreamsGroupHeartbeat', 1, { ...BEAT, memberEpoch: 0 });
-    await until(() => cluster.broker(1).asked('JoinGroup').length === 1);
+    await until(() => cluster.broker(1).requests('JoinGroup').length === 1);
     open.gateway.close();
     expect((await answer).errorCode).to.equal(15);
     await open.stop();

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
 import type { ResponseOf } from '../../src/wire/apis.ts';
-import type { OpenGateway } from '../support/gateway/open-gateway.ts';
+import type { RunningGateway } from '../support/gateway/open-gateway.ts';
 import { openGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import type { RealBroker } from '../support/oracle.ts';
@@ -34,7 +34,7 @@ for (const version of ['4.4.0', '3.9.2']) {
     const clock = new ManualClock();
     let broker: RealBroker;
     let port: number;
-    let open: OpenGateway;
+    let open: RunningGateway;
     let client: WireClient;
     /** Straight to the broker. */
     let upstream: WireClient;

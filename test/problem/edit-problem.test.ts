@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { editProblem } from '../../src/problem/edit-problem.ts';
 import type { ProblemFile } from '../../src/problem/problem-file.ts';
-import { ProblemFileError } from '../../src/problem/shape.ts';
+import { ProblemFileError } from '../../src/problem/validators.ts';
 
 const PROBLEM: ProblemFile = {
   cell: 'orders',

@@ -9,7 +9,7 @@ import {
   parseProblemFile,
   readProblemFile,
 } from '../../src/problem/read-problem-file.ts';
-import { ProblemFileError } from '../../src/problem/shape.ts';
+import { ProblemFileError } from '../../src/problem/validators.ts';
 
 /** A problem that uses every field. */
 const FULL_PROBLEM: ProblemFile = {

@@ -95,7 +95,7 @@ for (const mode of ['standalone', 'gateway'] as const) {
 
     /** What the cluster behind a gateway was asked to store, by partition. */
     const storedUpstream = () =>
-      (cluster?.broker(1).asked('OffsetCommit') ?? []).flatMap(({ topics }) =>
+      (cluster?.broker(1).requests('OffsetCommit') ?? []).flatMap(({ topics }) =>
         topics.flatMap(({ partitions }) =>
           partitions.map((one) => `${one.partitionIndex}=${one.committedOffset}`),
         ),

@@ -58,7 +58,7 @@ describe('UpstreamConnection', () => {
 
   it('open() says whose software speaks and learns the versions', async () => {
     connection = await open(broker.port);
-    expect(broker.asked('ApiVersions')).to.deep.equal([
+    expect(broker.requests('ApiVersions')).to.deep.equal([
       {
         clientSoftwareName: 'transient',
         clientSoftwareVersion: '1.2',
@@ -154,7 +154,7 @@ describe('UpstreamConnection', () => {
       faultOf(connection.forward(frameOf(1))),
       faultOf(connection.request('Heartbeat', BEAT, { timeoutMs: 500 })),
     ];
-    await until(() => broker.asked('Heartbeat').length === 2);
+    await until(() => broker.requests('Heartbeat').length === 2);
     await clock.pass(500);
     expect(await Promise.all(outcomes)).to.deep.equal(['timeout', 'timeout']);
     expect(connection.isOpen).to.equal(false);
@@ -189,7 +189,7 @@ describe('UpstreamConnection', () => {
     broker.on('Heartbeat', () => new Promise((resolve) => (answer = resolve)));
     connection = await open(broker.port);
     const forwarded = connection.forward(frameOf(8));
-    await until(() => broker.asked('Heartbeat').length === 1);
+    await until(() => broker.requests('Heartbeat').length === 1);
     connection.end();
     expect(await faultOf(connection.forward(frameOf(9)))).to.equal('lost');
     answer({ errorCode: 0 });

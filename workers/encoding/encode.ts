@@ -82,7 +82,7 @@ export function encodeProblem(problem: AssignmentProblem, buffers: BufferPool): 
 
 /** Copies the assignment out of the buffer. Each member's task lists are decoded on access. */
 export function readResult(encoded: EncodedProblem): GroupResult {
-  const { dense: workspace, numbering, memberIds, installed } = encoded;
+  const { workspace, numbering, memberIds, installed } = encoded;
   const actives = { start: workspace.activeStart.slice(), tasks: workspace.activeTask.slice() };
   const standbys = { start: workspace.standbyStart.slice(), tasks: workspace.standbyTask.slice() };
   const unassigned = new Int32Array(
@@ -107,7 +107,7 @@ export function readResult(encoded: EncodedProblem): GroupResult {
  * @param isByModule Whether a custom assignor placed the tasks.
  */
 export function readAnalysis(
-  { dense: workspace, numbering, memberIds, tags }: EncodedProblem,
+  { workspace, numbering, memberIds, tags }: EncodedProblem,
   isByModule: boolean,
 ): AssignmentAnalysis {
   return {

@@ -205,7 +205,7 @@ export class EncodedGroup {
       stale,
     };
     const lease = this.#buffer.acquire(size, stats, buffers);
-    const { dense: workspace } = lease;
+    const { workspace } = lease;
     workspace.subtopologyStart.set(this.#numbers.base);
     workspace.subtopologyOf.set(this.#numbers.subtopologyOf);
     workspace.stateful.set(this.#numbers.stateful);

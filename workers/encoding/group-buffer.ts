@@ -9,7 +9,7 @@ import {
 
 /** Exclusive use of a shared buffer for one assignor run. */
 export type BufferLease = {
-  readonly dense: Workspace;
+  readonly workspace: Workspace;
   /**
    * Makes the buffer available for reuse. Call this at most once, and never if a thread that is
    * being terminated might still write to the buffer.
@@ -35,7 +35,7 @@ export class GroupBuffer {
     const buffer = this.#takeBuffer(workspaceBytes(size), pool);
     this.#bytes = buffer.byteLength;
     return {
-      dense: createWorkspace(buffer, size, stats),
+      workspace: createWorkspace(buffer, size, stats),
       release: () => {
         if (this.#idle === undefined) this.#idle = buffer;
         else pool.release(buffer);

@@ -12,10 +12,10 @@ import { threadOptions } from '../threads/thread-options.ts';
 import { lowerPriority } from '../threads/thread-priority.ts';
 import { encodeFrame, FrameReader } from './frames.ts';
 import { moduleErrorText } from './module-error-text.ts';
-import { encodeModuleResponse, type ModuleResponse } from './module-frames.ts';
 import type { GuardOptions } from './module-guard.ts';
 import { buildModuleProblem, readAssignment } from './module-problem.ts';
 import { decodeModuleRequest } from './module-request.ts';
+import { encodeModuleResponse, type ModuleResponse } from './module-response.ts';
 import { killProcessGroup } from './process-group.ts';
 
 /** Responses use a separate pipe, because the module may print to standard output. */

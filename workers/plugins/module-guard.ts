@@ -7,7 +7,7 @@
 import { writeSync } from 'node:fs';
 import { workerData } from 'node:worker_threads';
 import { encodeFrame } from './frames.ts';
-import { encodeModuleResponse } from './module-frames.ts';
+import { encodeModuleResponse } from './module-response.ts';
 import { killProcessGroup } from './process-group.ts';
 
 export type GuardOptions = {

@@ -10,7 +10,7 @@ import {
   type ModuleResponse,
   maxResponseBytes,
   PLAIN_RESPONSE_BYTES_MAX,
-} from './module-frames.ts';
+} from './module-response.ts';
 import { killProcessGroup } from './process-group.ts';
 
 export type ModuleProcessOptions = {

@@ -43,7 +43,7 @@ export function encodeModuleRequest(problem: GroupProblem, encoded: EncodedProbl
     candOffset !== undefined,
     'a problem for a custom assignor is encoded with its offsets',
   );
-  const { buffer, size } = encoded.dense;
+  const { buffer, size } = encoded.workspace;
   const processIds: string[] = [];
   const instanceIds: (string | null)[] = [];
   const rackIds: (string | null)[] = [];

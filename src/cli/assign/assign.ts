@@ -13,7 +13,7 @@ import { resolveConfig } from '../../config/resolve.ts';
 import { editProblem, type ProblemEdits } from '../../problem/edit-problem.ts';
 import { contestedActives, findMoves } from '../../problem/moves.ts';
 import { type ProblemFile, problemFromFile } from '../../problem/problem-file.ts';
-import { ProblemFileError } from '../../problem/shape.ts';
+import { ProblemFileError } from '../../problem/validators.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from '../command-io.ts';
 import { escapeLine } from '../output/escape.ts';
 import { describeWriteError } from '../output/file-errors.ts';

@@ -3,7 +3,7 @@ import { type AssignorModule, parseModuleEntries } from '../../config/assignor-m
 import type { HostPort } from '../../config/host-port.ts';
 import type { NewMember, ProblemEdits } from '../../problem/edit-problem.ts';
 import { PROBLEM_STANDBYS_MAX, TAG_KEYS_MAX } from '../../problem/read-problem-file.ts';
-import { INT64_MAX } from '../../problem/shape.ts';
+import { INT64_MAX } from '../../problem/validators.ts';
 import { runAssignBatch } from '../bench.ts';
 import type { CommandIo } from '../command-io.ts';
 import {

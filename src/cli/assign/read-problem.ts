@@ -8,7 +8,7 @@ import {
   parseProblemFile,
   readProblemFile,
 } from '../../problem/read-problem-file.ts';
-import { ProblemFileError } from '../../problem/shape.ts';
+import { ProblemFileError } from '../../problem/validators.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
 import { describeReadError } from '../output/file-errors.ts';

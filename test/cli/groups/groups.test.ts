@@ -340,7 +340,7 @@ describe('headgate groups', () => {
           '',
         ].join('\n'),
       );
-      expect(broker.asked('IncrementalAlterConfigs')).to.deep.equal([]);
+      expect(broker.requests('IncrementalAlterConfigs')).to.deep.equal([]);
     });
 
     it('sets and unsets overrides and shows the resulting values', async () => {

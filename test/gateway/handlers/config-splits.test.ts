@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
-import type { OpenGateway } from '../../support/gateway/open-gateway.ts';
+import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { openGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
@@ -21,7 +21,7 @@ type Resource = readonly [type: number, name: string, configs: Readonly<Record<s
 describe('ConfigSplits of the gateway', () => {
   let clock: ManualClock;
   let cluster: FakeCluster;
-  let open: OpenGateway;
+  let open: RunningGateway;
   let client: WireClient;
   /** What the cluster keeps, by type and name of the resource. */
   let kept: Map<string, readonly Config[]>;

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
-import type { OpenGateway } from '../../support/gateway/open-gateway.ts';
+import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { until } from '../../support/server/open-server.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
 import { codesOf, commitOf } from '../commits.ts';
@@ -9,7 +9,7 @@ import { codesOf, commitOf } from '../commits.ts';
 describe('Offsets of streams groups behind the gateway: reads and deletions', () => {
   let stage: GatewayFixture;
   let cluster: FakeCluster;
-  let open: OpenGateway;
+  let open: RunningGateway;
   let client: WireClient;
 
   beforeEach(async () => {
@@ -36,7 +36,7 @@ describe('Offsets of streams groups behind the gateway: reads and deletions', ()
         groups: [ask('g', { memberId: 'm', memberEpoch: 3 })],
       });
       expect(groups[0]?.topics[0]?.partitions[0]?.committedOffset).to.equal(5n);
-      const [sent] = cluster.broker(1).asked('OffsetFetch');
+      const [sent] = cluster.broker(1).requests('OffsetFetch');
       expect(sent?.requireStable).to.equal(true);
       expect(sent?.groups[0]).to.deep.include({ groupId: 'g', memberId: null, memberEpoch: -1 });
     });
@@ -54,7 +54,7 @@ describe('Offsets of streams groups behind the gateway: reads and deletions', ()
       // S47: a refused fetch reports no partition as one without an offset.
       expect(groups[0]?.topics).to.deep.equal([]);
       expect(groups[1]?.topics[0]?.partitions[0]?.committedOffset).to.equal(8n);
-      const [sent] = cluster.broker(1).asked('OffsetFetch');
+      const [sent] = cluster.broker(1).requests('OffsetFetch');
       expect(sent?.groups.map(({ groupId, memberId }) => [groupId, memberId])).to.deep.equal([
         ['theirs', 'x'],
       ]);
@@ -64,7 +64,7 @@ describe('Offsets of streams groups behind the gateway: reads and deletions', ()
       await client.call('OffsetFetch', 9, {
         groups: [ask('theirs', { memberId: 'x', memberEpoch: 1 })],
       });
-      const [sent] = cluster.broker(1).asked('OffsetFetch');
+      const [sent] = cluster.broker(1).requests('OffsetFetch');
       expect(sent?.groups[0]?.memberId).to.equal('x');
     });
 
@@ -136,15 +136,15 @@ describe('Offsets of streams groups behind the gateway: reads and deletions', ()
       expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0])))).to.deep.equal([16]);
       client.write(client.request('OffsetDelete', 0, body));
       await client.closed;
-      expect(cluster.broker(1).asked('LeaveGroup')).to.deep.equal([]);
-      expect(cluster.broker(1).asked('OffsetDelete')).to.deep.equal([]);
+      expect(cluster.broker(1).requests('LeaveGroup')).to.deep.equal([]);
+      expect(cluster.broker(1).requests('OffsetDelete')).to.deep.equal([]);
     });
 
     it('passes for other groups', async () => {
       cluster.group('theirs').offsets.set('in 0', 1n);
       const answer = await client.call('OffsetDelete', 0, { ...body, groupId: 'theirs' });
       expect(answer.errorCode).to.equal(0);
-      expect(cluster.broker(1).asked('LeaveGroup')).to.deep.equal([]);
+      expect(cluster.broker(1).requests('LeaveGroup')).to.deep.equal([]);
     });
   });
 });

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { ApiName } from '../../../src/wire/apis.ts';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
-import type { OpenGateway } from '../../support/gateway/open-gateway.ts';
+import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
 import { until } from '../../support/server/open-server.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
@@ -19,7 +19,7 @@ describe('Offsets of streams groups behind the gateway', () => {
   let stage: GatewayFixture;
   let clock: ManualClock;
   let cluster: FakeCluster;
-  let open: OpenGateway;
+  let open: RunningGateway;
   let client: WireClient;
 
   beforeEach(async () => {
@@ -54,7 +54,7 @@ describe('Offsets of streams groups behind the gateway', () => {
       const extra = name === 'TxnOffsetCommit' ? { transactionalId: 't', producerId: 9n } : {};
       const answer = await client.call(name, version, { ...extra, ...commitOf([0, 1]) });
       expect(codesOf(answer)).to.deep.equal([0, 0]);
-      const [sent] = cluster.broker(1).asked(name);
+      const [sent] = cluster.broker(1).requests(name);
       expect(sent).to.deep.include({ groupId: 'g', ...IDENTITY });
       expect(sent?.topics[0]?.partitions[1]).to.deep.equal({
         partitionIndex: 1,
@@ -135,7 +135,7 @@ describe('Offsets of streams groups behind the gateway', () => {
     await until(() => cluster.group('g').members.length === 0);
     const simple = commitOf([0], { memberId: '', generationIdOrMemberEpoch: -1 });
     expect(codesOf(await client.call('OffsetCommit', 8, simple))).to.deep.equal([0]);
-    expect(cluster.broker(1).asked('OffsetCommit')[0]).to.deep.include({
+    expect(cluster.broker(1).requests('OffsetCommit')[0]).to.deep.include({
       generationIdOrMemberEpoch: -1,
       memberId: '',
       groupInstanceId: null,
@@ -146,7 +146,7 @@ describe('Offsets of streams groups behind the gateway', () => {
     const nobody = { memberId: '', generationIdOrMemberEpoch: -1 };
     const answer = await client.call('TxnOffsetCommit', 3, commitOf([0], nobody));
     expect(codesOf(answer)).to.deep.equal([0]);
-    expect(cluster.broker(1).asked('TxnOffsetCommit')[0]).to.deep.include(IDENTITY);
+    expect(cluster.broker(1).requests('TxnOffsetCommit')[0]).to.deep.include(IDENTITY);
   });
 
   it('answers 14 while the shard cannot say whose the group is', async () => {
@@ -158,7 +158,7 @@ describe('Offsets of streams groups behind the gateway', () => {
     it(`turns upstream's ${code} into 14, and joins again (4.10)`, async () => {
       cluster.broker(1).on('OffsetCommit', () => accepted(code));
       expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0])))).to.deep.equal([14]);
-      await until(() => cluster.broker(1).asked('JoinGroup').length === 2);
+      await until(() => cluster.broker(1).requests('JoinGroup').length === 2);
     });
   }
 
@@ -167,7 +167,7 @@ describe('Offsets of streams groups behind the gateway', () => {
     if (held !== undefined) held.memberId = 'of-another-gateway';
     expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0])))).to.deep.equal([16]);
     expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0])))).to.deep.equal([16]);
-    expect(cluster.broker(1).asked('OffsetCommit')).to.have.length(1);
+    expect(cluster.broker(1).requests('OffsetCommit')).to.have.length(1);
   });
 
   it('answers for a partition that upstream left out (6.5)', async () => {

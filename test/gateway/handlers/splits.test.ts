@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { versionsWithoutStreams } from '../../support/gateway/fake-broker.ts';
 import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
-import type { OpenGateway } from '../../support/gateway/open-gateway.ts';
+import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { openGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { passUntil } from '../../support/pass-until.ts';
@@ -11,7 +11,7 @@ import type { WireClient } from '../../support/server/wire-client.ts';
 describe('Splits and guards of the gateway', () => {
   let clock: ManualClock;
   let cluster: FakeCluster;
-  let open: OpenGateway;
+  let open: RunningGateway;
   let client: WireClient;
 
   async function start(brokers = 1, versions = versionsWithoutStreams()): Promise<void> {
@@ -67,9 +67,9 @@ describe('Splits and guards of the gateway', () => {
     it('does not ask upstream for a type it has never heard of', async () => {
       await twoGroups();
       expect(await listed(client, 5, { typesFilter: ['Streams'] })).to.deep.equal(['g streams']);
-      expect(cluster.broker(1).asked('ListGroups')).to.deep.equal([]);
+      expect(cluster.broker(1).requests('ListGroups')).to.deep.equal([]);
       await listed(client, 5, { typesFilter: ['Streams', 'Classic'], statesFilter: ['Stable'] });
-      expect(cluster.broker(1).asked('ListGroups')).to.deep.equal([
+      expect(cluster.broker(1).requests('ListGroups')).to.deep.equal([
         { statesFilter: ['Stable'], typesFilter: ['Classic'] },
       ]);
     });
@@ -101,7 +101,7 @@ describe('Splits and guards of the gateway', () => {
       ['g', 'Dead', 69],
       ['theirs', 'Stable', 0],
     ]);
-    expect(cluster.broker(1).asked('DescribeGroups')).to.deep.equal([
+    expect(cluster.broker(1).requests('DescribeGroups')).to.deep.equal([
       { groups: ['theirs'], includeAuthorizedOperations: false },
     ]);
     const old = await client.call('DescribeGroups', 5, { groups: ['g'] });
@@ -193,7 +193,7 @@ describe('Splits and guards of the gateway', () => {
       open.groups.states.set('g', 'Empty');
       const returns = await client.call('JoinGroup', 9, { groupId: 'g', memberId: 'returns' });
       expect(returns.errorCode).to.equal(25);
-      expect(cluster.broker(1).asked('JoinGroup')).to.deep.equal([]);
+      expect(cluster.broker(1).requests('JoinGroup')).to.deep.equal([]);
       expect(open.groups.gaveWay).to.deep.equal([]);
       const join = await client.call('JoinGroup', 9, { groupId: 'g', protocolType: 'consumer' });
       expect(join.errorCode).to.equal(0);
@@ -209,7 +209,7 @@ describe('Splits and guards of the gateway', () => {
         isClosed = true;
       });
       await passUntil(clock, () => isClosed, 1_000);
-      expect(cluster.broker(1).asked('JoinGroup')).to.deep.equal([]);
+      expect(cluster.broker(1).requests('JoinGroup')).to.deep.equal([]);
     });
 
     it('answers a newcomer 23 when a member of the streams group was quicker (MEM-2)', async () => {
@@ -222,7 +222,7 @@ describe('Splits and guards of the gateway', () => {
       expect(join.errorCode).to.equal(23);
       const types = cluster
         .broker(1)
-        .asked('JoinGroup')
+        .requests('JoinGroup')
         .map(({ protocolType }) => protocolType);
       expect(types).not.to.include('consumer');
     });
@@ -231,7 +231,7 @@ describe('Splits and guards of the gateway', () => {
       open.groups.shardError = 'COORDINATOR_LOAD_IN_PROGRESS';
       client.write(client.request('JoinGroup', 9, { groupId: 'g' }));
       await client.closed;
-      expect(cluster.broker(1).asked('JoinGroup')).to.deep.equal([]);
+      expect(cluster.broker(1).requests('JoinGroup')).to.deep.equal([]);
     });
   });
 
@@ -256,7 +256,7 @@ describe('Splits and guards of the gateway', () => {
       10_000,
     );
     await until(() => cluster.topics.has('app-changelog'));
-    const [asked] = cluster.broker(1).asked('CreateTopics');
+    const [asked] = cluster.broker(1).requests('CreateTopics');
     expect(asked?.topics).to.deep.equal([
       {
         name: 'app-changelog',

@@ -4,7 +4,7 @@ import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
 import type { UpstreamPool } from '../../../src/upstream/pool.ts';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
-import type { OpenGateway } from '../../support/gateway/open-gateway.ts';
+import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
 import { passUntil } from '../../support/pass-until.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
@@ -14,7 +14,7 @@ describe('Placeholders of groups with members, and after them', () => {
   let stage: GatewayFixture;
   let clock: ManualClock;
   let cluster: FakeCluster;
-  let open: OpenGateway;
+  let open: RunningGateway;
 
   beforeEach(async () => {
     stage = await GatewayFixture.start();
@@ -27,8 +27,8 @@ describe('Placeholders of groups with members, and after them', () => {
     await stage.heartbeat();
     stage.becomes('Stable');
     await clock.pass(30_000);
-    await until(() => cluster.broker(1).asked('Heartbeat').length === 1);
-    expect(cluster.broker(1).asked('Heartbeat')[0]).to.deep.equal({
+    await until(() => cluster.broker(1).requests('Heartbeat').length === 1);
+    expect(cluster.broker(1).requests('Heartbeat')[0]).to.deep.equal({
       groupId: 'g',
       generationId: 1,
       memberId: 'member-1',
@@ -54,8 +54,8 @@ describe('Placeholders of groups with members, and after them', () => {
     cluster.broker(1).on('Heartbeat', () => ({ errorCode: 16 }));
     cluster.coordinatorId = 2;
     await clock.pass(30_000);
-    await until(() => cluster.broker(1).asked('Heartbeat').length === 1);
-    await passUntil(clock, () => other.asked('Heartbeat').length > 0, 100);
+    await until(() => cluster.broker(1).requests('Heartbeat').length === 1);
+    await passUntil(clock, () => other.requests('Heartbeat').length > 0, 100);
     expect(cluster.group('g').members).to.have.length(1);
   });
 
@@ -76,7 +76,7 @@ describe('Placeholders of groups with members, and after them', () => {
     // Its members are those of the other's group now: however long it takes, none goes on here.
     await clock.pass(3_600_000);
     expect((await stage.heartbeat({ ...stage.join, memberEpoch: 2 })).errorCode).to.equal(16);
-    expect(cluster.broker(1).asked('JoinGroup')).to.have.length(1);
+    expect(cluster.broker(1).requests('JoinGroup')).to.have.length(1);
     expect(open.gateway.placeholders()).to.deep.equal(new Map([['fenced', 1]]));
   });
 
@@ -88,7 +88,7 @@ describe('Placeholders of groups with members, and after them', () => {
     await clock.pass(120_000);
     stage.becomes('Dead');
     await clock.pass(120_000);
-    expect(cluster.broker(1).asked('LeaveGroup')).to.deep.equal([]);
+    expect(cluster.broker(1).requests('LeaveGroup')).to.deep.equal([]);
     expect(cluster.group('g').members).to.have.length(1);
   });
 
@@ -103,7 +103,7 @@ describe('Placeholders of groups with members, and after them', () => {
       await clock.pass(10_000);
       expect((await stage.heartbeat()).errorCode, `after ${waitMs} ms`).to.equal(0);
     }
-    expect(cluster.broker(1).asked('JoinGroup')).to.have.length(4);
+    expect(cluster.broker(1).requests('JoinGroup')).to.have.length(4);
   });
 
   it('leaves when the group is empty, and joins again with its next member', async () => {
@@ -112,7 +112,7 @@ describe('Placeholders of groups with members, and after them', () => {
     stage.becomes('Empty');
     await until(() => cluster.group('g').members.length === 0);
     await clock.pass(60_000);
-    expect(cluster.broker(1).asked('Heartbeat')).to.deep.equal([]);
+    expect(cluster.broker(1).requests('Heartbeat')).to.deep.equal([]);
     expect((await stage.heartbeat()).errorCode).to.equal(0);
     expect(cluster.group('g').members).to.have.length(1);
   });
@@ -134,7 +134,7 @@ describe('Placeholders of groups with members, and after them', () => {
     stage.becomes('Stable');
     open = await stage.restart();
     await clock.pass(5_000);
-    await until(() => cluster.broker(1).asked('JoinGroup').length === 2);
+    await until(() => cluster.broker(1).requests('JoinGroup').length === 2);
     await until(() => cluster.group('g').members[0]?.memberId === 'member-2');
     expect(cluster.group('g').members).to.have.length(1);
   });
@@ -202,10 +202,10 @@ describe('Placeholders of groups with members, and after them', () => {
   it('tells members where their group is when upstream takes long to say (4.9)', async () => {
     stage.becomes('Stable');
     await until(() => cluster.group('g').members.length === 1);
-    const before = cluster.broker(1).asked('FindCoordinator').length;
+    const before = cluster.broker(1).requests('FindCoordinator').length;
     cluster.broker(1).on('FindCoordinator', () => new Promise(() => undefined));
     const asked = (count: number) =>
-      until(() => cluster.broker(1).asked('FindCoordinator').length === before + count);
+      until(() => cluster.broker(1).requests('FindCoordinator').length === before + count);
     const client = await open.client(1);
     const found = client.call('FindCoordinator', 6, { coordinatorKeys: ['g'] });
     const other = await open.client(1);

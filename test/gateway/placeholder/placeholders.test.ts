@@ -6,7 +6,7 @@ import { apis } from '../../../src/wire/apis.ts';
 import { versionsWithoutStreams } from '../../support/gateway/fake-broker.ts';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
-import type { OpenGateway } from '../../support/gateway/open-gateway.ts';
+import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
 import { passUntil } from '../../support/pass-until.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
@@ -16,7 +16,7 @@ describe('Placeholders', () => {
   let stage: GatewayFixture;
   let clock: ManualClock;
   let cluster: FakeCluster;
-  let open: OpenGateway;
+  let open: RunningGateway;
 
   beforeEach(async () => {
     stage = await GatewayFixture.start();
@@ -27,7 +27,7 @@ describe('Placeholders', () => {
 
   it('joins before the first member does, with a protocol type of its own (4.10)', async () => {
     expect((await stage.heartbeat()).errorCode).to.equal(0);
-    const [asked] = cluster.broker(1).asked('JoinGroup');
+    const [asked] = cluster.broker(1).requests('JoinGroup');
     expect({ ...asked, reason: null }).to.deep.equal({
       groupId: 'g',
       sessionTimeoutMs: 1_800_000,
@@ -38,7 +38,7 @@ describe('Placeholders', () => {
       protocols: [{ name: 'placeholder', metadata: Buffer.alloc(0) }],
       reason: null,
     });
-    expect(cluster.broker(1).asked('SyncGroup')[0]?.assignments).to.deep.equal([
+    expect(cluster.broker(1).requests('SyncGroup')[0]?.assignments).to.deep.equal([
       { memberId: 'member-1', assignment: Buffer.alloc(0) },
     ]);
     expect(open.groups.heartbeats).to.deep.equal([{ groupId: 'g', memberEpoch: 0 }]);
@@ -47,7 +47,7 @@ describe('Placeholders', () => {
   it('joins once for members that come together', async () => {
     const answers = await Promise.all([stage.heartbeat(), stage.heartbeat(), stage.heartbeat()]);
     expect(answers.map(({ errorCode }) => errorCode)).to.deep.equal([0, 0, 0]);
-    expect(cluster.broker(1).asked('JoinGroup')).to.have.length(1);
+    expect(cluster.broker(1).requests('JoinGroup')).to.have.length(1);
   });
 
   it('refuses the first member with 69 where a live group of another kind holds the id (stage.join-3)', async () => {
@@ -62,7 +62,7 @@ describe('Placeholders', () => {
     cluster.group('g').isConsumerGroup = true;
     const answer = await stage.heartbeat();
     expect(answer.errorCode).to.equal(69);
-    expect(cluster.broker(1).asked('JoinGroup')).to.deep.equal([]);
+    expect(cluster.broker(1).requests('JoinGroup')).to.deep.equal([]);
     expect(cluster.group('g').isConsumerGroup).to.equal(true);
   });
 
@@ -72,7 +72,7 @@ describe('Placeholders', () => {
     cluster.broker(1).versions = versions;
     open = await stage.restart();
     expect((await stage.heartbeat()).errorCode).to.equal(0);
-    expect(cluster.broker(1).asked('ConsumerGroupDescribe')).to.deep.equal([]);
+    expect(cluster.broker(1).requests('ConsumerGroupDescribe')).to.deep.equal([]);
   });
 
   it('tries ever more rarely for a group that another kind of group has displaced, and warns once', async () => {
@@ -162,12 +162,12 @@ describe('Placeholders', () => {
     });
     cluster.broker(1).on('SyncGroup', () => ({}));
     const answer = stage.heartbeat();
-    await until(() => cluster.broker(1).asked('JoinGroup').length === 1);
+    await until(() => cluster.broker(1).requests('JoinGroup').length === 1);
     await clock.pass(5_000);
     expect((await answer).errorCode).to.equal(14);
     release();
     expect((await stage.heartbeat()).errorCode).to.equal(0);
-    expect(cluster.broker(1).asked('JoinGroup')).to.have.length(1);
+    expect(cluster.broker(1).requests('JoinGroup')).to.have.length(1);
   });
 
   it('lets no later request of the connection overtake a join that waits', async () => {
@@ -186,7 +186,7 @@ describe('Placeholders', () => {
         client.request('StreamsGroupHeartbeat', 1, { ...stage.join, memberEpoch: -1 }),
       ]),
     );
-    await until(() => cluster.broker(1).asked('SyncGroup').length === 1);
+    await until(() => cluster.broker(1).requests('SyncGroup').length === 1);
     release();
     await client.take(2);
     expect(open.groups.heartbeats.map(({ memberEpoch }) => memberEpoch)).to.deep.equal([0, -1]);
@@ -215,8 +215,8 @@ describe('Placeholders', () => {
       );
     cluster.broker(1).on('SyncGroup', () => ({}));
     const answer = stage.heartbeat();
-    await until(() => cluster.broker(1).asked('JoinGroup').length === 1);
-    await passUntil(clock, () => cluster.broker(1).asked('JoinGroup').length === 2, 1);
+    await until(() => cluster.broker(1).requests('JoinGroup').length === 1);
+    await passUntil(clock, () => cluster.broker(1).requests('JoinGroup').length === 2, 1);
     expect((await answer).errorCode).to.equal(0);
   });
 });

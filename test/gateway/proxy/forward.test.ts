@@ -4,7 +4,7 @@ import { apis, decodeRequest } from '../../../src/wire/apis.ts';
 import { encodeRequestFrame } from '../../../src/wire/headers.ts';
 import { Reader } from '../../../src/wire/reader.ts';
 import { FakeCluster, UPSTREAM_HOST } from '../../support/gateway/fake-cluster.ts';
-import type { OpenGateway } from '../../support/gateway/open-gateway.ts';
+import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { openGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { until } from '../../support/server/open-server.ts';
@@ -16,7 +16,7 @@ const BEAT = { groupId: 'g', memberId: 'm', memberEpoch: 1 };
 describe('Gateway, what passes through', () => {
   let clock: ManualClock;
   let cluster: FakeCluster;
-  let open: OpenGateway;
+  let open: RunningGateway;
 
   beforeEach(async () => {
     clock = new ManualClock();
@@ -147,7 +147,7 @@ describe('Gateway, what passes through', () => {
     const seventh = await open.client(7);
     await seventh.call('ApiVersions', 4, { clientSoftwareName: 'c', clientSoftwareVersion: '1' });
     await seventh.call('Metadata', 12, { topics: [] });
-    expect(cluster.broker(7).asked('Metadata')).to.have.length(1);
+    expect(cluster.broker(7).requests('Metadata')).to.have.length(1);
   });
 
   it('answers in the order of the requests, ours between those of upstream (4.5)', async () => {
@@ -273,7 +273,7 @@ describe('Gateway, what passes through', () => {
     client.write(client.request('ListOffsets', 6, {}));
     await client.flushed();
     client.destroy();
-    await until(() => cluster.broker(1).asked('ListOffsets').length === 1);
+    await until(() => cluster.broker(1).requests('ListOffsets').length === 1);
     expect(cluster.broker(1).connections).to.equal(before + 1);
     answer();
     await until(() => cluster.broker(1).connections === before);
@@ -300,7 +300,7 @@ describe('Gateway, what passes through', () => {
     await client.call('Metadata', 12, { topics: [] });
     const said = cluster
       .broker(1)
-      .asked('ApiVersions')
+      .requests('ApiVersions')
       .map((body) => body.clientSoftwareName);
     expect(said.at(-1)).to.equal('their-client');
   });

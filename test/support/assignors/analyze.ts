@@ -30,12 +30,12 @@ const buffers = new BufferPool();
 /** Runs the assignor and the analysis on the calling thread. Throws if the assignment fails. */
 export function assignAndAnalyze(problem: AssignmentProblem): AnalyzedAssignment {
   const encoded = encodeProblem(problem, buffers);
-  const outcome = runAssignment({ buffer: encoded.dense.buffer });
+  const outcome = runAssignment({ buffer: encoded.workspace.buffer });
   if (outcome.status !== 'assigned') throw new Error(JSON.stringify(outcome));
-  runAssignment({ buffer: encoded.dense.buffer, analyzeOnly: true });
+  runAssignment({ buffer: encoded.workspace.buffer, analyzeOnly: true });
   const read = readResult(encoded);
   const analysis = readAnalysis(encoded, false);
-  buffers.release(encoded.dense.buffer);
+  buffers.release(encoded.workspace.buffer);
   const { memberIds, targets } = read;
   const moves = memberIds.flatMap((to, index) => {
     const { active = [], standby = [] } = targets.at(index) ?? {};

@@ -65,7 +65,7 @@ const buffers = new BufferPool();
  */
 export function assignDirectly(problem: AssignmentProblem): AssignmentResult {
   const encoded = encodeProblem(problem, buffers);
-  const { buffer } = encoded.dense;
+  const { buffer } = encoded.workspace;
   try {
     const outcome = runAssignment({ buffer });
     if (outcome.status !== 'assigned') throw new Error(JSON.stringify(outcome));

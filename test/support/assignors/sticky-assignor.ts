@@ -6,7 +6,7 @@ import runAssignment from '../../../workers/thread.ts';
 /** Runs the production sticky assignor and validator synchronously. */
 export function stickyAssignor(problem: AssignmentProblem): AssignmentResult {
   const encoded = encodeProblem({ ...problem, assignor: 'sticky' }, new BufferPool());
-  const outcome = runAssignment({ buffer: encoded.dense.buffer });
+  const outcome = runAssignment({ buffer: encoded.workspace.buffer });
   if (outcome.status !== 'assigned') throw new Error(`No assignment: ${JSON.stringify(outcome)}`);
   return listResult(problem, readResult(encoded));
 }

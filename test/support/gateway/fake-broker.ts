@@ -116,7 +116,7 @@ export class FakeBroker {
   }
 
   /** What it was asked of one API, decoded. */
-  asked<N extends ApiName>(name: N): readonly RequestOf<N>[] {
+  requests<N extends ApiName>(name: N): readonly RequestOf<N>[] {
     return this.seen.filter((one) => one.name === name).map((one) => one.body as RequestOf<N>);
   }
 

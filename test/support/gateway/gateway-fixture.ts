@@ -1,6 +1,6 @@
 import { ManualClock } from '../manual-clock.ts';
 import { FakeCluster } from './fake-cluster.ts';
-import { type OpenGateway, openGateway } from './open-gateway.ts';
+import { openGateway, type RunningGateway } from './open-gateway.ts';
 
 /** A gateway in front of a cluster that is none, on a clock that moves when told. */
 export class GatewayFixture {
@@ -10,9 +10,9 @@ export class GatewayFixture {
   readonly instanceId = 'headgate-shard-3';
   /** The heartbeat of a member that joins group `g`. */
   readonly join = { groupId: 'g', memberId: 'm', memberEpoch: 0 };
-  #open: OpenGateway;
+  #open: RunningGateway;
 
-  private constructor(clock: ManualClock, cluster: FakeCluster, open: OpenGateway) {
+  private constructor(clock: ManualClock, cluster: FakeCluster, open: RunningGateway) {
     this.clock = clock;
     this.cluster = cluster;
     this.#open = open;
@@ -24,12 +24,12 @@ export class GatewayFixture {
     return new GatewayFixture(clock, cluster, await openGateway(cluster, clock));
   }
 
-  get open(): OpenGateway {
+  get open(): RunningGateway {
     return this.#open;
   }
 
   /** Another gateway in the place of this one, which is stopped; the groups are as they were. */
-  async restart(): Promise<OpenGateway> {
+  async restart(): Promise<RunningGateway> {
     const { groups } = this.#open;
     await this.#open.stop();
     this.#open = await openGateway(this.cluster, this.clock, { groups });

@@ -121,7 +121,7 @@ export class StoredAddresses implements AddressBook {
 }
 
 /** A gateway on real sockets in front of a cluster, mostly a fake one. */
-export class OpenGateway {
+export class RunningGateway {
   readonly gateway: Gateway;
   readonly groups: ScriptedGroups;
   readonly log: RecordingLogger;
@@ -172,7 +172,7 @@ export async function openGateway(
   cluster: { readonly brokers: readonly { readonly port: number }[] },
   clock: ManualClock,
   options: OpenGatewayOptions = {},
-): Promise<OpenGateway> {
+): Promise<RunningGateway> {
   const groups = options.groups ?? new ScriptedGroups();
   const parts = await standaloneDependencies(groups.answers(), { representsAllBrokers: true });
   const log = new RecordingLogger();
@@ -205,7 +205,7 @@ export async function openGateway(
     random: () => 0.5,
     ...options,
   });
-  const open = new OpenGateway(gateway, groups, log, clock);
+  const open = new RunningGateway(gateway, groups, log, clock);
   const local = createStandalone({ ...parts, topics: gateway.topics });
   const dispatch = createDispatch({
     handlers: gateway.handlers(local.handlers),

@@ -11,11 +11,11 @@ import { seeds } from '../../support/seeds.ts';
 /** Runs the assignor in a buffer that was filled with the given byte before encoding. */
 function assignIn(problem: AssignmentProblem, byte: number) {
   const buffers = new BufferPool();
-  const { buffer } = encodeProblem(problem, buffers).dense;
+  const { buffer } = encodeProblem(problem, buffers).workspace;
   new Uint8Array(buffer).fill(byte);
   buffers.release(buffer);
   const encoded = encodeProblem(problem, buffers);
-  expect(encoded.dense.buffer).to.equal(buffer);
+  expect(encoded.workspace.buffer).to.equal(buffer);
   expect(runAssignment({ buffer }).status).to.equal('assigned');
   return listResult(problem, readResult(encoded));
 }

@@ -53,7 +53,7 @@ const INPUTS = [
   'candTask',
 ] as const;
 
-function inputsOf({ dense: workspace, memberIds, numbering, candOffset }: EncodedProblem): object {
+function inputsOf({ workspace, memberIds, numbering, candOffset }: EncodedProblem): object {
   const { size, stats } = workspace;
   const arrays = INPUTS.map((name) => [name, Array.from(workspace[name])]);
   return {
@@ -67,7 +67,7 @@ function inputsOf({ dense: workspace, memberIds, numbering, candOffset }: Encode
 }
 
 /** Runs both worker jobs on the buffer. Neither may modify the input arrays. */
-function assignAndAnalyze({ dense: { buffer } }: EncodedProblem): void {
+function assignAndAnalyze({ workspace: { buffer } }: EncodedProblem): void {
   if (runAssignment({ buffer }).status === 'assigned') runAssignment({ buffer, analyzeOnly: true });
 }
 
@@ -130,7 +130,7 @@ describe('EncodedGroup', () => {
           );
           // Skip some releases, as happens when a thread is terminated.
           if (seed % 3 > 0 || round % 3 > 0) incremental.release();
-          buffers.release(fromScratch.dense.buffer);
+          buffers.release(fromScratch.workspace.buffer);
           if (round % 2 === 0) scenario.apply(assignDirectly(scenario.problem));
           scenario.change();
           problem = withSharedMaps(problem, { ...scenario.problem, ...request });
@@ -143,7 +143,7 @@ describe('EncodedGroup', () => {
     for (let seed = 0; seed < 60; seed++) {
       const scenario = new AssignmentScenario(seed, 'small');
       for (let round = 0; round < 4; round++) {
-        const { dense: workspace } = encodeProblem(scenario.problem, new BufferPool());
+        const { workspace } = encodeProblem(scenario.problem, new BufferPool());
         const { size, stats, prevActive, candStart, candDisk, candMember } = workspace;
         const tasks = range(0, size.tasks - 1);
         const members = range(0, size.members - 1);
@@ -294,7 +294,7 @@ describe('a member with 60,000 tasks', () => {
           assignmentMember('b', overrides),
         ],
       });
-      const { dense: workspace } = encodeProblem(problem, new BufferPool());
+      const { workspace } = encodeProblem(problem, new BufferPool());
       expect(workspace.size.candidates).to.equal(taskCount);
     }).timeout(10_000);
   }
@@ -382,7 +382,7 @@ describe('GroupCache', () => {
       }),
     );
     groups.prepare(problemOf('g', 1));
-    const sizes = (await Promise.all(busy)).map(({ dense: workspace }) => [
+    const sizes = (await Promise.all(busy)).map(({ workspace }) => [
       workspace.size.tasks,
       workspace.size.members,
     ]);

@@ -40,7 +40,7 @@ function simulateCall(problem: AssignmentProblem) {
     /** Validates a module's return value. Returns the result, or the outcome if it is invalid. */
     respond: (assignment: unknown) => {
       const placement = readAssignment(assignment, moduleProblem);
-      const outcome = runAssignment({ buffer: encoded.dense.buffer, placement });
+      const outcome = runAssignment({ buffer: encoded.workspace.buffer, placement });
       return outcome.status === 'assigned' ? listResult(problem, readResult(encoded)) : outcome;
     },
   };

@@ -7,7 +7,7 @@ import {
   decodeModuleResponse,
   encodeModuleResponse,
   type ModuleResponse,
-} from '../../../workers/plugins/module-frames.ts';
+} from '../../../workers/plugins/module-response.ts';
 import { applyPlacement } from '../../../workers/validation/placement.ts';
 import { findViolation } from '../../../workers/validation/validate.ts';
 import { assignmentMember, assignmentProblem } from '../../support/assignors/assignment.ts';
@@ -29,7 +29,7 @@ const TASKS = 3;
 
 describe('applyPlacement()', () => {
   it('accepts exactly the valid placements when followed by findViolation() (H1 to H5)', () => {
-    const { dense: workspace } = encodeProblem(PROBLEM, buffers);
+    const { workspace } = encodeProblem(PROBLEM, buffers);
     const process = (member: number | undefined) => (member === 2 ? 1 : 0);
     const isMember = (member: number | undefined) => member === 0 || member === 1 || member === 2;
     // A placement is valid if all members exist, no process has a task twice, and the stateless

@@ -29,7 +29,7 @@ function violationAfter(
     { subtopologyId: 's', taskCount: 6, stateful: true },
   ];
   const problem = assignmentProblem({ members, subtopologies, numStandbyReplicas: 1 });
-  const { dense: workspace } = encodeProblem(problem, new BufferPool());
+  const { workspace } = encodeProblem(problem, new BufferPool());
   assignSticky(workspace);
   corrupt(workspace);
   return findViolation(workspace);

@@ -22,7 +22,7 @@ describe('ProcessMembers', () => {
               assignmentMember(`m${m}`, { processId: `p${process}` }),
             ),
           });
-          const { dense: workspace } = encodeProblem(problem, new BufferPool());
+          const { workspace } = encodeProblem(problem, new BufferPool());
           workspace.count.set(members.map(({ count }) => count));
           const processMembers = new ProcessMembers(workspace);
           for (const { process, other } of steps) {

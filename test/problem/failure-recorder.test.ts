@@ -5,9 +5,9 @@ import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { toGroupProblem } from '../../machines/model/assignment.ts';
 import type { AssignorFallback, ModuleFaultName } from '../../machines/model/assignors.ts';
 import { newGroup } from '../../machines/model/empty.ts';
+import { FailureRecorder } from '../../src/problem/failure-recorder.ts';
 import { problemFromFile } from '../../src/problem/problem-file.ts';
 import { ProblemFolder } from '../../src/problem/problem-folder.ts';
-import { FailureRecorder } from '../../src/problem/problem-keeper.ts';
 import { parseProblemFile } from '../../src/problem/read-problem-file.ts';
 import { AssignorPool } from '../../workers/pool.ts';
 import {
