@@ -120,8 +120,8 @@ export function findConflicts(values: SettingValues): readonly SettingConflict[]
       const actual = settingsByName[name].format(values[name]);
       return {
         keys,
-        seen: actual,
-        wanted: `${expected} (${limits.join(', ')})`,
+        actual,
+        expected: `${expected} (${limits.join(', ')})`,
         detail: diagnose?.(values),
       };
     });
