@@ -16,9 +16,9 @@ import { runAlgorithm } from '../workers/assignors/index.ts';
 import { BufferPool } from '../workers/buffer/buffer-pool.ts';
 import { encodeProblem, listResult, readResult } from '../workers/encoding/encode.ts';
 import { AssignorError, AssignorPool } from '../workers/pool.ts';
-import { eventOf, install } from './cell-event.ts';
-import { type Timing, type TimingLimits, timeRuns } from './cpu-time.ts';
-import { type LoopHolds, measureHolds } from './loop-delay.ts';
+import { eventOf, install } from './assign/membership-change.ts';
+import { type Timing, type TimingLimits, timeRuns } from './lib/cpu-time.ts';
+import { type LoopHolds, measureHolds } from './lib/loop-delay.ts';
 
 // Answers assignment cells: one JSON cell a line in, one JSON answer a line out, so that other assignors can be asked the
 // same and the answers compared.

@@ -6,12 +6,12 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { ProblemFile } from '../src/problem/problem-file.ts';
 import { AS_SERVED } from './as-served.ts';
+import type { AssignReport, AssignRow } from './assign/report.ts';
+import { CELL_NOTES, COLUMN_NOTES, headLine, rowLine, summaryText } from './assign/table.ts';
 import type { CellAnswer } from './assign-cells.ts';
-import type { AssignReport, AssignRow } from './assign-report.ts';
-import { CELL_NOTES, COLUMN_NOTES, headLine, rowLine, summaryText } from './assign-table.ts';
-import { amount, count, flag, legend, runBench, word } from './command-line.ts';
-import type { TimingLimits } from './cpu-time.ts';
-import type { LoopHolds } from './loop-delay.ts';
+import { amount, count, flag, legend, runBench, word } from './lib/command-line.ts';
+import type { TimingLimits } from './lib/cpu-time.ts';
+import type { LoopHolds } from './lib/loop-delay.ts';
 
 /** The grids there are, and how many cells each has. See test/oracle/README-assign.md for all but `small`. */
 export const GRID_CELLS = {

@@ -7,12 +7,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { ClientConnection } from '../src/client/connection.ts';
 import { type MemberTopology, ScriptedMember } from '../src/client/member.ts';
-import { Bystanders } from './bystanders.ts';
-import { count, flag, legend, runBench, showFigures } from './command-line.ts';
+import { Bystanders } from './churn/bystanders.ts';
 import { joinAndSettle } from './heartbeats.ts';
-import type { LoopDelay } from './loop-delay.ts';
-import { quantile } from './quantile.ts';
-import { measureServerLoop, readyAddress, startServer, stopServer } from './server-process.ts';
+import { count, flag, legend, runBench, showFigures } from './lib/command-line.ts';
+import type { LoopDelay } from './lib/loop-delay.ts';
+import { quantile } from './lib/quantile.ts';
+import { measureServerLoop, readyAddress, startServer, stopServer } from './lib/server-process.ts';
 
 /** What is measured. */
 export type ChurnLoad = {

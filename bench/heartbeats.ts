@@ -5,8 +5,8 @@ import { performance } from 'node:perf_hooks';
 import { fileURLToPath } from 'node:url';
 import { ClientConnection } from '../src/client/connection.ts';
 import { type HeartbeatResponse, ScriptedMember } from '../src/client/member.ts';
-import { count, counts, flag, legend, runBench, showFigures } from './command-line.ts';
-import { cpuSeconds, readyAddress, startServer, stopServer } from './server-process.ts';
+import { count, counts, flag, legend, runBench, showFigures } from './lib/command-line.ts';
+import { cpuSeconds, readyAddress, startServer, stopServer } from './lib/server-process.ts';
 
 /** What is measured. */
 export type HeartbeatLoad = {

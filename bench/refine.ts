@@ -12,9 +12,9 @@ import { apply } from '../machines/state/apply.ts';
 import type { Client } from '../machines/state/commands.ts';
 import type { DecisionContext } from '../machines/state/decision.ts';
 import type { GroupRecord } from '../machines/state/records.ts';
-import { amount, flag, legend, runBench, showFigures } from './command-line.ts';
-import { type TimingLimits, timeRuns } from './cpu-time.ts';
 import { idleContext, idleRequest, recordsOfMember } from './heartbeat-decision.ts';
+import { amount, flag, legend, runBench, showFigures } from './lib/command-line.ts';
+import { type TimingLimits, timeRuns } from './lib/cpu-time.ts';
 
 /** A settled group of ten subtopologies, each task with one standby, of whose tasks some are to go to another process. */
 export type RefineCell = {

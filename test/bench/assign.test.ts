@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
+import type { AssignRow } from '../../bench/assign/report.ts';
+import { COLUMN_NOTES, headLine, rowLine, summaryText } from '../../bench/assign/table.ts';
 import { benchAssign, GRID_CELLS, type UnderWay } from '../../bench/assign.ts';
 import { answerCell } from '../../bench/assign-cells.ts';
-import type { AssignRow } from '../../bench/assign-report.ts';
-import { COLUMN_NOTES, headLine, rowLine, summaryText } from '../../bench/assign-table.ts';
 import { AssignorPool } from '../../workers/pool.ts';
 import { projectRoot } from '../support/oracle.ts';
 

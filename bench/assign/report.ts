@@ -1,4 +1,4 @@
-import type { LoopHolds } from './loop-delay.ts';
+import type { LoopHolds } from '../lib/loop-delay.ts';
 
 /** What one cell took and what came of it. Times are CPU time of one run, the least of all, in µs. */
 export type AssignRow = {

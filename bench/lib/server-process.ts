@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import type { BrokerAddress } from '../src/client/connection.ts';
-import { AS_SERVED } from './as-served.ts';
+import type { BrokerAddress } from '../../src/client/connection.ts';
+import { AS_SERVED } from '../as-served.ts';
 import type { LoopDelay } from './loop-delay.ts';
 
 const READY_MS = 30_000;
@@ -17,7 +17,7 @@ const SESSION_MS = 3_600_000;
 
 /** A server of its own process, with its store in a folder, run as `npm start` runs it. */
 export function startServer(folder: string, more: readonly string[] = []): ChildProcess {
-  const program = fileURLToPath(new URL('../src/main.js', import.meta.url));
+  const program = fileURLToPath(new URL('../../src/main.js', import.meta.url));
   const settings = [
     'group.streams.initial.rebalance.delay.ms=0',
     'group.streams.assignment.interval.ms=0',

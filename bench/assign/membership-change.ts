@@ -1,17 +1,17 @@
-import { installResult } from '../machines/assignment/install.ts';
-import { PersistentMap } from '../machines/lib/persistent-map.ts';
+import { installResult } from '../../machines/assignment/install.ts';
+import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import {
   type GroupProblem,
   type GroupResult,
   type RunProblem,
   toGroupProblem,
-} from '../machines/model/assignment.ts';
-import { emptyGroupEntry, newGroup, newMember } from '../machines/model/empty.ts';
-import type { Group } from '../machines/model/group.ts';
-import type { DecisionContext, GroupDecision } from '../machines/state/decision.ts';
-import { DecisionBuilder } from '../machines/state/decision-builder.ts';
-import type { PreparedTarget } from '../machines/state/new-target.ts';
-import { type ProblemFile, problemFromFile, taskListOf } from '../src/problem/problem-file.ts';
+} from '../../machines/model/assignment.ts';
+import { emptyGroupEntry, newGroup, newMember } from '../../machines/model/empty.ts';
+import type { Group } from '../../machines/model/group.ts';
+import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
+import { DecisionBuilder } from '../../machines/state/decision-builder.ts';
+import type { PreparedTarget } from '../../machines/state/new-target.ts';
+import { type ProblemFile, problemFromFile, taskListOf } from '../../src/problem/problem-file.ts';
 
 /** A group as the run before saw it, and as the present run sees it: two problems that share what did not change. */
 export type CellEvent = { readonly before: GroupProblem; readonly after: RunProblem };

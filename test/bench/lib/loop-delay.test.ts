@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { expect } from 'chai';
-import { measureHolds } from '../../bench/loop-delay.ts';
+import { measureHolds } from '../../../bench/lib/loop-delay.ts';
 
 describe('measureHolds()', () => {
   it("says how long work held the event loop at a time, which is the loop's own", async () => {

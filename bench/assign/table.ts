@@ -1,5 +1,5 @@
-import type { AssignReport, AssignRow } from './assign-report.ts';
-import { legend } from './command-line.ts';
+import { legend } from '../lib/command-line.ts';
+import type { AssignReport, AssignRow } from './report.ts';
 
 const CELL_WIDTH = 52;
 

@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
-import { type BrokerAddress, ClientConnection } from '../src/client/connection.ts';
-import { ScriptedMember } from '../src/client/member.ts';
-import { joinAndSettle } from './heartbeats.ts';
+import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
+import { ScriptedMember } from '../../src/client/member.ts';
+import { joinAndSettle } from '../heartbeats.ts';
 
 /** Members of other groups, ten each, that have nothing to do. */
 export type BystanderLoad = {

@@ -7,7 +7,7 @@ import {
   legend,
   readCommandLine,
   word,
-} from '../../bench/command-line.ts';
+} from '../../../bench/lib/command-line.ts';
 
 const OPTIONS = {
   grid: word(['small', 'huge'], 'small', 'which cells'),
