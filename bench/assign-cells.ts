@@ -16,9 +16,9 @@ import { runAlgorithm } from '../workers/assignors/index.ts';
 import { BufferPool } from '../workers/buffer/buffer-pool.ts';
 import { encodeProblem, listResult, readResult } from '../workers/encoding/encode.ts';
 import { AssignorError, AssignorPool } from '../workers/pool.ts';
-import { eventOf, install } from './assign/membership-change.ts';
+import { installTarget, toMembershipChange } from './assign/membership-change.ts';
 import { type Timing, type TimingLimits, timeRuns } from './lib/cpu-time.ts';
-import { type LoopHolds, measureHolds } from './lib/loop-delay.ts';
+import { type LoopBlocking, measureLoopBlocking } from './lib/loop-delay.ts';
 
 // Answers assignment cells: one JSON cell a line in, one JSON answer a line out, so that other assignors can be asked the
 // same and the answers compared.
@@ -53,7 +53,7 @@ export type CellAnswer = {
   /** The result becomes the group's target: compared with the one installed, with a record for each that differs. */
   readonly installTiming?: Timing;
   /** How long all of an event, its run and its install, held the event loop at a time. */
-  readonly loopHoldsMs?: LoopHolds;
+  readonly loopHoldsMs?: LoopBlocking;
 };
 
 /**
@@ -72,7 +72,7 @@ export async function answerCell(
     implementation: `headgate ${VERSION}`,
     assignor: problem.assignor,
   };
-  const { before, after } = eventOf(cell);
+  const { before, after } = toMembershipChange(cell);
   const ask = (asked: GroupProblem = after) => pool.assign(asked, { deadlineMs: RUN_DEADLINE_MS });
   // A group whose one member comes had none before, and no run gave anything. Nothing of a run is left to be done.
   const askBefore = () => ask(before).then(({ analysis }) => analysis, ignoreNoProcess);
@@ -112,7 +112,7 @@ function timeInstall(
   limits: TimingLimits,
 ): Promise<Timing> {
   const inOneGo = () =>
-    install(problem, result, runToCompletion(prepareTarget(problem.group, result)));
+    installTarget(problem, result, runToCompletion(prepareTarget(problem.group, result)));
   return timeRuns(() => inOneGo().records.length, limits);
 }
 
@@ -124,14 +124,14 @@ async function timeHolds(
     askBefore,
     ask,
   }: { readonly askBefore: () => Promise<unknown>; readonly ask: () => Promise<AssignedRun> },
-): Promise<LoopHolds> {
+): Promise<LoopBlocking> {
   const soon = { soon: (callback: () => void) => void setImmediate(callback) };
   const before = async () => void (await askBefore());
   const work = async () => {
     const { analysis, ...result } = await ask();
     const prepared = await runCooperatively(prepareTarget(problem.group, result), soon);
     await nextTurn();
-    const { pendingExplanation } = install(problem, result, prepared);
+    const { pendingExplanation } = installTarget(problem, result, prepared);
     const found = await analysis;
     await nextTurn();
     if (pendingExplanation !== undefined)
@@ -141,7 +141,7 @@ async function timeHolds(
     await before();
     await work();
   }
-  return measureHolds(events, { before, work });
+  return measureLoopBlocking(events, { before, work });
 }
 
 async function timeKernel(

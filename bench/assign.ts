@@ -9,9 +9,16 @@ import { AS_SERVED } from './as-served.ts';
 import type { AssignReport, AssignRow } from './assign/report.ts';
 import { CELL_NOTES, COLUMN_NOTES, headLine, rowLine, summaryText } from './assign/table.ts';
 import type { CellAnswer } from './assign-cells.ts';
-import { amount, count, flag, legend, runBench, word } from './lib/command-line.ts';
+import {
+  choiceOption,
+  countOption,
+  flagOption,
+  formatLegend,
+  runBench,
+  secondsOption,
+} from './lib/command-line.ts';
 import type { TimingLimits } from './lib/cpu-time.ts';
-import type { LoopHolds } from './lib/loop-delay.ts';
+import type { LoopBlocking } from './lib/loop-delay.ts';
 
 /** The grids there are, and how many cells each has. See test/oracle/README-assign.md for all but `small`. */
 export const GRID_CELLS = {
@@ -87,7 +94,7 @@ async function measure(
   { grade, nth }: { readonly grade: CellsScript['grade']; readonly nth: number },
 ): Promise<AssignRow> {
   const [kernel, whole, theirs]: number[][] = [[], [], []];
-  const loop: LoopHolds[] = [];
+  const loop: LoopBlocking[] = [];
   let answer: CellAnswer | undefined;
   for (let round = 0; round < rounds; round++) {
     onRound?.({ cell: cell.cell, nth, round: round + 1 });
@@ -204,16 +211,16 @@ function limitsAs(limits: TimingLimits): string[] {
 }
 
 const OPTIONS = {
-  grid: word(GRIDS, 'gate-sticky', 'which cells'),
-  'against-kafka': flag("also the assignor in Kafka's jar, in turn"),
-  rounds: count(3, 'how often each side is asked; the best time counts'),
-  warm: amount(1, 'seconds of processor time to warm up for, before each measurement'),
-  measure: amount(1, 'seconds of processor time to measure for'),
-  start: word(['own', 'kafka'], 'own', 'whose assignments incremental cells start from'),
-  json: flag('for programs'),
+  grid: choiceOption(GRIDS, 'gate-sticky', 'which cells'),
+  'against-kafka': flagOption("also the assignor in Kafka's jar, in turn"),
+  rounds: countOption(3, 'how often each side is asked; the best time counts'),
+  warm: secondsOption(1, 'seconds of processor time to warm up for, before each measurement'),
+  measure: secondsOption(1, 'seconds of processor time to measure for'),
+  start: choiceOption(['own', 'kafka'], 'own', 'whose assignments incremental cells start from'),
+  json: flagOption('for programs'),
 };
 
-const NOTES = `${legend('Grids:', {
+const NOTES = `${formatLegend('Grids:', {
   small: 'three assignors on 12 members x 48 tasks: a first look',
   'gate-sticky': '1,000 members x 10,000 tasks, sticky',
   gate: 'half of these, and the same shapes for balanced',

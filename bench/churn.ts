@@ -9,7 +9,13 @@ import { ClientConnection } from '../src/client/connection.ts';
 import { type MemberTopology, ScriptedMember } from '../src/client/member.ts';
 import { Bystanders } from './churn/bystanders.ts';
 import { joinAndSettle } from './heartbeats.ts';
-import { count, flag, legend, runBench, showFigures } from './lib/command-line.ts';
+import {
+  countOption,
+  flagOption,
+  formatLegend,
+  printResults,
+  runBench,
+} from './lib/command-line.ts';
 import type { LoopDelay } from './lib/loop-delay.ts';
 import { quantile } from './lib/quantile.ts';
 import { measureServerLoop, readyAddress, startServer, stopServer } from './lib/server-process.ts';
@@ -229,17 +235,17 @@ async function disturb(groups: readonly ChurningGroup[], seconds: number): Promi
 }
 
 const OPTIONS = {
-  groups: count(20, 'groups that get a new assignment all at once'),
-  members: count(100, 'members of each of these groups'),
-  tasks: count(1_000, 'tasks of each of these groups'),
-  bystanders: count(1_000, 'members of other groups, whose heartbeats are timed'),
-  rate: count(1_000, 'their heartbeats a second'),
-  seconds: count(5, 'of each phase'),
-  rounds: count(3, 'of calm and churn in turn'),
-  json: flag('for programs'),
+  groups: countOption(20, 'groups that get a new assignment all at once'),
+  members: countOption(100, 'members of each of these groups'),
+  tasks: countOption(1_000, 'tasks of each of these groups'),
+  bystanders: countOption(1_000, 'members of other groups, whose heartbeats are timed'),
+  rate: countOption(1_000, 'their heartbeats a second'),
+  seconds: countOption(5, 'of each phase'),
+  rounds: countOption(3, 'of calm and churn in turn'),
+  json: flagOption('for programs'),
 };
 
-const NOTES = legend(
+const NOTES = formatLegend(
   "Figures, ms; those of the bystanders' heartbeats, each from when it was sent:",
   {
     'calm… and churn…':
@@ -254,7 +260,7 @@ const NOTES = legend(
 async function main(): Promise<void> {
   await runBench('churn', { options: OPTIONS, notes: NOTES }, async ({ rate, json, ...load }) => {
     const figures = await benchChurn({ ...load, beatsPerSecond: rate });
-    showFigures([figures], json);
+    printResults([figures], json);
   });
 }
 

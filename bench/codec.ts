@@ -18,14 +18,14 @@ export type CodecCost = {
 const MEMBER_ID = 'BLHKrg_bPbIcKvZ3qeEwfw';
 const LENGTH_BYTES = 4;
 
-const steady = encodeRequestFrame(
+const idleRequest = encodeRequestFrame(
   'StreamsGroupHeartbeat',
   1,
   { correlationId: 1, clientId: 'c' },
   { groupId: 'word-count', memberId: MEMBER_ID, memberEpoch: 7, endpointInformationEpoch: 3 },
 ).subarray(LENGTH_BYTES);
 
-const idle = {
+const idleResponse = {
   memberId: MEMBER_ID,
   memberEpoch: 7,
   heartbeatIntervalMs: 5000,
@@ -35,8 +35,8 @@ const idle = {
   endpointInformationEpoch: 3,
 } as const;
 
-const assigned = {
-  ...idle,
+const assignmentResponse = {
+  ...idleResponse,
   activeTasks: [
     { subtopologyId: '0', partitions: [0, 3, 6, 9, 12] },
     { subtopologyId: '1', partitions: [1, 4, 7, 10] },
@@ -45,22 +45,24 @@ const assigned = {
   warmupTasks: [],
 };
 
-const cases: readonly { readonly what: string; readonly run: (turn: number) => number }[] = [
+const cases: readonly { readonly what: string; readonly run: (iteration: number) => number }[] = [
   {
     what: 'decode a steady heartbeat v1, header and body',
     run: () => {
-      const { apiVersion, bodyOffset } = decodeRequestHeader(steady);
-      const reader = new Reader(steady, bodyOffset);
+      const { apiVersion, bodyOffset } = decodeRequestHeader(idleRequest);
+      const reader = new Reader(idleRequest, bodyOffset);
       return decodeRequest('StreamsGroupHeartbeat', apiVersion, reader).memberEpoch;
     },
   },
   {
     what: 'encode an idle heartbeat answer v1, framed',
-    run: (turn) => encodeResponseFrame('StreamsGroupHeartbeat', 1, turn, idle).length,
+    run: (iteration) =>
+      encodeResponseFrame('StreamsGroupHeartbeat', 1, iteration, idleResponse).length,
   },
   {
     what: 'encode a heartbeat answer v1 with 11 tasks, framed',
-    run: (turn) => encodeResponseFrame('StreamsGroupHeartbeat', 1, turn, assigned).length,
+    run: (iteration) =>
+      encodeResponseFrame('StreamsGroupHeartbeat', 1, iteration, assignmentResponse).length,
   },
 ];
 
@@ -71,10 +73,10 @@ const cases: readonly { readonly what: string; readonly run: (turn: number) => n
  */
 export function benchCodec(runs: number): CodecCost[] {
   return cases.map(({ what, run }) => {
-    for (let turn = 0; turn < runs / 10; turn++) run(turn);
+    for (let iteration = 0; iteration < runs / 10; iteration++) run(iteration);
     let check = 0;
     const start = process.hrtime.bigint();
-    for (let turn = 0; turn < runs; turn++) check += run(turn);
+    for (let iteration = 0; iteration < runs; iteration++) check += run(iteration);
     const nsPerRun = Number(process.hrtime.bigint() - start) / runs;
     return { what, nsPerRun, check };
   });

@@ -27,38 +27,41 @@ const MEMBERS_VISITED = 997;
  * Measures the decision of an idle heartbeat: a stable group, one task per member, nothing changed.
  *
  * @param members the size of the group.
- * @param beats how many heartbeats are decided.
+ * @param heartbeats how many heartbeats are decided.
  */
-export function measureHeartbeatDecision(members: number, beats: number): HeartbeatDecisionCost {
+export function measureHeartbeatDecision(
+  members: number,
+  heartbeats: number,
+): HeartbeatDecisionCost {
   const context = idleContext(members);
-  const slot = settle(stableSlot(members), context);
-  const requests = Array.from({ length: Math.min(members, MEMBERS_VISITED) }, (_, at) =>
-    idleRequest(`member-${(at * 7919) % members}`),
+  const entry = sendFirstHeartbeats(createStableGroup(members), context);
+  const requests = Array.from({ length: Math.min(members, MEMBERS_VISITED) }, (_, index) =>
+    idleRequest(`member-${(index * 7919) % members}`),
   );
   let check = 0;
-  const from = process.hrtime.bigint();
-  for (let at = 0; at < beats; at++) {
-    const request = requests[at % requests.length];
+  const startNs = process.hrtime.bigint();
+  for (let index = 0; index < heartbeats; index++) {
+    const request = requests[index % requests.length];
     if (request === undefined) break;
-    const decision = decideHeartbeat(slot, request, CLIENT, context);
+    const decision = decideHeartbeat(entry, request, CLIENT, context);
     if (decision.reply.kind === 'answer') check += decision.reply.value.memberEpoch;
     check += decision.records.length;
   }
-  const nanoseconds = Number(process.hrtime.bigint() - from) / beats;
+  const nanoseconds = Number(process.hrtime.bigint() - startNs) / heartbeats;
   return { members, nanoseconds, check };
 }
 
 /** The first heartbeat of each member tells its version and configures the topology; later ones are idle. */
-function settle(slot: GroupEntry, context: DecisionContext): GroupEntry {
-  let settled = slot;
-  for (const memberId of slot.group?.members.keys() ?? []) {
-    const { transient } = decideHeartbeat(settled, idleRequest(memberId), CLIENT, context);
-    settled = { ...settled, transient };
+function sendFirstHeartbeats(entry: GroupEntry, context: DecisionContext): GroupEntry {
+  let updated = entry;
+  for (const memberId of entry.group?.members.keys() ?? []) {
+    const { transient } = decideHeartbeat(updated, idleRequest(memberId), CLIENT, context);
+    updated = { ...updated, transient };
   }
-  return settled;
+  return updated;
 }
 
-function stableSlot(members: number): GroupEntry {
+function createStableGroup(members: number): GroupEntry {
   const subtopology = {
     subtopologyId: '0',
     sourceTopics: ['in'],
@@ -71,10 +74,10 @@ function stableSlot(members: number): GroupEntry {
   const records: GroupRecord[] = [
     { type: 'topology', groupId: GROUP_ID, value: { epoch: 0, subtopologies: [subtopology] } },
   ];
-  for (let at = 0; at < members; at++) {
-    const active = [{ subtopologyId: '0', partitions: [at] }];
+  for (let index = 0; index < members; index++) {
+    const active = [{ subtopologyId: '0', partitions: [index] }];
     const tasks = { active, standby: [], warmup: [] };
-    records.push(...recordsOfMember(`member-${at}`, tasks, tasks));
+    records.push(...memberRecords(`member-${index}`, tasks, tasks));
   }
   const joined = records.reduce(apply, emptyGroupEntry(GROUP_ID));
   const first = decideHeartbeat(
@@ -84,19 +87,19 @@ function stableSlot(members: number): GroupEntry {
     idleContext(members),
   );
   // The first heartbeat of all raises the epoch, since the topics are news; the group is then put at its end.
-  const raised = first.records.filter(({ type }) => type === 'groupMetadata').reduce(apply, joined);
+  const bumped = first.records.filter(({ type }) => type === 'groupMetadata').reduce(apply, joined);
   const target: GroupRecord = {
     type: 'targetMetadata',
     groupId: GROUP_ID,
     value: { assignmentEpoch: 2, assignmentTimestampMs: 1 },
   };
-  return { ...apply(raised, target), transient: newTransientState(1) };
+  return { ...apply(bumped, target), transient: newTransientState(1) };
 }
 
 /** The records of a member that is settled at epoch 2. */
-export function recordsOfMember(
+export function memberRecords(
   memberId: string,
-  has: TasksByRole,
+  assigned: TasksByRole,
   target: TasksByRole,
 ): readonly GroupRecord[] {
   return [
@@ -125,7 +128,7 @@ export function recordsOfMember(
         memberEpoch: 2,
         previousMemberEpoch: 1,
         state: 'stable',
-        assigned: { ...has, active: withEpoch(has.active, 2) },
+        assigned: { ...assigned, active: withEpoch(assigned.active, 2) },
         pendingRevocation: { active: [], standby: [], warmup: [] },
       },
     },

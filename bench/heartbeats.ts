@@ -5,7 +5,14 @@ import { performance } from 'node:perf_hooks';
 import { fileURLToPath } from 'node:url';
 import { ClientConnection } from '../src/client/connection.ts';
 import { type HeartbeatResponse, ScriptedMember } from '../src/client/member.ts';
-import { count, counts, flag, legend, runBench, showFigures } from './lib/command-line.ts';
+import {
+  countListOption,
+  countOption,
+  flagOption,
+  formatLegend,
+  printResults,
+  runBench,
+} from './lib/command-line.ts';
 import { cpuSeconds, readyAddress, startServer, stopServer } from './lib/server-process.ts';
 
 /** What is measured. */
@@ -129,13 +136,16 @@ async function beatIdly(
 }
 
 const OPTIONS = {
-  members: count(2_000, 'members in all'),
-  'group-size': counts([10, 100, 1_000], 'members of each group, measured one after the other'),
-  beats: count(200_000, 'heartbeats to send'),
-  json: flag('for programs'),
+  members: countOption(2_000, 'members in all'),
+  'group-size': countListOption(
+    [10, 100, 1_000],
+    'members of each group, measured one after the other',
+  ),
+  beats: countOption(200_000, 'heartbeats to send'),
+  json: flagOption('for programs'),
 };
 
-const NOTES = legend('Figures:', {
+const NOTES = formatLegend('Figures:', {
   beatsPerSecond: 'heartbeats answered in a second, as many under way as 20 connections carry',
   serverMicrosecondsPerBeat: "processor time of the server's process for each, all threads",
   check:
@@ -149,7 +159,7 @@ async function main(): Promise<void> {
     for (const groupSize of sizes) {
       figures.push(await benchHeartbeats({ members, groupSize, beats }));
     }
-    showFigures(figures, json);
+    printResults(figures, json);
   });
 }
 

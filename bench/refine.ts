@@ -12,12 +12,18 @@ import { apply } from '../machines/state/apply.ts';
 import type { Client } from '../machines/state/commands.ts';
 import type { DecisionContext } from '../machines/state/decision.ts';
 import type { GroupRecord } from '../machines/state/records.ts';
-import { idleContext, idleRequest, recordsOfMember } from './heartbeat-decision.ts';
-import { amount, flag, legend, runBench, showFigures } from './lib/command-line.ts';
+import { idleContext, idleRequest, memberRecords } from './heartbeat-decision.ts';
+import {
+  flagOption,
+  formatLegend,
+  printResults,
+  runBench,
+  secondsOption,
+} from './lib/command-line.ts';
 import { type TimingLimits, timeRuns } from './lib/cpu-time.ts';
 
 /** A settled group of ten subtopologies, each task with one standby, of whose tasks some are to go to another process. */
-export type RefineCell = {
+export type RefineCase = {
   readonly members: number;
   readonly tasks: number;
   /** One task in so many moves; 0 = none. */
@@ -25,7 +31,7 @@ export type RefineCell = {
 };
 
 /** µs of processor time, medians. */
-export type RefineFigures = RefineCell & {
+export type RefineResult = RefineCase & {
   readonly moving: number;
   /** A heartbeat for which nothing has to be found. */
   readonly idleUs: number;
@@ -50,34 +56,40 @@ const SUBTOPOLOGIES = 10;
 const CLIENT: Client = { clientId: 'client', clientHost: '/127.0.0.1', apiVersion: 1 };
 
 /** Measures heartbeats of one group in which the refinement has to be found. */
-export async function benchRefine(cell: RefineCell, limits: TimingLimits): Promise<RefineFigures> {
-  const context = contextOf(cell);
-  const slot = settledSlot(cell, context);
-  const beat = (from: GroupEntry, memberId: string) =>
-    decideHeartbeat(from, idleRequest(memberId), CLIENT, context);
+export async function benchRefine(
+  benchCase: RefineCase,
+  limits: TimingLimits,
+): Promise<RefineResult> {
+  const context = createContext(benchCase);
+  const entry = createGroup(benchCase, context);
+  const heartbeat = (state: GroupEntry, memberId: string) =>
+    decideHeartbeat(state, idleRequest(memberId), CLIENT, context);
   // The first task goes from the first member to the third, which gets a warm-up; the last but two has nothing to do with it.
-  const [due, plain] = [idOf(2), idOf(cell.members - 3)];
-  const known = { ...slot, transient: beat(slot, plain).transient };
-  const unknown = { ...known, transient: { ...known.transient, cachedRefinement: undefined } };
+  const [destination, bystander] = [formatMemberId(2), formatMemberId(benchCase.members - 3)];
+  const cached = { ...entry, transient: heartbeat(entry, bystander).transient };
+  const uncached = { ...cached, transient: { ...cached.transient, cachedRefinement: undefined } };
   const stale = {
-    ...known,
-    transient: { ...known.transient, changedReporters: PersistentMap.from([[due, true as const]]) },
+    ...cached,
+    transient: {
+      ...cached.transient,
+      changedReporters: PersistentMap.from([[destination, true as const]]),
+    },
   };
-  const copies = known.group?.members.get(plain)?.assigned.standby ?? [];
-  const report = { ...idleRequest(plain), taskOffsets: reportOf(copies, 100_000n) };
-  const us = async (run: () => unknown): Promise<number> =>
+  const standbys = cached.group?.members.get(bystander)?.assigned.standby ?? [];
+  const report = { ...idleRequest(bystander), taskOffsets: toTaskOffsets(standbys, 100_000n) };
+  const medianUs = async (run: () => unknown): Promise<number> =>
     (await timeRuns(run, limits)).cpuUs.median;
-  const idleUs = await us(() => beat(known, plain));
-  const anewUs = await us(() => beat(unknown, plain));
-  const reportUs = await us(() => decideHeartbeat(known, report, CLIENT, context));
-  const againUs = await us(() => beat(stale, plain));
-  const stepUs = await us(() => beat(stale, due));
-  const scanUs = await us(() => scan(slot));
-  const { cachedRefinement: derived } = beat(unknown, plain).transient;
-  const moves = derived?.refinement.moves ?? [];
+  const idleUs = await medianUs(() => heartbeat(cached, bystander));
+  const anewUs = await medianUs(() => heartbeat(uncached, bystander));
+  const reportUs = await medianUs(() => decideHeartbeat(cached, report, CLIENT, context));
+  const againUs = await medianUs(() => heartbeat(stale, bystander));
+  const stepUs = await medianUs(() => heartbeat(stale, destination));
+  const scanUs = await medianUs(() => scan(entry));
+  const { cachedRefinement } = heartbeat(uncached, bystander).transient;
+  const moves = cachedRefinement?.refinement.moves ?? [];
   return {
-    ...cell,
-    moving: cell.oneMovesIn === 0 ? 0 : Math.ceil(cell.tasks / cell.oneMovesIn),
+    ...benchCase,
+    moving: benchCase.oneMovesIn === 0 ? 0 : Math.ceil(benchCase.tasks / benchCase.oneMovesIn),
     idleUs,
     anewUs,
     reportUs,
@@ -90,7 +102,7 @@ export async function benchRefine(cell: RefineCell, limits: TimingLimits): Promi
 }
 
 /** Every topic is there, the changelog too. */
-function contextOf({ tasks }: RefineCell): DecisionContext {
+function createContext({ tasks }: RefineCase): DecisionContext {
   const partitions = tasks / SUBTOPOLOGIES;
   const idle = idleContext(partitions);
   const racks = Array.from({ length: partitions }, () => []);
@@ -103,31 +115,31 @@ function contextOf({ tasks }: RefineCell): DecisionContext {
   return { ...idle, topics: { topic } };
 }
 
-function idOf(member: number): string {
+function formatMemberId(member: number): string {
   return `member-${String(member).padStart(6, '0')}`;
 }
 
 /** Member i runs every task whose number is i modulo the members, the next one has its standby; it moves one further. */
-function settledSlot(cell: RefineCell, context: DecisionContext): GroupEntry {
-  const { tasks, members, oneMovesIn } = cell;
+function createGroup(benchCase: RefineCase, context: DecisionContext): GroupEntry {
+  const { tasks, members, oneMovesIn } = benchCase;
   const lists = Array.from({ length: members }, () => ({
     active: [] as number[],
     standby: [] as number[],
     wanted: [] as number[],
   }));
   for (let task = 0; task < tasks; task++) {
-    const holder = task % members;
+    const owner = task % members;
     const isMoving = oneMovesIn > 0 && task % oneMovesIn === 0;
-    lists[holder]?.active.push(task);
-    lists[(holder + 1) % members]?.standby.push(task);
-    lists[(holder + (isMoving ? 2 : 0)) % members]?.wanted.push(task);
+    lists[owner]?.active.push(task);
+    lists[(owner + 1) % members]?.standby.push(task);
+    lists[(owner + (isMoving ? 2 : 0)) % members]?.wanted.push(task);
   }
-  const subtopologies = Array.from({ length: SUBTOPOLOGIES }, (_, at) => ({
-    subtopologyId: String(at),
-    sourceTopics: [`in-${at}`],
+  const subtopologies = Array.from({ length: SUBTOPOLOGIES }, (_, index) => ({
+    subtopologyId: String(index),
+    sourceTopics: [`in-${index}`],
     sourceTopicRegex: [],
     stateChangelogTopics: [
-      { name: `store-${at}`, partitions: 0, replicationFactor: 0, topicConfigs: [] },
+      { name: `store-${index}`, partitions: 0, replicationFactor: 0, topicConfigs: [] },
     ],
     repartitionSinkTopics: [],
     repartitionSourceTopics: [],
@@ -136,57 +148,62 @@ function settledSlot(cell: RefineCell, context: DecisionContext): GroupEntry {
   const records: GroupRecord[] = [
     { type: 'topology', groupId: GROUP_ID, value: { epoch: 0, subtopologies } },
   ];
-  const listOf = listsOf(tasks / SUBTOPOLOGIES);
-  const heard = new Map<string, typeof INITIAL_MEMBER_TRANSIENT>();
-  lists.forEach(({ active, standby, wanted }, at) => {
-    const copies = listOf(standby);
-    const has = { active: listOf(active), standby: copies, warmup: [] };
-    const target = { active: listOf(wanted), standby: copies, warmup: [] };
-    records.push(...recordsOfMember(idOf(at), has, target));
-    heard.set(idOf(at), {
+  const toTaskList = taskListConverter(tasks / SUBTOPOLOGIES);
+  const memberStates = new Map<string, typeof INITIAL_MEMBER_TRANSIENT>();
+  lists.forEach(({ active, standby, wanted }, index) => {
+    const standbys = toTaskList(standby);
+    const assigned = { active: toTaskList(active), standby: standbys, warmup: [] };
+    const target = { active: toTaskList(wanted), standby: standbys, warmup: [] };
+    records.push(...memberRecords(formatMemberId(index), assigned, target));
+    memberStates.set(formatMemberId(index), {
       ...INITIAL_MEMBER_TRANSIENT,
       heartbeatVersion: 1,
       acknowledged: true,
-      taskOffsets: reportOf(copies, 90_000n),
-      taskEndOffsets: reportOf(copies, 200_000n),
+      taskOffsets: toTaskOffsets(standbys, 90_000n),
+      taskEndOffsets: toTaskOffsets(standbys, 200_000n),
       reportedAtMs: context.nowMs,
     });
   });
-  const transient = { ...newTransientState(1), members: PersistentMap.from(heard) };
+  const transient = { ...newTransientState(1), members: PersistentMap.from(memberStates) };
   const joined = records.reduce(apply, emptyGroupEntry(GROUP_ID));
   // The first heartbeat raises the epoch, since the topics are news; the group is then put at its end.
-  const first = decideHeartbeat({ ...joined, transient }, idleRequest(idOf(0)), CLIENT, context);
-  const raised = first.records.filter(({ type }) => type === 'groupMetadata').reduce(apply, joined);
+  const first = decideHeartbeat(
+    { ...joined, transient },
+    idleRequest(formatMemberId(0)),
+    CLIENT,
+    context,
+  );
+  const bumped = first.records.filter(({ type }) => type === 'groupMetadata').reduce(apply, joined);
   const target: GroupRecord = {
     type: 'targetMetadata',
     groupId: GROUP_ID,
     value: { assignmentEpoch: 2, assignmentTimestampMs: 1 },
   };
   const { configured } = first.transient;
-  return { ...apply(raised, target), transient: { ...transient, configured, refreshDue: false } };
+  return { ...apply(bumped, target), transient: { ...transient, configured, refreshDue: false } };
 }
 
 /** Tasks by their numbers; those of one subtopology follow on another. */
-function listsOf(partitionCount: number): (tasks: readonly number[]) => TaskList {
+function taskListConverter(partitionCount: number): (tasks: readonly number[]) => TaskList {
   return (tasks) => {
-    const partitionsOf = new Map<number, number[]>();
+    const partitionsBySubtopology = new Map<number, number[]>();
     for (const task of tasks) {
       const subtopology = Math.floor(task / partitionCount);
-      const partitions = partitionsOf.get(subtopology) ?? [];
+      const partitions = partitionsBySubtopology.get(subtopology) ?? [];
       partitions.push(task % partitionCount);
-      partitionsOf.set(subtopology, partitions);
+      partitionsBySubtopology.set(subtopology, partitions);
     }
-    return [...partitionsOf]
+    return [...partitionsBySubtopology]
       .sort(([a], [b]) => a - b)
-      .map(([at, partitions]) => ({
-        subtopologyId: String(at),
+      .map(([index, partitions]) => ({
+        subtopologyId: String(index),
         partitions: partitions.sort((a, b) => a - b),
       }));
   };
 }
 
-function reportOf(copies: TaskList, offset: bigint): readonly TaskOffset[] {
-  return copies.flatMap(({ subtopologyId, partitions }) =>
+function toTaskOffsets(standbys: TaskList, offset: bigint): readonly TaskOffset[] {
+  return standbys.flatMap(({ subtopologyId, partitions }) =>
     partitions.map((partition) => ({ subtopologyId, partition, offset })),
   );
 }
@@ -210,14 +227,14 @@ const SIZES = [
   { members: 1_000, tasks: 10_000 },
   { members: 10_000, tasks: 100_000 },
 ];
-const SHARES = [0, 100, 1];
+const ONE_MOVES_IN = [0, 100, 1];
 
 const OPTIONS = {
-  seconds: amount(1, 'processor time to warm up for, and to measure for'),
-  json: flag('for programs'),
+  seconds: secondsOption(1, 'processor time to warm up for, and to measure for'),
+  json: flagOption('for programs'),
 };
 
-const NOTES = legend('Figures of one group, µs of processor time a heartbeat, medians:', {
+const NOTES = formatLegend('Figures of one group, µs of processor time a heartbeat, medians:', {
   oneMovesIn: 'one task in so many is to go to another process; 0: none',
   moving: 'tasks that are to go there',
   idleUs: 'there is nothing to find out',
@@ -228,18 +245,18 @@ const NOTES = legend('Figures of one group, µs of processor time a heartbeat, m
   scanUs: 'no heartbeat: all tasks of all members and targets read once, for comparison',
   anewPerScan: 'anewUs by scanUs: how many such looks it costs',
   check: 'tasks found to wait: the same in every run, and as many as are moving',
-} satisfies Record<Exclude<keyof RefineFigures, 'members' | 'tasks'>, string>);
+} satisfies Record<Exclude<keyof RefineResult, 'members' | 'tasks'>, string>);
 
 async function main(): Promise<void> {
   await runBench('refine', { options: OPTIONS, notes: NOTES }, async ({ seconds, json }) => {
     const limits = { warmSeconds: seconds, measureSeconds: seconds };
-    const figures: RefineFigures[] = [];
+    const results: RefineResult[] = [];
     for (const size of SIZES) {
-      for (const oneMovesIn of SHARES) {
-        figures.push(await benchRefine({ ...size, oneMovesIn }, limits));
+      for (const oneMovesIn of ONE_MOVES_IN) {
+        results.push(await benchRefine({ ...size, oneMovesIn }, limits));
       }
     }
-    showFigures(figures, json);
+    printResults(results, json);
   });
 }
 

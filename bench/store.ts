@@ -12,11 +12,11 @@ import { LevelLog } from '../src/store/level/level-log.ts';
 const SHARDS = 50;
 
 /** What is appended: a target with the metadata of all targets, or, small and alone, what one member has now. */
-export type Appended = 'target' | 'currentAssignment';
+export type RecordKind = 'target' | 'currentAssignment';
 
 /** What is measured. */
 export type StoreLoad = {
-  readonly appended: Appended;
+  readonly appended: RecordKind;
   /** How many callers append, each its next when its last is durable. */
   readonly concurrency: number;
   /** How many batches each caller appends. */
@@ -24,7 +24,7 @@ export type StoreLoad = {
 };
 
 /** One line of the benchmark. */
-export type StoreBench = Omit<StoreLoad, 'appendsEach'> & {
+export type StoreResult = Omit<StoreLoad, 'appendsEach'> & {
   readonly appends: number;
   readonly appendsPerSecond: number;
   /** Synced writes it took: group commit makes them fewer than the appends. */
@@ -38,44 +38,44 @@ export type StoreBench = Omit<StoreLoad, 'appendsEach'> & {
 };
 
 /** Appends to a store in a folder of its own, and measures how fast it becomes durable and what it costs. */
-export async function benchStore(load: StoreLoad): Promise<StoreBench> {
+export async function benchStore(load: StoreLoad): Promise<StoreResult> {
   const { appended, concurrency, appendsEach } = load;
   const folder = await mkdtemp(join(tmpdir(), 'headgate-bench-'));
   try {
     const keyValues = await LevelKeyValues.open({ folder, shardCount: SHARDS });
     const counted = countWrites(keyValues);
-    const log = new LevelLog(counted.keyValues, promptly);
-    const waitsMs: number[] = [];
-    const call = async (caller: number): Promise<void> => {
+    const log = new LevelLog(counted.keyValues, immediateClock);
+    const latenciesMs: number[] = [];
+    const runWriter = async (writer: number): Promise<void> => {
       for (let epoch = 1; epoch <= appendsEach; epoch++) {
         const startMs = performance.now();
-        const records = recordsOf[appended](caller, epoch);
+        const records = RECORD_FACTORIES[appended](writer, epoch);
         // As a shard does: what is admitted is what is appended.
-        const batch = log.admit({ shard: caller % SHARDS, timestampMs: 0, records });
+        const batch = log.admit({ shard: writer % SHARDS, timestampMs: 0, records });
         await log.append([batch]);
-        waitsMs.push(performance.now() - startMs);
+        latenciesMs.push(performance.now() - startMs);
       }
     };
     const startUs = mainThreadUs();
     const startMs = performance.now();
-    await Promise.all(Array.from({ length: concurrency }, (_, caller) => call(caller)));
-    const tookMs = performance.now() - startMs;
-    const tookUs = mainThreadUs() - startUs;
-    const check = await sumOfEpochs(log);
+    await Promise.all(Array.from({ length: concurrency }, (_, writer) => runWriter(writer)));
+    const elapsedMs = performance.now() - startMs;
+    const cpuUs = mainThreadUs() - startUs;
+    const check = await sumEpochs(log);
     await log.close();
     await keyValues.close();
-    waitsMs.sort((a, b) => a - b);
+    latenciesMs.sort((a, b) => a - b);
     return {
       appended,
       concurrency,
-      appends: waitsMs.length,
-      appendsPerSecond: Math.round((waitsMs.length / tookMs) * 1000),
+      appends: latenciesMs.length,
+      appendsPerSecond: Math.round((latenciesMs.length / elapsedMs) * 1000),
       writes: counted.count(),
-      p50Ms: at(waitsMs, 0.5),
-      p99Ms: at(waitsMs, 0.99),
-      loopUsPerAppend: Number.isNaN(tookUs)
+      p50Ms: sortedQuantile(latenciesMs, 0.5),
+      p99Ms: sortedQuantile(latenciesMs, 0.99),
+      loopUsPerAppend: Number.isNaN(cpuUs)
         ? undefined
-        : Number((tookUs / waitsMs.length).toFixed(1)),
+        : Number((cpuUs / latenciesMs.length).toFixed(1)),
       check,
     };
   } finally {
@@ -83,7 +83,7 @@ export async function benchStore(load: StoreLoad): Promise<StoreBench> {
   }
 }
 
-const promptly: Pick<Clock, 'soon'> = {
+const immediateClock: Pick<Clock, 'soon'> = {
   soon: (callback) => {
     setImmediate(callback);
   },
@@ -92,11 +92,11 @@ const promptly: Pick<Clock, 'soon'> = {
 const MEMBER_ID = 'Zm9yIG1lYXN1cmluZyBvbg';
 const PARTITIONS = [0, 1, 2, 3, 4, 5, 6, 7];
 
-const recordsOf: Readonly<
-  Record<Appended, (caller: number, epoch: number) => readonly GroupRecord[]>
+const RECORD_FACTORIES: Readonly<
+  Record<RecordKind, (writer: number, epoch: number) => readonly GroupRecord[]>
 > = {
-  target(caller, epoch) {
-    const groupId = `group-${caller}`;
+  target(writer, epoch) {
+    const groupId = `group-${writer}`;
     const active = [{ subtopologyId: '0', partitions: PARTITIONS }];
     const metadata = { assignmentEpoch: epoch, assignmentTimestampMs: 0 };
     return [
@@ -109,13 +109,13 @@ const recordsOf: Readonly<
       { type: 'targetMetadata', groupId, value: metadata },
     ];
   },
-  currentAssignment(caller, epoch) {
+  currentAssignment(writer, epoch) {
     const assignmentEpochs = PARTITIONS.map(() => epoch);
     const active = [{ subtopologyId: '0', partitions: PARTITIONS, assignmentEpochs }];
     return [
       {
         type: 'currentAssignment',
-        groupId: `group-${caller}`,
+        groupId: `group-${writer}`,
         memberId: MEMBER_ID,
         value: {
           memberEpoch: epoch,
@@ -129,7 +129,7 @@ const recordsOf: Readonly<
   },
 };
 
-async function sumOfEpochs(log: LevelLog): Promise<number> {
+async function sumEpochs(log: LevelLog): Promise<number> {
   let sum = 0;
   const add = (record: GroupRecord) => {
     if (record.type === 'targetMetadata') sum += record.value?.assignmentEpoch ?? 0;
@@ -163,8 +163,8 @@ function mainThreadUs(): number {
   }
 }
 
-function at(sorted: readonly number[], share: number): number {
-  const value = sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? 0;
+function sortedQuantile(sorted: readonly number[], fraction: number): number {
+  const value = sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * fraction))] ?? 0;
   return Math.round(value * 1000) / 1000;
 }
 

@@ -14,17 +14,17 @@ import type { PreparedTarget } from '../../machines/state/new-target.ts';
 import { type ProblemFile, problemFromFile, taskListOf } from '../../src/problem/problem-file.ts';
 
 /** A group as the run before saw it, and as the present run sees it: two problems that share what did not change. */
-export type CellEvent = { readonly before: GroupProblem; readonly after: RunProblem };
+export type MembershipChange = { readonly before: GroupProblem; readonly after: RunProblem };
 
 /**
  * What happened to a cell's group. Those that departed were there before; where none did, its last member has come: of a
  * thousand that join a new group all but the last are known when the run is due. Everybody's target is what it holds.
  */
-export function eventOf(cell: ProblemFile): CellEvent {
-  const gathered = toGroupProblem(problemFromFile(cell));
-  const group = groupOf(gathered);
-  const after = { ...gathered, targets: group.targets, group };
-  const departed = cell.departed ?? [];
+export function toMembershipChange(file: ProblemFile): MembershipChange {
+  const problem = toGroupProblem(problemFromFile(file));
+  const group = toGroup(problem);
+  const after = { ...problem, targets: group.targets, group };
+  const departed = file.departed ?? [];
   if (departed.length > 0) {
     let { members, targets } = after;
     for (const { id, process, active, standby } of departed) {
@@ -40,22 +40,22 @@ export function eventOf(cell: ProblemFile): CellEvent {
       });
       targets = targets.set(id, assigned);
     }
-    return { before: { ...gathered, members, targets }, after };
+    return { before: { ...problem, members, targets }, after };
   }
-  const last = cell.members.at(-1)?.id ?? '';
+  const newMemberId = file.members.at(-1)?.id ?? '';
   return {
     before: {
-      ...gathered,
-      members: after.members.delete(last),
-      reports: after.reports.delete(last),
-      targets: after.targets.delete(last),
+      ...problem,
+      members: after.members.delete(newMemberId),
+      reports: after.reports.delete(newMemberId),
+      targets: after.targets.delete(newMemberId),
     },
     after,
   };
 }
 
 /** The group that a problem is of, as far as an install looks at it. */
-function groupOf(problem: GroupProblem): Group {
+function toGroup(problem: GroupProblem): Group {
   let group = newGroup(problem.groupId);
   for (const member of problem.members.values()) {
     const { memberId, assigned } = member;
@@ -66,7 +66,7 @@ function groupOf(problem: GroupProblem): Group {
       members: group.members.set(memberId, {
         ...newMember(memberId),
         ...member,
-        assigned: NOTHING,
+        assigned: NO_TASKS,
       }),
       targets: isNew ? group.targets : group.targets.set(memberId, { active, standby, warmup }),
     };
@@ -75,13 +75,13 @@ function groupOf(problem: GroupProblem): Group {
 }
 
 /** Installs what a run found, with its records, without its words, which come later; nothing of the group itself changes. */
-export function install(
+export function installTarget(
   problem: RunProblem,
   result: GroupResult,
   prepared: PreparedTarget,
 ): GroupDecision<undefined> {
   const { groupId, group, topologyEpoch } = problem;
-  const draft = new DecisionBuilder({ ...emptyGroupEntry(groupId), group }, CONTEXT);
+  const builder = new DecisionBuilder({ ...emptyGroupEntry(groupId), group }, CONTEXT);
   const run = {
     run: 1,
     groupEpoch: group.groupEpoch,
@@ -89,7 +89,7 @@ export function install(
     instanceIds: PersistentMap.empty<string>(),
     waitingMemberId: undefined,
   };
-  installResult(draft, run, {
+  installResult(builder, run, {
     kind: 'assigned',
     incarnation: 1,
     run: 1,
@@ -99,9 +99,9 @@ export function install(
     prepared,
     hasPendingAnalysis: true,
   });
-  return draft.build({ kind: 'answer', value: undefined });
+  return builder.build({ kind: 'answer', value: undefined });
 }
 
-const NOTHING = newMember('').assigned;
+const NO_TASKS = newMember('').assigned;
 
 const CONTEXT = { nowMs: 1 } as DecisionContext;

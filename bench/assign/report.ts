@@ -1,4 +1,4 @@
-import type { LoopHolds } from '../lib/loop-delay.ts';
+import type { LoopBlocking } from '../lib/loop-delay.ts';
 
 /** What one cell took and what came of it. Times are CPU time of one run, the least of all, in µs. */
 export type AssignRow = {
@@ -12,7 +12,7 @@ export type AssignRow = {
   readonly kernelRatio: number | null;
   readonly wholeRatio: number | null;
   /** How long events held the event loop, ms; of the rounds the one with the least, as the machine holds it up as well. */
-  readonly loopHoldsMs: LoopHolds | null;
+  readonly loopHoldsMs: LoopBlocking | null;
   /** Rules that are broken, by number of breaches (assignors 2). */
   readonly rules: Readonly<Record<string, number>>;
   /** The measures of assignors 3; null where one has no meaning. */

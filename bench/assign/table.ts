@@ -1,4 +1,4 @@
-import { legend } from '../lib/command-line.ts';
+import { formatLegend } from '../lib/command-line.ts';
 import type { AssignReport, AssignRow } from './report.ts';
 
 const CELL_WIDTH = 52;
@@ -113,13 +113,13 @@ const COLUMNS: readonly Column[] = [
 ];
 
 /** What `--help` says of the columns: a line each, the best value last. */
-export const COLUMN_NOTES = legend(
+export const COLUMN_NOTES = formatLegend(
   'Columns, the best value last; -: has no meaning there:',
   Object.fromEntries(COLUMNS.map(({ heading, about }) => [heading, about])),
 );
 
 /** What `--help` says of the names of cells. */
-export const CELL_NOTES = legend('Cells, as sticky-m12-k2-s4-p12-r1-incremental-offsets:', {
+export const CELL_NOTES = formatLegend('Cells, as sticky-m12-k2-s4-p12-r1-incremental-offsets:', {
   m: 'members',
   k: 'members of a process',
   s: 'subtopologies, every second one with state',

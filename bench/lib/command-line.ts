@@ -25,13 +25,13 @@ export type BenchCommand<V> =
   | { readonly kind: 'refused'; readonly text: string };
 
 /** A number, not below zero. */
-export function amount(byDefault: number, about: string): BenchOption<number> {
+export function secondsOption(byDefault: number, about: string): BenchOption<number> {
   const read = (text: string) => (/^\d+(\.\d+)?$/.test(text) ? Number(text) : undefined);
   return { read, wanted: 'a number from 0 on', byDefault, defaultText: String(byDefault), about };
 }
 
 /** Whole numbers from 1 on, between commas. */
-export function counts(
+export function countListOption(
   byDefault: readonly number[],
   about: string,
 ): BenchOption<readonly number[]> {
@@ -42,14 +42,14 @@ export function counts(
 }
 
 /** A whole number from 1 on. */
-export function count(byDefault: number, about: string): BenchOption<number> {
+export function countOption(byDefault: number, about: string): BenchOption<number> {
   const read = (text: string) => (/^[1-9]\d{0,8}$/.test(text) ? Number(text) : undefined);
   const wanted = 'a whole number from 1 on';
   return { read, wanted, byDefault, defaultText: String(byDefault), about };
 }
 
 /** One of a few words. */
-export function word<const W extends string>(
+export function choiceOption<const W extends string>(
   words: readonly W[],
   byDefault: NoInfer<W>,
   about: string,
@@ -59,7 +59,7 @@ export function word<const W extends string>(
 }
 
 /** On where it is written. */
-export function flag(about: string): BenchOption<boolean> {
+export function flagOption(about: string): BenchOption<boolean> {
   return { read: () => true, wanted: undefined, byDefault: false, defaultText: '', about };
 }
 
@@ -69,7 +69,7 @@ export function flag(about: string): BenchOption<boolean> {
  * @param notes what `--help` says below the options: what the figures mean.
  * @returns `refused` with one line that names the option, the value seen and what is wanted.
  */
-export function readCommandLine<O extends Options>(
+export function parseCommandLine<O extends Options>(
   name: string,
   args: readonly string[],
   options: O,
@@ -126,7 +126,7 @@ export async function runBench<O extends Options>(
   { options, notes }: { readonly options: O; readonly notes: string },
   run: (values: Values<O>) => Promise<void>,
 ): Promise<void> {
-  const command = readCommandLine(name, process.argv.slice(2), options, notes);
+  const command = parseCommandLine(name, process.argv.slice(2), options, notes);
   if (command.kind === 'run') return run(command.values);
   if (command.kind === 'help') process.stdout.write(command.text);
   else {
@@ -158,14 +158,14 @@ function helpText(name: string, options: Options): string {
 }
 
 /** What each figure means, a line each below a heading, for `--help`. */
-export function legend(heading: string, figures: Readonly<Record<string, string>>): string {
+export function formatLegend(heading: string, figures: Readonly<Record<string, string>>): string {
   const width = Math.max(...Object.keys(figures).map((name) => name.length));
   const lines = Object.entries(figures).map(([name, text]) => `  ${name.padEnd(width)}  ${text}\n`);
   return `${heading}\n${lines.join('')}`;
 }
 
 /** Shows what was measured: a table with the machine it was measured on, or a line of JSON for each. */
-export function showFigures(figures: readonly object[], json: boolean): void {
+export function printResults(figures: readonly object[], json: boolean): void {
   if (json) {
     for (const each of figures) console.log(JSON.stringify(each));
     return;

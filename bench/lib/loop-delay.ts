@@ -23,8 +23,8 @@ export class LoopDelayMeter {
   stop(): LoopDelay {
     this.#delays.disable();
     return {
-      p99: lateMs(this.#delays.percentile(99)),
-      max: lateMs(this.#delays.max),
+      p99: toDelayMs(this.#delays.percentile(99)),
+      max: toDelayMs(this.#delays.max),
     };
   }
 }
@@ -34,7 +34,7 @@ export class LoopDelayMeter {
  * longer. Of that is the loop's own what its thread did not only wait for a processor, which other threads had. Beside it what
  * an idle loop shows in as long a time: so much of it is the machine's.
  */
-export type LoopHolds = {
+export type LoopBlocking = {
   readonly p50: number;
   readonly p95: number;
   readonly ownP95: number;
@@ -44,40 +44,44 @@ export type LoopHolds = {
 };
 
 /** Has the same work done again and again, each time after something that is not looked at. */
-export async function measureHolds(
-  times: number,
+export async function measureLoopBlocking(
+  repetitions: number,
   { before, work }: { readonly before: () => Promise<void>; readonly work: () => Promise<void> },
-): Promise<LoopHolds> {
+): Promise<LoopBlocking> {
   const meter = new LoopDelayMeter();
   const ownMeter = new OwnDelayMeter();
-  const longest = async (what: () => Promise<unknown>): Promise<{ all: number; own: number }> => {
+  const measureLongestDelay = async (
+    action: () => Promise<unknown>,
+  ): Promise<{ all: number; own: number }> => {
     meter.start();
     ownMeter.start();
     // The first look has nothing to compare with.
-    await sleep(LOOKS_MS);
-    await what();
-    await sleep(LOOKS_MS);
+    await sleep(MARGIN_MS);
+    await action();
+    await sleep(MARGIN_MS);
     return { all: meter.stop().max, own: ownMeter.stop() };
   };
-  const held: number[] = [];
+  const total: number[] = [];
   const own: number[] = [];
   const idle: number[] = [];
   try {
-    for (let time = 0; time < times; time++) {
+    for (let repetition = 0; repetition < repetitions; repetition++) {
       await before();
       const startedMs = performance.now();
-      const hold = await longest(work);
-      held.push(hold.all);
-      own.push(hold.own);
-      const tookMs = performance.now() - startedMs;
-      idle.push((await longest(() => sleep(Math.max(1, tookMs - 2 * LOOKS_MS)))).all);
+      const delay = await measureLongestDelay(work);
+      total.push(delay.all);
+      own.push(delay.own);
+      const elapsedMs = performance.now() - startedMs;
+      idle.push(
+        (await measureLongestDelay(() => sleep(Math.max(1, elapsedMs - 2 * MARGIN_MS)))).all,
+      );
     }
   } finally {
     ownMeter.close();
   }
   return {
-    p50: quantile(held, 0.5),
-    p95: quantile(held, 0.95),
+    p50: quantile(total, 0.5),
+    p95: quantile(total, 0.95),
     ownP95: quantile(own, 0.95),
     ownMax: quantile(own, 1),
     idleP50: quantile(idle, 0.5),
@@ -90,17 +94,17 @@ export async function measureHolds(
  * in that time. Only Linux tells; elsewhere nothing is taken off.
  */
 class OwnDelayMeter {
-  readonly #wait = new ProcessorWait();
+  readonly #runQueue = new RunQueueClock();
   #timer: NodeJS.Timeout | undefined;
   #longestMs = 0;
 
   start(): void {
     this.#longestMs = 0;
     let lastMs = performance.now();
-    let lastWaitMs = this.#wait.ms();
+    let lastWaitMs = this.#runQueue.waitedMs();
     this.#timer = setInterval(() => {
       const nowMs = performance.now();
-      const waitMs = this.#wait.ms();
+      const waitMs = this.#runQueue.waitedMs();
       const ownMs = nowMs - lastMs - RESOLUTION_MS - (waitMs - lastWaitMs);
       this.#longestMs = Math.max(this.#longestMs, ownMs);
       [lastMs, lastWaitMs] = [nowMs, waitMs];
@@ -115,20 +119,20 @@ class OwnDelayMeter {
 
   close(): void {
     clearInterval(this.#timer);
-    this.#wait.close();
+    this.#runQueue.close();
   }
 }
 
 /** How long the thread that makes it was ready to run in all and had no processor, as the kernel counts it. */
-class ProcessorWait {
+class RunQueueClock {
   /** "time on a processor, time ready and without one, times it ran", the times in ns. */
   readonly #file = process.platform === 'linux' ? openSync('/proc/thread-self/schedstat', 'r') : -1;
-  readonly #read = Buffer.alloc(128);
+  readonly #buffer = Buffer.alloc(128);
 
-  ms(): number {
+  waitedMs(): number {
     if (this.#file === -1) return 0;
-    const length = readSync(this.#file, this.#read, 0, this.#read.length, 0);
-    return Number(this.#read.toString('latin1', 0, length).split(' ')[1]) / 1e6;
+    const length = readSync(this.#file, this.#buffer, 0, this.#buffer.length, 0);
+    return Number(this.#buffer.toString('latin1', 0, length).split(' ')[1]) / 1e6;
   }
 
   close(): void {
@@ -136,8 +140,8 @@ class ProcessorWait {
   }
 }
 
-const LOOKS_MS = 3 * RESOLUTION_MS;
+const MARGIN_MS = 3 * RESOLUTION_MS;
 
-function lateMs(ns: number): number {
+function toDelayMs(ns: number): number {
   return Math.max(0, Number((ns / 1e6 - RESOLUTION_MS).toFixed(2)));
 }

@@ -23,13 +23,17 @@ describe('benchAssign()', () => {
       const { rows, summary } = await benchAssign({
         grid: 'small',
         rounds: 1,
-        ours: (cell) => answerCell(cell, { assignment: true, timing }, pool),
+        ours: (benchCase) => answerCell(benchCase, { assignment: true, timing }, pool),
         startCommand: '',
         onRound: (round) => underWay.push(round),
       });
-      expect(underWay).to.deep.equal(rows.map(({ cell }, at) => ({ cell, nth: at + 1, round: 1 })));
+      expect(underWay).to.deep.equal(
+        rows.map(({ cell: benchCase }, at) => ({ cell: benchCase, nth: at + 1, round: 1 })),
+      );
       expect(rows).to.have.length(GRID_CELLS.small);
-      expect(rows.map(({ cell, checkValue, rules }) => [cell, checkValue, rules])).to.deep.equal([
+      expect(
+        rows.map(({ cell: benchCase, checkValue, rules }) => [benchCase, checkValue, rules]),
+      ).to.deep.equal([
         ['sticky-m12-k2-s4-p12-r1-full-offsets', '3a160218', {}],
         ['sticky-m12-k2-s4-p12-r1-incremental-offsets', '8d88d9c8', {}],
         ['balanced-m12-k2-s4-p12-r1-full-offsets', '4da80380', {}],

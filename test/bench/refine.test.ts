@@ -4,14 +4,14 @@ import { benchRefine } from '../../bench/refine.ts';
 describe('benchRefine()', () => {
   it('measures small groups, in which as many tasks wait as are to move', async () => {
     const limits = { warmSeconds: 0, measureSeconds: 0 };
-    const found = [];
+    const results = [];
     for (const oneMovesIn of [0, 10, 1]) {
-      const cell = { members: 20, tasks: 100, oneMovesIn };
-      const { moving, check, anewUs, reportUs } = await benchRefine(cell, limits);
+      const benchCase = { members: 20, tasks: 100, oneMovesIn };
+      const { moving, check, anewUs, reportUs } = await benchRefine(benchCase, limits);
       expect(Math.min(anewUs, reportUs)).to.be.above(0);
-      found.push([moving, check]);
+      results.push([moving, check]);
     }
-    expect(found).to.deep.equal([
+    expect(results).to.deep.equal([
       [0, 0],
       [10, 10],
       [100, 100],

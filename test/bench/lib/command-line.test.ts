@@ -1,24 +1,24 @@
 import { expect } from 'chai';
 import {
-  amount,
-  count,
-  counts,
-  flag,
-  legend,
-  readCommandLine,
-  word,
+  choiceOption,
+  countListOption,
+  countOption,
+  flagOption,
+  formatLegend,
+  parseCommandLine,
+  secondsOption,
 } from '../../../bench/lib/command-line.ts';
 
 const OPTIONS = {
-  grid: word(['small', 'huge'], 'small', 'which cells'),
-  rounds: count(3, 'how often'),
-  sizes: counts([10, 100], 'of groups'),
-  seconds: amount(0.5, 'how long'),
-  json: flag('for programs'),
+  grid: choiceOption(['small', 'huge'], 'small', 'which cells'),
+  rounds: countOption(3, 'how often'),
+  sizes: countListOption([10, 100], 'of groups'),
+  seconds: secondsOption(0.5, 'how long'),
+  json: flagOption('for programs'),
 };
 
 describe('readCommandLine()', () => {
-  const read = (...args: readonly string[]) => readCommandLine('thing', args, OPTIONS);
+  const read = (...args: readonly string[]) => parseCommandLine('thing', args, OPTIONS);
 
   it('gives what is written, and the defaults of the rest', () => {
     const values = { grid: 'small', rounds: 3, sizes: [10, 100], seconds: 0.5, json: false };
@@ -50,8 +50,10 @@ describe('readCommandLine()', () => {
   });
 
   it('tells below that what the figures mean', () => {
-    const notes = legend('Figures, µs:', { anewUs: 'all of it', us: 'some' });
-    expect(readCommandLine('thing', ['-h'], { json: flag('for programs') }, notes)).to.deep.equal({
+    const notes = formatLegend('Figures, µs:', { anewUs: 'all of it', us: 'some' });
+    expect(
+      parseCommandLine('thing', ['-h'], { json: flagOption('for programs') }, notes),
+    ).to.deep.equal({
       kind: 'help',
       text: [
         'Usage: headgate bench thing [options]',

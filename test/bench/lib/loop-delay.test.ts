@@ -1,11 +1,11 @@
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { expect } from 'chai';
-import { measureHolds } from '../../../bench/lib/loop-delay.ts';
+import { measureLoopBlocking } from '../../../bench/lib/loop-delay.ts';
 
 describe('measureHolds()', () => {
   it("says how long work held the event loop at a time, which is the loop's own", async () => {
-    const { p50, ownP95, ownMax, idleP50 } = await measureHolds(5, {
+    const { p50, ownP95, ownMax, idleP50 } = await measureLoopBlocking(5, {
       before: async () => {},
       work: async () => work(10),
     });
@@ -17,16 +17,16 @@ describe('measureHolds()', () => {
 
   it('does not count as its own what the loop only waited for a processor', async function () {
     if (process.platform !== 'linux') this.skip();
-    const others = busyThreads(3 * availableParallelism());
+    const competitors = busyThreads(3 * availableParallelism());
     try {
-      await others.started;
-      const { p95, ownP95 } = await measureHolds(4, {
+      await competitors.started;
+      const { p95, ownP95 } = await measureLoopBlocking(4, {
         before: async () => {},
         work: async () => work(10),
       });
       expect(ownP95).to.be.below(0.8 * p95);
     } finally {
-      await others.end();
+      await competitors.end();
     }
   });
 });
@@ -38,12 +38,12 @@ function work(ms: number): void {
 
 /** Threads that leave no processor idle. */
 function busyThreads(count: number) {
-  const isOver = new Int32Array(new SharedArrayBuffer(4));
+  const stopFlag = new Int32Array(new SharedArrayBuffer(4));
   const source =
     "const { workerData } = require('node:worker_threads'); while (Atomics.load(workerData, 0) === 0);";
   const threads = Array.from(
     { length: count },
-    () => new Worker(source, { eval: true, workerData: isOver }),
+    () => new Worker(source, { eval: true, workerData: stopFlag }),
   );
   const event = (name: string) =>
     Promise.all(threads.map((thread) => new Promise((done) => thread.once(name, done))));
@@ -51,7 +51,7 @@ function busyThreads(count: number) {
   return {
     started: event('online'),
     end: () => {
-      Atomics.store(isOver, 0, 1);
+      Atomics.store(stopFlag, 0, 1);
       return ended;
     },
   };
