@@ -51,9 +51,9 @@ type Metadata = ResponseOf<'Metadata'>;
 const RETRY_FOR_MS = 15_000;
 const CREATE_TIMEOUT_MS = 5_000;
 const RETRY_FIRST_MS = 100;
-const RETRY_LAST_MS = 1_000;
+const RETRY_MAX_MS = 1_000;
 /** Loading, not available, moved: by waiting, or by asking again who coordinates. */
-const PASSING: readonly WireErrorName[] = [
+const RETRIABLE_ERRORS: readonly WireErrorName[] = [
   'COORDINATOR_LOAD_IN_PROGRESS',
   'COORDINATOR_NOT_AVAILABLE',
   'NOT_COORDINATOR',
@@ -121,9 +121,9 @@ export class AdminClient {
     const lists = await Promise.all(
       nodes.map(async (node) => {
         const connection = await this.#connectionTo(node);
-        return this.#retrying('list groups', async () => {
-          const answer = await connection.request('ListGroups', { typesFilter: [...types] });
-          return { error: errorName(answer.errorCode), value: answer.groups };
+        return this.#withRetries('list groups', async () => {
+          const response = await connection.request('ListGroups', { typesFilter: [...types] });
+          return { error: errorName(response.errorCode), value: response.groups };
         });
       }),
     );
@@ -133,9 +133,9 @@ export class AdminClient {
 
   /** One group; rejects with `GROUP_ID_NOT_FOUND` for what is no streams group. */
   async describe(groupId: string): Promise<{ group: DescribedGroup; coordinator: Node }> {
-    return this.#atCoordinator(groupId, 'describe', async (connection, coordinator) => {
-      const answer = await connection.request('StreamsGroupDescribe', { groupIds: [groupId] });
-      const group = theOne(answer.groups, 'StreamsGroupDescribe');
+    return this.#withCoordinator(groupId, 'describe', async (connection, coordinator) => {
+      const response = await connection.request('StreamsGroupDescribe', { groupIds: [groupId] });
+      const group = firstEntry(response.groups, 'StreamsGroupDescribe');
       const error = errorName(group.errorCode);
       return { error, message: group.errorMessage, value: { group, coordinator } };
     });
@@ -143,15 +143,15 @@ export class AdminClient {
 
   /** All committed offsets of a group, in the broker's order. */
   async committedOffsets(groupId: string): Promise<readonly CommittedOffset[]> {
-    return this.#atCoordinator(groupId, 'fetch offsets of', async (connection) => {
+    return this.#withCoordinator(groupId, 'fetch offsets of', async (connection) => {
       const version = connection.version('OffsetFetch', FETCH_BY_NAME_MAX);
       const body =
         version >= BATCHED_FETCH_SINCE
           ? { groups: [{ groupId, topics: null }] }
           : { groupId, topics: null };
-      const answer = await connection.request('OffsetFetch', body, { version });
+      const response = await connection.request('OffsetFetch', body, { version });
       const { topics, errorCode } =
-        version >= BATCHED_FETCH_SINCE ? theOne(answer.groups, 'OffsetFetch') : answer;
+        version >= BATCHED_FETCH_SINCE ? firstEntry(response.groups, 'OffsetFetch') : response;
       const value = topics.flatMap(({ name, partitions }) =>
         partitions
           .filter(({ committedOffset }) => committedOffset >= 0n)
@@ -170,8 +170,10 @@ export class AdminClient {
   /** How many partitions each topic has; those that are not there are left out. */
   async partitionCounts(topics: readonly string[]): Promise<ReadonlyMap<string, number>> {
     if (topics.length === 0) return new Map();
-    const known = (await this.#metadata(topics)).topics.filter(({ errorCode }) => errorCode === 0);
-    return new Map(known.map(({ name, partitions }) => [name ?? '', partitions.length]));
+    const existing = (await this.#metadata(topics)).topics.filter(
+      ({ errorCode }) => errorCode === 0,
+    );
+    return new Map(existing.map(({ name, partitions }) => [name ?? '', partitions.length]));
   }
 
   /** Begin and end of partitions, asked of their leaders; in the order given. */
@@ -179,37 +181,37 @@ export class AdminClient {
     if (partitions.length === 0) return [];
     const metadata = await this.#metadata([...new Set(partitions.map(({ topic }) => topic))]);
     const [starts, ends] = await Promise.all([
-      this.#offsetsAt(partitions, EARLIEST, metadata),
-      this.#offsetsAt(partitions, LATEST, metadata),
+      this.#listOffsets(partitions, EARLIEST, metadata),
+      this.#listOffsets(partitions, LATEST, metadata),
     ]);
-    return partitions.map((one) => ({
-      topic: one.topic,
-      partition: one.partition,
-      start: starts.get(partitionKey(one)),
-      end: ends.get(partitionKey(one)),
+    return partitions.map((entry) => ({
+      topic: entry.topic,
+      partition: entry.partition,
+      start: starts.get(partitionKey(entry)),
+      end: ends.get(partitionKey(entry)),
     }));
   }
 
   /** Deletes one group; what became of it is in the answer, except for errors that passed. */
   async deleteGroup(groupId: string): Promise<DeletedGroup> {
-    return this.#atCoordinator(groupId, 'delete', async (connection) => {
-      const answer = await connection.request('DeleteGroups', { groupsNames: [groupId] });
-      const { errorCode, errorMessage } = theOne(answer.results, 'DeleteGroups');
+    return this.#withCoordinator(groupId, 'delete', async (connection) => {
+      const response = await connection.request('DeleteGroups', { groupsNames: [groupId] });
+      const { errorCode, errorMessage } = firstEntry(response.results, 'DeleteGroups');
       const error = errorName(errorCode);
       const value = { groupId, error, message: errorMessage };
-      return { error: PASSING.includes(error) ? error : 'NONE', value };
+      return { error: RETRIABLE_ERRORS.includes(error) ? error : 'NONE', value };
     });
   }
 
   /** All settings of a group, whether or not there is such a group, in the broker's order. */
   async groupConfigs(groupId: string): Promise<readonly GroupConfig[]> {
-    return this.#retrying(`show the settings of group "${groupId}"`, async () => {
-      const answer = await this.#bootstrap.request('DescribeConfigs', {
+    return this.#withRetries(`show the settings of group "${groupId}"`, async () => {
+      const response = await this.#bootstrap.request('DescribeConfigs', {
         resources: [
           { resourceType: GROUP_RESOURCE, resourceName: groupId, configurationKeys: null },
         ],
       });
-      const { errorCode, errorMessage, configs } = theOne(answer.results, 'DescribeConfigs');
+      const { errorCode, errorMessage, configs } = firstEntry(response.results, 'DescribeConfigs');
       const value = configs.map(({ name, value: text, configSource }) => ({
         name,
         value: text,
@@ -229,11 +231,11 @@ export class AdminClient {
       value,
       configOperation: value === null ? DELETE : SET,
     }));
-    await this.#retrying(`change the settings of group "${groupId}"`, async () => {
-      const answer = await this.#bootstrap.request('IncrementalAlterConfigs', {
+    await this.#withRetries(`change the settings of group "${groupId}"`, async () => {
+      const response = await this.#bootstrap.request('IncrementalAlterConfigs', {
         resources: [{ resourceType: GROUP_RESOURCE, resourceName: groupId, configs }],
       });
-      const { errorCode, errorMessage } = theOne(answer.responses, 'IncrementalAlterConfigs');
+      const { errorCode, errorMessage } = firstEntry(response.responses, 'IncrementalAlterConfigs');
       return { error: errorName(errorCode), message: errorMessage, value: null };
     });
   }
@@ -244,12 +246,12 @@ export class AdminClient {
     const controller = brokers.find(({ nodeId }) => nodeId === controllerId);
     const connection =
       controller === undefined ? this.#bootstrap : await this.#connectionTo(controller);
-    await this.#retrying(`create topic "${name}"`, async () => {
-      const answer = await connection.request('CreateTopics', {
+    await this.#withRetries(`create topic "${name}"`, async () => {
+      const response = await connection.request('CreateTopics', {
         topics: [{ name, numPartitions: partitions, replicationFactor: 1 }],
         timeoutMs: CREATE_TIMEOUT_MS,
       });
-      const { errorCode, errorMessage } = theOne(answer.topics, 'CreateTopics');
+      const { errorCode, errorMessage } = firstEntry(response.topics, 'CreateTopics');
       return { error: errorName(errorCode), message: errorMessage, value: null };
     });
   }
@@ -267,8 +269,8 @@ export class AdminClient {
 
   #connectionTo(node: BrokerAddress): Promise<ClientConnection> {
     const key = `${node.host}:${node.port}`;
-    const known = this.#connections.get(key);
-    if (known !== undefined) return known;
+    const existing = this.#connections.get(key);
+    if (existing !== undefined) return existing;
     const opening = ClientConnection.open(node, this.#options);
     this.#connections.set(key, opening);
     // One that failed is not kept: the next request tries anew.
@@ -276,18 +278,18 @@ export class AdminClient {
     return opening;
   }
 
-  #atCoordinator<T>(
+  #withCoordinator<T>(
     groupId: string,
-    what: string,
-    ask: (connection: ClientConnection, coordinator: Node) => Promise<Outcome<T>>,
+    action: string,
+    send: (connection: ClientConnection, coordinator: Node) => Promise<Outcome<T>>,
   ): Promise<T> {
-    return this.#retrying(`${what} group "${groupId}"`, async () => {
-      const found = await this.#findCoordinator(groupId);
-      const { error, message, value: coordinator } = found;
+    return this.#withRetries(`${action} group "${groupId}"`, async () => {
+      const lookup = await this.#findCoordinator(groupId);
+      const { error, message, value: coordinator } = lookup;
       if (error !== 'NONE' || coordinator === undefined)
-        return { error, message, asked: this.#bootstrap.address, value: undefined };
-      const outcome = await ask(await this.#connectionTo(coordinator), coordinator);
-      return { ...outcome, asked: coordinator };
+        return { error, message, broker: this.#bootstrap.address, value: undefined };
+      const outcome = await send(await this.#connectionTo(coordinator), coordinator);
+      return { ...outcome, broker: coordinator };
     });
   }
 
@@ -297,30 +299,35 @@ export class AdminClient {
       version >= BATCHED_FIND_SINCE
         ? { keyType: GROUP_KEY_TYPE, coordinatorKeys: [groupId] }
         : { keyType: GROUP_KEY_TYPE, key: groupId };
-    const answer = await this.#bootstrap.request('FindCoordinator', body, { version });
+    const response = await this.#bootstrap.request('FindCoordinator', body, { version });
     const { errorCode, errorMessage, nodeId, host, port } =
-      version >= BATCHED_FIND_SINCE ? theOne(answer.coordinators, 'FindCoordinator') : answer;
+      version >= BATCHED_FIND_SINCE
+        ? firstEntry(response.coordinators, 'FindCoordinator')
+        : response;
     return { error: errorName(errorCode), message: errorMessage, value: { nodeId, host, port } };
   }
 
-  async #offsetsAt(
+  async #listOffsets(
     partitions: readonly TopicPartition[],
     timestamp: bigint,
     metadata: Metadata,
   ): Promise<ReadonlyMap<string, bigint>> {
-    const byLeader = grouped(partitions, (partition) => leaderOf(partition, metadata));
+    const byLeader = groupBy(partitions, (partition) => leaderOf(partition, metadata));
     const offsets = new Map<string, bigint>();
-    for (const [leader, led] of byLeader) {
+    for (const [leader, leaderPartitions] of byLeader) {
       if (leader === undefined) continue;
       const connection = await this.#connectionTo(leader);
-      const byTopic = grouped(led, ({ topic }) => topic);
-      const topics = [...byTopic].map(([name, some]) => ({
+      const byTopic = groupBy(leaderPartitions, ({ topic }) => topic);
+      const topics = [...byTopic].map(([name, topicPartitions]) => ({
         name,
-        partitions: some.map(({ partition }) => ({ partitionIndex: partition, timestamp })),
+        partitions: topicPartitions.map(({ partition }) => ({
+          partitionIndex: partition,
+          timestamp,
+        })),
       }));
-      const answer = await connection.request('ListOffsets', { replicaId: -1, topics });
-      for (const { name, partitions: told } of answer.topics) {
-        for (const { partitionIndex, errorCode, offset } of told) {
+      const response = await connection.request('ListOffsets', { replicaId: -1, topics });
+      for (const { name, partitions: results } of response.topics) {
+        for (const { partitionIndex, errorCode, offset } of results) {
           const key = partitionKey({ topic: name, partition: partitionIndex });
           if (errorCode === 0) offsets.set(key, offset);
         }
@@ -329,19 +336,23 @@ export class AdminClient {
     return offsets;
   }
 
-  async #retrying<T>(what: string, ask: () => Promise<Outcome<T>>): Promise<T> {
-    const { retryForMs = RETRY_FOR_MS, wait = byTimer } = this.#options;
+  async #withRetries<T>(action: string, send: () => Promise<Outcome<T>>): Promise<T> {
+    const { retryForMs = RETRY_FOR_MS, wait = sleep } = this.#options;
     let waitedMs = 0;
-    for (let waitMs = RETRY_FIRST_MS; ; waitMs = Math.min(2 * waitMs, RETRY_LAST_MS)) {
-      const outcome = await ask();
+    for (let waitMs = RETRY_FIRST_MS; ; waitMs = Math.min(2 * waitMs, RETRY_MAX_MS)) {
+      const outcome = await send();
       if (outcome.error === 'NONE' && outcome.value !== undefined) return outcome.value;
-      const isOver = waitedMs + waitMs > retryForMs;
-      if (isOver || !PASSING.includes(outcome.error)) {
+      const isExhausted = waitedMs + waitMs > retryForMs;
+      if (isExhausted || !RETRIABLE_ERRORS.includes(outcome.error)) {
         const reason = outcome.message ?? 'the broker gives no reason';
-        const place = outcome.asked === undefined ? '' : ` at ${formatAddress(outcome.asked)}`;
-        throw new ClientError('refused', `Cannot ${what}${place}: ${outcome.error}: ${reason}`, {
-          error: outcome.error,
-        });
+        const location = outcome.broker === undefined ? '' : ` at ${formatAddress(outcome.broker)}`;
+        throw new ClientError(
+          'refused',
+          `Cannot ${action}${location}: ${outcome.error}: ${reason}`,
+          {
+            error: outcome.error,
+          },
+        );
       }
       await wait(waitMs);
       waitedMs += waitMs;
@@ -349,7 +360,7 @@ export class AdminClient {
   }
 }
 
-function byTimer(ms: number): Promise<void> {
+function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
@@ -357,12 +368,12 @@ type Outcome<T> = {
   readonly error: WireErrorName;
   readonly message?: string | null | undefined;
   /** Who gave it; left out where that is told anyway, or no matter. */
-  readonly asked?: BrokerAddress;
+  readonly broker?: BrokerAddress;
   /** There when the error is NONE. */
   readonly value: T | undefined;
 };
 
-function theOne<T>(entries: readonly T[], api: string): T {
+function firstEntry<T>(entries: readonly T[], api: string): T {
   const [first] = entries;
   if (first === undefined) {
     throw new ClientError('protocol', `Cannot use the answer to ${api}: it has no entry`);
@@ -370,7 +381,7 @@ function theOne<T>(entries: readonly T[], api: string): T {
   return first;
 }
 
-function grouped<T, K>(items: readonly T[], keyOf: (item: T) => K): ReadonlyMap<K, readonly T[]> {
+function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): ReadonlyMap<K, readonly T[]> {
   const groups = new Map<K, T[]>();
   for (const item of items) {
     const key = keyOf(item);

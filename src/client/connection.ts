@@ -32,7 +32,7 @@ export type RequestOptions = {
 };
 
 type Range = { readonly minVersion: number; readonly maxVersion: number };
-type Pending = {
+type PendingRequest = {
   readonly correlationId: number;
   readonly settle: (outcome: Buffer | ClientError) => void;
 };
@@ -57,17 +57,17 @@ export class ClientConnection {
   readonly #options: ConnectionOptions;
   readonly #socket: Socket;
   readonly #splitter = new FrameSplitter(RESPONSE_BYTES_MAX);
-  #pending: Pending[] = [];
+  #pending: PendingRequest[] = [];
   #nextCorrelationId = 0;
   #versions: ReadonlyMap<number, Range> = new Map();
-  #ended: ClientError | undefined;
+  #closeError: ClientError | undefined;
 
   private constructor(address: BrokerAddress, socket: Socket, options: ConnectionOptions) {
     this.address = address;
     this.#socket = socket;
     this.#options = options;
     socket.setNoDelay(true);
-    socket.on('data', (chunk: Buffer) => this.#take(chunk));
+    socket.on('data', (chunk: Buffer) => this.#handleData(chunk));
     socket.on('error', (cause) => this.#end('lost', `was lost: ${cause.message}`, cause));
     socket.on('close', () => this.#end('lost', 'was closed by the other side'));
   }
@@ -79,7 +79,7 @@ export class ClientConnection {
    */
   static async open(address: BrokerAddress, options: ConnectionOptions): Promise<ClientConnection> {
     const timeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
-    const socket = await connected(address, timeoutMs);
+    const socket = await openSocket(address, timeoutMs);
     const connection = new ClientConnection(address, socket, options);
     try {
       connection.#versions = await connection.#handshake(timeoutMs);
@@ -98,14 +98,17 @@ export class ClientConnection {
    * @throws {ClientError} `protocol` when there is none.
    */
   version(name: ApiName, cap = Number.MAX_SAFE_INTEGER): number {
-    const theirs = this.#versions.get(apis[name].key);
+    const brokerRange = this.#versions.get(apis[name].key);
     const { minVersion, maxVersion } = apis[name];
-    const version = Math.min(theirs?.maxVersion ?? -1, maxVersion, cap);
-    if (theirs === undefined || version < Math.max(theirs.minVersion, minVersion)) {
-      const seen = theirs === undefined ? 'none' : `${theirs.minVersion} to ${theirs.maxVersion}`;
+    const version = Math.min(brokerRange?.maxVersion ?? -1, maxVersion, cap);
+    if (brokerRange === undefined || version < Math.max(brokerRange.minVersion, minVersion)) {
+      const supported =
+        brokerRange === undefined
+          ? 'none'
+          : `${brokerRange.minVersion} to ${brokerRange.maxVersion}`;
       throw new ClientError(
         'protocol',
-        `Cannot send ${name} to ${formatAddress(this.address)}: it knows versions ${seen}, wanted one of ${minVersion} to ${Math.min(maxVersion, cap)}`,
+        `Cannot send ${name} to ${formatAddress(this.address)}: it knows versions ${supported}, wanted one of ${minVersion} to ${Math.min(maxVersion, cap)}`,
       );
     }
     return version;
@@ -120,7 +123,7 @@ export class ClientConnection {
     const version = options.version ?? this.version(name);
     const timeoutMs = options.timeoutMs ?? this.#options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
     const frame = await this.#roundTrip(name, version, body, timeoutMs);
-    return this.#decoded(name, version, frame);
+    return this.#decode(name, version, frame);
   }
 
   /** Closes at once; what is outstanding fails. */
@@ -129,14 +132,14 @@ export class ClientConnection {
   }
 
   async #handshake(timeoutMs: number): Promise<ReadonlyMap<number, Range>> {
-    const ask = (version: number) => this.request('ApiVersions', SOFTWARE, { version, timeoutMs });
-    let answer = await ask(API_VERSIONS_VERSION);
-    if (answer.errorCode === UNSUPPORTED_VERSION) {
+    const send = (version: number) => this.request('ApiVersions', SOFTWARE, { version, timeoutMs });
+    let response = await send(API_VERSIONS_VERSION);
+    if (response.errorCode === UNSUPPORTED_VERSION) {
       // The refusal comes in version 0, and so may the range of what would be known.
-      answer = await ask(0);
+      response = await send(0);
     }
-    if (answer.errorCode !== 0) throw new Error(`ApiVersions: ${errorName(answer.errorCode)}`);
-    return new Map(answer.apiKeys.map((range) => [range.apiKey, range]));
+    if (response.errorCode !== 0) throw new Error(`ApiVersions: ${errorName(response.errorCode)}`);
+    return new Map(response.apiKeys.map((range) => [range.apiKey, range]));
   }
 
   #roundTrip<N extends ApiName>(
@@ -145,7 +148,7 @@ export class ClientConnection {
     body: RequestInput<N>,
     timeoutMs: number,
   ): Promise<Buffer> {
-    if (this.#ended !== undefined) return Promise.reject(this.#ended);
+    if (this.#closeError !== undefined) return Promise.reject(this.#closeError);
     if (this.#pending.length >= PENDING_MAX) {
       const message = `Cannot send ${name} to ${formatAddress(this.address)}: ${PENDING_MAX} requests wait already`;
       return Promise.reject(new ClientError('refused', message));
@@ -169,7 +172,7 @@ export class ClientConnection {
     });
   }
 
-  #take(chunk: Buffer): void {
+  #handleData(chunk: Buffer): void {
     try {
       for (const frame of this.#splitter.push(chunk)) {
         const [next] = this.#pending;
@@ -188,13 +191,13 @@ export class ClientConnection {
     }
   }
 
-  #decoded<N extends ApiName>(name: N, version: number, frame: Buffer): ResponseOf<N> {
+  #decode<N extends ApiName>(name: N, version: number, frame: Buffer): ResponseOf<N> {
     try {
       // A refused ApiVersions is answered in version 0, whatever was asked.
-      const isRefused = name === 'ApiVersions' && frame.readInt16BE(4) === UNSUPPORTED_VERSION;
-      const answered = isRefused ? 0 : version;
-      const { bodyOffset } = decodeResponseHeader(frame, apis[name].key, answered);
-      return decodeResponse(name, answered, new Reader(frame, bodyOffset));
+      const isUnsupported = name === 'ApiVersions' && frame.readInt16BE(4) === UNSUPPORTED_VERSION;
+      const responseVersion = isUnsupported ? 0 : version;
+      const { bodyOffset } = decodeResponseHeader(frame, apis[name].key, responseVersion);
+      return decodeResponse(name, responseVersion, new Reader(frame, bodyOffset));
     } catch (cause) {
       const reason = errorMessage(cause);
       const message = `Cannot read the answer to ${name} from ${formatAddress(this.address)}: ${reason}`;
@@ -202,23 +205,23 @@ export class ClientConnection {
     }
   }
 
-  #end(failure: ClientFailure, what: string, cause?: unknown): void {
-    if (this.#ended !== undefined) return;
-    this.#ended = new ClientError(
+  #end(failure: ClientFailure, description: string, cause?: unknown): void {
+    if (this.#closeError !== undefined) return;
+    this.#closeError = new ClientError(
       failure,
-      `The connection to ${formatAddress(this.address)} ${what}`,
+      `The connection to ${formatAddress(this.address)} ${description}`,
       {
         cause,
       },
     );
     const pending = this.#pending;
     this.#pending = [];
-    for (const { settle } of pending) settle(this.#ended);
+    for (const { settle } of pending) settle(this.#closeError);
     this.#socket.destroy();
   }
 }
 
-function connected(address: BrokerAddress, timeoutMs: number): Promise<Socket> {
+function openSocket(address: BrokerAddress, timeoutMs: number): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = connect(address);
     const fail = (reason: string, cause?: unknown) => {
@@ -227,14 +230,14 @@ function connected(address: BrokerAddress, timeoutMs: number): Promise<Socket> {
       reject(new ClientError('unreachable', message, { cause }));
     };
     const timer = setTimeout(() => fail(`no answer within ${timeoutMs} ms`), timeoutMs);
-    const failed = (cause: NodeJS.ErrnoException) => {
+    const onError = (cause: NodeJS.ErrnoException) => {
       clearTimeout(timer);
       fail(cause.code === 'ECONNREFUSED' ? 'nobody listens there' : cause.message, cause);
     };
-    socket.once('error', failed);
+    socket.once('error', onError);
     socket.once('connect', () => {
       clearTimeout(timer);
-      socket.off('error', failed);
+      socket.off('error', onError);
       resolve(socket);
     });
   });

@@ -30,14 +30,17 @@ export type MemberOptions = {
 /**
  * Throws when a heartbeat was answered with an error.
  *
- * @param what completes "Cannot …".
+ * @param action completes "Cannot …".
  * @throws {ClientError} `refused`, with the error's name and text.
  */
-export function expectAccepted({ errorCode, errorMessage }: HeartbeatResponse, what: string): void {
+export function expectAccepted(
+  { errorCode, errorMessage }: HeartbeatResponse,
+  action: string,
+): void {
   if (errorCode === 0) return;
   const error = errorName(errorCode);
   const reason = errorMessage ?? 'the broker gives no reason';
-  throw new ClientError('refused', `Cannot ${what}: ${error}: ${reason}`, { error });
+  throw new ClientError('refused', `Cannot ${action}: ${error}: ${reason}`, { error });
 }
 
 const JOIN_EPOCH = 0;
@@ -56,8 +59,8 @@ export class ScriptedMember {
   readonly #options: MemberOptions;
   #memberEpoch = JOIN_EPOCH;
   #owned: MemberTasks = NO_TASKS;
-  #given: MemberTasks = NO_TASKS;
-  #ownedIsNews = false;
+  #assigned: MemberTasks = NO_TASKS;
+  #ownedChanged = false;
 
   constructor(connection: ClientConnection, options: MemberOptions) {
     this.#connection = connection;
@@ -83,16 +86,16 @@ export class ScriptedMember {
 
   /** The tasks it was given last. */
   get assigned(): MemberTasks {
-    return this.#given;
+    return this.#assigned;
   }
 
   /** Joins from nothing, with the whole topology. */
   join(): Promise<HeartbeatResponse> {
     this.#owned = NO_TASKS;
-    this.#given = NO_TASKS;
+    this.#assigned = NO_TASKS;
     return this.#send({
       memberEpoch: JOIN_EPOCH,
-      topology: this.#options.topology ?? plainTopology(this.#options.topics ?? []),
+      topology: this.#options.topology ?? statelessTopology(this.#options.topics ?? []),
       rebalanceTimeoutMs: this.#options.rebalanceTimeoutMs ?? REBALANCE_TIMEOUT_MS,
       processId: this.processId,
       clientTags: [],
@@ -104,14 +107,14 @@ export class ScriptedMember {
   heartbeat(): Promise<HeartbeatResponse> {
     return this.#send({
       memberEpoch: this.#memberEpoch,
-      ...(this.#ownedIsNews ? this.#owned : {}),
+      ...(this.#ownedChanged ? this.#owned : {}),
     });
   }
 
   /** Starts and stops tasks until it runs what it was given; the next heartbeat says so. */
   applyAssignment(): void {
-    this.#owned = this.#given;
-    this.#ownedIsNews = true;
+    this.#owned = this.#assigned;
+    this.#ownedChanged = true;
   }
 
   /** {@link applyAssignment}, and the heartbeat that says so. */
@@ -122,10 +125,10 @@ export class ScriptedMember {
 
   /** Leaves for good. */
   async leave(): Promise<HeartbeatResponse> {
-    const answer = await this.#send({ memberEpoch: LEAVE_EPOCH });
+    const response = await this.#send({ memberEpoch: LEAVE_EPOCH });
     this.#owned = NO_TASKS;
-    this.#given = NO_TASKS;
-    return answer;
+    this.#assigned = NO_TASKS;
+    return response;
   }
 
   /** Ends its connection, without a word to the group. */
@@ -136,23 +139,23 @@ export class ScriptedMember {
   async #send(
     fields: RequestInput<'StreamsGroupHeartbeat'> & { readonly memberEpoch: number },
   ): Promise<HeartbeatResponse> {
-    const answer = await this.#connection.request('StreamsGroupHeartbeat', {
+    const response = await this.#connection.request('StreamsGroupHeartbeat', {
       groupId: this.#options.groupId,
       memberId: this.memberId,
       endpointInformationEpoch: -1,
       ...fields,
     });
-    if (answer.errorCode !== 0) return answer;
-    if (fields.activeTasks !== undefined) this.#ownedIsNews = false;
-    this.#memberEpoch = answer.memberEpoch;
-    const { activeTasks, standbyTasks, warmupTasks } = answer;
+    if (response.errorCode !== 0) return response;
+    if (fields.activeTasks !== undefined) this.#ownedChanged = false;
+    this.#memberEpoch = response.memberEpoch;
+    const { activeTasks, standbyTasks, warmupTasks } = response;
     if (activeTasks !== null && standbyTasks !== null && warmupTasks !== null) {
-      this.#given = { activeTasks, standbyTasks, warmupTasks };
+      this.#assigned = { activeTasks, standbyTasks, warmupTasks };
     }
-    return answer;
+    return response;
   }
 }
 
-function plainTopology(sourceTopics: readonly string[]): MemberTopology {
+function statelessTopology(sourceTopics: readonly string[]): MemberTopology {
   return { epoch: 0, subtopologies: [{ subtopologyId: '0', sourceTopics }] };
 }

@@ -16,8 +16,8 @@ import { SerialQueue } from '../store/serial-queue.ts';
 import { singleLineMessage } from '../store/store-error.ts';
 import { generateUuid, type RandomBytes } from '../store/uuid.ts';
 import type { WireErrorName } from '../wire/errors.ts';
-import { faultOfTopicConfigs } from './topic-configs.ts';
-import { faultOfTopicName } from './topic-name.ts';
+import { validateTopicConfigs } from './topic-configs.ts';
+import { validateTopicName } from './topic-name.ts';
 
 /** A topic of the catalogue, with what was set on the topic itself. */
 export type Topic = CatalogueTopic &
@@ -50,8 +50,8 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
   readonly #defaultPartitionCount: number;
   readonly #changes = new SerialQueue();
   readonly #listeners: ((names: readonly string[]) => void)[] = [];
-  #names: PersistentMap<Topic>;
-  #ids: PersistentMap<Topic>;
+  #byName: PersistentMap<Topic>;
+  #byId: PersistentMap<Topic>;
   #view: TopicsView;
   #list: readonly Topic[] | undefined;
   #version = 0;
@@ -61,9 +61,9 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     this.#keyValues = options.keyValues;
     this.#random = options.random;
     this.#defaultPartitionCount = options.defaultPartitionCount;
-    this.#names = PersistentMap.from(topics.map((topic) => [topic.name, topic]));
-    this.#ids = PersistentMap.from(topics.map((topic) => [topic.topicId, topic]));
-    this.#view = viewOf(this.#names);
+    this.#byName = PersistentMap.from(topics.map((topic) => [topic.name, topic]));
+    this.#byId = PersistentMap.from(topics.map((topic) => [topic.topicId, topic]));
+    this.#view = viewOf(this.#byName);
   }
 
   /** Reads the topics kept; rejects with `StoreError`. */
@@ -106,16 +106,16 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
 
   /** Ascending by name; the same list until something changes. */
   list(): readonly Topic[] {
-    this.#list ??= [...this.#names.values()].sort((a, b) => byCodeUnits(a.name, b.name));
+    this.#list ??= [...this.#byName.values()].sort((a, b) => byCodeUnits(a.name, b.name));
     return this.#list;
   }
 
   byName(name: string): Topic | undefined {
-    return this.#names.get(name);
+    return this.#byName.get(name);
   }
 
   byId(topicId: string): Topic | undefined {
-    return this.#ids.get(topicId);
+    return this.#byId.get(topicId);
   }
 
   /**
@@ -123,72 +123,74 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
    * other than -1 or 1 and more (INVALID_PARTITIONS), a replication factor other than -1 or 1
    * (INVALID_REPLICATION_FACTOR), settings that are not known or not allowed (INVALID_CONFIG).
    */
-  create(wanted: NewTopic, options: ChangeOptions): Promise<CatalogueOutcome> {
-    return this.#change(options, () => this.#judgeNew(wanted));
+  create(newTopic: NewTopic, options: ChangeOptions): Promise<CatalogueOutcome> {
+    return this.#change(options, () => this.#planCreate(newTopic));
   }
 
   /**
    * Makes several topics in one step: whoever watches sees all of them at once, or none. Those that are refused, as
    * {@link create} would, are left out. Never rejects; one outcome each, in their order.
    */
-  async createAll(wanted: readonly NewTopic[]): Promise<readonly CatalogueOutcome[]> {
+  async createAll(newTopics: readonly NewTopic[]): Promise<readonly CatalogueOutcome[]> {
     try {
       return await this.#changes.run(async () => {
-        const named = new Set<string>();
-        const decided = wanted.map((each) => {
-          if (named.has(each.name)) return existsAlready(each.name);
-          named.add(each.name);
-          return this.#judgeNew(each);
+        const batchNames = new Set<string>();
+        const plans = newTopics.map((newTopic) => {
+          if (batchNames.has(newTopic.name)) return alreadyExists(newTopic.name);
+          batchNames.add(newTopic.name);
+          return this.#planCreate(newTopic);
         });
-        const made = decided.flatMap(({ topic }) => (topic === undefined ? [] : [topic]));
-        await this.#keep(made, 'put');
-        this.#show(made, 'put');
-        return decided.map(({ step: _, ...outcome }) => outcome);
+        const created = plans.flatMap(({ topic }) => (topic === undefined ? [] : [topic]));
+        await this.#persist(created, 'put');
+        this.#publish(created, 'put');
+        return plans.map(({ operation: _, ...outcome }) => outcome);
       });
-    } catch (thrown) {
-      const message = singleLineMessage(thrown);
-      return wanted.map(() => ({ error: 'UNKNOWN_SERVER_ERROR', message, topic: undefined }));
+    } catch (error) {
+      const message = singleLineMessage(error);
+      return newTopics.map(() => ({ error: 'UNKNOWN_SERVER_ERROR', message, topic: undefined }));
     }
   }
 
-  #judgeNew(wanted: NewTopic): Decided {
-    const { name, replicationFactor } = wanted;
-    const nameFault = faultOfTopicName(name);
-    if (nameFault !== undefined) return refused('INVALID_TOPIC_EXCEPTION', nameFault);
-    if (this.#names.has(name)) return existsAlready(name);
+  #planCreate(newTopic: NewTopic): PlannedChange {
+    const { name, replicationFactor } = newTopic;
+    const nameError = validateTopicName(name);
+    if (nameError !== undefined) return failure('INVALID_TOPIC_EXCEPTION', nameError);
+    if (this.#byName.has(name)) return alreadyExists(name);
     const partitionCount =
-      wanted.partitionCount === -1 ? this.#defaultPartitionCount : wanted.partitionCount;
+      newTopic.partitionCount === -1 ? this.#defaultPartitionCount : newTopic.partitionCount;
     if (partitionCount < 1 || partitionCount > PARTITIONS_MAX) {
-      const text = `Create topic ${name}: ${partitionCount} partitions, wanted 1 to ${PARTITIONS_MAX}, or -1`;
-      return refused('INVALID_PARTITIONS', text);
+      const message = `Create topic ${name}: ${partitionCount} partitions, wanted 1 to ${PARTITIONS_MAX}, or -1`;
+      return failure('INVALID_PARTITIONS', message);
     }
     if (replicationFactor !== 1 && replicationFactor !== -1) {
-      const text = `Create topic ${name}: replication factor ${replicationFactor}, wanted 1 or -1, as there is one node`;
-      return refused('INVALID_REPLICATION_FACTOR', text);
+      const message = `Create topic ${name}: replication factor ${replicationFactor}, wanted 1 or -1, as there is one node`;
+      return failure('INVALID_REPLICATION_FACTOR', message);
     }
     const configs = new Map<string, string>();
-    for (const [key, value] of wanted.configs) if (value !== null) configs.set(key, value);
-    const configFault = faultOfTopicConfigs(configs);
-    if (configFault !== undefined) return refused('INVALID_CONFIG', configFault);
+    for (const [key, value] of newTopic.configs) if (value !== null) configs.set(key, value);
+    const configError = validateTopicConfigs(configs);
+    if (configError !== undefined) return failure('INVALID_CONFIG', configError);
     return put(makeTopic({ name, topicId: generateUuid(this.#random), partitionCount, configs }));
   }
 
   /** Removes a topic; its id is never used again. Refuses UNKNOWN_TOPIC_OR_PARTITION. */
   delete(name: string): Promise<CatalogueOutcome> {
     return this.#change({ validateOnly: false }, () => {
-      const topic = this.#names.get(name);
-      return topic === undefined ? unknown('Delete', name) : { ...done(topic), step: 'remove' };
+      const topic = this.#byName.get(name);
+      return topic === undefined
+        ? unknownTopic('Delete', name)
+        : { ...success(topic), operation: 'remove' };
     });
   }
 
   /** Raises the partition count. Refuses UNKNOWN_TOPIC_OR_PARTITION, and INVALID_PARTITIONS if it is no more. */
   grow(name: string, partitionCount: number, options: ChangeOptions): Promise<CatalogueOutcome> {
     return this.#change(options, () => {
-      const topic = this.#names.get(name);
-      if (topic === undefined) return unknown('Grow', name);
+      const topic = this.#byName.get(name);
+      if (topic === undefined) return unknownTopic('Grow', name);
       if (partitionCount <= topic.partitionCount || partitionCount > PARTITIONS_MAX) {
-        const text = `Grow topic ${name}: to ${partitionCount} partitions, wanted ${topic.partitionCount + 1} to ${PARTITIONS_MAX}`;
-        return refused('INVALID_PARTITIONS', text);
+        const message = `Grow topic ${name}: to ${partitionCount} partitions, wanted ${topic.partitionCount + 1} to ${PARTITIONS_MAX}`;
+        return failure('INVALID_PARTITIONS', message);
       }
       return put(makeTopic({ ...topic, partitionCount }));
     });
@@ -201,40 +203,40 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     options: ChangeOptions,
   ): Promise<CatalogueOutcome> {
     return this.#change(options, () => {
-      const topic = this.#names.get(name);
-      if (topic === undefined) return unknown('Configure', name);
+      const topic = this.#byName.get(name);
+      if (topic === undefined) return unknownTopic('Configure', name);
       const configs = withChanges(topic.configs, changes);
-      const fault = faultOfTopicConfigs(configs);
-      return fault === undefined
+      const configError = validateTopicConfigs(configs);
+      return configError === undefined
         ? put(makeTopic({ ...topic, configs }))
-        : refused('INVALID_CONFIG', fault);
+        : failure('INVALID_CONFIG', configError);
     });
   }
 
   /** Judges when its turn has come, keeps what was decided, shows it, tells the listeners. */
-  async #change(options: ChangeOptions, decide: () => Decided): Promise<CatalogueOutcome> {
+  async #change(options: ChangeOptions, plan: () => PlannedChange): Promise<CatalogueOutcome> {
     try {
       return await this.#changes.run(async () => {
-        const { step, ...outcome } = decide();
+        const { operation, ...outcome } = plan();
         if (outcome.topic !== undefined && !options.validateOnly) {
-          await this.#keep([outcome.topic], step);
-          this.#show([outcome.topic], step);
+          await this.#persist([outcome.topic], operation);
+          this.#publish([outcome.topic], operation);
         }
         return outcome;
       });
-    } catch (thrown) {
+    } catch (error) {
       return {
         error: 'UNKNOWN_SERVER_ERROR',
-        message: singleLineMessage(thrown),
+        message: singleLineMessage(error),
         topic: undefined,
       };
     }
   }
 
-  async #keep(topics: readonly Topic[], step: Step): Promise<void> {
+  async #persist(topics: readonly Topic[], operation: Operation): Promise<void> {
     const changes = topics.map((topic): Change => {
       const key = keyOf(prefixes.topics, Buffer.from(topic.name, 'utf8'));
-      if (step === 'remove') return { type: 'del', key };
+      if (operation === 'remove') return { type: 'del', key };
       const { topicId, partitionCount, configs } = topic;
       const stored: StoredTopic = { topicId, partitionCount, configs: [...configs] };
       return { type: 'put', key, value: toJson(stored) };
@@ -242,15 +244,15 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     if (changes.length > 0) await this.#keyValues.write(changes, { sync: true });
   }
 
-  #show(topics: readonly Topic[], step: Step): void {
+  #publish(topics: readonly Topic[], operation: Operation): void {
     if (topics.length === 0) return;
     for (const topic of topics) {
       const { name, topicId } = topic;
-      const isPut = step === 'put';
-      this.#names = isPut ? this.#names.set(name, topic) : this.#names.delete(name);
-      this.#ids = isPut ? this.#ids.set(topicId, topic) : this.#ids.delete(topicId);
+      const isPut = operation === 'put';
+      this.#byName = isPut ? this.#byName.set(name, topic) : this.#byName.delete(name);
+      this.#byId = isPut ? this.#byId.set(topicId, topic) : this.#byId.delete(topicId);
     }
-    this.#view = viewOf(this.#names);
+    this.#view = viewOf(this.#byName);
     this.#list = undefined;
     this.#version += 1;
     this.#nameList = undefined;
@@ -267,27 +269,27 @@ export type CatalogueOptions = {
   readonly defaultPartitionCount: number;
 };
 
-type Step = 'put' | 'remove';
-type Decided = CatalogueOutcome & { readonly step: Step };
+type Operation = 'put' | 'remove';
+type PlannedChange = CatalogueOutcome & { readonly operation: Operation };
 
-function done(topic: Topic): CatalogueOutcome {
+function success(topic: Topic): CatalogueOutcome {
   return { error: 'NONE', message: null, topic };
 }
 
-function put(topic: Topic): Decided {
-  return { ...done(topic), step: 'put' };
+function put(topic: Topic): PlannedChange {
+  return { ...success(topic), operation: 'put' };
 }
 
-function refused(error: WireErrorName, message: string): Decided {
-  return { error, message, topic: undefined, step: 'put' };
+function failure(error: WireErrorName, message: string): PlannedChange {
+  return { error, message, topic: undefined, operation: 'put' };
 }
 
-function existsAlready(name: string): Decided {
-  return refused('TOPIC_ALREADY_EXISTS', `Create topic ${name}: it exists already`);
+function alreadyExists(name: string): PlannedChange {
+  return failure('TOPIC_ALREADY_EXISTS', `Create topic ${name}: it exists already`);
 }
 
-function unknown(action: string, name: string): Decided {
-  return refused('UNKNOWN_TOPIC_OR_PARTITION', `${action} topic ${name}: there is no such topic`);
+function unknownTopic(action: string, name: string): PlannedChange {
+  return failure('UNKNOWN_TOPIC_OR_PARTITION', `${action} topic ${name}: there is no such topic`);
 }
 
 function makeTopic(from: Pick<Topic, 'name' | 'topicId' | 'partitionCount' | 'configs'>): Topic {

@@ -15,8 +15,8 @@ export function createInCatalogue(catalogue: Catalogue): CreateTopics {
         configs: new Map(configs.map(({ key, value }) => [key, value])),
       })),
     );
-    return outcomes.map(({ error, message }, at) => ({
-      name: topics[at]?.name ?? '',
+    return outcomes.map(({ error, message }, index) => ({
+      name: topics[index]?.name ?? '',
       error,
       message,
     }));

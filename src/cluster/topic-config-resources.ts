@@ -8,7 +8,7 @@ import type {
 import type { Catalogue, Topic } from './catalogue.ts';
 import { type TopicConfig, topicConfigs } from './topic-configs.ts';
 
-const none: ReadonlyMap<string, string> = new Map();
+const NO_OVERRIDES: ReadonlyMap<string, string> = new Map();
 
 /** The settings of the catalogue's topics, as clients look at them and change them. */
 export class TopicConfigResources implements ConfigResources {
@@ -20,11 +20,11 @@ export class TopicConfigResources implements ConfigResources {
 
   describe(name: string): readonly ConfigEntry[] | undefined {
     const topic = this.#catalogue.byName(name);
-    return topic && [...topicConfigs].map(([config, row]) => entryOf(topic, config, row));
+    return topic && [...topicConfigs].map(([config, row]) => toConfigEntry(topic, config, row));
   }
 
   overrides(name: string): ReadonlyMap<string, string> {
-    return this.#catalogue.byName(name)?.configs ?? none;
+    return this.#catalogue.byName(name)?.configs ?? NO_OVERRIDES;
   }
 
   async alter(
@@ -44,15 +44,15 @@ export class TopicConfigResources implements ConfigResources {
   }
 }
 
-function entryOf(topic: Topic, name: string, { type, fallback }: TopicConfig): ConfigEntry {
-  const own = topic.configs.get(name);
-  const byDefault: ConfigSynonym = { name, value: fallback, source: 'DEFAULT_CONFIG' };
+function toConfigEntry(topic: Topic, name: string, { type, defaultValue }: TopicConfig): ConfigEntry {
+  const override = topic.configs.get(name);
+  const defaultSynonym: ConfigSynonym = { name, value: defaultValue, source: 'DEFAULT_CONFIG' };
   const synonyms: readonly ConfigSynonym[] =
-    own === undefined ? [byDefault] : [{ name, value: own, source: 'TOPIC_CONFIG' }, byDefault];
+    override === undefined ? [defaultSynonym] : [{ name, value: override, source: 'TOPIC_CONFIG' }, defaultSynonym];
   return {
     name,
-    value: own ?? fallback,
-    source: own === undefined ? 'DEFAULT_CONFIG' : 'TOPIC_CONFIG',
+    value: override ?? defaultValue,
+    source: override === undefined ? 'DEFAULT_CONFIG' : 'TOPIC_CONFIG',
     type,
     readOnly: false,
     sensitive: false,

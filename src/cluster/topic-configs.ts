@@ -5,72 +5,72 @@ export type TopicConfigType = 'boolean' | 'int' | 'long' | 'double' | 'string' |
 export type TopicConfig = {
   readonly type: TopicConfigType;
   /** In force where a topic sets nothing. */
-  readonly fallback: string;
+  readonly defaultValue: string;
   /** Whether the text is an allowed value. */
-  readonly allows: (text: string) => boolean;
+  readonly isValid: (text: string) => boolean;
   /** What is allowed, in words. */
-  readonly allowed: string;
+  readonly expected: string;
 };
 
 const INT_MAX = 2n ** 31n - 1n;
 const LONG_MAX = 2n ** 63n - 1n;
-const LARGEST = String(LONG_MAX);
+const UNLIMITED = String(LONG_MAX);
 
-function whole(type: 'int' | 'long', fallback: string, min: bigint): TopicConfig {
+function integer(type: 'int' | 'long', defaultValue: string, min: bigint): TopicConfig {
   const max = type === 'int' ? INT_MAX : LONG_MAX;
   return {
     type,
-    fallback,
-    allows: (text) => {
+    defaultValue,
+    isValid: (text) => {
       if (!/^\s*[+-]?\d{1,19}\s*$/.test(text)) return false;
       const value = BigInt(text.trim().replace(/^\+/, ''));
       return value >= min && value <= max;
     },
-    allowed: `a whole number from ${min} to ${max}`,
+    expected: `a whole number from ${min} to ${max}`,
   };
 }
 
-function boolean(fallback: 'true' | 'false'): TopicConfig {
+function boolean(defaultValue: 'true' | 'false'): TopicConfig {
   return {
     type: 'boolean',
-    fallback,
-    allows: (text) => ['true', 'false'].includes(text.trim().toLowerCase()),
-    allowed: 'true or false',
+    defaultValue,
+    isValid: (text) => ['true', 'false'].includes(text.trim().toLowerCase()),
+    expected: 'true or false',
   };
 }
 
-function oneOf(fallback: string, values: readonly string[]): TopicConfig {
+function oneOf(defaultValue: string, values: readonly string[]): TopicConfig {
   return {
     type: 'string',
-    fallback,
-    allows: (text) => values.includes(text),
-    allowed: `one of ${values.join(', ')}`,
+    defaultValue,
+    isValid: (text) => values.includes(text),
+    expected: `one of ${values.join(', ')}`,
   };
 }
 
-function list(fallback: string, pattern: RegExp, allowed: string): TopicConfig {
+function list(defaultValue: string, pattern: RegExp, expected: string): TopicConfig {
   return {
     type: 'list',
-    fallback,
-    allows: (text) => text.split(',').every((item) => pattern.test(item.trim())),
-    allowed,
+    defaultValue,
+    isValid: (text) => text.split(',').every((item) => pattern.test(item.trim())),
+    expected,
   };
 }
 
 const replicas = list('', /^(?:|\*|\d+:\d+)$/, 'partition:broker pairs parted by commas, or *');
 const ratio: TopicConfig = {
   type: 'double',
-  fallback: '0.5',
-  allows: (text) => text.trim() !== '' && Number(text) >= 0 && Number(text) <= 1,
-  allowed: 'a number from 0 to 1',
+  defaultValue: '0.5',
+  isValid: (text) => text.trim() !== '' && Number(text) >= 0 && Number(text) <= 1,
+  expected: 'a number from 0 to 1',
 };
 
 /** Every setting a topic can have, with Kafka's names and defaults. */
 export const topicConfigs: ReadonlyMap<string, TopicConfig> = new Map(
   Object.entries({
     'cleanup.policy': list('delete', /^(?:compact|delete)$/, 'compact, delete or both'),
-    'compression.gzip.level': whole('int', '-1', -1n),
-    'compression.lz4.level': whole('int', '9', 1n),
+    'compression.gzip.level': integer('int', '-1', -1n),
+    'compression.lz4.level': integer('int', '9', 1n),
     'compression.type': oneOf('producer', [
       'uncompressed',
       'zstd',
@@ -79,34 +79,34 @@ export const topicConfigs: ReadonlyMap<string, TopicConfig> = new Map(
       'gzip',
       'producer',
     ]),
-    'compression.zstd.level': whole('int', '3', -131072n),
-    'delete.retention.ms': whole('long', '86400000', 0n),
-    'file.delete.delay.ms': whole('long', '60000', 0n),
-    'flush.messages': whole('long', LARGEST, 1n),
-    'flush.ms': whole('long', LARGEST, 0n),
+    'compression.zstd.level': integer('int', '3', -131072n),
+    'delete.retention.ms': integer('long', '86400000', 0n),
+    'file.delete.delay.ms': integer('long', '60000', 0n),
+    'flush.messages': integer('long', UNLIMITED, 1n),
+    'flush.ms': integer('long', UNLIMITED, 0n),
     'follower.replication.throttled.replicas': replicas,
-    'index.interval.bytes': whole('int', '4096', 0n),
+    'index.interval.bytes': integer('int', '4096', 0n),
     'leader.replication.throttled.replicas': replicas,
-    'local.retention.bytes': whole('long', '-2', -2n),
-    'local.retention.ms': whole('long', '-2', -2n),
-    'max.compaction.lag.ms': whole('long', LARGEST, 1n),
-    'max.message.bytes': whole('int', '1048588', 0n),
-    'message.timestamp.after.max.ms': whole('long', '3600000', 0n),
-    'message.timestamp.before.max.ms': whole('long', LARGEST, 0n),
+    'local.retention.bytes': integer('long', '-2', -2n),
+    'local.retention.ms': integer('long', '-2', -2n),
+    'max.compaction.lag.ms': integer('long', UNLIMITED, 1n),
+    'max.message.bytes': integer('int', '1048588', 0n),
+    'message.timestamp.after.max.ms': integer('long', '3600000', 0n),
+    'message.timestamp.before.max.ms': integer('long', UNLIMITED, 0n),
     'message.timestamp.type': oneOf('CreateTime', ['CreateTime', 'LogAppendTime']),
     'min.cleanable.dirty.ratio': ratio,
-    'min.compaction.lag.ms': whole('long', '0', 0n),
-    'min.insync.replicas': whole('int', '1', 1n),
+    'min.compaction.lag.ms': integer('long', '0', 0n),
+    'min.insync.replicas': integer('int', '1', 1n),
     preallocate: boolean('false'),
     'remote.log.copy.disable': boolean('false'),
     'remote.log.delete.on.disable': boolean('false'),
     'remote.storage.enable': boolean('false'),
-    'retention.bytes': whole('long', '-1', -(2n ** 63n)),
-    'retention.ms': whole('long', '604800000', -1n),
-    'segment.bytes': whole('int', '1073741824', 14n),
-    'segment.index.bytes': whole('int', '10485760', 4n),
-    'segment.jitter.ms': whole('long', '0', 0n),
-    'segment.ms': whole('long', '604800000', 1n),
+    'retention.bytes': integer('long', '-1', -(2n ** 63n)),
+    'retention.ms': integer('long', '604800000', -1n),
+    'segment.bytes': integer('int', '1073741824', 14n),
+    'segment.index.bytes': integer('int', '10485760', 4n),
+    'segment.jitter.ms': integer('long', '0', 0n),
+    'segment.ms': integer('long', '604800000', 1n),
     'unclean.leader.election.enable': boolean('false'),
   }),
 );
@@ -115,12 +115,12 @@ export const topicConfigs: ReadonlyMap<string, TopicConfig> = new Map(
  * Says what is wrong with a topic's settings: an unknown name or a value that is not allowed, the first of them with
  * the value seen and the value wanted. Undefined when all is well.
  */
-export function faultOfTopicConfigs(configs: ReadonlyMap<string, string>): string | undefined {
+export function validateTopicConfigs(configs: ReadonlyMap<string, string>): string | undefined {
   for (const [name, value] of configs) {
     const config = topicConfigs.get(name);
     if (config === undefined) return `Set topic config ${name}: there is no such config`;
-    if (!config.allows(value)) {
-      return `Set topic config ${name}: "${value}", wanted ${config.allowed}`;
+    if (!config.isValid(value)) {
+      return `Set topic config ${name}: "${value}", wanted ${config.expected}`;
     }
   }
   return undefined;

@@ -15,11 +15,11 @@ export type CreateOutcome = {
 /** Asks whoever keeps the topics to make these, and gives one outcome for each. */
 export type CreateTopics = (topics: readonly CreatableTopic[]) => Promise<readonly CreateOutcome[]>;
 
-type Failure = { readonly text: string; readonly untilMs: number };
+type Failure = { readonly reason: string; readonly expiresAtMs: number };
 
 const FAILURES_MAX = 1000;
 const IN_FLIGHT_MAX = 10_000;
-const TEXT_LENGTH_MAX = 200;
+const REASON_LENGTH_MAX = 200;
 
 /**
  * Creates internal topics for all groups together. A topic that is being made, or was made since the group looked, is not
@@ -29,7 +29,7 @@ const TEXT_LENGTH_MAX = 200;
  */
 export class TopicCreator implements TopicCreatorPort {
   readonly #createTopics: CreateTopics;
-  readonly #isThere: (name: string) => boolean;
+  readonly #exists: (name: string) => boolean;
   readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly #log: Log;
   readonly #timeoutMs: number;
@@ -49,7 +49,7 @@ export class TopicCreator implements TopicCreatorPort {
     readonly timeoutMs: number;
   }) {
     this.#createTopics = options.createTopics;
-    this.#isThere = options.exists;
+    this.#exists = options.exists;
     this.#clock = options.clock;
     this.#log = options.log;
     this.#timeoutMs = options.timeoutMs;
@@ -57,8 +57,8 @@ export class TopicCreator implements TopicCreatorPort {
 
   create(topics: readonly CreatableTopic[], failureTtlMs: number): void {
     const candidates = topics
-      .filter(({ name }) => !this.#inFlight.has(name) && !this.#isThere(name))
-      .filter(({ name }) => this.#liveFailure(name) === undefined)
+      .filter(({ name }) => !this.#inFlight.has(name) && !this.#exists(name))
+      .filter(({ name }) => this.#cachedFailure(name) === undefined)
       .slice(0, IN_FLIGHT_MAX - this.#inFlight.size);
     if (candidates.length === 0) return;
     for (const { name } of candidates) this.#inFlight.add(name);
@@ -67,64 +67,64 @@ export class TopicCreator implements TopicCreatorPort {
   }
 
   failures(topics: readonly CreatableTopic[]): string | undefined {
-    const live = topics.flatMap(({ name }) => {
-      const failure = this.#liveFailure(name);
-      return failure === undefined ? [] : [`${name} (${failure.text})`];
+    const descriptions = topics.flatMap(({ name }) => {
+      const failure = this.#cachedFailure(name);
+      return failure === undefined ? [] : [`${name} (${failure.reason})`];
     });
-    return live.length === 0 ? undefined : `creation failed: ${truncateList(live)}`;
+    return descriptions.length === 0 ? undefined : `creation failed: ${truncateList(descriptions)}`;
   }
 
   /** Never rejects. */
   async #run(topics: readonly CreatableTopic[], failureTtlMs: number): Promise<void> {
-    const texts = await this.#failureTexts(topics);
+    const reasons = await this.#tryCreate(topics);
     for (const { name } of topics) this.#inFlight.delete(name);
-    if (texts.size === 0) return;
-    this.#log.warn({ failures: Object.fromEntries(texts) }, 'Internal topics were not created');
-    const untilMs = this.#clock.monotonicMs() + failureTtlMs;
-    for (const [name, text] of texts) this.#remember(name, { text, untilMs });
+    if (reasons.size === 0) return;
+    this.#log.warn({ failures: Object.fromEntries(reasons) }, 'Internal topics were not created');
+    const expiresAtMs = this.#clock.monotonicMs() + failureTtlMs;
+    for (const [name, reason] of reasons) this.#cacheFailure(name, { reason, expiresAtMs });
   }
 
   /** Per topic that was not made, why. One that somebody else has made meanwhile is as good as made (C-6). */
-  async #failureTexts(topics: readonly CreatableTopic[]): Promise<ReadonlyMap<string, string>> {
+  async #tryCreate(topics: readonly CreatableTopic[]): Promise<ReadonlyMap<string, string>> {
     try {
       const outcomes = await withTimeout(this.#clock, this.#timeoutMs, this.#createTopics(topics));
       if (outcomes === undefined) throw new Error(`No answer within ${this.#timeoutMs} ms`);
       const byName = new Map(outcomes.map((outcome) => [outcome.name, outcome]));
-      const texts = new Map<string, string>();
+      const reasons = new Map<string, string>();
       for (const { name } of topics) {
         const outcome = byName.get(name);
-        if (outcome === undefined) texts.set(name, 'no answer for this topic');
+        if (outcome === undefined) reasons.set(name, 'no answer for this topic');
         else if (outcome.error !== 'NONE' && outcome.error !== 'TOPIC_ALREADY_EXISTS') {
-          texts.set(name, shorten(outcome.message ?? outcome.error));
+          reasons.set(name, truncate(outcome.message ?? outcome.error));
         }
       }
-      return texts;
-    } catch (thrown) {
-      const text = shorten(errorMessage(thrown));
-      return new Map(topics.map(({ name }) => [name, text]));
+      return reasons;
+    } catch (error) {
+      const reason = truncate(errorMessage(error));
+      return new Map(topics.map(({ name }) => [name, reason]));
     }
   }
 
-  #liveFailure(name: string): Failure | undefined {
+  #cachedFailure(name: string): Failure | undefined {
     const failure = this.#failures.get(name);
-    if (failure === undefined || failure.untilMs > this.#clock.monotonicMs()) return failure;
+    if (failure === undefined || failure.expiresAtMs > this.#clock.monotonicMs()) return failure;
     this.#failures.delete(name);
     return undefined;
   }
 
   /** Makes room by giving up the failure that would expire first (C-7). */
-  #remember(name: string, failure: Failure): void {
+  #cacheFailure(name: string, failure: Failure): void {
     this.#failures.set(name, failure);
     if (this.#failures.size <= FAILURES_MAX) return;
-    let first = name;
-    let firstMs = failure.untilMs;
-    for (const [other, { untilMs }] of this.#failures) {
-      if (untilMs < firstMs) [first, firstMs] = [other, untilMs];
+    let earliest = name;
+    let earliestMs = failure.expiresAtMs;
+    for (const [other, { expiresAtMs }] of this.#failures) {
+      if (expiresAtMs < earliestMs) [earliest, earliestMs] = [other, expiresAtMs];
     }
-    this.#failures.delete(first);
+    this.#failures.delete(earliest);
   }
 }
 
-function shorten(text: string): string {
-  return text.length <= TEXT_LENGTH_MAX ? text : `${text.slice(0, TEXT_LENGTH_MAX - 1)}…`;
+function truncate(reason: string): string {
+  return reason.length <= REASON_LENGTH_MAX ? reason : `${reason.slice(0, REASON_LENGTH_MAX - 1)}…`;
 }

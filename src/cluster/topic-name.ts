@@ -6,7 +6,7 @@ const LENGTH_MAX = 249;
  *
  * Source: topology-and-admin A-4.
  */
-export function faultOfTopicName(name: string): string | undefined {
+export function validateTopicName(name: string): string | undefined {
   if (name === '') return 'Name a topic: the name is empty';
   if (name === '.' || name === '..') return `Name a topic: "${name}" is not allowed`;
   if (name.length > LENGTH_MAX) {

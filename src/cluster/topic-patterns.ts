@@ -10,8 +10,8 @@ export type TopicPatternsDependencies = {
 };
 
 /** Different sets of patterns remembered for one list of topics, and what they matched, all in all. */
-const KEPT_MAX = 1_000;
-const KEPT_MATCHES_MAX = 1_000_000;
+const CACHED_SEARCHES_MAX = 1_000;
+const CACHED_MATCHES_MAX = 1_000_000;
 
 /**
  * Searches the topics there are for those that patterns match. Members of one application bring the same patterns at
@@ -20,28 +20,28 @@ const KEPT_MATCHES_MAX = 1_000_000;
  * Source: topology-and-admin R-1 to R-3, R-6.
  */
 export class TopicPatterns implements PatternsPort {
-  readonly #parts: TopicPatternsDependencies;
+  readonly #deps: TopicPatternsDependencies;
   /** Of the list that was searched last: its names as one text, and what came of searches. */
   #version = -1;
   #names = '';
   readonly #searches = new Map<string, Promise<PatternSearch>>();
   /** Patterns that took too long once: on a busy machine any may, and nobody is to be refused for that. */
-  readonly #slowOnce = new Set<string>();
+  readonly #timedOutOnce = new Set<string>();
   /** Each name once: what comes from another thread brings copies of its own. */
-  #ownNames = new Map<string, string>();
-  #keptMatches = 0;
+  #internedNames = new Map<string, string>();
+  #cachedMatchCount = 0;
 
-  constructor(parts: TopicPatternsDependencies) {
-    this.#parts = parts;
+  constructor(deps: TopicPatternsDependencies) {
+    this.#deps = deps;
   }
 
   async search(patterns: readonly string[]): Promise<PatternSearch> {
     try {
-      this.#turnTo(await this.#parts.topics.listAll());
-      const found = await this.#shared(patterns);
-      if (found.kind !== 'found') return found;
-      const names = found.matches.flatMap(({ topics }) => topics);
-      if (await this.#parts.topics.ensureKnown(names)) return found;
+      this.#useTopicList(await this.#deps.topics.listAll());
+      const result = await this.#cachedSearch(patterns);
+      if (result.kind !== 'found') return result;
+      const names = result.matches.flatMap(({ topics }) => topics);
+      if (await this.#deps.topics.ensureKnown(names)) return result;
       // A topic that nobody could look at would be taken for missing, and cost the group its tasks.
       return { kind: 'failed', reason: 'Not all topics that match could be looked at' };
     } catch (cause) {
@@ -49,41 +49,41 @@ export class TopicPatterns implements PatternsPort {
     }
   }
 
-  #turnTo({ version, names }: TopicList): void {
+  #useTopicList({ version, names }: TopicList): void {
     if (version === this.#version) return;
     this.#version = version;
     this.#names = names.join('\n');
-    this.#ownNames = new Map(names.map((name) => [name, name]));
-    this.#forget();
+    this.#internedNames = new Map(names.map((name) => [name, name]));
+    this.#clearCache();
   }
 
-  #forget(): void {
+  #clearCache(): void {
     this.#searches.clear();
-    this.#slowOnce.clear();
-    this.#keptMatches = 0;
+    this.#timedOutOnce.clear();
+    this.#cachedMatchCount = 0;
   }
 
-  #shared(patterns: readonly string[]): Promise<PatternSearch> {
+  #cachedSearch(patterns: readonly string[]): Promise<PatternSearch> {
     const key = JSON.stringify(patterns);
-    const known = this.#searches.get(key);
-    if (known !== undefined) return known;
-    const kept = this.#searches.size + this.#slowOnce.size;
-    if (kept >= KEPT_MAX || this.#keptMatches >= KEPT_MATCHES_MAX) this.#forget();
+    const cached = this.#searches.get(key);
+    if (cached !== undefined) return cached;
+    const cacheSize = this.#searches.size + this.#timedOutOnce.size;
+    if (cacheSize >= CACHED_SEARCHES_MAX || this.#cachedMatchCount >= CACHED_MATCHES_MAX) this.#clearCache();
     const version = this.#version;
-    const ownNames = this.#ownNames;
-    const search = this.#parts.match(patterns, this.#names).then((outcome) => {
-      if (outcome.status === 'slow' && !this.#slowOnce.has(key)) {
-        this.#slowOnce.add(key);
+    const internedNames = this.#internedNames;
+    const search = this.#deps.match(patterns, this.#names).then((outcome) => {
+      if (outcome.status === 'slow' && !this.#timedOutOnce.has(key)) {
+        this.#timedOutOnce.add(key);
         throw new Error('The source topic patterns took too long to match');
       }
-      if (outcome.status !== 'matched') return resultOf(patterns, outcome, version);
+      if (outcome.status !== 'matched') return toSearchResult(patterns, outcome, version);
       const matches = outcome.matches.map((topics) =>
-        topics.map((name) => ownNames.get(name) ?? name),
+        topics.map((name) => internedNames.get(name) ?? name),
       );
       if (version === this.#version) {
-        this.#keptMatches += matches.reduce((count, { length }) => count + length, 0);
+        this.#cachedMatchCount += matches.reduce((count, { length }) => count + length, 0);
       }
-      return resultOf(patterns, { ...outcome, matches }, version);
+      return toSearchResult(patterns, { ...outcome, matches }, version);
     });
     this.#searches.set(key, search);
     // What failed may be tried again.
@@ -92,16 +92,16 @@ export class TopicPatterns implements PatternsPort {
   }
 }
 
-function resultOf(
+function toSearchResult(
   patterns: readonly string[],
   outcome: PatternOutcome,
   topicsVersion: number,
 ): PatternSearch {
   switch (outcome.status) {
     case 'matched': {
-      const matches = patterns.map((pattern, at) => ({
+      const matches = patterns.map((pattern, index) => ({
         pattern,
-        topics: outcome.matches[at] ?? [],
+        topics: outcome.matches[index] ?? [],
       }));
       return { kind: 'found', topicsVersion, matches };
     }

@@ -2,12 +2,12 @@ import type { Clock, Log, TopicList, TopicsPort } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { TopicMetadata, TopicsView } from '../../machines/model/topics.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
-import { UpstreamNames } from './upstream-names.ts';
+import { TopicListCache } from './upstream-names.ts';
 
 /** What a look at the cluster says of one topic; `unclear`: it did not say, ask again. */
 export type TopicSnapshot = {
   readonly name: string;
-  readonly seen: TopicMetadata | 'missing' | 'unclear';
+  readonly metadata: TopicMetadata | 'missing' | 'unclear';
 };
 
 /** Looks at topics by name: one entry for each. Rejects when the cluster cannot be asked. */
@@ -16,19 +16,19 @@ export type FetchTopics = (names: readonly string[]) => Promise<readonly TopicSn
 /** Looks at all topics: their names, and as {@link FetchTopics} those that are wanted. Rejects as it does. */
 export type FetchAllTopics = (isWanted: (name: string) => boolean) => Promise<{
   readonly names: readonly string[];
-  readonly looks: readonly TopicSnapshot[];
+  readonly snapshots: readonly TopicSnapshot[];
 }>;
 
 export type UpstreamTopicsDependencies = {
-  readonly look: FetchTopics;
-  readonly lookAtAll: FetchAllTopics;
+  readonly fetchTopics: FetchTopics;
+  readonly fetchAllTopics: FetchAllTopics;
   readonly clock: Clock;
   readonly log: Log;
   readonly pollMs: number;
   /** `upstream.topic.list.poll.ms`. */
   readonly listPollMs: number;
   /** 0 to 1, for the jitter of the poll. */
-  readonly chance: () => number;
+  readonly random: () => number;
   /** Names that live topologies need now; asked before each poll. */
   readonly namesInUse: () => Iterable<string>;
 };
@@ -36,13 +36,13 @@ export type UpstreamTopicsDependencies = {
 /** Of the poll interval, up or down. */
 const JITTER = 0.1;
 /** After a reason to look at once: brokers learn of a change one after the other. */
-const QUICK_LOOKS_MS = [100, 200, 400, 800, 1_600] as const;
+const FAST_POLL_DELAYS_MS = [100, 200, 400, 800, 1_600] as const;
 /** A name that no topology needs is forgotten after this long. */
-const FORGET_AFTER_MS = 300_000;
-const NAMES_PER_LOOK = 2_000;
-const NAMES_MAX = 100_000;
+const IDLE_EXPIRY_MS = 300_000;
+const TOPICS_PER_REQUEST = 2_000;
+const TRACKED_TOPICS_MAX = 100_000;
 /** How long a join waits for the first look at its topics, or at all of them. */
-const FIRST_LOOK_MS = 5_000;
+const FETCH_WAIT_MS = 5_000;
 
 /**
  * The topics of the cluster upstream, as far as someone asked for them, looked at again and again.
@@ -53,30 +53,30 @@ const FIRST_LOOK_MS = 5_000;
  * Source: wire.md 4.11; coordination TOP-11, TOP-12.
  */
 export class UpstreamTopics implements TopicsPort {
-  private readonly parts: UpstreamTopicsDependencies;
+  private readonly deps: UpstreamTopicsDependencies;
   /** Null: looked at, is not there. */
-  private readonly known = new Map<string, TopicMetadata | null>();
+  private readonly cache = new Map<string, TopicMetadata | null>();
   /** What the last look said where one more is needed to believe it. */
-  private readonly doubtful = new Map<string, string>();
-  private readonly wantedAtMs = new Map<string, number>();
-  private readonly firstLooks = new Map<string, Promise<void>>();
-  private readonly names: UpstreamNames;
+  private readonly unconfirmed = new Map<string, string>();
+  private readonly lastUsedMs = new Map<string, number>();
+  private readonly pendingFetches = new Map<string, Promise<void>>();
+  private readonly topicList: TopicListCache;
   private listing: Promise<void> | undefined;
   private readonly listeners: ((names: readonly string[]) => void)[] = [];
-  private shown: TopicsView = viewOf(new Map());
-  private quickLooks = 0;
+  private currentView: TopicsView = viewOf(new Map());
+  private fastPollIndex = 0;
   private polling: Promise<void> | undefined;
-  private isPokedMeanwhile = false;
+  private isRefreshQueued = false;
   private isStopped = true;
   private cancelTimer = (): void => undefined;
 
-  constructor(parts: UpstreamTopicsDependencies) {
-    this.parts = parts;
-    this.names = new UpstreamNames(parts.listPollMs);
+  constructor(deps: UpstreamTopicsDependencies) {
+    this.deps = deps;
+    this.topicList = new TopicListCache(deps.listPollMs);
   }
 
   view(): TopicsView {
-    return this.shown;
+    return this.currentView;
   }
 
   onChange(listener: (names: readonly string[]) => void): void {
@@ -84,41 +84,41 @@ export class UpstreamTopics implements TopicsPort {
   }
 
   /** Says whether all these names have been looked at: whether their absence means that they are not there. */
-  knows(names: readonly string[]): boolean {
-    return names.every((name) => this.known.has(name));
+  isCached(names: readonly string[]): boolean {
+    return names.every((name) => this.cache.has(name));
   }
 
-  /** As {@link knows}, after a look at those that have not been; waits 5 s at most. Never rejects. */
-  async learns(names: readonly string[]): Promise<boolean> {
-    return this.knows(names) || this.ensureKnown(names);
+  /** As {@link isCached}, after a look at those that have not been; waits 5 s at most. Never rejects. */
+  async ensureCached(names: readonly string[]): Promise<boolean> {
+    return this.isCached(names) || this.ensureKnown(names);
   }
 
   /** Looks at names that are not known or were not there; waits 5 s at most. */
   async ensureKnown(names: readonly string[]): Promise<boolean> {
-    const nowMs = this.parts.clock.monotonicMs();
-    for (const name of names) this.want(name, nowMs);
-    const asked = names.filter((name) => !this.known.get(name) && this.wantedAtMs.has(name));
-    const fresh = asked.filter((name) => !this.firstLooks.has(name));
-    if (fresh.length > 0) {
-      const look = this.lookAt(fresh).catch((error: unknown) => this.logFailure(error));
-      const settled = look.then(() => {
-        for (const name of fresh) this.firstLooks.delete(name);
+    const nowMs = this.deps.clock.monotonicMs();
+    for (const name of names) this.track(name, nowMs);
+    const unresolved = names.filter((name) => !this.cache.get(name) && this.lastUsedMs.has(name));
+    const toFetch = unresolved.filter((name) => !this.pendingFetches.has(name));
+    if (toFetch.length > 0) {
+      const fetching = this.fetchTopics(toFetch).catch((error: unknown) => this.logFailure(error));
+      const settled = fetching.then(() => {
+        for (const name of toFetch) this.pendingFetches.delete(name);
       });
-      for (const name of fresh) this.firstLooks.set(name, settled);
+      for (const name of toFetch) this.pendingFetches.set(name, settled);
     }
-    const looks = new Set(asked.flatMap((name) => this.firstLooks.get(name) ?? []));
-    if (looks.size > 0) await withTimeout(this.parts.clock, FIRST_LOOK_MS, Promise.all(looks));
-    return this.knows(names);
+    const fetches = new Set(unresolved.flatMap((name) => this.pendingFetches.get(name) ?? []));
+    if (fetches.size > 0) await withTimeout(this.deps.clock, FETCH_WAIT_MS, Promise.all(fetches));
+    return this.isCached(names);
   }
 
   async listAll(): Promise<TopicList> {
-    const fresh = this.names.ask(this.parts.clock.monotonicMs());
+    const fresh = this.topicList.getIfFresh(this.deps.clock.monotonicMs());
     if (fresh !== undefined) return fresh;
-    this.listing ??= this.lookAtAll().finally(() => {
+    this.listing ??= this.fetchAllTopics().finally(() => {
       this.listing = undefined;
     });
     let failure: unknown = new Error(
-      `The topics upstream were not listed after ${FIRST_LOOK_MS} ms`,
+      `The topics upstream were not listed after ${FETCH_WAIT_MS} ms`,
     );
     let isListed = false;
     const listed = this.listing.then(
@@ -129,8 +129,8 @@ export class UpstreamTopics implements TopicsPort {
         failure = error;
       },
     );
-    await withTimeout(this.parts.clock, FIRST_LOOK_MS, listed);
-    const list = this.names.last;
+    await withTimeout(this.deps.clock, FETCH_WAIT_MS, listed);
+    const list = this.topicList.latest;
     if (!isListed || list === undefined) throw failure;
     return list;
   }
@@ -138,7 +138,7 @@ export class UpstreamTopics implements TopicsPort {
   /** Begins to poll. */
   start(): void {
     this.isStopped = false;
-    this.arm(this.parts.pollMs);
+    this.schedulePoll(this.deps.pollMs);
   }
 
   stop(): void {
@@ -147,22 +147,22 @@ export class UpstreamTopics implements TopicsPort {
   }
 
   /** Looks at once, and some more times soon: something about the topics has been changed. */
-  poke(): void {
+  refresh(): void {
     if (this.isStopped) return;
-    this.quickLooks = 0;
+    this.fastPollIndex = 0;
     if (this.polling === undefined) this.poll();
-    else this.isPokedMeanwhile = true;
+    else this.isRefreshQueued = true;
   }
 
-  private want(name: string, nowMs: number): void {
-    if (this.wantedAtMs.size < NAMES_MAX || this.wantedAtMs.has(name)) {
-      this.wantedAtMs.set(name, nowMs);
+  private track(name: string, nowMs: number): void {
+    if (this.lastUsedMs.size < TRACKED_TOPICS_MAX || this.lastUsedMs.has(name)) {
+      this.lastUsedMs.set(name, nowMs);
     }
   }
 
-  private arm(delayMs: number): void {
+  private schedulePoll(delayMs: number): void {
     this.cancelTimer();
-    if (!this.isStopped) this.cancelTimer = this.parts.clock.after(delayMs, () => this.poll());
+    if (!this.isStopped) this.cancelTimer = this.deps.clock.after(delayMs, () => this.poll());
   }
 
   private poll(): void {
@@ -171,97 +171,97 @@ export class UpstreamTopics implements TopicsPort {
       .catch((error: unknown) => this.logFailure(error))
       .then(() => {
         this.polling = undefined;
-        if (this.isPokedMeanwhile) {
-          this.isPokedMeanwhile = false;
+        if (this.isRefreshQueued) {
+          this.isRefreshQueued = false;
           this.poll();
-        } else this.arm(this.nextDelayMs());
+        } else this.schedulePoll(this.nextDelayMs());
       });
   }
 
   private nextDelayMs(): number {
-    const { pollMs, chance } = this.parts;
-    const quickMs = QUICK_LOOKS_MS[this.quickLooks] ?? Number.POSITIVE_INFINITY;
-    this.quickLooks += 1;
+    const { pollMs, random } = this.deps;
+    const fastDelayMs = FAST_POLL_DELAYS_MS[this.fastPollIndex] ?? Number.POSITIVE_INFINITY;
+    this.fastPollIndex += 1;
     // What is doubted waits for the second look alone.
-    if (this.doubtful.size > 0) return Math.min(quickMs, pollMs, QUICK_LOOKS_MS[0]);
-    return Math.min(quickMs, pollMs * (1 + JITTER * (2 * chance() - 1)));
+    if (this.unconfirmed.size > 0) return Math.min(fastDelayMs, pollMs, FAST_POLL_DELAYS_MS[0]);
+    return Math.min(fastDelayMs, pollMs * (1 + JITTER * (2 * random() - 1)));
   }
 
   private async pollOnce(): Promise<void> {
-    const nowMs = this.parts.clock.monotonicMs();
-    for (const name of this.parts.namesInUse()) this.want(name, nowMs);
-    for (const [name, wantedAtMs] of this.wantedAtMs) {
-      if (nowMs - wantedAtMs > FORGET_AFTER_MS) this.forget(name);
+    const nowMs = this.deps.clock.monotonicMs();
+    for (const name of this.deps.namesInUse()) this.track(name, nowMs);
+    for (const [name, lastUsedMs] of this.lastUsedMs) {
+      if (nowMs - lastUsedMs > IDLE_EXPIRY_MS) this.evict(name);
     }
-    const isQuick = this.quickLooks <= QUICK_LOOKS_MS.length;
-    if (this.names.isDue(nowMs, isQuick)) {
+    const isFastPolling = this.fastPollIndex <= FAST_POLL_DELAYS_MS.length;
+    if (this.topicList.isDue(nowMs, isFastPolling)) {
       try {
-        return await this.lookAtAll();
+        return await this.fetchAllTopics();
       } catch (error) {
         // An answer with all topics can be too much for a cluster that still answers about those in use.
         this.logFailure(error);
       }
     }
-    await this.lookAt([...this.wantedAtMs.keys()]);
+    await this.fetchTopics([...this.lastUsedMs.keys()]);
   }
 
   /** What is wanted and not among all topics is not there. */
-  private async lookAtAll(): Promise<void> {
-    const wanted = [...this.wantedAtMs.keys()];
-    const { names, looks } = await this.parts.lookAtAll((name) => this.wantedAtMs.has(name));
-    const seen = new Set(names);
-    const absent = wanted.filter((name) => !seen.has(name));
-    this.take([...looks, ...absent.map((name) => ({ name, seen: 'missing' as const }))]);
+  private async fetchAllTopics(): Promise<void> {
+    const tracked = [...this.lastUsedMs.keys()];
+    const { names, snapshots } = await this.deps.fetchAllTopics((name) => this.lastUsedMs.has(name));
+    const existing = new Set(names);
+    const absent = tracked.filter((name) => !existing.has(name));
+    this.applySnapshots([...snapshots, ...absent.map((name) => ({ name, metadata: 'missing' as const }))]);
     // What is only doubted to be gone is still there.
-    const doubted = absent.filter((name) => this.known.get(name));
-    const changed = this.names.take([...names, ...doubted], this.parts.clock.monotonicMs());
+    const unconfirmedDeletions = absent.filter((name) => this.cache.get(name));
+    const changed = this.topicList.update([...names, ...unconfirmedDeletions], this.deps.clock.monotonicMs());
     if (changed.length > 0) for (const listener of this.listeners) listener(changed);
   }
 
-  private forget(name: string): void {
-    this.wantedAtMs.delete(name);
-    this.doubtful.delete(name);
+  private evict(name: string): void {
+    this.lastUsedMs.delete(name);
+    this.unconfirmed.delete(name);
     // Nobody uses it, so nobody is told.
-    if (this.known.delete(name)) this.shown = viewOf(this.known);
+    if (this.cache.delete(name)) this.currentView = viewOf(this.cache);
   }
 
-  private async lookAt(names: readonly string[]): Promise<void> {
-    for (let from = 0; from < names.length; from += NAMES_PER_LOOK) {
-      this.take(await this.parts.look(names.slice(from, from + NAMES_PER_LOOK)));
+  private async fetchTopics(names: readonly string[]): Promise<void> {
+    for (let from = 0; from < names.length; from += TOPICS_PER_REQUEST) {
+      this.applySnapshots(await this.deps.fetchTopics(names.slice(from, from + TOPICS_PER_REQUEST)));
     }
   }
 
-  private take(looks: readonly TopicSnapshot[]): void {
-    const changed = looks.flatMap((look) => (this.takeOne(look) ? look.name : []));
+  private applySnapshots(snapshots: readonly TopicSnapshot[]): void {
+    const changed = snapshots.flatMap((snapshot) => (this.applySnapshot(snapshot) ? snapshot.name : []));
     if (changed.length === 0) return;
-    this.shown = viewOf(this.known);
-    this.parts.log.debug({ topics: changed }, 'Topics upstream have changed');
+    this.currentView = viewOf(this.cache);
+    this.deps.log.debug({ topics: changed }, 'Topics upstream have changed');
     for (const listener of this.listeners) listener(changed);
   }
 
   /** Says whether what is shown of the topic changed. */
-  private takeOne({ name, seen }: TopicSnapshot): boolean {
-    if (seen === 'unclear') return false;
-    const before = this.known.get(name) ?? null;
-    const after = seen === 'missing' ? null : seen;
-    const told = JSON.stringify(after);
-    if (isLoss(before, after) && this.doubtful.get(name) !== told) {
-      this.doubtful.set(name, told);
+  private applySnapshot({ name, metadata }: TopicSnapshot): boolean {
+    if (metadata === 'unclear') return false;
+    const before = this.cache.get(name) ?? null;
+    const after = metadata === 'missing' ? null : metadata;
+    const serialized = JSON.stringify(after);
+    if (needsConfirmation(before, after) && this.unconfirmed.get(name) !== serialized) {
+      this.unconfirmed.set(name, serialized);
       return false;
     }
-    this.doubtful.delete(name);
-    this.known.set(name, after);
-    return told !== JSON.stringify(before);
+    this.unconfirmed.delete(name);
+    this.cache.set(name, after);
+    return serialized !== JSON.stringify(before);
   }
 
   private logFailure(error: unknown): void {
     const reason = errorMessage(error);
-    this.parts.log.debug({ reason }, 'Topics upstream could not be looked at');
+    this.deps.log.debug({ reason }, 'Topics upstream could not be looked at');
   }
 }
 
 /** Gone, smaller, or another topic of the same name. */
-function isLoss(before: TopicMetadata | null, after: TopicMetadata | null): boolean {
+function needsConfirmation(before: TopicMetadata | null, after: TopicMetadata | null): boolean {
   if (before === null) return false;
   return (
     after === null ||
@@ -270,7 +270,7 @@ function isLoss(before: TopicMetadata | null, after: TopicMetadata | null): bool
   );
 }
 
-function viewOf(known: ReadonlyMap<string, TopicMetadata | null>): TopicsView {
-  const topics = new Map(known);
+function viewOf(cache: ReadonlyMap<string, TopicMetadata | null>): TopicsView {
+  const topics = new Map(cache);
   return { topic: (name) => topics.get(name) ?? undefined };
 }

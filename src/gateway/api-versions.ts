@@ -1,16 +1,14 @@
 import type { Clock } from '../../actors/ports.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
-import type { Capabilities, Feature } from '../server/api-versions.ts';
-import { apiVersionsHandler } from '../server/api-versions.ts';
+import { type Capabilities, type Feature, apiVersionsHandler } from '../server/api-versions.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
-import type { BrokerVersions, VersionRange } from '../upstream/broker-versions.ts';
-import { intersect } from '../upstream/broker-versions.ts';
+import { type BrokerVersions, type VersionRange, intersect } from '../upstream/broker-versions.ts';
 import type { ClusterMap } from '../upstream/cluster-map.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
 import { apis } from '../wire/apis.ts';
 import { routes } from './routing.ts';
 
-export type GatewayAbilitiesDependencies = {
+export type GatewayApiVersionsDependencies = {
   readonly pool: UpstreamPool;
   readonly clusterMap: ClusterMap;
   readonly clock: Clock;
@@ -19,17 +17,21 @@ export type GatewayAbilitiesDependencies = {
 };
 
 /** Split APIs whose local part does not need upstream to have the version (74 and the types filter of 16). */
-const VERSIONS_OF_OUR_OWN: readonly number[] = [apis.ListGroups.key, apis.ListConfigResources.key];
+const ALWAYS_ADVERTISED: readonly number[] = [apis.ListGroups.key, apis.ListConfigResources.key];
 /** The versions without which a producer cannot speak transactions V2 (wire.md 4.6). */
-const TRANSACTIONS_V2: ReadonlyMap<number, number> = new Map([
+const TRANSACTIONS_V2_MIN_VERSIONS: ReadonlyMap<number, number> = new Map([
   [apis.Produce.key, 12],
   [apis.EndTxn.key, 5],
   [apis.TxnOffsetCommit.key, 5],
 ]);
 const TRANSACTION_FEATURE = 'transaction.version';
-const STREAMS: Feature = { name: 'streams.version', supported: { min: 0, max: 1 }, level: 1 };
+const STREAMS_FEATURE: Feature = {
+  name: 'streams.version',
+  supported: { min: 0, max: 1 },
+  level: 1,
+};
 /** How long a client's first question waits for its broker before the last known answer is given. */
-const PATIENCE_MS = 2_000;
+const REFRESH_TIMEOUT_MS = 2_000;
 
 /**
  * What the clients of each address are told: what their broker upstream offers as far as the gateway can pass it on,
@@ -40,101 +42,111 @@ const PATIENCE_MS = 2_000;
  *
  * Source: wire.md 2.4, 4.6.
  */
-export class GatewayAbilities {
-  private readonly parts: GatewayAbilitiesDependencies;
-  private readonly known = new Map<number | 'bootstrap', Capabilities>();
+export class GatewayApiVersions {
+  private readonly deps: GatewayApiVersionsDependencies;
+  private readonly cache = new Map<number | 'bootstrap', Capabilities>();
   /** Of each live broker, as far as they are known. */
-  private basedOn: readonly (BrokerVersions | undefined)[] = [];
+  private brokerVersions: readonly (BrokerVersions | undefined)[] = [];
   private clusterId: string | null = null;
 
-  constructor(parts: GatewayAbilitiesDependencies) {
-    this.parts = parts;
+  constructor(deps: GatewayApiVersionsDependencies) {
+    this.deps = deps;
   }
 
   /** Cheap: made anew only when a broker offers something else than before. */
-  of(listener: ListenerInfo): Capabilities {
-    this.forgetIfChanged();
+  forListener(listener: ListenerInfo): Capabilities {
+    this.invalidateIfStale();
     const { nodeId } = listener;
-    const known = this.known.get(nodeId);
-    if (known !== undefined) return known;
-    const made = this.make(nodeId);
-    this.known.set(nodeId, made);
-    return made;
+    const cached = this.cache.get(nodeId);
+    if (cached !== undefined) return cached;
+    const computed = this.compute(nodeId);
+    this.cache.set(nodeId, computed);
+    return computed;
   }
 
   /** The handler of ApiVersions: asks the broker behind the address if need be, never passes the request on. */
   handler(): Handler {
-    const answer = apiVersionsHandler((listener) => this.of(listener));
+    const respond = apiVersionsHandler((listener) => this.forListener(listener));
     return async (request) => {
       const { nodeId } = request.connection.listener;
-      await this.refreshed(nodeId);
+      await this.refresh(nodeId);
       // Nothing was ever heard of that broker: nothing can be offered.
-      const isKnown = nodeId === 'bootstrap' ? this.hasHeard() : this.versionsOf(nodeId);
-      return isKnown ? answer(request) : 'close';
+      const isKnown = nodeId === 'bootstrap' ? this.hasBrokerVersions() : this.versionsOf(nodeId);
+      return isKnown ? respond(request) : 'close';
     };
   }
 
   /** Asks again where there is no connection; a broker that is away leaves what was known. */
-  private async refreshed(nodeId: number | 'bootstrap'): Promise<void> {
-    const { pool, clock } = this.parts;
-    const asked =
-      nodeId === 'bootstrap' ? pool.refresh().then(() => pool.reachAll()) : pool.node(nodeId);
-    await withTimeout<unknown>(clock, PATIENCE_MS, asked).catch(() => undefined);
-    this.forgetIfChanged();
+  private async refresh(nodeId: number | 'bootstrap'): Promise<void> {
+    const { pool, clock } = this.deps;
+    const refreshing =
+      nodeId === 'bootstrap' ? pool.refresh().then(() => pool.connectAll()) : pool.node(nodeId);
+    await withTimeout<unknown>(clock, REFRESH_TIMEOUT_MS, refreshing).catch(() => undefined);
+    this.invalidateIfStale();
   }
 
   private versionsOf(nodeId: number): BrokerVersions | undefined {
-    return this.parts.pool.versionsOf(nodeId);
+    return this.deps.pool.versionsOf(nodeId);
   }
 
-  private hasHeard(): boolean {
-    return this.basedOn.some((versions) => versions !== undefined);
+  private hasBrokerVersions(): boolean {
+    return this.brokerVersions.some((versions) => versions !== undefined);
   }
 
-  private forgetIfChanged(): void {
+  private invalidateIfStale(): void {
     if (this.isCurrent()) return;
-    const { clusterMap } = this.parts;
-    this.basedOn = clusterMap.aliveIds.map((id) => this.versionsOf(id));
+    const { clusterMap } = this.deps;
+    this.brokerVersions = clusterMap.aliveIds.map((id) => this.versionsOf(id));
     this.clusterId = clusterMap.clusterId;
-    this.known.clear();
+    this.cache.clear();
   }
 
   /** Asked with every request of every client. */
   private isCurrent(): boolean {
-    const { aliveIds, clusterId } = this.parts.clusterMap;
-    if (aliveIds.length !== this.basedOn.length || clusterId !== this.clusterId) return false;
-    for (let at = 0; at < aliveIds.length; at++) {
-      if (this.versionsOf(aliveIds[at] as number) !== this.basedOn[at]) return false;
+    const { aliveIds, clusterId } = this.deps.clusterMap;
+    if (aliveIds.length !== this.brokerVersions.length || clusterId !== this.clusterId)
+      return false;
+    for (let index = 0; index < aliveIds.length; index++) {
+      if (this.versionsOf(aliveIds[index] as number) !== this.brokerVersions[index]) return false;
     }
     return true;
   }
 
-  private make(nodeId: number | 'bootstrap'): Capabilities {
-    const heard = this.basedOn.filter((versions) => versions !== undefined);
-    const common = heard.map((versions) => this.offered(versions));
-    const own = nodeId === 'bootstrap' ? undefined : this.versionsOf(nodeId);
-    const versions = own === undefined ? inAll(common) : this.offered(own);
-    const story = heard.reduce<BrokerVersions | undefined>(newest, own);
+  private compute(nodeId: number | 'bootstrap'): Capabilities {
+    const brokers = this.brokerVersions.filter((versions) => versions !== undefined);
+    const brokerTables = brokers.map((versions) => this.advertisedVersions(versions));
+    const listenerBroker = nodeId === 'bootstrap' ? undefined : this.versionsOf(nodeId);
+    const versions =
+      listenerBroker === undefined
+        ? intersectAll(brokerTables)
+        : this.advertisedVersions(listenerBroker);
+    const featureSource = brokers.reduce<BrokerVersions | undefined>(
+      withNewerFeatures,
+      listenerBroker,
+    );
     return {
       versions,
-      features: featuresOf(story, speaksTransactionsV2([...common, versions])),
+      features: advertisedFeatures(
+        featureSource,
+        supportsTransactionsV2([...brokerTables, versions]),
+      ),
       featuresEpoch:
-        story === undefined || story.finalizedFeaturesEpoch < 0n
+        featureSource === undefined || featureSource.finalizedFeaturesEpoch < 0n
           ? 0n
-          : story.finalizedFeaturesEpoch,
+          : featureSource.finalizedFeaturesEpoch,
       clusterId: this.clusterId ?? undefined,
     };
   }
 
-  private offered(upstream: BrokerVersions): VersionTable {
+  private advertisedVersions(upstream: BrokerVersions): VersionTable {
     const table = new Map<number, VersionRange>();
-    for (const [key, { treatment, range }] of routes) {
-      const local = treatment === 'local' ? this.parts.localVersions.get(key) : undefined;
-      const theirs = upstream.ranges.get(key);
+    for (const [key, { handling, range }] of routes) {
+      const local = handling === 'local' ? this.deps.localVersions.get(key) : undefined;
+      const upstreamRange = upstream.ranges.get(key);
       if (local !== undefined) table.set(key, local);
-      else if (VERSIONS_OF_OUR_OWN.includes(key)) table.set(key, range);
-      else if (treatment !== 'local' && theirs !== undefined) {
-        const common = intersect(range, theirs);
+      else if (ALWAYS_ADVERTISED.includes(key)) table.set(key, range);
+      else if (handling !== 'local' && upstreamRange !== undefined) {
+        const common = intersect(range, upstreamRange);
         if (common !== undefined) table.set(key, common);
       }
     }
@@ -142,44 +154,48 @@ export class GatewayAbilities {
   }
 }
 
-function newest(a: BrokerVersions | undefined, b: BrokerVersions): BrokerVersions {
+function withNewerFeatures(a: BrokerVersions | undefined, b: BrokerVersions): BrokerVersions {
   return a === undefined || b.finalizedFeaturesEpoch > a.finalizedFeaturesEpoch ? b : a;
 }
 
 /** What every table has. */
-function inAll(tables: readonly VersionTable[]): VersionTable {
+function intersectAll(tables: readonly VersionTable[]): VersionTable {
   const [first, ...others] = tables;
   const common = new Map<number, VersionRange>();
   for (const [key, range] of first ?? []) {
-    const shared = others.reduce<VersionRange | undefined>((so, table) => {
-      const theirs = table.get(key);
-      return so === undefined || theirs === undefined ? undefined : intersect(so, theirs);
+    const shared = others.reduce<VersionRange | undefined>((narrowed, table) => {
+      const otherRange = table.get(key);
+      return narrowed === undefined || otherRange === undefined
+        ? undefined
+        : intersect(narrowed, otherRange);
     }, range);
     if (shared !== undefined) common.set(key, shared);
   }
   return common;
 }
 
-function speaksTransactionsV2(tables: readonly VersionTable[]): boolean {
+function supportsTransactionsV2(tables: readonly VersionTable[]): boolean {
   return tables.every((table) =>
-    [...TRANSACTIONS_V2].every(([key, least]) => (table.get(key)?.max ?? -1) >= least),
+    [...TRANSACTIONS_V2_MIN_VERSIONS].every(
+      ([key, minVersion]) => (table.get(key)?.max ?? -1) >= minVersion,
+    ),
   );
 }
 
-function featuresOf(
-  story: BrokerVersions | undefined,
+function advertisedFeatures(
+  featureSource: BrokerVersions | undefined,
   hasTransactionsV2: boolean,
 ): readonly Feature[] {
-  if (story === undefined) return [STREAMS];
+  if (featureSource === undefined) return [STREAMS_FEATURE];
   const levels = new Map(
-    story.finalizedFeatures.map((feature) => [feature.name, feature.maxVersionLevel]),
+    featureSource.finalizedFeatures.map((feature) => [feature.name, feature.maxVersionLevel]),
   );
-  const copied = story.supportedFeatures
-    .filter(({ name }) => name !== STREAMS.name)
+  const copied = featureSource.supportedFeatures
+    .filter(({ name }) => name !== STREAMS_FEATURE.name)
     .map(({ name, minVersion: min, maxVersion: max }): Feature => {
       const level = levels.get(name) ?? 0;
       const isTooHigh = name === TRANSACTION_FEATURE && level > 1 && !hasTransactionsV2;
       return { name, supported: { min, max }, level: isTooHigh ? 1 : level };
     });
-  return [...copied, STREAMS];
+  return [...copied, STREAMS_FEATURE];
 }

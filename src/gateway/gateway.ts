@@ -7,26 +7,25 @@ import { requiredTopics } from '../../machines/topology/topology.ts';
 import { TopicCreator } from '../cluster/topic-creator.ts';
 import { UpstreamTopics } from '../cluster/upstream-topics.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
-import type { AddressBook, OpenListener } from '../upstream/cluster-map.ts';
-import { ClusterMap } from '../upstream/cluster-map.ts';
+import { type AddressBook, type OpenListener, ClusterMap } from '../upstream/cluster-map.ts';
 import type { Address } from '../upstream/connection.ts';
 import { upstreamTopicCreator } from '../upstream/create-topics.ts';
 import { allTopicsFetcher, topicFetcher } from '../upstream/fetch-metadata.ts';
 import { UpstreamPool } from '../upstream/pool.ts';
 import { UpstreamError } from '../upstream/upstream-error.ts';
 import { apis } from '../wire/apis.ts';
-import { GatewayAbilities } from './api-versions.ts';
-import { ConfigSplits } from './handlers/config-splits.ts';
 import { GroupGuards } from './handlers/group-guards.ts';
 import { HeartbeatGuard } from './handlers/heartbeat-guard.ts';
 import { OffsetCommits } from './handlers/offset-commits.ts';
 import { offsetDeleteHandler } from './handlers/offset-deletes.ts';
 import { offsetFetchHandler } from './handlers/offset-fetches.ts';
-import { Splits } from './handlers/splits.ts';
 import { KeyedLocks } from './placeholder/keyed-locks.ts';
-import { type Hold, Placeholders } from './placeholder/placeholders.ts';
+import { Placeholders, type PlaceholderStatus } from './placeholder/placeholders.ts';
 import { Forwarder } from './proxy/forward.ts';
 import { routes } from './routing.ts';
+import { GatewayApiVersions } from './api-versions.ts';
+import { ConfigHandlers } from './handlers/config-splits.ts';
+import { GroupAdminHandlers } from './handlers/splits.ts';
 
 export type GatewayDependencies = {
   /** `upstream.bootstrap.servers`. */
@@ -74,7 +73,7 @@ export interface Gateway {
   /** Whether upstream answered when it was asked last. */
   isReachable(): boolean;
   /** How many groups are held upstream, and how many are not for which reason. */
-  placeholders(): ReadonlyMap<Hold, number>;
+  placeholders(): ReadonlyMap<PlaceholderStatus, number>;
   /** Ends all connections of the gateway itself; placeholders stay for whoever comes next. */
   close(): void;
 }
@@ -92,35 +91,35 @@ const localVersions: VersionTable = new Map(
 );
 
 /** Puts a gateway together. Nothing is opened or asked before {@link Gateway.ready}. */
-export function createGateway(parts: GatewayDependencies): Gateway {
-  const { coordinator, clock, log } = parts;
-  const clusterMap = new ClusterMap(parts);
-  const pool = new UpstreamPool({ bootstrap: parts.bootstrap, clusterMap, clock, log });
-  const abilities = new GatewayAbilities({ pool, clusterMap, clock, localVersions });
-  const passOn = new Forwarder({ pool, clusterMap, clock, log });
+export function createGateway(deps: GatewayDependencies): Gateway {
+  const { coordinator, clock, log } = deps;
+  const clusterMap = new ClusterMap(deps);
+  const pool = new UpstreamPool({ bootstrap: deps.bootstrap, clusterMap, clock, log });
+  const apiVersions = new GatewayApiVersions({ pool, clusterMap, clock, localVersions });
+  const forwarder = new Forwarder({ pool, clusterMap, clock, log });
   const topics = new UpstreamTopics({
-    look: topicFetcher(pool, clusterMap),
-    lookAtAll: allTopicsFetcher(pool, clusterMap),
+    fetchTopics: topicFetcher(pool, clusterMap),
+    fetchAllTopics: allTopicsFetcher(pool, clusterMap),
     clock,
     log,
-    pollMs: parts.metadataPollMs,
-    listPollMs: parts.topicListPollMs,
-    chance: parts.random,
+    pollMs: deps.metadataPollMs,
+    listPollMs: deps.topicListPollMs,
+    random: deps.random,
     namesInUse: () => namesInUse(coordinator()),
   });
   const topicCreator = new TopicCreator({
-    createTopics: upstreamTopicCreator(pool, () => topics.poke()),
+    createTopics: upstreamTopicCreator(pool, () => topics.refresh()),
     exists: (name) => topics.view().topic(name) !== undefined,
     clock,
     log,
-    timeoutMs: parts.createTimeoutMs,
+    timeoutMs: deps.createTimeoutMs,
   });
   const placeholders = new Placeholders({
     pool,
     locks: new KeyedLocks(),
     clock,
     log,
-    shardCount: parts.shardCount,
+    shardCount: deps.shardCount,
     stateOf: (groupId) => coordinator().view(groupId)?.group.state,
   });
   let isReachable = false;
@@ -128,7 +127,7 @@ export function createGateway(parts: GatewayDependencies): Gateway {
   let cancelTimer = (): void => undefined;
 
   function handlers(local: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
-    const shared = { coordinator, passOn, pool, clusterMap, placeholders, topics, log };
+    const shared = { coordinator, forwarder, pool, clusterMap, placeholders, topics, log };
     const offsets = { ...shared, locks: new KeyedLocks() };
     const commits = new OffsetCommits(offsets);
     const guards = new GroupGuards({ ...shared, clock, local });
@@ -136,41 +135,41 @@ export function createGateway(parts: GatewayDependencies): Gateway {
     if (heartbeats === undefined) throw new Error('No handler here for StreamsGroupHeartbeat');
     const guard = new HeartbeatGuard({ ...shared, clock, local: heartbeats });
     const table = new Map<number, Handler>();
-    for (const [key, { treatment }] of routes) {
-      const ours = local.get(key);
-      if (treatment === 'opaque') table.set(key, passOn.opaque());
-      else if (treatment === 'observe')
+    for (const [key, { handling }] of routes) {
+      const localHandler = local.get(key);
+      if (handling === 'opaque') table.set(key, forwarder.opaqueHandler());
+      else if (handling === 'observe')
         table.set(
           key,
-          passOn.observed(() => topics.poke()),
+          forwarder.observingHandler(() => topics.refresh()),
         );
-      else if (treatment === 'local' && ours !== undefined) table.set(key, ours);
+      else if (handling === 'local' && localHandler !== undefined) table.set(key, localHandler);
     }
-    const looked: readonly (readonly [number, Handler])[] = [
-      [apis.ApiVersions.key, abilities.handler()],
+    const dedicatedHandlers: readonly (readonly [number, Handler])[] = [
+      [apis.ApiVersions.key, apiVersions.handler()],
       [apis.StreamsGroupHeartbeat.key, guard.handler()],
-      [apis.Metadata.key, passOn.rewritten('Metadata')],
+      [apis.Metadata.key, forwarder.rewritingHandler('Metadata')],
       [
         apis.FindCoordinator.key,
-        passOn.findCoordinator((id) => coordinator().view(id) !== undefined),
+        forwarder.findCoordinatorHandler((id) => coordinator().view(id) !== undefined),
       ],
-      [apis.DescribeCluster.key, passOn.describeCluster()],
-      [apis.Produce.key, passOn.produce()],
-      [apis.ShareFetch.key, passOn.rewritten('ShareFetch')],
-      [apis.ShareAcknowledge.key, passOn.rewritten('ShareAcknowledge')],
+      [apis.DescribeCluster.key, forwarder.describeClusterHandler()],
+      [apis.Produce.key, forwarder.produceHandler()],
+      [apis.ShareFetch.key, forwarder.rewritingHandler('ShareFetch')],
+      [apis.ShareAcknowledge.key, forwarder.rewritingHandler('ShareAcknowledge')],
       [apis.OffsetCommit.key, commits.handler('OffsetCommit')],
       [apis.TxnOffsetCommit.key, commits.handler('TxnOffsetCommit')],
       [apis.OffsetFetch.key, offsetFetchHandler(offsets)],
       [apis.OffsetDelete.key, offsetDeleteHandler(shared)],
       ...guards.handlers(),
-      ...new Splits({ ...shared, local }).handlers(),
-      ...new ConfigSplits({ passOn, local }).handlers(),
+      ...new GroupAdminHandlers({ ...shared, local }).handlers(),
+      ...new ConfigHandlers({ forwarder, local }).handlers(),
     ];
-    for (const [key, handler] of looked) table.set(key, handler);
+    for (const [key, handler] of dedicatedHandlers) table.set(key, handler);
     return table;
   }
 
-  async function reach(): Promise<void> {
+  async function refreshBrokers(): Promise<void> {
     try {
       await pool.refresh();
       if (!isReachable) log.info({ brokers: clusterMap.aliveIds }, 'Upstream is reachable');
@@ -180,13 +179,13 @@ export function createGateway(parts: GatewayDependencies): Gateway {
       isReachable = false;
       throw error;
     }
-    await pool.reachAll();
+    await pool.connectAll();
   }
 
-  async function reachUntilThere(failFast: boolean): Promise<void> {
+  async function waitForUpstream(failFast: boolean): Promise<void> {
     for (let attempt = 0; !isClosed; attempt++) {
       try {
-        await reach();
+        await refreshBrokers();
         return;
       } catch (error) {
         if (failFast || isClosed || !(error instanceof UpstreamError)) throw error;
@@ -200,14 +199,14 @@ export function createGateway(parts: GatewayDependencies): Gateway {
   }
 
   /** Looks after brokers and placeholders for as long as the gateway is open. */
-  function lookAfter(): void {
+  function scheduleMaintenance(): void {
     if (isClosed) return;
-    cancelTimer = clock.after(parts.metadataPollMs, () => {
-      const settled = (): void => {
+    cancelTimer = clock.after(deps.metadataPollMs, () => {
+      const sweepAndReschedule = (): void => {
         placeholders.sweep(coordinator().groupIds());
-        lookAfter();
+        scheduleMaintenance();
       };
-      reach().then(settled, settled);
+      refreshBrokers().then(sweepAndReschedule, sweepAndReschedule);
     });
   }
 
@@ -216,13 +215,13 @@ export function createGateway(parts: GatewayDependencies): Gateway {
     topicCreator,
     groupWatcher: placeholders,
     handlers,
-    versions: (listener) => abilities.of(listener).versions,
+    versions: (listener) => apiVersions.forListener(listener).versions,
     async ready({ failFast }) {
-      await clusterMap.openKept();
-      await reachUntilThere(failFast);
+      await clusterMap.openStoredListeners();
+      await waitForUpstream(failFast);
       if (isClosed) return;
       topics.start();
-      lookAfter();
+      scheduleMaintenance();
     },
     clusterId: () => clusterMap.clusterId,
     isReachable: () => isReachable,

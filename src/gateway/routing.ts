@@ -7,15 +7,15 @@ import { apiByKey } from '../wire/apis.ts';
  * part upstream, `guard` refused for streams groups, otherwise passed on, `rewrite` passed on, addresses in the
  * answer replaced, `observe` passed on, the topics are looked at afterwards, `opaque` passed on.
  */
-export type Treatment = 'local' | 'offsets' | 'split' | 'guard' | 'rewrite' | 'observe' | 'opaque';
+export type Handling = 'local' | 'offsets' | 'split' | 'guard' | 'rewrite' | 'observe' | 'opaque';
 
 export type Route = {
-  readonly treatment: Treatment;
+  readonly handling: Handling;
   /** No other versions, even if upstream has them. */
   readonly range: VersionRange;
 };
 
-const treatments: Readonly<Record<Treatment, readonly number[]>> = {
+const treatments: Readonly<Record<Handling, readonly number[]>> = {
   local: [18, 88, 89, 93],
   offsets: [8, 9, 28, 47],
   split: [15, 16, 32, 33, 42, 44, 69, 74],
@@ -43,7 +43,7 @@ const caps: ReadonlyMap<number, number> = new Map([
 ]);
 
 /** Treatments that read the request: only versions whose messages are known here. */
-const reading: readonly Treatment[] = ['local', 'offsets', 'split', 'guard'];
+const reading: readonly Handling[] = ['local', 'offsets', 'split', 'guard'];
 const ANY_VERSION = 0x7fff;
 
 /**
@@ -54,13 +54,13 @@ const ANY_VERSION = 0x7fff;
  */
 export const routes: ReadonlyMap<number, Route> = new Map(
   Object.entries(treatments).flatMap(([name, keys]) => {
-    const treatment = name as Treatment;
-    return keys.map((key) => [key, { treatment, range: rangeOf(key, treatment) }] as const);
+    const handling = name as Handling;
+    return keys.map((key) => [key, { handling, range: rangeOf(key, handling) }] as const);
   }),
 );
 
-function rangeOf(key: number, treatment: Treatment): VersionRange {
+function rangeOf(key: number, handling: Handling): VersionRange {
   const api = apiByKey(key);
-  const min = api !== undefined && reading.includes(treatment) ? api.minVersion : 0;
+  const min = api !== undefined && reading.includes(handling) ? api.minVersion : 0;
   return { min, max: caps.get(key) ?? api?.maxVersion ?? ANY_VERSION };
 }

@@ -34,14 +34,14 @@ export const NO_VERSIONS: BrokerVersions = {
   finalizedFeaturesEpoch: -1n,
 };
 
-export function brokerVersions(answer: ResponseOf<'ApiVersions'>): BrokerVersions {
+export function brokerVersions(response: ResponseOf<'ApiVersions'>): BrokerVersions {
   return {
     ranges: new Map(
-      answer.apiKeys.map((api) => [api.apiKey, { min: api.minVersion, max: api.maxVersion }]),
+      response.apiKeys.map((api) => [api.apiKey, { min: api.minVersion, max: api.maxVersion }]),
     ),
-    supportedFeatures: answer.supportedFeatures,
-    finalizedFeatures: answer.finalizedFeatures,
-    finalizedFeaturesEpoch: answer.finalizedFeaturesEpoch,
+    supportedFeatures: response.supportedFeatures,
+    finalizedFeatures: response.finalizedFeatures,
+    finalizedFeaturesEpoch: response.finalizedFeaturesEpoch,
   };
 }
 
@@ -58,19 +58,19 @@ export function intersect(a: VersionRange, b: VersionRange): VersionRange | unde
  * @param cap no version above it.
  * @throws UpstreamError (`unsupported`) when there is none.
  */
-export function highestCommon(
+export function highestCommonVersion(
   versions: BrokerVersions,
   name: ApiName,
   cap: number = Number.MAX_SAFE_INTEGER,
 ): number {
   const api = apis[name];
-  const theirs = versions.ranges.get(api.key);
-  const ours = { min: api.minVersion, max: Math.min(api.maxVersion, cap) };
-  const common = theirs === undefined ? undefined : intersect(ours, theirs);
+  const brokerRange = versions.ranges.get(api.key);
+  const codecRange = { min: api.minVersion, max: Math.min(api.maxVersion, cap) };
+  const common = brokerRange === undefined ? undefined : intersect(codecRange, brokerRange);
   if (common !== undefined) return common.max;
-  const seen = theirs === undefined ? 'none' : `${theirs.min} to ${theirs.max}`;
+  const supported = brokerRange === undefined ? 'none' : `${brokerRange.min} to ${brokerRange.max}`;
   throw new UpstreamError(
     'unsupported',
-    `Cannot ask upstream for ${name}: it has versions ${seen}, wanted ${ours.min} to ${ours.max}`,
+    `Cannot ask upstream for ${name}: it has versions ${supported}, wanted ${codecRange.min} to ${codecRange.max}`,
   );
 }

@@ -25,7 +25,7 @@ export interface AddressBook {
  *
  * @returns the address that clients are told. Rejects when the port cannot be had.
  */
-export type OpenListener = (wanted: {
+export type OpenListener = (options: {
   readonly nodeId: number;
   /** Undefined: where the bootstrap listener listens. */
   readonly host: string | undefined;
@@ -55,19 +55,19 @@ const NODES_MAX = 1_000;
  * Source: wire.md 4.1, 4.2, 4.7; records-and-configs 7.2.
  */
 export class ClusterMap {
-  private readonly parts: ClusterMapDependencies;
+  private readonly deps: ClusterMapDependencies;
   private nodesById: ReadonlyMap<number, UpstreamNode> = new Map();
   private alive: readonly number[] = [];
   private readonly racks = new Map<number, string | null>();
-  private readonly gateways = new Map<number, Address>();
+  private readonly gatewayAddresses = new Map<number, Address>();
   private readonly opening = new Map<number, Promise<Address>>();
-  private readonly kept = new Map<number, StoredAddress>();
+  private readonly stored = new Map<number, StoredAddress>();
   private loading: Promise<void> | undefined;
   private controller = -1;
   private cluster: string | null = null;
 
-  constructor(parts: ClusterMapDependencies) {
-    this.parts = parts;
+  constructor(deps: ClusterMapDependencies) {
+    this.deps = deps;
   }
 
   /** Brokers that the last whole list named, ascending. */
@@ -92,9 +92,9 @@ export class ClusterMap {
     return this.racks.get(nodeId) ?? undefined;
   }
 
-  /** The address clients are told for a node; undefined until {@link learn} or {@link addressOf} opened it. */
+  /** The address clients are told for a node; undefined until {@link update} or {@link addressOf} opened it. */
   gatewayAddress(nodeId: number): Address | undefined {
-    return this.gateways.get(nodeId);
+    return this.gatewayAddresses.get(nodeId);
   }
 
   /**
@@ -102,28 +102,28 @@ export class ClusterMap {
    *
    * @throws UpstreamError when a listener cannot be opened: the list must then not be passed on.
    */
-  async learn(list: {
+  async update(metadata: {
     readonly nodes: readonly UpstreamNode[];
     readonly controllerId: number;
     readonly clusterId: string | null;
   }): Promise<void> {
     // A broker that has just started may not know the others yet.
-    if (list.nodes.length === 0) return;
-    if (list.nodes.some((node) => this.isNew(node))) {
+    if (metadata.nodes.length === 0) return;
+    if (metadata.nodes.some((node) => this.isNewOrChanged(node))) {
       this.nodesById = new Map([
         ...this.nodesById,
-        ...list.nodes.map((node) => [node.nodeId, node] as const),
+        ...metadata.nodes.map((node) => [node.nodeId, node] as const),
       ]);
-      for (const { nodeId, rack } of list.nodes) this.racks.set(nodeId, rack);
+      for (const { nodeId, rack } of metadata.nodes) this.racks.set(nodeId, rack);
     }
-    this.alive = list.nodes.map((node) => node.nodeId).sort((a, b) => a - b);
-    this.controller = list.controllerId;
-    this.cluster = list.clusterId ?? this.cluster;
-    await this.openAll(list.nodes.map((node) => node.nodeId));
+    this.alive = metadata.nodes.map((node) => node.nodeId).sort((a, b) => a - b);
+    this.controller = metadata.controllerId;
+    this.cluster = metadata.clusterId ?? this.cluster;
+    await this.openAll(metadata.nodes.map((node) => node.nodeId));
   }
 
-  /** Takes in brokers that an answer names in passing, such as a coordinator; otherwise as {@link learn}. */
-  async learnSome(nodes: readonly (Address & { readonly nodeId: number })[]): Promise<void> {
+  /** Takes in brokers that an answer names in passing, such as a coordinator; otherwise as {@link update}. */
+  async addNodes(nodes: readonly (Address & { readonly nodeId: number })[]): Promise<void> {
     const unknown = nodes.filter((node) => !this.nodesById.has(node.nodeId));
     if (unknown.length > 0) {
       this.nodesById = new Map([
@@ -137,12 +137,12 @@ export class ClusterMap {
   }
 
   /** Opens again the listeners of all nodes that are in the address book, before upstream was asked. */
-  async openKept(): Promise<void> {
+  async openStoredListeners(): Promise<void> {
     await this.load();
-    await this.openAll([...this.kept.keys()]);
+    await this.openAll([...this.stored.keys()]);
   }
 
-  private isNew(node: UpstreamNode): boolean {
+  private isNewOrChanged(node: UpstreamNode): boolean {
     const known = this.nodesById.get(node.nodeId);
     return (
       known === undefined ||
@@ -153,41 +153,41 @@ export class ClusterMap {
   }
 
   private async openAll(nodeIds: readonly number[]): Promise<void> {
-    for (const nodeId of nodeIds) if (!this.gateways.has(nodeId)) await this.open(nodeId);
+    for (const nodeId of nodeIds) if (!this.gatewayAddresses.has(nodeId)) await this.open(nodeId);
   }
 
   private async open(nodeId: number): Promise<Address> {
-    const underWay = this.opening.get(nodeId);
-    if (underWay !== undefined) return underWay;
-    if (this.gateways.size + this.opening.size >= NODES_MAX) {
+    const pending = this.opening.get(nodeId);
+    if (pending !== undefined) return pending;
+    if (this.gatewayAddresses.size + this.opening.size >= NODES_MAX) {
       throw new UpstreamError('refused', `Cannot open one more address: ${NODES_MAX} are open`);
     }
-    const opening = this.openNow(nodeId).finally(() => this.opening.delete(nodeId));
+    const opening = this.openAndRegister(nodeId).finally(() => this.opening.delete(nodeId));
     this.opening.set(nodeId, opening);
     return opening;
   }
 
-  private async openNow(nodeId: number): Promise<Address> {
+  private async openAndRegister(nodeId: number): Promise<Address> {
     await this.load();
     const address = await this.listen(nodeId).catch((error: unknown) => {
-      const text = `Cannot open an address for upstream broker ${nodeId}: ${errorMessage(error)}`;
-      this.parts.log.error({ nodeId }, text);
-      throw new UpstreamError('refused', text, { cause: error });
+      const message = `Cannot open an address for upstream broker ${nodeId}: ${errorMessage(error)}`;
+      this.deps.log.error({ nodeId }, message);
+      throw new UpstreamError('refused', message, { cause: error });
     });
-    this.gateways.set(nodeId, address);
-    this.parts.log.info({ nodeId, ...address }, 'Address opened for an upstream broker');
+    this.gatewayAddresses.set(nodeId, address);
+    this.deps.log.info({ nodeId, ...address }, 'Address opened for an upstream broker');
     return address;
   }
 
   private async listen(nodeId: number): Promise<Address> {
-    const { addresses, bootstrapPort, openListener, log } = this.parts;
-    const set = addresses.get(nodeId);
-    if (set !== undefined) return openListener({ nodeId, ...set });
-    const kept = this.kept.get(nodeId);
-    const index = kept?.index ?? this.nextIndex();
-    const port = bootstrapPort === 0 ? (kept?.port ?? 0) : bootstrapPort + 1 + index;
+    const { addresses, bootstrapPort, openListener, log } = this.deps;
+    const configured = addresses.get(nodeId);
+    if (configured !== undefined) return openListener({ nodeId, ...configured });
+    const stored = this.stored.get(nodeId);
+    const index = stored?.index ?? this.nextIndex();
+    const port = bootstrapPort === 0 ? (stored?.port ?? 0) : bootstrapPort + 1 + index;
     // The place is taken before the port is open, so that two new nodes do not get the same one.
-    this.kept.set(nodeId, { nodeId, index, port });
+    this.stored.set(nodeId, { nodeId, index, port });
     const address = await openListener({ nodeId, host: undefined, port }).catch(
       async (error: unknown) => {
         if (bootstrapPort !== 0 || port === 0) throw error;
@@ -198,21 +198,21 @@ export class ClusterMap {
         return openListener({ nodeId, host: undefined, port: 0 });
       },
     );
-    if (kept === undefined || kept.port !== address.port) {
-      const found = { nodeId, index, port: address.port };
-      this.kept.set(nodeId, found);
-      await this.parts.addressBook.save(found);
+    if (stored === undefined || stored.port !== address.port) {
+      const entry = { nodeId, index, port: address.port };
+      this.stored.set(nodeId, entry);
+      await this.deps.addressBook.save(entry);
     }
     return address;
   }
 
   private nextIndex(): number {
-    return Math.max(-1, ...[...this.kept.values()].map((kept) => kept.index)) + 1;
+    return Math.max(-1, ...[...this.stored.values()].map((stored) => stored.index)) + 1;
   }
 
   private async load(): Promise<void> {
-    this.loading ??= this.parts.addressBook.load().then((entries) => {
-      for (const entry of entries) this.kept.set(entry.nodeId, entry);
+    this.loading ??= this.deps.addressBook.load().then((entries) => {
+      for (const entry of entries) this.stored.set(entry.nodeId, entry);
     });
     await this.loading;
   }

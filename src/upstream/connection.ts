@@ -8,7 +8,7 @@ import { FrameSplitter } from '../wire/frame.ts';
 import { encodeRequestFrame } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
 import type { BrokerVersions } from './broker-versions.ts';
-import { brokerVersions, highestCommon, NO_VERSIONS } from './broker-versions.ts';
+import { brokerVersions, highestCommonVersion, NO_VERSIONS } from './broker-versions.ts';
 import { decodeResponseFrame } from './decode-response.ts';
 import { UpstreamError } from './upstream-error.ts';
 
@@ -38,7 +38,7 @@ export type RequestOptions = {
   readonly timeoutMs?: number;
 };
 
-type Pending = {
+type PendingRequest = {
   readonly correlationId: number;
   readonly resolve: (frame: Buffer) => void;
   readonly reject: (error: UpstreamError) => void;
@@ -69,14 +69,14 @@ export class UpstreamConnection {
   private readonly options: ConnectionOptions;
   private readonly socket: Socket;
   private readonly splitter = new FrameSplitter(RESPONSE_BYTES_MAX);
-  private readonly pending: Pending[] = [];
+  private readonly pending: PendingRequest[] = [];
   private readonly closeListeners: (() => void)[] = [];
   private readonly drainWaiters: (() => void)[] = [];
   private nextCorrelationId: number;
   private isCorked = false;
   private isEnding = false;
   private failure: UpstreamError | undefined;
-  private known: BrokerVersions = NO_VERSIONS;
+  private negotiatedVersions: BrokerVersions = NO_VERSIONS;
 
   private constructor(address: Address, socket: Socket, options: ConnectionOptions) {
     this.address = address;
@@ -84,13 +84,13 @@ export class UpstreamConnection {
     this.options = options;
     this.nextCorrelationId = options.firstCorrelationId ?? 0;
     socket.setNoDelay(true);
-    socket.on('data', (chunk: Buffer) => this.take(chunk));
-    socket.on('drain', () => this.drained());
+    socket.on('data', (chunk: Buffer) => this.handleData(chunk));
+    socket.on('drain', () => this.notifyDrained());
     socket.on('error', (error) => {
-      this.destroy('lost', `Connection to upstream ${this.title} failed: ${error.message}`, error);
+      this.destroy('lost', `Connection to upstream ${this.hostPort} failed: ${error.message}`, error);
     });
     socket.on('end', () => {
-      this.destroy('lost', `Connection to upstream ${this.title} was closed by the broker`);
+      this.destroy('lost', `Connection to upstream ${this.hostPort} was closed by the broker`);
     });
     socket.on('close', () => this.finish());
   }
@@ -101,16 +101,16 @@ export class UpstreamConnection {
    * @throws UpstreamError (`unreachable`) when nobody answers in time, the peer is no Kafka broker, or it was given up.
    */
   static async open(address: Address, options: ConnectionOptions): Promise<UpstreamConnection> {
-    const socket = await connected(address, options);
+    const socket = await openSocket(address, options);
     const connection = new UpstreamConnection(address, socket, options);
     const stopWatching = whenAborted(options.signal, () => connection.close());
     try {
-      connection.known = await connection.negotiate();
+      connection.negotiatedVersions = await connection.negotiate();
       return connection;
     } catch (error) {
       const reason = errorMessage(error);
-      connection.destroy('unreachable', `Cannot speak to ${connection.title}: ${reason}`);
-      throw new UpstreamError('unreachable', `Cannot speak to ${connection.title}: ${reason}`, {
+      connection.destroy('unreachable', `Cannot speak to ${connection.hostPort}: ${reason}`);
+      throw new UpstreamError('unreachable', `Cannot speak to ${connection.hostPort}: ${reason}`, {
         cause: error,
       });
     } finally {
@@ -118,13 +118,13 @@ export class UpstreamConnection {
     }
   }
 
-  private get title(): string {
+  private get hostPort(): string {
     return `${this.address.host}:${this.address.port}`;
   }
 
   /** What the broker offered when this connection was made. */
   get versions(): BrokerVersions {
-    return this.known;
+    return this.negotiatedVersions;
   }
 
   get isOpen(): boolean {
@@ -152,12 +152,12 @@ export class UpstreamConnection {
     body: RequestInput<N>,
     { cap, timeoutMs }: RequestOptions = {},
   ): Promise<ResponseOf<N>> {
-    const version = highestCommon(this.known, name, cap);
-    return this.requestAt(name, version, body, timeoutMs);
+    const version = highestCommonVersion(this.negotiatedVersions, name, cap);
+    return this.requestWithVersion(name, version, body, timeoutMs);
   }
 
   /** As {@link request}, in a version that the caller chose. */
-  async requestAt<N extends ApiName>(
+  async requestWithVersion<N extends ApiName>(
     name: N,
     version: number,
     body: RequestInput<N>,
@@ -165,8 +165,8 @@ export class UpstreamConnection {
   ): Promise<ResponseOf<N>> {
     const { clientId } = this.options;
     const framed = encodeRequestFrame(name, version, { correlationId: 0, clientId }, body);
-    const answer = await this.exchange(framed.subarray(LENGTH_BYTES), timeoutMs);
-    return decodeResponseFrame(name, version, answer).body;
+    const response = await this.exchange(framed.subarray(LENGTH_BYTES), timeoutMs);
+    return decodeResponseFrame(name, version, response).body;
   }
 
   /**
@@ -177,14 +177,14 @@ export class UpstreamConnection {
    */
   async forward(frame: Buffer, timeoutMs?: number): Promise<Buffer> {
     const correlationId = frame.readInt32BE(CORRELATION_OFFSET_REQUEST);
-    const answer = await this.exchange(frame, timeoutMs);
-    answer.writeInt32BE(correlationId, 0);
-    return answer;
+    const response = await this.exchange(frame, timeoutMs);
+    response.writeInt32BE(correlationId, 0);
+    return response;
   }
 
   /** Passes on a request that never gets an answer: Produce with acks 0. */
-  forwardUnanswered(frame: Buffer): void {
-    this.refuseIfClosed();
+  forwardOneWay(frame: Buffer): void {
+    this.throwIfClosed();
     this.write(frame);
   }
 
@@ -199,7 +199,7 @@ export class UpstreamConnection {
    */
   async writable(timeoutMs: number): Promise<void> {
     if (!this.isCongested) return;
-    const stop = this.deadline(timeoutMs);
+    const stop = this.startDeadline(timeoutMs);
     await new Promise<void>((resolve) => {
       this.drainWaiters.push(resolve);
     });
@@ -227,35 +227,35 @@ export class UpstreamConnection {
 
   /** Closes at once; what is outstanding is rejected as lost. */
   close(): void {
-    this.destroy('lost', `Connection to upstream ${this.title} was closed here`);
+    this.destroy('lost', `Connection to upstream ${this.hostPort} was closed here`);
   }
 
   private async exchange(frame: Buffer, timeoutMs: number | undefined): Promise<Buffer> {
-    this.refuseIfClosed();
+    this.throwIfClosed();
     if (this.pending.length >= this.options.inFlightMax) {
-      throw new UpstreamError('full', `Too many requests under way to upstream ${this.title}`);
+      throw new UpstreamError('full', `Too many requests under way to upstream ${this.hostPort}`);
     }
     const correlationId = this.nextCorrelationId;
     // Runs over from 2147483647 to -2147483648; brokers take both.
     this.nextCorrelationId = (correlationId + 1) | 0;
     frame.writeInt32BE(correlationId, CORRELATION_OFFSET_REQUEST);
     return new Promise<Buffer>((resolve, reject) => {
-      const stopDeadline = timeoutMs === undefined ? noDeadline : this.deadline(timeoutMs);
+      const stopDeadline = timeoutMs === undefined ? noDeadline : this.startDeadline(timeoutMs);
       this.pending.push({ correlationId, resolve, reject, stopDeadline });
       this.write(frame);
     });
   }
 
-  private deadline(timeoutMs: number): () => void {
+  private startDeadline(timeoutMs: number): () => void {
     return this.options.clock.after(timeoutMs, () => {
-      this.destroy('timeout', `Upstream ${this.title} did nothing for ${timeoutMs} ms`);
+      this.destroy('timeout', `Upstream ${this.hostPort} did nothing for ${timeoutMs} ms`);
     });
   }
 
-  private refuseIfClosed(): void {
+  private throwIfClosed(): void {
     if (this.failure !== undefined) throw this.failure;
     if (this.isEnding) {
-      throw new UpstreamError('lost', `Connection to upstream ${this.title} is being closed`);
+      throw new UpstreamError('lost', `Connection to upstream ${this.hostPort} is being closed`);
     }
   }
 
@@ -275,23 +275,23 @@ export class UpstreamConnection {
     this.socket.write(frame);
   }
 
-  private take(chunk: Buffer): void {
+  private handleData(chunk: Buffer): void {
     try {
-      for (const frame of this.splitter.push(chunk)) this.answer(frame);
+      for (const frame of this.splitter.push(chunk)) this.handleResponse(frame);
     } catch (error) {
       const reason = errorMessage(error);
-      this.destroy('lost', `Bad frame from upstream ${this.title}: ${reason}`, error);
+      this.destroy('lost', `Bad frame from upstream ${this.hostPort}: ${reason}`, error);
     }
   }
 
-  private answer(frame: Buffer): void {
+  private handleResponse(frame: Buffer): void {
     const head = this.pending[0];
-    const seen = frame.length < LENGTH_BYTES ? undefined : frame.readInt32BE(0);
-    if (head === undefined || seen !== head.correlationId) {
-      const wanted = head === undefined ? 'none' : head.correlationId;
+    const received = frame.length < LENGTH_BYTES ? undefined : frame.readInt32BE(0);
+    if (head === undefined || received !== head.correlationId) {
+      const expected = head === undefined ? 'none' : head.correlationId;
       this.destroy(
         'lost',
-        `Upstream ${this.title} answered request ${seen}, the oldest under way is ${wanted}`,
+        `Upstream ${this.hostPort} answered request ${received}, the oldest under way is ${expected}`,
       );
       return;
     }
@@ -311,12 +311,12 @@ export class UpstreamConnection {
         { correlationId: 0, clientId },
         body,
       );
-      const answer = await this.exchange(framed.subarray(LENGTH_BYTES), requestTimeoutMs);
-      const reader = new Reader(answer, LENGTH_BYTES);
-      const error = new Reader(answer, LENGTH_BYTES).i16();
+      const response = await this.exchange(framed.subarray(LENGTH_BYTES), requestTimeoutMs);
+      const reader = new Reader(response, LENGTH_BYTES);
+      const error = new Reader(response, LENGTH_BYTES).i16();
       if (error === UNSUPPORTED_VERSION && version > 0) {
         // Too new for the broker: it answers in version 0 and names what it has (KIP-511).
-        version = fallback(decodeResponse('ApiVersions', 0, reader), version);
+        version = fallbackVersion(decodeResponse('ApiVersions', 0, reader), version);
         continue;
       }
       if (error !== 0) {
@@ -326,59 +326,59 @@ export class UpstreamConnection {
     }
   }
 
-  private drained(): void {
+  private notifyDrained(): void {
     for (const resolve of this.drainWaiters.splice(0)) resolve();
   }
 
-  private destroy(fault: 'lost' | 'timeout' | 'unreachable', text: string, cause?: unknown): void {
+  private destroy(fault: 'lost' | 'timeout' | 'unreachable', message: string, cause?: unknown): void {
     if (this.failure !== undefined) return;
-    this.failure = new UpstreamError(fault, text, { cause });
+    this.failure = new UpstreamError(fault, message, { cause });
     this.socket.destroy();
     this.finish();
   }
 
   private finish(): void {
-    this.failure ??= new UpstreamError('lost', `Connection to upstream ${this.title} has ended`);
+    this.failure ??= new UpstreamError('lost', `Connection to upstream ${this.hostPort} has ended`);
     for (const { reject, stopDeadline } of this.pending.splice(0)) {
       stopDeadline();
       reject(this.failure);
     }
-    this.drained();
+    this.notifyDrained();
     for (const listener of this.closeListeners.splice(0)) listener();
   }
 }
 
-function fallback(answer: ResponseOf<'ApiVersions'>, tried: number): number {
-  const own = answer.apiKeys.find((api) => api.apiKey === apis.ApiVersions.key);
-  return own === undefined ? 0 : Math.min(own.maxVersion, tried - 1);
+function fallbackVersion(response: ResponseOf<'ApiVersions'>, rejectedVersion: number): number {
+  const range = response.apiKeys.find((api) => api.apiKey === apis.ApiVersions.key);
+  return range === undefined ? 0 : Math.min(range.maxVersion, rejectedVersion - 1);
 }
 
-async function connected(address: Address, options: ConnectionOptions): Promise<Socket> {
-  const title = `${address.host}:${address.port}`;
+async function openSocket(address: Address, options: ConnectionOptions): Promise<Socket> {
+  const hostPort = `${address.host}:${address.port}`;
   return new Promise<Socket>((resolve, reject) => {
     const socket = connect({ host: address.host, port: address.port });
-    const fail = (text: string, cause?: unknown): void => {
-      settled();
+    const fail = (message: string, cause?: unknown): void => {
+      cleanUp();
       socket.destroy();
-      reject(new UpstreamError('unreachable', text, { cause }));
+      reject(new UpstreamError('unreachable', message, { cause }));
     };
     const stopDeadline = options.clock.after(options.connectTimeoutMs, () => {
-      fail(`Cannot connect to upstream ${title}: no answer within ${options.connectTimeoutMs} ms`);
+      fail(`Cannot connect to upstream ${hostPort}: no answer within ${options.connectTimeoutMs} ms`);
     });
     const stopWatching = whenAborted(options.signal, () => {
-      fail(`Cannot connect to upstream ${title}: given up`);
+      fail(`Cannot connect to upstream ${hostPort}: given up`);
     });
-    const failed = (error: Error): void => {
-      fail(`Cannot connect to upstream ${title}: ${error.message}`, error);
+    const onError = (error: Error): void => {
+      fail(`Cannot connect to upstream ${hostPort}: ${error.message}`, error);
     };
-    const settled = (): void => {
+    const cleanUp = (): void => {
       stopDeadline();
       stopWatching();
     };
-    socket.once('error', failed);
+    socket.once('error', onError);
     socket.once('connect', () => {
-      settled();
-      socket.off('error', failed);
+      cleanUp();
+      socket.off('error', onError);
       resolve(socket);
     });
   });

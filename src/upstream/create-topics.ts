@@ -11,9 +11,9 @@ const TIMEOUT_MS = 20_000;
  *
  * Source: wire.md 4.11; topology-and-admin C-5.
  */
-export function upstreamTopicCreator(pool: UpstreamPool, created: () => void): CreateTopics {
+export function upstreamTopicCreator(pool: UpstreamPool, onFinished: () => void): CreateTopics {
   return async (topics) => {
-    const ask = async () => {
+    const send = async () => {
       const controller = await pool.controller();
       return controller.request('CreateTopics', {
         timeoutMs: TIMEOUT_MS,
@@ -26,18 +26,18 @@ export function upstreamTopicCreator(pool: UpstreamPool, created: () => void): C
       });
     };
     try {
-      let answer = await ask();
+      let response = await send();
       const notController = errorCode('NOT_CONTROLLER');
-      if (answer.topics.some((topic) => topic.errorCode === notController)) {
+      if (response.topics.some((topic) => topic.errorCode === notController)) {
         await pool.refresh();
-        answer = await ask();
+        response = await send();
       }
-      return answer.topics.map(({ name, errorCode: code, errorMessage }) => {
+      return response.topics.map(({ name, errorCode: code, errorMessage }) => {
         const error = errorName(code);
         return { name, error, message: error === 'NONE' ? null : errorMessage };
       });
     } finally {
-      created();
+      onFinished();
     }
   };
 }

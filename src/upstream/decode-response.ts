@@ -8,17 +8,17 @@ import { UpstreamError } from './upstream-error.ts';
 /**
  * Reads a whole answer.
  *
- * @param answer the frame without its length.
+ * @param response the frame without its length.
  * @throws UpstreamError (`refused`) when the bytes are no such answer.
  */
 export function decodeResponseFrame<N extends ApiName>(
   name: N,
   version: number,
-  answer: Buffer,
+  response: Buffer,
 ): { readonly correlationId: number; readonly body: ResponseOf<N> } {
   try {
-    const { correlationId, bodyOffset } = decodeResponseHeader(answer, apis[name].key, version);
-    const body = decodeResponse(name, version, new Reader(answer, bodyOffset));
+    const { correlationId, bodyOffset } = decodeResponseHeader(response, apis[name].key, version);
+    const body = decodeResponse(name, version, new Reader(response, bodyOffset));
     return { correlationId, body };
   } catch (error) {
     const text = `Cannot read the answer to ${name} ${version}: ${errorMessage(error)}`;

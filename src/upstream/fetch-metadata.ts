@@ -6,13 +6,13 @@ import { errorCode } from '../wire/errors.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import type { UpstreamPool } from './pool.ts';
 
-const MISSING: readonly number[] = [
+const MISSING_TOPIC_ERRORS: readonly number[] = [
   errorCode('UNKNOWN_TOPIC_OR_PARTITION'),
   errorCode('TOPIC_AUTHORIZATION_FAILED'),
   errorCode('INVALID_TOPIC_EXCEPTION'),
 ];
 
-type LookedAt = ResponseOf<'Metadata'>['topics'][number];
+type MetadataTopic = ResponseOf<'Metadata'>['topics'][number];
 
 /**
  * Looks at topics through Metadata, creating none. Learns the brokers on the way.
@@ -24,12 +24,12 @@ type LookedAt = ResponseOf<'Metadata'>['topics'][number];
 export function topicFetcher(pool: UpstreamPool, clusterMap: ClusterMap): FetchTopics {
   return async (names) => {
     const connection = await pool.any();
-    const answer = await connection.request('Metadata', {
+    const response = await connection.request('Metadata', {
       topics: names.map((name) => ({ name })),
       allowAutoTopicCreation: false,
     });
-    await pool.learn(answer);
-    return answer.topics.map((topic) => lookOf(topic, clusterMap));
+    await pool.applyMetadata(response);
+    return response.topics.map((topic) => toSnapshot(topic, clusterMap));
   };
 }
 
@@ -37,29 +37,29 @@ export function topicFetcher(pool: UpstreamPool, clusterMap: ClusterMap): FetchT
 export function allTopicsFetcher(pool: UpstreamPool, clusterMap: ClusterMap): FetchAllTopics {
   return async (isWanted) => {
     const connection = await pool.any();
-    const answer = await connection.request('Metadata', {
+    const response = await connection.request('Metadata', {
       topics: null,
       allowAutoTopicCreation: false,
     });
-    await pool.learn(answer);
-    const topics = answer.topics.filter(({ errorCode: code }) => !MISSING.includes(code));
+    await pool.applyMetadata(response);
+    const topics = response.topics.filter(({ errorCode: code }) => !MISSING_TOPIC_ERRORS.includes(code));
     return {
       names: topics.flatMap(({ name }) => name ?? []),
-      looks: topics
+      snapshots: topics
         .filter(({ name }) => name !== null && isWanted(name))
-        .map((topic) => lookOf(topic, clusterMap)),
+        .map((topic) => toSnapshot(topic, clusterMap)),
     };
   };
 }
 
-function lookOf(topic: LookedAt, clusterMap: ClusterMap): TopicSnapshot {
+function toSnapshot(topic: MetadataTopic, clusterMap: ClusterMap): TopicSnapshot {
   const name = topic.name ?? '';
-  if (MISSING.includes(topic.errorCode)) return { name, seen: 'missing' };
-  if (topic.errorCode !== 0) return { name, seen: 'unclear' };
-  return { name, seen: metadataOf(name, topic, clusterMap) };
+  if (MISSING_TOPIC_ERRORS.includes(topic.errorCode)) return { name, metadata: 'missing' };
+  if (topic.errorCode !== 0) return { name, metadata: 'unclear' };
+  return { name, metadata: toTopicMetadata(name, topic, clusterMap) };
 }
 
-function metadataOf(name: string, topic: LookedAt, clusterMap: ClusterMap): TopicMetadata {
+function toTopicMetadata(name: string, topic: MetadataTopic, clusterMap: ClusterMap): TopicMetadata {
   const partitions = [...topic.partitions].sort((a, b) => a.partitionIndex - b.partitionIndex);
   return {
     name,

@@ -4,7 +4,7 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { VERSION } from '../lib/version.ts';
 import type { ResponseOf } from '../wire/apis.ts';
 import type { BrokerVersions } from './broker-versions.ts';
-import { highestCommon } from './broker-versions.ts';
+import { highestCommonVersion } from './broker-versions.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import type { Address, ConnectionOptions, Software } from './connection.ts';
 import { UpstreamConnection } from './connection.ts';
@@ -28,10 +28,10 @@ const CLIENT_IN_FLIGHT_MAX = 10_000;
 const BACK_OFF_FIRST_MS = 100;
 const BACK_OFF_MAX_MS = 5_000;
 const COORDINATORS_MAX = 100_000;
-const GROUP_KEY = 0;
+const GROUP_KEY_TYPE = 0;
 
 /** A place that is being connected to, is connected, or must not be tried again yet. */
-type Place = {
+type PoolEntry = {
   connection: UpstreamConnection | undefined;
   connecting: Promise<UpstreamConnection> | undefined;
   failures: number;
@@ -49,17 +49,17 @@ type Place = {
  * Source: wire.md 4.1, 4.6.
  */
 export class UpstreamPool {
-  private readonly parts: PoolDependencies;
-  private readonly places = new Map<string, Place>();
+  private readonly deps: PoolDependencies;
+  private readonly entries = new Map<string, PoolEntry>();
   private readonly versionsById = new Map<number, BrokerVersions>();
   private readonly coordinators = new Map<string, number>();
   /** Given out by {@link open} and not closed yet. */
-  private readonly lent = new Set<UpstreamConnection>();
+  private readonly dedicated = new Set<UpstreamConnection>();
   private refreshing: Promise<void> | undefined;
   private readonly closing = new AbortController();
 
-  constructor(parts: PoolDependencies) {
-    this.parts = parts;
+  constructor(deps: PoolDependencies) {
+    this.deps = deps;
     // One listener for each connection being made, which is no leak.
     setMaxListeners(0, this.closing.signal);
   }
@@ -71,19 +71,19 @@ export class UpstreamPool {
 
   /** The gateway's connection to a broker. @throws UpstreamError */
   async node(nodeId: number): Promise<UpstreamConnection> {
-    const connection = await this.at(this.addressOf(nodeId));
+    const connection = await this.sharedConnection(this.addressOf(nodeId));
     this.versionsById.set(nodeId, connection.versions);
     return connection;
   }
 
   /** A connection to any broker that answers: known brokers first, then the bootstrap addresses. @throws UpstreamError */
   async any(): Promise<UpstreamConnection> {
-    return this.firstOf((address) => this.at(address));
+    return this.firstReachable((address) => this.sharedConnection(address));
   }
 
   /** A connection to the controller, or to whom stands for it. @throws UpstreamError */
   async controller(): Promise<UpstreamConnection> {
-    const { clusterMap } = this.parts;
+    const { clusterMap } = this.deps;
     if (clusterMap.node(clusterMap.controllerId) === undefined) await this.refresh();
     const { controllerId } = clusterMap;
     return clusterMap.node(controllerId) === undefined ? this.any() : this.node(controllerId);
@@ -95,24 +95,24 @@ export class UpstreamPool {
    * @throws UpstreamError (`refused` when upstream has no coordinator for it now).
    */
   async coordinatorId(groupId: string): Promise<number> {
-    const known = this.coordinators.get(groupId);
-    if (known !== undefined && this.parts.clusterMap.node(known) !== undefined) return known;
-    const asked = await this.any();
-    const batched = highestCommon(asked.versions, 'FindCoordinator') >= 4;
-    const answer = await asked.request('FindCoordinator', {
-      keyType: GROUP_KEY,
+    const cached = this.coordinators.get(groupId);
+    if (cached !== undefined && this.deps.clusterMap.node(cached) !== undefined) return cached;
+    const connection = await this.any();
+    const batched = highestCommonVersion(connection.versions, 'FindCoordinator') >= 4;
+    const response = await connection.request('FindCoordinator', {
+      keyType: GROUP_KEY_TYPE,
       ...(batched ? { coordinatorKeys: [groupId] } : { key: groupId }),
     });
-    const found = batched ? answer.coordinators[0] : answer;
-    if (found === undefined || found.errorCode !== 0) {
-      const code = found?.errorCode ?? -1;
+    const coordinator = batched ? response.coordinators[0] : response;
+    if (coordinator === undefined || coordinator.errorCode !== 0) {
+      const code = coordinator?.errorCode ?? -1;
       throw new UpstreamError('refused', `No coordinator upstream for "${groupId}": error ${code}`);
     }
-    await this.parts.clusterMap.learnSome([found]);
+    await this.deps.clusterMap.addNodes([coordinator]);
     // A bound on memory; what is lost is asked again.
     if (this.coordinators.size >= COORDINATORS_MAX) this.coordinators.clear();
-    this.coordinators.set(groupId, found.nodeId);
-    return found.nodeId;
+    this.coordinators.set(groupId, coordinator.nodeId);
+    return coordinator.nodeId;
   }
 
   /** After 15, 16 or a lost connection: the next look-up asks again. */
@@ -122,32 +122,32 @@ export class UpstreamPool {
 
   /** Asks for the list of brokers; one question at a time. @throws UpstreamError */
   async refresh(): Promise<void> {
-    this.refreshing ??= this.refreshNow().finally(() => {
+    this.refreshing ??= this.fetchBrokers().finally(() => {
       this.refreshing = undefined;
     });
     await this.refreshing;
   }
 
   /** Takes in the brokers of a Metadata answer, opening addresses as needed. @throws UpstreamError */
-  async learn(answer: ResponseOf<'Metadata'>): Promise<void> {
-    await this.parts.clusterMap.learn({
-      nodes: answer.brokers,
-      controllerId: answer.controllerId,
-      clusterId: answer.clusterId,
+  async applyMetadata(response: ResponseOf<'Metadata'>): Promise<void> {
+    await this.deps.clusterMap.update({
+      nodes: response.brokers,
+      controllerId: response.controllerId,
+      clusterId: response.clusterId,
     });
   }
 
   /** Keeps a connection to every live broker, and so knows its versions; one that cannot be reached is passed over. */
-  async reachAll(): Promise<void> {
-    await Promise.allSettled(this.parts.clusterMap.aliveIds.map((id) => this.node(id)));
+  async connectAll(): Promise<void> {
+    await Promise.allSettled(this.deps.clusterMap.aliveIds.map((id) => this.node(id)));
   }
 
   /** A connection of its own to one broker; the caller closes it. @throws UpstreamError */
   async open(nodeId: number): Promise<UpstreamConnection> {
-    const connection = await UpstreamConnection.open(this.addressOf(nodeId), this.ownOptions());
+    const connection = await UpstreamConnection.open(this.addressOf(nodeId), this.connectionOptions());
     if (this.closing.signal.aborted) connection.close();
-    this.lent.add(connection);
-    connection.onClose(() => this.lent.delete(connection));
+    this.dedicated.add(connection);
+    connection.onClose(() => this.dedicated.delete(connection));
     return connection;
   }
 
@@ -156,17 +156,17 @@ export class UpstreamPool {
    *
    * @throws UpstreamError
    */
-  async openFor(nodeId: number | undefined, software: Software): Promise<UpstreamConnection> {
+  async openForClient(nodeId: number | undefined, software: Software): Promise<UpstreamConnection> {
     const options = {
-      ...this.ownOptions(),
+      ...this.connectionOptions(),
       inFlightMax: CLIENT_IN_FLIGHT_MAX,
       software: software.name === '' ? SOFTWARE : software,
     };
     if (nodeId === undefined) {
-      return this.firstOf((address) => UpstreamConnection.open(address, options));
+      return this.firstReachable((address) => UpstreamConnection.open(address, options));
     }
     // A restarted gateway knows the addresses it gave out before it knows the brokers behind them.
-    if (this.parts.clusterMap.node(nodeId) === undefined) await this.refresh();
+    if (this.deps.clusterMap.node(nodeId) === undefined) await this.refresh();
     const connection = await UpstreamConnection.open(this.addressOf(nodeId), options);
     this.versionsById.set(nodeId, connection.versions);
     return connection;
@@ -175,13 +175,13 @@ export class UpstreamPool {
   /** Closes all connections but those of clients, also those being made; what is outstanding is rejected. */
   close(): void {
     this.closing.abort();
-    for (const { connection } of this.places.values()) connection?.close();
-    for (const connection of this.lent) connection.close();
+    for (const { connection } of this.entries.values()) connection?.close();
+    for (const connection of this.dedicated) connection.close();
   }
 
-  private ownOptions(): ConnectionOptions {
+  private connectionOptions(): ConnectionOptions {
     return {
-      clock: this.parts.clock,
+      clock: this.deps.clock,
       connectTimeoutMs: CONNECT_TIMEOUT_MS,
       requestTimeoutMs: REQUEST_TIMEOUT_MS,
       inFlightMax: IN_FLIGHT_MAX,
@@ -192,82 +192,82 @@ export class UpstreamPool {
   }
 
   private addressOf(nodeId: number): Address {
-    const node = this.parts.clusterMap.node(nodeId);
+    const node = this.deps.clusterMap.node(nodeId);
     if (node !== undefined) return node;
     throw new UpstreamError('unreachable', `Upstream broker ${nodeId} is not known`);
   }
 
-  private async refreshNow(): Promise<void> {
+  private async fetchBrokers(): Promise<void> {
     const connection = await this.any();
-    await this.learn(await connection.request('Metadata', { topics: [] }));
+    await this.applyMetadata(await connection.request('Metadata', { topics: [] }));
   }
 
   /** Tries the known brokers that are alive, then the bootstrap addresses. */
-  private async firstOf(
-    make: (address: Address) => Promise<UpstreamConnection>,
+  private async firstReachable(
+    connect: (address: Address) => Promise<UpstreamConnection>,
   ): Promise<UpstreamConnection> {
-    const { clusterMap, bootstrap } = this.parts;
+    const { clusterMap, bootstrap } = this.deps;
     const alive = clusterMap.aliveIds.map((id) => this.addressOf(id));
-    let last: unknown;
+    let lastError: unknown;
     for (const address of [...alive, ...bootstrap]) {
       try {
-        return await make(address);
+        return await connect(address);
       } catch (error) {
-        last = error;
+        lastError = error;
       }
     }
-    const text = `No broker upstream can be reached: ${errorMessage(last)}`;
-    throw new UpstreamError('unreachable', text, { cause: last });
+    const message = `No broker upstream can be reached: ${errorMessage(lastError)}`;
+    throw new UpstreamError('unreachable', message, { cause: lastError });
   }
 
-  private async at(address: Address): Promise<UpstreamConnection> {
+  private async sharedConnection(address: Address): Promise<UpstreamConnection> {
     if (this.closing.signal.aborted) {
       throw new UpstreamError('lost', 'The gateway is being closed');
     }
-    const place = this.placeOf(`${address.host}:${address.port}`);
-    if (place.connection?.isOpen) return place.connection;
-    if (place.connecting !== undefined) return place.connecting;
-    if (place.lastError !== undefined && this.parts.clock.monotonicMs() < place.retryAtMs) {
-      throw place.lastError;
+    const entry = this.getOrCreateEntry(`${address.host}:${address.port}`);
+    if (entry.connection?.isOpen) return entry.connection;
+    if (entry.connecting !== undefined) return entry.connecting;
+    if (entry.lastError !== undefined && this.deps.clock.monotonicMs() < entry.retryAtMs) {
+      throw entry.lastError;
     }
-    place.connecting = this.connect(place, address).finally(() => {
-      place.connecting = undefined;
+    entry.connecting = this.connect(entry, address).finally(() => {
+      entry.connecting = undefined;
     });
-    return place.connecting;
+    return entry.connecting;
   }
 
-  private placeOf(title: string): Place {
-    const known = this.places.get(title);
-    if (known !== undefined) return known;
-    const place: Place = {
+  private getOrCreateEntry(hostPort: string): PoolEntry {
+    const cached = this.entries.get(hostPort);
+    if (cached !== undefined) return cached;
+    const entry: PoolEntry = {
       connection: undefined,
       connecting: undefined,
       failures: 0,
       retryAtMs: 0,
       lastError: undefined,
     };
-    this.places.set(title, place);
-    return place;
+    this.entries.set(hostPort, entry);
+    return entry;
   }
 
-  private async connect(place: Place, address: Address): Promise<UpstreamConnection> {
+  private async connect(entry: PoolEntry, address: Address): Promise<UpstreamConnection> {
     try {
-      const connection = await UpstreamConnection.open(address, this.ownOptions());
+      const connection = await UpstreamConnection.open(address, this.connectionOptions());
       if (this.closing.signal.aborted) connection.close();
-      place.connection = connection;
-      place.failures = 0;
-      place.lastError = undefined;
+      entry.connection = connection;
+      entry.failures = 0;
+      entry.lastError = undefined;
       return connection;
     } catch (error) {
-      const backOffMs = Math.min(BACK_OFF_FIRST_MS * 2 ** place.failures, BACK_OFF_MAX_MS);
-      place.failures = Math.min(place.failures + 1, 16);
-      place.retryAtMs = this.parts.clock.monotonicMs() + backOffMs;
-      place.lastError = new UpstreamError('unreachable', errorMessage(error), { cause: error });
-      this.parts.log.debug(
+      const backOffMs = Math.min(BACK_OFF_FIRST_MS * 2 ** entry.failures, BACK_OFF_MAX_MS);
+      entry.failures = Math.min(entry.failures + 1, 16);
+      entry.retryAtMs = this.deps.clock.monotonicMs() + backOffMs;
+      entry.lastError = new UpstreamError('unreachable', errorMessage(error), { cause: error });
+      this.deps.log.debug(
         { ...address, reason: errorMessage(error), backOffMs },
         'Upstream not reached',
       );
-      throw place.lastError;
+      throw entry.lastError;
     }
   }
 }

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
-import { faultOfTopicConfigs, topicConfigs } from '../../src/cluster/topic-configs.ts';
+import { validateTopicConfigs, topicConfigs } from '../../src/cluster/topic-configs.ts';
 
-const fault = (name: string, value: string) => faultOfTopicConfigs(new Map([[name, value]]));
+const fault = (name: string, value: string) => validateTopicConfigs(new Map([[name, value]]));
 
 describe('faultOfTopicConfigs()', () => {
   it('allows every default', () => {
-    for (const [name, { fallback }] of topicConfigs) {
+    for (const [name, { defaultValue: fallback }] of topicConfigs) {
       expect(fault(name, fallback), name).to.equal(undefined);
     }
   });
@@ -18,7 +18,7 @@ describe('faultOfTopicConfigs()', () => {
       ['segment.bytes', '52428800'],
       ['max.message.bytes', '10485760'],
     ]);
-    expect(faultOfTopicConfigs(asked)).to.equal(undefined);
+    expect(validateTopicConfigs(asked)).to.equal(undefined);
   });
 
   for (const [name, ...values] of [

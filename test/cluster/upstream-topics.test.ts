@@ -24,13 +24,13 @@ function made(options: { pollMs?: number; chance?: number } = {}) {
     held: undefined as Promise<void> | undefined,
   };
   const topics = new UpstreamTopics({
-    look: async (names) => {
+    fetchTopics: async (names) => {
       looks.push(names);
       if (state.held !== undefined) await state.held;
       if (state.hasTemporarilyLeft) throw new Error('away');
-      return names.map((name): TopicSnapshot => ({ name, seen: cluster.get(name) ?? 'missing' }));
+      return names.map((name): TopicSnapshot => ({ name, metadata: cluster.get(name) ?? 'missing' }));
     },
-    lookAtAll: async (isWanted) => {
+    fetchAllTopics: async (isWanted) => {
       looks.push('all');
       if (state.held !== undefined) await state.held;
       if (state.hasTemporarilyLeft || state.listsNothing) throw new Error('away');
@@ -38,8 +38,8 @@ function made(options: { pollMs?: number; chance?: number } = {}) {
       const looked = names.filter(isWanted);
       return {
         names,
-        looks: looked.map(
-          (name): TopicSnapshot => ({ name, seen: cluster.get(name) ?? 'missing' }),
+        snapshots: looked.map(
+          (name): TopicSnapshot => ({ name, metadata: cluster.get(name) ?? 'missing' }),
         ),
       };
     },
@@ -47,7 +47,7 @@ function made(options: { pollMs?: number; chance?: number } = {}) {
     log: new RecordingLogger(),
     pollMs: options.pollMs ?? 5_000,
     listPollMs: 30_000,
-    chance: () => options.chance ?? 0.5,
+    random: () => options.chance ?? 0.5,
     namesInUse: () => state.inUse,
   });
   topics.onChange((names) => changes.push(names));
@@ -69,7 +69,7 @@ describe('UpstreamTopics', () => {
   it('ensureKnown() looks again at what was not there: a join may follow a creation (4.11)', async () => {
     const { topics, cluster } = made();
     await topics.ensureKnown(['in']);
-    expect(topics.knows(['in'])).to.equal(true);
+    expect(topics.isCached(['in'])).to.equal(true);
     cluster.set('in', topic('in', 1));
     await topics.ensureKnown(['in']);
     expect(topics.view().topic('in')?.partitionCount).to.equal(1);
@@ -85,7 +85,7 @@ describe('UpstreamTopics', () => {
     const { topics, state } = made();
     state.hasTemporarilyLeft = true;
     expect(await topics.ensureKnown(['in'])).to.equal(false);
-    expect(topics.knows(['in'])).to.equal(false);
+    expect(topics.isCached(['in'])).to.equal(false);
     state.hasTemporarilyLeft = false;
     expect(await topics.ensureKnown(['in'])).to.equal(true);
   });
@@ -138,7 +138,7 @@ describe('UpstreamTopics', () => {
       const next = () => clock.pass(5_000);
       if (after === undefined) cluster.delete('in');
       else cluster.set('in', after);
-      topics.poke();
+      topics.refresh();
       await clock.settle();
       expect(topics.view().topic('in')?.topicId).to.equal('a');
       expect(topics.view().topic('in')?.partitionCount).to.equal(2);
@@ -153,7 +153,7 @@ describe('UpstreamTopics', () => {
     cluster.set('in', topic('in', 2));
     await topics.ensureKnown(['in']);
     cluster.delete('in');
-    topics.poke();
+    topics.refresh();
     await clock.settle();
     cluster.set('in', topic('in', 2));
     await clock.pass(20_000);
@@ -187,7 +187,7 @@ describe('UpstreamTopics', () => {
     await topics.ensureKnown(['in']);
     await clock.pass(100_000);
     const before = looks.length;
-    topics.poke();
+    topics.refresh();
     await clock.settle();
     expect(looks.length - before).to.equal(1);
     await clock.pass(3_200);
@@ -208,7 +208,7 @@ describe('UpstreamTopics', () => {
     await topics.ensureKnown(['in']);
     await clock.pass(400_000);
     expect(looks.at(-1)).to.deep.equal(['in']);
-    expect(topics.knows(['in'])).to.equal(false);
+    expect(topics.isCached(['in'])).to.equal(false);
   });
 
   it('comes to show what is there, whatever happened before', async () => {
@@ -313,12 +313,12 @@ describe('UpstreamTopics', () => {
 
   it('poke() has all topics listed soon, if lists are wanted', async () => {
     const { topics, cluster, clock, looks } = made();
-    topics.poke();
+    topics.refresh();
     await clock.pass(4_000);
     expect(looks).not.to.include('all');
     await topics.listAll();
     cluster.set('new', topic('new', 1));
-    topics.poke();
+    topics.refresh();
     await clock.pass(1_000);
     expect(await topics.listAll()).to.deep.equal({ version: 2, names: ['new'] });
     await clock.pass(4_000);

@@ -46,7 +46,7 @@ function list(...nodes: ReturnType<typeof node>[]) {
 describe('ClusterMap', () => {
   it('gives port + 1 + index, in the order in which ids came (records 7.2)', async () => {
     const { map, saved } = made({});
-    await map.learn(list(node(7), node(3)));
+    await map.update(list(node(7), node(3)));
     expect([7, 3].map((id) => map.gatewayAddress(id)?.port)).to.deep.equal([9093, 9094]);
     expect(saved).to.deep.equal([
       { nodeId: 7, index: 0, port: 9093 },
@@ -60,9 +60,9 @@ describe('ClusterMap', () => {
       { nodeId: 3, index: 4, port: 9097 },
     ];
     const { map, saved } = made({ kept });
-    await map.openKept();
+    await map.openStoredListeners();
     expect(map.gatewayAddress(3)?.port).to.equal(9097);
-    await map.learn(list(node(1), node(3), node(7)));
+    await map.update(list(node(1), node(3), node(7)));
     expect([1, 3, 7].map((id) => map.gatewayAddress(id)?.port)).to.deep.equal([9098, 9097, 9093]);
     expect(saved).to.deep.equal([{ nodeId: 1, index: 5, port: 9098 }]);
   });
@@ -72,7 +72,7 @@ describe('ClusterMap', () => {
       bootstrapPort: 0,
       kept: [{ nodeId: 1, index: 0, port: 31_000 }],
     });
-    await map.learn(list(node(1), node(2)));
+    await map.update(list(node(1), node(2)));
     expect(opened).to.deep.equal(['1 -:31000', '2 -:0']);
   });
 
@@ -82,53 +82,53 @@ describe('ClusterMap', () => {
       kept: [{ nodeId: 1, index: 0, port: 31_000 }],
       taken: [31_000],
     });
-    await map.learn(list(node(1)));
+    await map.update(list(node(1)));
     expect(saved).to.deep.equal([{ nodeId: 1, index: 0, port: 40_001 }]);
   });
 
   it('uses an address set by hand (gateway.addresses)', async () => {
     const addresses = new Map([[2, { host: 'edge', port: 7002 }]]);
     const { map } = made({ addresses });
-    await map.learn(list(node(2)));
+    await map.update(list(node(2)));
     expect(map.gatewayAddress(2)).to.deep.equal({ host: 'edge', port: 7002 });
   });
 
   it('rejects when an address cannot be opened (4.2, fail closed)', async () => {
     const { map } = made({ taken: [9093] });
-    expect(await rejectionOf(map.learn(list(node(1))))).to.be.instanceOf(UpstreamError);
+    expect(await rejectionOf(map.update(list(node(1))))).to.be.instanceOf(UpstreamError);
     expect(map.gatewayAddress(1)).to.equal(undefined);
   });
 
   it('opens one listener for an id that is learnt twice at once', async () => {
     const { map, opened } = made({});
     await Promise.all([
-      map.learn(list(node(1))),
-      map.learnSome([node(1)]),
-      map.learnSome([node(1)]),
+      map.update(list(node(1))),
+      map.addNodes([node(1)]),
+      map.addNodes([node(1)]),
     ]);
     expect(opened).to.deep.equal(['1 -:9093']);
   });
 
   it('follows a broker that moved, and keeps its own address for it', async () => {
     const { map, opened } = made({});
-    await map.learn(list(node(1)));
-    await map.learn(list(node(1, 'elsewhere')));
+    await map.update(list(node(1)));
+    await map.update(list(node(1, 'elsewhere')));
     expect(map.node(1)?.host).to.equal('elsewhere');
     expect(opened).to.have.length(1);
   });
 
   it('remembers the rack of a broker that is away (TOP-11)', async () => {
     const { map } = made({});
-    await map.learn(list({ ...node(1), rack: 'a' } as never, node(2)));
-    await map.learn(list(node(2)));
+    await map.update(list({ ...node(1), rack: 'a' } as never, node(2)));
+    await map.update(list(node(2)));
     expect(map.rackOf(1)).to.equal('a');
     expect(map.aliveIds).to.deep.equal([2]);
   });
 
   it('does not believe an empty list of brokers', async () => {
     const { map } = made({});
-    await map.learn(list(node(1)));
-    await map.learn(list());
+    await map.update(list(node(1)));
+    await map.update(list());
     expect(map.aliveIds).to.deep.equal([1]);
   });
 });

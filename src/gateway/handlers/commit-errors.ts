@@ -3,10 +3,10 @@ import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 
 /** What an upstream's answer to a commit means for the placeholder. */
-export type ShadowFault = 'lost' | 'fenced' | undefined;
+export type PlaceholderFault = 'lost' | 'fenced' | undefined;
 
 /** Errors of upstream's that speak of the shadow group, which the member knows nothing of. */
-const ABOUT_THE_SHADOW: ReadonlySet<number> = new Set([
+const PLACEHOLDER_ERRORS: ReadonlySet<number> = new Set([
   errorCode('ILLEGAL_GENERATION'),
   errorCode('UNKNOWN_MEMBER_ID'),
   errorCode('REBALANCE_IN_PROGRESS'),
@@ -16,15 +16,15 @@ const ABOUT_THE_SHADOW: ReadonlySet<number> = new Set([
   errorCode('STALE_MEMBER_EPOCH'),
   errorCode('UNKNOWN_SERVER_ERROR'),
 ]);
-const LOST: ReadonlySet<number> = new Set([
+const MEMBERSHIP_LOST_ERRORS: ReadonlySet<number> = new Set([
   errorCode('ILLEGAL_GENERATION'),
   errorCode('UNKNOWN_MEMBER_ID'),
 ]);
 
 /** Says what the placeholder has to do about an error that upstream answered to a commit in its name. */
-export function shadowFault(code: number): ShadowFault {
+export function placeholderFault(code: number): PlaceholderFault {
   if (code === errorCode('FENCED_INSTANCE_ID')) return 'fenced';
-  return LOST.has(code) ? 'lost' : undefined;
+  return MEMBERSHIP_LOST_ERRORS.has(code) ? 'lost' : undefined;
 }
 
 /**
@@ -34,13 +34,13 @@ export function shadowFault(code: number): ShadowFault {
  * becomes 16. TransactionAbortable (120) kills a stream thread, 22 makes it abort and go on. Everything else is
  * upstream's word about the topic, the offset or the producer and passes.
  *
- * @param isStillOurs the identity that was sent has not been replaced meanwhile: only then does 82 mean a take-over.
+ * @param isCurrentIdentity the identity that was sent has not been replaced meanwhile: only then does 82 mean a take-over.
  *
  * Source: wire.md 4.10 (error translation), 6.3.
  */
-export function clientsError(code: number, isStillOurs: boolean): number {
-  if (code === errorCode('FENCED_INSTANCE_ID') && isStillOurs) return errorCode('NOT_COORDINATOR');
-  if (ABOUT_THE_SHADOW.has(code)) return errorCode('COORDINATOR_LOAD_IN_PROGRESS');
+export function translateUpstreamError(code: number, isCurrentIdentity: boolean): number {
+  if (code === errorCode('FENCED_INSTANCE_ID') && isCurrentIdentity) return errorCode('NOT_COORDINATOR');
+  if (PLACEHOLDER_ERRORS.has(code)) return errorCode('COORDINATOR_LOAD_IN_PROGRESS');
   if (code === errorCode('TRANSACTION_ABORTABLE')) return errorCode('ILLEGAL_GENERATION');
   return code;
 }
@@ -54,13 +54,13 @@ const TXN_NEW_ERRORS_SINCE = 6;
  *
  * Source: wire.md 4.10, 6.3.
  */
-export function verdictFor(
-  verdict: ErrorName,
+export function translateValidationError(
+  error: ErrorName,
   request: { readonly transactional: boolean; readonly apiVersion: number },
 ): WireErrorName {
   if (!request.transactional) {
-    return verdict === 'ILLEGAL_GENERATION' ? 'STALE_MEMBER_EPOCH' : verdict;
+    return error === 'ILLEGAL_GENERATION' ? 'STALE_MEMBER_EPOCH' : error;
   }
-  const isNew = verdict === 'STALE_MEMBER_EPOCH' || verdict === 'GROUP_ID_NOT_FOUND';
-  return isNew && request.apiVersion < TXN_NEW_ERRORS_SINCE ? 'ILLEGAL_GENERATION' : verdict;
+  const isNew = error === 'STALE_MEMBER_EPOCH' || error === 'GROUP_ID_NOT_FOUND';
+  return isNew && request.apiVersion < TXN_NEW_ERRORS_SINCE ? 'ILLEGAL_GENERATION' : error;
 }

@@ -12,8 +12,8 @@ import { encodeResponseFrame } from '../../wire/headers.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { respondLocally } from '../proxy/local-response.ts';
 
-export type ConfigSplitDependencies = {
-  readonly passOn: Forwarder;
+export type ConfigHandlersDependencies = {
+  readonly forwarder: Forwarder;
   /** The handlers that answer the local part, by API key. */
   readonly local: ReadonlyMap<number, Handler>;
 };
@@ -27,37 +27,37 @@ const RESOURCE_TYPES_SINCE = 1;
  * Where the names of settings begin that are kept here, by type of resource. A group's other settings are those of the
  * cluster's own consumer and share groups, a broker's others are the broker's.
  */
-const OUR_NAMES: ReadonlyMap<number, string> = new Map([
+const LOCAL_PREFIXES: ReadonlyMap<number, string> = new Map([
   [GROUP_RESOURCE, 'streams.'],
   [BROKER_RESOURCE, 'group.streams.'],
 ]);
 
 type Resource = { readonly resourceType: number; readonly resourceName: string };
 
-function isOurs({ resourceType }: Resource, name: string): boolean {
-  const beginning = OUR_NAMES.get(resourceType);
-  return beginning !== undefined && name.startsWith(beginning);
+function isLocalConfig({ resourceType }: Resource, name: string): boolean {
+  const prefix = LOCAL_PREFIXES.get(resourceType);
+  return prefix !== undefined && name.startsWith(prefix);
 }
 
-function idOf({ resourceType, resourceName }: Resource): string {
+function resourceKey({ resourceType, resourceName }: Resource): string {
   return `${resourceType} ${resourceName}`;
 }
 
 type AlterApi = 'IncrementalAlterConfigs' | 'AlterConfigs';
-type Altered = ResponseOf<AlterApi>['responses'][number];
+type AlterResult = ResponseOf<AlterApi>['responses'][number];
 type Change = { readonly name: string };
-type ToAlter<C extends Change> = Resource & { readonly configs: readonly C[] };
+type AlterResource<C extends Change> = Resource & { readonly configs: readonly C[] };
 type AlterBody<C extends Change> = {
-  readonly resources: readonly ToAlter<C>[];
+  readonly resources: readonly AlterResource<C>[];
   readonly validateOnly: boolean;
 };
 
 /** Carries out changes on one side. */
-type Alter<C extends Change> = (body: AlterBody<C>) => Promise<readonly Altered[]>;
+type Alter<C extends Change> = (body: AlterBody<C>) => Promise<readonly AlterResult[]>;
 
-type Described = ResponseOf<'DescribeConfigs'>['results'][number];
+type DescribeResult = ResponseOf<'DescribeConfigs'>['results'][number];
 type DescribeBody = RequestOf<'DescribeConfigs'>;
-type Asked = DescribeBody['resources'][number];
+type DescribeResource = DescribeBody['resources'][number];
 
 /**
  * Handlers of the APIs of settings: those of streams groups, and what brokers give to groups that set nothing, are kept
@@ -66,26 +66,26 @@ type Asked = DescribeBody['resources'][number];
  *
  * Source: wire.md 4.4; records-and-configs 7, 8, GC-6.
  */
-export class ConfigSplits {
-  private readonly parts: ConfigSplitDependencies;
+export class ConfigHandlers {
+  private readonly deps: ConfigHandlersDependencies;
 
-  constructor(parts: ConfigSplitDependencies) {
-    this.parts = parts;
+  constructor(deps: ConfigHandlersDependencies) {
+    this.deps = deps;
   }
 
   /** By API key. */
   handlers(): ReadonlyMap<number, Handler> {
     return new Map([
-      this.answering('DescribeConfigs', isAnyOfOurs, (request, body) =>
+      this.route('DescribeConfigs', describesLocalConfig, (request, body) =>
         this.describe(request, body),
       ),
-      this.answering('IncrementalAlterConfigs', hasAnyOfOurs, async (request, body) => ({
-        responses: await alterBoth(body, this.sides('IncrementalAlterConfigs', request)),
+      this.route('IncrementalAlterConfigs', altersLocalConfig, async (request, body) => ({
+        responses: await alterBoth(body, this.alterTargets('IncrementalAlterConfigs', request)),
       })),
-      this.answering('AlterConfigs', hasAnyOfOurs, async (request, body) => ({
-        responses: await alterBoth(body, this.sides('AlterConfigs', request)),
+      this.route('AlterConfigs', altersLocalConfig, async (request, body) => ({
+        responses: await alterBoth(body, this.alterTargets('AlterConfigs', request)),
       })),
-      this.answering(
+      this.route(
         'ListConfigResources',
         () => true,
         (request, body) => this.list(request, body),
@@ -93,35 +93,35 @@ export class ConfigSplits {
     ]);
   }
 
-  private answering<N extends ApiName>(
+  private route<N extends ApiName>(
     name: N,
-    concernsUs: (body: RequestOf<N>) => boolean,
-    answer: (request: IncomingRequest, body: RequestOf<N>) => Promise<ResponseInput<N>>,
+    hasLocalPart: (body: RequestOf<N>) => boolean,
+    respond: (request: IncomingRequest, body: RequestOf<N>) => Promise<ResponseInput<N>>,
   ): readonly [number, Handler] {
-    const { passOn } = this.parts;
+    const { forwarder } = this.deps;
     const handle = async (request: IncomingRequest): Promise<HandlerResult> => {
       const { apiVersion, correlationId } = request;
       const body = decodeBody(name, request);
-      if (!concernsUs(body)) return passOn.forwarded(request);
-      return encodeResponseFrame(name, apiVersion, correlationId, await answer(request, body));
+      if (!hasLocalPart(body)) return forwarder.forward(request);
+      return encodeResponseFrame(name, apiVersion, correlationId, await respond(request, body));
     };
-    return [apis[name].key, (request) => passOn.inOrder(request, () => handle(request))];
+    return [apis[name].key, (request) => forwarder.inOrder(request, () => handle(request))];
   }
 
   private localHandler(name: ApiName): Handler {
-    const handler = this.parts.local.get(apis[name].key);
+    const handler = this.deps.local.get(apis[name].key);
     if (handler === undefined) throw new Error(`No handler here for ${name}`);
     return handler;
   }
 
-  private sides<N extends AlterApi>(name: N, request: IncomingRequest): Sides<ChangeOf<N>> {
-    const link = this.parts.passOn.link(request.connection);
+  private alterTargets<N extends AlterApi>(name: N, request: IncomingRequest): AlterTargets<ChangeOf<N>> {
+    const link = this.deps.forwarder.link(request.connection);
     // What is asked of either side is a part of what was asked here, in the same version.
-    const asked = (body: AlterBody<ChangeOf<N>>) => body as RequestInput<N>;
+    const asRequest = (body: AlterBody<ChangeOf<N>>) => body as RequestInput<N>;
     return {
-      here: async (body) =>
-        (await respondLocally(this.localHandler(name), name, request, asked(body))).responses,
-      there: async (body) => (await link.request(name, asked(body), request.apiVersion)).responses,
+      local: async (body) =>
+        (await respondLocally(this.localHandler(name), name, request, asRequest(body))).responses,
+      upstream: async (body) => (await link.request(name, asRequest(body), request.apiVersion)).responses,
     };
   }
 
@@ -130,28 +130,28 @@ export class ConfigSplits {
     body: DescribeBody,
   ): Promise<ResponseInput<'DescribeConfigs'>> {
     const name = 'DescribeConfigs';
-    const parts = body.resources.map((asked) => [keysHere(asked), keysThere(asked)] as const);
-    const part = (side: 0 | 1): DescribeBody => ({
+    const keys = body.resources.map((resource) => [localConfigKeys(resource), upstreamConfigKeys(resource)] as const);
+    const part = (target: 0 | 1): DescribeBody => ({
       ...body,
-      resources: body.resources.flatMap((asked, at) => {
-        const configurationKeys = parts[at]?.[side];
-        return configurationKeys === undefined ? [] : [{ ...asked, configurationKeys }];
+      resources: body.resources.flatMap((resource, index) => {
+        const configurationKeys = keys[index]?.[target];
+        return configurationKeys === undefined ? [] : [{ ...resource, configurationKeys }];
       }),
     });
-    const [here, there] = [part(0), part(1)];
-    const link = this.parts.passOn.link(request.connection);
-    const [ours, theirs] = await Promise.all([
-      respondLocally(this.localHandler(name), name, request, here).then(({ results }) => results),
-      there.resources.length === 0
+    const [local, upstream] = [part(0), part(1)];
+    const link = this.deps.forwarder.link(request.connection);
+    const [localResult, upstreamResult] = await Promise.all([
+      respondLocally(this.localHandler(name), name, request, local).then(({ results }) => results),
+      upstream.resources.length === 0
         ? []
-        : link.request(name, there, request.apiVersion).then(({ results }) => results),
+        : link.request(name, upstream, request.apiVersion).then(({ results }) => results),
     ]);
-    const nextOf = [inTurn(ours), inTurn(theirs)] as const;
-    const answerOf = (side: 0 | 1, asked: Asked, at: number) =>
-      parts[at]?.[side] === undefined ? undefined : nextOf[side](asked);
+    const nextOf = [resultQueues(localResult), resultQueues(upstreamResult)] as const;
+    const answerOf = (target: 0 | 1, resource: DescribeResource, index: number) =>
+      keys[index]?.[target] === undefined ? undefined : nextOf[target](resource);
     return {
-      results: body.resources.flatMap((asked, at) =>
-        joined(asked, answerOf(0, asked, at), answerOf(1, asked, at)),
+      results: body.resources.flatMap((resource, index) =>
+        mergeResults(resource, answerOf(0, resource, index), answerOf(1, resource, index)),
       ),
     };
   }
@@ -166,93 +166,93 @@ export class ConfigSplits {
     const wantsAll = resourceTypes.length === 0;
     const wantsGroups =
       apiVersion >= RESOURCE_TYPES_SINCE && (wantsAll || resourceTypes.includes(GROUP_RESOURCE));
-    const ours = wantsGroups
+    const localResult = wantsGroups
       ? await respondLocally(this.localHandler(name), name, request, {
           resourceTypes: [GROUP_RESOURCE],
         })
       : { errorCode: 0, configResources: [] };
-    const link = this.parts.passOn.link(connection);
+    const link = this.deps.forwarder.link(connection);
     const range = (await link.versions()).ranges.get(apis[name].key);
-    if (ours.errorCode !== 0 || range === undefined) return ours;
+    if (localResult.errorCode !== 0 || range === undefined) return localResult;
     const version = Math.min(range.max, apiVersion);
-    const isAsked =
+    const needsUpstream =
       version >= RESOURCE_TYPES_SINCE ||
       wantsAll ||
       resourceTypes.includes(CLIENT_METRICS_RESOURCE);
-    if (!isAsked) return ours;
-    const asked = version >= RESOURCE_TYPES_SINCE ? { resourceTypes } : {};
-    const theirs = await link.request(name, asked, version);
-    const known = new Set(ours.configResources.map(idOf));
+    if (!needsUpstream) return localResult;
+    const body = version >= RESOURCE_TYPES_SINCE ? { resourceTypes } : {};
+    const upstreamResult = await link.request(name, body, version);
+    const localKeys = new Set(localResult.configResources.map(resourceKey));
     return {
-      errorCode: theirs.errorCode,
+      errorCode: upstreamResult.errorCode,
       configResources: [
-        ...theirs.configResources.filter((one) => !known.has(idOf(one))),
-        ...ours.configResources,
+        ...upstreamResult.configResources.filter((resource) => !localKeys.has(resourceKey(resource))),
+        ...localResult.configResources,
       ],
     };
   }
 }
 
 type ChangeOf<N extends AlterApi> = RequestOf<N>['resources'][number]['configs'][number];
-type Sides<C extends Change> = { readonly here: Alter<C>; readonly there: Alter<C> };
+type AlterTargets<C extends Change> = { readonly local: Alter<C>; readonly upstream: Alter<C> };
 
-function hasAnyOfOurs({ resources }: AlterBody<Change>): boolean {
+function altersLocalConfig({ resources }: AlterBody<Change>): boolean {
   return resources.some(
     (resource) =>
       (resource.resourceType === GROUP_RESOURCE && resource.configs.length === 0) ||
-      resource.configs.some(({ name }) => isOurs(resource, name)),
+      resource.configs.some(({ name }) => isLocalConfig(resource, name)),
   );
 }
 
-function isAnyOfOurs({ resources }: DescribeBody): boolean {
-  return resources.some((asked) => keysHere(asked) !== undefined);
+function describesLocalConfig({ resources }: DescribeBody): boolean {
+  return resources.some((resource) => localConfigKeys(resource) !== undefined);
 }
 
 /** Hands out answers by resource, of one that was asked for several times the first one first. */
-function inTurn(answers: readonly Described[]): (asked: Resource) => Described | undefined {
-  const left = new Map<string, Described[]>();
-  for (const one of answers) {
-    const others = left.get(idOf(one));
-    if (others === undefined) left.set(idOf(one), [one]);
-    else others.push(one);
+function resultQueues(results: readonly DescribeResult[]): (resource: Resource) => DescribeResult | undefined {
+  const queues = new Map<string, DescribeResult[]>();
+  for (const result of results) {
+    const queue = queues.get(resourceKey(result));
+    if (queue === undefined) queues.set(resourceKey(result), [result]);
+    else queue.push(result);
   }
-  return (asked) => left.get(idOf(asked))?.shift();
+  return (resource) => queues.get(resourceKey(resource))?.shift();
 }
 
 /** The names to ask for here; null: all; undefined: none. */
-function keysHere(asked: Asked): readonly string[] | null | undefined {
-  const { resourceType, configurationKeys: keys } = asked;
-  if (!OUR_NAMES.has(resourceType)) return undefined;
+function localConfigKeys(resource: DescribeResource): readonly string[] | null | undefined {
+  const { resourceType, configurationKeys: keys } = resource;
+  if (!LOCAL_PREFIXES.has(resourceType)) return undefined;
   if (keys === null || keys.length === 0) return null;
-  const ours = keys.filter((name) => isOurs(asked, name));
-  return ours.length === 0 ? undefined : ours;
+  const localKeys = keys.filter((name) => isLocalConfig(resource, name));
+  return localKeys.length === 0 ? undefined : localKeys;
 }
 
 /** The names to ask for upstream, in the same words. */
-function keysThere(asked: Asked): readonly string[] | null | undefined {
-  const { configurationKeys: keys } = asked;
+function upstreamConfigKeys(resource: DescribeResource): readonly string[] | null | undefined {
+  const { configurationKeys: keys } = resource;
   if (keys === null || keys.length === 0) return keys;
-  const theirs = keys.filter((name) => !isOurs(asked, name));
-  return theirs.length === 0 ? undefined : theirs;
+  const upstreamKeys = keys.filter((name) => !isLocalConfig(resource, name));
+  return upstreamKeys.length === 0 ? undefined : upstreamKeys;
 }
 
 /**
  * What is shown of a resource. A cluster that knows no settings of groups, or has no such broker, refuses its part: a
  * group's settings here are shown all the same, a broker that is not there has none.
  */
-function joined(
-  asked: Asked,
-  ours: Described | undefined,
-  theirs: Described | undefined,
-): readonly Described[] {
-  if (ours === undefined) return theirs === undefined ? [] : [theirs];
-  if (ours.errorCode !== 0 || theirs === undefined) return [ours];
-  const own = ours.configs.filter(({ name }) => isOurs(asked, name));
-  if (theirs.errorCode !== 0) {
-    return asked.resourceType === BROKER_RESOURCE ? [theirs] : [{ ...ours, configs: own }];
+function mergeResults(
+  resource: DescribeResource,
+  localResult: DescribeResult | undefined,
+  upstreamResult: DescribeResult | undefined,
+): readonly DescribeResult[] {
+  if (localResult === undefined) return upstreamResult === undefined ? [] : [upstreamResult];
+  if (localResult.errorCode !== 0 || upstreamResult === undefined) return [localResult];
+  const localConfigs = localResult.configs.filter(({ name }) => isLocalConfig(resource, name));
+  if (upstreamResult.errorCode !== 0) {
+    return resource.resourceType === BROKER_RESOURCE ? [upstreamResult] : [{ ...localResult, configs: localConfigs }];
   }
-  const others = theirs.configs.filter(({ name }) => !isOurs(asked, name));
-  return [{ ...ours, configs: [...others, ...own] }];
+  const upstreamConfigs = upstreamResult.configs.filter(({ name }) => !isLocalConfig(resource, name));
+  return [{ ...localResult, configs: [...upstreamConfigs, ...localConfigs] }];
 }
 
 /**
@@ -265,47 +265,47 @@ function joined(
  */
 async function alterBoth<C extends Change>(
   { resources, validateOnly }: AlterBody<C>,
-  { here, there }: Sides<C>,
-): Promise<readonly Altered[]> {
-  const refused = new Map<string, Altered>();
-  const done = new Map<string, Altered>();
-  const take = async (side: Alter<C>, parts: readonly ToAlter<C>[], justJudge: boolean) => {
-    const open = parts.filter((one) => !refused.has(idOf(one)));
-    if (open.length === 0) return;
-    for (const answer of await side({ resources: open, validateOnly: justJudge })) {
-      (answer.errorCode === 0 ? done : refused).set(idOf(answer), answer);
+  { local, upstream }: AlterTargets<C>,
+): Promise<readonly AlterResult[]> {
+  const failed = new Map<string, AlterResult>();
+  const succeeded = new Map<string, AlterResult>();
+  const apply = async (target: Alter<C>, batch: readonly AlterResource<C>[], isDryRun: boolean) => {
+    const remaining = batch.filter((resource) => !failed.has(resourceKey(resource)));
+    if (remaining.length === 0) return;
+    for (const result of await target({ resources: remaining, validateOnly: isDryRun })) {
+      (result.errorCode === 0 ? succeeded : failed).set(resourceKey(result), result);
     }
   };
-  const repeated = repeatedIds(resources);
-  const isRepeated = (resource: Resource) => repeated.has(idOf(resource));
-  const once = resources.filter((resource) => !isRepeated(resource));
-  const ours = [
-    ...resources.filter(isRepeated),
-    ...once.flatMap((resource) => partOf(resource, true)),
+  const duplicates = findDuplicateKeys(resources);
+  const isDuplicate = (resource: Resource) => duplicates.has(resourceKey(resource));
+  const unique = resources.filter((resource) => !isDuplicate(resource));
+  const localChanges = [
+    ...resources.filter(isDuplicate),
+    ...unique.flatMap((resource) => selectChanges(resource, true)),
   ];
-  const theirs = once.flatMap((resource) => partOf(resource, false));
-  const oursById = new Set(ours.map(idOf));
-  const onBoth = theirs.filter((one) => oursById.has(idOf(one)));
-  await take(there, onBoth, true);
-  await take(here, ours, validateOnly);
-  await take(there, theirs, validateOnly);
+  const upstreamChanges = unique.flatMap((resource) => selectChanges(resource, false));
+  const localKeys = new Set(localChanges.map(resourceKey));
+  const mixed = upstreamChanges.filter((resource) => localKeys.has(resourceKey(resource)));
+  await apply(upstream, mixed, true);
+  await apply(local, localChanges, validateOnly);
+  await apply(upstream, upstreamChanges, validateOnly);
   return resources.flatMap((resource) => {
-    const answer = refused.get(idOf(resource)) ?? done.get(idOf(resource));
-    return answer === undefined ? [] : [answer];
+    const result = failed.get(resourceKey(resource)) ?? succeeded.get(resourceKey(resource));
+    return result === undefined ? [] : [result];
   });
 }
 
-function repeatedIds(resources: readonly Resource[]): ReadonlySet<string> {
+function findDuplicateKeys(resources: readonly Resource[]): ReadonlySet<string> {
   const seen = new Set<string>();
-  const repeated = new Set<string>();
-  for (const id of resources.map(idOf)) (seen.has(id) ? repeated : seen).add(id);
-  return repeated;
+  const duplicates = new Set<string>();
+  for (const id of resources.map(resourceKey)) (seen.has(id) ? duplicates : seen).add(id);
+  return duplicates;
 }
 
 /** The part of a resource that falls to a side, if any. A group without any change is judged here. */
-function partOf<C extends Change>(resource: ToAlter<C>, wantsOurs: boolean): readonly ToAlter<C>[] {
+function selectChanges<C extends Change>(resource: AlterResource<C>, isLocal: boolean): readonly AlterResource<C>[] {
   const { resourceType, configs } = resource;
-  const part = configs.filter(({ name }) => isOurs(resource, name) === wantsOurs);
-  const isBare = configs.length === 0 && (resourceType === GROUP_RESOURCE) === wantsOurs;
-  return part.length === 0 && !isBare ? [] : [{ ...resource, configs: part }];
+  const selected = configs.filter(({ name }) => isLocalConfig(resource, name) === isLocal);
+  const keepsEmptyResource = configs.length === 0 && (resourceType === GROUP_RESOURCE) === isLocal;
+  return selected.length === 0 && !keepsEmptyResource ? [] : [{ ...resource, configs: selected }];
 }

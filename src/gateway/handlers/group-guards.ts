@@ -10,7 +10,7 @@ import { readPrefix } from '../proxy/request-prefix.ts';
 
 export type GroupGuardDependencies = {
   readonly coordinator: () => GroupCoordinator;
-  readonly passOn: Forwarder;
+  readonly forwarder: Forwarder;
   readonly placeholders: Placeholders;
   readonly clock: Clock;
   /** The handlers that refuse for a streams group, by API key. */
@@ -18,11 +18,11 @@ export type GroupGuardDependencies = {
 };
 
 /** `close`: nobody can say now, so the client has to come again. */
-type Verdict = 'pass' | 'refuse' | 'close';
+type GuardAction = 'pass' | 'refuse' | 'close';
 
 const REBALANCE_TIMEOUT_SINCE = 1;
 /** How long a newcomer waits for an empty streams group to be ended; a join upstream may stand before it. */
-const WAY_WAIT_MS = 10_000;
+const CONVERSION_TIMEOUT_MS = 10_000;
 
 /**
  * Keeps members of other protocols out of streams groups: JoinGroup is answered 23 while the group has members, the
@@ -34,19 +34,19 @@ const WAY_WAIT_MS = 10_000;
  * Source: wire.md 4.4; topology-and-admin 13, O-3; coordination MEM-2.
  */
 export class GroupGuards {
-  private readonly parts: GroupGuardDependencies;
+  private readonly deps: GroupGuardDependencies;
 
-  constructor(parts: GroupGuardDependencies) {
-    this.parts = parts;
+  constructor(deps: GroupGuardDependencies) {
+    this.deps = deps;
   }
 
   /** By API key. */
   handlers(): ReadonlyMap<number, Handler> {
     const { JoinGroup, ConsumerGroupHeartbeat, ShareGroupHeartbeat } = apis;
     return new Map([
-      this.guarded(JoinGroup.key, (request, groupId) => this.makeWay(request, groupId)),
-      this.guarded(ConsumerGroupHeartbeat.key, () => 'refuse'),
-      this.guarded(ShareGroupHeartbeat.key, () => 'refuse'),
+      this.guard(JoinGroup.key, (request, groupId) => this.convertToClassic(request, groupId)),
+      this.guard(ConsumerGroupHeartbeat.key, () => 'refuse'),
+      this.guard(ShareGroupHeartbeat.key, () => 'refuse'),
     ]);
   }
 
@@ -54,36 +54,36 @@ export class GroupGuards {
    * A JoinGroup to an empty streams group. A member of that may be quicker, and then it stays. Whoever brings a member id
    * is nobody's member (25): its classic group was gone before the streams group came, so it has to begin anew.
    */
-  private async makeWay(request: IncomingRequest, groupId: string): Promise<Verdict> {
-    if (!isNewcomer(request)) return 'refuse';
-    const { coordinator, placeholders, clock } = this.parts;
-    const made = placeholders.whileAway(groupId, () => coordinator().convertToClassic(groupId));
-    const error = await withTimeout(clock, WAY_WAIT_MS, made);
+  private async convertToClassic(request: IncomingRequest, groupId: string): Promise<GuardAction> {
+    if (!isNewMember(request)) return 'refuse';
+    const { coordinator, placeholders, clock } = this.deps;
+    const conversion = placeholders.withoutPlaceholder(groupId, () => coordinator().convertToClassic(groupId));
+    const error = await withTimeout(clock, CONVERSION_TIMEOUT_MS, conversion);
     if (error === 'NONE' || error === 'GROUP_ID_NOT_FOUND') return 'pass';
     return error === 'INCONSISTENT_GROUP_PROTOCOL' ? 'refuse' : 'close';
   }
 
   /** `ofEmpty` says what becomes of the request when the streams group has no members. */
-  private guarded(
+  private guard(
     key: number,
-    ofEmpty: (request: IncomingRequest, groupId: string) => Verdict | Promise<Verdict>,
+    onEmptyGroup: (request: IncomingRequest, groupId: string) => GuardAction | Promise<GuardAction>,
   ): readonly [number, Handler] {
-    const { coordinator, passOn } = this.parts;
-    const refuse = this.parts.local.get(key);
-    if (refuse === undefined) throw new Error(`No handler here for API key ${key}`);
+    const { coordinator, forwarder } = this.deps;
+    const reject = this.deps.local.get(key);
+    if (reject === undefined) throw new Error(`No handler here for API key ${key}`);
     const handler: Handler = (request) =>
-      passOn.inOrder(request, async (passedOn) => {
-        const groupId = groupIdOf(request);
+      forwarder.inOrder(request, async (releaseNext) => {
+        const groupId = readGroupId(request);
         const { error, state } = await coordinator().streamsGroup(groupId);
         // While the shard cannot say, the client's connection is all there is to answer with.
         if (error !== 'NONE') return 'close';
         const isEmpty = state === 'Empty';
-        const verdict =
-          state === undefined ? 'pass' : isEmpty ? await ofEmpty(request, groupId) : 'refuse';
-        if (verdict === 'close') return 'close';
-        if (verdict === 'refuse') return refuse(request);
-        const forwarded = passOn.forwarded(request);
-        passedOn();
+        const action =
+          state === undefined ? 'pass' : isEmpty ? await onEmptyGroup(request, groupId) : 'refuse';
+        if (action === 'close') return 'close';
+        if (action === 'refuse') return reject(request);
+        const forwarded = forwarder.forward(request);
+        releaseNext();
         return forwarded;
       });
     return [key, handler];
@@ -91,20 +91,20 @@ export class GroupGuards {
 }
 
 /** These requests begin with the group's id. */
-function groupIdOf(request: IncomingRequest): string {
-  return readPrefix(request, (reader) => textOf(request, reader));
+function readGroupId(request: IncomingRequest): string {
+  return readPrefix(request, (reader) => readString(request, reader));
 }
 
 /** A JoinGroup without a member id of its own yet. */
-function isNewcomer(request: IncomingRequest): boolean {
+function isNewMember(request: IncomingRequest): boolean {
   return readPrefix(request, (reader) => {
-    textOf(request, reader);
+    readString(request, reader);
     reader.i32();
     if (request.apiVersion >= REBALANCE_TIMEOUT_SINCE) reader.i32();
-    return textOf(request, reader) === '';
+    return readString(request, reader) === '';
   });
 }
 
-function textOf({ apiKey, apiVersion }: IncomingRequest, reader: Reader): string {
+function readString({ apiKey, apiVersion }: IncomingRequest, reader: Reader): string {
   return isFlexibleApi(apiKey, apiVersion) ? reader.compactStr() : reader.str();
 }

@@ -8,7 +8,7 @@ import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { Hold, Placeholders } from '../placeholder/placeholders.ts';
+import type { PlaceholderStatus, Placeholders } from '../placeholder/placeholders.ts';
 import { readPrefix } from '../proxy/request-prefix.ts';
 
 export type HeartbeatGuardDependencies = {
@@ -21,11 +21,11 @@ export type HeartbeatGuardDependencies = {
 };
 
 /** How long a join waits for the placeholder; then the client is told to come again. */
-const JOIN_WAIT_MS = 5_000;
+const UPSTREAM_TIMEOUT_MS = 5_000;
 const GROUPS_MAX = 1_000_000;
 
 /** What a member that wants to join is told while the group upstream is not held for us. */
-const refusals: Readonly<Record<Exclude<Hold, 'joined'>, readonly [WireErrorName, string]>> = {
+const PLACEHOLDER_ERRORS: Readonly<Record<Exclude<PlaceholderStatus, 'joined'>, readonly [WireErrorName, string]>> = {
   conflict: [
     'GROUP_ID_NOT_FOUND',
     'A live group of another kind holds this id upstream: it must be empty first',
@@ -45,78 +45,78 @@ const refusals: Readonly<Record<Exclude<Hold, 'joined'>, readonly [WireErrorName
  * Source: wire.md 4.10, 4.11, 6.4; coordination JOIN-3.
  */
 export class HeartbeatGuard {
-  private readonly parts: HeartbeatGuardDependencies;
+  private readonly deps: HeartbeatGuardDependencies;
   /** Groups whose topics were looked at. */
-  private readonly prepared = new Set<string>();
+  private readonly groupsWithMetadata = new Set<string>();
 
-  constructor(parts: HeartbeatGuardDependencies) {
-    this.parts = parts;
+  constructor(deps: HeartbeatGuardDependencies) {
+    this.deps = deps;
   }
 
   handler(): Handler {
-    const { placeholders, local } = this.parts;
+    const { placeholders, local } = this.deps;
     return (request) => {
-      const { groupId, memberId, memberEpoch } = identityOf(request);
-      if (placeholders.isFenced(groupId)) return refused(request, ...refusals.fenced);
+      const { groupId, memberId, memberEpoch } = readMemberFields(request);
+      if (placeholders.isFenced(groupId)) return errorResponse(request, ...PLACEHOLDER_ERRORS.fenced);
       if (memberEpoch < JOIN_EPOCH) return local(request);
-      const isHeld = memberEpoch > JOIN_EPOCH || placeholders.identity(groupId) !== undefined;
-      if (isHeld && this.prepared.has(groupId)) {
-        if (memberEpoch === JOIN_EPOCH) void placeholders.ensure(groupId);
+      const isAdmitted = memberEpoch > JOIN_EPOCH || placeholders.identity(groupId) !== undefined;
+      if (isAdmitted && this.groupsWithMetadata.has(groupId)) {
+        if (memberEpoch === JOIN_EPOCH) void placeholders.ensureJoined(groupId);
         return local(request);
       }
-      return this.delayed(request, groupId, memberEpoch === JOIN_EPOCH ? undefined : memberId);
+      return this.defer(request, groupId, memberEpoch === JOIN_EPOCH ? undefined : memberId);
     };
   }
 
-  private async delayed(
+  private async defer(
     request: IncomingRequest,
     groupId: string,
     /** Undefined: it joins. */
     memberId: string | undefined,
   ): Promise<HandlerResult> {
-    const { clock } = this.parts;
+    const { clock } = this.deps;
     const isJoin = memberId === undefined;
     // The handler is called before the connection's next request is taken; its answer may take longer.
-    const held = isJoin ? this.parts.placeholders.ensure(groupId) : Promise.resolve<Hold>('joined');
-    const ready = Promise.all([this.prepare(groupId, isJoin ? request : undefined), held]);
-    const handedOver = withTimeout(clock, JOIN_WAIT_MS, ready).then((outcome) => ({
-      answer: this.handOver(request, outcome, () => {
-        if (memberId !== undefined) this.parts.coordinator().extendSession(groupId, memberId);
+    const placeholderStatus = isJoin ? this.deps.placeholders.ensureJoined(groupId) : Promise.resolve<PlaceholderStatus>('joined');
+    const ready = Promise.all([this.loadTopicMetadata(groupId, isJoin ? request : undefined), placeholderStatus]);
+    const dispatched = withTimeout(clock, UPSTREAM_TIMEOUT_MS, ready).then((outcome) => ({
+      response: this.dispatch(request, outcome, () => {
+        if (memberId !== undefined) this.deps.coordinator().extendSession(groupId, memberId);
       }),
     }));
-    request.connection.holdUntil(handedOver);
-    return (await handedOver).answer;
+    request.connection.holdUntil(dispatched);
+    return (await dispatched).response;
   }
 
-  private handOver(
+  private dispatch(
     request: IncomingRequest,
-    outcome: readonly [isPrepared: boolean, hold: Hold] | undefined,
-    heard: () => void,
+    outcome: readonly [isPrepared: boolean, hold: PlaceholderStatus] | undefined,
+    extendSession: () => void,
   ): HandlerResult | Promise<HandlerResult> {
-    const [isPrepared, hold] = outcome ?? [false, 'joined' as const];
-    if (hold !== 'joined') return refused(request, ...refusals[hold]);
-    if (isPrepared) return this.parts.local(request);
+    const [hasMetadata, status] = outcome ?? [false, 'joined' as const];
+    if (status !== 'joined') return errorResponse(request, ...PLACEHOLDER_ERRORS[status]);
+    if (hasMetadata) return this.deps.local(request);
     // Nobody judges it, so nothing is held against it: a member that keeps beating keeps its place.
-    heard();
-    return refused(request, 'COORDINATOR_LOAD_IN_PROGRESS', 'Upstream has not answered yet');
+    extendSession();
+    return errorResponse(request, 'COORDINATOR_LOAD_IN_PROGRESS', 'Upstream has not answered yet');
   }
 
   /** Sees to it that the topics of the group were looked at, and those that a join names; says whether they were. */
-  private async prepare(groupId: string, join: IncomingRequest | undefined): Promise<boolean> {
-    const { coordinator, topics } = this.parts;
+  private async loadTopicMetadata(groupId: string, join: IncomingRequest | undefined): Promise<boolean> {
+    const { coordinator, topics } = this.deps;
     const stored = coordinator().view(groupId)?.group.topology;
-    const named = join === undefined ? null : decodeBody('StreamsGroupHeartbeat', join).topology;
-    const names = [stored, named].flatMap((topology) => (topology ? requiredTopics(topology) : []));
-    if (!(await topics.learns(names))) return false;
+    const requested = join === undefined ? null : decodeBody('StreamsGroupHeartbeat', join).topology;
+    const names = [stored, requested].flatMap((topology) => (topology ? requiredTopics(topology) : []));
+    if (!(await topics.ensureCached(names))) return false;
     if (stored === undefined) return true;
-    if (this.prepared.size >= GROUPS_MAX) this.prepared.clear();
-    this.prepared.add(groupId);
+    if (this.groupsWithMetadata.size >= GROUPS_MAX) this.groupsWithMetadata.clear();
+    this.groupsWithMetadata.add(groupId);
     return true;
   }
 }
 
 /** Group, member and epoch, without reading the rest of the request. */
-function identityOf(request: IncomingRequest) {
+function readMemberFields(request: IncomingRequest) {
   return readPrefix(request, (reader) => {
     const groupId = reader.compactStr();
     const memberId = reader.compactStr();
@@ -124,9 +124,9 @@ function identityOf(request: IncomingRequest) {
   });
 }
 
-function refused(request: IncomingRequest, error: WireErrorName, text: string): HandlerResult {
+function errorResponse(request: IncomingRequest, error: WireErrorName, message: string): HandlerResult {
   return reply('StreamsGroupHeartbeat', request, {
     errorCode: errorCode(error),
-    errorMessage: text,
+    errorMessage: message,
   });
 }

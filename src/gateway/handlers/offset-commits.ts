@@ -10,16 +10,16 @@ import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { KeyedLocks } from '../placeholder/keyed-locks.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
-import type { Identity } from '../placeholder/requests.ts';
+import type { PlaceholderIdentity } from '../placeholder/requests.ts';
 import type { Forwarder } from '../proxy/forward.ts';
-import { clientsError, shadowFault, verdictFor } from './commit-errors.ts';
+import { translateUpstreamError, placeholderFault, translateValidationError } from './commit-errors.ts';
 
-export type OffsetsDependencies = {
+export type OffsetCommitsDependencies = {
   readonly coordinator: () => GroupCoordinator;
-  readonly passOn: Forwarder;
+  readonly forwarder: Forwarder;
   readonly placeholders: Placeholders;
   /** What exists, for the judging of commits. */
-  readonly topics: Pick<UpstreamTopics, 'learns'>;
+  readonly topics: Pick<UpstreamTopics, 'ensureCached'>;
   /** Of partitions under a commit. */
   readonly locks: KeyedLocks;
   readonly log: Log;
@@ -29,7 +29,7 @@ type CommitApi = 'OffsetCommit' | 'TxnOffsetCommit';
 type CommitBody = RequestOf<'OffsetCommit'> | RequestOf<'TxnOffsetCommit'>;
 type Topics = CommitBody['topics'];
 /** A code for each partition, in the order of the request. */
-type Codes = readonly (readonly number[])[];
+type ErrorCodes = readonly (readonly number[])[];
 
 const NO_MEMBER = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null };
 /** Below, a commit cannot carry an instance id. */
@@ -58,140 +58,140 @@ export function partitionKey(topic: string, partition: number): string {
  * Source: wire.md 4.10; topology-and-admin 13.2, 13.3.
  */
 export class OffsetCommits {
-  private readonly parts: OffsetsDependencies;
+  private readonly deps: OffsetCommitsDependencies;
 
-  constructor(parts: OffsetsDependencies) {
-    this.parts = parts;
+  constructor(deps: OffsetCommitsDependencies) {
+    this.deps = deps;
   }
 
   /** The handler of OffsetCommit or TxnOffsetCommit. */
   handler(name: CommitApi): Handler {
     return (request) =>
-      this.parts.passOn.inOrder(request, (passedOn) => this.answer(name, request, passedOn));
+      this.deps.forwarder.inOrder(request, (releaseNext) => this.handle(name, request, releaseNext));
   }
 
-  private async answer(
+  private async handle(
     name: CommitApi,
     request: IncomingRequest,
-    passedOn: () => void,
+    releaseNext: () => void,
   ): Promise<HandlerResult> {
-    const { coordinator, passOn } = this.parts;
+    const { coordinator, forwarder } = this.deps;
     const body: CommitBody = decodeBody(name, request);
     const { error, state } = await coordinator().streamsGroup(body.groupId);
     if (error === 'NONE' && state === undefined) {
-      const forwarded = passOn.forwarded(request);
-      passedOn();
+      const forwarded = forwarder.forward(request);
+      releaseNext();
       return forwarded;
     }
     const codes =
       error === 'NONE'
-        ? await this.commit(name, request, body, passedOn)
-        : everywhere(body.topics, errorCode(error));
-    return answerOf(name, request, body.topics, codes);
+        ? await this.commit(name, request, body, releaseNext)
+        : forAllPartitions(body.topics, errorCode(error));
+    return buildResponse(name, request, body.topics, codes);
   }
 
   private async commit(
     name: CommitApi,
     request: IncomingRequest,
     body: CommitBody,
-    passedOn: () => void,
-  ): Promise<Codes> {
+    releaseNext: () => void,
+  ): Promise<ErrorCodes> {
     // What nobody looked at yet is not missing: a commit may be the first to name a topic (wire.md 4.11).
-    if (!(await this.parts.topics.learns(body.topics.map((topic) => topic.name)))) {
-      return everywhere(body.topics, LOADING);
+    if (!(await this.deps.topics.ensureCached(body.topics.map((topic) => topic.name)))) {
+      return forAllPartitions(body.topics, LOADING);
     }
-    const command = commandOf(name, request.apiVersion, body);
+    const command = toCommitRequest(name, request.apiVersion, body);
     const keys = body.topics.flatMap((topic) =>
       topic.partitions.map(({ partitionIndex }) => partitionKey(topic.name, partitionIndex)),
     );
-    return this.parts.locks.run(body.groupId, [...new Set(keys)], async () => {
-      const verdicts = await this.judge(command);
-      if (!verdicts.flat().includes(0)) return verdicts;
-      const stored = this.store(name, request, body, verdicts);
-      passedOn();
-      const codes = await stored;
+    return this.deps.locks.run(body.groupId, [...new Set(keys)], async () => {
+      const validationCodes = await this.validate(command);
+      if (!validationCodes.flat().includes(0)) return validationCodes;
+      const committing = this.commitUpstream(name, request, body, validationCodes);
+      releaseNext();
+      const codes = await committing;
       if (!command.transactional || !codes.flat().includes(0)) return codes;
       // R1: fenced while upstream was at it.
-      const again = await this.judge(command);
-      return merge(codes, again);
+      const revalidationCodes = await this.validate(command);
+      return mergeErrors(codes, revalidationCodes);
     });
   }
 
   /** Our own verdict for each partition, as the client is told it. */
-  private async judge(command: CommitRequest): Promise<Codes> {
-    const { topics } = await this.parts.coordinator().validateCommit(command);
+  private async validate(command: CommitRequest): Promise<ErrorCodes> {
+    const { topics } = await this.deps.coordinator().validateCommit(command);
     return topics.map((topic) =>
-      topic.partitions.map(({ error }) => errorCode(verdictFor(error, command))),
+      topic.partitions.map(({ error }) => errorCode(translateValidationError(error, command))),
     );
   }
 
   /** Sends what was accepted upstream, and puts its answers in the places of the accepted partitions. */
-  private async store(
+  private async commitUpstream(
     name: CommitApi,
     request: IncomingRequest,
     body: CommitBody,
-    verdicts: Codes,
-  ): Promise<Codes> {
-    const { coordinator, passOn, placeholders } = this.parts;
+    validationCodes: ErrorCodes,
+  ): Promise<ErrorCodes> {
+    const { coordinator, forwarder, placeholders } = this.deps;
     const { groupId } = body;
     const identity = placeholders.identity(groupId);
     const hasMembers = coordinator().view(groupId)?.group.state !== 'Empty';
     if (identity === undefined && hasMembers) {
       const code = placeholders.isFenced(groupId) ? NOT_COORDINATOR : LOADING;
-      if (code === LOADING) placeholders.keep(groupId);
-      return merge(verdicts, everywhere(body.topics, code));
+      if (code === LOADING) placeholders.joinInBackground(groupId);
+      return mergeErrors(validationCodes, forAllPartitions(body.topics, code));
     }
     const accepted = body.topics
-      .map((topic, at) => ({
+      .map((topic, topicIndex) => ({
         ...topic,
-        partitions: topic.partitions.filter((_, index) => verdicts[at]?.[index] === 0),
+        partitions: topic.partitions.filter((_, index) => validationCodes[topicIndex]?.[index] === 0),
       }))
       .filter((topic) => topic.partitions.length > 0);
-    const answer: ResponseOf<CommitApi> | undefined = await passOn
+    const response: ResponseOf<CommitApi> | undefined = await forwarder
       .link(request.connection)
       .request(
         name,
-        { ...body, ...asMember(identity), topics: accepted },
+        { ...body, ...memberFields(identity), topics: accepted },
         Math.max(request.apiVersion, INSTANCE_ID_SINCE[name]),
       )
       .catch(undefinedIfUnreachable);
-    if (answer === undefined) return merge(verdicts, everywhere(body.topics, NOT_AVAILABLE));
-    const told = this.translate(groupId, identity, answer);
-    return body.topics.map((topic, at) =>
+    if (response === undefined) return mergeErrors(validationCodes, forAllPartitions(body.topics, NOT_AVAILABLE));
+    const clientCodes = this.processUpstreamErrors(groupId, identity, response);
+    return body.topics.map((topic, topicIndex) =>
       topic.partitions.map(({ partitionIndex }, index) => {
-        const verdict = verdicts[at]?.[index] ?? LOADING;
-        if (verdict !== 0) return verdict;
+        const validationCode = validationCodes[topicIndex]?.[index] ?? LOADING;
+        if (validationCode !== 0) return validationCode;
         // A partition that upstream left out counts as committed with some clients: say that it is not.
-        return told.get(partitionKey(topic.name, partitionIndex)) ?? LOADING;
+        return clientCodes.get(partitionKey(topic.name, partitionIndex)) ?? LOADING;
       }),
     );
   }
 
-  private translate(
+  private processUpstreamErrors(
     groupId: string,
-    identity: Identity | undefined,
-    answer: ResponseOf<CommitApi>,
+    identity: PlaceholderIdentity | undefined,
+    response: ResponseOf<CommitApi>,
   ): ReadonlyMap<string, number> {
-    const { placeholders, log } = this.parts;
-    const isOurs = identity !== undefined && placeholders.identity(groupId) === identity;
-    const told = new Map<string, number>();
+    const { placeholders, log } = this.deps;
+    const isCurrentIdentity = identity !== undefined && placeholders.identity(groupId) === identity;
+    const clientCodes = new Map<string, number>();
     const faults = new Set<number>();
-    for (const topic of answer.topics) {
+    for (const topic of response.topics) {
       for (const { partitionIndex, errorCode: code } of topic.partitions) {
         const key = partitionKey(topic.name, partitionIndex);
-        told.set(key, clientsError(code, isOurs));
-        if (shadowFault(code) !== undefined) faults.add(code);
+        clientCodes.set(key, translateUpstreamError(code, isCurrentIdentity));
+        if (placeholderFault(code) !== undefined) faults.add(code);
       }
     }
     for (const code of faults) {
       log.warn({ groupId, code }, 'A commit was refused upstream');
-      if (identity !== undefined) placeholders.distrust(groupId, identity, code);
+      if (identity !== undefined) placeholders.invalidateIdentity(groupId, identity, code);
     }
-    return told;
+    return clientCodes;
   }
 }
 
-function commandOf(name: CommitApi, apiVersion: number, body: CommitBody): CommitRequest {
+function toCommitRequest(name: CommitApi, apiVersion: number, body: CommitBody): CommitRequest {
   return {
     groupId: body.groupId,
     memberId: body.memberId,
@@ -213,7 +213,7 @@ function commandOf(name: CommitApi, apiVersion: number, body: CommitBody): Commi
 }
 
 /** An empty group's placeholder has left: its commits are simple ones. */
-function asMember(identity: Identity | undefined) {
+function memberFields(identity: PlaceholderIdentity | undefined) {
   if (identity === undefined) return NO_MEMBER;
   return {
     generationIdOrMemberEpoch: identity.generationId,
@@ -222,29 +222,29 @@ function asMember(identity: Identity | undefined) {
   };
 }
 
-function everywhere(topics: Topics, code: number): Codes {
+function forAllPartitions(topics: Topics, code: number): ErrorCodes {
   return topics.map((topic) => topic.partitions.map(() => code));
 }
 
 /** The first where it is an error, else the second. */
-function merge(first: Codes, second: Codes): Codes {
-  return first.map((codes, at) =>
-    codes.map((code, index) => (code === 0 ? (second[at]?.[index] ?? LOADING) : code)),
+function mergeErrors(first: ErrorCodes, second: ErrorCodes): ErrorCodes {
+  return first.map((codes, topicIndex) =>
+    codes.map((code, index) => (code === 0 ? (second[topicIndex]?.[index] ?? LOADING) : code)),
   );
 }
 
-function answerOf(
+function buildResponse(
   name: CommitApi,
   request: IncomingRequest,
   topics: Topics,
-  codes: Codes,
+  codes: ErrorCodes,
 ): HandlerResult {
   const body: ResponseInput<CommitApi> = {
-    topics: topics.map((topic, at) => ({
+    topics: topics.map((topic, topicIndex) => ({
       name: topic.name,
       partitions: topic.partitions.map(({ partitionIndex }, index) => ({
         partitionIndex,
-        errorCode: codes[at]?.[index] ?? LOADING,
+        errorCode: codes[topicIndex]?.[index] ?? LOADING,
       })),
     })),
   };

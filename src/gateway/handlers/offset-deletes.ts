@@ -7,15 +7,15 @@ import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
-import { clientsError } from './commit-errors.ts';
+import { translateUpstreamError } from './commit-errors.ts';
 import { partitionKey } from './offset-commits.ts';
 
 export type OffsetDeleteDependencies = {
   readonly coordinator: () => GroupCoordinator;
-  readonly passOn: Forwarder;
+  readonly forwarder: Forwarder;
   readonly placeholders: Placeholders;
   /** What exists, for the judging of deletions. */
-  readonly topics: Pick<UpstreamTopics, 'learns'>;
+  readonly topics: Pick<UpstreamTopics, 'ensureCached'>;
 };
 
 type Body = RequestOf<'OffsetDelete'>;
@@ -28,50 +28,50 @@ const LOADING = errorCode('COORDINATOR_LOAD_IN_PROGRESS');
  *
  * Source: wire.md key 47, 4.10; topology-and-admin 13.
  */
-export function offsetDeleteHandler(parts: OffsetDeleteDependencies): Handler {
-  const { passOn, coordinator } = parts;
+export function offsetDeleteHandler(deps: OffsetDeleteDependencies): Handler {
+  const { forwarder, coordinator } = deps;
   return (request) =>
-    passOn.inOrder(request, async (passedOn) => {
+    forwarder.inOrder(request, async (releaseNext) => {
       const body = decodeBody('OffsetDelete', request);
       const { error, state } = await coordinator().streamsGroup(body.groupId);
       if (error === 'NONE' && state === undefined) {
-        const forwarded = passOn.forwarded(request);
-        passedOn();
+        const forwarded = forwarder.forward(request);
+        releaseNext();
         return forwarded;
       }
-      const answer =
+      const response =
         error === 'NONE'
-          ? await deleteOfStreamsGroup(parts, request, body)
+          ? await deleteStreamsOffsets(deps, request, body)
           : { errorCode: errorCode(error) };
-      return reply('OffsetDelete', request, answer);
+      return reply('OffsetDelete', request, response);
     });
 }
 
-async function deleteOfStreamsGroup(
-  { coordinator, passOn, placeholders, topics: known }: OffsetDeleteDependencies,
+async function deleteStreamsOffsets(
+  { coordinator, forwarder, placeholders, topics: metadata }: OffsetDeleteDependencies,
   { apiVersion, connection }: IncomingRequest,
   { groupId, topics }: Body,
 ): Promise<ResponseInput<'OffsetDelete'>> {
   // What is to be deleted is mostly of topics that no topology reads: nobody looked at those.
-  if (!(await known.learns(topics.map(({ name }) => name)))) return { errorCode: LOADING };
-  const verdict = await coordinator().validateOffsetDelete({
+  if (!(await metadata.ensureCached(topics.map(({ name }) => name)))) return { errorCode: LOADING };
+  const validation = await coordinator().validateOffsetDelete({
     groupId,
     topics: topics.map(({ name, partitions }) => ({
       name,
       partitions: partitions.map(({ partitionIndex }) => partitionIndex),
     })),
   });
-  if (verdict.error !== 'NONE') return { errorCode: errorCode(verdict.error) };
-  const accepted = acceptedOf(verdict);
-  if (accepted.length === 0) return answerOf(verdict, new Map());
-  const answer = await placeholders.whileAway(groupId, () =>
-    passOn.link(connection).request('OffsetDelete', { groupId, topics: accepted }, apiVersion),
+  if (validation.error !== 'NONE') return { errorCode: errorCode(validation.error) };
+  const accepted = acceptedPartitions(validation);
+  if (accepted.length === 0) return buildResponse(validation, new Map());
+  const response = await placeholders.withoutPlaceholder(groupId, () =>
+    forwarder.link(connection).request('OffsetDelete', { groupId, topics: accepted }, apiVersion),
   );
-  if (answer.errorCode !== 0) return { errorCode: clientsError(answer.errorCode, false) };
-  return answerOf(verdict, codesOf(answer));
+  if (response.errorCode !== 0) return { errorCode: translateUpstreamError(response.errorCode, false) };
+  return buildResponse(validation, errorsByPartition(response));
 }
 
-function acceptedOf({ topics }: OffsetDeleteResponse): Body['topics'] {
+function acceptedPartitions({ topics }: OffsetDeleteResponse): Body['topics'] {
   return topics
     .map(({ name, partitions }) => ({
       name,
@@ -82,18 +82,18 @@ function acceptedOf({ topics }: OffsetDeleteResponse): Body['topics'] {
     .filter(({ partitions }) => partitions.length > 0);
 }
 
-function codesOf({ topics }: ResponseOf<'OffsetDelete'>): ReadonlyMap<string, number> {
+function errorsByPartition({ topics }: ResponseOf<'OffsetDelete'>): ReadonlyMap<string, number> {
   return new Map(
     topics.flatMap(({ name, partitions }) =>
       partitions.map(({ partitionIndex, errorCode: code }) => [
         partitionKey(name, partitionIndex),
-        clientsError(code, false),
+        translateUpstreamError(code, false),
       ]),
     ),
   );
 }
 
-function answerOf(
+function buildResponse(
   { topics }: OffsetDeleteResponse,
   upstream: ReadonlyMap<string, number>,
 ): ResponseInput<'OffsetDelete'> {

@@ -7,33 +7,33 @@ import { errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { KeyedLocks } from '../placeholder/keyed-locks.ts';
 import type { Forwarder } from '../proxy/forward.ts';
-import { clientsError } from './commit-errors.ts';
+import { translateUpstreamError } from './commit-errors.ts';
 import { partitionKey } from './offset-commits.ts';
 
 export type OffsetFetchDependencies = {
   readonly coordinator: () => GroupCoordinator;
-  readonly passOn: Forwarder;
+  readonly forwarder: Forwarder;
   /** Partitions under a commit: see offset-commits.ts. */
   readonly locks: KeyedLocks;
 };
 
 type Body = RequestOf<'OffsetFetch'>;
 type Group = Body['groups'][number];
-type GroupAnswer = ResponseOf<'OffsetFetch'>['groups'][number];
+type GroupResponse = ResponseOf<'OffsetFetch'>['groups'][number];
 /** A group of the request and what was found out about it. */
-type Judged = {
+type ValidatedGroup = {
   readonly group: Group;
   /** `foreign`: no streams group; otherwise the code of our own verdict. */
-  readonly verdict: 'foreign' | number;
+  readonly validation: 'foreign' | number;
   /** Keys of its partitions under a commit. */
-  readonly held: ReadonlySet<string>;
+  readonly lockedPartitions: ReadonlySet<string>;
 };
 
 const GROUPS_SINCE = 8;
 const GROUP_ERROR_SINCE = 2;
 const NOT_AVAILABLE = errorCode('COORDINATOR_NOT_AVAILABLE');
 const UNSTABLE = errorCode('UNSTABLE_OFFSET_COMMIT');
-const NONE_HELD: ReadonlySet<string> = new Set();
+const NO_PARTITIONS: ReadonlySet<string> = new Set();
 /** A fetch that names no member is not checked upstream. */
 const NO_MEMBER = { memberId: null, memberEpoch: -1 };
 const NO_OFFSET = { committedOffset: -1n, committedLeaderEpoch: -1, metadata: '' };
@@ -48,67 +48,67 @@ const NO_OFFSET = { committedOffset: -1n, committedLeaderEpoch: -1, metadata: ''
  *
  * Source: wire.md key 9, 4.10; topology-and-admin 13.4.
  */
-export function offsetFetchHandler(parts: OffsetFetchDependencies): Handler {
-  const { passOn } = parts;
+export function offsetFetchHandler(deps: OffsetFetchDependencies): Handler {
+  const { forwarder } = deps;
   return (request) =>
-    passOn.inOrder(request, async (passedOn) => {
+    forwarder.inOrder(request, async (releaseNext) => {
       const { apiVersion } = request;
       const body = decodeBody('OffsetFetch', request);
-      const judged = await Promise.all(
-        groupsOf(body, apiVersion).map((group) => judge(parts, group, body.requireStable)),
+      const validated = await Promise.all(
+        requestedGroups(body, apiVersion).map((group) => validateGroup(deps, group, body.requireStable)),
       );
-      if (judged.every(({ verdict }) => verdict === 'foreign')) {
-        const forwarded = passOn.forwarded(request);
-        passedOn();
+      if (validated.every(({ validation }) => validation === 'foreign')) {
+        const forwarded = forwarder.forward(request);
+        releaseNext();
         return forwarded;
       }
-      const fetching = fetchUpstream(parts, request, body, judged);
-      passedOn();
-      const found = await fetching;
-      const answers = judged.map((one) => answerFor(one, found.get(one.group.groupId), apiVersion));
-      return reply('OffsetFetch', request, responseOf(answers, apiVersion));
+      const fetching = fetchUpstream(deps, request, body, validated);
+      releaseNext();
+      const fetched = await fetching;
+      const groups = validated.map((entry) => buildGroupResponse(entry, fetched.get(entry.group.groupId), apiVersion));
+      return reply('OffsetFetch', request, buildResponse(groups, apiVersion));
     });
 }
 
-async function judge(
+async function validateGroup(
   { coordinator, locks }: OffsetFetchDependencies,
   group: Group,
   requireStable: boolean,
-): Promise<Judged> {
+): Promise<ValidatedGroup> {
   const { groupId, memberId, memberEpoch } = group;
   const { error, state } = await coordinator().streamsGroup(groupId);
-  if (error !== 'NONE') return { group, verdict: errorCode(error), held: NONE_HELD };
-  if (state === undefined) return { group, verdict: 'foreign', held: NONE_HELD };
+  if (error !== 'NONE') return { group, validation: errorCode(error), lockedPartitions: NO_PARTITIONS };
+  if (state === undefined) return { group, validation: 'foreign', lockedPartitions: NO_PARTITIONS };
   const topics = group.topics?.map(({ name, partitionIndexes: partitions }) => ({
     name,
     partitions,
   }));
-  const verdict = await coordinator().validateFetch({
+  const validation = await coordinator().validateFetch({
     groupId,
     memberId,
     memberEpoch,
     topics: topics ?? null,
   });
-  const held = requireStable ? locks.heldIn(groupId) : NONE_HELD;
-  return { group, verdict: errorCode(verdict), held };
+  const lockedPartitions = requireStable ? locks.lockedKeys(groupId) : NO_PARTITIONS;
+  return { group, validation: errorCode(validation), lockedPartitions };
 }
 
 /** Asks upstream for the groups that were not refused. */
 async function fetchUpstream(
-  { passOn }: OffsetFetchDependencies,
+  { forwarder }: OffsetFetchDependencies,
   request: IncomingRequest,
   { requireStable }: Body,
-  judged: readonly Judged[],
-): Promise<ReadonlyMap<string, GroupAnswer>> {
-  const groups = judged.flatMap(({ group, verdict }) => {
-    if (verdict === 'foreign') return [group];
-    return verdict === 0 ? [{ ...group, ...NO_MEMBER }] : [];
+  validated: readonly ValidatedGroup[],
+): Promise<ReadonlyMap<string, GroupResponse>> {
+  const groups = validated.flatMap(({ group, validation }) => {
+    if (validation === 'foreign') return [group];
+    return validation === 0 ? [{ ...group, ...NO_MEMBER }] : [];
   });
   const [first] = groups;
   if (first === undefined) return new Map();
   const { apiVersion } = request;
   const single = { groupId: first.groupId, topics: first.topics };
-  const answer = await passOn
+  const response = await forwarder
     .link(request.connection)
     .request(
       'OffsetFetch',
@@ -116,35 +116,35 @@ async function fetchUpstream(
       apiVersion,
     )
     .catch(undefinedIfUnreachable);
-  if (answer === undefined) return new Map();
+  if (response === undefined) return new Map();
   if (apiVersion >= GROUPS_SINCE) {
-    return new Map(answer.groups.map((group) => [group.groupId, group]));
+    return new Map(response.groups.map((group) => [group.groupId, group]));
   }
-  const topics = answer.topics.map((topic) => ({ ...topic, topicId: ZERO_UUID }));
+  const topics = response.topics.map((topic) => ({ ...topic, topicId: ZERO_UUID }));
   const { groupId } = first;
-  return new Map([[groupId, { groupId, topics, errorCode: answer.errorCode }]]);
+  return new Map([[groupId, { groupId, topics, errorCode: response.errorCode }]]);
 }
 
-function answerFor(
-  { group, verdict, held }: Judged,
-  found: GroupAnswer | undefined,
+function buildGroupResponse(
+  { group, validation, lockedPartitions }: ValidatedGroup,
+  fetched: GroupResponse | undefined,
   apiVersion: number,
-): GroupAnswer {
-  if (verdict === 'foreign' && found !== undefined) return found;
-  if (verdict !== 0 || found === undefined) {
-    const code = verdict === 'foreign' || verdict === 0 ? NOT_AVAILABLE : verdict;
-    return refused(group, code, apiVersion);
+): GroupResponse {
+  if (validation === 'foreign' && fetched !== undefined) return fetched;
+  if (validation !== 0 || fetched === undefined) {
+    const code = validation === 'foreign' || validation === 0 ? NOT_AVAILABLE : validation;
+    return groupErrorResponse(group, code, apiVersion);
   }
   const { groupId } = group;
   return {
     groupId,
-    errorCode: clientsError(found.errorCode, false),
-    topics: found.topics.map((topic) => ({
+    errorCode: translateUpstreamError(fetched.errorCode, false),
+    topics: fetched.topics.map((topic) => ({
       ...topic,
       partitions: topic.partitions.map((partition) =>
-        held.has(partitionKey(topic.name, partition.partitionIndex))
+        lockedPartitions.has(partitionKey(topic.name, partition.partitionIndex))
           ? { ...partition, ...NO_OFFSET, errorCode: UNSTABLE }
-          : { ...partition, errorCode: clientsError(partition.errorCode, false) },
+          : { ...partition, errorCode: translateUpstreamError(partition.errorCode, false) },
       ),
     })),
   };
@@ -154,7 +154,7 @@ function answerFor(
  * The error stands at the group and no partition is told of, so that none is taken for one without an offset (S47); in
  * the version that has no place for it there it stands at each partition.
  */
-function refused({ groupId, topics }: Group, code: number, apiVersion: number): GroupAnswer {
+function groupErrorResponse({ groupId, topics }: Group, code: number, apiVersion: number): GroupResponse {
   if (apiVersion >= GROUP_ERROR_SINCE) return { groupId, errorCode: code, topics: [] };
   return {
     groupId,
@@ -172,18 +172,18 @@ function refused({ groupId, topics }: Group, code: number, apiVersion: number): 
 }
 
 /** The groups of the request; below version 8 the request is one group itself. */
-function groupsOf(body: Body, apiVersion: number): readonly Group[] {
+function requestedGroups(body: Body, apiVersion: number): readonly Group[] {
   if (apiVersion >= GROUPS_SINCE) return body.groups;
   const topics = body.topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null;
   return [{ groupId: body.groupId, ...NO_MEMBER, topics }];
 }
 
-function responseOf(
-  answers: readonly GroupAnswer[],
+function buildResponse(
+  groups: readonly GroupResponse[],
   apiVersion: number,
 ): ResponseInput<'OffsetFetch'> {
-  if (apiVersion >= GROUPS_SINCE) return { groups: answers };
-  const [only] = answers;
-  const topics = only?.topics ?? [];
-  return apiVersion < GROUP_ERROR_SINCE ? { topics } : { topics, errorCode: only?.errorCode };
+  if (apiVersion >= GROUPS_SINCE) return { groups };
+  const [group] = groups;
+  const topics = group?.topics ?? [];
+  return apiVersion < GROUP_ERROR_SINCE ? { topics } : { topics, errorCode: group?.errorCode };
 }

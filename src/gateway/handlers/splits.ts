@@ -17,9 +17,9 @@ import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { respondLocally } from '../proxy/local-response.ts';
 
-export type SplitDependencies = {
+export type GroupAdminDependencies = {
   readonly coordinator: () => GroupCoordinator;
-  readonly passOn: Forwarder;
+  readonly forwarder: Forwarder;
   readonly pool: UpstreamPool;
   readonly clusterMap: ClusterMap;
   readonly placeholders: Placeholders;
@@ -29,8 +29,8 @@ export type SplitDependencies = {
 
 /** An API whose request is a list of items, each answered here or upstream, and whose answer is a list as well. */
 type Split<N extends ApiName, Q extends keyof RequestOf<N>, A extends keyof ResponseOf<N>> = {
-  readonly items: Q;
-  readonly answers: A;
+  readonly requestField: Q;
+  readonly responseField: A;
   readonly isLocal: (item: ItemOf<RequestOf<N>[Q]>) => boolean | Promise<boolean>;
 };
 type ItemOf<L> = L extends readonly (infer I)[] ? I : never;
@@ -39,7 +39,7 @@ const STREAMS_TYPE = 'streams';
 const CLASSIC_TYPE = 'classic';
 const TYPES_SINCE = 5;
 const STATES_SINCE = 4;
-const GONE: readonly number[] = [errorCode('NONE'), errorCode('GROUP_ID_NOT_FOUND')];
+const DELETED_CODES: readonly number[] = [errorCode('NONE'), errorCode('GROUP_ID_NOT_FOUND')];
 
 /**
  * Handlers of APIs that are answered part here and part upstream, by whether a group's id is a streams group's. A
@@ -47,11 +47,11 @@ const GONE: readonly number[] = [errorCode('NONE'), errorCode('GROUP_ID_NOT_FOUN
  *
  * Source: wire.md 4.4.
  */
-export class Splits {
-  private readonly parts: SplitDependencies;
+export class GroupAdminHandlers {
+  private readonly deps: GroupAdminDependencies;
 
-  constructor(parts: SplitDependencies) {
-    this.parts = parts;
+  constructor(deps: GroupAdminDependencies) {
+    this.deps = deps;
   }
 
   /** By API key. */
@@ -59,76 +59,76 @@ export class Splits {
     const isStreamsGroup = (groupId: string) => this.isStreamsGroup(groupId);
     const byGroup = { isLocal: isStreamsGroup };
     return new Map([
-      this.bySide('DescribeGroups', { items: 'groups', answers: 'groups', ...byGroup }),
-      this.bySide('ConsumerGroupDescribe', { items: 'groupIds', answers: 'groups', ...byGroup }),
-      this.answering('ListGroups', (request, body) => this.listGroups(request, body)),
-      this.answering('DeleteGroups', (request, body) => this.deleteGroups(request, body)),
+      this.splitRoute('DescribeGroups', { requestField: 'groups', responseField: 'groups', ...byGroup }),
+      this.splitRoute('ConsumerGroupDescribe', { requestField: 'groupIds', responseField: 'groups', ...byGroup }),
+      this.route('ListGroups', (request, body) => this.listGroups(request, body)),
+      this.route('DeleteGroups', (request, body) => this.deleteGroups(request, body)),
     ]);
   }
 
   /** A shard that cannot say yet answers for itself: that is local too. */
   private async isStreamsGroup(groupId: string): Promise<boolean> {
-    const { error, state } = await this.parts.coordinator().streamsGroup(groupId);
+    const { error, state } = await this.deps.coordinator().streamsGroup(groupId);
     return error !== 'NONE' || state !== undefined;
   }
 
   private localHandler(name: ApiName): Handler {
-    const handler = this.parts.local.get(apis[name].key);
+    const handler = this.deps.local.get(apis[name].key);
     if (handler === undefined) throw new Error(`No handler here for ${name}`);
     return handler;
   }
 
-  private bySide<
+  private splitRoute<
     N extends ApiName,
     Q extends keyof RequestOf<N> & string,
     A extends keyof ResponseOf<N> & string,
   >(name: N, split: Split<N, Q, A>): readonly [number, Handler] {
-    const { passOn } = this.parts;
+    const { forwarder } = this.deps;
     const local = this.localHandler(name);
     const handle = async (
       request: IncomingRequest,
-      passedOn: () => void,
+      releaseNext: () => void,
     ): Promise<HandlerResult> => {
       const { apiVersion, correlationId, connection } = request;
       const body = decodeBody(name, request);
-      const items = body[split.items] as readonly ItemOf<RequestOf<N>[Q]>[];
-      const sides = await Promise.all(items.map(split.isLocal));
-      const part = (isHere: boolean) => {
-        const chosen = items.filter((_, at) => sides[at] === isHere);
-        return { ...body, [split.items]: chosen } as RequestInput<N>;
+      const items = body[split.requestField] as readonly ItemOf<RequestOf<N>[Q]>[];
+      const isLocal = await Promise.all(items.map(split.isLocal));
+      const subRequest = (forLocal: boolean) => {
+        const chosen = items.filter((_, index) => isLocal[index] === forLocal);
+        return { ...body, [split.requestField]: chosen } as RequestInput<N>;
       };
-      if (!sides.includes(true)) {
-        const forwarded = passOn.forwarded(request);
-        passedOn();
+      if (!isLocal.includes(true)) {
+        const forwarded = forwarder.forward(request);
+        releaseNext();
         return forwarded;
       }
-      if (!sides.includes(false)) return local(request);
-      const asked = passOn.link(connection).request(name, part(false), apiVersion);
-      passedOn();
-      const [ours, theirs] = await Promise.all([
-        respondLocally(local, name, request, part(true)),
-        asked,
+      if (!isLocal.includes(false)) return local(request);
+      const pendingUpstream = forwarder.link(connection).request(name, subRequest(false), apiVersion);
+      releaseNext();
+      const [localResponse, upstreamResponse] = await Promise.all([
+        respondLocally(local, name, request, subRequest(true)),
+        pendingUpstream,
       ]);
-      const answers = [ours, theirs].flatMap((answer) => answer[split.answers] as unknown[]);
-      const joined = { ...theirs, [split.answers]: answers } as ResponseInput<N>;
-      return encodeResponseFrame(name, apiVersion, correlationId, joined);
+      const results = [localResponse, upstreamResponse].flatMap((response) => response[split.responseField] as unknown[]);
+      const merged = { ...upstreamResponse, [split.responseField]: results } as ResponseInput<N>;
+      return encodeResponseFrame(name, apiVersion, correlationId, merged);
     };
     return [
       apis[name].key,
-      (request) => passOn.inOrder(request, (passedOn) => handle(request, passedOn)),
+      (request) => forwarder.inOrder(request, (releaseNext) => handle(request, releaseNext)),
     ];
   }
 
-  private answering<N extends ApiName>(
+  private route<N extends ApiName>(
     name: N,
-    answer: (request: IncomingRequest, body: RequestOf<N>) => Promise<ResponseInput<N>>,
+    respond: (request: IncomingRequest, body: RequestOf<N>) => Promise<ResponseInput<N>>,
   ): readonly [number, Handler] {
     const handle = async (request: IncomingRequest): Promise<HandlerResult> => {
       const { apiVersion, correlationId } = request;
       const body = decodeBody(name, request);
-      return encodeResponseFrame(name, apiVersion, correlationId, await answer(request, body));
+      return encodeResponseFrame(name, apiVersion, correlationId, await respond(request, body));
     };
-    return [apis[name].key, (request) => this.parts.passOn.inOrder(request, () => handle(request))];
+    return [apis[name].key, (request) => this.deps.forwarder.inOrder(request, () => handle(request))];
   }
 
   /**
@@ -139,37 +139,37 @@ export class Splits {
     request: IncomingRequest,
     body: RequestOf<'ListGroups'>,
   ): Promise<ResponseInput<'ListGroups'>> {
-    const { coordinator, clusterMap } = this.parts;
+    const { coordinator, clusterMap } = this.deps;
     const { nodeId } = request.connection.listener;
-    const isTheOne = nodeId === 'bootstrap' || nodeId === (clusterMap.aliveIds[0] ?? nodeId);
-    const [ours, theirs] = await Promise.all([
+    const listsStreamsGroups = nodeId === 'bootstrap' || nodeId === (clusterMap.aliveIds[0] ?? nodeId);
+    const [localResponse, upstreamResponse] = await Promise.all([
       respondLocally(this.localHandler('ListGroups'), 'ListGroups', request, body),
-      this.groupsUpstream(request, body),
+      this.listUpstreamGroups(request, body),
     ]);
     const streams = new Set(coordinator().groupIds());
-    const foreign = theirs.groups.filter(({ groupId }) => !streams.has(groupId));
+    const otherGroups = upstreamResponse.groups.filter(({ groupId }) => !streams.has(groupId));
     return {
-      errorCode: ours.errorCode === 0 ? theirs.errorCode : ours.errorCode,
-      groups: isTheOne ? [...foreign, ...ours.groups] : foreign,
+      errorCode: localResponse.errorCode === 0 ? upstreamResponse.errorCode : localResponse.errorCode,
+      groups: listsStreamsGroups ? [...otherGroups, ...localResponse.groups] : otherGroups,
     };
   }
 
   /** As far as upstream's version has the filters; a group of a broker that knows no types is a classic one. */
-  private async groupsUpstream(
+  private async listUpstreamGroups(
     { connection }: IncomingRequest,
     { statesFilter, typesFilter }: RequestOf<'ListGroups'>,
   ): Promise<Pick<ResponseOf<'ListGroups'>, 'errorCode' | 'groups'>> {
-    const link = this.parts.passOn.link(connection);
+    const link = this.deps.forwarder.link(connection);
     const { ranges } = await link.versions();
     const version = Math.min(ranges.get(apis.ListGroups.key)?.max ?? 0, apis.ListGroups.maxVersion);
     const types = typesFilter.filter((type) => type.toLowerCase() !== STREAMS_TYPE);
-    const wantsNone = typesFilter.length > 0 && types.length === 0;
-    const wantsTypes = version < TYPES_SINCE && types.length > 0;
+    const wantsOnlyStreams = typesFilter.length > 0 && types.length === 0;
+    const cannotFilterTypes = version < TYPES_SINCE && types.length > 0;
     const hasClassic = types.some((type) => type.toLowerCase() === CLASSIC_TYPE);
-    const cannotFilter = statesFilter.length > 0 && version < STATES_SINCE;
-    if (wantsNone || cannotFilter || (wantsTypes && !hasClassic))
+    const cannotFilterStates = statesFilter.length > 0 && version < STATES_SINCE;
+    if (wantsOnlyStreams || cannotFilterStates || (cannotFilterTypes && !hasClassic))
       return { errorCode: 0, groups: [] };
-    const answer = await link.request(
+    const response = await link.request(
       'ListGroups',
       {
         ...(version >= STATES_SINCE ? { statesFilter } : {}),
@@ -177,29 +177,29 @@ export class Splits {
       },
       version,
     );
-    if (version >= TYPES_SINCE) return answer;
-    return { ...answer, groups: answer.groups.map((g) => ({ ...g, groupType: CLASSIC_TYPE })) };
+    if (version >= TYPES_SINCE) return response;
+    return { ...response, groups: response.groups.map((group) => ({ ...group, groupType: CLASSIC_TYPE })) };
   }
 
   private async deleteGroups(
     request: IncomingRequest,
     { groupsNames }: RequestOf<'DeleteGroups'>,
   ): Promise<ResponseInput<'DeleteGroups'>> {
-    const { passOn } = this.parts;
+    const { forwarder } = this.deps;
     const ids = [...new Set(groupsNames)];
-    const sides = await Promise.all(ids.map((id) => this.isStreamsGroup(id)));
-    const there = ids.filter((_, at) => !sides[at]);
-    const upstream =
-      there.length === 0
+    const isLocal = await Promise.all(ids.map((id) => this.isStreamsGroup(id)));
+    const upstreamIds = ids.filter((_, index) => !isLocal[index]);
+    const upstreamResults =
+      upstreamIds.length === 0
         ? []
-        : await passOn
+        : await forwarder
             .link(request.connection)
-            .request('DeleteGroups', { groupsNames: there }, request.apiVersion)
+            .request('DeleteGroups', { groupsNames: upstreamIds }, request.apiVersion)
             .then(({ results }) => results);
-    const ours = await Promise.all(
-      ids.filter((_, at) => sides[at]).map((id) => this.deleteStreamsGroup(request, id)),
+    const localResults = await Promise.all(
+      ids.filter((_, index) => isLocal[index]).map((id) => this.deleteStreamsGroup(request, id)),
     );
-    return { results: [...upstream, ...ours.flat()] };
+    return { results: [...upstreamResults, ...localResults.flat()] };
   }
 
   /**
@@ -210,20 +210,20 @@ export class Splits {
     request: IncomingRequest,
     groupId: string,
   ): Promise<ResponseOf<'DeleteGroups'>['results']> {
-    const { coordinator, placeholders, pool } = this.parts;
-    const deleteHere = async () =>
+    const { coordinator, placeholders, pool } = this.deps;
+    const deleteLocally = async () =>
       respondLocally(this.localHandler('DeleteGroups'), 'DeleteGroups', request, {
         groupsNames: [groupId],
       });
     const { state } = await coordinator().streamsGroup(groupId);
-    if (state !== 'Empty') return (await deleteHere()).results;
-    return placeholders.whileAway(groupId, async () => {
-      const { results } = await deleteHere();
+    if (state !== 'Empty') return (await deleteLocally()).results;
+    return placeholders.withoutPlaceholder(groupId, async () => {
+      const { results } = await deleteLocally();
       if (results.some((result) => result.errorCode !== 0)) return results;
       const connection = await pool.node(await pool.coordinatorId(groupId));
-      const answer = await connection.request('DeleteGroups', { groupsNames: [groupId] });
-      return answer.results.map((result) =>
-        GONE.includes(result.errorCode) ? { ...result, errorCode: 0, errorMessage: null } : result,
+      const response = await connection.request('DeleteGroups', { groupsNames: [groupId] });
+      return response.results.map((result) =>
+        DELETED_CODES.includes(result.errorCode) ? { ...result, errorCode: 0, errorMessage: null } : result,
       );
     });
   }

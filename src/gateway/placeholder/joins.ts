@@ -3,18 +3,18 @@ import { shardOf } from '../../../machines/model/ids.ts';
 import type { UpstreamPool } from '../../upstream/pool.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { Identity, Joined } from './requests.ts';
-import { joinShadowGroup } from './requests.ts';
+import type { PlaceholderIdentity, JoinResult } from './requests.ts';
+import { joinAsPlaceholder } from './requests.ts';
 
 /**
  * What came of a join: an identity, or why the group upstream is not held for us: `conflict` a group of another kind
  * has the id, `forbidden` we may not join, `unavailable` upstream cannot say now.
  */
 export type JoinOutcome =
-  | { readonly hold: 'joined'; readonly identity: Identity }
-  | { readonly hold: 'conflict' | 'forbidden' | 'unavailable'; readonly reason: string };
+  | { readonly status: 'joined'; readonly identity: PlaceholderIdentity }
+  | { readonly status: 'conflict' | 'forbidden' | 'unavailable'; readonly reason: string };
 
-export type ShadowJoinsDependencies = {
+export type PlaceholderJoinerDependencies = {
   readonly pool: UpstreamPool;
   readonly clock: Clock;
   readonly log: Log;
@@ -23,8 +23,8 @@ export type ShadowJoinsDependencies = {
 
 /** The longest that brokers allow by default first; a broker that allows less says 26. */
 const SESSION_TIMEOUTS_MS = [1_800_000, 300_000, 45_000, 10_000] as const;
-const BEATS_PER_SESSION = 10;
-const BEAT_MAX_MS = 30_000;
+const HEARTBEATS_PER_SESSION = 10;
+const HEARTBEAT_INTERVAL_MAX_MS = 30_000;
 const ATTEMPTS_MAX = 8;
 const BACK_OFF_FIRST_MS = 50;
 const BACK_OFF_MAX_MS = 2_000;
@@ -32,19 +32,19 @@ const BACK_OFF_MAX_MS = 2_000;
  * A join waits upstream for group.initial.rebalance.delay.ms (3 s by default), so many groups that start together must
  * not wait for each other. Each join under way has a connection of its own.
  */
-const AT_ONCE_MAX = 128;
+const CONCURRENT_JOINS_MAX = 128;
 
 const codes = {
   badSession: errorCode('INVALID_SESSION_TIMEOUT'),
   notAllowed: errorCode('GROUP_AUTHORIZATION_FAILED'),
 };
 /** The coordinator upstream is elsewhere, or not ready. */
-export const MOVED: readonly number[] = [
+export const COORDINATOR_ERRORS: readonly number[] = [
   errorCode('COORDINATOR_LOAD_IN_PROGRESS'),
   errorCode('COORDINATOR_NOT_AVAILABLE'),
   errorCode('NOT_COORDINATOR'),
 ];
-const CONFLICTS: readonly number[] = [
+const CONFLICT_ERRORS: readonly number[] = [
   errorCode('INCONSISTENT_GROUP_PROTOCOL'),
   errorCode('GROUP_ID_NOT_FOUND'),
   errorCode('GROUP_MAX_SIZE_REACHED'),
@@ -56,36 +56,36 @@ const CONFLICTS: readonly number[] = [
  *
  * Source: wire.md 4.9, 4.10; coordination JOIN-3.
  */
-export class ShadowJoins {
-  private readonly parts: ShadowJoinsDependencies;
+export class PlaceholderJoiner {
+  private readonly deps: PlaceholderJoinerDependencies;
   private readonly waiting: (() => void)[] = [];
-  private underWay = 0;
-  private sessionChoice = 0;
+  private activeJoins = 0;
+  private sessionTimeoutIndex = 0;
   private isClosed = false;
 
-  constructor(parts: ShadowJoinsDependencies) {
-    this.parts = parts;
+  constructor(deps: PlaceholderJoinerDependencies) {
+    this.deps = deps;
   }
 
   /** Waits until there is room for one more join, then joins. Never rejects. */
   async join(groupId: string): Promise<JoinOutcome> {
-    await this.turn();
+    await this.acquirePermit();
     try {
-      return await this.joinInTurn(groupId);
+      return await this.joinWithRetries(groupId);
     } finally {
-      this.underWay -= 1;
+      this.activeJoins -= 1;
       this.waiting.shift()?.();
     }
   }
 
   /** Names the shard: whoever serves it joins under this name (wire.md 4.9). */
   instanceId(groupId: string): string {
-    return `headgate-shard-${shardOf(groupId, this.parts.shardCount)}`;
+    return `headgate-shard-${shardOf(groupId, this.deps.shardCount)}`;
   }
 
   /** How often a placeholder beats. */
-  beatMs(): number {
-    return Math.min(this.sessionTimeoutMs() / BEATS_PER_SESSION, BEAT_MAX_MS);
+  heartbeatIntervalMs(): number {
+    return Math.min(this.sessionTimeoutMs() / HEARTBEATS_PER_SESSION, HEARTBEAT_INTERVAL_MAX_MS);
   }
 
   /** No further attempts. */
@@ -93,67 +93,67 @@ export class ShadowJoins {
     this.isClosed = true;
   }
 
-  private async turn(): Promise<void> {
-    while (this.underWay >= AT_ONCE_MAX) {
+  private async acquirePermit(): Promise<void> {
+    while (this.activeJoins >= CONCURRENT_JOINS_MAX) {
       await new Promise<void>((resolve) => {
         this.waiting.push(resolve);
       });
     }
-    this.underWay += 1;
+    this.activeJoins += 1;
   }
 
-  private async joinInTurn(groupId: string): Promise<JoinOutcome> {
-    let last: JoinOutcome = { hold: 'unavailable', reason: 'The gateway is being closed' };
+  private async joinWithRetries(groupId: string): Promise<JoinOutcome> {
+    let last: JoinOutcome = { status: 'unavailable', reason: 'The gateway is being closed' };
     for (let attempt = 0; attempt < ATTEMPTS_MAX && !this.isClosed; attempt++) {
       const { outcome, isFinal } = await this.attempt(groupId);
-      if (outcome.hold !== 'joined') this.parts.pool.forgetCoordinator(groupId);
+      if (outcome.status !== 'joined') this.deps.pool.forgetCoordinator(groupId);
       if (isFinal) return outcome;
       last = outcome;
-      await this.pause(Math.min(BACK_OFF_FIRST_MS * 2 ** attempt, BACK_OFF_MAX_MS));
+      await this.sleep(Math.min(BACK_OFF_FIRST_MS * 2 ** attempt, BACK_OFF_MAX_MS));
     }
     return last;
   }
 
   private async attempt(groupId: string): Promise<Attempt> {
     try {
-      return this.verdict(await this.tryJoin(groupId));
+      return this.interpretResult(await this.tryJoin(groupId));
     } catch (error) {
-      const isForeseen = error instanceof UpstreamError;
-      if (!isForeseen) this.parts.log.error({ groupId, err: error }, 'Placeholder could not join');
-      const outcome = unavailable(isForeseen ? error.message : 'It failed for a reason of our own');
+      const isUpstreamError = error instanceof UpstreamError;
+      if (!isUpstreamError) this.deps.log.error({ groupId, err: error }, 'Placeholder could not join');
+      const outcome = unavailable(isUpstreamError ? error.message : 'It failed for a reason of our own');
       // A cluster that never had a group makes its place for them when first asked.
-      return { outcome, isFinal: !isForeseen || error.fault !== 'refused' };
+      return { outcome, isFinal: !isUpstreamError || error.fault !== 'refused' };
     }
   }
 
   /** What an answer means, after putting right what can be. */
-  private verdict(joined: Joined): Attempt {
-    if (joined.kind === 'joined') {
-      return { outcome: { hold: 'joined', identity: joined.identity }, isFinal: true };
+  private interpretResult(result: JoinResult): Attempt {
+    if (result.kind === 'joined') {
+      return { outcome: { status: 'joined', identity: result.identity }, isFinal: true };
     }
-    if (joined.kind === 'taken') {
-      const reason = `A group of type ${joined.type} has the id`;
-      return { outcome: { hold: 'conflict', reason }, isFinal: true };
+    if (result.kind === 'taken') {
+      const reason = `A group of type ${result.type} has the id`;
+      return { outcome: { status: 'conflict', reason }, isFinal: true };
     }
-    const { step, code } = joined;
+    const { step, code } = result;
     const reason = `Upstream refused the ${step} with error ${code}`;
-    if (code === codes.badSession && this.sessionChoice < SESSION_TIMEOUTS_MS.length - 1) {
-      this.sessionChoice += 1;
+    if (code === codes.badSession && this.sessionTimeoutIndex < SESSION_TIMEOUTS_MS.length - 1) {
+      this.sessionTimeoutIndex += 1;
       return { outcome: unavailable(reason), isFinal: false };
     }
-    if (MOVED.includes(code) || step === 'sync') {
+    if (COORDINATOR_ERRORS.includes(code) || step === 'sync') {
       return { outcome: unavailable(reason), isFinal: false };
     }
-    if (code === codes.notAllowed) return { outcome: { hold: 'forbidden', reason }, isFinal: true };
-    const hold = CONFLICTS.includes(code) ? 'conflict' : 'unavailable';
-    return { outcome: { hold, reason }, isFinal: true };
+    if (code === codes.notAllowed) return { outcome: { status: 'forbidden', reason }, isFinal: true };
+    const status = CONFLICT_ERRORS.includes(code) ? 'conflict' : 'unavailable';
+    return { outcome: { status, reason }, isFinal: true };
   }
 
-  private async tryJoin(groupId: string): Promise<Joined> {
-    const { pool } = this.parts;
+  private async tryJoin(groupId: string): Promise<JoinResult> {
+    const { pool } = this.deps;
     const connection = await pool.open(await pool.coordinatorId(groupId));
     try {
-      return await joinShadowGroup(connection, {
+      return await joinAsPlaceholder(connection, {
         groupId,
         instanceId: this.instanceId(groupId),
         sessionTimeoutMs: this.sessionTimeoutMs(),
@@ -164,12 +164,12 @@ export class ShadowJoins {
   }
 
   private sessionTimeoutMs(): number {
-    return SESSION_TIMEOUTS_MS[this.sessionChoice] ?? SESSION_TIMEOUTS_MS[0];
+    return SESSION_TIMEOUTS_MS[this.sessionTimeoutIndex] ?? SESSION_TIMEOUTS_MS[0];
   }
 
-  private async pause(delayMs: number): Promise<void> {
+  private async sleep(delayMs: number): Promise<void> {
     await new Promise<void>((resolve) => {
-      this.parts.clock.after(delayMs, resolve);
+      this.deps.clock.after(delayMs, resolve);
     });
   }
 }
@@ -177,5 +177,5 @@ export class ShadowJoins {
 type Attempt = { readonly outcome: JoinOutcome; readonly isFinal: boolean };
 
 function unavailable(reason: string): JoinOutcome {
-  return { hold: 'unavailable', reason };
+  return { status: 'unavailable', reason };
 }

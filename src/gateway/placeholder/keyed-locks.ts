@@ -9,7 +9,7 @@ export class KeyedLocks {
   private readonly tails = new Map<string, Map<string, Promise<void>>>();
 
   /** The keys of this group that anyone holds or waits for. */
-  heldIn(groupId: string): ReadonlySet<string> {
+  lockedKeys(groupId: string): ReadonlySet<string> {
     return new Set(this.tails.get(groupId)?.keys());
   }
 
@@ -17,11 +17,11 @@ export class KeyedLocks {
   async run<T>(groupId: string, keys: readonly string[], work: () => Promise<T>): Promise<T> {
     const tails = this.tails.get(groupId) ?? new Map<string, Promise<void>>();
     this.tails.set(groupId, tails);
-    const before = keys.flatMap((key) => tails.get(key) ?? []);
+    const predecessors = keys.flatMap((key) => tails.get(key) ?? []);
     const { promise: done, resolve: release } = withResolvers();
     for (const key of keys) tails.set(key, done);
     try {
-      if (before.length > 0) await Promise.all(before);
+      if (predecessors.length > 0) await Promise.all(predecessors);
       return await work();
     } finally {
       for (const key of keys) if (tails.get(key) === done) tails.delete(key);

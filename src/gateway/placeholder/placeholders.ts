@@ -5,13 +5,13 @@ import type { UpstreamPool } from '../../upstream/pool.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { JoinOutcome } from './joins.ts';
-import { MOVED, ShadowJoins } from './joins.ts';
+import { COORDINATOR_ERRORS, PlaceholderJoiner } from './joins.ts';
 import type { KeyedLocks } from './keyed-locks.ts';
-import type { Identity } from './requests.ts';
-import { beatShadowGroup, leaveShadowGroup } from './requests.ts';
+import type { PlaceholderIdentity } from './requests.ts';
+import { sendPlaceholderHeartbeat, removePlaceholder } from './requests.ts';
 
 /** Whether a group upstream is held for us, see {@link JoinOutcome}; `fenced`: another gateway has taken it. */
-export type Hold = JoinOutcome['hold'] | 'fenced';
+export type PlaceholderStatus = JoinOutcome['status'] | 'fenced';
 
 export type PlaceholdersDependencies = {
   readonly pool: UpstreamPool;
@@ -25,29 +25,29 @@ export type PlaceholdersDependencies = {
 
 type Placeholder = {
   readonly groupId: string;
-  identity: Identity | undefined;
-  joining: Promise<Hold> | undefined;
+  identity: PlaceholderIdentity | undefined;
+  joining: Promise<PlaceholderStatus> | undefined;
   /** What the last join came to, or that another gateway has the place; undefined before the first. */
-  hold: Hold | undefined;
+  status: PlaceholderStatus | undefined;
   /** Another gateway has the place, as far as is known: a leave would turn it out. */
-  isLost: boolean;
+  isTakenOver: boolean;
   /** Joins that came to nothing, in a row. */
-  failures: number;
+  joinFailures: number;
   /** What the operator was told last of such a join. */
-  told: Hold | undefined;
+  lastWarnedStatus: PlaceholderStatus | undefined;
   /** How often another gateway has taken the group. */
-  takenOver: number;
+  takeoverCount: number;
   /** On the monotonic clock: until then it joins for nobody (fenced), or for members alone. */
   retryAtMs: number;
   /** Beats without an answer in a row. */
-  missedBeats: number;
+  missedHeartbeats: number;
   /** On the monotonic clock: until then a member may be on its way in. */
   neededUntilMs: number;
-  cancelBeat: () => void;
+  cancelHeartbeat: () => void;
 };
 
-const BEAT_RETRY_FIRST_MS = 500;
-const MEMBER_ON_ITS_WAY_MS = 10_000;
+const HEARTBEAT_RETRY_FIRST_MS = 500;
+const PENDING_MEMBER_GRACE_MS = 10_000;
 const REJOIN_FIRST_MS = 1_000;
 /** Between joins that nobody asked for. What upstream refuses seldom changes; that it is away does. */
 const REJOIN_MAX_MS: Readonly<Record<'conflict' | 'forbidden' | 'unavailable', number>> = {
@@ -74,55 +74,55 @@ const FENCED = errorCode('FENCED_INSTANCE_ID');
  * Source: wire.md 4.9, 4.10; coordination JOIN-3.
  */
 export class Placeholders implements GroupWatcher {
-  private readonly parts: PlaceholdersDependencies;
-  private readonly joins: ShadowJoins;
+  private readonly deps: PlaceholdersDependencies;
+  private readonly joiner: PlaceholderJoiner;
   private readonly byGroup = new Map<string, Placeholder>();
   /** Groups that have no placeholder for sure. Of other empty groups one of an earlier process may still be there. */
-  private readonly tidied = new Set<string>();
+  private readonly confirmedAbsent = new Set<string>();
   private isClosed = false;
 
-  constructor(parts: PlaceholdersDependencies) {
-    this.parts = parts;
-    this.joins = new ShadowJoins(parts);
+  constructor(deps: PlaceholdersDependencies) {
+    this.deps = deps;
+    this.joiner = new PlaceholderJoiner(deps);
   }
 
   /** The identity that commits carry now; undefined while not joined. */
-  identity(groupId: string): Identity | undefined {
+  identity(groupId: string): PlaceholderIdentity | undefined {
     return this.byGroup.get(groupId)?.identity;
   }
 
   /** Whether another gateway has the group, so that nothing may be answered for it here. */
   isFenced(groupId: string): boolean {
     const placeholder = this.byGroup.get(groupId);
-    if (placeholder?.isLost !== true) return false;
-    return this.hasMembers(groupId) || this.mustWait(placeholder);
+    if (placeholder?.isTakenOver !== true) return false;
+    return this.hasMembers(groupId) || this.isBackingOff(placeholder);
   }
 
   /** How many placeholders there are, by what became of them; one that joins for the first time counts as nothing yet. */
-  counts(): ReadonlyMap<Hold, number> {
-    const counts = new Map<Hold, number>();
-    for (const { hold } of this.byGroup.values()) {
-      if (hold !== undefined) counts.set(hold, (counts.get(hold) ?? 0) + 1);
+  counts(): ReadonlyMap<PlaceholderStatus, number> {
+    const counts = new Map<PlaceholderStatus, number>();
+    for (const { status } of this.byGroup.values()) {
+      if (status !== undefined) counts.set(status, (counts.get(status) ?? 0) + 1);
     }
     return counts;
   }
 
   /** For a member that comes: joins unless that is done or under way. Never rejects. */
-  async ensure(groupId: string): Promise<Hold> {
-    const placeholder = this.placeholder(groupId);
-    placeholder.neededUntilMs = this.nowMs() + MEMBER_ON_ITS_WAY_MS;
+  async ensureJoined(groupId: string): Promise<PlaceholderStatus> {
+    const placeholder = this.getOrCreate(groupId);
+    placeholder.neededUntilMs = this.nowMs() + PENDING_MEMBER_GRACE_MS;
     if (this.isFenced(groupId)) return 'fenced';
     if (placeholder.identity !== undefined) return 'joined';
-    placeholder.joining ??= this.locked(groupId, () => this.join(placeholder)).finally(() => {
+    placeholder.joining ??= this.withLock(groupId, () => this.join(placeholder)).finally(() => {
       placeholder.joining = undefined;
     });
     return placeholder.joining;
   }
 
-  /** As {@link ensure}, but for no member in particular: after a join that came to nothing it waits a while. */
-  keep(groupId: string): void {
+  /** As {@link ensureJoined}, but for no member in particular: after a join that came to nothing it waits a while. */
+  joinInBackground(groupId: string): void {
     const placeholder = this.byGroup.get(groupId);
-    if (placeholder === undefined || !this.mustWait(placeholder)) void this.ensure(groupId);
+    if (placeholder === undefined || !this.isBackingOff(placeholder)) void this.ensureJoined(groupId);
   }
 
   /**
@@ -131,14 +131,14 @@ export class Placeholders implements GroupWatcher {
    *
    * @throws what `work` throws, and UpstreamError when the placeholder cannot leave or another gateway has the group.
    */
-  async whileAway<T>(groupId: string, work: () => Promise<T>): Promise<T> {
+  async withoutPlaceholder<T>(groupId: string, work: () => Promise<T>): Promise<T> {
     try {
-      return await this.locked(groupId, async () => {
-        await this.leaveNow(groupId);
+      return await this.withLock(groupId, async () => {
+        await this.leave(groupId);
         return work();
       });
     } finally {
-      if (this.hasMembers(groupId)) this.keep(groupId);
+      if (this.hasMembers(groupId)) this.joinInBackground(groupId);
     }
   }
 
@@ -146,16 +146,16 @@ export class Placeholders implements GroupWatcher {
    * Upstream turned the identity away on a commit: with 82 the group is lost, otherwise the placeholder joins again.
    * Says nothing if the identity is no longer the one in use.
    */
-  distrust(groupId: string, identity: Identity, code: number): void {
+  invalidateIdentity(groupId: string, identity: PlaceholderIdentity, code: number): void {
     const placeholder = this.byGroup.get(groupId);
     if (placeholder === undefined || placeholder.identity !== identity) return;
-    this.lose(placeholder, code);
+    this.handleLostMembership(placeholder, code);
   }
 
   groupChanged(groupId: string, state: GroupState): void {
     if (this.isClosed) return;
-    if (state === 'Empty' || state === 'Dead') this.leaveSoon(groupId);
-    else if (this.identity(groupId) === undefined) this.keep(groupId);
+    if (state === 'Empty' || state === 'Dead') this.leaveInBackground(groupId);
+    else if (this.identity(groupId) === undefined) this.joinInBackground(groupId);
   }
 
   /** Brings placeholders and groups together again. @param groupIds all streams groups. */
@@ -165,149 +165,149 @@ export class Placeholders implements GroupWatcher {
     const mayLeave = (groupId: string): boolean =>
       !this.hasMembers(groupId) && nowMs >= (this.byGroup.get(groupId)?.neededUntilMs ?? 0);
     for (const groupId of groupIds) {
-      if (this.hasMembers(groupId)) this.keep(groupId);
-      else if (!this.tidied.has(groupId) && mayLeave(groupId)) this.leaveSoon(groupId);
+      if (this.hasMembers(groupId)) this.joinInBackground(groupId);
+      else if (!this.confirmedAbsent.has(groupId) && mayLeave(groupId)) this.leaveInBackground(groupId);
     }
     const live = new Set(groupIds);
-    for (const groupId of this.tidied) if (!live.has(groupId)) this.tidied.delete(groupId);
+    for (const groupId of this.confirmedAbsent) if (!live.has(groupId)) this.confirmedAbsent.delete(groupId);
     for (const placeholder of this.byGroup.values()) {
       const { groupId } = placeholder;
       if (!mayLeave(groupId)) continue;
-      if (!placeholder.isLost) this.leaveSoon(groupId);
-      else if (!live.has(groupId) && !this.mustWait(placeholder)) this.byGroup.delete(groupId);
+      if (!placeholder.isTakenOver) this.leaveInBackground(groupId);
+      else if (!live.has(groupId) && !this.isBackingOff(placeholder)) this.byGroup.delete(groupId);
     }
   }
 
   /** Stops the beats. The placeholders stay: whoever comes next takes over. */
   close(): void {
     this.isClosed = true;
-    this.joins.close();
-    for (const { cancelBeat } of this.byGroup.values()) cancelBeat();
+    this.joiner.close();
+    for (const { cancelHeartbeat } of this.byGroup.values()) cancelHeartbeat();
   }
 
   private nowMs(): number {
-    return this.parts.clock.monotonicMs();
+    return this.deps.clock.monotonicMs();
   }
 
-  private mustWait({ retryAtMs }: Placeholder): boolean {
+  private isBackingOff({ retryAtMs }: Placeholder): boolean {
     return this.nowMs() < retryAtMs;
   }
 
   private hasMembers(groupId: string): boolean {
-    const state = this.parts.stateOf(groupId);
+    const state = this.deps.stateOf(groupId);
     return state !== undefined && state !== 'Empty' && state !== 'Dead';
   }
 
-  private placeholder(groupId: string): Placeholder {
-    const known = this.byGroup.get(groupId);
-    if (known !== undefined) return known;
-    const made: Placeholder = {
+  private getOrCreate(groupId: string): Placeholder {
+    const existing = this.byGroup.get(groupId);
+    if (existing !== undefined) return existing;
+    const created: Placeholder = {
       groupId,
       identity: undefined,
       joining: undefined,
-      hold: undefined,
-      isLost: false,
-      failures: 0,
-      told: undefined,
-      takenOver: 0,
+      status: undefined,
+      isTakenOver: false,
+      joinFailures: 0,
+      lastWarnedStatus: undefined,
+      takeoverCount: 0,
       retryAtMs: 0,
-      missedBeats: 0,
+      missedHeartbeats: 0,
       neededUntilMs: 0,
-      cancelBeat: () => undefined,
+      cancelHeartbeat: () => undefined,
     };
-    this.byGroup.set(groupId, made);
-    return made;
+    this.byGroup.set(groupId, created);
+    return created;
   }
 
-  private async locked<T>(groupId: string, work: () => Promise<T>): Promise<T> {
-    return this.parts.locks.run(groupId, ['placeholder'], work);
+  private async withLock<T>(groupId: string, work: () => Promise<T>): Promise<T> {
+    return this.deps.locks.run(groupId, ['placeholder'], work);
   }
 
-  private async join(placeholder: Placeholder): Promise<Hold> {
+  private async join(placeholder: Placeholder): Promise<PlaceholderStatus> {
     const { groupId } = placeholder;
     // Whatever it comes to: a join that nobody heard the answer to may have taken the place.
-    this.tidied.delete(groupId);
-    const outcome = await this.joins.join(groupId);
-    if (outcome.hold !== 'joined') {
-      this.refused(placeholder, outcome);
-      return outcome.hold;
+    this.confirmedAbsent.delete(groupId);
+    const outcome = await this.joiner.join(groupId);
+    if (outcome.status !== 'joined') {
+      this.recordJoinFailure(placeholder, outcome);
+      return outcome.status;
     }
     placeholder.identity = outcome.identity;
-    placeholder.hold = 'joined';
-    placeholder.isLost = false;
-    placeholder.failures = 0;
-    placeholder.told = undefined;
+    placeholder.status = 'joined';
+    placeholder.isTakenOver = false;
+    placeholder.joinFailures = 0;
+    placeholder.lastWarnedStatus = undefined;
     placeholder.retryAtMs = 0;
-    placeholder.missedBeats = 0;
-    this.armBeat(placeholder, this.joins.beatMs());
-    this.parts.log.info({ groupId, ...outcome.identity }, 'Placeholder has joined upstream');
+    placeholder.missedHeartbeats = 0;
+    this.scheduleHeartbeat(placeholder, this.joiner.heartbeatIntervalMs());
+    this.deps.log.info({ groupId, ...outcome.identity }, 'Placeholder has joined upstream');
     return 'joined';
   }
 
   /** The operator is told once of what stays as it is. */
-  private refused(
+  private recordJoinFailure(
     placeholder: Placeholder,
-    { hold, reason }: Exclude<JoinOutcome, { readonly hold: 'joined' }>,
+    { status, reason }: Exclude<JoinOutcome, { readonly status: 'joined' }>,
   ): void {
-    const backOffMs = Math.min(REJOIN_FIRST_MS * 2 ** placeholder.failures, REJOIN_MAX_MS[hold]);
-    const isNews = placeholder.told !== hold && hold !== 'unavailable';
-    placeholder.failures = Math.min(placeholder.failures + 1, 16);
+    const backOffMs = Math.min(REJOIN_FIRST_MS * 2 ** placeholder.joinFailures, REJOIN_MAX_MS[status]);
+    const shouldWarn = placeholder.lastWarnedStatus !== status && status !== 'unavailable';
+    placeholder.joinFailures = Math.min(placeholder.joinFailures + 1, 16);
     placeholder.retryAtMs = this.nowMs() + backOffMs;
-    placeholder.hold = hold;
-    const { log } = this.parts;
-    const fields = { groupId: placeholder.groupId, hold, reason, backOffMs };
-    if (!isNews) log.debug(fields, 'Placeholder could not join');
+    placeholder.status = status;
+    const { log } = this.deps;
+    const fields = { groupId: placeholder.groupId, hold: status, reason, backOffMs };
+    if (!shouldWarn) log.debug(fields, 'Placeholder could not join');
     else {
-      placeholder.told = hold;
+      placeholder.lastWarnedStatus = status;
       log.warn(fields, 'Placeholder was refused upstream');
     }
   }
 
-  private armBeat(placeholder: Placeholder, delayMs: number): void {
-    placeholder.cancelBeat();
+  private scheduleHeartbeat(placeholder: Placeholder, delayMs: number): void {
+    placeholder.cancelHeartbeat();
     if (this.isClosed) return;
-    placeholder.cancelBeat = this.parts.clock.after(delayMs, () => void this.beat(placeholder));
+    placeholder.cancelHeartbeat = this.deps.clock.after(delayMs, () => void this.heartbeat(placeholder));
   }
 
   /** Never rejects. */
-  private async beat(placeholder: Placeholder): Promise<void> {
+  private async heartbeat(placeholder: Placeholder): Promise<void> {
     const { groupId, identity } = placeholder;
     if (identity === undefined) return;
-    const code = await this.askBeat(groupId, identity);
+    const code = await this.trySendHeartbeat(groupId, identity);
     if (placeholder.identity !== identity) return;
     if (code === 0) {
-      placeholder.missedBeats = 0;
-      this.armBeat(placeholder, this.joins.beatMs());
-    } else if (code === undefined || MOVED.includes(code)) {
-      this.parts.pool.forgetCoordinator(groupId);
-      const backOffMs = BEAT_RETRY_FIRST_MS * 2 ** Math.min(placeholder.missedBeats, 10);
-      placeholder.missedBeats += 1;
-      this.armBeat(placeholder, Math.min(backOffMs, this.joins.beatMs()));
-    } else this.lose(placeholder, code);
+      placeholder.missedHeartbeats = 0;
+      this.scheduleHeartbeat(placeholder, this.joiner.heartbeatIntervalMs());
+    } else if (code === undefined || COORDINATOR_ERRORS.includes(code)) {
+      this.deps.pool.forgetCoordinator(groupId);
+      const backOffMs = HEARTBEAT_RETRY_FIRST_MS * 2 ** Math.min(placeholder.missedHeartbeats, 10);
+      placeholder.missedHeartbeats += 1;
+      this.scheduleHeartbeat(placeholder, Math.min(backOffMs, this.joiner.heartbeatIntervalMs()));
+    } else this.handleLostMembership(placeholder, code);
   }
 
   /** Undefined: upstream could not be asked. */
-  private async askBeat(groupId: string, identity: Identity): Promise<number | undefined> {
-    const { pool, log } = this.parts;
+  private async trySendHeartbeat(groupId: string, identity: PlaceholderIdentity): Promise<number | undefined> {
+    const { pool, log } = this.deps;
     try {
       const connection = await pool.node(await pool.coordinatorId(groupId));
-      return await beatShadowGroup(connection, groupId, identity);
+      return await sendPlaceholderHeartbeat(connection, groupId, identity);
     } catch (error) {
       log.debug({ groupId, reason: errorMessage(error) }, 'Placeholder could not beat');
       return undefined;
     }
   }
 
-  private lose(placeholder: Placeholder, code: number): void {
+  private handleLostMembership(placeholder: Placeholder, code: number): void {
     const { groupId } = placeholder;
-    const { log } = this.parts;
+    const { log } = this.deps;
     placeholder.identity = undefined;
-    placeholder.cancelBeat();
+    placeholder.cancelHeartbeat();
     if (code === FENCED) {
-      const backOffMs = Math.min(FENCE_FIRST_MS * 2 ** placeholder.takenOver, FENCE_MAX_MS);
-      placeholder.takenOver = Math.min(placeholder.takenOver + 1, 16);
-      placeholder.hold = 'fenced';
-      placeholder.isLost = true;
+      const backOffMs = Math.min(FENCE_FIRST_MS * 2 ** placeholder.takeoverCount, FENCE_MAX_MS);
+      placeholder.takeoverCount = Math.min(placeholder.takeoverCount + 1, 16);
+      placeholder.status = 'fenced';
+      placeholder.isTakenOver = true;
       placeholder.retryAtMs = this.nowMs() + backOffMs;
       log.error(
         { groupId, backOffMs },
@@ -315,45 +315,45 @@ export class Placeholders implements GroupWatcher {
       );
       return;
     }
-    placeholder.hold = 'unavailable';
+    placeholder.status = 'unavailable';
     if (code === REBALANCING) log.debug({ groupId }, 'Placeholder joins again');
     else log.warn({ groupId, code }, 'Placeholder lost its place upstream, joins again');
-    if (this.hasMembers(groupId)) this.keep(groupId);
+    if (this.hasMembers(groupId)) this.joinInBackground(groupId);
   }
 
-  private leaveSoon(groupId: string): void {
-    if (this.byGroup.get(groupId)?.isLost === true || this.tidied.has(groupId)) return;
-    const left = this.locked(groupId, async () => {
+  private leaveInBackground(groupId: string): void {
+    if (this.byGroup.get(groupId)?.isTakenOver === true || this.confirmedAbsent.has(groupId)) return;
+    const leaving = this.withLock(groupId, async () => {
       // A member may have come while this waited.
-      if (!this.hasMembers(groupId)) await this.leaveNow(groupId);
+      if (!this.hasMembers(groupId)) await this.leave(groupId);
     });
-    left.catch((error: unknown) => {
+    leaving.catch((error: unknown) => {
       // The sweep comes by again.
       const reason = errorMessage(error);
-      this.parts.log.debug({ groupId, reason }, 'Placeholder could not leave');
+      this.deps.log.debug({ groupId, reason }, 'Placeholder could not leave');
     });
   }
 
   /** @throws UpstreamError */
-  private async leaveNow(groupId: string): Promise<void> {
-    const { pool } = this.parts;
+  private async leave(groupId: string): Promise<void> {
+    const { pool } = this.deps;
     const placeholder = this.byGroup.get(groupId);
     // A leave goes by the shard's name: it would turn out whoever has it now.
-    if (placeholder?.isLost === true) {
+    if (placeholder?.isTakenOver === true) {
       throw new UpstreamError('refused', `Another gateway coordinates "${groupId}" now`);
     }
     if (placeholder !== undefined) {
       placeholder.identity = undefined;
-      placeholder.hold = undefined;
-      placeholder.cancelBeat();
+      placeholder.status = undefined;
+      placeholder.cancelHeartbeat();
     }
     const connection = await pool.node(await pool.coordinatorId(groupId));
-    const code = await leaveShadowGroup(connection, groupId, this.joins.instanceId(groupId));
-    if (MOVED.includes(code)) {
+    const code = await removePlaceholder(connection, groupId, this.joiner.instanceId(groupId));
+    if (COORDINATOR_ERRORS.includes(code)) {
       pool.forgetCoordinator(groupId);
       throw new UpstreamError('refused', `Cannot leave "${groupId}" upstream: error ${code}`);
     }
-    this.tidied.add(groupId);
+    this.confirmedAbsent.add(groupId);
     if (placeholder?.joining === undefined) this.byGroup.delete(groupId);
   }
 }

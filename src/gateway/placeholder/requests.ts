@@ -4,15 +4,15 @@ import { apis } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 
 /** Who the placeholder is upstream; commits carry it. */
-export type Identity = {
+export type PlaceholderIdentity = {
   readonly generationId: number;
   readonly memberId: string;
   readonly instanceId: string;
 };
 
 /** What came of a join: an identity, an error code of upstream's, or that a group of another type has the id. */
-export type Joined =
-  | { readonly kind: 'joined'; readonly identity: Identity }
+export type JoinResult =
+  | { readonly kind: 'joined'; readonly identity: PlaceholderIdentity }
   | { readonly kind: 'taken'; readonly type: 'consumer' }
   | { readonly kind: 'refused'; readonly step: 'join' | 'sync'; readonly code: number };
 
@@ -32,7 +32,7 @@ const REBALANCE_TIMEOUT_MS = 20_000;
 const JOIN_TIMEOUT_MS = 40_000;
 const CONSUMER_GROUP_DESCRIBE_KEY = apis.ConsumerGroupDescribe.key;
 /** First version with an instance id: a join and what belongs to it need it. */
-const LEAST_JOIN_VERSION = 5;
+const STATIC_MEMBERSHIP_SINCE = 5;
 
 /**
  * Joins a group upstream as its placeholder: JoinGroup and SyncGroup of the classic protocol. Under the same instance
@@ -44,11 +44,11 @@ const LEAST_JOIN_VERSION = 5;
  *
  * Source: wire.md 4.10, "a placeholder member"; topology-and-admin 13; coordination JOIN-3.
  */
-export async function joinShadowGroup(
+export async function joinAsPlaceholder(
   connection: UpstreamConnection,
   { groupId, instanceId, sessionTimeoutMs }: JoinOptions,
-): Promise<Joined> {
-  refuseOldBroker(connection);
+): Promise<JoinResult> {
+  requireStaticMembership(connection);
   if (await isConsumerGroup(connection, groupId)) return { kind: 'taken', type: 'consumer' };
   const joined = await connection.request(
     'JoinGroup',
@@ -81,18 +81,18 @@ export async function joinShadowGroup(
 }
 
 /** Tells upstream that the placeholder is there. @returns its error code. @throws UpstreamError */
-export async function beatShadowGroup(
+export async function sendPlaceholderHeartbeat(
   connection: UpstreamConnection,
   groupId: string,
-  { generationId, memberId, instanceId }: Identity,
+  { generationId, memberId, instanceId }: PlaceholderIdentity,
 ): Promise<number> {
-  const answer = await connection.request('Heartbeat', {
+  const response = await connection.request('Heartbeat', {
     groupId,
     generationId,
     memberId,
     groupInstanceId: instanceId,
   });
-  return answer.errorCode;
+  return response.errorCode;
 }
 
 /**
@@ -102,16 +102,16 @@ export async function beatShadowGroup(
  * @returns an error code; 0 also when there was none to take out.
  * @throws UpstreamError
  */
-export async function leaveShadowGroup(
+export async function removePlaceholder(
   connection: UpstreamConnection,
   groupId: string,
   instanceId: string,
 ): Promise<number> {
-  const answer = await connection.request('LeaveGroup', {
+  const response = await connection.request('LeaveGroup', {
     groupId,
     members: [{ memberId: '', groupInstanceId: instanceId, reason: 'The group is empty' }],
   });
-  const code = answer.errorCode === 0 ? (answer.members[0]?.errorCode ?? 0) : answer.errorCode;
+  const code = response.errorCode === 0 ? (response.members[0]?.errorCode ?? 0) : response.errorCode;
   return code === errorCode('UNKNOWN_MEMBER_ID') ? 0 : code;
 }
 
@@ -122,11 +122,11 @@ async function isConsumerGroup(connection: UpstreamConnection, groupId: string):
   return groups.some((group) => group.groupId === groupId && group.errorCode === 0);
 }
 
-function refuseOldBroker(connection: UpstreamConnection): void {
+function requireStaticMembership(connection: UpstreamConnection): void {
   const range = connection.versions.ranges.get(apis.JoinGroup.key);
-  if (range !== undefined && range.max >= LEAST_JOIN_VERSION) return;
+  if (range !== undefined && range.max >= STATIC_MEMBERSHIP_SINCE) return;
   throw new UpstreamError(
     'unsupported',
-    `Cannot join a group upstream: JoinGroup ${LEAST_JOIN_VERSION} or later is needed, it has ${range?.max ?? 'none'}`,
+    `Cannot join a group upstream: JoinGroup ${STATIC_MEMBERSHIP_SINCE} or later is needed, it has ${range?.max ?? 'none'}`,
   );
 }

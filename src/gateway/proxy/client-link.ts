@@ -15,7 +15,7 @@ export type ClientLinkDependencies = {
 /** Unused for this long, a connection may have been ended for that alone; brokers wait much longer. */
 const IDLE_MS = 60_000;
 /** A broker that takes no byte of what a client sends for this long is given up. */
-const STALLED_MS = 120_000;
+const WRITE_TIMEOUT_MS = 120_000;
 /** Of requests of our own on a client's behalf. */
 const REQUEST_TIMEOUT_MS = 30_000;
 
@@ -38,14 +38,14 @@ export class ClientLink {
   private lastUsedMs = 0;
   private upstream: UpstreamConnection | undefined;
   private opening: Promise<UpstreamConnection> | undefined;
-  private isWaiting = false;
+  private isUpstreamPaused = false;
 
-  constructor(client: ClientConnection, parts: ClientLinkDependencies) {
+  constructor(client: ClientConnection, deps: ClientLinkDependencies) {
     this.client = client;
-    this.pool = parts.pool;
-    this.clock = parts.clock;
-    this.log = parts.log;
-    client.onClose(() => this.endSoon());
+    this.pool = deps.pool;
+    this.clock = deps.clock;
+    this.log = deps.log;
+    client.onClose(() => this.scheduleEnd());
   }
 
   /**
@@ -54,17 +54,17 @@ export class ClientLink {
    * @throws UpstreamError
    */
   async forward(request: IncomingRequest, timeoutMs?: number): Promise<Buffer> {
-    const upstream = this.inUse() ?? (await this.open());
-    const answer = upstream.forward(request.frame, timeoutMs);
-    this.holdIfCongested(upstream);
-    return this.paced(upstream, await answer);
+    const upstream = this.touch() ?? (await this.open());
+    const response = upstream.forward(request.frame, timeoutMs);
+    this.pauseClientIfCongested(upstream);
+    return this.pauseUpstreamIfCongested(upstream, await response);
   }
 
   /** As {@link forward}, for a request that is never answered. */
-  async forwardUnanswered(request: IncomingRequest): Promise<void> {
-    const upstream = this.inUse() ?? (await this.open());
-    upstream.forwardUnanswered(request.frame);
-    this.holdIfCongested(upstream);
+  async forwardOneWay(request: IncomingRequest): Promise<void> {
+    const upstream = this.touch() ?? (await this.open());
+    upstream.forwardOneWay(request.frame);
+    this.pauseClientIfCongested(upstream);
   }
 
   /**
@@ -77,74 +77,74 @@ export class ClientLink {
     body: RequestInput<N>,
     version?: number,
   ): Promise<ResponseOf<N>> {
-    const upstream = this.inUse() ?? (await this.open());
+    const upstream = this.touch() ?? (await this.open());
     const timeoutMs = REQUEST_TIMEOUT_MS;
     if (version === undefined) return upstream.request(name, body, { timeoutMs });
-    return upstream.requestAt(name, version, body, timeoutMs);
+    return upstream.requestWithVersion(name, version, body, timeoutMs);
   }
 
   /** What its broker offers. @throws UpstreamError */
   async versions(): Promise<BrokerVersions> {
-    return (this.inUse() ?? (await this.open())).versions;
+    return (this.touch() ?? (await this.open())).versions;
   }
 
   /** The connection, if there is one; it counts as used from now on. */
-  private inUse(): UpstreamConnection | undefined {
+  private touch(): UpstreamConnection | undefined {
     this.lastUsedMs = this.clock.monotonicMs();
     return this.upstream;
   }
 
   private async open(): Promise<UpstreamConnection> {
-    this.opening ??= this.openNow().catch((error: unknown) => {
+    this.opening ??= this.connect().catch((error: unknown) => {
       this.opening = undefined;
       throw error;
     });
     return this.opening;
   }
 
-  private async openNow(): Promise<UpstreamConnection> {
+  private async connect(): Promise<UpstreamConnection> {
     const { client, pool } = this;
     const { nodeId } = client.listener;
-    const upstream = await pool.openFor(
+    const upstream = await pool.openForClient(
       nodeId === 'bootstrap' ? undefined : nodeId,
       client.software,
     );
     this.upstream = upstream;
-    upstream.onClose(() => this.ended(upstream));
-    if (client.isClosed) this.endSoon();
+    upstream.onClose(() => this.handleUpstreamClose(upstream));
+    if (client.isClosed) this.scheduleEnd();
     return upstream;
   }
 
   /** After the requests that wait for the connection: they were read before the client went. */
-  private endSoon(): void {
+  private scheduleEnd(): void {
     setImmediate(() => this.upstream?.end());
   }
 
-  private ended(upstream: UpstreamConnection): void {
+  private handleUpstreamClose(upstream: UpstreamConnection): void {
     // What was outstanding has its client's connection closed by itself.
-    const unusedMs = this.clock.monotonicMs() - this.lastUsedMs;
-    if (unusedMs < IDLE_MS) this.client.closeSoon('The connection upstream has ended');
+    const idleMs = this.clock.monotonicMs() - this.lastUsedMs;
+    if (idleMs < IDLE_MS) this.client.closeSoon('The connection upstream has ended');
     else if (this.upstream === upstream) {
       this.upstream = undefined;
       this.opening = undefined;
     }
   }
 
-  private holdIfCongested(upstream: UpstreamConnection): void {
-    if (upstream.isCongested) this.client.holdUntil(upstream.writable(STALLED_MS));
+  private pauseClientIfCongested(upstream: UpstreamConnection): void {
+    if (upstream.isCongested) this.client.holdUntil(upstream.writable(WRITE_TIMEOUT_MS));
   }
 
   /** Takes no more answers from the broker while the client leaves those it has. */
-  private paced(upstream: UpstreamConnection, answer: Buffer): Buffer {
-    if (this.client.isCongested && !this.isWaiting) {
-      this.isWaiting = true;
+  private pauseUpstreamIfCongested(upstream: UpstreamConnection, response: Buffer): Buffer {
+    if (this.client.isCongested && !this.isUpstreamPaused) {
+      this.isUpstreamPaused = true;
       upstream.pause();
       this.client.whenWritable(() => {
-        this.isWaiting = false;
+        this.isUpstreamPaused = false;
         upstream.resume();
       });
     }
-    return answer;
+    return response;
   }
 
   /** For the one log line of a request that could not be passed on. */

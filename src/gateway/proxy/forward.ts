@@ -13,17 +13,17 @@ import type { ClientLinkDependencies } from './client-link.ts';
 import { ClientLink } from './client-link.ts';
 import { readPrefix } from './request-prefix.ts';
 import type { RewrittenApi } from './rewrite.ts';
-import { rewriteAnswer } from './rewrite.ts';
+import { rewriteResponse } from './rewrite.ts';
 
-export type PassOnDependencies = ClientLinkDependencies & { readonly clusterMap: ClusterMap };
+export type ForwarderDependencies = ClientLinkDependencies & { readonly clusterMap: ClusterMap };
 
 const LENGTH_BYTES = 4;
-const BROKERS = 1;
-const CONTROLLERS = 2;
-const GROUP_KEY = 0;
+const BROKER_ENDPOINT = 1;
+const CONTROLLER_ENDPOINT = 2;
+const GROUP_KEY_TYPE = 0;
 const COORDINATOR_KEYS_SINCE = 4;
 /** A member without a coordinator cannot beat; its session is 45 s by default, and a retry is to fit in twice. */
-const FIND_COORDINATOR_PATIENCE_MS = 3_000;
+const FIND_COORDINATOR_TIMEOUT_MS = 3_000;
 const PRODUCE_FLEXIBLE_SINCE = 9;
 const PRODUCE_TRANSACTIONAL_SINCE = 3;
 
@@ -34,24 +34,24 @@ const PRODUCE_TRANSACTIONAL_SINCE = 3;
  * Source: wire.md 4.4, 4.5.
  */
 export class Forwarder {
-  private readonly parts: PassOnDependencies;
+  private readonly deps: ForwarderDependencies;
   private readonly links = new WeakMap<ClientConnection, ClientLink>();
 
-  constructor(parts: PassOnDependencies) {
-    this.parts = parts;
+  constructor(deps: ForwarderDependencies) {
+    this.deps = deps;
   }
 
   /** The connection upstream that belongs to the client's. */
   link(client: ClientConnection): ClientLink {
-    const known = this.links.get(client);
-    if (known !== undefined) return known;
-    const made = new ClientLink(client, this.parts);
-    this.links.set(client, made);
-    return made;
+    const existing = this.links.get(client);
+    if (existing !== undefined) return existing;
+    const created = new ClientLink(client, this.deps);
+    this.links.set(client, created);
+    return created;
   }
 
   /** Turns a failure upstream into the end of the client's connection. */
-  async closing(request: IncomingRequest, work: Promise<HandlerResult>): Promise<HandlerResult> {
+  async closeOnFailure(request: IncomingRequest, work: Promise<HandlerResult>): Promise<HandlerResult> {
     try {
       return await work;
     } catch (error) {
@@ -67,45 +67,45 @@ export class Forwarder {
    */
   async inOrder(
     request: IncomingRequest,
-    work: (passedOn: () => void) => Promise<HandlerResult>,
+    work: (releaseNext: () => void) => Promise<HandlerResult>,
   ): Promise<HandlerResult> {
-    let passedOn = (): void => undefined;
+    let releaseNext = (): void => undefined;
     const gate = new Promise<void>((resolve) => {
-      passedOn = resolve;
+      releaseNext = resolve;
     });
     request.connection.holdUntil(gate);
-    return this.closing(request, work(passedOn).finally(passedOn));
+    return this.closeOnFailure(request, work(releaseNext).finally(releaseNext));
   }
 
   /** Passes it on untouched, but for the correlation id. */
-  opaque(): Handler {
-    return (request) => this.closing(request, this.forwarded(request));
+  opaqueHandler(): Handler {
+    return (request) => this.closeOnFailure(request, this.forward(request));
   }
 
-  /** As {@link opaque}; `seen` is told when the answer is there. */
-  observed(seen: () => void): Handler {
+  /** As {@link opaqueHandler}; `seen` is told when the answer is there. */
+  observingHandler(onResponse: () => void): Handler {
     return (request) =>
-      this.closing(
+      this.closeOnFailure(
         request,
-        this.forwarded(request).then((answer) => {
-          seen();
-          return answer;
+        this.forward(request).then((response) => {
+          onResponse();
+          return response;
         }),
       );
   }
 
   /** Passes it on and puts our addresses into the answer. */
-  rewritten(name: RewrittenApi): Handler {
-    return (request) => this.closing(request, this.forwardedAndRewritten(name, request));
+  rewritingHandler(name: RewrittenApi): Handler {
+    return (request) => this.closeOnFailure(request, this.forwardAndRewrite(name, request));
   }
 
   /** Produce: with acks 0 there is never an answer. */
-  produce(): Handler {
-    const answered = this.rewritten('Produce');
+  produceHandler(): Handler {
+    const forwardAndRewrite = this.rewritingHandler('Produce');
     return (request) => {
-      if (acksOf(request) !== 0) return answered(request);
-      const sent = this.link(request.connection).forwardUnanswered(request);
-      return this.closing(
+      if (readAcks(request) !== 0) return forwardAndRewrite(request);
+      const sent = this.link(request.connection).forwardOneWay(request);
+      return this.closeOnFailure(
         request,
         sent.then(() => 'none'),
       );
@@ -113,16 +113,16 @@ export class Forwarder {
   }
 
   /** DescribeCluster: the controllers' own addresses are not shown (114); an unknown kind is refused (115). */
-  describeCluster(): Handler {
-    const answered = this.rewritten('DescribeCluster');
+  describeClusterHandler(): Handler {
+    const forwardAndRewrite = this.rewritingHandler('DescribeCluster');
     return (request) => {
       const { endpointType } = decodeBody('DescribeCluster', request);
-      if (endpointType === BROKERS) return answered(request);
+      if (endpointType === BROKER_ENDPOINT) return forwardAndRewrite(request);
       const error =
-        endpointType === CONTROLLERS ? 'MISMATCHED_ENDPOINT_TYPE' : 'UNSUPPORTED_ENDPOINT_TYPE';
+        endpointType === CONTROLLER_ENDPOINT ? 'MISMATCHED_ENDPOINT_TYPE' : 'UNSUPPORTED_ENDPOINT_TYPE';
       return reply('DescribeCluster', request, {
         errorCode: errorCode(error),
-        errorMessage: `Only endpoint type ${BROKERS} (brokers) is served here, seen: ${endpointType}`,
+        errorMessage: `Only endpoint type ${BROKER_ENDPOINT} (brokers) is served here, seen: ${endpointType}`,
         endpointType,
       });
     };
@@ -133,47 +133,47 @@ export class Forwarder {
    * any. They are told so when no broker can be reached, or when upstream takes longer than a member should wait for it
    * (wire.md 4.9).
    */
-  findCoordinator(isStreamsGroup: (groupId: string) => boolean): Handler {
+  findCoordinatorHandler(isStreamsGroup: (groupId: string) => boolean): Handler {
     return (request) => {
-      const known = this.coordinatorHere(request, isStreamsGroup);
-      const forwarded = this.forwardedAndRewritten('FindCoordinator', request);
-      return this.closing(
+      const fallback = this.localCoordinatorResponse(request, isStreamsGroup);
+      const forwarded = this.forwardAndRewrite('FindCoordinator', request);
+      return this.closeOnFailure(
         request,
-        known === undefined ? forwarded : this.orKnown(forwarded, known),
+        fallback === undefined ? forwarded : this.withFallback(forwarded, fallback),
       );
     };
   }
 
   /** The answer to a FindCoordinator that asks for streams groups alone; undefined where more has to be known. */
-  private coordinatorHere(
+  private localCoordinatorResponse(
     request: IncomingRequest,
     isStreamsGroup: (groupId: string) => boolean,
   ): HandlerResult | undefined {
     const body = decodeBody('FindCoordinator', request);
     const isBatched = request.apiVersion >= COORDINATOR_KEYS_SINCE;
     const keys = isBatched ? body.coordinatorKeys : [body.key];
-    const here = this.addressHere(request.connection);
-    if (here === undefined || body.keyType !== GROUP_KEY) return undefined;
+    const node = this.listenerNode(request.connection);
+    if (node === undefined || body.keyType !== GROUP_KEY_TYPE) return undefined;
     if (!keys.every(isStreamsGroup)) return undefined;
-    const answer = isBatched ? { coordinators: keys.map((key) => ({ key, ...here })) } : here;
-    return reply('FindCoordinator', request, answer);
+    const response = isBatched ? { coordinators: keys.map((key) => ({ key, ...node })) } : node;
+    return reply('FindCoordinator', request, response);
   }
 
   /** Upstream's answer, or the one that is known if upstream is away or slow. */
-  private async orKnown(
+  private async withFallback(
     forwarded: Promise<HandlerResult>,
-    known: HandlerResult,
+    fallback: HandlerResult,
   ): Promise<HandlerResult> {
-    const answer = await withTimeout(
-      this.parts.clock,
-      FIND_COORDINATOR_PATIENCE_MS,
+    const response = await withTimeout(
+      this.deps.clock,
+      FIND_COORDINATOR_TIMEOUT_MS,
       forwarded,
     ).catch(undefinedIfUnreachable);
-    return answer ?? known;
+    return response ?? fallback;
   }
 
-  private addressHere({ listener }: ClientConnection) {
-    const { clusterMap } = this.parts;
+  private listenerNode({ listener }: ClientConnection) {
+    const { clusterMap } = this.deps;
     const nodeId = listener.nodeId === 'bootstrap' ? clusterMap.aliveIds[0] : listener.nodeId;
     if (nodeId === undefined) return undefined;
     const address = clusterMap.gatewayAddress(nodeId);
@@ -181,29 +181,29 @@ export class Forwarder {
   }
 
   /** The answer as it came, with its length in front. */
-  async forwarded(request: IncomingRequest): Promise<HandlerResult> {
-    return framed(await this.link(request.connection).forward(request));
+  async forward(request: IncomingRequest): Promise<HandlerResult> {
+    return withLengthPrefix(await this.link(request.connection).forward(request));
   }
 
-  private async forwardedAndRewritten(
+  private async forwardAndRewrite(
     name: RewrittenApi,
     request: IncomingRequest,
   ): Promise<HandlerResult> {
-    const answer = await this.link(request.connection).forward(request);
-    const { clusterMap } = this.parts;
-    return (await rewriteAnswer(name, request.apiVersion, answer, clusterMap)) ?? framed(answer);
+    const response = await this.link(request.connection).forward(request);
+    const { clusterMap } = this.deps;
+    return (await rewriteResponse(name, request.apiVersion, response, clusterMap)) ?? withLengthPrefix(response);
   }
 }
 
 /** An answer's frame with its length, in two pieces: the bytes are not copied. */
-function framed(answer: Buffer): readonly Buffer[] {
+function withLengthPrefix(response: Buffer): readonly Buffer[] {
   const length = Buffer.allocUnsafe(LENGTH_BYTES);
-  length.writeInt32BE(answer.length, 0);
-  return [length, answer];
+  length.writeInt32BE(response.length, 0);
+  return [length, response];
 }
 
 /** Acks of a Produce request: behind the transactional id, which is nullable (wire.md 4.5). */
-function acksOf(request: IncomingRequest): number {
+function readAcks(request: IncomingRequest): number {
   const { apiVersion } = request;
   return readPrefix(request, (reader) => {
     if (apiVersion >= PRODUCE_FLEXIBLE_SINCE) reader.compactNullableStr();

@@ -20,9 +20,9 @@ export async function respondLocally<N extends ApiName>(
   const framed = encodeRequestFrame(name, apiVersion, { correlationId, clientId }, body);
   const frame = framed.subarray(LENGTH_BYTES);
   const { bodyOffset } = decodeRequestHeader(frame);
-  const answer = await handler({ ...request, frame, bodyOffset });
-  if (typeof answer === 'string') throw new Error(`No answer to ${name} from its handler`);
-  const whole = Buffer.isBuffer(answer) ? answer : Buffer.concat([...answer]);
-  const response = whole.subarray(LENGTH_BYTES);
+  const result = await handler({ ...request, frame, bodyOffset });
+  if (typeof result === 'string') throw new Error(`No answer to ${name} from its handler`);
+  const bytes = Buffer.isBuffer(result) ? result : Buffer.concat([...result]);
+  const response = bytes.subarray(LENGTH_BYTES);
   return decodeResponseFrame(name, apiVersion, response).body;
 }

@@ -25,7 +25,7 @@ describe('KeyedLocks', () => {
           ),
         );
         for (const [, seen] of order) expect(seen).to.deep.equal([...seen].sort((a, b) => a - b));
-        expect(locks.heldIn('g')).to.deep.equal(new Set());
+        expect(locks.lockedKeys('g')).to.deep.equal(new Set());
       }),
       { numRuns: 50 },
     );
@@ -46,10 +46,10 @@ describe('KeyedLocks', () => {
     const waits = locks.run('g', ['b', 'c'], async () => 'waited');
     expect(await locks.run('h', ['a'], async () => 'at once')).to.equal('at once');
     expect(await locks.run('g', [], async () => 'at once')).to.equal('at once');
-    expect(locks.heldIn('g')).to.deep.equal(new Set(['a', 'b', 'c']));
-    expect(locks.heldIn('h')).to.deep.equal(new Set());
+    expect(locks.lockedKeys('g')).to.deep.equal(new Set(['a', 'b', 'c']));
+    expect(locks.lockedKeys('h')).to.deep.equal(new Set());
     release();
     expect([await held, await waits]).to.deep.equal([undefined, 'waited']);
-    expect(locks.heldIn('g')).to.deep.equal(new Set());
+    expect(locks.lockedKeys('g')).to.deep.equal(new Set());
   });
 });

@@ -174,7 +174,7 @@ describe('Placeholders of groups with members, and after them', () => {
     } as unknown as UpstreamPool;
     const parts = { pool, locks: new KeyedLocks(), clock, log, shardCount: 50 };
     const placeholders = new Placeholders({ ...parts, stateOf: () => 'Stable' });
-    expect(await placeholders.ensure('g')).to.equal('unavailable');
+    expect(await placeholders.ensureJoined('g')).to.equal('unavailable');
     expect(log.texts('error')).to.deep.equal(['Placeholder could not join']);
     placeholders.close();
   });

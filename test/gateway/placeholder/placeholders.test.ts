@@ -106,7 +106,7 @@ describe('Placeholders', () => {
     expect(placeholders.counts()).to.deep.equal(new Map([['conflict', 1]]));
     // A member that comes is not kept waiting for what may have changed.
     code = 0;
-    expect(await placeholders.ensure('g')).to.equal('joined');
+    expect(await placeholders.ensureJoined('g')).to.equal('joined');
     expect(placeholders.counts()).to.deep.equal(new Map([['joined', 1]]));
     placeholders.close();
   });
