@@ -9,9 +9,9 @@ import {
 } from './connection.ts';
 
 export type AdminOptions = ConnectionOptions & {
-  /** For how long, in waits between attempts, errors that pass by themselves are tried again; ms. */
+  /** The limit on the total back-off time when retrying. */
   readonly retryForMs?: number;
-  /** Resolves after that many ms; left out: by a timer. */
+  /** Replaces the timer that waits between attempts. */
   readonly wait?: (ms: number) => Promise<void>;
 };
 
@@ -28,12 +28,12 @@ export type CommittedOffset = TopicPartition & {
   readonly leaderEpoch: number;
   readonly metadata: string;
 };
-/** Where a log begins and ends; undefined where the partition does not exist or has no leader. */
+/** Log start and end offsets. They are undefined if the partition is missing or has no leader. */
 export type LogBounds = TopicPartition & {
   readonly start: bigint | undefined;
   readonly end: bigint | undefined;
 };
-/** One setting of a group as the broker shows it; `source` is Kafka's number of where its value is from. */
+/** A group config from DescribeConfigs. `source` is Kafka's numeric config source. */
 export type GroupConfig = {
   readonly name: string;
   readonly value: string | null;
@@ -52,7 +52,6 @@ const RETRY_FOR_MS = 15_000;
 const CREATE_TIMEOUT_MS = 5_000;
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 1_000;
-/** Loading, not available, moved: by waiting, or by asking again who coordinates. */
 const RETRIABLE_ERRORS: readonly WireErrorName[] = [
   'COORDINATOR_LOAD_IN_PROGRESS',
   'COORDINATOR_NOT_AVAILABLE',
@@ -64,15 +63,15 @@ const SET = 0;
 const DELETE = 1;
 const LATEST = -1n;
 const EARLIEST = -2n;
-/** From this version on FindCoordinator takes several keys. */
+/** The first FindCoordinator version that accepts several keys. */
 const BATCHED_FIND_SINCE = 4;
-/** From this version on OffsetFetch takes several groups; from 10 on topics go by id. */
+/** OffsetFetch accepts several groups from version 8, and uses topic ids from version 10. */
 const BATCHED_FETCH_SINCE = 8;
 const FETCH_BY_NAME_MAX = 9;
 
 /**
- * Looks at groups and deletes them, over the Kafka protocol alone: works against Headgate and against Kafka. Errors
- * that pass by themselves are tried again for a bounded time; all others reject with {@link ClientError}.
+ * A minimal Kafka admin client that works against both Headgate and Apache Kafka. Coordinator
+ * errors are retried for a bounded time. Other errors reject with {@link ClientError}.
  */
 export class AdminClient {
   readonly #options: AdminOptions;
@@ -84,12 +83,15 @@ export class AdminClient {
     this.#options = options;
   }
 
-  /** Connects to the first of the addresses that answers; rejects with what the last one said. */
+  /** Connects to the first reachable address, or rejects with the last error. */
   static async connect(
     addresses: readonly BrokerAddress[],
     options: AdminOptions,
   ): Promise<AdminClient> {
-    let failure: unknown = new ClientError('unreachable', 'Cannot connect: no address is given');
+    let failure: unknown = new ClientError(
+      'unreachable',
+      'Cannot connect: no address was specified',
+    );
     for (const address of addresses) {
       try {
         return new AdminClient(await ClientConnection.open(address, options), options);
@@ -110,12 +112,12 @@ export class AdminClient {
     }
   }
 
-  /** The brokers that clients are told of. */
+  /** Returns the advertised brokers. */
   async brokers(): Promise<readonly BrokerAddress[]> {
     return this.#nodes();
   }
 
-  /** Groups of all brokers, ascending by id; `types` empty: of all types. */
+  /** Lists the groups of all brokers, sorted by id. An empty `types` selects all types. */
   async listGroups(types: readonly string[]): Promise<readonly ListedGroup[]> {
     const nodes = await this.#nodes();
     const lists = await Promise.all(
@@ -131,7 +133,7 @@ export class AdminClient {
     return [...byId.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1));
   }
 
-  /** One group; rejects with `GROUP_ID_NOT_FOUND` for what is no streams group. */
+  /** Describes a streams group. Rejects with GROUP_ID_NOT_FOUND for any other id. */
   async describe(groupId: string): Promise<{ group: DescribedGroup; coordinator: Node }> {
     return this.#withCoordinator(groupId, 'describe', async (connection, coordinator) => {
       const response = await connection.request('StreamsGroupDescribe', { groupIds: [groupId] });
@@ -167,7 +169,7 @@ export class AdminClient {
     });
   }
 
-  /** How many partitions each topic has; those that are not there are left out. */
+  /** Returns the partition count of each topic, omitting topics that have an error. */
   async partitionCounts(topics: readonly string[]): Promise<ReadonlyMap<string, number>> {
     if (topics.length === 0) return new Map();
     const existing = (await this.#metadata(topics)).topics.filter(
@@ -176,7 +178,7 @@ export class AdminClient {
     return new Map(existing.map(({ name, partitions }) => [name ?? '', partitions.length]));
   }
 
-  /** Begin and end of partitions, asked of their leaders; in the order given. */
+  /** Fetches start and end offsets from the partition leaders. Results are in input order. */
   async logBounds(partitions: readonly TopicPartition[]): Promise<readonly LogBounds[]> {
     if (partitions.length === 0) return [];
     const metadata = await this.#metadata([...new Set(partitions.map(({ topic }) => topic))]);
@@ -192,7 +194,7 @@ export class AdminClient {
     }));
   }
 
-  /** Deletes one group; what became of it is in the answer, except for errors that passed. */
+  /** Deletes a group. A non-retriable DeleteGroups error is returned instead of thrown. */
   async deleteGroup(groupId: string): Promise<DeletedGroup> {
     return this.#withCoordinator(groupId, 'delete', async (connection) => {
       const response = await connection.request('DeleteGroups', { groupsNames: [groupId] });
@@ -203,7 +205,7 @@ export class AdminClient {
     });
   }
 
-  /** All settings of a group, whether or not there is such a group, in the broker's order. */
+  /** Returns all configs of a group in the broker's order. The group does not have to exist. */
   async groupConfigs(groupId: string): Promise<readonly GroupConfig[]> {
     return this.#withRetries(`show the settings of group "${groupId}"`, async () => {
       const response = await this.#bootstrap.request('DescribeConfigs', {
@@ -221,7 +223,7 @@ export class AdminClient {
     });
   }
 
-  /** Sets values of a group, all or none; null takes one away. Rejects with what the broker said. */
+  /** Changes a group's configs atomically. A null value deletes the override. */
   async alterGroupConfigs(
     groupId: string,
     changes: ReadonlyMap<string, string | null>,
@@ -240,7 +242,7 @@ export class AdminClient {
     });
   }
 
-  /** Creates a topic with one replica; rejects with what the controller said. */
+  /** Creates a topic with replication factor 1. */
   async createTopic(name: string, partitions: number): Promise<void> {
     const { brokers, controllerId } = await this.#metadata([]);
     const controller = brokers.find(({ nodeId }) => nodeId === controllerId);
@@ -273,7 +275,7 @@ export class AdminClient {
     if (existing !== undefined) return existing;
     const opening = ClientConnection.open(node, this.#options);
     this.#connections.set(key, opening);
-    // One that failed is not kept: the next request tries anew.
+    // Drop a failed attempt, so that the next request reconnects.
     opening.catch(() => this.#connections.delete(key));
     return opening;
   }
@@ -344,7 +346,7 @@ export class AdminClient {
       if (outcome.error === 'NONE' && outcome.value !== undefined) return outcome.value;
       const isExhausted = waitedMs + waitMs > retryForMs;
       if (isExhausted || !RETRIABLE_ERRORS.includes(outcome.error)) {
-        const reason = outcome.message ?? 'the broker gives no reason';
+        const reason = outcome.message ?? 'the broker sent no error message';
         const location = outcome.broker === undefined ? '' : ` at ${formatAddress(outcome.broker)}`;
         throw new ClientError(
           'refused',
@@ -367,16 +369,16 @@ function sleep(ms: number): Promise<void> {
 type Outcome<T> = {
   readonly error: WireErrorName;
   readonly message?: string | null | undefined;
-  /** Who gave it; left out where that is told anyway, or no matter. */
+  /** The responding broker, if the error message should name it. */
   readonly broker?: BrokerAddress;
-  /** There when the error is NONE. */
+  /** Defined if `error` is NONE. */
   readonly value: T | undefined;
 };
 
 function firstEntry<T>(entries: readonly T[], api: string): T {
   const [first] = entries;
   if (first === undefined) {
-    throw new ClientError('protocol', `Cannot use the answer to ${api}: it has no entry`);
+    throw new ClientError('protocol', `Invalid ${api} response: it contains no results`);
   }
   return first;
 }

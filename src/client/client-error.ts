@@ -1,23 +1,23 @@
 import type { WireErrorName } from '../wire/errors.ts';
 
-/** Why a client could not do what it was asked. */
+/** Why a client request failed. */
 export type ClientFailure =
-  /** Nobody answers there. */
+  /** The connection could not be established. */
   | 'unreachable'
-  /** No answer in time. */
+  /** The response did not arrive in time. */
   | 'timeout'
-  /** The connection ended before the answer. */
+  /** The connection closed before the response arrived. */
   | 'lost'
-  /** The peer speaks another protocol, or no version that is known here. */
+  /** The peer sent an invalid response or supports no common API version. */
   | 'protocol'
-  /** The answer carries an error. */
+  /** The broker returned an error, or too many requests are in flight. */
   | 'refused';
 
-/** A request that failed; the message is one clear line. */
+/** A failed request, with a one-line message for the user. */
 export class ClientError extends Error {
   override readonly name = 'ClientError';
   readonly failure: ClientFailure;
-  /** The error of the answer; undefined unless `refused`. */
+  /** The broker's error, if it returned one. */
   readonly error: WireErrorName | undefined;
 
   constructor(

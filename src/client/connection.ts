@@ -14,19 +14,18 @@ import { decodeResponseHeader, encodeRequestFrame } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
 import { ClientError, type ClientFailure } from './client-error.ts';
 
-/** Where a broker listens. */
 export type BrokerAddress = { readonly host: string; readonly port: number };
 
 export type ConnectionOptions = {
   readonly clientId: string;
-  /** For the connection with its handshake, ms. */
+  /** Applies separately to connecting and to each handshake request. */
   readonly connectTimeoutMs?: number;
-  /** For one answer, ms, unless a request says otherwise. */
+  /** The default timeout of a request. */
   readonly requestTimeoutMs?: number;
 };
 
 export type RequestOptions = {
-  /** Undefined: the highest that both sides know. */
+  /** Defaults to the highest common version. */
   readonly version?: number;
   readonly timeoutMs?: number;
 };
@@ -39,19 +38,16 @@ type PendingRequest = {
 
 const CONNECT_TIMEOUT_MS = 5_000;
 const REQUEST_TIMEOUT_MS = 30_000;
-/** Requests that wait for their answers; one more is refused. */
+/** Requests beyond this in-flight limit are rejected. */
 const PENDING_MAX = 1_000;
 const RESPONSE_BYTES_MAX = 100 * 1_024 * 1_024;
 const CORRELATION_MASK = 0x7fff_ffff;
-/** Version 5 would name a cluster and node to be checked; 0 is what a broker answers a version it does not know. */
+/** Version 5 adds a check of cluster and node ids (KIP-1242), which this client does not use. */
 const API_VERSIONS_VERSION = 4;
 const UNSUPPORTED_VERSION = 35;
 const SOFTWARE = { clientSoftwareName: 'headgate', clientSoftwareVersion: VERSION };
 
-/**
- * One connection to a broker: requests go out at once, however many are under way; answers come in their order. When
- * it ends, everything outstanding fails.
- */
+/** A pipelined client connection to one broker. Closing it rejects all in-flight requests. */
 export class ClientConnection {
   readonly address: BrokerAddress;
   readonly #options: ConnectionOptions;
@@ -69,13 +65,13 @@ export class ClientConnection {
     socket.setNoDelay(true);
     socket.on('data', (chunk: Buffer) => this.#handleData(chunk));
     socket.on('error', (cause) => this.#end('lost', `was lost: ${cause.message}`, cause));
-    socket.on('close', () => this.#end('lost', 'was closed by the other side'));
+    socket.on('close', () => this.#end('lost', 'was closed by the peer'));
   }
 
   /**
-   * Connects and learns which versions the broker knows.
+   * Connects and negotiates API versions.
    *
-   * @throws {ClientError} `unreachable`, or `protocol` when the peer is no Kafka broker.
+   * @throws {ClientError} `unreachable`, or `protocol` if the handshake fails.
    */
   static async open(address: BrokerAddress, options: ConnectionOptions): Promise<ClientConnection> {
     const timeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
@@ -87,15 +83,15 @@ export class ClientConnection {
     } catch (cause) {
       connection.close();
       const reason = errorMessage(cause);
-      const message = `Cannot speak to ${formatAddress(address)} as to a Kafka broker: ${reason}`;
+      const message = `Kafka handshake with ${formatAddress(address)} failed: ${reason}`;
       throw new ClientError('protocol', message, { cause });
     }
   }
 
   /**
-   * The highest version of an API that both sides know, at most `cap`.
+   * Returns the highest version of an API, up to `cap`, that both sides support.
    *
-   * @throws {ClientError} `protocol` when there is none.
+   * @throws {ClientError} `protocol` if there is none.
    */
   version(name: ApiName, cap = Number.MAX_SAFE_INTEGER): number {
     const brokerRange = this.#versions.get(apis[name].key);
@@ -108,13 +104,13 @@ export class ClientConnection {
           : `${brokerRange.minVersion} to ${brokerRange.maxVersion}`;
       throw new ClientError(
         'protocol',
-        `Cannot send ${name} to ${formatAddress(this.address)}: it knows versions ${supported}, wanted one of ${minVersion} to ${Math.min(maxVersion, cap)}`,
+        `Cannot send ${name} to ${formatAddress(this.address)}: no common version (broker: ${supported}; client: ${minVersion} to ${Math.min(maxVersion, cap)})`,
       );
     }
     return version;
   }
 
-  /** Sends a request and gives its answer, whatever error that carries. Rejects with {@link ClientError}. */
+  /** Returns the response without checking its error codes. Rejects with {@link ClientError}. */
   async request<N extends ApiName>(
     name: N,
     body: RequestInput<N>,
@@ -126,7 +122,7 @@ export class ClientConnection {
     return this.#decode(name, version, frame);
   }
 
-  /** Closes at once; what is outstanding fails. */
+  /** Closes immediately and rejects in-flight requests. */
   close(): void {
     this.#end('lost', 'was closed');
   }
@@ -135,7 +131,7 @@ export class ClientConnection {
     const send = (version: number) => this.request('ApiVersions', SOFTWARE, { version, timeoutMs });
     let response = await send(API_VERSIONS_VERSION);
     if (response.errorCode === UNSUPPORTED_VERSION) {
-      // The refusal comes in version 0, and so may the range of what would be known.
+      // Every broker supports version 0.
       response = await send(0);
     }
     if (response.errorCode !== 0) throw new Error(`ApiVersions: ${errorName(response.errorCode)}`);
@@ -150,7 +146,7 @@ export class ClientConnection {
   ): Promise<Buffer> {
     if (this.#closeError !== undefined) return Promise.reject(this.#closeError);
     if (this.#pending.length >= PENDING_MAX) {
-      const message = `Cannot send ${name} to ${formatAddress(this.address)}: ${PENDING_MAX} requests wait already`;
+      const message = `Cannot send ${name} to ${formatAddress(this.address)}: ${PENDING_MAX} requests are already in flight`;
       return Promise.reject(new ClientError('refused', message));
     }
     const correlationId = this.#nextCorrelationId;
@@ -159,8 +155,8 @@ export class ClientConnection {
     const frame = encodeRequestFrame(name, version, header, body);
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        // Answers carry no name of their own: once one is given up, those behind it cannot be trusted to come.
-        this.#end('timeout', `gave no answer to ${name} within ${timeoutMs} ms`);
+        // Responses arrive in order, so a missing response blocks all later ones.
+        this.#end('timeout', `timed out after ${timeoutMs} ms waiting for the ${name} response`);
       }, timeoutMs);
       const settle = (outcome: Buffer | ClientError) => {
         clearTimeout(timer);
@@ -179,7 +175,7 @@ export class ClientConnection {
         const correlationId = frame.readInt32BE(0);
         if (correlationId !== next?.correlationId) {
           throw new Error(
-            `correlation id ${correlationId} seen, ${next?.correlationId ?? 'none'} wanted`,
+            `correlation id ${correlationId}, expected ${next?.correlationId ?? 'none'}`,
           );
         }
         this.#pending.shift();
@@ -187,20 +183,20 @@ export class ClientConnection {
       }
     } catch (cause) {
       const reason = errorMessage(cause);
-      this.#end('protocol', `sent what is no answer: ${reason}`, cause);
+      this.#end('protocol', `received an invalid response: ${reason}`, cause);
     }
   }
 
   #decode<N extends ApiName>(name: N, version: number, frame: Buffer): ResponseOf<N> {
     try {
-      // A refused ApiVersions is answered in version 0, whatever was asked.
+      // An ApiVersions response with UNSUPPORTED_VERSION always uses version 0 (KIP-511).
       const isUnsupported = name === 'ApiVersions' && frame.readInt16BE(4) === UNSUPPORTED_VERSION;
       const responseVersion = isUnsupported ? 0 : version;
       const { bodyOffset } = decodeResponseHeader(frame, apis[name].key, responseVersion);
       return decodeResponse(name, responseVersion, new Reader(frame, bodyOffset));
     } catch (cause) {
       const reason = errorMessage(cause);
-      const message = `Cannot read the answer to ${name} from ${formatAddress(this.address)}: ${reason}`;
+      const message = `Cannot decode the ${name} response from ${formatAddress(this.address)}: ${reason}`;
       throw new ClientError('protocol', message, { cause });
     }
   }
@@ -229,10 +225,10 @@ function openSocket(address: BrokerAddress, timeoutMs: number): Promise<Socket> 
       const message = `Cannot connect to ${formatAddress(address)}: ${reason}`;
       reject(new ClientError('unreachable', message, { cause }));
     };
-    const timer = setTimeout(() => fail(`no answer within ${timeoutMs} ms`), timeoutMs);
+    const timer = setTimeout(() => fail(`timed out after ${timeoutMs} ms`), timeoutMs);
     const onError = (cause: NodeJS.ErrnoException) => {
       clearTimeout(timer);
-      fail(cause.code === 'ECONNREFUSED' ? 'nobody listens there' : cause.message, cause);
+      fail(cause.code === 'ECONNREFUSED' ? 'connection refused' : cause.message, cause);
     };
     socket.once('error', onError);
     socket.once('connect', () => {
@@ -243,7 +239,7 @@ function openSocket(address: BrokerAddress, timeoutMs: number): Promise<Socket> 
   });
 }
 
-/** An address in messages. */
+/** Formats an address as `host:port`, with brackets around an IPv6 host. */
 export function formatAddress({ host, port }: BrokerAddress): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }

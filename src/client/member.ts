@@ -8,7 +8,7 @@ export type HeartbeatResponse = ResponseOf<'StreamsGroupHeartbeat'>;
 export type MemberTopology = NonNullable<RequestInput<'StreamsGroupHeartbeat'>['topology']>;
 type TaskIds = NonNullable<RequestOf<'StreamsGroupHeartbeat'>['activeTasks']>;
 
-/** Tasks by role, as the wire has them. */
+/** Tasks by role, in wire format. */
 export type MemberTasks = {
   readonly activeTasks: TaskIds;
   readonly standbyTasks: TaskIds;
@@ -17,21 +17,20 @@ export type MemberTasks = {
 
 export type MemberOptions = {
   readonly groupId: string;
-  /** Left out: one subtopology without state that reads `topics`. */
+  /** Defaults to one stateless subtopology that reads `topics`. */
   readonly topology?: MemberTopology;
   readonly topics?: readonly string[];
-  /** Left out: a new UUID. */
+  /** Defaults to a random UUID. */
   readonly memberId?: string;
-  /** Left out: a process of its own. */
+  /** Defaults to a random UUID. */
   readonly processId?: string;
   readonly rebalanceTimeoutMs?: number;
 };
 
 /**
- * Throws when a heartbeat was answered with an error.
+ * Throws a {@link ClientError} if a heartbeat response has an error.
  *
- * @param action completes "Cannot …".
- * @throws {ClientError} `refused`, with the error's name and text.
+ * @param action Completes the message "Cannot ...".
  */
 export function expectAccepted(
   { errorCode, errorMessage }: HeartbeatResponse,
@@ -39,7 +38,7 @@ export function expectAccepted(
 ): void {
   if (errorCode === 0) return;
   const error = errorName(errorCode);
-  const reason = errorMessage ?? 'the broker gives no reason';
+  const reason = errorMessage ?? 'the broker sent no error message';
   throw new ClientError('refused', `Cannot ${action}: ${error}: ${reason}`, { error });
 }
 
@@ -49,8 +48,8 @@ const REBALANCE_TIMEOUT_MS = 300_000;
 const NO_TASKS: MemberTasks = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
 
 /**
- * A member of a streams group that is led by hand: it sends a heartbeat when told and processes nothing. As a real client
- * it says what it owns only when that changed.
+ * A streams group member that sends heartbeats on demand and processes no records. Like a real
+ * client, it omits its owned tasks from a heartbeat unless they have changed.
  */
 export class ScriptedMember {
   readonly memberId: string;
@@ -69,7 +68,7 @@ export class ScriptedMember {
     this.processId = options.processId ?? randomUUID();
   }
 
-  /** A member on a connection of its own, which {@link close} ends. */
+  /** Creates a member with its own connection. Call {@link close} to release it. */
   static async connect({ host, port, ...options }: BrokerAddress & MemberOptions) {
     const connection = await ClientConnection.open({ host, port }, { clientId: 'scripted' });
     return new ScriptedMember(connection, options);
@@ -79,17 +78,17 @@ export class ScriptedMember {
     return this.#memberEpoch;
   }
 
-  /** The tasks it says it runs. */
+  /** The tasks that the member reports as running. */
   get owned(): MemberTasks {
     return this.#owned;
   }
 
-  /** The tasks it was given last. */
+  /** The latest assignment from the coordinator. */
   get assigned(): MemberTasks {
     return this.#assigned;
   }
 
-  /** Joins from nothing, with the whole topology. */
+  /** Discards all tasks and joins with the full topology. */
   join(): Promise<HeartbeatResponse> {
     this.#owned = NO_TASKS;
     this.#assigned = NO_TASKS;
@@ -103,7 +102,7 @@ export class ScriptedMember {
     });
   }
 
-  /** A heartbeat; carries the owned tasks if {@link applyAssignment} changed them since they were last sent. */
+  /** Sends a heartbeat, including the owned tasks if they have not been reported yet. */
   heartbeat(): Promise<HeartbeatResponse> {
     return this.#send({
       memberEpoch: this.#memberEpoch,
@@ -111,19 +110,19 @@ export class ScriptedMember {
     });
   }
 
-  /** Starts and stops tasks until it runs what it was given; the next heartbeat says so. */
+  /** Takes ownership of exactly the assigned tasks. The next heartbeat reports them. */
   applyAssignment(): void {
     this.#owned = this.#assigned;
     this.#ownedChanged = true;
   }
 
-  /** {@link applyAssignment}, and the heartbeat that says so. */
+  /** Applies the assignment and reports it in a heartbeat. */
   acknowledge(): Promise<HeartbeatResponse> {
     this.applyAssignment();
     return this.heartbeat();
   }
 
-  /** Leaves for good. */
+  /** Leaves the group permanently. */
   async leave(): Promise<HeartbeatResponse> {
     const response = await this.#send({ memberEpoch: LEAVE_EPOCH });
     this.#owned = NO_TASKS;
@@ -131,7 +130,7 @@ export class ScriptedMember {
     return response;
   }
 
-  /** Ends its connection, without a word to the group. */
+  /** Closes the connection without leaving the group. */
   close(): void {
     this.#connection.close();
   }

@@ -19,19 +19,19 @@ import type { WireErrorName } from '../wire/errors.ts';
 import { validateTopicConfigs } from './topic-configs.ts';
 import { validateTopicName } from './topic-name.ts';
 
-/** A topic of the catalogue, with what was set on the topic itself. */
+/** A topic with its config overrides. */
 export type Topic = CatalogueTopic &
   TopicMetadata & { readonly configs: ReadonlyMap<string, string> };
 
-/** What became of a change of the catalogue. */
+/** The result of a change. `topic` is undefined if the change failed. */
 export type CatalogueOutcome = TopicOutcome & { readonly topic: Topic | undefined };
 
-/** More would make one topic's metadata larger than a frame. */
+/** Keeps one topic's metadata small enough to fit in a frame. */
 const PARTITIONS_MAX = 100_000;
 const INTERNAL_NAMES: ReadonlySet<string> = new Set(['__consumer_offsets', '__transaction_state']);
 const noRacks: readonly string[] = [];
 
-/** A topic as it is kept under its name. */
+/** The stored JSON format of a topic. The name is part of the key. */
 type StoredTopic = {
   readonly topicId: string;
   readonly partitionCount: number;
@@ -39,10 +39,8 @@ type StoredTopic = {
 };
 
 /**
- * The topics of a coordinator that stands alone. Looks are from memory and show what is durable; changes go one after
- * the other, resolve once they are durable, and never reject.
- *
- * Source: design 1, standalone; wire.md 19, 20, 37.
+ * Stores topic metadata in standalone mode. Reads come from memory and see only durable state.
+ * Changes run serially, resolve once they are durable, and return errors instead of throwing.
  */
 export class Catalogue implements TopicsPort, TopicCatalogue {
   readonly #keyValues: KeyValues;
@@ -66,7 +64,7 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     this.#view = viewOf(this.#byName);
   }
 
-  /** Reads the topics kept; rejects with `StoreError`. */
+  /** Loads the stored topics. Rejects with `StoreError`. */
   static async open(options: CatalogueOptions): Promise<Catalogue> {
     const topics: Topic[] = [];
     const prefix = keyOf(prefixes.topics);
@@ -94,7 +92,7 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     this.#listeners.push(listener);
   }
 
-  /** Everything is known here. */
+  /** All topics are already in memory. */
   ensureKnown(): Promise<boolean> {
     return Promise.resolve(true);
   }
@@ -104,7 +102,7 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     return Promise.resolve(this.#nameList);
   }
 
-  /** Ascending by name; the same list until something changes. */
+  /** Returns the topics sorted by name. The array is reused until the next change. */
   list(): readonly Topic[] {
     this.#list ??= [...this.#byName.values()].sort((a, b) => byCodeUnits(a.name, b.name));
     return this.#list;
@@ -118,18 +116,14 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     return this.#byId.get(topicId);
   }
 
-  /**
-   * Makes a topic. Refuses an illegal name (INVALID_TOPIC_EXCEPTION), one that exists (TOPIC_ALREADY_EXISTS), a count
-   * other than -1 or 1 and more (INVALID_PARTITIONS), a replication factor other than -1 or 1
-   * (INVALID_REPLICATION_FACTOR), settings that are not known or not allowed (INVALID_CONFIG).
-   */
+  /** Creates a topic after validating its name, partition count, replication factor and configs. */
   create(newTopic: NewTopic, options: ChangeOptions): Promise<CatalogueOutcome> {
     return this.#change(options, () => this.#planCreate(newTopic));
   }
 
   /**
-   * Makes several topics in one step: whoever watches sees all of them at once, or none. Those that are refused, as
-   * {@link create} would, are left out. Never rejects; one outcome each, in their order.
+   * Creates the valid topics in one atomic write and notifies listeners once. Returns an outcome
+   * for every topic, in input order.
    */
   async createAll(newTopics: readonly NewTopic[]): Promise<readonly CatalogueOutcome[]> {
     try {
@@ -159,11 +153,11 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     const partitionCount =
       newTopic.partitionCount === -1 ? this.#defaultPartitionCount : newTopic.partitionCount;
     if (partitionCount < 1 || partitionCount > PARTITIONS_MAX) {
-      const message = `Create topic ${name}: ${partitionCount} partitions, wanted 1 to ${PARTITIONS_MAX}, or -1`;
+      const message = `Cannot create topic ${name} with ${partitionCount} partitions: expected 1 to ${PARTITIONS_MAX}, or -1`;
       return failure('INVALID_PARTITIONS', message);
     }
     if (replicationFactor !== 1 && replicationFactor !== -1) {
-      const message = `Create topic ${name}: replication factor ${replicationFactor}, wanted 1 or -1, as there is one node`;
+      const message = `Cannot create topic ${name} with replication factor ${replicationFactor}: expected 1 or -1 on a single node`;
       return failure('INVALID_REPLICATION_FACTOR', message);
     }
     const configs = new Map<string, string>();
@@ -173,30 +167,32 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     return put(makeTopic({ name, topicId: generateUuid(this.#random), partitionCount, configs }));
   }
 
-  /** Removes a topic; its id is never used again. Refuses UNKNOWN_TOPIC_OR_PARTITION. */
+  /** Deletes a topic. Its id is never reused. */
   delete(name: string): Promise<CatalogueOutcome> {
     return this.#change({ validateOnly: false }, () => {
       const topic = this.#byName.get(name);
       return topic === undefined
-        ? unknownTopic('Delete', name)
+        ? unknownTopic('delete', name)
         : { ...success(topic), operation: 'remove' };
     });
   }
 
-  /** Raises the partition count. Refuses UNKNOWN_TOPIC_OR_PARTITION, and INVALID_PARTITIONS if it is no more. */
+  /**
+   * Increases the partition count. Fails with INVALID_PARTITIONS unless the new count is higher.
+   */
   grow(name: string, partitionCount: number, options: ChangeOptions): Promise<CatalogueOutcome> {
     return this.#change(options, () => {
       const topic = this.#byName.get(name);
-      if (topic === undefined) return unknownTopic('Grow', name);
+      if (topic === undefined) return unknownTopic('grow', name);
       if (partitionCount <= topic.partitionCount || partitionCount > PARTITIONS_MAX) {
-        const message = `Grow topic ${name}: to ${partitionCount} partitions, wanted ${topic.partitionCount + 1} to ${PARTITIONS_MAX}`;
+        const message = `Cannot grow topic ${name} to ${partitionCount} partitions: expected ${topic.partitionCount + 1} to ${PARTITIONS_MAX}`;
         return failure('INVALID_PARTITIONS', message);
       }
       return put(makeTopic({ ...topic, partitionCount }));
     });
   }
 
-  /** Sets values of a topic (null takes one away). Refuses UNKNOWN_TOPIC_OR_PARTITION and INVALID_CONFIG. */
+  /** Sets config overrides. A null value removes the override. */
   alterConfigs(
     name: string,
     changes: ReadonlyMap<string, string | null>,
@@ -204,7 +200,7 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
   ): Promise<CatalogueOutcome> {
     return this.#change(options, () => {
       const topic = this.#byName.get(name);
-      if (topic === undefined) return unknownTopic('Configure', name);
+      if (topic === undefined) return unknownTopic('configure', name);
       const configs = withChanges(topic.configs, changes);
       const configError = validateTopicConfigs(configs);
       return configError === undefined
@@ -213,7 +209,7 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     });
   }
 
-  /** Judges when its turn has come, keeps what was decided, shows it, tells the listeners. */
+  /** Waits for earlier changes, then validates, persists and publishes this one. */
   async #change(options: ChangeOptions, plan: () => PlannedChange): Promise<CatalogueOutcome> {
     try {
       return await this.#changes.run(async () => {
@@ -261,11 +257,10 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
   }
 }
 
-/** What a {@link Catalogue} stands on. */
 export type CatalogueOptions = {
   readonly keyValues: KeyValues;
   readonly random: RandomBytes;
-  /** `num.partitions`: for topics that ask for -1. */
+  /** `num.partitions`, used when a request specifies -1. */
   readonly defaultPartitionCount: number;
 };
 
@@ -285,11 +280,11 @@ function failure(error: WireErrorName, message: string): PlannedChange {
 }
 
 function alreadyExists(name: string): PlannedChange {
-  return failure('TOPIC_ALREADY_EXISTS', `Create topic ${name}: it exists already`);
+  return failure('TOPIC_ALREADY_EXISTS', `Topic ${name} already exists`);
 }
 
 function unknownTopic(action: string, name: string): PlannedChange {
-  return failure('UNKNOWN_TOPIC_OR_PARTITION', `${action} topic ${name}: there is no such topic`);
+  return failure('UNKNOWN_TOPIC_OR_PARTITION', `Cannot ${action} topic ${name}: it does not exist`);
 }
 
 function makeTopic(from: Pick<Topic, 'name' | 'topicId' | 'partitionCount' | 'configs'>): Topic {

@@ -2,8 +2,8 @@ import type { Catalogue } from './catalogue.ts';
 import type { CreateTopics } from './topic-creator.ts';
 
 /**
- * The standalone way to make internal topics: in the catalogue itself, all in one step, so that a group becomes ready in
- * one step too (C-11).
+ * Creates internal topics in standalone mode. They are created in one batch, so that a group sees a
+ * single metadata change.
  */
 export function createInCatalogue(catalogue: Catalogue): CreateTopics {
   return async (topics) => {

@@ -10,7 +10,7 @@ import { type TopicConfig, topicConfigs } from './topic-configs.ts';
 
 const NO_OVERRIDES: ReadonlyMap<string, string> = new Map();
 
-/** The settings of the catalogue's topics, as clients look at them and change them. */
+/** Exposes the configs of standalone topics to the config APIs. */
 export class TopicConfigResources implements ConfigResources {
   readonly #catalogue: Catalogue;
 

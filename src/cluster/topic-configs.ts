@@ -1,14 +1,12 @@
-/** The types as DescribeConfigs names them. */
+/** The config types that DescribeConfigs reports. */
 export type TopicConfigType = 'boolean' | 'int' | 'long' | 'double' | 'string' | 'list';
 
-/** A setting of a topic. Headgate stores no messages, so it only keeps and shows them. */
+/** A topic config definition. Headgate holds no topic data, so the values have no effect. */
 export type TopicConfig = {
   readonly type: TopicConfigType;
-  /** In force where a topic sets nothing. */
   readonly defaultValue: string;
-  /** Whether the text is an allowed value. */
   readonly isValid: (text: string) => boolean;
-  /** What is allowed, in words. */
+  /** Describes the valid values in error messages. */
   readonly expected: string;
 };
 
@@ -26,7 +24,7 @@ function integer(type: 'int' | 'long', defaultValue: string, min: bigint): Topic
       const value = BigInt(text.trim().replace(/^\+/, ''));
       return value >= min && value <= max;
     },
-    expected: `a whole number from ${min} to ${max}`,
+    expected: `an integer from ${min} to ${max}`,
   };
 }
 
@@ -57,7 +55,7 @@ function list(defaultValue: string, pattern: RegExp, expected: string): TopicCon
   };
 }
 
-const replicas = list('', /^(?:|\*|\d+:\d+)$/, 'partition:broker pairs parted by commas, or *');
+const replicas = list('', /^(?:|\*|\d+:\d+)$/, 'comma-separated partition:broker pairs, or *');
 const ratio: TopicConfig = {
   type: 'double',
   defaultValue: '0.5',
@@ -65,7 +63,7 @@ const ratio: TopicConfig = {
   expected: 'a number from 0 to 1',
 };
 
-/** Every setting a topic can have, with Kafka's names and defaults. */
+/** All supported topic configs, with Kafka's names and defaults. */
 export const topicConfigs: ReadonlyMap<string, TopicConfig> = new Map(
   Object.entries({
     'cleanup.policy': list('delete', /^(?:compact|delete)$/, 'compact, delete or both'),
@@ -111,16 +109,13 @@ export const topicConfigs: ReadonlyMap<string, TopicConfig> = new Map(
   }),
 );
 
-/**
- * Says what is wrong with a topic's settings: an unknown name or a value that is not allowed, the first of them with
- * the value seen and the value wanted. Undefined when all is well.
- */
+/** Returns an error message for the first unknown name or invalid value, if there is one. */
 export function validateTopicConfigs(configs: ReadonlyMap<string, string>): string | undefined {
   for (const [name, value] of configs) {
     const config = topicConfigs.get(name);
-    if (config === undefined) return `Set topic config ${name}: there is no such config`;
+    if (config === undefined) return `Unknown topic config ${name}`;
     if (!config.isValid(value)) {
-      return `Set topic config ${name}: "${value}", wanted ${config.expected}`;
+      return `Invalid value "${value}" for topic config ${name}: expected ${config.expected}`;
     }
   }
   return undefined;

@@ -5,14 +5,14 @@ import type { CreatableTopic } from '../../machines/model/topology.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import type { WireErrorName } from '../wire/errors.ts';
 
-/** What became of one topic; `message` null: the error's name is all there is to say. */
+/** The result of creating one topic. */
 export type CreateOutcome = {
   readonly name: string;
   readonly error: WireErrorName;
   readonly message: string | null;
 };
 
-/** Asks whoever keeps the topics to make these, and gives one outcome for each. */
+/** Creates topics in the catalogue or the upstream cluster, and returns one outcome per topic. */
 export type CreateTopics = (topics: readonly CreatableTopic[]) => Promise<readonly CreateOutcome[]>;
 
 type Failure = { readonly reason: string; readonly expiresAtMs: number };
@@ -22,10 +22,8 @@ const IN_FLIGHT_MAX = 10_000;
 const REASON_LENGTH_MAX = 200;
 
 /**
- * Creates internal topics for all groups together. A topic that is being made, or was made since the group looked, is not
- * asked for; one that failed is left alone until its failure expires, which is the whole back-off.
- *
- * Source: topology-and-admin 10, rules C-4 to C-10.
+ * Creates internal topics for all groups, skipping those that exist or are being created. Failures
+ * are cached, and a topic is not retried until its cached failure expires.
  */
 export class TopicCreator implements TopicCreatorPort {
   readonly #createTopics: CreateTopics;
@@ -37,9 +35,9 @@ export class TopicCreator implements TopicCreatorPort {
   readonly #failures = new Map<string, Failure>();
 
   /**
-   * @param options.isThere whether a topic is known to exist now: a heartbeat that was decided while the topic was being
-   *   made still asks for it.
-   * @param options.timeoutMs how long an answer is waited for; Kafka's `request.timeout.ms` (C-5).
+   * @param options.exists Checks the current metadata. A heartbeat that was processed during a
+   *   topic's creation may still request it afterwards.
+   * @param options.timeoutMs How long to wait for a response, like Kafka's `request.timeout.ms`.
    */
   constructor(options: {
     readonly createTopics: CreateTopics;
@@ -79,21 +77,21 @@ export class TopicCreator implements TopicCreatorPort {
     const reasons = await this.#tryCreate(topics);
     for (const { name } of topics) this.#inFlight.delete(name);
     if (reasons.size === 0) return;
-    this.#log.warn({ failures: Object.fromEntries(reasons) }, 'Internal topics were not created');
+    this.#log.warn({ failures: Object.fromEntries(reasons) }, 'Failed to create internal topics');
     const expiresAtMs = this.#clock.monotonicMs() + failureTtlMs;
     for (const [name, reason] of reasons) this.#cacheFailure(name, { reason, expiresAtMs });
   }
 
-  /** Per topic that was not made, why. One that somebody else has made meanwhile is as good as made (C-6). */
+  /** Returns the failure reasons by topic. TOPIC_ALREADY_EXISTS counts as success. */
   async #tryCreate(topics: readonly CreatableTopic[]): Promise<ReadonlyMap<string, string>> {
     try {
       const outcomes = await withTimeout(this.#clock, this.#timeoutMs, this.#createTopics(topics));
-      if (outcomes === undefined) throw new Error(`No answer within ${this.#timeoutMs} ms`);
+      if (outcomes === undefined) throw new Error(`No response within ${this.#timeoutMs} ms`);
       const byName = new Map(outcomes.map((outcome) => [outcome.name, outcome]));
       const reasons = new Map<string, string>();
       for (const { name } of topics) {
         const outcome = byName.get(name);
-        if (outcome === undefined) reasons.set(name, 'no answer for this topic');
+        if (outcome === undefined) reasons.set(name, 'missing from the response');
         else if (outcome.error !== 'NONE' && outcome.error !== 'TOPIC_ALREADY_EXISTS') {
           reasons.set(name, truncate(outcome.message ?? outcome.error));
         }
@@ -112,7 +110,7 @@ export class TopicCreator implements TopicCreatorPort {
     return undefined;
   }
 
-  /** Makes room by giving up the failure that would expire first (C-7). */
+  /** If the cache is full, evicts the failure that expires first. */
   #cacheFailure(name: string, failure: Failure): void {
     this.#failures.set(name, failure);
     if (this.#failures.size <= FAILURES_MAX) return;

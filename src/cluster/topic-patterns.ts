@@ -5,29 +5,27 @@ import type { PatternOutcome } from '../../workers/regex/pattern-thread.ts';
 
 export type TopicPatternsDependencies = {
   readonly topics: Pick<TopicsPort, 'listAll' | 'ensureKnown'>;
-  /** Whole names, between line feeds, that match each pattern; rejects when that cannot be done now. */
+  /** Matches each pattern against whole, newline-separated names. Rejects on transient failure. */
   readonly match: (patterns: readonly string[], names: string) => Promise<PatternOutcome>;
 };
 
-/** Different sets of patterns remembered for one list of topics, and what they matched, all in all. */
+/** The cache is cleared when it reaches either of these limits. */
 const CACHED_SEARCHES_MAX = 1_000;
 const CACHED_MATCHES_MAX = 1_000_000;
 
 /**
- * Searches the topics there are for those that patterns match. Members of one application bring the same patterns at
- * the same time: as long as the list is the same, they share one search.
- *
- * Source: topology-and-admin R-1 to R-3, R-6.
+ * Resolves source topic patterns to topic names. Members of an application send the same patterns,
+ * so results are cached until the topic list changes.
  */
 export class TopicPatterns implements PatternsPort {
   readonly #deps: TopicPatternsDependencies;
-  /** Of the list that was searched last: its names as one text, and what came of searches. */
+  /** The version of the topic list to which the following fields belong. */
   #version = -1;
   #names = '';
   readonly #searches = new Map<string, Promise<PatternSearch>>();
-  /** Patterns that took too long once: on a busy machine any may, and nobody is to be refused for that. */
+  /** A busy machine can cause one timeout, so patterns are rejected only after the second. */
   readonly #timedOutOnce = new Set<string>();
-  /** Each name once: what comes from another thread brings copies of its own. */
+  /** Deduplicates the strings in results, which arrive from the worker thread as copies. */
   #internedNames = new Map<string, string>();
   #cachedMatchCount = 0;
 
@@ -42,8 +40,8 @@ export class TopicPatterns implements PatternsPort {
       if (result.kind !== 'found') return result;
       const names = result.matches.flatMap(({ topics }) => topics);
       if (await this.#deps.topics.ensureKnown(names)) return result;
-      // A topic that nobody could look at would be taken for missing, and cost the group its tasks.
-      return { kind: 'failed', reason: 'Not all topics that match could be looked at' };
+      // A topic without metadata would appear to be missing, and the group would lose its tasks.
+      return { kind: 'failed', reason: 'Cannot fetch metadata for some matching topics' };
     } catch (cause) {
       return { kind: 'failed', reason: errorMessage(cause) };
     }
@@ -86,7 +84,7 @@ export class TopicPatterns implements PatternsPort {
       return toSearchResult(patterns, { ...outcome, matches }, version);
     });
     this.#searches.set(key, search);
-    // What failed may be tried again.
+    // Do not cache failures.
     search.catch(() => this.#searches.get(key) === search && this.#searches.delete(key));
     return search;
   }
@@ -109,18 +107,18 @@ function toSearchResult(
       return {
         kind: 'refused',
         error: 'INVALID_REGULAR_EXPRESSION',
-        reason: `source topic pattern ${JSON.stringify(outcome.pattern)} is not taken: ${outcome.reason}`,
+        reason: `source topic pattern ${JSON.stringify(outcome.pattern)} is invalid: ${outcome.reason}`,
       };
     case 'noRe2':
       return {
         kind: 'refused',
         error: 'INVALID_REQUEST',
-        reason: 'source topic patterns need the package re2, which is not installed here',
+        reason: 'source topic patterns require the re2 package, which is not installed',
       };
     case 'tooMany':
       return {
         kind: 'unusable',
-        reason: `pattern ${outcome.pattern} matches ${outcome.count} topics, wanted at most ${outcome.max}`,
+        reason: `pattern ${outcome.pattern} matches ${outcome.count} topics; the maximum is ${outcome.max}`,
       };
     case 'slow':
       return {

@@ -1,15 +1,17 @@
 import type { TopicList } from '../../actors/ports.ts';
 
-/** No list is wanted any more when nobody asked for one this long: longer than groups that have patterns wait. */
+/**
+ * An unused list is dropped after this time, which exceeds the groups' pattern refresh interval.
+ */
 const IDLE_EXPIRY_MS = 900_000;
-/** A list this young is not asked for again. */
+/** A list younger than this is returned without a new fetch. */
 const MAX_AGE_MS = 5_000;
-/** While topics are being changed through the gateway, lists are so far apart. */
+/** The minimum time between fetches after topics were changed through the gateway. */
 const FAST_POLL_INTERVAL_MS = 500;
 
 /**
- * The names of all topics upstream, kept only while someone asks for lists now and then: an answer with all topics is
- * large.
+ * Caches the names of all upstream topics for pattern matching. Listing all topics is expensive, so
+ * the list is refreshed only while it is in use.
  */
 export class TopicListCache {
   private readonly pollMs: number;
@@ -23,13 +25,13 @@ export class TopicListCache {
     this.pollMs = pollMs;
   }
 
-  /** The list, if it is young enough; from now on lists are wanted. */
+  /** Returns the list if it is fresh, and marks the cache as in use. */
   getIfFresh(nowMs: number): TopicList | undefined {
     this.requestedAtMs = nowMs;
     return nowMs - this.listedAtMs < MAX_AGE_MS ? this.list : undefined;
   }
 
-  /** Says whether the next look is to be at all topics; drops a list that nobody wants. */
+  /** Whether the next poll should list all topics. Drops the list if it is no longer in use. */
   isDue(nowMs: number, isFastPolling: boolean): boolean {
     if (nowMs - this.requestedAtMs > IDLE_EXPIRY_MS) {
       this.list = undefined;
@@ -38,7 +40,9 @@ export class TopicListCache {
     return nowMs - this.listedAtMs >= (isFastPolling ? FAST_POLL_INTERVAL_MS : this.pollMs);
   }
 
-  /** Takes a new list. @returns the names that came or went; none for a first list, of which nobody knows another. */
+  /**
+   * Replaces the list. Returns the added and removed names, or none if there was no list before.
+   */
   update(names: Iterable<string>, nowMs: number): readonly string[] {
     this.listedAtMs = nowMs;
     const after = new Set(names);
@@ -52,7 +56,6 @@ export class TopicListCache {
     return changed;
   }
 
-  /** The list that was taken last. */
   get latest(): TopicList | undefined {
     return this.list;
   }

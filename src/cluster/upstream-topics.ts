@@ -4,16 +4,16 @@ import type { TopicMetadata, TopicsView } from '../../machines/model/topics.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { TopicListCache } from './upstream-names.ts';
 
-/** What a look at the cluster says of one topic; `unclear`: it did not say, ask again. */
+/** One topic in a metadata response. `unavailable` means a transient error. */
 export type TopicSnapshot = {
   readonly name: string;
   readonly metadata: TopicMetadata | 'missing' | 'unclear';
 };
 
-/** Looks at topics by name: one entry for each. Rejects when the cluster cannot be asked. */
+/** Fetches one snapshot per name. Rejects if the request fails. */
 export type FetchTopics = (names: readonly string[]) => Promise<readonly TopicSnapshot[]>;
 
-/** Looks at all topics: their names, and as {@link FetchTopics} those that are wanted. Rejects as it does. */
+/** Fetches all topic names, and snapshots of the selected topics. Rejects if the request fails. */
 export type FetchAllTopics = (isWanted: (name: string) => boolean) => Promise<{
   readonly names: readonly string[];
   readonly snapshots: readonly TopicSnapshot[];
@@ -27,36 +27,35 @@ export type UpstreamTopicsDependencies = {
   readonly pollMs: number;
   /** `upstream.topic.list.poll.ms`. */
   readonly listPollMs: number;
-  /** 0 to 1, for the jitter of the poll. */
+  /** Returns a number from 0 to 1, for jitter. */
   readonly random: () => number;
-  /** Names that live topologies need now; asked before each poll. */
+  /** Returns the topics that current topologies need. Called before each poll. */
   readonly namesInUse: () => Iterable<string>;
 };
 
-/** Of the poll interval, up or down. */
+/** The fraction by which the poll interval varies in either direction. */
 const JITTER = 0.1;
-/** After a reason to look at once: brokers learn of a change one after the other. */
+/** Follow-up polls after a refresh, because a change takes time to reach every broker. */
 const FAST_POLL_DELAYS_MS = [100, 200, 400, 800, 1_600] as const;
-/** A name that no topology needs is forgotten after this long. */
+/** A topic is evicted after this long without use. */
 const IDLE_EXPIRY_MS = 300_000;
 const TOPICS_PER_REQUEST = 2_000;
 const TRACKED_TOPICS_MAX = 100_000;
-/** How long a join waits for the first look at its topics, or at all of them. */
+/** How long a caller waits for an on-demand fetch. */
 const FETCH_WAIT_MS = 5_000;
 
 /**
- * The topics of the cluster upstream, as far as someone asked for them, looked at again and again.
+ * Caches and polls the metadata of the upstream topics that are in use.
  *
- * What grows or appears counts at once. What shrinks, vanishes or comes with another id counts when two looks in a
- * row say the same: brokers can lag behind each other, and a topic taken for gone costs a group its tasks.
- *
- * Source: wire.md 4.11; coordination TOP-11, TOP-12.
+ * New topics and partitions take effect immediately. A deletion, a lower partition count or a new
+ * topic id must be reported by two consecutive fetches. Otherwise one lagging broker could make a
+ * group lose its tasks.
  */
 export class UpstreamTopics implements TopicsPort {
   private readonly deps: UpstreamTopicsDependencies;
-  /** Null: looked at, is not there. */
+  /** Null marks a topic that is known not to exist. */
   private readonly cache = new Map<string, TopicMetadata | null>();
-  /** What the last look said where one more is needed to believe it. */
+  /** Changes that await confirmation by a second fetch, as JSON by topic name. */
   private readonly unconfirmed = new Map<string, string>();
   private readonly lastUsedMs = new Map<string, number>();
   private readonly pendingFetches = new Map<string, Promise<void>>();
@@ -83,17 +82,20 @@ export class UpstreamTopics implements TopicsPort {
     this.listeners.push(listener);
   }
 
-  /** Says whether all these names have been looked at: whether their absence means that they are not there. */
+  /** Whether all these topics have been fetched, so that absence from the view means missing. */
   isCached(names: readonly string[]): boolean {
     return names.every((name) => this.cache.has(name));
   }
 
-  /** As {@link isCached}, after a look at those that have not been; waits 5 s at most. Never rejects. */
+  /** Like {@link ensureKnown}, but skips the fetch if all topics are cached, even as missing. */
   async ensureCached(names: readonly string[]): Promise<boolean> {
     return this.isCached(names) || this.ensureKnown(names);
   }
 
-  /** Looks at names that are not known or were not there; waits 5 s at most. */
+  /**
+   * Fetches the topics that are uncached or cached as missing, waiting up to `FETCH_WAIT_MS`.
+   * Returns whether all topics are now cached. Never rejects.
+   */
   async ensureKnown(names: readonly string[]): Promise<boolean> {
     const nowMs = this.deps.clock.monotonicMs();
     for (const name of names) this.track(name, nowMs);
@@ -118,7 +120,7 @@ export class UpstreamTopics implements TopicsPort {
       this.listing = undefined;
     });
     let failure: unknown = new Error(
-      `The topics upstream were not listed after ${FETCH_WAIT_MS} ms`,
+      `Listing upstream topics timed out after ${FETCH_WAIT_MS} ms`,
     );
     let isListed = false;
     const listed = this.listing.then(
@@ -135,7 +137,7 @@ export class UpstreamTopics implements TopicsPort {
     return list;
   }
 
-  /** Begins to poll. */
+  /** Starts polling. */
   start(): void {
     this.isStopped = false;
     this.schedulePoll(this.deps.pollMs);
@@ -146,7 +148,7 @@ export class UpstreamTopics implements TopicsPort {
     this.cancelTimer();
   }
 
-  /** Looks at once, and some more times soon: something about the topics has been changed. */
+  /** Polls now and several times shortly afterwards. Call this when topics have changed. */
   refresh(): void {
     if (this.isStopped) return;
     this.fastPollIndex = 0;
@@ -182,7 +184,7 @@ export class UpstreamTopics implements TopicsPort {
     const { pollMs, random } = this.deps;
     const fastDelayMs = FAST_POLL_DELAYS_MS[this.fastPollIndex] ?? Number.POSITIVE_INFINITY;
     this.fastPollIndex += 1;
-    // What is doubted waits for the second look alone.
+    // Confirm pending changes as soon as possible.
     if (this.unconfirmed.size > 0) return Math.min(fastDelayMs, pollMs, FAST_POLL_DELAYS_MS[0]);
     return Math.min(fastDelayMs, pollMs * (1 + JITTER * (2 * random() - 1)));
   }
@@ -198,21 +200,21 @@ export class UpstreamTopics implements TopicsPort {
       try {
         return await this.fetchAllTopics();
       } catch (error) {
-        // An answer with all topics can be too much for a cluster that still answers about those in use.
+        // A cluster that fails to list all topics may still serve the smaller request below.
         this.logFailure(error);
       }
     }
     await this.fetchTopics([...this.lastUsedMs.keys()]);
   }
 
-  /** What is wanted and not among all topics is not there. */
+  /** Lists all topics, and treats tracked topics that are not listed as missing. */
   private async fetchAllTopics(): Promise<void> {
     const tracked = [...this.lastUsedMs.keys()];
     const { names, snapshots } = await this.deps.fetchAllTopics((name) => this.lastUsedMs.has(name));
     const existing = new Set(names);
     const absent = tracked.filter((name) => !existing.has(name));
     this.applySnapshots([...snapshots, ...absent.map((name) => ({ name, metadata: 'missing' as const }))]);
-    // What is only doubted to be gone is still there.
+    // A topic stays in the list until its deletion is confirmed.
     const unconfirmedDeletions = absent.filter((name) => this.cache.get(name));
     const changed = this.topicList.update([...names, ...unconfirmedDeletions], this.deps.clock.monotonicMs());
     if (changed.length > 0) for (const listener of this.listeners) listener(changed);
@@ -221,7 +223,7 @@ export class UpstreamTopics implements TopicsPort {
   private evict(name: string): void {
     this.lastUsedMs.delete(name);
     this.unconfirmed.delete(name);
-    // Nobody uses it, so nobody is told.
+    // No group uses the topic, so listeners are not notified.
     if (this.cache.delete(name)) this.currentView = viewOf(this.cache);
   }
 
@@ -235,11 +237,11 @@ export class UpstreamTopics implements TopicsPort {
     const changed = snapshots.flatMap((snapshot) => (this.applySnapshot(snapshot) ? snapshot.name : []));
     if (changed.length === 0) return;
     this.currentView = viewOf(this.cache);
-    this.deps.log.debug({ topics: changed }, 'Topics upstream have changed');
+    this.deps.log.debug({ topics: changed }, 'Upstream topic metadata changed');
     for (const listener of this.listeners) listener(changed);
   }
 
-  /** Says whether what is shown of the topic changed. */
+  /** Returns whether the topic's visible metadata changed. */
   private applySnapshot({ name, metadata }: TopicSnapshot): boolean {
     if (metadata === 'unclear') return false;
     const before = this.cache.get(name) ?? null;
@@ -256,11 +258,11 @@ export class UpstreamTopics implements TopicsPort {
 
   private logFailure(error: unknown): void {
     const reason = errorMessage(error);
-    this.deps.log.debug({ reason }, 'Topics upstream could not be looked at');
+    this.deps.log.debug({ reason }, 'Failed to fetch upstream topic metadata');
   }
 }
 
-/** Gone, smaller, or another topic of the same name. */
+/** Whether the topic was deleted, was recreated or lost partitions. */
 function needsConfirmation(before: TopicMetadata | null, after: TopicMetadata | null): boolean {
   if (before === null) return false;
   return (

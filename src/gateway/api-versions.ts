@@ -12,13 +12,13 @@ export type GatewayApiVersionsDependencies = {
   readonly pool: UpstreamPool;
   readonly clusterMap: ClusterMap;
   readonly clock: Clock;
-  /** What this process answers itself, by key: StreamsGroupHeartbeat and its kin. */
+  /** Versions of the APIs that the gateway handles entirely by itself. */
   readonly localVersions: VersionTable;
 };
 
-/** Split APIs whose local part does not need upstream to have the version (74 and the types filter of 16). */
+/** Advertised in full whatever the broker supports, because their handlers convert versions. */
 const ALWAYS_ADVERTISED: readonly number[] = [apis.ListGroups.key, apis.ListConfigResources.key];
-/** The versions without which a producer cannot speak transactions V2 (wire.md 4.6). */
+/** A producer needs these API versions to use transactions V2 (KIP-890). */
 const TRANSACTIONS_V2_MIN_VERSIONS: ReadonlyMap<number, number> = new Map([
   [apis.Produce.key, 12],
   [apis.EndTxn.key, 5],
@@ -30,22 +30,23 @@ const STREAMS_FEATURE: Feature = {
   supported: { min: 0, max: 1 },
   level: 1,
 };
-/** How long a client's first question waits for its broker before the last known answer is given. */
+/** How long ApiVersions waits for the broker before it uses the last known versions. */
 const REFRESH_TIMEOUT_MS = 2_000;
 
 /**
- * What the clients of each address are told: what their broker upstream offers as far as the gateway can pass it on,
- * and the streams protocol on top. The bootstrap address offers what all known brokers have in common.
+ * Computes the API versions and features that each gateway listener advertises.
  *
- * Features are upstream's, with `streams.version` 1 and, where a version that transactions V2 need is missing on any
- * known broker, `transaction.version` at most 1: all addresses tell the same story.
+ * A broker listener advertises the versions that both its broker and the gateway support, plus the
+ * streams group APIs. The bootstrap listener advertises the intersection over all brokers.
  *
- * Source: wire.md 2.4, 4.6.
+ * Features are copied from upstream, with `streams.version` set to 1. If any broker lacks an API
+ * version that transactions V2 needs, every listener caps `transaction.version` at 1, so that
+ * clients see one consistent level.
  */
 export class GatewayApiVersions {
   private readonly deps: GatewayApiVersionsDependencies;
   private readonly cache = new Map<number | 'bootstrap', Capabilities>();
-  /** Of each live broker, as far as they are known. */
+  /** The versions of each live broker from which the cache was computed. */
   private brokerVersions: readonly (BrokerVersions | undefined)[] = [];
   private clusterId: string | null = null;
 
@@ -53,7 +54,7 @@ export class GatewayApiVersions {
     this.deps = deps;
   }
 
-  /** Cheap: made anew only when a broker offers something else than before. */
+  /** Returns what the listener advertises. The result is cached until broker versions change. */
   forListener(listener: ListenerInfo): Capabilities {
     this.invalidateIfStale();
     const { nodeId } = listener;
@@ -64,19 +65,19 @@ export class GatewayApiVersions {
     return computed;
   }
 
-  /** The handler of ApiVersions: asks the broker behind the address if need be, never passes the request on. */
+  /** Returns the ApiVersions handler. It may query the broker, but never forwards the request. */
   handler(): Handler {
     const respond = apiVersionsHandler((listener) => this.forListener(listener));
     return async (request) => {
       const { nodeId } = request.connection.listener;
       await this.refresh(nodeId);
-      // Nothing was ever heard of that broker: nothing can be offered.
+      // There is nothing to advertise for a broker that has never been reached.
       const isKnown = nodeId === 'bootstrap' ? this.hasBrokerVersions() : this.versionsOf(nodeId);
       return isKnown ? respond(request) : 'close';
     };
   }
 
-  /** Asks again where there is no connection; a broker that is away leaves what was known. */
+  /** Reconnects if necessary. An unreachable broker keeps its last known versions. */
   private async refresh(nodeId: number | 'bootstrap'): Promise<void> {
     const { pool, clock } = this.deps;
     const refreshing =
@@ -101,7 +102,7 @@ export class GatewayApiVersions {
     this.cache.clear();
   }
 
-  /** Asked with every request of every client. */
+  /** Runs on every client request, so it must stay cheap. */
   private isCurrent(): boolean {
     const { aliveIds, clusterId } = this.deps.clusterMap;
     if (aliveIds.length !== this.brokerVersions.length || clusterId !== this.clusterId)
@@ -158,7 +159,6 @@ function withNewerFeatures(a: BrokerVersions | undefined, b: BrokerVersions): Br
   return a === undefined || b.finalizedFeaturesEpoch > a.finalizedFeaturesEpoch ? b : a;
 }
 
-/** What every table has. */
 function intersectAll(tables: readonly VersionTable[]): VersionTable {
   const [first, ...others] = tables;
   const common = new Map<number, VersionRange>();

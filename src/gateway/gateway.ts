@@ -32,55 +32,61 @@ export type GatewayDependencies = {
   readonly bootstrap: readonly Address[];
   /** `gateway.addresses`, by node id. */
   readonly addresses: ReadonlyMap<number, Address>;
-  /** Of the bootstrap listener as configured; 0 = any. */
+  /** The configured port of the bootstrap listener; 0 selects an ephemeral port. */
   readonly bootstrapPort: number;
   /** `upstream.metadata.poll.ms`. */
   readonly metadataPollMs: number;
   /** `upstream.topic.list.poll.ms`. */
   readonly topicListPollMs: number;
-  /** How long the controller may take to create topics, ms. */
+  /** How long to wait for the controller to create topics. */
   readonly createTimeoutMs: number;
   readonly shardCount: number;
-  /** The coordinator of the streams groups; first asked for when the gateway is {@link Gateway.ready}. */
+  /** A getter, because the coordinator is constructed after the gateway. */
   readonly coordinator: () => GroupCoordinator;
   readonly addressBook: AddressBook;
   readonly openListener: OpenListener;
   readonly clock: Clock;
   readonly log: Log;
-  /** 0 to 1, for jitter. */
+  /** Returns a number from 0 to 1, for jitter. */
   readonly random: () => number;
 };
 
-/** A gateway in front of a cluster: what the edge and the core need of it. */
+/**
+ * A proxy for a Kafka cluster that coordinates streams groups locally and forwards other requests.
+ * See docs/gateway.md.
+ */
 export interface Gateway {
   readonly topics: TopicsPort;
   readonly topicCreator: TopicCreatorPort;
   readonly groupWatcher: GroupWatcher;
   /**
-   * The handlers of all keys that are offered. `local`: those that a standalone coordinator has for StreamsGroup…,
-   * group and config APIs (11, 15, 16, 32, 33, 42, 44, 68, 69, 74, 76, 88, 89, 93).
+   * Builds the handlers of all advertised APIs, by API key.
+   *
+   * @param local The standalone handlers of the streams group, other group and config APIs.
    */
   handlers(local: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler>;
-  /** What is offered on an address. Cheap. */
+  /** Returns the versions that a listener advertises. Cheap enough to call for every request. */
   versions(listener: ListenerInfo): VersionTable;
   /**
-   * Opens the addresses that were given out before, then reaches for upstream until it answers, and starts to look
-   * after topics and placeholders. With `failFast` the first failure rejects with UpstreamError.
+   * Reopens the stored broker listeners, waits until the cluster is reachable, then starts topic
+   * polling and placeholder maintenance.
+   *
+   * @throws UpstreamError on the first failure if `failFast` is set.
    */
   ready(options: { readonly failFast: boolean }): Promise<void>;
-  /** Of the cluster upstream; null: not known. */
+  /** The upstream cluster id, or null if it is not known yet. */
   clusterId(): string | null;
-  /** Whether upstream answered when it was asked last. */
+  /** Whether the latest refresh of the broker list succeeded. */
   isReachable(): boolean;
-  /** How many groups are held upstream, and how many are not for which reason. */
+  /** Counts the placeholders by status. */
   placeholders(): ReadonlyMap<PlaceholderStatus, number>;
-  /** Ends all connections of the gateway itself; placeholders stay for whoever comes next. */
+  /** Closes the gateway's own connections. Placeholders stay joined for the next process. */
   close(): void;
 }
 
 const RETRY_FIRST_MS = 200;
 const RETRY_MAX_MS = 5_000;
-/** Keys that this process answers itself, in every version it knows. */
+/** APIs that the gateway handles by itself, in every version that the codec supports. */
 const localVersions: VersionTable = new Map(
   [
     apis.ApiVersions,
@@ -90,7 +96,7 @@ const localVersions: VersionTable = new Map(
   ].map(({ key, minVersion: min, maxVersion: max }) => [key, { min, max }]),
 );
 
-/** Puts a gateway together. Nothing is opened or asked before {@link Gateway.ready}. */
+/** Creates a gateway. It performs no I/O until {@link Gateway.ready} is called. */
 export function createGateway(deps: GatewayDependencies): Gateway {
   const { coordinator, clock, log } = deps;
   const clusterMap = new ClusterMap(deps);
@@ -132,7 +138,8 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     const commits = new OffsetCommits(offsets);
     const guards = new GroupGuards({ ...shared, clock, local });
     const heartbeats = local.get(apis.StreamsGroupHeartbeat.key);
-    if (heartbeats === undefined) throw new Error('No handler here for StreamsGroupHeartbeat');
+    if (heartbeats === undefined)
+      throw new Error('Missing local handler for StreamsGroupHeartbeat');
     const guard = new HeartbeatGuard({ ...shared, clock, local: heartbeats });
     const table = new Map<number, Handler>();
     for (const [key, { handling }] of routes) {
@@ -198,7 +205,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     }
   }
 
-  /** Looks after brokers and placeholders for as long as the gateway is open. */
+  /** Periodically refreshes the broker list and sweeps placeholders, until the gateway closes. */
   function scheduleMaintenance(): void {
     if (isClosed) return;
     cancelTimer = clock.after(deps.metadataPollMs, () => {
@@ -238,7 +245,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
 
 const namesByTopology = new WeakMap<Topology, readonly string[]>();
 
-/** The topics that live topologies read or write. */
+/** Yields the topics that the groups' current topologies read or write. */
 function* namesInUse(coordinator: GroupCoordinator): Iterable<string> {
   for (const groupId of coordinator.groupIds()) {
     const view = coordinator.view(groupId);

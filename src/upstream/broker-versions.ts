@@ -2,7 +2,7 @@ import type { ApiName, ResponseOf } from '../wire/apis.ts';
 import { apis } from '../wire/apis.ts';
 import { UpstreamError } from './upstream-error.ts';
 
-/** Both ends included. */
+/** An inclusive range. */
 export type VersionRange = { readonly min: number; readonly max: number };
 
 export type SupportedFeature = {
@@ -17,16 +17,16 @@ export type FinalizedFeature = {
   readonly maxVersionLevel: number;
 };
 
-/** What a broker said in answer to ApiVersions. */
+/** The API versions and features from a broker's ApiVersions response. */
 export type BrokerVersions = {
   readonly ranges: ReadonlyMap<number, VersionRange>;
   readonly supportedFeatures: readonly SupportedFeature[];
   readonly finalizedFeatures: readonly FinalizedFeature[];
-  /** -1 = it did not say. */
+  /** -1 if the broker did not report one. */
   readonly finalizedFeaturesEpoch: bigint;
 };
 
-/** Before a broker was asked. */
+/** The initial value before version negotiation. */
 export const NO_VERSIONS: BrokerVersions = {
   ranges: new Map(),
   supportedFeatures: [],
@@ -45,7 +45,7 @@ export function brokerVersions(response: ResponseOf<'ApiVersions'>): BrokerVersi
   };
 }
 
-/** The versions in both ranges, or undefined where there is none. */
+/** Returns the overlap of two ranges, or undefined if they are disjoint. */
 export function intersect(a: VersionRange, b: VersionRange): VersionRange | undefined {
   const min = Math.max(a.min, b.min);
   const max = Math.min(a.max, b.max);
@@ -53,10 +53,9 @@ export function intersect(a: VersionRange, b: VersionRange): VersionRange | unde
 }
 
 /**
- * The highest version of an API that the broker and this codec share.
+ * Returns the highest version of an API, up to `cap`, that the broker and the codec support.
  *
- * @param cap no version above it.
- * @throws UpstreamError (`unsupported`) when there is none.
+ * @throws UpstreamError (`unsupported`) if there is none.
  */
 export function highestCommonVersion(
   versions: BrokerVersions,
@@ -71,6 +70,6 @@ export function highestCommonVersion(
   const supported = brokerRange === undefined ? 'none' : `${brokerRange.min} to ${brokerRange.max}`;
   throw new UpstreamError(
     'unsupported',
-    `Cannot ask upstream for ${name}: it has versions ${supported}, wanted ${codecRange.min} to ${codecRange.max}`,
+    `Cannot send ${name} upstream: no common version (broker: ${supported}; Headgate: ${codecRange.min} to ${codecRange.max})`,
   );
 }

@@ -3,56 +3,54 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { Address } from './connection.ts';
 import { UpstreamError } from './upstream-error.ts';
 
-/** A broker as upstream tells of it. */
+/** A broker as reported in upstream metadata. */
 export type UpstreamNode = Address & { readonly nodeId: number; readonly rack: string | null };
 
-/** What is kept of a gateway address: the place in the row of ports, and the port that was found. */
+/** A broker listener's position in the port sequence and its bound port. A stored format. */
 export type StoredAddress = {
   readonly nodeId: number;
   readonly index: number;
   readonly port: number;
 };
 
-/** Where gateway addresses are kept from one start to the next: clients come back to the ones they remember. */
+/** Persists listener ports across restarts, because clients reconnect to cached addresses. */
 export interface AddressBook {
   load(): Promise<readonly StoredAddress[]>;
-  /** Keeps this one beside the others; resolves when it is durable. */
+  /** Adds or replaces a node's entry, and resolves once it is durable. */
   save(address: StoredAddress): Promise<void>;
 }
 
 /**
- * Opens the listener of a virtual broker. `port` 0 = any.
+ * Opens the gateway's listener for a broker. Port 0 selects an ephemeral port.
  *
- * @returns the address that clients are told. Rejects when the port cannot be had.
+ * @returns The address to advertise. Rejects if the port cannot be bound.
  */
 export type OpenListener = (options: {
   readonly nodeId: number;
-  /** Undefined: where the bootstrap listener listens. */
+  /** Undefined selects the host of the bootstrap listener. */
   readonly host: string | undefined;
   readonly port: number;
 }) => Promise<Address>;
 
 export type ClusterMapDependencies = {
-  /** Set by hand, by node id (`gateway.addresses`). */
+  /** `gateway.addresses`, by node id. */
   readonly addresses: ReadonlyMap<number, Address>;
-  /** Of the bootstrap listener as configured; 0 = any, and so are those of the nodes. */
+  /** The configured bootstrap port. If it is 0, broker listeners also use ephemeral ports. */
   readonly bootstrapPort: number;
   readonly addressBook: AddressBook;
   readonly openListener: OpenListener;
   readonly log: Log;
 };
 
-/** A cluster that claims more brokers than this is not believed: each costs a port. */
+/** Limits the number of ports that upstream metadata can make the gateway open. */
 const NODES_MAX = 1_000;
 
 /**
- * The brokers upstream and the gateway's address for each: one listener for each node id, opened before its address
- * is told to anyone, and kept while the process lives even if the broker goes.
+ * Tracks the upstream brokers and the gateway's listener for each. A listener is opened before its
+ * address is advertised, and stays open even if the broker disappears.
  *
- * Without an address set by hand the port is the bootstrap port + 1 + the node's place in the row; places are kept
- * in the address book, new ids go to the end. With port 0 the ports found are kept.
- *
- * Source: wire.md 4.1, 4.2, 4.7; records-and-configs 7.2.
+ * Unless an address is configured, the port is `bootstrapPort + 1 + index`, where brokers are
+ * indexed in order of discovery. Indexes and ports are persisted in the {@link AddressBook}.
  */
 export class ClusterMap {
   private readonly deps: ClusterMapDependencies;
@@ -70,15 +68,15 @@ export class ClusterMap {
     this.deps = deps;
   }
 
-  /** Brokers that the last whole list named, ascending. */
+  /** The broker ids in the latest Metadata response, in ascending order. */
   get aliveIds(): readonly number[] {
     return this.alive;
   }
-  /** -1 = not known. */
+  /** -1 if unknown. */
   get controllerId(): number {
     return this.controller;
   }
-  /** Null = not known. */
+  /** Null if unknown. */
   get clusterId(): string | null {
     return this.cluster;
   }
@@ -87,20 +85,20 @@ export class ClusterMap {
     return this.nodesById.get(nodeId);
   }
 
-  /** The rack a broker was last seen in, also of one that is away; undefined where none is known. */
+  /** Returns a broker's last known rack, even if the broker is offline. */
   rackOf(nodeId: number): string | undefined {
     return this.racks.get(nodeId) ?? undefined;
   }
 
-  /** The address clients are told for a node; undefined until {@link update} or {@link addressOf} opened it. */
+  /** Returns the address advertised for a node, or undefined until its listener is open. */
   gatewayAddress(nodeId: number): Address | undefined {
     return this.gatewayAddresses.get(nodeId);
   }
 
   /**
-   * Takes in a whole list of brokers, as Metadata gives it, and opens what listeners it asks for.
+   * Applies the full broker list of a Metadata response and opens any missing listeners.
    *
-   * @throws UpstreamError when a listener cannot be opened: the list must then not be passed on.
+   * @throws UpstreamError if a listener cannot be opened. The response must not reach the client.
    */
   async update(metadata: {
     readonly nodes: readonly UpstreamNode[];
@@ -122,7 +120,7 @@ export class ClusterMap {
     await this.openAll(metadata.nodes.map((node) => node.nodeId));
   }
 
-  /** Takes in brokers that an answer names in passing, such as a coordinator; otherwise as {@link update}. */
+  /** Like {@link update}, but for a partial list. Known brokers are left unchanged. */
   async addNodes(nodes: readonly (Address & { readonly nodeId: number })[]): Promise<void> {
     const unknown = nodes.filter((node) => !this.nodesById.has(node.nodeId));
     if (unknown.length > 0) {
@@ -136,7 +134,7 @@ export class ClusterMap {
     await this.openAll(nodes.map((node) => node.nodeId));
   }
 
-  /** Opens again the listeners of all nodes that are in the address book, before upstream was asked. */
+  /** Reopens the listeners in the address book. The cluster does not have to be reachable. */
   async openStoredListeners(): Promise<void> {
     await this.load();
     await this.openAll([...this.stored.keys()]);
@@ -160,7 +158,7 @@ export class ClusterMap {
     const pending = this.opening.get(nodeId);
     if (pending !== undefined) return pending;
     if (this.gatewayAddresses.size + this.opening.size >= NODES_MAX) {
-      throw new UpstreamError('refused', `Cannot open one more address: ${NODES_MAX} are open`);
+      throw new UpstreamError('refused', `Cannot open another broker listener: the limit is ${NODES_MAX}`);
     }
     const opening = this.openAndRegister(nodeId).finally(() => this.opening.delete(nodeId));
     this.opening.set(nodeId, opening);
@@ -170,12 +168,12 @@ export class ClusterMap {
   private async openAndRegister(nodeId: number): Promise<Address> {
     await this.load();
     const address = await this.listen(nodeId).catch((error: unknown) => {
-      const message = `Cannot open an address for upstream broker ${nodeId}: ${errorMessage(error)}`;
+      const message = `Cannot open a listener for upstream broker ${nodeId}: ${errorMessage(error)}`;
       this.deps.log.error({ nodeId }, message);
       throw new UpstreamError('refused', message, { cause: error });
     });
     this.gatewayAddresses.set(nodeId, address);
-    this.deps.log.info({ nodeId, ...address }, 'Address opened for an upstream broker');
+    this.deps.log.info({ nodeId, ...address }, 'Opened a listener for an upstream broker');
     return address;
   }
 
@@ -186,14 +184,14 @@ export class ClusterMap {
     const stored = this.stored.get(nodeId);
     const index = stored?.index ?? this.nextIndex();
     const port = bootstrapPort === 0 ? (stored?.port ?? 0) : bootstrapPort + 1 + index;
-    // The place is taken before the port is open, so that two new nodes do not get the same one.
+    // Reserve the index before awaiting, so that two new nodes cannot get the same one.
     this.stored.set(nodeId, { nodeId, index, port });
     const address = await openListener({ nodeId, host: undefined, port }).catch(
       async (error: unknown) => {
         if (bootstrapPort !== 0 || port === 0) throw error;
         log.warn(
           { nodeId, port, reason: errorMessage(error) },
-          'Kept port is taken, another is used',
+          'The stored port is unavailable; using another port',
         );
         return openListener({ nodeId, host: undefined, port: 0 });
       },

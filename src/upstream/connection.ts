@@ -10,30 +10,30 @@ import { Reader } from '../wire/reader.ts';
 import type { BrokerVersions } from './broker-versions.ts';
 import { brokerVersions, highestCommonVersion, NO_VERSIONS } from './broker-versions.ts';
 import { decodeResponseFrame } from './decode-response.ts';
-import { UpstreamError } from './upstream-error.ts';
+import { UpstreamError, formatErrorCode } from './upstream-error.ts';
 
 export type Address = { readonly host: string; readonly port: number };
 
-/** Whose software speaks, for the metrics of the broker (wire.md 4.6). */
+/** The client software reported in ApiVersions, which brokers expose in metrics (KIP-511). */
 export type Software = { readonly name: string; readonly version: string };
 
 export type ConnectionOptions = {
   readonly clock: Clock;
   readonly connectTimeoutMs: number;
-  /** For requests of our own; one that is passed on waits as long as its client does. */
+  /** Applies to the gateway's own requests. Forwarded requests have no timeout by default. */
   readonly requestTimeoutMs: number;
-  /** Requests under way; one more is refused. */
+  /** Requests beyond this limit are rejected. */
   readonly inFlightMax: number;
   readonly clientId: string;
   readonly software: Software;
-  /** Where counting begins; 0 unless told otherwise. */
+  /** Defaults to 0. */
   readonly firstCorrelationId?: number;
-  /** Aborted, it ends the making of a connection; one that is made is left alone. */
+  /** Aborts the connection attempt. It has no effect on an established connection. */
   readonly signal?: AbortSignal;
 };
 
 export type RequestOptions = {
-  /** No version above it. */
+  /** The highest version to use. */
   readonly cap?: number;
   readonly timeoutMs?: number;
 };
@@ -45,24 +45,23 @@ type PendingRequest = {
   readonly stopDeadline: () => void;
 };
 
-/** ApiVersions asked of a broker: 5 would carry a cluster and a node to check, which is between it and us. */
+/** Version 5 adds a check of cluster and node ids (KIP-1242), which is not used upstream. */
 const API_VERSIONS_MAX = 4;
 const UNSUPPORTED_VERSION = 35;
-/** Brokers answer with frames of any length; the room grows only with what comes. */
+/** Responses can have any size. The buffer grows only as bytes arrive. */
 const RESPONSE_BYTES_MAX = 0x7fff_ffff;
 const CORRELATION_OFFSET_REQUEST = 4;
 const LENGTH_BYTES = 4;
 const noDeadline = (): void => undefined;
 
 /**
- * One connection to one broker upstream.
+ * A pipelined connection to one upstream broker.
  *
- * Correlation ids are its own; those of frames that are passed on are patched in place, and back in the answer.
- * Answers come in the order of the requests; one out of order, a bad frame or a request of our own past its
- * deadline ends the connection. When it ends, everything outstanding is rejected: whether it was carried out is
- * then unknown.
+ * The connection assigns its own correlation ids. It overwrites the id of a forwarded request and
+ * restores it in the response.
  *
- * Source: wire.md 4.5, 4.6, 4.12.
+ * An out-of-order response, an invalid frame or a timeout closes the connection. All in-flight
+ * requests are then rejected, although the broker may have executed them.
  */
 export class UpstreamConnection {
   readonly address: Address;
@@ -96,9 +95,9 @@ export class UpstreamConnection {
   }
 
   /**
-   * Connects and asks for the broker's versions.
+   * Connects and negotiates API versions.
    *
-   * @throws UpstreamError (`unreachable`) when nobody answers in time, the peer is no Kafka broker, or it was given up.
+   * @throws UpstreamError (`unreachable`) if either step fails, times out or is aborted.
    */
   static async open(address: Address, options: ConnectionOptions): Promise<UpstreamConnection> {
     const socket = await openSocket(address, options);
@@ -109,8 +108,8 @@ export class UpstreamConnection {
       return connection;
     } catch (error) {
       const reason = errorMessage(error);
-      connection.destroy('unreachable', `Cannot speak to ${connection.hostPort}: ${reason}`);
-      throw new UpstreamError('unreachable', `Cannot speak to ${connection.hostPort}: ${reason}`, {
+      connection.destroy('unreachable', `Kafka handshake with ${connection.hostPort} failed: ${reason}`);
+      throw new UpstreamError('unreachable', `Kafka handshake with ${connection.hostPort} failed: ${reason}`, {
         cause: error,
       });
     } finally {
@@ -122,7 +121,7 @@ export class UpstreamConnection {
     return `${this.address.host}:${this.address.port}`;
   }
 
-  /** What the broker offered when this connection was made. */
+  /** The versions that the broker advertised during the handshake. */
   get versions(): BrokerVersions {
     return this.negotiatedVersions;
   }
@@ -131,19 +130,18 @@ export class UpstreamConnection {
     return this.failure === undefined && !this.isEnding;
   }
 
-  /** Requests without an answer yet. */
   get inFlight(): number {
     return this.pending.length;
   }
 
-  /** Is called once, when the connection has ended for whatever reason; at once if it already has. */
+  /** Calls `listener` once when the connection closes, or immediately if it is already closed. */
   onClose(listener: () => void): void {
     if (this.failure !== undefined) listener();
     else this.closeListeners.push(listener);
   }
 
   /**
-   * Asks a question of our own, in the highest version that both sides have.
+   * Sends a request in the highest common version.
    *
    * @throws UpstreamError
    */
@@ -156,7 +154,6 @@ export class UpstreamConnection {
     return this.requestWithVersion(name, version, body, timeoutMs);
   }
 
-  /** As {@link request}, in a version that the caller chose. */
   async requestWithVersion<N extends ApiName>(
     name: N,
     version: number,
@@ -170,10 +167,10 @@ export class UpstreamConnection {
   }
 
   /**
-   * Passes a client's request on and gives the answer, both frames without their length. The request's frame is
-   * used up; the answer carries the client's correlation id.
+   * Forwards a client's request and returns the response with the client's correlation id. Neither
+   * frame has a length prefix. `frame` is modified and must not be reused.
    *
-   * @param timeoutMs undefined: waits as long as the connection lasts.
+   * @param timeoutMs If omitted, waits until the connection closes.
    */
   async forward(frame: Buffer, timeoutMs?: number): Promise<Buffer> {
     const correlationId = frame.readInt32BE(CORRELATION_OFFSET_REQUEST);
@@ -182,21 +179,18 @@ export class UpstreamConnection {
     return response;
   }
 
-  /** Passes on a request that never gets an answer: Produce with acks 0. */
+  /** Forwards a request that has no response: Produce with `acks=0`. */
   forwardOneWay(frame: Buffer): void {
     this.throwIfClosed();
     this.write(frame);
   }
 
-  /** The broker does not take what was written already. */
+  /** Whether the socket's write buffer is full. */
   get isCongested(): boolean {
     return this.failure === undefined && this.socket.writableNeedDrain;
   }
 
-  /**
-   * Resolves when the broker takes bytes again, or the connection has ended; one that takes none for `timeoutMs` is
-   * given up.
-   */
+  /** Resolves when the write buffer drains or the connection closes. A timeout closes it. */
   async writable(timeoutMs: number): Promise<void> {
     if (!this.isCongested) return;
     const stop = this.startDeadline(timeoutMs);
@@ -206,7 +200,7 @@ export class UpstreamConnection {
     stop();
   }
 
-  /** Stops and starts the taking of answers, so that a client that does not read holds up its broker alone. */
+  /** Stops reading responses, to pass a slow client's backpressure on to the broker. */
   pause(): void {
     this.socket.pause();
   }
@@ -214,7 +208,7 @@ export class UpstreamConnection {
     this.socket.resume();
   }
 
-  /** Takes no more requests and closes when the last answer is in, or after the time for a request. */
+  /** Rejects new requests, and closes after the last response or the request timeout. */
   end(): void {
     if (this.isEnding) return;
     this.isEnding = true;
@@ -225,18 +219,18 @@ export class UpstreamConnection {
     }
   }
 
-  /** Closes at once; what is outstanding is rejected as lost. */
+  /** Closes immediately. In-flight requests are rejected as `lost`. */
   close(): void {
-    this.destroy('lost', `Connection to upstream ${this.hostPort} was closed here`);
+    this.destroy('lost', `Connection to upstream ${this.hostPort} was closed by the gateway`);
   }
 
   private async exchange(frame: Buffer, timeoutMs: number | undefined): Promise<Buffer> {
     this.throwIfClosed();
     if (this.pending.length >= this.options.inFlightMax) {
-      throw new UpstreamError('full', `Too many requests under way to upstream ${this.hostPort}`);
+      throw new UpstreamError('full', `Too many in-flight requests to upstream ${this.hostPort}`);
     }
     const correlationId = this.nextCorrelationId;
-    // Runs over from 2147483647 to -2147483648; brokers take both.
+    // The id wraps around as an int32. Brokers accept negative ids.
     this.nextCorrelationId = (correlationId + 1) | 0;
     frame.writeInt32BE(correlationId, CORRELATION_OFFSET_REQUEST);
     return new Promise<Buffer>((resolve, reject) => {
@@ -248,7 +242,7 @@ export class UpstreamConnection {
 
   private startDeadline(timeoutMs: number): () => void {
     return this.options.clock.after(timeoutMs, () => {
-      this.destroy('timeout', `Upstream ${this.hostPort} did nothing for ${timeoutMs} ms`);
+      this.destroy('timeout', `Upstream ${this.hostPort} timed out after ${timeoutMs} ms`);
     });
   }
 
@@ -261,7 +255,7 @@ export class UpstreamConnection {
 
   private write(frame: Buffer): void {
     if (!this.isCorked) {
-      // What one turn brings goes out together.
+      // Batch all writes of this tick.
       this.isCorked = true;
       this.socket.cork();
       process.nextTick(() => {
@@ -280,7 +274,7 @@ export class UpstreamConnection {
       for (const frame of this.splitter.push(chunk)) this.handleResponse(frame);
     } catch (error) {
       const reason = errorMessage(error);
-      this.destroy('lost', `Bad frame from upstream ${this.hostPort}: ${reason}`, error);
+      this.destroy('lost', `Invalid frame from upstream ${this.hostPort}: ${reason}`, error);
     }
   }
 
@@ -291,7 +285,7 @@ export class UpstreamConnection {
       const expected = head === undefined ? 'none' : head.correlationId;
       this.destroy(
         'lost',
-        `Upstream ${this.hostPort} answered request ${received}, the oldest under way is ${expected}`,
+        `Upstream ${this.hostPort} sent correlation id ${received}, expected ${expected}`,
       );
       return;
     }
@@ -315,12 +309,12 @@ export class UpstreamConnection {
       const reader = new Reader(response, LENGTH_BYTES);
       const error = new Reader(response, LENGTH_BYTES).i16();
       if (error === UNSUPPORTED_VERSION && version > 0) {
-        // Too new for the broker: it answers in version 0 and names what it has (KIP-511).
+        // An older broker responds in version 0 with the range that it supports (KIP-511).
         version = fallbackVersion(decodeResponse('ApiVersions', 0, reader), version);
         continue;
       }
       if (error !== 0) {
-        throw new UpstreamError('unreachable', `ApiVersions was answered with error ${error}`);
+        throw new UpstreamError('unreachable', `ApiVersions returned ${formatErrorCode(error)}`);
       }
       return brokerVersions(decodeResponse('ApiVersions', version, reader));
     }
@@ -363,10 +357,10 @@ async function openSocket(address: Address, options: ConnectionOptions): Promise
       reject(new UpstreamError('unreachable', message, { cause }));
     };
     const stopDeadline = options.clock.after(options.connectTimeoutMs, () => {
-      fail(`Cannot connect to upstream ${hostPort}: no answer within ${options.connectTimeoutMs} ms`);
+      fail(`Cannot connect to upstream ${hostPort}: timed out after ${options.connectTimeoutMs} ms`);
     });
     const stopWatching = whenAborted(options.signal, () => {
-      fail(`Cannot connect to upstream ${hostPort}: given up`);
+      fail(`Cannot connect to upstream ${hostPort}: aborted`);
     });
     const onError = (error: Error): void => {
       fail(`Cannot connect to upstream ${hostPort}: ${error.message}`, error);
@@ -384,7 +378,7 @@ async function openSocket(address: Address, options: ConnectionOptions): Promise
   });
 }
 
-/** Calls back, soon, when the signal is aborted or was so before; the function given back takes that back. */
+/** Calls back on abort, or on the next tick if already aborted. Returns an unsubscribe function. */
 function whenAborted(signal: AbortSignal | undefined, callback: () => void): () => void {
   if (signal?.aborted) process.nextTick(callback);
   else signal?.addEventListener('abort', callback);

@@ -2,14 +2,12 @@ import type { CreateTopics } from '../cluster/topic-creator.ts';
 import { errorCode, errorName } from '../wire/errors.ts';
 import type { UpstreamPool } from './pool.ts';
 
-/** How long the controller may take. */
+/** How long the controller may take to create the topics. */
 const TIMEOUT_MS = 20_000;
 
 /**
- * Creates internal topics in the cluster upstream, one request to its controller for all of them. A controller that is
- * none any more (41) is looked up again once. Afterwards `created` is told, whatever came of it.
- *
- * Source: wire.md 4.11; topology-and-admin C-5.
+ * Creates internal topics with one request to the upstream controller. After NOT_CONTROLLER, it
+ * refreshes the metadata and retries once. `onFinished` is called on success and on failure.
  */
 export function upstreamTopicCreator(pool: UpstreamPool, onFinished: () => void): CreateTopics {
   return async (topics) => {

@@ -6,10 +6,10 @@ import { Reader } from '../wire/reader.ts';
 import { UpstreamError } from './upstream-error.ts';
 
 /**
- * Reads a whole answer.
+ * Decodes the header and body of a response.
  *
- * @param response the frame without its length.
- * @throws UpstreamError (`refused`) when the bytes are no such answer.
+ * @param response The frame without its length prefix.
+ * @throws UpstreamError (`rejected`) if the frame is malformed.
  */
 export function decodeResponseFrame<N extends ApiName>(
   name: N,
@@ -21,7 +21,7 @@ export function decodeResponseFrame<N extends ApiName>(
     const body = decodeResponse(name, version, new Reader(response, bodyOffset));
     return { correlationId, body };
   } catch (error) {
-    const text = `Cannot read the answer to ${name} ${version}: ${errorMessage(error)}`;
+    const text = `Cannot decode the ${name} v${version} response: ${errorMessage(error)}`;
     throw new UpstreamError('refused', text, { cause: error });
   }
 }

@@ -15,11 +15,9 @@ const MISSING_TOPIC_ERRORS: readonly number[] = [
 type MetadataTopic = ResponseOf<'Metadata'>['topics'][number];
 
 /**
- * Looks at topics through Metadata, creating none. Learns the brokers on the way.
+ * Fetches topic metadata without auto-creating topics, and updates the broker list.
  *
- * A partition's racks are those its brokers were last seen in: a broker that is away for a while does not change them.
- *
- * Source: wire.md 4.11.
+ * Partition racks use each broker's last known rack, so a broker outage does not change them.
  */
 export function topicFetcher(pool: UpstreamPool, clusterMap: ClusterMap): FetchTopics {
   return async (names) => {
@@ -33,7 +31,7 @@ export function topicFetcher(pool: UpstreamPool, clusterMap: ClusterMap): FetchT
   };
 }
 
-/** As {@link topicFetcher}, at every topic there is. */
+/** Like {@link topicFetcher}, but for all topics in the cluster. */
 export function allTopicsFetcher(pool: UpstreamPool, clusterMap: ClusterMap): FetchAllTopics {
   return async (isWanted) => {
     const connection = await pool.any();

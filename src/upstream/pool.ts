@@ -8,7 +8,7 @@ import { highestCommonVersion } from './broker-versions.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import type { Address, ConnectionOptions, Software } from './connection.ts';
 import { UpstreamConnection } from './connection.ts';
-import { UpstreamError } from './upstream-error.ts';
+import { UpstreamError, formatErrorCode } from './upstream-error.ts';
 
 export type PoolDependencies = {
   readonly bootstrap: readonly Address[];
@@ -21,16 +21,16 @@ const CLIENT_ID = 'headgate';
 const SOFTWARE: Software = { name: 'headgate', version: VERSION };
 const CONNECT_TIMEOUT_MS = 10_000;
 const REQUEST_TIMEOUT_MS = 30_000;
-/** Of the gateway itself on one connection. */
+/** The limit for each of the gateway's own connections. */
 const IN_FLIGHT_MAX = 1_000;
-/** The server takes no more than this from one client (requests.in.flight.max is at most as high). */
+/** The upper bound of `requests.in.flight.max`, so a client's link never hits this limit first. */
 const CLIENT_IN_FLIGHT_MAX = 10_000;
 const BACK_OFF_FIRST_MS = 100;
 const BACK_OFF_MAX_MS = 5_000;
 const COORDINATORS_MAX = 100_000;
 const GROUP_KEY_TYPE = 0;
 
-/** A place that is being connected to, is connected, or must not be tried again yet. */
+/** The shared connection to one address and its reconnect back-off. */
 type PoolEntry = {
   connection: UpstreamConnection | undefined;
   connecting: Promise<UpstreamConnection> | undefined;
@@ -41,47 +41,46 @@ type PoolEntry = {
 };
 
 /**
- * The gateway's own connections, one for each broker, shared by all its questions; and the making of others.
+ * Keeps one shared connection per broker for the gateway's own requests, and opens dedicated
+ * connections for clients and placeholder joins.
  *
- * A broker that cannot be reached is left alone for a while (100 ms, doubled up to 5 s); until then asking for it
- * fails at once with what went wrong last.
- *
- * Source: wire.md 4.1, 4.6.
+ * Shared connections reconnect with exponential back-off. During the back-off, callers immediately
+ * get the last connection error.
  */
 export class UpstreamPool {
   private readonly deps: PoolDependencies;
   private readonly entries = new Map<string, PoolEntry>();
   private readonly versionsById = new Map<number, BrokerVersions>();
   private readonly coordinators = new Map<string, number>();
-  /** Given out by {@link open} and not closed yet. */
+  /** Connections returned by {@link open} that are still open. */
   private readonly dedicated = new Set<UpstreamConnection>();
   private refreshing: Promise<void> | undefined;
   private readonly closing = new AbortController();
 
   constructor(deps: PoolDependencies) {
     this.deps = deps;
-    // One listener for each connection being made, which is no leak.
+    // Every connection attempt adds a listener, so disable Node's leak warning.
     setMaxListeners(0, this.closing.signal);
   }
 
-  /** What a broker offered when it was last connected to; undefined before that. */
+  /** Returns the versions from the latest connection to a broker, if there was one. */
   versionsOf(nodeId: number): BrokerVersions | undefined {
     return this.versionsById.get(nodeId);
   }
 
-  /** The gateway's connection to a broker. @throws UpstreamError */
+  /** Returns the shared connection to a broker. @throws UpstreamError */
   async node(nodeId: number): Promise<UpstreamConnection> {
     const connection = await this.sharedConnection(this.addressOf(nodeId));
     this.versionsById.set(nodeId, connection.versions);
     return connection;
   }
 
-  /** A connection to any broker that answers: known brokers first, then the bootstrap addresses. @throws UpstreamError */
+  /** Returns the shared connection to the first reachable broker. @throws UpstreamError */
   async any(): Promise<UpstreamConnection> {
     return this.firstReachable((address) => this.sharedConnection(address));
   }
 
-  /** A connection to the controller, or to whom stands for it. @throws UpstreamError */
+  /** Connects to the controller, or to any broker if it is unknown. @throws UpstreamError */
   async controller(): Promise<UpstreamConnection> {
     const { clusterMap } = this.deps;
     if (clusterMap.node(clusterMap.controllerId) === undefined) await this.refresh();
@@ -90,9 +89,9 @@ export class UpstreamPool {
   }
 
   /**
-   * Which broker coordinates a group upstream; asked once and kept until {@link forgetCoordinator}.
+   * Finds a group's upstream coordinator. The result is cached until {@link forgetCoordinator}.
    *
-   * @throws UpstreamError (`refused` when upstream has no coordinator for it now).
+   * @throws UpstreamError (`rejected` if FindCoordinator returns an error).
    */
   async coordinatorId(groupId: string): Promise<number> {
     const cached = this.coordinators.get(groupId);
@@ -106,21 +105,21 @@ export class UpstreamPool {
     const coordinator = batched ? response.coordinators[0] : response;
     if (coordinator === undefined || coordinator.errorCode !== 0) {
       const code = coordinator?.errorCode ?? -1;
-      throw new UpstreamError('refused', `No coordinator upstream for "${groupId}": error ${code}`);
+      throw new UpstreamError('refused', `Cannot find the upstream coordinator of group "${groupId}": ${formatErrorCode(code)}`);
     }
     await this.deps.clusterMap.addNodes([coordinator]);
-    // A bound on memory; what is lost is asked again.
+    // Clearing bounds the cache's size and costs only repeated lookups.
     if (this.coordinators.size >= COORDINATORS_MAX) this.coordinators.clear();
     this.coordinators.set(groupId, coordinator.nodeId);
     return coordinator.nodeId;
   }
 
-  /** After 15, 16 or a lost connection: the next look-up asks again. */
+  /** Drops the cached coordinator. Call this after a coordinator error or connection failure. */
   forgetCoordinator(groupId: string): void {
     this.coordinators.delete(groupId);
   }
 
-  /** Asks for the list of brokers; one question at a time. @throws UpstreamError */
+  /** Refreshes the broker list. Concurrent calls share one request. @throws UpstreamError */
   async refresh(): Promise<void> {
     this.refreshing ??= this.fetchBrokers().finally(() => {
       this.refreshing = undefined;
@@ -128,7 +127,7 @@ export class UpstreamPool {
     await this.refreshing;
   }
 
-  /** Takes in the brokers of a Metadata answer, opening addresses as needed. @throws UpstreamError */
+  /** Updates the cluster map, which opens listeners for new brokers. @throws UpstreamError */
   async applyMetadata(response: ResponseOf<'Metadata'>): Promise<void> {
     await this.deps.clusterMap.update({
       nodes: response.brokers,
@@ -137,12 +136,12 @@ export class UpstreamPool {
     });
   }
 
-  /** Keeps a connection to every live broker, and so knows its versions; one that cannot be reached is passed over. */
+  /** Connects to every live broker to learn its versions. Failures are ignored. */
   async connectAll(): Promise<void> {
     await Promise.allSettled(this.deps.clusterMap.aliveIds.map((id) => this.node(id)));
   }
 
-  /** A connection of its own to one broker; the caller closes it. @throws UpstreamError */
+  /** Opens a dedicated connection, which the caller must close. @throws UpstreamError */
   async open(nodeId: number): Promise<UpstreamConnection> {
     const connection = await UpstreamConnection.open(this.addressOf(nodeId), this.connectionOptions());
     if (this.closing.signal.aborted) connection.close();
@@ -152,7 +151,8 @@ export class UpstreamPool {
   }
 
   /**
-   * A connection for one client, to the broker it wants or (undefined) to any that answers; the caller closes it.
+   * Opens a connection for one client, to any reachable broker if `nodeId` is undefined. The caller
+   * must close it.
    *
    * @throws UpstreamError
    */
@@ -165,14 +165,14 @@ export class UpstreamPool {
     if (nodeId === undefined) {
       return this.firstReachable((address) => UpstreamConnection.open(address, options));
     }
-    // A restarted gateway knows the addresses it gave out before it knows the brokers behind them.
+    // After a restart, stored listeners accept clients before the broker list has been fetched.
     if (this.deps.clusterMap.node(nodeId) === undefined) await this.refresh();
     const connection = await UpstreamConnection.open(this.addressOf(nodeId), options);
     this.versionsById.set(nodeId, connection.versions);
     return connection;
   }
 
-  /** Closes all connections but those of clients, also those being made; what is outstanding is rejected. */
+  /** Aborts connection attempts and closes all connections except those opened for clients. */
   close(): void {
     this.closing.abort();
     for (const { connection } of this.entries.values()) connection?.close();
@@ -216,13 +216,13 @@ export class UpstreamPool {
         lastError = error;
       }
     }
-    const message = `No broker upstream can be reached: ${errorMessage(lastError)}`;
+    const message = `No upstream broker is reachable: ${errorMessage(lastError)}`;
     throw new UpstreamError('unreachable', message, { cause: lastError });
   }
 
   private async sharedConnection(address: Address): Promise<UpstreamConnection> {
     if (this.closing.signal.aborted) {
-      throw new UpstreamError('lost', 'The gateway is being closed');
+      throw new UpstreamError('lost', 'The gateway is shutting down');
     }
     const entry = this.getOrCreateEntry(`${address.host}:${address.port}`);
     if (entry.connection?.isOpen) return entry.connection;
@@ -265,7 +265,7 @@ export class UpstreamPool {
       entry.lastError = new UpstreamError('unreachable', errorMessage(error), { cause: error });
       this.deps.log.debug(
         { ...address, reason: errorMessage(error), backOffMs },
-        'Upstream not reached',
+        'Upstream connection attempt failed',
       );
       throw entry.lastError;
     }

@@ -1,12 +1,18 @@
+import { errorCode, errorName } from '../wire/errors.ts';
+
 /**
- * What went wrong with the cluster upstream:
- * `unreachable` nobody there or it does not speak the protocol, `lost` the connection ended with answers
- * outstanding, `timeout` no answer in time (the connection is given up), `unsupported` no version in common,
- * `full` too much is under way already, `refused` it answered with an error.
+ * Why an upstream operation failed.
+ *
+ * - `unreachable`: the connection attempt or handshake failed.
+ * - `lost`: the connection closed.
+ * - `timeout`: the broker did not respond in time, and the connection was closed.
+ * - `unsupported`: there is no common API version.
+ * - `full`: too many requests are in flight.
+ * - `rejected`: the broker returned an error, or its response could not be used.
  */
 export type UpstreamFault = 'unreachable' | 'lost' | 'timeout' | 'unsupported' | 'full' | 'refused';
 
-/** The world upstream failed. After `lost` and `timeout` nobody knows whether the request was carried out. */
+/** A failed upstream operation. After `lost` or `timeout`, the request may have been executed. */
 export class UpstreamError extends Error {
   override readonly name = 'UpstreamError';
   readonly fault: UpstreamFault;
@@ -17,10 +23,16 @@ export class UpstreamError extends Error {
 }
 
 /**
- * For a `catch`: undefined when nothing was sent, so that an answer may say that upstream is away; throws what else
- * went wrong.
+ * A `catch` callback that swallows only `unreachable`. In that case the request was never sent, so
+ * the caller can safely return a retriable error.
  */
 export function undefinedIfUnreachable(error: unknown): undefined {
   if (error instanceof UpstreamError && error.fault === 'unreachable') return undefined;
   throw error;
+}
+
+/** Formats an error code by name, or by number if Headgate does not know it. */
+export function formatErrorCode(code: number): string {
+  const name = errorName(code);
+  return errorCode(name) === code ? name : `error code ${code}`;
 }

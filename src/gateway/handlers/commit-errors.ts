@@ -1,11 +1,13 @@
+/** Translates offset errors into codes that a Kafka Streams client can recover from. */
+
 import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 
-/** What an upstream's answer to a commit means for the placeholder. */
+/** `lost`: the placeholder must rejoin. `fenced`: another gateway has replaced it. */
 export type PlaceholderFault = 'lost' | 'fenced' | undefined;
 
-/** Errors of upstream's that speak of the shadow group, which the member knows nothing of. */
+/** Upstream errors that concern the placeholder's membership rather than the client's. */
 const PLACEHOLDER_ERRORS: ReadonlySet<number> = new Set([
   errorCode('ILLEGAL_GENERATION'),
   errorCode('UNKNOWN_MEMBER_ID'),
@@ -21,22 +23,23 @@ const MEMBERSHIP_LOST_ERRORS: ReadonlySet<number> = new Set([
   errorCode('UNKNOWN_MEMBER_ID'),
 ]);
 
-/** Says what the placeholder has to do about an error that upstream answered to a commit in its name. */
+/** Returns what an upstream commit error implies for the placeholder, if anything. */
 export function placeholderFault(code: number): PlaceholderFault {
   if (code === errorCode('FENCED_INSTANCE_ID')) return 'fenced';
   return MEMBERSHIP_LOST_ERRORS.has(code) ? 'lost' : undefined;
 }
 
 /**
- * Turns upstream's error for a partition of a streams group into the one its client is told.
+ * Translates an upstream offset error of a streams group into the error for the client.
  *
- * What speaks of the shadow group becomes 14, which every client tries again; that another gateway owns the shard
- * becomes 16. TransactionAbortable (120) kills a stream thread, 22 makes it abort and go on. Everything else is
- * upstream's word about the topic, the offset or the producer and passes.
+ * - A takeover by another gateway becomes NOT_COORDINATOR.
+ * - Other placeholder errors become COORDINATOR_LOAD_IN_PROGRESS, which every client retries.
+ * - TRANSACTION_ABORTABLE is fatal to a stream thread. It becomes ILLEGAL_GENERATION, which makes
+ *   the thread abort its transaction and continue.
+ * - Other errors, such as those about the topic, offset or producer, are unchanged.
  *
- * @param isCurrentIdentity the identity that was sent has not been replaced meanwhile: only then does 82 mean a take-over.
- *
- * Source: wire.md 4.10 (error translation), 6.3.
+ * @param isCurrentIdentity Whether the placeholder still uses the identity that was sent. If not,
+ *   FENCED_INSTANCE_ID may result from its own rejoin and does not indicate a takeover.
  */
 export function translateUpstreamError(code: number, isCurrentIdentity: boolean): number {
   if (code === errorCode('FENCED_INSTANCE_ID') && isCurrentIdentity) return errorCode('NOT_COORDINATOR');
@@ -45,14 +48,12 @@ export function translateUpstreamError(code: number, isCurrentIdentity: boolean)
   return code;
 }
 
-/** TxnOffsetCommit: versions from here on may answer 113 and 69. */
+/** The first TxnOffsetCommit version that allows STALE_MEMBER_EPOCH and GROUP_ID_NOT_FOUND. */
 const TXN_NEW_ERRORS_SINCE = 6;
 
 /**
- * Turns our own verdict on a commit into the one its client is told: never 22 to an OffsetCommit, and to an older
- * TxnOffsetCommit 22 in the place of 113 and 69; stream threads die of those.
- *
- * Source: wire.md 4.10, 6.3.
+ * Translates a local validation error into one that the client expects for this API and version. An
+ * unexpected error is fatal to a stream thread.
  */
 export function translateValidationError(
   error: ErrorName,

@@ -14,7 +14,7 @@ import { respondLocally } from '../proxy/local-response.ts';
 
 export type ConfigHandlersDependencies = {
   readonly forwarder: Forwarder;
-  /** The handlers that answer the local part, by API key. */
+  /** The standalone handlers, by API key. */
   readonly local: ReadonlyMap<number, Handler>;
 };
 
@@ -23,10 +23,7 @@ const CLIENT_METRICS_RESOURCE = 16;
 const GROUP_RESOURCE = 32;
 const RESOURCE_TYPES_SINCE = 1;
 
-/**
- * Where the names of settings begin that are kept here, by type of resource. A group's other settings are those of the
- * cluster's own consumer and share groups, a broker's others are the broker's.
- */
+/** The prefix of the configs that Headgate stores, by resource type. */
 const LOCAL_PREFIXES: ReadonlyMap<number, string> = new Map([
   [GROUP_RESOURCE, 'streams.'],
   [BROKER_RESOURCE, 'group.streams.'],
@@ -52,7 +49,7 @@ type AlterBody<C extends Change> = {
   readonly validateOnly: boolean;
 };
 
-/** Carries out changes on one side. */
+/** Applies config changes, either locally or upstream. */
 type Alter<C extends Change> = (body: AlterBody<C>) => Promise<readonly AlterResult[]>;
 
 type DescribeResult = ResponseOf<'DescribeConfigs'>['results'][number];
@@ -60,11 +57,9 @@ type DescribeBody = RequestOf<'DescribeConfigs'>;
 type DescribeResource = DescribeBody['resources'][number];
 
 /**
- * Handlers of the APIs of settings: those of streams groups, and what brokers give to groups that set nothing, are kept
- * here; all others are the cluster's. A resource is split by the names of its settings; a request that falls to the
- * cluster whole goes there whole.
- *
- * Source: wire.md 4.4; records-and-configs 7, 8, GC-6.
+ * Handles the config APIs. Headgate stores streams group configs and their broker-level defaults;
+ * the cluster stores all others. Each resource is split by config name and the results are merged.
+ * A request that involves no local config is forwarded unchanged.
  */
 export class ConfigHandlers {
   private readonly deps: ConfigHandlersDependencies;
@@ -73,7 +68,7 @@ export class ConfigHandlers {
     this.deps = deps;
   }
 
-  /** By API key. */
+  /** Returns the handlers by API key. */
   handlers(): ReadonlyMap<number, Handler> {
     return new Map([
       this.route('DescribeConfigs', describesLocalConfig, (request, body) =>
@@ -110,13 +105,13 @@ export class ConfigHandlers {
 
   private localHandler(name: ApiName): Handler {
     const handler = this.deps.local.get(apis[name].key);
-    if (handler === undefined) throw new Error(`No handler here for ${name}`);
+    if (handler === undefined) throw new Error(`Missing local handler for ${name}`);
     return handler;
   }
 
   private alterTargets<N extends AlterApi>(name: N, request: IncomingRequest): AlterTargets<ChangeOf<N>> {
     const link = this.deps.forwarder.link(request.connection);
-    // What is asked of either side is a part of what was asked here, in the same version.
+    // The cast is safe because the body is a subset of the client's request.
     const asRequest = (body: AlterBody<ChangeOf<N>>) => body as RequestInput<N>;
     return {
       local: async (body) =>
@@ -156,7 +151,10 @@ export class ConfigHandlers {
     };
   }
 
-  /** Groups that have settings on either side, and the cluster's other resources; in version 0 client metrics alone. */
+  /**
+   * Lists the cluster's config resources plus the groups that have local configs. Version 0 lists
+   * only client metrics resources.
+   */
   private async list(
     request: IncomingRequest,
     { resourceTypes }: RequestOf<'ListConfigResources'>,
@@ -208,7 +206,7 @@ function describesLocalConfig({ resources }: DescribeBody): boolean {
   return resources.some((resource) => localConfigKeys(resource) !== undefined);
 }
 
-/** Hands out answers by resource, of one that was asked for several times the first one first. */
+/** Returns a function that dequeues a resource's next result. Requests may repeat a resource. */
 function resultQueues(results: readonly DescribeResult[]): (resource: Resource) => DescribeResult | undefined {
   const queues = new Map<string, DescribeResult[]>();
   for (const result of results) {
@@ -219,7 +217,7 @@ function resultQueues(results: readonly DescribeResult[]): (resource: Resource) 
   return (resource) => queues.get(resourceKey(resource))?.shift();
 }
 
-/** The names to ask for here; null: all; undefined: none. */
+/** Returns the config names to describe locally: null for all, undefined for none. */
 function localConfigKeys(resource: DescribeResource): readonly string[] | null | undefined {
   const { resourceType, configurationKeys: keys } = resource;
   if (!LOCAL_PREFIXES.has(resourceType)) return undefined;
@@ -228,7 +226,7 @@ function localConfigKeys(resource: DescribeResource): readonly string[] | null |
   return localKeys.length === 0 ? undefined : localKeys;
 }
 
-/** The names to ask for upstream, in the same words. */
+/** Returns the config names to describe upstream: null or empty for all, undefined for none. */
 function upstreamConfigKeys(resource: DescribeResource): readonly string[] | null | undefined {
   const { configurationKeys: keys } = resource;
   if (keys === null || keys.length === 0) return keys;
@@ -237,8 +235,8 @@ function upstreamConfigKeys(resource: DescribeResource): readonly string[] | nul
 }
 
 /**
- * What is shown of a resource. A cluster that knows no settings of groups, or has no such broker, refuses its part: a
- * group's settings here are shown all the same, a broker that is not there has none.
+ * Merges the local and upstream results for a resource. An upstream error is ignored for a group,
+ * because older clusters have no group configs. It is returned for a broker, which may not exist.
  */
 function mergeResults(
   resource: DescribeResource,
@@ -256,12 +254,16 @@ function mergeResults(
 }
 
 /**
- * Changes each resource on the sides that its settings belong to. One with settings on both is judged upstream before it
- * is changed here, and changed upstream last: what either side refuses changes nothing. Only a cluster that takes back
- * what it allowed a moment ago leaves our part changed, and then says so. One that is named twice goes here whole, where
- * it is refused for that: each side would see it once (GC-2).
+ * Applies each resource's changes locally, upstream or both.
  *
- * @returns an answer for each resource: the first error met, if any.
+ * A resource with both kinds of config is validated upstream, then changed locally, then changed
+ * upstream, so that a rejection by either side changes nothing. If the last step fails despite the
+ * validation, the local change remains and the client gets the error.
+ *
+ * Duplicate resources go unsplit to the local handler, which rejects them. After a split, each side
+ * might see the resource only once.
+ *
+ * @returns One result per resource, with its first error if there was one.
  */
 async function alterBoth<C extends Change>(
   { resources, validateOnly }: AlterBody<C>,
@@ -302,7 +304,10 @@ function findDuplicateKeys(resources: readonly Resource[]): ReadonlySet<string> 
   return duplicates;
 }
 
-/** The part of a resource that falls to a side, if any. A group without any change is judged here. */
+/**
+ * Narrows a resource to its local or upstream changes. A resource without changes is handled
+ * locally if it is a group, and upstream otherwise.
+ */
 function selectChanges<C extends Change>(resource: AlterResource<C>, isLocal: boolean): readonly AlterResource<C>[] {
   const { resourceType, configs } = resource;
   const selected = configs.filter(({ name }) => isLocalConfig(resource, name) === isLocal);

@@ -13,25 +13,23 @@ export type GroupGuardDependencies = {
   readonly forwarder: Forwarder;
   readonly placeholders: Placeholders;
   readonly clock: Clock;
-  /** The handlers that refuse for a streams group, by API key. */
+  /** The standalone handlers by API key, which build the error responses. */
   readonly local: ReadonlyMap<number, Handler>;
 };
 
-/** `close`: nobody can say now, so the client has to come again. */
+/** `close` disconnects the client so that it retries when the group's state is known. */
 type GuardAction = 'pass' | 'refuse' | 'close';
 
 const REBALANCE_TIMEOUT_SINCE = 1;
-/** How long a newcomer waits for an empty streams group to be ended; a join upstream may stand before it. */
+/** Bounds the conversion of an empty group, which may be queued behind a placeholder join. */
 const CONVERSION_TIMEOUT_MS = 10_000;
 
 /**
- * Keeps members of other protocols out of streams groups: JoinGroup is answered 23 while the group has members, the
- * heartbeats of consumer and share groups 69 in any case. For other ids the request passes untouched.
+ * Keeps members of other protocols out of streams groups, and forwards requests for other groups.
  *
- * A JoinGroup of a newcomer to an empty streams group ends that group, as in a broker; its offsets stay upstream and
- * the classic group goes on from there.
- *
- * Source: wire.md 4.4; topology-and-admin 13, O-3; coordination MEM-2.
+ * ConsumerGroupHeartbeat and ShareGroupHeartbeat get GROUP_ID_NOT_FOUND. JoinGroup gets
+ * INCONSISTENT_GROUP_PROTOCOL unless the group is empty. As in Kafka, a new classic member converts
+ * an empty streams group to a classic group, which keeps the committed offsets.
  */
 export class GroupGuards {
   private readonly deps: GroupGuardDependencies;
@@ -40,7 +38,7 @@ export class GroupGuards {
     this.deps = deps;
   }
 
-  /** By API key. */
+  /** Returns the handlers by API key. */
   handlers(): ReadonlyMap<number, Handler> {
     const { JoinGroup, ConsumerGroupHeartbeat, ShareGroupHeartbeat } = apis;
     return new Map([
@@ -51,8 +49,9 @@ export class GroupGuards {
   }
 
   /**
-   * A JoinGroup to an empty streams group. A member of that may be quicker, and then it stays. Whoever brings a member id
-   * is nobody's member (25): its classic group was gone before the streams group came, so it has to begin anew.
+   * Handles a JoinGroup for an empty streams group. The conversion fails if a streams member joins
+   * first. A request with a member id gets UNKNOWN_MEMBER_ID, because that id belongs to a classic
+   * group that no longer exists.
    */
   private async convertToClassic(request: IncomingRequest, groupId: string): Promise<GuardAction> {
     if (!isNewMember(request)) return 'refuse';
@@ -63,19 +62,19 @@ export class GroupGuards {
     return error === 'INCONSISTENT_GROUP_PROTOCOL' ? 'refuse' : 'close';
   }
 
-  /** `ofEmpty` says what becomes of the request when the streams group has no members. */
+  /** Builds a handler. `onEmptyGroup` chooses the action if the streams group has no members. */
   private guard(
     key: number,
     onEmptyGroup: (request: IncomingRequest, groupId: string) => GuardAction | Promise<GuardAction>,
   ): readonly [number, Handler] {
     const { coordinator, forwarder } = this.deps;
     const reject = this.deps.local.get(key);
-    if (reject === undefined) throw new Error(`No handler here for API key ${key}`);
+    if (reject === undefined) throw new Error(`Missing local handler for API key ${key}`);
     const handler: Handler = (request) =>
       forwarder.inOrder(request, async (releaseNext) => {
         const groupId = readGroupId(request);
         const { error, state } = await coordinator().streamsGroup(groupId);
-        // While the shard cannot say, the client's connection is all there is to answer with.
+        // The shard is unavailable, so the group's type is unknown.
         if (error !== 'NONE') return 'close';
         const isEmpty = state === 'Empty';
         const action =
@@ -90,14 +89,15 @@ export class GroupGuards {
   }
 }
 
-/** These requests begin with the group's id. */
+/** The group id is the first field of every guarded request. */
 function readGroupId(request: IncomingRequest): string {
   return readPrefix(request, (reader) => readString(request, reader));
 }
 
-/** A JoinGroup without a member id of its own yet. */
+/** Whether a JoinGroup request has an empty member id. */
 function isNewMember(request: IncomingRequest): boolean {
   return readPrefix(request, (reader) => {
+    // Skip the group id, session timeout and rebalance timeout.
     readString(request, reader);
     reader.i32();
     if (request.apiVersion >= REBALANCE_TIMEOUT_SINCE) reader.i32();

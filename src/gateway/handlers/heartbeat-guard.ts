@@ -16,37 +16,36 @@ export type HeartbeatGuardDependencies = {
   readonly placeholders: Placeholders;
   readonly topics: UpstreamTopics;
   readonly clock: Clock;
-  /** The handler that answers heartbeats here. */
+  /** The standalone StreamsGroupHeartbeat handler. */
   readonly local: Handler;
 };
 
-/** How long a join waits for the placeholder; then the client is told to come again. */
+/** How long a heartbeat waits for the cluster before it gets a retriable error. */
 const UPSTREAM_TIMEOUT_MS = 5_000;
 const GROUPS_MAX = 1_000_000;
 
-/** What a member that wants to join is told while the group upstream is not held for us. */
+/** The error that a joining member gets for each placeholder status other than `joined`. */
 const PLACEHOLDER_ERRORS: Readonly<Record<Exclude<PlaceholderStatus, 'joined'>, readonly [WireErrorName, string]>> = {
   conflict: [
     'GROUP_ID_NOT_FOUND',
-    'A live group of another kind holds this id upstream: it must be empty first',
+    'The group id is in use by a group of another type in the upstream cluster',
   ],
-  fenced: ['NOT_COORDINATOR', 'Another gateway coordinates this group now'],
-  forbidden: ['GROUP_AUTHORIZATION_FAILED', 'The gateway may not join this group upstream'],
-  unavailable: ['COORDINATOR_NOT_AVAILABLE', 'The group upstream cannot be reached now'],
+  fenced: ['NOT_COORDINATOR', 'Another gateway has taken over this group'],
+  forbidden: ['GROUP_AUTHORIZATION_FAILED', 'The gateway is not authorized to join this group upstream'],
+  unavailable: ['COORDINATOR_NOT_AVAILABLE', 'The upstream group coordinator is not available'],
 };
 
 /**
- * Stands before the heartbeats that are answered here and lets one through when upstream is ready for it.
+ * Defers a StreamsGroupHeartbeat until the upstream state that it depends on is ready.
  *
- * A join waits, in its connection's order, until the placeholder holds the group's id upstream. After a start, the
- * first heartbeat of a stored group waits until its topics were looked at once: topics that nobody has looked for yet
- * are not missing. Members that are told to come again meanwhile keep their places. All other heartbeats go straight on, whether upstream is there or not.
- *
- * Source: wire.md 4.10, 4.11, 6.4; coordination JOIN-3.
+ * A join waits until the group's placeholder has joined. After a restart, a stored group's
+ * heartbeats wait for its topic metadata, because unfetched topics would appear to be missing.
+ * Other heartbeats go straight to the coordinator, even if the cluster is unreachable. All
+ * heartbeats are rejected for a group that another gateway has taken over.
  */
 export class HeartbeatGuard {
   private readonly deps: HeartbeatGuardDependencies;
-  /** Groups whose topics were looked at. */
+  /** Groups whose topic metadata has been fetched at least once. */
   private readonly groupsWithMetadata = new Set<string>();
 
   constructor(deps: HeartbeatGuardDependencies) {
@@ -71,14 +70,15 @@ export class HeartbeatGuard {
   private async defer(
     request: IncomingRequest,
     groupId: string,
-    /** Undefined: it joins. */
+    /** Undefined for a join. */
     memberId: string | undefined,
   ): Promise<HandlerResult> {
     const { clock } = this.deps;
     const isJoin = memberId === undefined;
-    // The handler is called before the connection's next request is taken; its answer may take longer.
     const placeholderStatus = isJoin ? this.deps.placeholders.ensureJoined(groupId) : Promise.resolve<PlaceholderStatus>('joined');
     const ready = Promise.all([this.loadTopicMetadata(groupId, isJoin ? request : undefined), placeholderStatus]);
+    // Later requests wait only for the dispatch. Wrapping the response in an object keeps this
+    // promise from waiting for it too.
     const dispatched = withTimeout(clock, UPSTREAM_TIMEOUT_MS, ready).then((outcome) => ({
       response: this.dispatch(request, outcome, () => {
         if (memberId !== undefined) this.deps.coordinator().extendSession(groupId, memberId);
@@ -96,12 +96,12 @@ export class HeartbeatGuard {
     const [hasMetadata, status] = outcome ?? [false, 'joined' as const];
     if (status !== 'joined') return errorResponse(request, ...PLACEHOLDER_ERRORS[status]);
     if (hasMetadata) return this.deps.local(request);
-    // Nobody judges it, so nothing is held against it: a member that keeps beating keeps its place.
+    // Keep the member's session alive while it retries.
     extendSession();
-    return errorResponse(request, 'COORDINATOR_LOAD_IN_PROGRESS', 'Upstream has not answered yet');
+    return errorResponse(request, 'COORDINATOR_LOAD_IN_PROGRESS', 'Waiting for a response from the upstream cluster');
   }
 
-  /** Sees to it that the topics of the group were looked at, and those that a join names; says whether they were. */
+  /** Fetches metadata for the stored topology and the join's topology. Returns true on success. */
   private async loadTopicMetadata(groupId: string, join: IncomingRequest | undefined): Promise<boolean> {
     const { coordinator, topics } = this.deps;
     const stored = coordinator().view(groupId)?.group.topology;
@@ -115,7 +115,7 @@ export class HeartbeatGuard {
   }
 }
 
-/** Group, member and epoch, without reading the rest of the request. */
+/** Reads the leading fields without decoding the rest of the request. */
 function readMemberFields(request: IncomingRequest) {
   return readPrefix(request, (reader) => {
     const groupId = reader.compactStr();

@@ -18,9 +18,9 @@ export type OffsetCommitsDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly forwarder: Forwarder;
   readonly placeholders: Placeholders;
-  /** What exists, for the judging of commits. */
+  /** Topic metadata, which validation depends on. */
   readonly topics: Pick<UpstreamTopics, 'ensureCached'>;
-  /** Of partitions under a commit. */
+  /** Locks on the partitions that have a commit in flight. */
   readonly locks: KeyedLocks;
   readonly log: Log;
 };
@@ -28,11 +28,11 @@ export type OffsetCommitsDependencies = {
 type CommitApi = 'OffsetCommit' | 'TxnOffsetCommit';
 type CommitBody = RequestOf<'OffsetCommit'> | RequestOf<'TxnOffsetCommit'>;
 type Topics = CommitBody['topics'];
-/** A code for each partition, in the order of the request. */
+/** Error codes by topic and partition, in request order. */
 type ErrorCodes = readonly (readonly number[])[];
 
 const NO_MEMBER = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null };
-/** Below, a commit cannot carry an instance id. */
+/** The first versions that can carry the placeholder's instance id. */
 const INSTANCE_ID_SINCE: Readonly<Record<CommitApi, number>> = {
   OffsetCommit: 7,
   TxnOffsetCommit: 3,
@@ -41,21 +41,19 @@ const LOADING = errorCode('COORDINATOR_LOAD_IN_PROGRESS');
 const NOT_AVAILABLE = errorCode('COORDINATOR_NOT_AVAILABLE');
 const NOT_COORDINATOR = errorCode('NOT_COORDINATOR');
 
-/** Names a partition under a commit of a group. */
+/** Returns a partition's key for locks and maps. */
 export function partitionKey(topic: string, partition: number): string {
   return `${topic}\u0000${partition}`;
 }
 
 /**
- * Commits of streams groups: judged here, stored upstream in the placeholder's name, through the client's own
- * connection. Commits of other groups pass untouched.
+ * Handles OffsetCommit and TxnOffsetCommit. A streams group's commit is validated locally, then
+ * sent with the placeholder's identity over the client's upstream connection. Commits of other
+ * groups are forwarded unchanged.
  *
- * Commits of one partition follow each other. A transactional one is judged again when upstream has taken it (R1): a
- * member that was fenced meanwhile is told 22 and aborts, and what is pending upstream vanishes. While a commit is under
- * way its partitions are held in `locks`; a fetch of them is put off (R2, offset-fetch.ts). When the connection upstream
- * is lost under a commit, so is the client's: nobody knows what became of it.
- *
- * Source: wire.md 4.10; topology-and-admin 13.2, 13.3.
+ * A commit locks its partitions. This serializes commits and lets OffsetFetch detect unstable
+ * offsets. If the upstream connection fails during a commit, the outcome is unknown, so the
+ * client's connection is closed.
  */
 export class OffsetCommits {
   private readonly deps: OffsetCommitsDependencies;
@@ -64,7 +62,6 @@ export class OffsetCommits {
     this.deps = deps;
   }
 
-  /** The handler of OffsetCommit or TxnOffsetCommit. */
   handler(name: CommitApi): Handler {
     return (request) =>
       this.deps.forwarder.inOrder(request, (releaseNext) => this.handle(name, request, releaseNext));
@@ -96,7 +93,7 @@ export class OffsetCommits {
     body: CommitBody,
     releaseNext: () => void,
   ): Promise<ErrorCodes> {
-    // What nobody looked at yet is not missing: a commit may be the first to name a topic (wire.md 4.11).
+    // A commit may be the first request to name a topic, which must not be reported as missing.
     if (!(await this.deps.topics.ensureCached(body.topics.map((topic) => topic.name)))) {
       return forAllPartitions(body.topics, LOADING);
     }
@@ -111,13 +108,13 @@ export class OffsetCommits {
       releaseNext();
       const codes = await committing;
       if (!command.transactional || !codes.flat().includes(0)) return codes;
-      // R1: fenced while upstream was at it.
+      // The member may have been fenced while the commit was in flight. It then gets an error and
+      // aborts its transaction, which discards the pending offsets.
       const revalidationCodes = await this.validate(command);
       return mergeErrors(codes, revalidationCodes);
     });
   }
 
-  /** Our own verdict for each partition, as the client is told it. */
   private async validate(command: CommitRequest): Promise<ErrorCodes> {
     const { topics } = await this.deps.coordinator().validateCommit(command);
     return topics.map((topic) =>
@@ -125,7 +122,7 @@ export class OffsetCommits {
     );
   }
 
-  /** Sends what was accepted upstream, and puts its answers in the places of the accepted partitions. */
+  /** Commits the partitions that passed validation. The others keep their validation errors. */
   private async commitUpstream(
     name: CommitApi,
     request: IncomingRequest,
@@ -161,12 +158,13 @@ export class OffsetCommits {
       topic.partitions.map(({ partitionIndex }, index) => {
         const validationCode = validationCodes[topicIndex]?.[index] ?? LOADING;
         if (validationCode !== 0) return validationCode;
-        // A partition that upstream left out counts as committed with some clients: say that it is not.
+        // Some clients treat an omitted partition as committed, so return a retriable error.
         return clientCodes.get(partitionKey(topic.name, partitionIndex)) ?? LOADING;
       }),
     );
   }
 
+  /** Translates errors for the client, and invalidates the identity if it was rejected. */
   private processUpstreamErrors(
     groupId: string,
     identity: PlaceholderIdentity | undefined,
@@ -184,7 +182,7 @@ export class OffsetCommits {
       }
     }
     for (const code of faults) {
-      log.warn({ groupId, code }, 'A commit was refused upstream');
+      log.warn({ groupId, code }, 'The upstream cluster rejected the placeholder identity in a commit');
       if (identity !== undefined) placeholders.invalidateIdentity(groupId, identity, code);
     }
     return clientCodes;
@@ -212,7 +210,7 @@ function toCommitRequest(name: CommitApi, apiVersion: number, body: CommitBody):
   };
 }
 
-/** An empty group's placeholder has left: its commits are simple ones. */
+/** An empty group has no placeholder, so its commits carry no member identity. */
 function memberFields(identity: PlaceholderIdentity | undefined) {
   if (identity === undefined) return NO_MEMBER;
   return {
@@ -226,7 +224,7 @@ function forAllPartitions(topics: Topics, code: number): ErrorCodes {
   return topics.map((topic) => topic.partitions.map(() => code));
 }
 
-/** The first where it is an error, else the second. */
+/** Combines two results. An error in `first` takes precedence. */
 function mergeErrors(first: ErrorCodes, second: ErrorCodes): ErrorCodes {
   return first.map((codes, topicIndex) =>
     codes.map((code, index) => (code === 0 ? (second[topicIndex]?.[index] ?? LOADING) : code)),

@@ -14,7 +14,7 @@ export type OffsetDeleteDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly forwarder: Forwarder;
   readonly placeholders: Placeholders;
-  /** What exists, for the judging of deletions. */
+  /** Topic metadata, which validation depends on. */
   readonly topics: Pick<UpstreamTopics, 'ensureCached'>;
 };
 
@@ -23,10 +23,9 @@ type Body = RequestOf<'OffsetDelete'>;
 const LOADING = errorCode('COORDINATOR_LOAD_IN_PROGRESS');
 
 /**
- * The handler of OffsetDelete. Of a streams group, what is not read by its topology is deleted upstream; the
- * placeholder steps aside meanwhile, because upstream deletes nothing under a member of its kind.
- *
- * Source: wire.md key 47, 4.10; topology-and-admin 13.
+ * Handles OffsetDelete. For a streams group, partitions that pass local validation are deleted
+ * upstream. The placeholder leaves meanwhile, because a broker refuses to delete offsets of a
+ * non-empty group whose protocol type is not `consumer`.
  */
 export function offsetDeleteHandler(deps: OffsetDeleteDependencies): Handler {
   const { forwarder, coordinator } = deps;
@@ -52,7 +51,7 @@ async function deleteStreamsOffsets(
   { apiVersion, connection }: IncomingRequest,
   { groupId, topics }: Body,
 ): Promise<ResponseInput<'OffsetDelete'>> {
-  // What is to be deleted is mostly of topics that no topology reads: nobody looked at those.
+  // These topics are usually in no topology, so their metadata may not be cached.
   if (!(await metadata.ensureCached(topics.map(({ name }) => name)))) return { errorCode: LOADING };
   const validation = await coordinator().validateOffsetDelete({
     groupId,

@@ -13,19 +13,18 @@ import { partitionKey } from './offset-commits.ts';
 export type OffsetFetchDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly forwarder: Forwarder;
-  /** Partitions under a commit: see offset-commits.ts. */
+  /** The partition locks that `OffsetCommits` holds while a commit is in flight. */
   readonly locks: KeyedLocks;
 };
 
 type Body = RequestOf<'OffsetFetch'>;
 type Group = Body['groups'][number];
 type GroupResponse = ResponseOf<'OffsetFetch'>['groups'][number];
-/** A group of the request and what was found out about it. */
 type ValidatedGroup = {
   readonly group: Group;
-  /** `foreign`: no streams group; otherwise the code of our own verdict. */
+  /** The error code from local validation, or `foreign` if this is not a streams group. */
   readonly validation: 'foreign' | number;
-  /** Keys of its partitions under a commit. */
+  /** Partitions with a commit in flight. Empty unless the client requires stable offsets. */
   readonly lockedPartitions: ReadonlySet<string>;
 };
 
@@ -34,19 +33,18 @@ const GROUP_ERROR_SINCE = 2;
 const NOT_AVAILABLE = errorCode('COORDINATOR_NOT_AVAILABLE');
 const UNSTABLE = errorCode('UNSTABLE_OFFSET_COMMIT');
 const NO_PARTITIONS: ReadonlySet<string> = new Set();
-/** A fetch that names no member is not checked upstream. */
+/** The broker skips member validation for a fetch with these values. */
 const NO_MEMBER = { memberId: null, memberEpoch: -1 };
 const NO_OFFSET = { committedOffset: -1n, committedLeaderEpoch: -1, metadata: '' };
 
 /**
- * The handler of OffsetFetch: member and epoch of streams groups are judged here, the offsets are upstream's. Other
- * groups in the same request pass; a request without any streams group passes untouched.
+ * Handles OffsetFetch. For a streams group, the member and epoch are validated locally and the
+ * offsets are fetched upstream. A request without streams groups is forwarded unchanged.
  *
- * R2: a partition with a commit under way is answered with 88 where the client asked for stable offsets, so that a
- * new owner does not read around it; once upstream has the commit, it says so itself. What is under way is looked at
- * before upstream is asked: a commit that is judged later is judged against the new owner.
- *
- * Source: wire.md key 9, 4.10; topology-and-admin 13.4.
+ * If the client requires stable offsets, a partition with a commit in flight gets
+ * UNSTABLE_OFFSET_COMMIT, so that a task's new owner cannot miss a commit that has not reached the
+ * broker yet. Reading the locks before the fetch is sufficient, because any later commit is
+ * validated against the new ownership.
  */
 export function offsetFetchHandler(deps: OffsetFetchDependencies): Handler {
   const { forwarder } = deps;
@@ -93,7 +91,7 @@ async function validateGroup(
   return { group, validation: errorCode(validation), lockedPartitions };
 }
 
-/** Asks upstream for the groups that were not refused. */
+/** Fetches the offsets of all groups except those that failed validation. */
 async function fetchUpstream(
   { forwarder }: OffsetFetchDependencies,
   request: IncomingRequest,
@@ -151,8 +149,8 @@ function buildGroupResponse(
 }
 
 /**
- * The error stands at the group and no partition is told of, so that none is taken for one without an offset (S47); in
- * the version that has no place for it there it stands at each partition.
+ * Builds a group-level error without partitions, which a client could mistake for partitions that
+ * have no offset. Older versions lack a group-level error and report it per partition.
  */
 function groupErrorResponse({ groupId, topics }: Group, code: number, apiVersion: number): GroupResponse {
   if (apiVersion >= GROUP_ERROR_SINCE) return { groupId, errorCode: code, topics: [] };
@@ -171,7 +169,7 @@ function groupErrorResponse({ groupId, topics }: Group, code: number, apiVersion
   };
 }
 
-/** The groups of the request; below version 8 the request is one group itself. */
+/** Normalizes the request to a list of groups. Older versions carry exactly one. */
 function requestedGroups(body: Body, apiVersion: number): readonly Group[] {
   if (apiVersion >= GROUPS_SINCE) return body.groups;
   const topics = body.topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null;

@@ -23,11 +23,11 @@ export type GroupAdminDependencies = {
   readonly pool: UpstreamPool;
   readonly clusterMap: ClusterMap;
   readonly placeholders: Placeholders;
-  /** The handlers that answer the local part, by API key. */
+  /** The standalone handlers, by API key. */
   readonly local: ReadonlyMap<number, Handler>;
 };
 
-/** An API whose request is a list of items, each answered here or upstream, and whose answer is a list as well. */
+/** Describes how to split a batched API: the list to divide and the result list to merge. */
 type Split<N extends ApiName, Q extends keyof RequestOf<N>, A extends keyof ResponseOf<N>> = {
   readonly requestField: Q;
   readonly responseField: A;
@@ -42,10 +42,8 @@ const STATES_SINCE = 4;
 const DELETED_CODES: readonly number[] = [errorCode('NONE'), errorCode('GROUP_ID_NOT_FOUND')];
 
 /**
- * Handlers of APIs that are answered part here and part upstream, by whether a group's id is a streams group's. A
- * request that falls to one side whole goes there whole.
- *
- * Source: wire.md 4.4.
+ * Handles the APIs that list, describe and delete groups. Streams groups are handled locally and
+ * other groups upstream, and the results are merged.
  */
 export class GroupAdminHandlers {
   private readonly deps: GroupAdminDependencies;
@@ -54,7 +52,7 @@ export class GroupAdminHandlers {
     this.deps = deps;
   }
 
-  /** By API key. */
+  /** Returns the handlers by API key. */
   handlers(): ReadonlyMap<number, Handler> {
     const isStreamsGroup = (groupId: string) => this.isStreamsGroup(groupId);
     const byGroup = { isLocal: isStreamsGroup };
@@ -66,7 +64,7 @@ export class GroupAdminHandlers {
     ]);
   }
 
-  /** A shard that cannot say yet answers for itself: that is local too. */
+  /** Also true while the shard is unavailable, so that the local handler returns its error. */
   private async isStreamsGroup(groupId: string): Promise<boolean> {
     const { error, state } = await this.deps.coordinator().streamsGroup(groupId);
     return error !== 'NONE' || state !== undefined;
@@ -74,7 +72,7 @@ export class GroupAdminHandlers {
 
   private localHandler(name: ApiName): Handler {
     const handler = this.deps.local.get(apis[name].key);
-    if (handler === undefined) throw new Error(`No handler here for ${name}`);
+    if (handler === undefined) throw new Error(`Missing local handler for ${name}`);
     return handler;
   }
 
@@ -132,8 +130,8 @@ export class GroupAdminHandlers {
   }
 
   /**
-   * Ours are listed by one node alone, since clients ask all: by the live one with the lowest id, and by the bootstrap
-   * address. Upstream's placeholders of them are left out everywhere.
+   * Clients query every broker, so streams groups are listed only on the bootstrap listener and on
+   * the live broker with the lowest id. Their placeholder groups are always hidden.
    */
   private async listGroups(
     request: IncomingRequest,
@@ -154,7 +152,10 @@ export class GroupAdminHandlers {
     };
   }
 
-  /** As far as upstream's version has the filters; a group of a broker that knows no types is a classic one. */
+  /**
+   * Lists the broker's groups. If its ListGroups version has no group types, all groups count as
+   * classic. If it cannot apply a requested state filter, no groups are returned.
+   */
   private async listUpstreamGroups(
     { connection }: IncomingRequest,
     { statesFilter, typesFilter }: RequestOf<'ListGroups'>,
@@ -203,8 +204,8 @@ export class GroupAdminHandlers {
   }
 
   /**
-   * Our own state first, which says whether it may go; then its offsets upstream. If those cannot go now, the client
-   * is told so: when it asks again the id is no streams group any more, and the request passes through.
+   * Deletes the local group, then the upstream group that holds its offsets. If the second step
+   * fails, the client's retry is forwarded, because the id no longer names a streams group.
    */
   private async deleteStreamsGroup(
     request: IncomingRequest,

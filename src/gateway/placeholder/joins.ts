@@ -1,14 +1,17 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
 import type { UpstreamPool } from '../../upstream/pool.ts';
-import { UpstreamError } from '../../upstream/upstream-error.ts';
+import { UpstreamError, formatErrorCode } from '../../upstream/upstream-error.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { PlaceholderIdentity, JoinResult } from './requests.ts';
 import { joinAsPlaceholder } from './requests.ts';
 
 /**
- * What came of a join: an identity, or why the group upstream is not held for us: `conflict` a group of another kind
- * has the id, `forbidden` we may not join, `unavailable` upstream cannot say now.
+ * The outcome of a join, after retries. The failure statuses are:
+ *
+ * - `conflict`: a group of another type uses the id.
+ * - `forbidden`: the gateway is not authorized to join.
+ * - `unavailable`: the upstream coordinator is unreachable or returned another error.
  */
 export type JoinOutcome =
   | { readonly status: 'joined'; readonly identity: PlaceholderIdentity }
@@ -21,7 +24,7 @@ export type PlaceholderJoinerDependencies = {
   readonly shardCount: number;
 };
 
-/** The longest that brokers allow by default first; a broker that allows less says 26. */
+/** Tried in order after INVALID_SESSION_TIMEOUT. The first is the broker's default maximum. */
 const SESSION_TIMEOUTS_MS = [1_800_000, 300_000, 45_000, 10_000] as const;
 const HEARTBEATS_PER_SESSION = 10;
 const HEARTBEAT_INTERVAL_MAX_MS = 30_000;
@@ -29,8 +32,8 @@ const ATTEMPTS_MAX = 8;
 const BACK_OFF_FIRST_MS = 50;
 const BACK_OFF_MAX_MS = 2_000;
 /**
- * A join waits upstream for group.initial.rebalance.delay.ms (3 s by default), so many groups that start together must
- * not wait for each other. Each join under way has a connection of its own.
+ * A join blocks for the broker's `group.initial.rebalance.delay.ms` (3 s by default), so joins run
+ * concurrently. Each one uses a dedicated connection.
  */
 const CONCURRENT_JOINS_MAX = 128;
 
@@ -38,7 +41,7 @@ const codes = {
   badSession: errorCode('INVALID_SESSION_TIMEOUT'),
   notAllowed: errorCode('GROUP_AUTHORIZATION_FAILED'),
 };
-/** The coordinator upstream is elsewhere, or not ready. */
+/** Retriable errors: the upstream coordinator has moved or is not ready. */
 export const COORDINATOR_ERRORS: readonly number[] = [
   errorCode('COORDINATOR_LOAD_IN_PROGRESS'),
   errorCode('COORDINATOR_NOT_AVAILABLE'),
@@ -50,12 +53,7 @@ const CONFLICT_ERRORS: readonly number[] = [
   errorCode('GROUP_MAX_SIZE_REACHED'),
 ];
 
-/**
- * Joins groups upstream as their placeholders, so many at a time, each with some attempts: a cluster that never had a
- * group makes its place for them when first asked, and a coordinator may be moving.
- *
- * Source: wire.md 4.9, 4.10; coordination JOIN-3.
- */
+/** Joins placeholders to their upstream groups, with bounded concurrency and retries. */
 export class PlaceholderJoiner {
   private readonly deps: PlaceholderJoinerDependencies;
   private readonly waiting: (() => void)[] = [];
@@ -67,7 +65,7 @@ export class PlaceholderJoiner {
     this.deps = deps;
   }
 
-  /** Waits until there is room for one more join, then joins. Never rejects. */
+  /** Joins the group, waiting first if the concurrency limit is reached. Never rejects. */
   async join(groupId: string): Promise<JoinOutcome> {
     await this.acquirePermit();
     try {
@@ -78,17 +76,16 @@ export class PlaceholderJoiner {
     }
   }
 
-  /** Names the shard: whoever serves it joins under this name (wire.md 4.9). */
+  /** The instance id depends only on the shard, so a new gateway fences the previous one. */
   instanceId(groupId: string): string {
     return `headgate-shard-${shardOf(groupId, this.deps.shardCount)}`;
   }
 
-  /** How often a placeholder beats. */
   heartbeatIntervalMs(): number {
     return Math.min(this.sessionTimeoutMs() / HEARTBEATS_PER_SESSION, HEARTBEAT_INTERVAL_MAX_MS);
   }
 
-  /** No further attempts. */
+  /** Stops further attempts. */
   close(): void {
     this.isClosed = true;
   }
@@ -103,7 +100,7 @@ export class PlaceholderJoiner {
   }
 
   private async joinWithRetries(groupId: string): Promise<JoinOutcome> {
-    let last: JoinOutcome = { status: 'unavailable', reason: 'The gateway is being closed' };
+    let last: JoinOutcome = { status: 'unavailable', reason: 'The gateway is shutting down' };
     for (let attempt = 0; attempt < ATTEMPTS_MAX && !this.isClosed; attempt++) {
       const { outcome, isFinal } = await this.attempt(groupId);
       if (outcome.status !== 'joined') this.deps.pool.forgetCoordinator(groupId);
@@ -120,23 +117,23 @@ export class PlaceholderJoiner {
     } catch (error) {
       const isUpstreamError = error instanceof UpstreamError;
       if (!isUpstreamError) this.deps.log.error({ groupId, err: error }, 'Placeholder could not join');
-      const outcome = unavailable(isUpstreamError ? error.message : 'It failed for a reason of our own');
-      // A cluster that never had a group makes its place for them when first asked.
+      const outcome = unavailable(isUpstreamError ? error.message : 'Internal error');
+      // Retry rejections: a new cluster has no coordinator until it creates `__consumer_offsets`.
       return { outcome, isFinal: !isUpstreamError || error.fault !== 'refused' };
     }
   }
 
-  /** What an answer means, after putting right what can be. */
+  /** Decides whether to retry, and selects a shorter session timeout if the broker requires it. */
   private interpretResult(result: JoinResult): Attempt {
     if (result.kind === 'joined') {
       return { outcome: { status: 'joined', identity: result.identity }, isFinal: true };
     }
     if (result.kind === 'taken') {
-      const reason = `A group of type ${result.type} has the id`;
+      const reason = `The group id is in use by a ${result.type} group`;
       return { outcome: { status: 'conflict', reason }, isFinal: true };
     }
     const { step, code } = result;
-    const reason = `Upstream refused the ${step} with error ${code}`;
+    const reason = `The upstream broker rejected the ${step} with ${formatErrorCode(code)}`;
     if (code === codes.badSession && this.sessionTimeoutIndex < SESSION_TIMEOUTS_MS.length - 1) {
       this.sessionTimeoutIndex += 1;
       return { outcome: unavailable(reason), isFinal: false };

@@ -1,19 +1,19 @@
 /**
- * Lets work that touches the same key of the same group run one after the other, in the order of the calls.
+ * FIFO mutexes identified by group id and key.
  *
- * One call may take several keys of a group; it waits for all that came before it on any of them. Keys are taken together,
- * so that two calls cannot wait for each other. Memory goes with the last holder.
+ * A call queues for all its keys in one step, so calls cannot deadlock. A key uses no memory once
+ * its last holder has released it.
  */
 export class KeyedLocks {
-  /** By group, then key. */
+  /** The completion of the last queued call, by group id and key. */
   private readonly tails = new Map<string, Map<string, Promise<void>>>();
 
-  /** The keys of this group that anyone holds or waits for. */
+  /** Returns the group's keys that are held or waited for. */
   lockedKeys(groupId: string): ReadonlySet<string> {
     return new Set(this.tails.get(groupId)?.keys());
   }
 
-  /** Runs `work` when all earlier work on these keys is done, whatever came of it. */
+  /** Runs `work` after all earlier work on these keys has succeeded or failed. */
   async run<T>(groupId: string, keys: readonly string[], work: () => Promise<T>): Promise<T> {
     const tails = this.tails.get(groupId) ?? new Map<string, Promise<void>>();
     this.tails.set(groupId, tails);

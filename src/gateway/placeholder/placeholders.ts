@@ -2,7 +2,7 @@ import type { Clock, GroupWatcher, Log } from '../../../actors/ports.ts';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import type { UpstreamPool } from '../../upstream/pool.ts';
-import { UpstreamError } from '../../upstream/upstream-error.ts';
+import { UpstreamError, formatErrorCode } from '../../upstream/upstream-error.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { JoinOutcome } from './joins.ts';
 import { COORDINATOR_ERRORS, PlaceholderJoiner } from './joins.ts';
@@ -10,7 +10,7 @@ import type { KeyedLocks } from './keyed-locks.ts';
 import type { PlaceholderIdentity } from './requests.ts';
 import { sendPlaceholderHeartbeat, removePlaceholder } from './requests.ts';
 
-/** Whether a group upstream is held for us, see {@link JoinOutcome}; `fenced`: another gateway has taken it. */
+/** A {@link JoinOutcome} status, or `fenced` if another gateway has taken over the group. */
 export type PlaceholderStatus = JoinOutcome['status'] | 'fenced';
 
 export type PlaceholdersDependencies = {
@@ -19,7 +19,7 @@ export type PlaceholdersDependencies = {
   readonly clock: Clock;
   readonly log: Log;
   readonly shardCount: number;
-  /** The state of a streams group as of the last commit; undefined: there is none. */
+  /** Returns a streams group's committed state, or undefined if the group does not exist. */
   readonly stateOf: (groupId: string) => GroupState | undefined;
 };
 
@@ -27,21 +27,24 @@ type Placeholder = {
   readonly groupId: string;
   identity: PlaceholderIdentity | undefined;
   joining: Promise<PlaceholderStatus> | undefined;
-  /** What the last join came to, or that another gateway has the place; undefined before the first. */
+  /** Undefined until the first join completes, and after leaving. */
   status: PlaceholderStatus | undefined;
-  /** Another gateway has the place, as far as is known: a leave would turn it out. */
+  /** Set when the placeholder is fenced, and cleared only by a successful join. */
   isTakenOver: boolean;
-  /** Joins that came to nothing, in a row. */
+  /** Consecutive failed joins. */
   joinFailures: number;
-  /** What the operator was told last of such a join. */
+  /** Suppresses repeated warnings about the same join failure. */
   lastWarnedStatus: PlaceholderStatus | undefined;
-  /** How often another gateway has taken the group. */
+  /** How many times another gateway has taken over the group. */
   takeoverCount: number;
-  /** On the monotonic clock: until then it joins for nobody (fenced), or for members alone. */
+  /**
+   * The end of the back-off, in monotonic time. It delays background joins, and after a takeover
+   * also the joins triggered by new members.
+   */
   retryAtMs: number;
-  /** Beats without an answer in a row. */
+  /** Consecutive heartbeats that failed with a connection or coordinator error. */
   missedHeartbeats: number;
-  /** On the monotonic clock: until then a member may be on its way in. */
+  /** Until this monotonic time a member may be joining, so sweeps keep the placeholder. */
   neededUntilMs: number;
   cancelHeartbeat: () => void;
 };
@@ -49,7 +52,7 @@ type Placeholder = {
 const HEARTBEAT_RETRY_FIRST_MS = 500;
 const PENDING_MEMBER_GRACE_MS = 10_000;
 const REJOIN_FIRST_MS = 1_000;
-/** Between joins that nobody asked for. What upstream refuses seldom changes; that it is away does. */
+/** Back-off limits for background joins. Outages tend to end sooner than rejections. */
 const REJOIN_MAX_MS: Readonly<Record<'conflict' | 'forbidden' | 'unavailable', number>> = {
   conflict: 60_000,
   forbidden: 60_000,
@@ -62,22 +65,22 @@ const REBALANCING = errorCode('REBALANCE_IN_PROGRESS');
 const FENCED = errorCode('FENCED_INSTANCE_ID');
 
 /**
- * One placeholder member upstream for each streams group with members: it keeps offsets from expiring and strangers
- * out, and its identity on every commit is the fence between gateways.
+ * Keeps one static classic member, the placeholder, in the upstream group of each non-empty streams
+ * group. It prevents offset expiry and keeps other consumers out. Commits carry its identity, so
+ * the broker rejects commits from a gateway that has been replaced.
  *
- * It joins with the first member and leaves when the group is empty; {@link sweep} puts right what was missed, after
- * a restart too. Losing the membership (the session ran out) means joining again, at intervals that double while
- * upstream says no. Losing it to another under the same instance id means that the group is another gateway's: nothing
- * is answered for it here until its members' sessions have ended and a while has passed, which doubles with each time.
- * So whoever comes then begins anew and reads the offsets that the other has committed.
+ * A placeholder joins before the first member and leaves when the group becomes empty. If its
+ * session expires, it rejoins with exponential back-off.
  *
- * Source: wire.md 4.9, 4.10; coordination JOIN-3.
+ * FENCED_INSTANCE_ID means that another gateway has taken over. This gateway then stops serving the
+ * group until all member sessions have expired and a back-off has elapsed. Later members therefore
+ * start from the offsets that the other gateway committed.
  */
 export class Placeholders implements GroupWatcher {
   private readonly deps: PlaceholdersDependencies;
   private readonly joiner: PlaceholderJoiner;
   private readonly byGroup = new Map<string, Placeholder>();
-  /** Groups that have no placeholder for sure. Of other empty groups one of an earlier process may still be there. */
+  /** Groups known to have no placeholder. Others may have one left by an earlier process. */
   private readonly confirmedAbsent = new Set<string>();
   private isClosed = false;
 
@@ -86,19 +89,19 @@ export class Placeholders implements GroupWatcher {
     this.joiner = new PlaceholderJoiner(deps);
   }
 
-  /** The identity that commits carry now; undefined while not joined. */
+  /** Returns the identity to send with commits, or undefined while not joined. */
   identity(groupId: string): PlaceholderIdentity | undefined {
     return this.byGroup.get(groupId)?.identity;
   }
 
-  /** Whether another gateway has the group, so that nothing may be answered for it here. */
+  /** Whether requests for the group must be rejected because another gateway has taken over. */
   isFenced(groupId: string): boolean {
     const placeholder = this.byGroup.get(groupId);
     if (placeholder?.isTakenOver !== true) return false;
     return this.hasMembers(groupId) || this.isBackingOff(placeholder);
   }
 
-  /** How many placeholders there are, by what became of them; one that joins for the first time counts as nothing yet. */
+  /** Counts placeholders by status, omitting those that have none yet. */
   counts(): ReadonlyMap<PlaceholderStatus, number> {
     const counts = new Map<PlaceholderStatus, number>();
     for (const { status } of this.byGroup.values()) {
@@ -107,7 +110,7 @@ export class Placeholders implements GroupWatcher {
     return counts;
   }
 
-  /** For a member that comes: joins unless that is done or under way. Never rejects. */
+  /** Joins for an arriving member. Concurrent calls share one join. Never rejects. */
   async ensureJoined(groupId: string): Promise<PlaceholderStatus> {
     const placeholder = this.getOrCreate(groupId);
     placeholder.neededUntilMs = this.nowMs() + PENDING_MEMBER_GRACE_MS;
@@ -119,17 +122,17 @@ export class Placeholders implements GroupWatcher {
     return placeholder.joining;
   }
 
-  /** As {@link ensureJoined}, but for no member in particular: after a join that came to nothing it waits a while. */
+  /** Starts {@link ensureJoined} unless the placeholder is backing off. */
   joinInBackground(groupId: string): void {
     const placeholder = this.byGroup.get(groupId);
     if (placeholder === undefined || !this.isBackingOff(placeholder)) void this.ensureJoined(groupId);
   }
 
   /**
-   * Runs work on the group upstream while the placeholder is away and no join can come in between; afterwards it joins
-   * again if the group has members.
+   * Removes the placeholder, runs `work` while joins are locked out, then rejoins if the group has
+   * members.
    *
-   * @throws what `work` throws, and UpstreamError when the placeholder cannot leave or another gateway has the group.
+   * @throws UpstreamError if the placeholder cannot leave or another gateway has taken over.
    */
   async withoutPlaceholder<T>(groupId: string, work: () => Promise<T>): Promise<T> {
     try {
@@ -142,10 +145,7 @@ export class Placeholders implements GroupWatcher {
     }
   }
 
-  /**
-   * Upstream turned the identity away on a commit: with 82 the group is lost, otherwise the placeholder joins again.
-   * Says nothing if the identity is no longer the one in use.
-   */
+  /** Reports that the broker rejected `identity` in a commit. Outdated identities are ignored. */
   invalidateIdentity(groupId: string, identity: PlaceholderIdentity, code: number): void {
     const placeholder = this.byGroup.get(groupId);
     if (placeholder === undefined || placeholder.identity !== identity) return;
@@ -158,7 +158,11 @@ export class Placeholders implements GroupWatcher {
     else if (this.identity(groupId) === undefined) this.joinInBackground(groupId);
   }
 
-  /** Brings placeholders and groups together again. @param groupIds all streams groups. */
+  /**
+   * Retries joins and leaves that failed or were missed, for example across a restart.
+   *
+   * @param groupIds All streams groups.
+   */
   sweep(groupIds: readonly string[]): void {
     if (this.isClosed) return;
     const nowMs = this.nowMs();
@@ -178,7 +182,7 @@ export class Placeholders implements GroupWatcher {
     }
   }
 
-  /** Stops the beats. The placeholders stay: whoever comes next takes over. */
+  /** Stops heartbeats without leaving, so that the next process can take over the placeholders. */
   close(): void {
     this.isClosed = true;
     this.joiner.close();
@@ -225,7 +229,7 @@ export class Placeholders implements GroupWatcher {
 
   private async join(placeholder: Placeholder): Promise<PlaceholderStatus> {
     const { groupId } = placeholder;
-    // Whatever it comes to: a join that nobody heard the answer to may have taken the place.
+    // Even a failed join may have added the member, if only the response was lost.
     this.confirmedAbsent.delete(groupId);
     const outcome = await this.joiner.join(groupId);
     if (outcome.status !== 'joined') {
@@ -244,7 +248,7 @@ export class Placeholders implements GroupWatcher {
     return 'joined';
   }
 
-  /** The operator is told once of what stays as it is. */
+  /** Starts the back-off. Warns once about a conflict or an authorization failure. */
   private recordJoinFailure(
     placeholder: Placeholder,
     { status, reason }: Exclude<JoinOutcome, { readonly status: 'joined' }>,
@@ -255,11 +259,12 @@ export class Placeholders implements GroupWatcher {
     placeholder.retryAtMs = this.nowMs() + backOffMs;
     placeholder.status = status;
     const { log } = this.deps;
+    // The status is logged as `hold`, which is a public field name.
     const fields = { groupId: placeholder.groupId, hold: status, reason, backOffMs };
     if (!shouldWarn) log.debug(fields, 'Placeholder could not join');
     else {
       placeholder.lastWarnedStatus = status;
-      log.warn(fields, 'Placeholder was refused upstream');
+      log.warn(fields, 'The upstream cluster rejected the placeholder');
     }
   }
 
@@ -286,14 +291,14 @@ export class Placeholders implements GroupWatcher {
     } else this.handleLostMembership(placeholder, code);
   }
 
-  /** Undefined: upstream could not be asked. */
+  /** Returns the heartbeat's error code, or undefined if there was no response. */
   private async trySendHeartbeat(groupId: string, identity: PlaceholderIdentity): Promise<number | undefined> {
     const { pool, log } = this.deps;
     try {
       const connection = await pool.node(await pool.coordinatorId(groupId));
       return await sendPlaceholderHeartbeat(connection, groupId, identity);
     } catch (error) {
-      log.debug({ groupId, reason: errorMessage(error) }, 'Placeholder could not beat');
+      log.debug({ groupId, reason: errorMessage(error) }, 'Placeholder heartbeat failed');
       return undefined;
     }
   }
@@ -311,36 +316,36 @@ export class Placeholders implements GroupWatcher {
       placeholder.retryAtMs = this.nowMs() + backOffMs;
       log.error(
         { groupId, backOffMs },
-        'Another gateway has taken the group over, it is not served here until it is empty',
+        'Another gateway has taken over the group; this gateway will not serve it until it is empty',
       );
       return;
     }
     placeholder.status = 'unavailable';
-    if (code === REBALANCING) log.debug({ groupId }, 'Placeholder joins again');
-    else log.warn({ groupId, code }, 'Placeholder lost its place upstream, joins again');
+    if (code === REBALANCING) log.debug({ groupId }, 'Placeholder is rejoining after a rebalance');
+    else log.warn({ groupId, code }, 'Placeholder lost its upstream membership and is rejoining');
     if (this.hasMembers(groupId)) this.joinInBackground(groupId);
   }
 
   private leaveInBackground(groupId: string): void {
     if (this.byGroup.get(groupId)?.isTakenOver === true || this.confirmedAbsent.has(groupId)) return;
     const leaving = this.withLock(groupId, async () => {
-      // A member may have come while this waited.
+      // A member may have joined while this call waited for the lock.
       if (!this.hasMembers(groupId)) await this.leave(groupId);
     });
     leaving.catch((error: unknown) => {
-      // The sweep comes by again.
+      // The next sweep retries.
       const reason = errorMessage(error);
       this.deps.log.debug({ groupId, reason }, 'Placeholder could not leave');
     });
   }
 
-  /** @throws UpstreamError */
+  /** The caller must hold the group's lock. */
   private async leave(groupId: string): Promise<void> {
     const { pool } = this.deps;
     const placeholder = this.byGroup.get(groupId);
-    // A leave goes by the shard's name: it would turn out whoever has it now.
+    // Both gateways use the same instance id, so leaving would remove the other's placeholder.
     if (placeholder?.isTakenOver === true) {
-      throw new UpstreamError('refused', `Another gateway coordinates "${groupId}" now`);
+      throw new UpstreamError('refused', `Another gateway has taken over group "${groupId}"`);
     }
     if (placeholder !== undefined) {
       placeholder.identity = undefined;
@@ -351,7 +356,7 @@ export class Placeholders implements GroupWatcher {
     const code = await removePlaceholder(connection, groupId, this.joiner.instanceId(groupId));
     if (COORDINATOR_ERRORS.includes(code)) {
       pool.forgetCoordinator(groupId);
-      throw new UpstreamError('refused', `Cannot leave "${groupId}" upstream: error ${code}`);
+      throw new UpstreamError('refused', `Cannot leave upstream group "${groupId}": ${formatErrorCode(code)}`);
     }
     this.confirmedAbsent.add(groupId);
     if (placeholder?.joining === undefined) this.byGroup.delete(groupId);

@@ -1,16 +1,18 @@
+/** The classic group protocol requests that a placeholder sends to the upstream cluster. */
+
 import type { UpstreamConnection } from '../../upstream/connection.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { apis } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 
-/** Who the placeholder is upstream; commits carry it. */
+/** The placeholder's upstream membership, which is sent with offset commits. */
 export type PlaceholderIdentity = {
   readonly generationId: number;
   readonly memberId: string;
   readonly instanceId: string;
 };
 
-/** What came of a join: an identity, an error code of upstream's, or that a group of another type has the id. */
+/** The result of one join attempt. `taken` means that a group of another type uses the id. */
 export type JoinResult =
   | { readonly kind: 'joined'; readonly identity: PlaceholderIdentity }
   | { readonly kind: 'taken'; readonly type: 'consumer' }
@@ -22,27 +24,26 @@ export type JoinOptions = {
   readonly sessionTimeoutMs: number;
 };
 
-/** Not "consumer": such a group never expires offsets, and consumers cannot join it (wire.md 4.10). */
+/** With a type other than `consumer`, consumers cannot join and a live group keeps its offsets. */
 export const PROTOCOL_TYPE = 'streams-gateway';
-/** Always the same, so that one placeholder replaces another without a rebalance. */
+/** Constant, so that one placeholder can replace another without a rebalance. */
 const PROTOCOL_NAME = 'placeholder';
 const NO_BYTES = Buffer.alloc(0);
 const REBALANCE_TIMEOUT_MS = 20_000;
-/** A join waits for group.initial.rebalance.delay.ms, or for a former member until the rebalance timeout. */
+/** Covers the broker's initial rebalance delay, or a rebalance that waits for a former member. */
 const JOIN_TIMEOUT_MS = 40_000;
 const CONSUMER_GROUP_DESCRIBE_KEY = apis.ConsumerGroupDescribe.key;
-/** First version with an instance id: a join and what belongs to it need it. */
+/** The first JoinGroup version with an instance id (KIP-345). */
 const STATIC_MEMBERSHIP_SINCE = 5;
 
 /**
- * Joins a group upstream as its placeholder: JoinGroup and SyncGroup of the classic protocol. Under the same instance
- * id it takes over from whoever was the placeholder before. A consumer group is left alone: a broker would dissolve it
- * for a classic member as long as it is empty, but refuses a streams member then too.
+ * Sends JoinGroup and SyncGroup, replacing any placeholder with the same instance id.
  *
- * @param connection one of its own: a broker answers nothing else on it while the join waits.
+ * Does not join a consumer group (KIP-848), even an empty one. The broker would convert it for a
+ * classic member, whereas Kafka rejects a streams member in that case.
+ *
+ * @param connection A dedicated connection, because a pending join blocks later responses.
  * @throws UpstreamError
- *
- * Source: wire.md 4.10, "a placeholder member"; topology-and-admin 13; coordination JOIN-3.
  */
 export async function joinAsPlaceholder(
   connection: UpstreamConnection,
@@ -80,7 +81,7 @@ export async function joinAsPlaceholder(
   return { kind: 'joined', identity: { generationId, memberId, instanceId } };
 }
 
-/** Tells upstream that the placeholder is there. @returns its error code. @throws UpstreamError */
+/** Returns the heartbeat's error code. @throws UpstreamError */
 export async function sendPlaceholderHeartbeat(
   connection: UpstreamConnection,
   groupId: string,
@@ -96,10 +97,9 @@ export async function sendPlaceholderHeartbeat(
 }
 
 /**
- * Takes the placeholder out of the group, by its instance id alone: also one that a process before this one left
- * behind.
+ * Removes the placeholder by instance id, which also works for one left by an earlier process.
  *
- * @returns an error code; 0 also when there was none to take out.
+ * @returns The error code. It is NONE if there was no placeholder.
  * @throws UpstreamError
  */
 export async function removePlaceholder(
@@ -115,7 +115,7 @@ export async function removePlaceholder(
   return code === errorCode('UNKNOWN_MEMBER_ID') ? 0 : code;
 }
 
-/** Whether a group of the consumer protocol has the id, empty or not; false where the broker cannot say. */
+/** Whether the id names a consumer group, even an empty one. False if the broker lacks the API. */
 async function isConsumerGroup(connection: UpstreamConnection, groupId: string): Promise<boolean> {
   if (connection.versions.ranges.get(CONSUMER_GROUP_DESCRIBE_KEY) === undefined) return false;
   const { groups } = await connection.request('ConsumerGroupDescribe', { groupIds: [groupId] });
@@ -127,6 +127,6 @@ function requireStaticMembership(connection: UpstreamConnection): void {
   if (range !== undefined && range.max >= STATIC_MEMBERSHIP_SINCE) return;
   throw new UpstreamError(
     'unsupported',
-    `Cannot join a group upstream: JoinGroup ${STATIC_MEMBERSHIP_SINCE} or later is needed, it has ${range?.max ?? 'none'}`,
+    `Cannot join an upstream group: JoinGroup version ${STATIC_MEMBERSHIP_SINCE} or later is required (highest broker version: ${range?.max ?? 'none'})`,
   );
 }

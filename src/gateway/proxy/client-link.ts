@@ -12,23 +12,23 @@ export type ClientLinkDependencies = {
   readonly log: Log;
 };
 
-/** Unused for this long, a connection may have been ended for that alone; brokers wait much longer. */
+/** A connection that closes after this long without use is assumed to have hit an idle timeout. */
 const IDLE_MS = 60_000;
-/** A broker that takes no byte of what a client sends for this long is given up. */
+/** The connection is closed if its write buffer does not drain within this time. */
 const WRITE_TIMEOUT_MS = 120_000;
-/** Of requests of our own on a client's behalf. */
+/** Applies to requests that the gateway builds on a client's behalf. */
 const REQUEST_TIMEOUT_MS = 30_000;
 
 /**
- * The one connection upstream that belongs to one client connection: opened at the first request that is passed on,
- * closed after the client's. On a virtual broker it goes to that broker, on the bootstrap address to any.
+ * The upstream connection of one client connection, opened on first use. It goes to the listener's
+ * broker, or to any broker for the bootstrap listener. Requests are sent in call order, and
+ * backpressure applies in both directions.
  *
- * When it ends the client connection is ended too, after the answers that are there: what became of the others
- * nobody knows. One that a broker ends for want of use is opened again when needed: the client's own may be in use all
- * the while, for heartbeats that are answered here. When the client goes, what was passed on is still answered here, then it is closed. Each side is
- * read only while the other takes bytes.
+ * If the upstream connection closes, the client gets the responses already received and is then
+ * disconnected. An idle connection is reopened on demand instead, because the client may still be
+ * sending heartbeats that are handled locally.
  *
- * Source: wire.md 4.1, 4.5, 4.12.
+ * If the client disconnects, its in-flight requests complete before the link closes.
  */
 export class ClientLink {
   private readonly client: ClientConnection;
@@ -49,7 +49,7 @@ export class ClientLink {
   }
 
   /**
-   * Passes the request on as it is, in the order of the calls, and gives the answer's frame without its length.
+   * Forwards a request unchanged and returns the response frame without its length prefix.
    *
    * @throws UpstreamError
    */
@@ -60,7 +60,7 @@ export class ClientLink {
     return this.pauseUpstreamIfCongested(upstream, await response);
   }
 
-  /** As {@link forward}, for a request that is never answered. */
+  /** Forwards a request that has no response. */
   async forwardOneWay(request: IncomingRequest): Promise<void> {
     const upstream = this.touch() ?? (await this.open());
     upstream.forwardOneWay(request.frame);
@@ -68,7 +68,7 @@ export class ClientLink {
   }
 
   /**
-   * Asks upstream in the client's place, in the order of the calls; without a version, the highest in common.
+   * Sends a request on the client's behalf, by default in the highest common version.
    *
    * @throws UpstreamError
    */
@@ -83,12 +83,12 @@ export class ClientLink {
     return upstream.requestWithVersion(name, version, body, timeoutMs);
   }
 
-  /** What its broker offers. @throws UpstreamError */
+  /** Returns the broker's API versions. @throws UpstreamError */
   async versions(): Promise<BrokerVersions> {
     return (this.touch() ?? (await this.open())).versions;
   }
 
-  /** The connection, if there is one; it counts as used from now on. */
+  /** Resets the idle time and returns the connection, if there is one. */
   private touch(): UpstreamConnection | undefined {
     this.lastUsedMs = this.clock.monotonicMs();
     return this.upstream;
@@ -115,15 +115,15 @@ export class ClientLink {
     return upstream;
   }
 
-  /** After the requests that wait for the connection: they were read before the client went. */
+  /** Defers the close so that requests that were waiting for the connection are sent first. */
   private scheduleEnd(): void {
     setImmediate(() => this.upstream?.end());
   }
 
   private handleUpstreamClose(upstream: UpstreamConnection): void {
-    // What was outstanding has its client's connection closed by itself.
+    // Requests in flight need no handling here: their failure closes the client's connection.
     const idleMs = this.clock.monotonicMs() - this.lastUsedMs;
-    if (idleMs < IDLE_MS) this.client.closeSoon('The connection upstream has ended');
+    if (idleMs < IDLE_MS) this.client.closeSoon('The upstream connection was closed');
     else if (this.upstream === upstream) {
       this.upstream = undefined;
       this.opening = undefined;
@@ -134,7 +134,7 @@ export class ClientLink {
     if (upstream.isCongested) this.client.holdUntil(upstream.writable(WRITE_TIMEOUT_MS));
   }
 
-  /** Takes no more answers from the broker while the client leaves those it has. */
+  /** Stops reading from the broker until the client catches up. Returns `response` unchanged. */
   private pauseUpstreamIfCongested(upstream: UpstreamConnection, response: Buffer): Buffer {
     if (this.client.isCongested && !this.isUpstreamPaused) {
       this.isUpstreamPaused = true;
@@ -147,11 +147,10 @@ export class ClientLink {
     return response;
   }
 
-  /** For the one log line of a request that could not be passed on. */
   logFailure(request: IncomingRequest, error: unknown): void {
     const { apiKey, connection } = request;
     const { nodeId } = connection.listener;
     const fields = { apiKey, connection: connection.id, nodeId, reason: errorMessage(error) };
-    this.log.debug(fields, 'Request was not answered upstream');
+    this.log.debug(fields, 'Upstream request failed');
   }
 }

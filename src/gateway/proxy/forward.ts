@@ -22,16 +22,14 @@ const BROKER_ENDPOINT = 1;
 const CONTROLLER_ENDPOINT = 2;
 const GROUP_KEY_TYPE = 0;
 const COORDINATOR_KEYS_SINCE = 4;
-/** A member without a coordinator cannot beat; its session is 45 s by default, and a retry is to fit in twice. */
+/** Well below the default session timeout (45 s), since a member cannot heartbeat meanwhile. */
 const FIND_COORDINATOR_TIMEOUT_MS = 3_000;
 const PRODUCE_FLEXIBLE_SINCE = 9;
 const PRODUCE_TRANSACTIONAL_SINCE = 3;
 
 /**
- * Handlers that pass requests on: as they are, with the addresses in the answer replaced, and the two that need a look
- * first. What fails upstream ends the client's connection; an answer is never made up.
- *
- * Source: wire.md 4.4, 4.5.
+ * Forwards requests to the cluster, rewriting broker addresses in responses where necessary. An
+ * upstream failure closes the client's connection, just as a broker failure would.
  */
 export class Forwarder {
   private readonly deps: ForwarderDependencies;
@@ -41,7 +39,7 @@ export class Forwarder {
     this.deps = deps;
   }
 
-  /** The connection upstream that belongs to the client's. */
+  /** Returns the client's upstream link, creating it on first use. */
   link(client: ClientConnection): ClientLink {
     const existing = this.links.get(client);
     if (existing !== undefined) return existing;
@@ -50,7 +48,7 @@ export class Forwarder {
     return created;
   }
 
-  /** Turns a failure upstream into the end of the client's connection. */
+  /** Converts an {@link UpstreamError} into a result that closes the client's connection. */
   async closeOnFailure(request: IncomingRequest, work: Promise<HandlerResult>): Promise<HandlerResult> {
     try {
       return await work;
@@ -62,8 +60,9 @@ export class Forwarder {
   }
 
   /**
-   * For work that has to find something out before it passes a request on: the connection's later requests wait until
-   * `passedOn` is called or the work is done, so that none overtakes it on the way upstream. The work needs a bound.
+   * Preserves request order for a handler that awaits something before it sends upstream. Later
+   * requests on the connection wait until `work` calls `releaseNext` or settles, so `work` must
+   * have a deadline.
    */
   async inOrder(
     request: IncomingRequest,
@@ -77,12 +76,12 @@ export class Forwarder {
     return this.closeOnFailure(request, work(releaseNext).finally(releaseNext));
   }
 
-  /** Passes it on untouched, but for the correlation id. */
+  /** Forwards requests without decoding them. */
   opaqueHandler(): Handler {
     return (request) => this.closeOnFailure(request, this.forward(request));
   }
 
-  /** As {@link opaqueHandler}; `seen` is told when the answer is there. */
+  /** Like {@link opaqueHandler}, but calls `onResponse` after each response. */
   observingHandler(onResponse: () => void): Handler {
     return (request) =>
       this.closeOnFailure(
@@ -94,12 +93,12 @@ export class Forwarder {
       );
   }
 
-  /** Passes it on and puts our addresses into the answer. */
+  /** Forwards requests and replaces broker addresses in the responses. */
   rewritingHandler(name: RewrittenApi): Handler {
     return (request) => this.closeOnFailure(request, this.forwardAndRewrite(name, request));
   }
 
-  /** Produce: with acks 0 there is never an answer. */
+  /** Handles Produce, which has no response if `acks` is 0. */
   produceHandler(): Handler {
     const forwardAndRewrite = this.rewritingHandler('Produce');
     return (request) => {
@@ -112,7 +111,7 @@ export class Forwarder {
     };
   }
 
-  /** DescribeCluster: the controllers' own addresses are not shown (114); an unknown kind is refused (115). */
+  /** Handles DescribeCluster. Only broker endpoints are exposed. */
   describeClusterHandler(): Handler {
     const forwardAndRewrite = this.rewritingHandler('DescribeCluster');
     return (request) => {
@@ -122,16 +121,15 @@ export class Forwarder {
         endpointType === CONTROLLER_ENDPOINT ? 'MISMATCHED_ENDPOINT_TYPE' : 'UNSUPPORTED_ENDPOINT_TYPE';
       return reply('DescribeCluster', request, {
         errorCode: errorCode(error),
-        errorMessage: `Only endpoint type ${BROKER_ENDPOINT} (brokers) is served here, seen: ${endpointType}`,
+        errorMessage: `Unsupported endpoint type ${endpointType}: the gateway serves only type ${BROKER_ENDPOINT} (brokers)`,
         endpointType,
       });
     };
   }
 
   /**
-   * FindCoordinator. Of streams groups it is known that this very address serves them: their heartbeats are answered on
-   * any. They are told so when no broker can be reached, or when upstream takes longer than a member should wait for it
-   * (wire.md 4.9).
+   * Handles FindCoordinator. Every listener can serve streams heartbeats, so if the cluster is slow
+   * or unreachable, streams groups are directed to the client's current node.
    */
   findCoordinatorHandler(isStreamsGroup: (groupId: string) => boolean): Handler {
     return (request) => {
@@ -144,7 +142,7 @@ export class Forwarder {
     };
   }
 
-  /** The answer to a FindCoordinator that asks for streams groups alone; undefined where more has to be known. */
+  /** Builds the fallback response, or returns undefined unless all keys are streams groups. */
   private localCoordinatorResponse(
     request: IncomingRequest,
     isStreamsGroup: (groupId: string) => boolean,
@@ -159,7 +157,7 @@ export class Forwarder {
     return reply('FindCoordinator', request, response);
   }
 
-  /** Upstream's answer, or the one that is known if upstream is away or slow. */
+  /** Returns the upstream response, or `fallback` if the cluster is slow or unreachable. */
   private async withFallback(
     forwarded: Promise<HandlerResult>,
     fallback: HandlerResult,
@@ -180,7 +178,7 @@ export class Forwarder {
     return address === undefined ? undefined : { nodeId, ...address };
   }
 
-  /** The answer as it came, with its length in front. */
+  /** Forwards a request and returns the unchanged response with its length prefix. */
   async forward(request: IncomingRequest): Promise<HandlerResult> {
     return withLengthPrefix(await this.link(request.connection).forward(request));
   }
@@ -195,14 +193,14 @@ export class Forwarder {
   }
 }
 
-/** An answer's frame with its length, in two pieces: the bytes are not copied. */
+/** Returns the prefix as a separate buffer to avoid copying the response. */
 function withLengthPrefix(response: Buffer): readonly Buffer[] {
   const length = Buffer.allocUnsafe(LENGTH_BYTES);
   length.writeInt32BE(response.length, 0);
   return [length, response];
 }
 
-/** Acks of a Produce request: behind the transactional id, which is nullable (wire.md 4.5). */
+/** Reads `acks` from a Produce request, skipping the transactional id that precedes it. */
 function readAcks(request: IncomingRequest): number {
   const { apiVersion } = request;
   return readPrefix(request, (reader) => {

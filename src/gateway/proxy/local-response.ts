@@ -6,9 +6,9 @@ import { decodeRequestHeader, encodeRequestFrame } from '../../wire/headers.ts';
 const LENGTH_BYTES = 4;
 
 /**
- * Lets a handler of this process answer a part of a request, as if the client had asked for that part alone.
+ * Calls a local handler as if the client had sent `body`, and decodes the response.
  *
- * @throws Error when the handler gives no answer.
+ * @throws Error if the handler returns no response.
  */
 export async function respondLocally<N extends ApiName>(
   handler: Handler,
@@ -21,7 +21,7 @@ export async function respondLocally<N extends ApiName>(
   const frame = framed.subarray(LENGTH_BYTES);
   const { bodyOffset } = decodeRequestHeader(frame);
   const result = await handler({ ...request, frame, bodyOffset });
-  if (typeof result === 'string') throw new Error(`No answer to ${name} from its handler`);
+  if (typeof result === 'string') throw new Error(`The local ${name} handler returned no response`);
   const bytes = Buffer.isBuffer(result) ? result : Buffer.concat([...result]);
   const response = bytes.subarray(LENGTH_BYTES);
   return decodeResponseFrame(name, apiVersion, response).body;

@@ -4,9 +4,9 @@ import { MalformedRequest } from '../../server/dispatch.ts';
 import { Reader } from '../../wire/reader.ts';
 
 /**
- * Reads the first fields of a request's body and leaves the rest alone.
+ * Reads the leading fields of a request body without decoding the rest.
  *
- * @throws MalformedRequest when they are not there.
+ * @throws MalformedRequest if the fields cannot be read.
  */
 export function readPrefix<T>(incoming: IncomingRequest, read: (reader: Reader) => T): T {
   try {

@@ -5,10 +5,9 @@ import { UpstreamError } from '../../upstream/upstream-error.ts';
 import type { ApiName, ResponseOf } from '../../wire/apis.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
 
-/** Where a broker stands in an answer. Id -1 means none. */
 type NodeEndpoint = Address & { readonly nodeId: number };
 
-/** The APIs whose answers carry addresses of brokers (wire.md 4.2). */
+/** The APIs whose responses contain broker addresses. */
 export type RewrittenApi =
   | 'Metadata'
   | 'FindCoordinator'
@@ -24,21 +23,21 @@ type Rewriters = {
   ) => Promise<ResponseOf<N>>;
 };
 
-/** Produce answers name brokers from this version on (KIP-951). */
+/** The first Produce version whose response contains broker addresses (KIP-951). */
 const PRODUCE_ENDPOINTS_SINCE = 10;
 
 /**
- * Puts the gateway's addresses in the place of the cluster's.
+ * Replaces the broker addresses in a response with gateway addresses. Node ids are unchanged.
  *
- * Fails closed: an id without an address of ours gets one first, and an answer for which that cannot be done is not
- * passed on. Fetch is not here: its versions end at 15, before its answers name brokers, so that they pass without
- * a look inside. Produce has to go up to 13 for transactions V2 (wire.md 4.6), and its answers are small.
+ * A listener is opened first for any new broker. If that fails, the response is dropped, so that
+ * clients never bypass the gateway.
  *
- * @param response the frame without its length.
- * @returns the whole frame, or undefined when the answer holds no address: pass it on as it is.
- * @throws UpstreamError when an address cannot be opened or the answer does not decode.
+ * Fetch needs no rewriting because it is capped at version 15. Produce cannot be capped, because
+ * transactions V2 needs its later versions, but its responses are cheap to decode.
  *
- * Source: wire.md 4.2, 4.3: ids stay as they are.
+ * @param response The frame without its length prefix.
+ * @returns The new frame with its length prefix, or undefined if nothing needs rewriting.
+ * @throws UpstreamError if a listener cannot be opened or the response is malformed.
  */
 export async function rewriteResponse<N extends RewrittenApi>(
   name: N,
@@ -95,7 +94,7 @@ async function registerNodes(nodes: readonly NodeEndpoint[], clusterMap: Cluster
   await clusterMap.addNodes(nodes.filter(isRealNode));
 }
 
-/** "No coordinator" is id -1; version 0 to 3 of FindCoordinator leave a list empty and 4 on the top-level fields. */
+/** Excludes "no coordinator" (id -1) and the unused top-level fields of FindCoordinator v4+. */
 function isRealNode(node: NodeEndpoint): boolean {
   return node.nodeId >= 0 && node.host !== '';
 }
@@ -104,7 +103,7 @@ function withGatewayAddress<T extends NodeEndpoint>(node: T, clusterMap: Cluster
   if (!isRealNode(node)) return node;
   const address = clusterMap.gatewayAddress(node.nodeId);
   if (address === undefined) {
-    throw new UpstreamError('refused', `Upstream broker ${node.nodeId} has no address here`);
+    throw new UpstreamError('refused', `Upstream broker ${node.nodeId} has no gateway address`);
   }
   return { ...node, host: address.host, port: address.port };
 }
