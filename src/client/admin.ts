@@ -1,5 +1,5 @@
 import type { ResponseOf } from '../wire/apis.ts';
-import { errorName, type WireErrorName } from '../wire/errors.ts';
+import { errorName, type WireErrorName, ERROR_CODES } from '../wire/errors.ts';
 import { ClientError } from './client-error.ts';
 import {
   type BrokerAddress,
@@ -173,7 +173,7 @@ export class AdminClient {
   async partitionCounts(topics: readonly string[]): Promise<ReadonlyMap<string, number>> {
     if (topics.length === 0) return new Map();
     const existing = (await this.#metadata(topics)).topics.filter(
-      ({ errorCode }) => errorCode === 0,
+      ({ errorCode }) => errorCode === ERROR_CODES.NONE,
     );
     return new Map(existing.map(({ name, partitions }) => [name ?? '', partitions.length]));
   }
@@ -331,7 +331,7 @@ export class AdminClient {
       for (const { name, partitions: results } of response.topics) {
         for (const { partitionIndex, errorCode, offset } of results) {
           const key = partitionKey({ topic: name, partition: partitionIndex });
-          if (errorCode === 0) offsets.set(key, offset);
+          if (errorCode === ERROR_CODES.NONE) offsets.set(key, offset);
         }
       }
     }
@@ -349,7 +349,7 @@ export class AdminClient {
         const reason = outcome.message ?? 'the broker sent no error message';
         const location = outcome.broker === undefined ? '' : ` at ${formatAddress(outcome.broker)}`;
         throw new ClientError(
-          'refused',
+          'rejected',
           `Cannot ${action}${location}: ${outcome.error}: ${reason}`,
           {
             error: outcome.error,

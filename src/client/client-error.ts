@@ -11,7 +11,7 @@ export type ClientFailure =
   /** The peer sent an invalid response or supports no common API version. */
   | 'protocol'
   /** The broker returned an error, or too many requests are in flight. */
-  | 'refused';
+  | 'rejected';
 
 /** A failed request, with a one-line message for the user. */
 export class ClientError extends Error {

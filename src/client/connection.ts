@@ -8,7 +8,7 @@ import {
   type RequestInput,
   type ResponseOf,
 } from '../wire/apis.ts';
-import { errorName } from '../wire/errors.ts';
+import { errorName, ERROR_CODES } from '../wire/errors.ts';
 import { FrameSplitter } from '../wire/frame.ts';
 import { decodeResponseHeader, encodeRequestFrame } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
@@ -44,7 +44,6 @@ const RESPONSE_BYTES_MAX = 100 * 1_024 * 1_024;
 const CORRELATION_MASK = 0x7fff_ffff;
 /** Version 5 adds a check of cluster and node ids (KIP-1242), which this client does not use. */
 const API_VERSIONS_VERSION = 4;
-const UNSUPPORTED_VERSION = 35;
 const SOFTWARE = { clientSoftwareName: 'headgate', clientSoftwareVersion: VERSION };
 
 /** A pipelined client connection to one broker. Closing it rejects all in-flight requests. */
@@ -130,11 +129,12 @@ export class ClientConnection {
   async #handshake(timeoutMs: number): Promise<ReadonlyMap<number, Range>> {
     const send = (version: number) => this.request('ApiVersions', SOFTWARE, { version, timeoutMs });
     let response = await send(API_VERSIONS_VERSION);
-    if (response.errorCode === UNSUPPORTED_VERSION) {
+    if (response.errorCode === ERROR_CODES.UNSUPPORTED_VERSION) {
       // Every broker supports version 0.
       response = await send(0);
     }
-    if (response.errorCode !== 0) throw new Error(`ApiVersions: ${errorName(response.errorCode)}`);
+    if (response.errorCode !== ERROR_CODES.NONE)
+      throw new Error(`ApiVersions: ${errorName(response.errorCode)}`);
     return new Map(response.apiKeys.map((range) => [range.apiKey, range]));
   }
 
@@ -147,7 +147,7 @@ export class ClientConnection {
     if (this.#closeError !== undefined) return Promise.reject(this.#closeError);
     if (this.#pending.length >= PENDING_MAX) {
       const message = `Cannot send ${name} to ${formatAddress(this.address)}: ${PENDING_MAX} requests are already in flight`;
-      return Promise.reject(new ClientError('refused', message));
+      return Promise.reject(new ClientError('rejected', message));
     }
     const correlationId = this.#nextCorrelationId;
     this.#nextCorrelationId = (correlationId + 1) & CORRELATION_MASK;
@@ -190,7 +190,8 @@ export class ClientConnection {
   #decode<N extends ApiName>(name: N, version: number, frame: Buffer): ResponseOf<N> {
     try {
       // An ApiVersions response with UNSUPPORTED_VERSION always uses version 0 (KIP-511).
-      const isUnsupported = name === 'ApiVersions' && frame.readInt16BE(4) === UNSUPPORTED_VERSION;
+      const isUnsupported =
+        name === 'ApiVersions' && frame.readInt16BE(4) === ERROR_CODES.UNSUPPORTED_VERSION;
       const responseVersion = isUnsupported ? 0 : version;
       const { bodyOffset } = decodeResponseHeader(frame, apis[name].key, responseVersion);
       return decodeResponse(name, responseVersion, new Reader(frame, bodyOffset));

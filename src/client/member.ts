@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { RequestInput, RequestOf, ResponseOf } from '../wire/apis.ts';
-import { errorName } from '../wire/errors.ts';
+import { errorName, ERROR_CODES } from '../wire/errors.ts';
 import { ClientError } from './client-error.ts';
 import { type BrokerAddress, ClientConnection } from './connection.ts';
 
@@ -36,10 +36,10 @@ export function expectAccepted(
   { errorCode, errorMessage }: HeartbeatResponse,
   action: string,
 ): void {
-  if (errorCode === 0) return;
+  if (errorCode === ERROR_CODES.NONE) return;
   const error = errorName(errorCode);
   const reason = errorMessage ?? 'the broker sent no error message';
-  throw new ClientError('refused', `Cannot ${action}: ${error}: ${reason}`, { error });
+  throw new ClientError('rejected', `Cannot ${action}: ${error}: ${reason}`, { error });
 }
 
 const JOIN_EPOCH = 0;
@@ -144,7 +144,7 @@ export class ScriptedMember {
       endpointInformationEpoch: -1,
       ...fields,
     });
-    if (response.errorCode !== 0) return response;
+    if (response.errorCode !== ERROR_CODES.NONE) return response;
     if (fields.activeTasks !== undefined) this.#ownedChanged = false;
     this.#memberEpoch = response.memberEpoch;
     const { activeTasks, standbyTasks, warmupTasks } = response;

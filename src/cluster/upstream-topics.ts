@@ -7,7 +7,7 @@ import { TopicListCache } from './upstream-names.ts';
 /** One topic in a metadata response. `unavailable` means a transient error. */
 export type TopicSnapshot = {
   readonly name: string;
-  readonly metadata: TopicMetadata | 'missing' | 'unclear';
+  readonly metadata: TopicMetadata | 'missing' | 'unavailable';
 };
 
 /** Fetches one snapshot per name. Rejects if the request fails. */
@@ -243,7 +243,7 @@ export class UpstreamTopics implements TopicsPort {
 
   /** Returns whether the topic's visible metadata changed. */
   private applySnapshot({ name, metadata }: TopicSnapshot): boolean {
-    if (metadata === 'unclear') return false;
+    if (metadata === 'unavailable') return false;
     const before = this.cache.get(name) ?? null;
     const after = metadata === 'missing' ? null : metadata;
     const serialized = JSON.stringify(after);

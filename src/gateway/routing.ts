@@ -1,66 +1,100 @@
 import type { VersionRange } from '../upstream/broker-versions.ts';
-import { apiByKey } from '../wire/apis.ts';
+import { type ApiName, apis } from '../wire/apis.ts';
 
-/**
- * What becomes of a request in the gateway:
- * `local` answered here, `offsets` checked here for streams groups and then stored upstream, `split` part here and
- * part upstream, `guard` refused for streams groups, otherwise passed on, `rewrite` passed on, addresses in the
- * answer replaced, `observe` passed on, the topics are looked at afterwards, `opaque` passed on.
- */
-export type Handling = 'local' | 'offsets' | 'split' | 'guard' | 'rewrite' | 'observe' | 'opaque';
+/** How the gateway handles an API. See "Request routing" in docs/gateway.md. */
+export type Handling =
+  /** Handled by Headgate alone. */
+  | 'local'
+  /** Validated locally for streams groups, then sent upstream. */
+  | 'offsets'
+  /** Split between Headgate and the cluster. The responses are merged. */
+  | 'split'
+  /** Forwarded unless the group id conflicts with a streams group. */
+  | 'guard'
+  /** Forwarded. Broker addresses in the response are replaced. */
+  | 'rewrite'
+  /** Forwarded. Topic metadata is refreshed afterwards. */
+  | 'observe'
+  /** Forwarded unchanged. */
+  | 'opaque';
 
 export type Route = {
   readonly handling: Handling;
-  /** No other versions, even if upstream has them. */
+  /** The versions that the gateway can handle. The broker may support fewer or more. */
   readonly range: VersionRange;
 };
 
-const treatments: Readonly<Record<Handling, readonly number[]>> = {
-  local: [18, 88, 89, 93],
-  offsets: [8, 9, 28, 47],
-  split: [15, 16, 32, 33, 42, 44, 69, 74],
-  guard: [11, 68, 76],
-  rewrite: [0, 3, 10, 60, 78, 79],
-  observe: [19, 20, 37],
+/** The keys of forwarded APIs that have no codec, and therefore no entry in `apis`. */
+const KEYS_WITHOUT_CODEC = {
+  DescribeAcls: 29,
+  CreateAcls: 30,
+  DeleteAcls: 31,
+  AlterReplicaLogDirs: 34,
+  DescribeLogDirs: 35,
+  ElectLeaders: 43,
+  AlterPartitionReassignments: 45,
+  DescribeClientQuotas: 48,
+  AlterClientQuotas: 49,
+  DescribeUserScramCredentials: 50,
+  AlterUserScramCredentials: 51,
+  DescribeQuorum: 55,
+  DescribeProducers: 61,
+  UnregisterBroker: 64,
+  DescribeTransactions: 65,
+  ListTransactions: 66,
+  DescribeShareGroupOffsets: 90,
+  AlterShareGroupOffsets: 91,
+  DeleteShareGroupOffsets: 92,
+} as const;
+
+type RoutedApi = ApiName | keyof typeof KEYS_WITHOUT_CODEC;
+
+const APIS_BY_HANDLING: Readonly<Record<Handling, readonly RoutedApi[]>> = {
+  local: ['ApiVersions', 'StreamsGroupHeartbeat', 'StreamsGroupDescribe', 'StreamsGroupTopologyDescriptionUpdate'],
+  offsets: ['OffsetCommit', 'OffsetFetch', 'TxnOffsetCommit', 'OffsetDelete'],
+  split: ['DescribeGroups', 'ListGroups', 'DescribeConfigs', 'AlterConfigs', 'DeleteGroups', 'IncrementalAlterConfigs', 'ConsumerGroupDescribe', 'ListConfigResources'],
+  guard: ['JoinGroup', 'ConsumerGroupHeartbeat', 'ShareGroupHeartbeat'],
+  rewrite: ['Produce', 'Metadata', 'FindCoordinator', 'DescribeCluster', 'ShareFetch', 'ShareAcknowledge'],
+  observe: ['CreateTopics', 'DeleteTopics', 'CreatePartitions'],
   opaque: [
-    1, 2, 12, 13, 14, 21, 22, 23, 24, 25, 26, 29, 30, 31, 34, 35, 43, 45, 46, 48, 49, 50, 51, 55,
-    57, 61, 64, 65, 66, 75, 77, 90, 91, 92,
+    'Fetch', 'ListOffsets', 'Heartbeat', 'LeaveGroup', 'SyncGroup', 'DeleteRecords', 'InitProducerId', 'OffsetForLeaderEpoch', 'AddPartitionsToTxn', 'AddOffsetsToTxn', 'EndTxn', 'DescribeAcls', 'CreateAcls', 'DeleteAcls', 'AlterReplicaLogDirs', 'DescribeLogDirs', 'ElectLeaders', 'AlterPartitionReassignments', 'ListPartitionReassignments', 'DescribeClientQuotas', 'AlterClientQuotas', 'DescribeUserScramCredentials', 'AlterUserScramCredentials', 'DescribeQuorum',
+    'UpdateFeatures', 'DescribeProducers', 'UnregisterBroker', 'DescribeTransactions', 'ListTransactions', 'DescribeTopicPartitions', 'ShareGroupDescribe', 'DescribeShareGroupOffsets', 'AlterShareGroupOffsets', 'DeleteShareGroupOffsets',
   ],
 };
 
-/**
- * Versions that are not offered although both sides may know them.
- *
- * Fetch 16 on names brokers in its answers; the commit path goes by topic names, so that no id has to be looked up
- * while a commit waits; DescribeQuorum 2 shows the controllers' listeners (wire.md 4.2, 4.6).
- */
-const caps: ReadonlyMap<number, number> = new Map([
-  [1, 15],
-  [8, 9],
-  [9, 9],
-  [28, 5],
-  [55, 1],
-]);
+/** The highest versions to advertise, even if the codec and the broker support later ones. */
+const VERSION_CAPS: Readonly<Partial<Record<RoutedApi, number>>> = {
+  // Later responses contain broker or controller addresses.
+  Fetch: 15,
+  DescribeQuorum: 1,
+  // Later versions use topic ids, and a commit should never wait for a topic id lookup.
+  OffsetCommit: 9,
+  OffsetFetch: 9,
+  TxnOffsetCommit: 5,
+};
 
-/** Treatments that read the request: only versions whose messages are known here. */
-const reading: readonly Handling[] = ['local', 'offsets', 'split', 'guard'];
+/** These handlers decode the request, so the codec's minimum version applies. */
+const DECODES_REQUEST: readonly Handling[] = ['local', 'offsets', 'split', 'guard'];
 const ANY_VERSION = 0x7fff;
 
 /**
- * By API key; keys that are not here are not offered: delegation tokens, telemetry, keys between brokers and keys of
- * other vendors.
- *
- * Source: wire.md 4.4, 4.6.
+ * The routing table, by API key. Unlisted APIs are not advertised. They include delegation token,
+ * telemetry, inter-broker and vendor APIs.
  */
 export const routes: ReadonlyMap<number, Route> = new Map(
-  Object.entries(treatments).flatMap(([name, keys]) => {
-    const handling = name as Handling;
-    return keys.map((key) => [key, { handling, range: rangeOf(key, handling) }] as const);
-  }),
+  Object.entries(APIS_BY_HANDLING).flatMap(([handling, names]) =>
+    names.map((name) => buildRoute(name, handling as Handling)),
+  ),
 );
 
-function rangeOf(key: number, handling: Handling): VersionRange {
-  const api = apiByKey(key);
-  const min = api !== undefined && reading.includes(handling) ? api.minVersion : 0;
-  return { min, max: caps.get(key) ?? api?.maxVersion ?? ANY_VERSION };
+function buildRoute(name: RoutedApi, handling: Handling): readonly [key: number, route: Route] {
+  const { key, minVersion, maxVersion } = hasCodec(name)
+    ? apis[name]
+    : { key: KEYS_WITHOUT_CODEC[name], minVersion: 0, maxVersion: ANY_VERSION };
+  const min = DECODES_REQUEST.includes(handling) ? minVersion : 0;
+  return [key, { handling, range: { min, max: VERSION_CAPS[name] ?? maxVersion } }];
+}
+
+function hasCodec(name: RoutedApi): name is ApiName {
+  return name in apis;
 }

@@ -158,7 +158,7 @@ export class ClusterMap {
     const pending = this.opening.get(nodeId);
     if (pending !== undefined) return pending;
     if (this.gatewayAddresses.size + this.opening.size >= NODES_MAX) {
-      throw new UpstreamError('refused', `Cannot open another broker listener: the limit is ${NODES_MAX}`);
+      throw new UpstreamError('rejected', `Cannot open another broker listener: the limit is ${NODES_MAX}`);
     }
     const opening = this.openAndRegister(nodeId).finally(() => this.opening.delete(nodeId));
     this.opening.set(nodeId, opening);
@@ -170,7 +170,7 @@ export class ClusterMap {
     const address = await this.listen(nodeId).catch((error: unknown) => {
       const message = `Cannot open a listener for upstream broker ${nodeId}: ${errorMessage(error)}`;
       this.deps.log.error({ nodeId }, message);
-      throw new UpstreamError('refused', message, { cause: error });
+      throw new UpstreamError('rejected', message, { cause: error });
     });
     this.gatewayAddresses.set(nodeId, address);
     this.deps.log.info({ nodeId, ...address }, 'Opened a listener for an upstream broker');

@@ -1,3 +1,4 @@
+import { ERROR_CODES } from '../wire/errors.ts';
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import type { Clock } from '../../actors/ports.ts';
@@ -47,7 +48,6 @@ type PendingRequest = {
 
 /** Version 5 adds a check of cluster and node ids (KIP-1242), which is not used upstream. */
 const API_VERSIONS_MAX = 4;
-const UNSUPPORTED_VERSION = 35;
 /** Responses can have any size. The buffer grows only as bytes arrive. */
 const RESPONSE_BYTES_MAX = 0x7fff_ffff;
 const CORRELATION_OFFSET_REQUEST = 4;
@@ -308,12 +308,12 @@ export class UpstreamConnection {
       const response = await this.exchange(framed.subarray(LENGTH_BYTES), requestTimeoutMs);
       const reader = new Reader(response, LENGTH_BYTES);
       const error = new Reader(response, LENGTH_BYTES).i16();
-      if (error === UNSUPPORTED_VERSION && version > 0) {
+      if (error === ERROR_CODES.UNSUPPORTED_VERSION && version > 0) {
         // An older broker responds in version 0 with the range that it supports (KIP-511).
         version = fallbackVersion(decodeResponse('ApiVersions', 0, reader), version);
         continue;
       }
-      if (error !== 0) {
+      if (error !== ERROR_CODES.NONE) {
         throw new UpstreamError('unreachable', `ApiVersions returned ${formatErrorCode(error)}`);
       }
       return brokerVersions(decodeResponse('ApiVersions', version, reader));

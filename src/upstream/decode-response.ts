@@ -22,6 +22,6 @@ export function decodeResponseFrame<N extends ApiName>(
     return { correlationId, body };
   } catch (error) {
     const text = `Cannot decode the ${name} v${version} response: ${errorMessage(error)}`;
-    throw new UpstreamError('refused', text, { cause: error });
+    throw new UpstreamError('rejected', text, { cause: error });
   }
 }

@@ -2,14 +2,14 @@ import { byCodeUnits } from '../../machines/model/ids.ts';
 import type { TopicMetadata } from '../../machines/model/topics.ts';
 import type { FetchAllTopics, FetchTopics, TopicSnapshot } from '../cluster/upstream-topics.ts';
 import type { ResponseOf } from '../wire/apis.ts';
-import { errorCode } from '../wire/errors.ts';
+import { ERROR_CODES } from '../wire/errors.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import type { UpstreamPool } from './pool.ts';
 
 const MISSING_TOPIC_ERRORS: readonly number[] = [
-  errorCode('UNKNOWN_TOPIC_OR_PARTITION'),
-  errorCode('TOPIC_AUTHORIZATION_FAILED'),
-  errorCode('INVALID_TOPIC_EXCEPTION'),
+  ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION,
+  ERROR_CODES.TOPIC_AUTHORIZATION_FAILED,
+  ERROR_CODES.INVALID_TOPIC_EXCEPTION,
 ];
 
 type MetadataTopic = ResponseOf<'Metadata'>['topics'][number];
@@ -53,7 +53,7 @@ export function allTopicsFetcher(pool: UpstreamPool, clusterMap: ClusterMap): Fe
 function toSnapshot(topic: MetadataTopic, clusterMap: ClusterMap): TopicSnapshot {
   const name = topic.name ?? '';
   if (MISSING_TOPIC_ERRORS.includes(topic.errorCode)) return { name, metadata: 'missing' };
-  if (topic.errorCode !== 0) return { name, metadata: 'unclear' };
+  if (topic.errorCode !== ERROR_CODES.NONE) return { name, metadata: 'unavailable' };
   return { name, metadata: toTopicMetadata(name, topic, clusterMap) };
 }
 

@@ -1,3 +1,4 @@
+import { ERROR_CODES } from '../wire/errors.ts';
 import { setMaxListeners } from 'node:events';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
@@ -29,6 +30,7 @@ const BACK_OFF_FIRST_MS = 100;
 const BACK_OFF_MAX_MS = 5_000;
 const COORDINATORS_MAX = 100_000;
 const GROUP_KEY_TYPE = 0;
+const COORDINATOR_KEYS_SINCE = 4;
 
 /** The shared connection to one address and its reconnect back-off. */
 type PoolEntry = {
@@ -97,15 +99,15 @@ export class UpstreamPool {
     const cached = this.coordinators.get(groupId);
     if (cached !== undefined && this.deps.clusterMap.node(cached) !== undefined) return cached;
     const connection = await this.any();
-    const batched = highestCommonVersion(connection.versions, 'FindCoordinator') >= 4;
+    const batched = highestCommonVersion(connection.versions, 'FindCoordinator') >= COORDINATOR_KEYS_SINCE;
     const response = await connection.request('FindCoordinator', {
       keyType: GROUP_KEY_TYPE,
       ...(batched ? { coordinatorKeys: [groupId] } : { key: groupId }),
     });
     const coordinator = batched ? response.coordinators[0] : response;
-    if (coordinator === undefined || coordinator.errorCode !== 0) {
-      const code = coordinator?.errorCode ?? -1;
-      throw new UpstreamError('refused', `Cannot find the upstream coordinator of group "${groupId}": ${formatErrorCode(code)}`);
+    if (coordinator === undefined || coordinator.errorCode !== ERROR_CODES.NONE) {
+      const code = coordinator?.errorCode ?? ERROR_CODES.UNKNOWN_SERVER_ERROR;
+      throw new UpstreamError('rejected', `Cannot find the upstream coordinator of group "${groupId}": ${formatErrorCode(code)}`);
     }
     await this.deps.clusterMap.addNodes([coordinator]);
     // Clearing bounds the cache's size and costs only repeated lookups.

@@ -101,7 +101,7 @@ describe('AdminClient', () => {
       groups: groupIds.map((groupId) => ({ groupId, errorCode: errorCode(error) })),
     }));
     expect(await rejectionOf(client.describe('g'))).to.include({
-      failure: 'refused',
+      failure: 'rejected',
       error: 'COORDINATOR_NOT_AVAILABLE',
     });
     expect(waits).to.deep.equal([100, 200, 400]);

@@ -13,7 +13,7 @@ function topic(name: string, partitionCount: number, topicId = 'a', racks: strin
 /** Topics over a cluster that is as a test says. */
 function made(options: { pollMs?: number; chance?: number } = {}) {
   const clock = new ManualClock();
-  const cluster = new Map<string, TopicMetadata | 'unclear'>();
+  const cluster = new Map<string, TopicMetadata | 'unavailable'>();
   const looks: ('all' | readonly string[])[] = [];
   const changes: (readonly string[])[] = [];
   const state = {
@@ -168,7 +168,7 @@ describe('UpstreamTopics', () => {
     state.hasTemporarilyLeft = true;
     await clock.pass(20_000);
     state.hasTemporarilyLeft = false;
-    cluster.set('in', 'unclear');
+    cluster.set('in', 'unavailable');
     await clock.pass(20_000);
     expect(topics.view().topic('in')).to.deep.equal(topic('in', 2));
   });

@@ -1,16 +1,17 @@
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
-import type {
-  ApiName,
-  RequestInput,
-  RequestOf,
-  ResponseInput,
-  ResponseOf,
+import {
+  type ApiName,
+  type RequestInput,
+  type RequestOf,
+  type ResponseInput,
+  type ResponseOf,
+  apis,
 } from '../../wire/apis.ts';
-import { apis } from '../../wire/apis.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { respondLocally } from '../proxy/local-response.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
 
 export type ConfigHandlersDependencies = {
   readonly forwarder: Forwarder;
@@ -109,14 +110,18 @@ export class ConfigHandlers {
     return handler;
   }
 
-  private alterTargets<N extends AlterApi>(name: N, request: IncomingRequest): AlterTargets<ChangeOf<N>> {
+  private alterTargets<N extends AlterApi>(
+    name: N,
+    request: IncomingRequest,
+  ): AlterTargets<ChangeOf<N>> {
     const link = this.deps.forwarder.link(request.connection);
     // The cast is safe because the body is a subset of the client's request.
     const asRequest = (body: AlterBody<ChangeOf<N>>) => body as RequestInput<N>;
     return {
       local: async (body) =>
         (await respondLocally(this.localHandler(name), name, request, asRequest(body))).responses,
-      upstream: async (body) => (await link.request(name, asRequest(body), request.apiVersion)).responses,
+      upstream: async (body) =>
+        (await link.request(name, asRequest(body), request.apiVersion)).responses,
     };
   }
 
@@ -125,28 +130,31 @@ export class ConfigHandlers {
     body: DescribeBody,
   ): Promise<ResponseInput<'DescribeConfigs'>> {
     const name = 'DescribeConfigs';
-    const keys = body.resources.map((resource) => [localConfigKeys(resource), upstreamConfigKeys(resource)] as const);
-    const part = (target: 0 | 1): DescribeBody => ({
+    const subRequest = (selectKeys: typeof localConfigKeys): DescribeBody => ({
       ...body,
-      resources: body.resources.flatMap((resource, index) => {
-        const configurationKeys = keys[index]?.[target];
+      resources: body.resources.flatMap((resource) => {
+        const configurationKeys = selectKeys(resource);
         return configurationKeys === undefined ? [] : [{ ...resource, configurationKeys }];
       }),
     });
-    const [local, upstream] = [part(0), part(1)];
+    const local = subRequest(localConfigKeys);
+    const upstream = subRequest(upstreamConfigKeys);
     const link = this.deps.forwarder.link(request.connection);
-    const [localResult, upstreamResult] = await Promise.all([
+    const [localResults, upstreamResults] = await Promise.all([
       respondLocally(this.localHandler(name), name, request, local).then(({ results }) => results),
       upstream.resources.length === 0
         ? []
         : link.request(name, upstream, request.apiVersion).then(({ results }) => results),
     ]);
-    const nextOf = [resultQueues(localResult), resultQueues(upstreamResult)] as const;
-    const answerOf = (target: 0 | 1, resource: DescribeResource, index: number) =>
-      keys[index]?.[target] === undefined ? undefined : nextOf[target](resource);
+    const nextLocal = resultQueues(localResults);
+    const nextUpstream = resultQueues(upstreamResults);
     return {
-      results: body.resources.flatMap((resource, index) =>
-        mergeResults(resource, answerOf(0, resource, index), answerOf(1, resource, index)),
+      results: body.resources.flatMap((resource) =>
+        mergeResults(
+          resource,
+          localConfigKeys(resource) === undefined ? undefined : nextLocal(resource),
+          upstreamConfigKeys(resource) === undefined ? undefined : nextUpstream(resource),
+        ),
       ),
     };
   }
@@ -168,10 +176,10 @@ export class ConfigHandlers {
       ? await respondLocally(this.localHandler(name), name, request, {
           resourceTypes: [GROUP_RESOURCE],
         })
-      : { errorCode: 0, configResources: [] };
+      : { errorCode: ERROR_CODES.NONE, configResources: [] };
     const link = this.deps.forwarder.link(connection);
     const range = (await link.versions()).ranges.get(apis[name].key);
-    if (localResult.errorCode !== 0 || range === undefined) return localResult;
+    if (localResult.errorCode !== ERROR_CODES.NONE || range === undefined) return localResult;
     const version = Math.min(range.max, apiVersion);
     const needsUpstream =
       version >= RESOURCE_TYPES_SINCE ||
@@ -184,7 +192,9 @@ export class ConfigHandlers {
     return {
       errorCode: upstreamResult.errorCode,
       configResources: [
-        ...upstreamResult.configResources.filter((resource) => !localKeys.has(resourceKey(resource))),
+        ...upstreamResult.configResources.filter(
+          (resource) => !localKeys.has(resourceKey(resource)),
+        ),
         ...localResult.configResources,
       ],
     };
@@ -207,7 +217,9 @@ function describesLocalConfig({ resources }: DescribeBody): boolean {
 }
 
 /** Returns a function that dequeues a resource's next result. Requests may repeat a resource. */
-function resultQueues(results: readonly DescribeResult[]): (resource: Resource) => DescribeResult | undefined {
+function resultQueues(
+  results: readonly DescribeResult[],
+): (resource: Resource) => DescribeResult | undefined {
   const queues = new Map<string, DescribeResult[]>();
   for (const result of results) {
     const queue = queues.get(resourceKey(result));
@@ -244,12 +256,17 @@ function mergeResults(
   upstreamResult: DescribeResult | undefined,
 ): readonly DescribeResult[] {
   if (localResult === undefined) return upstreamResult === undefined ? [] : [upstreamResult];
-  if (localResult.errorCode !== 0 || upstreamResult === undefined) return [localResult];
+  if (localResult.errorCode !== ERROR_CODES.NONE || upstreamResult === undefined)
+    return [localResult];
   const localConfigs = localResult.configs.filter(({ name }) => isLocalConfig(resource, name));
-  if (upstreamResult.errorCode !== 0) {
-    return resource.resourceType === BROKER_RESOURCE ? [upstreamResult] : [{ ...localResult, configs: localConfigs }];
+  if (upstreamResult.errorCode !== ERROR_CODES.NONE) {
+    return resource.resourceType === BROKER_RESOURCE
+      ? [upstreamResult]
+      : [{ ...localResult, configs: localConfigs }];
   }
-  const upstreamConfigs = upstreamResult.configs.filter(({ name }) => !isLocalConfig(resource, name));
+  const upstreamConfigs = upstreamResult.configs.filter(
+    ({ name }) => !isLocalConfig(resource, name),
+  );
   return [{ ...localResult, configs: [...upstreamConfigs, ...localConfigs] }];
 }
 
@@ -275,7 +292,7 @@ async function alterBoth<C extends Change>(
     const remaining = batch.filter((resource) => !failed.has(resourceKey(resource)));
     if (remaining.length === 0) return;
     for (const result of await target({ resources: remaining, validateOnly: isDryRun })) {
-      (result.errorCode === 0 ? succeeded : failed).set(resourceKey(result), result);
+      (result.errorCode === ERROR_CODES.NONE ? succeeded : failed).set(resourceKey(result), result);
     }
   };
   const duplicates = findDuplicateKeys(resources);
@@ -308,7 +325,10 @@ function findDuplicateKeys(resources: readonly Resource[]): ReadonlySet<string> 
  * Narrows a resource to its local or upstream changes. A resource without changes is handled
  * locally if it is a group, and upstream otherwise.
  */
-function selectChanges<C extends Change>(resource: AlterResource<C>, isLocal: boolean): readonly AlterResource<C>[] {
+function selectChanges<C extends Change>(
+  resource: AlterResource<C>,
+  isLocal: boolean,
+): readonly AlterResource<C>[] {
   const { resourceType, configs } = resource;
   const selected = configs.filter(({ name }) => isLocalConfig(resource, name) === isLocal);
   const keepsEmptyResource = configs.length === 0 && (resourceType === GROUP_RESOURCE) === isLocal;

@@ -18,7 +18,7 @@ export type GroupGuardDependencies = {
 };
 
 /** `close` disconnects the client so that it retries when the group's state is known. */
-type GuardAction = 'pass' | 'refuse' | 'close';
+type GuardAction = 'forward' | 'reject' | 'close';
 
 const REBALANCE_TIMEOUT_SINCE = 1;
 /** Bounds the conversion of an empty group, which may be queued behind a placeholder join. */
@@ -43,8 +43,8 @@ export class GroupGuards {
     const { JoinGroup, ConsumerGroupHeartbeat, ShareGroupHeartbeat } = apis;
     return new Map([
       this.guard(JoinGroup.key, (request, groupId) => this.convertToClassic(request, groupId)),
-      this.guard(ConsumerGroupHeartbeat.key, () => 'refuse'),
-      this.guard(ShareGroupHeartbeat.key, () => 'refuse'),
+      this.guard(ConsumerGroupHeartbeat.key, () => 'reject'),
+      this.guard(ShareGroupHeartbeat.key, () => 'reject'),
     ]);
   }
 
@@ -54,12 +54,12 @@ export class GroupGuards {
    * group that no longer exists.
    */
   private async convertToClassic(request: IncomingRequest, groupId: string): Promise<GuardAction> {
-    if (!isNewMember(request)) return 'refuse';
+    if (!isNewMember(request)) return 'reject';
     const { coordinator, placeholders, clock } = this.deps;
     const conversion = placeholders.withoutPlaceholder(groupId, () => coordinator().convertToClassic(groupId));
     const error = await withTimeout(clock, CONVERSION_TIMEOUT_MS, conversion);
-    if (error === 'NONE' || error === 'GROUP_ID_NOT_FOUND') return 'pass';
-    return error === 'INCONSISTENT_GROUP_PROTOCOL' ? 'refuse' : 'close';
+    if (error === 'NONE' || error === 'GROUP_ID_NOT_FOUND') return 'forward';
+    return error === 'INCONSISTENT_GROUP_PROTOCOL' ? 'reject' : 'close';
   }
 
   /** Builds a handler. `onEmptyGroup` chooses the action if the streams group has no members. */
@@ -78,9 +78,9 @@ export class GroupGuards {
         if (error !== 'NONE') return 'close';
         const isEmpty = state === 'Empty';
         const action =
-          state === undefined ? 'pass' : isEmpty ? await onEmptyGroup(request, groupId) : 'refuse';
+          state === undefined ? 'forward' : isEmpty ? await onEmptyGroup(request, groupId) : 'reject';
         if (action === 'close') return 'close';
-        if (action === 'refuse') return reject(request);
+        if (action === 'reject') return reject(request);
         const forwarded = forwarder.forward(request);
         releaseNext();
         return forwarded;

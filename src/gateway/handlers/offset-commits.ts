@@ -6,7 +6,7 @@ import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';
-import { errorCode } from '../../wire/errors.ts';
+import { errorCode, ERROR_CODES } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { KeyedLocks } from '../placeholder/keyed-locks.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
@@ -37,9 +37,9 @@ const INSTANCE_ID_SINCE: Readonly<Record<CommitApi, number>> = {
   OffsetCommit: 7,
   TxnOffsetCommit: 3,
 };
-const LOADING = errorCode('COORDINATOR_LOAD_IN_PROGRESS');
-const NOT_AVAILABLE = errorCode('COORDINATOR_NOT_AVAILABLE');
-const NOT_COORDINATOR = errorCode('NOT_COORDINATOR');
+const LOADING = ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS;
+const NOT_AVAILABLE = ERROR_CODES.COORDINATOR_NOT_AVAILABLE;
+const NOT_COORDINATOR = ERROR_CODES.NOT_COORDINATOR;
 
 /** Returns a partition's key for locks and maps. */
 export function partitionKey(topic: string, partition: number): string {
@@ -103,11 +103,11 @@ export class OffsetCommits {
     );
     return this.deps.locks.run(body.groupId, [...new Set(keys)], async () => {
       const validationCodes = await this.validate(command);
-      if (!validationCodes.flat().includes(0)) return validationCodes;
+      if (!validationCodes.flat().includes(ERROR_CODES.NONE)) return validationCodes;
       const committing = this.commitUpstream(name, request, body, validationCodes);
       releaseNext();
       const codes = await committing;
-      if (!command.transactional || !codes.flat().includes(0)) return codes;
+      if (!command.transactional || !codes.flat().includes(ERROR_CODES.NONE)) return codes;
       // The member may have been fenced while the commit was in flight. It then gets an error and
       // aborts its transaction, which discards the pending offsets.
       const revalidationCodes = await this.validate(command);
@@ -141,7 +141,7 @@ export class OffsetCommits {
     const accepted = body.topics
       .map((topic, topicIndex) => ({
         ...topic,
-        partitions: topic.partitions.filter((_, index) => validationCodes[topicIndex]?.[index] === 0),
+        partitions: topic.partitions.filter((_, index) => validationCodes[topicIndex]?.[index] === ERROR_CODES.NONE),
       }))
       .filter((topic) => topic.partitions.length > 0);
     const response: ResponseOf<CommitApi> | undefined = await forwarder
@@ -157,7 +157,7 @@ export class OffsetCommits {
     return body.topics.map((topic, topicIndex) =>
       topic.partitions.map(({ partitionIndex }, index) => {
         const validationCode = validationCodes[topicIndex]?.[index] ?? LOADING;
-        if (validationCode !== 0) return validationCode;
+        if (validationCode !== ERROR_CODES.NONE) return validationCode;
         // Some clients treat an omitted partition as committed, so return a retriable error.
         return clientCodes.get(partitionKey(topic.name, partitionIndex)) ?? LOADING;
       }),
@@ -227,7 +227,7 @@ function forAllPartitions(topics: Topics, code: number): ErrorCodes {
 /** Combines two results. An error in `first` takes precedence. */
 function mergeErrors(first: ErrorCodes, second: ErrorCodes): ErrorCodes {
   return first.map((codes, topicIndex) =>
-    codes.map((code, index) => (code === 0 ? (second[topicIndex]?.[index] ?? LOADING) : code)),
+    codes.map((code, index) => (code === ERROR_CODES.NONE ? (second[topicIndex]?.[index] ?? LOADING) : code)),
   );
 }
 

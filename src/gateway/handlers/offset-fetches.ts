@@ -3,7 +3,7 @@ import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
 import { undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';
-import { errorCode } from '../../wire/errors.ts';
+import { errorCode, ERROR_CODES } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { KeyedLocks } from '../placeholder/keyed-locks.ts';
 import type { Forwarder } from '../proxy/forward.ts';
@@ -30,8 +30,8 @@ type ValidatedGroup = {
 
 const GROUPS_SINCE = 8;
 const GROUP_ERROR_SINCE = 2;
-const NOT_AVAILABLE = errorCode('COORDINATOR_NOT_AVAILABLE');
-const UNSTABLE = errorCode('UNSTABLE_OFFSET_COMMIT');
+const NOT_AVAILABLE = ERROR_CODES.COORDINATOR_NOT_AVAILABLE;
+const UNSTABLE = ERROR_CODES.UNSTABLE_OFFSET_COMMIT;
 const NO_PARTITIONS: ReadonlySet<string> = new Set();
 /** The broker skips member validation for a fetch with these values. */
 const NO_MEMBER = { memberId: null, memberEpoch: -1 };
@@ -100,7 +100,7 @@ async function fetchUpstream(
 ): Promise<ReadonlyMap<string, GroupResponse>> {
   const groups = validated.flatMap(({ group, validation }) => {
     if (validation === 'foreign') return [group];
-    return validation === 0 ? [{ ...group, ...NO_MEMBER }] : [];
+    return validation === ERROR_CODES.NONE ? [{ ...group, ...NO_MEMBER }] : [];
   });
   const [first] = groups;
   if (first === undefined) return new Map();
@@ -129,8 +129,8 @@ function buildGroupResponse(
   apiVersion: number,
 ): GroupResponse {
   if (validation === 'foreign' && fetched !== undefined) return fetched;
-  if (validation !== 0 || fetched === undefined) {
-    const code = validation === 'foreign' || validation === 0 ? NOT_AVAILABLE : validation;
+  if (validation !== ERROR_CODES.NONE || fetched === undefined) {
+    const code = validation === 'foreign' || validation === ERROR_CODES.NONE ? NOT_AVAILABLE : validation;
     return groupErrorResponse(group, code, apiVersion);
   }
   const { groupId } = group;

@@ -11,7 +11,7 @@ import type {
   ResponseOf,
 } from '../../wire/apis.ts';
 import { apis } from '../../wire/apis.ts';
-import { errorCode } from '../../wire/errors.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
@@ -39,7 +39,7 @@ const STREAMS_TYPE = 'streams';
 const CLASSIC_TYPE = 'classic';
 const TYPES_SINCE = 5;
 const STATES_SINCE = 4;
-const DELETED_CODES: readonly number[] = [errorCode('NONE'), errorCode('GROUP_ID_NOT_FOUND')];
+const DELETED_CODES: readonly number[] = [ERROR_CODES.NONE, ERROR_CODES.GROUP_ID_NOT_FOUND];
 
 /**
  * Handles the APIs that list, describe and delete groups. Streams groups are handled locally and
@@ -147,7 +147,7 @@ export class GroupAdminHandlers {
     const streams = new Set(coordinator().groupIds());
     const otherGroups = upstreamResponse.groups.filter(({ groupId }) => !streams.has(groupId));
     return {
-      errorCode: localResponse.errorCode === 0 ? upstreamResponse.errorCode : localResponse.errorCode,
+      errorCode: localResponse.errorCode === ERROR_CODES.NONE ? upstreamResponse.errorCode : localResponse.errorCode,
       groups: listsStreamsGroups ? [...otherGroups, ...localResponse.groups] : otherGroups,
     };
   }
@@ -169,7 +169,7 @@ export class GroupAdminHandlers {
     const hasClassic = types.some((type) => type.toLowerCase() === CLASSIC_TYPE);
     const cannotFilterStates = statesFilter.length > 0 && version < STATES_SINCE;
     if (wantsOnlyStreams || cannotFilterStates || (cannotFilterTypes && !hasClassic))
-      return { errorCode: 0, groups: [] };
+      return { errorCode: ERROR_CODES.NONE, groups: [] };
     const response = await link.request(
       'ListGroups',
       {
@@ -220,11 +220,11 @@ export class GroupAdminHandlers {
     if (state !== 'Empty') return (await deleteLocally()).results;
     return placeholders.withoutPlaceholder(groupId, async () => {
       const { results } = await deleteLocally();
-      if (results.some((result) => result.errorCode !== 0)) return results;
+      if (results.some((result) => result.errorCode !== ERROR_CODES.NONE)) return results;
       const connection = await pool.node(await pool.coordinatorId(groupId));
       const response = await connection.request('DeleteGroups', { groupsNames: [groupId] });
       return response.results.map((result) =>
-        DELETED_CODES.includes(result.errorCode) ? { ...result, errorCode: 0, errorMessage: null } : result,
+        DELETED_CODES.includes(result.errorCode) ? { ...result, errorCode: ERROR_CODES.NONE, errorMessage: null } : result,
       );
     });
   }

@@ -37,10 +37,6 @@ const BACK_OFF_MAX_MS = 2_000;
  */
 const CONCURRENT_JOINS_MAX = 128;
 
-const codes = {
-  badSession: errorCode('INVALID_SESSION_TIMEOUT'),
-  notAllowed: errorCode('GROUP_AUTHORIZATION_FAILED'),
-};
 /** Retriable errors: the upstream coordinator has moved or is not ready. */
 export const COORDINATOR_ERRORS: readonly number[] = [
   errorCode('COORDINATOR_LOAD_IN_PROGRESS'),
@@ -119,7 +115,7 @@ export class PlaceholderJoiner {
       if (!isUpstreamError) this.deps.log.error({ groupId, err: error }, 'Placeholder could not join');
       const outcome = unavailable(isUpstreamError ? error.message : 'Internal error');
       // Retry rejections: a new cluster has no coordinator until it creates `__consumer_offsets`.
-      return { outcome, isFinal: !isUpstreamError || error.fault !== 'refused' };
+      return { outcome, isFinal: !isUpstreamError || error.fault !== 'rejected' };
     }
   }
 
@@ -134,14 +130,14 @@ export class PlaceholderJoiner {
     }
     const { step, code } = result;
     const reason = `The upstream broker rejected the ${step} with ${formatErrorCode(code)}`;
-    if (code === codes.badSession && this.sessionTimeoutIndex < SESSION_TIMEOUTS_MS.length - 1) {
+    if (code === errorCode('INVALID_SESSION_TIMEOUT') && this.sessionTimeoutIndex < SESSION_TIMEOUTS_MS.length - 1) {
       this.sessionTimeoutIndex += 1;
       return { outcome: unavailable(reason), isFinal: false };
     }
     if (COORDINATOR_ERRORS.includes(code) || step === 'sync') {
       return { outcome: unavailable(reason), isFinal: false };
     }
-    if (code === codes.notAllowed) return { outcome: { status: 'forbidden', reason }, isFinal: true };
+    if (code === errorCode('GROUP_AUTHORIZATION_FAILED')) return { outcome: { status: 'forbidden', reason }, isFinal: true };
     const status = CONFLICT_ERRORS.includes(code) ? 'conflict' : 'unavailable';
     return { outcome: { status, reason }, isFinal: true };
   }

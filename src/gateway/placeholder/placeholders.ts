@@ -3,7 +3,7 @@ import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import type { UpstreamPool } from '../../upstream/pool.ts';
 import { UpstreamError, formatErrorCode } from '../../upstream/upstream-error.ts';
-import { errorCode } from '../../wire/errors.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
 import type { JoinOutcome } from './joins.ts';
 import { COORDINATOR_ERRORS, PlaceholderJoiner } from './joins.ts';
 import type { KeyedLocks } from './keyed-locks.ts';
@@ -61,8 +61,8 @@ const REJOIN_MAX_MS: Readonly<Record<'conflict' | 'forbidden' | 'unavailable', n
 const FENCE_FIRST_MS = 60_000;
 const FENCE_MAX_MS = 900_000;
 
-const REBALANCING = errorCode('REBALANCE_IN_PROGRESS');
-const FENCED = errorCode('FENCED_INSTANCE_ID');
+const REBALANCING = ERROR_CODES.REBALANCE_IN_PROGRESS;
+const FENCED = ERROR_CODES.FENCED_INSTANCE_ID;
 
 /**
  * Keeps one static classic member, the placeholder, in the upstream group of each non-empty streams
@@ -280,7 +280,7 @@ export class Placeholders implements GroupWatcher {
     if (identity === undefined) return;
     const code = await this.trySendHeartbeat(groupId, identity);
     if (placeholder.identity !== identity) return;
-    if (code === 0) {
+    if (code === ERROR_CODES.NONE) {
       placeholder.missedHeartbeats = 0;
       this.scheduleHeartbeat(placeholder, this.joiner.heartbeatIntervalMs());
     } else if (code === undefined || COORDINATOR_ERRORS.includes(code)) {
@@ -345,7 +345,7 @@ export class Placeholders implements GroupWatcher {
     const placeholder = this.byGroup.get(groupId);
     // Both gateways use the same instance id, so leaving would remove the other's placeholder.
     if (placeholder?.isTakenOver === true) {
-      throw new UpstreamError('refused', `Another gateway has taken over group "${groupId}"`);
+      throw new UpstreamError('rejected', `Another gateway has taken over group "${groupId}"`);
     }
     if (placeholder !== undefined) {
       placeholder.identity = undefined;
@@ -356,7 +356,7 @@ export class Placeholders implements GroupWatcher {
     const code = await removePlaceholder(connection, groupId, this.joiner.instanceId(groupId));
     if (COORDINATOR_ERRORS.includes(code)) {
       pool.forgetCoordinator(groupId);
-      throw new UpstreamError('refused', `Cannot leave upstream group "${groupId}": ${formatErrorCode(code)}`);
+      throw new UpstreamError('rejected', `Cannot leave upstream group "${groupId}": ${formatErrorCode(code)}`);
     }
     this.confirmedAbsent.add(groupId);
     if (placeholder?.joining === undefined) this.byGroup.delete(groupId);

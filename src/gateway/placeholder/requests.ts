@@ -3,7 +3,7 @@
 import type { UpstreamConnection } from '../../upstream/connection.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { apis } from '../../wire/apis.ts';
-import { errorCode } from '../../wire/errors.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
 
 /** The placeholder's upstream membership, which is sent with offset commits. */
 export type PlaceholderIdentity = {
@@ -16,7 +16,7 @@ export type PlaceholderIdentity = {
 export type JoinResult =
   | { readonly kind: 'joined'; readonly identity: PlaceholderIdentity }
   | { readonly kind: 'taken'; readonly type: 'consumer' }
-  | { readonly kind: 'refused'; readonly step: 'join' | 'sync'; readonly code: number };
+  | { readonly kind: 'rejected'; readonly step: 'join' | 'sync'; readonly code: number };
 
 export type JoinOptions = {
   readonly groupId: string;
@@ -65,7 +65,7 @@ export async function joinAsPlaceholder(
     },
     { timeoutMs: JOIN_TIMEOUT_MS },
   );
-  if (joined.errorCode !== 0) return { kind: 'refused', step: 'join', code: joined.errorCode };
+  if (joined.errorCode !== ERROR_CODES.NONE) return { kind: 'rejected', step: 'join', code: joined.errorCode };
   const { generationId, memberId } = joined;
   const isLeader = joined.leader === memberId;
   const synced = await connection.request('SyncGroup', {
@@ -77,7 +77,7 @@ export async function joinAsPlaceholder(
     protocolName: PROTOCOL_NAME,
     assignments: isLeader ? [{ memberId, assignment: NO_BYTES }] : [],
   });
-  if (synced.errorCode !== 0) return { kind: 'refused', step: 'sync', code: synced.errorCode };
+  if (synced.errorCode !== ERROR_CODES.NONE) return { kind: 'rejected', step: 'sync', code: synced.errorCode };
   return { kind: 'joined', identity: { generationId, memberId, instanceId } };
 }
 
@@ -111,15 +111,15 @@ export async function removePlaceholder(
     groupId,
     members: [{ memberId: '', groupInstanceId: instanceId, reason: 'The group is empty' }],
   });
-  const code = response.errorCode === 0 ? (response.members[0]?.errorCode ?? 0) : response.errorCode;
-  return code === errorCode('UNKNOWN_MEMBER_ID') ? 0 : code;
+  const code = response.errorCode === ERROR_CODES.NONE ? (response.members[0]?.errorCode ?? ERROR_CODES.NONE) : response.errorCode;
+  return code === ERROR_CODES.UNKNOWN_MEMBER_ID ? ERROR_CODES.NONE : code;
 }
 
 /** Whether the id names a consumer group, even an empty one. False if the broker lacks the API. */
 async function isConsumerGroup(connection: UpstreamConnection, groupId: string): Promise<boolean> {
   if (connection.versions.ranges.get(CONSUMER_GROUP_DESCRIBE_KEY) === undefined) return false;
   const { groups } = await connection.request('ConsumerGroupDescribe', { groupIds: [groupId] });
-  return groups.some((group) => group.groupId === groupId && group.errorCode === 0);
+  return groups.some((group) => group.groupId === groupId && group.errorCode === ERROR_CODES.NONE);
 }
 
 function requireStaticMembership(connection: UpstreamConnection): void {

@@ -103,7 +103,7 @@ function withGatewayAddress<T extends NodeEndpoint>(node: T, clusterMap: Cluster
   if (!isRealNode(node)) return node;
   const address = clusterMap.gatewayAddress(node.nodeId);
   if (address === undefined) {
-    throw new UpstreamError('refused', `Upstream broker ${node.nodeId} has no gateway address`);
+    throw new UpstreamError('rejected', `Upstream broker ${node.nodeId} has no gateway address`);
   }
   return { ...node, host: address.host, port: address.port };
 }
