@@ -2,12 +2,12 @@ import { expect } from 'chai';
 import { AdminClient } from '../../src/client/admin.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { apis } from '../../src/wire/apis.ts';
-import { errorCode, type WireErrorName } from '../../src/wire/errors.ts';
+import { errorCode, type WireErrorName, ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeBroker } from '../support/gateway/fake-broker.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
 const host = '127.0.0.1';
-const all = () =>
+const allVersions = () =>
   new Map(
     Object.values(apis).map(({ key, minVersion: min, maxVersion: max }) => [key, { min, max }]),
   );
@@ -19,7 +19,7 @@ describe('AdminClient', () => {
   let waits: number[];
 
   beforeEach(async () => {
-    const common = { clusterId: 'c', clock: systemClock, versions: all() };
+    const common = { clusterId: 'c', clock: systemClock, versions: allVersions() };
     first = await FakeBroker.open({ nodeId: 1, ...common });
     second = await FakeBroker.open({ nodeId: 2, ...common });
     const brokers = [first, second].map(({ nodeId, port }) => ({ nodeId, host, port }));
@@ -28,7 +28,7 @@ describe('AdminClient', () => {
         brokers,
         topics: (topics ?? []).map(({ name }) => ({
           name,
-          partitions: [0, 1].map((at) => ({ partitionIndex: at, leaderId: at + 1 })),
+          partitions: [0, 1].map((index) => ({ partitionIndex: index, leaderId: index + 1 })),
         })),
       }));
       broker.on('FindCoordinator', ({ coordinatorKeys }) => ({
@@ -51,7 +51,7 @@ describe('AdminClient', () => {
     await second.stop();
   });
 
-  it('connects to the first address that answers', async () => {
+  it('connects to the first reachable address', async () => {
     await first.stop();
     const other = await AdminClient.connect(
       [
@@ -68,18 +68,18 @@ describe('AdminClient', () => {
     expect(failure).to.include({ failure: 'unreachable' });
   });
 
-  it('lists the groups of all brokers, each once, in order', async () => {
+  it('lists the groups of all brokers, sorted and without duplicates', async () => {
     const groups = (...ids: string[]) => ({
       groups: ids.map((groupId) => ({ groupId, groupType: 'streams' })),
     });
     first.on('ListGroups', () => groups('c', 'a'));
     second.on('ListGroups', () => groups('b', 'a'));
-    const listed = await client.listGroups(['streams']);
-    expect(listed.map(({ groupId }) => groupId)).to.deep.equal(['a', 'b', 'c']);
+    const sendGroupList = await client.listGroups(['streams']);
+    expect(sendGroupList.map(({ groupId }) => groupId)).to.deep.equal(['a', 'b', 'c']);
     expect(first.requests('ListGroups').at(0)?.typesFilter).to.deep.equal(['streams']);
   });
 
-  it('asks the coordinator, and again while it moves or loads', async () => {
+  it('retries while the coordinator is moving or loading', async () => {
     const errors: WireErrorName[] = ['NOT_COORDINATOR', 'COORDINATOR_LOAD_IN_PROGRESS', 'NONE'];
     second.on('StreamsGroupDescribe', ({ groupIds }) => ({
       groups: groupIds.map((groupId) => ({
@@ -95,7 +95,7 @@ describe('AdminClient', () => {
     expect(first.requests('FindCoordinator')).to.have.length(3);
   });
 
-  it('gives up when an error does not pass, and at once on any other', async () => {
+  it('stops retrying at the time limit and does not retry other errors', async () => {
     let error: WireErrorName = 'COORDINATOR_NOT_AVAILABLE';
     second.on('StreamsGroupDescribe', ({ groupIds }) => ({
       groups: groupIds.map((groupId) => ({ groupId, errorCode: errorCode(error) })),
@@ -108,7 +108,7 @@ describe('AdminClient', () => {
     error = 'GROUP_ID_NOT_FOUND';
     expect(await rejectionOf(client.describe('g'))).to.include({
       error: 'GROUP_ID_NOT_FOUND',
-      message: `Cannot describe group "g" at 127.0.0.1:${second.port}: GROUP_ID_NOT_FOUND: the broker gives no reason`,
+      message: `Cannot describe group "g" at 127.0.0.1:${second.port}: GROUP_ID_NOT_FOUND: the broker sent no error message`,
     });
     expect(waits).to.have.length(3);
   });
@@ -131,13 +131,13 @@ describe('AdminClient', () => {
     expect(await client.committedOffsets('g')).to.deep.equal([
       { topic: 'in', partition: 0, offset: 2n ** 60n, leaderEpoch: -1, metadata: 'm' },
     ]);
-    expect(second.seen.filter(({ name }) => name === 'OffsetFetch').at(0)?.version).to.equal(9);
+    expect(second.received.filter(({ name }) => name === 'OffsetFetch').at(0)?.version).to.equal(9);
   });
 
-  it('speaks to brokers that take one group at a time', async () => {
+  it('supports brokers without batched FindCoordinator and OffsetFetch', async () => {
     for (const broker of [first, second]) {
       broker.versions = new Map([
-        ...all(),
+        ...allVersions(),
         [apis.FindCoordinator.key, { min: 0, max: 3 }],
         [apis.OffsetFetch.key, { min: 1, max: 7 }],
       ]);
@@ -156,14 +156,14 @@ describe('AdminClient', () => {
     }
   });
 
-  it('asks the leaders where logs begin and end', async () => {
+  it('fetches log start and end offsets from the partition leaders', async () => {
     for (const broker of [first, second]) {
       broker.on('ListOffsets', ({ topics }) => ({
         topics: topics.map(({ name, partitions }) => ({
           name,
           partitions: partitions.map(({ partitionIndex, timestamp }) => ({
             partitionIndex,
-            errorCode: 0,
+            errorCode: ERROR_CODES.NONE,
             offset: timestamp === -2n ? 1n : BigInt(10 * broker.nodeId),
           })),
         })),
@@ -184,7 +184,7 @@ describe('AdminClient', () => {
         topics: topics.map(({ name }) => ({
           name,
           errorCode: errorCode(name === 'old' ? 'TOPIC_ALREADY_EXISTS' : 'NONE'),
-          errorMessage: name === 'old' ? 'It is there' : null,
+          errorMessage: name === 'old' ? 'Topic exists' : null,
         })),
       }));
     }
@@ -199,11 +199,11 @@ describe('AdminClient', () => {
     expect(first.requests('CreateTopics')).to.deep.equal([]);
     expect(await rejectionOf(client.createTopic('old', 3))).to.include({
       error: 'TOPIC_ALREADY_EXISTS',
-      message: 'Cannot create topic "old": TOPIC_ALREADY_EXISTS: It is there',
+      message: 'Cannot create topic "old": TOPIC_ALREADY_EXISTS: Topic exists',
     });
   });
 
-  it('tells what became of a deletion', async () => {
+  it('returns the error of a failed group deletion', async () => {
     second.on('DeleteGroups', ({ groupsNames }) => ({
       results: groupsNames.map((groupId) => ({
         groupId,

@@ -1,3 +1,4 @@
+import { ERROR_CODES } from '../../src/wire/errors.ts';
 import type { AddressInfo } from 'node:net';
 import { createServer, type Server, type Socket } from 'node:net';
 import { expect } from 'chai';
@@ -8,7 +9,7 @@ import { FrameSplitter } from '../../src/wire/frame.ts';
 import { decodeRequestHeader, encodeResponseFrame } from '../../src/wire/headers.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
-type Asked = {
+type ReceivedRequest = {
   readonly apiKey: number;
   readonly apiVersion: number;
   readonly correlationId: number;
@@ -16,20 +17,20 @@ type Asked = {
 };
 
 const host = '127.0.0.1';
-const quick = { clientId: 'c', connectTimeoutMs: 2_000, requestTimeoutMs: 2_000 };
+const OPTIONS = { clientId: 'c', connectTimeoutMs: 2_000, requestTimeoutMs: 2_000 };
 
 describe('ClientConnection', () => {
   let server: Server;
   let port: number;
   let sockets: Socket[];
   let connection: ClientConnection | undefined;
-  /** Answers everything but the handshake. */
-  let answer: (asked: Asked) => void;
-  let handshake: (asked: Asked) => void;
+  /** Handles every request except ApiVersions. */
+  let respond: (received: ReceivedRequest) => void;
+  let handshake: (received: ReceivedRequest) => void;
 
   beforeEach(async () => {
     sockets = [];
-    answer = () => undefined;
+    respond = () => undefined;
     handshake = ({ socket, correlationId, apiVersion }) =>
       socket.write(encodeResponseFrame('ApiVersions', apiVersion, correlationId, versions()));
     server = createServer((socket) => {
@@ -38,8 +39,8 @@ describe('ClientConnection', () => {
       socket.on('error', () => undefined);
       socket.on('data', (chunk) => {
         for (const frame of splitter.push(chunk)) {
-          const asked = { ...decodeRequestHeader(frame), socket };
-          (asked.apiKey === apis.ApiVersions.key ? handshake : answer)(asked);
+          const received = { ...decodeRequestHeader(frame), socket };
+          (received.apiKey === apis.ApiVersions.key ? handshake : respond)(received);
         }
       });
     });
@@ -63,16 +64,16 @@ describe('ClientConnection', () => {
   }
 
   async function open(): Promise<ClientConnection> {
-    connection = await ClientConnection.open({ host, port }, quick);
+    connection = await ClientConnection.open({ host, port }, OPTIONS);
     return connection;
   }
 
-  function listed({ socket, correlationId, apiVersion }: Asked, groupId: string): void {
+  function sendGroupList({ socket, correlationId, apiVersion }: ReceivedRequest, groupId: string): void {
     const groups = [{ groupId, protocolType: 'streams' }];
     socket.write(encodeResponseFrame('ListGroups', apiVersion, correlationId, { groups }));
   }
 
-  it('takes the highest version that both sides know', async () => {
+  it('selects the highest common version', async () => {
     const opened = await open();
     expect(opened.version('ListGroups')).to.equal(4);
     expect(opened.version('ListGroups', 2)).to.equal(2);
@@ -81,40 +82,40 @@ describe('ClientConnection', () => {
     }
   });
 
-  it('falls back when the peer does not know its version of ApiVersions', async () => {
-    const asked: number[] = [];
+  it('falls back to ApiVersions version 0 after UNSUPPORTED_VERSION', async () => {
+    const received: number[] = [];
     handshake = ({ socket, correlationId, apiVersion }) => {
-      asked.push(apiVersion);
-      const body = apiVersion === 0 ? versions() : { ...versions(), errorCode: 35 };
-      // A refusal comes in version 0, whatever was asked.
+      received.push(apiVersion);
+      const body = apiVersion === 0 ? versions() : { ...versions(), errorCode: ERROR_CODES.UNSUPPORTED_VERSION };
+      // An UNSUPPORTED_VERSION response always uses version 0.
       socket.write(encodeResponseFrame('ApiVersions', 0, correlationId, body));
     };
     expect((await open()).version('ListGroups')).to.equal(4);
-    expect(asked).to.deep.equal([4, 0]);
+    expect(received).to.deep.equal([4, 0]);
   });
 
-  it('sends many requests before the first answer, and gives each its own', async () => {
-    const asked: Asked[] = [];
-    answer = (one) => {
-      asked.push(one);
-      if (asked.length < 3) return;
-      for (const [at, each] of asked.entries()) listed(each, `g${at}`);
+  it('pipelines requests and matches their responses', async () => {
+    const received: ReceivedRequest[] = [];
+    respond = (request) => {
+      received.push(request);
+      if (received.length < 3) return;
+      for (const [index, pending] of received.entries()) sendGroupList(pending, `g${index}`);
     };
     const opened = await open();
-    const answers = await Promise.all([1, 2, 3].map(() => opened.request('ListGroups', {})));
-    expect(answers.map(({ groups }) => groups[0]?.groupId)).to.deep.equal(['g0', 'g1', 'g2']);
+    const responses = await Promise.all([1, 2, 3].map(() => opened.request('ListGroups', {})));
+    expect(responses.map(({ groups }) => groups[0]?.groupId)).to.deep.equal(['g0', 'g1', 'g2']);
   });
 
-  it('reads an answer that comes byte by byte', async () => {
-    answer = ({ socket, correlationId, apiVersion }) => {
-      const frame = encodeResponseFrame('ListGroups', apiVersion, correlationId, { errorCode: 14 });
+  it('reads a response that arrives byte by byte', async () => {
+    respond = ({ socket, correlationId, apiVersion }) => {
+      const frame = encodeResponseFrame('ListGroups', apiVersion, correlationId, { errorCode: ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS });
       for (const byte of frame) socket.write(Buffer.from([byte]));
     };
-    expect(await (await open()).request('ListGroups', {})).to.include({ errorCode: 14 });
+    expect(await (await open()).request('ListGroups', {})).to.include({ errorCode: ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS });
   });
 
-  it('fails everything outstanding when the peer ends, and what comes after', async () => {
-    answer = ({ socket }) => socket.destroy();
+  it('rejects in-flight and later requests when the peer disconnects', async () => {
+    respond = ({ socket }) => socket.destroy();
     const opened = await open();
     const both = [opened.request('ListGroups', {}), opened.request('ListGroups', {})];
     for (const request of both) {
@@ -123,23 +124,23 @@ describe('ClientConnection', () => {
     expect(await rejectionOf(opened.request('ListGroups', {}))).to.include({ failure: 'lost' });
   });
 
-  it('gives up an answer that does not come, and the connection with it', async () => {
+  it('rejects a request that times out', async () => {
     const opened = await open();
     const late = await rejectionOf(opened.request('ListGroups', {}, { timeoutMs: 1 }));
     expect(late).to.include({ failure: 'timeout' });
     expect(late)
       .to.have.property('message')
-      .that.equals(`The connection to ${host}:${port} gave no answer to ListGroups within 1 ms`);
+      .that.equals(`The connection to ${host}:${port} timed out after 1 ms waiting for the ListGroups response`);
   });
 
-  it('does not take an answer to another request', async () => {
-    answer = (one) => listed({ ...one, correlationId: one.correlationId + 1 }, 'g');
+  it('rejects a response with the wrong correlation id', async () => {
+    respond = (request) => sendGroupList({ ...request, correlationId: request.correlationId + 1 }, 'g');
     const failure = await rejectionOf((await open()).request('ListGroups', {}));
     expect(failure).to.include({ failure: 'protocol' });
   });
 
-  it('says so when what comes cannot be read', async () => {
-    answer = ({ socket, correlationId }) => {
+  it('rejects a malformed response', async () => {
+    respond = ({ socket, correlationId }) => {
       const frame = Buffer.alloc(8);
       frame.writeInt32BE(4, 0);
       frame.writeInt32BE(correlationId, 4);
@@ -149,23 +150,23 @@ describe('ClientConnection', () => {
     expect(failure).to.include({ failure: 'protocol' });
   });
 
-  it('says in one line that nobody listens', async () => {
+  it('reports a refused connection in one line', async () => {
     const gone = { host, port };
     await new Promise((resolve) => server.close(resolve));
-    const failure = await rejectionOf(ClientConnection.open(gone, quick));
+    const failure = await rejectionOf(ClientConnection.open(gone, OPTIONS));
     expect(failure).to.include({
       failure: 'unreachable',
-      message: `Cannot connect to ${host}:${port}: nobody listens there`,
+      message: `Cannot connect to ${host}:${port}: connection refused`,
     });
     server.listen(port, host);
   });
 
-  it('says that the peer is no Kafka broker', async () => {
+  it('reports that the peer is an HTTP server', async () => {
     handshake = ({ socket }) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n');
-    const failure = await rejectionOf(ClientConnection.open({ host, port }, quick));
+    const failure = await rejectionOf(ClientConnection.open({ host, port }, OPTIONS));
     expect(failure).to.include({ failure: 'protocol' });
     expect(failure)
       .to.have.property('message')
-      .that.matches(/^Cannot speak to .* as to a Kafka .*: this is HTTP, perhaps the admin port/);
+      .that.matches(/^Kafka handshake with .* failed.*: this is HTTP, perhaps the admin port/);
   });
 });

@@ -3,13 +3,14 @@ import { ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { apis, type ResponseInput } from '../../src/wire/apis.ts';
 import { FakeBroker, versionsWithoutStreams } from '../support/gateway/fake-broker.ts';
+import { ERROR_CODES } from '../../src/wire/errors.ts';
 
 const NO_TASKS = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
 
 describe('ScriptedMember', () => {
   let broker: FakeBroker;
   let member: ScriptedMember;
-  let answers: ResponseInput<'StreamsGroupHeartbeat'>[];
+  let responses: ResponseInput<'StreamsGroupHeartbeat'>[];
 
   beforeEach(async () => {
     const versions = versionsWithoutStreams().set(apis.StreamsGroupHeartbeat.key, {
@@ -17,8 +18,11 @@ describe('ScriptedMember', () => {
       max: 1,
     });
     broker = await FakeBroker.open({ nodeId: 1, clusterId: 'c', clock: systemClock, versions });
-    answers = [];
-    broker.on('StreamsGroupHeartbeat', () => answers.shift() ?? { errorCode: 25 });
+    responses = [];
+    broker.on(
+      'StreamsGroupHeartbeat',
+      () => responses.shift() ?? { errorCode: ERROR_CODES.UNKNOWN_MEMBER_ID },
+    );
     member = await ScriptedMember.connect({
       host: '127.0.0.1',
       port: broker.port,
@@ -34,15 +38,15 @@ describe('ScriptedMember', () => {
     await broker.stop();
   });
 
-  /** What was said about tasks, beat by beat. */
-  const said = () =>
+  /** Returns the epoch and active tasks of each heartbeat sent. */
+  const sentHeartbeats = () =>
     broker.requests('StreamsGroupHeartbeat').map(({ memberEpoch, activeTasks }) => ({
       memberEpoch,
       activeTasks,
     }));
 
   it('joins with its topology, process and no tasks', async () => {
-    answers.push({ memberEpoch: 2 });
+    responses.push({ memberEpoch: 2 });
     await member.join();
     expect(member.memberEpoch).to.equal(2);
     const [join] = broker.requests('StreamsGroupHeartbeat');
@@ -53,10 +57,10 @@ describe('ScriptedMember', () => {
     expect(join).to.deep.include({ ...NO_TASKS, clientTags: [] });
   });
 
-  it('says what it owns only when that changed', async () => {
+  it('reports owned tasks only when they have changed', async () => {
     const tasks = [{ subtopologyId: '0', partitions: [0, 1] }];
-    answers.push({ memberEpoch: 2, ...NO_TASKS, activeTasks: tasks });
-    answers.push({ memberEpoch: 2 }, { memberEpoch: 2 }, { memberEpoch: 2 });
+    responses.push({ memberEpoch: 2, ...NO_TASKS, activeTasks: tasks });
+    responses.push({ memberEpoch: 2 }, { memberEpoch: 2 }, { memberEpoch: 2 });
     await member.join();
     expect(member.assigned.activeTasks).to.deep.equal(tasks);
     expect(member.owned).to.deep.equal(NO_TASKS);
@@ -64,7 +68,7 @@ describe('ScriptedMember', () => {
     await member.acknowledge();
     await member.heartbeat();
     expect(member.owned.activeTasks).to.deep.equal(tasks);
-    expect(said()).to.deep.equal([
+    expect(sentHeartbeats()).to.deep.equal([
       { memberEpoch: 0, activeTasks: [] },
       { memberEpoch: 2, activeTasks: null },
       { memberEpoch: 2, activeTasks: tasks },
@@ -72,24 +76,30 @@ describe('ScriptedMember', () => {
     ]);
   });
 
-  it('keeps what it knows after a refusal, and says again what was not taken', async () => {
-    answers.push({ memberEpoch: 2, ...NO_TASKS }, { errorCode: 14 }, { memberEpoch: 3 });
+  it('keeps its epoch and resends its owned tasks after an error', async () => {
+    responses.push(
+      { memberEpoch: 2, ...NO_TASKS },
+      { errorCode: ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS },
+      { memberEpoch: 3 },
+    );
     await member.join();
-    expect(await member.acknowledge()).to.include({ errorCode: 14 });
+    expect(await member.acknowledge()).to.include({
+      errorCode: ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
+    });
     expect(member.memberEpoch).to.equal(2);
     await member.heartbeat();
     expect(member.memberEpoch).to.equal(3);
-    expect(said().map(({ activeTasks }) => activeTasks)).to.deep.equal([[], [], []]);
+    expect(sentHeartbeats().map(({ activeTasks }) => activeTasks)).to.deep.equal([[], [], []]);
   });
 
-  it('leaves with epoch -1 and owns nothing then', async () => {
+  it('leaves with epoch -1 and drops its tasks', async () => {
     const activeTasks = [{ subtopologyId: '0', partitions: [0] }];
-    answers.push({ memberEpoch: 2, ...NO_TASKS, activeTasks }, { memberEpoch: 2 });
-    answers.push({ memberEpoch: -1 });
+    responses.push({ memberEpoch: 2, ...NO_TASKS, activeTasks }, { memberEpoch: 2 });
+    responses.push({ memberEpoch: -1 });
     await member.join();
     await member.acknowledge();
     await member.leave();
     expect(member.owned).to.deep.equal(NO_TASKS);
-    expect(said().at(-1)).to.deep.equal({ memberEpoch: -1, activeTasks: null });
+    expect(sentHeartbeats().at(-1)).to.deep.equal({ memberEpoch: -1, activeTasks: null });
   });
 });

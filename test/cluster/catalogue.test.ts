@@ -4,46 +4,46 @@ import type { NewTopic } from '../../src/server/ports.ts';
 import type { KeyValues } from '../../src/store/key-values.ts';
 import { ScriptedKeyValues } from '../support/store/scripted-key-values.ts';
 
-const now = { validateOnly: false };
+const APPLY = { validateOnly: false };
 
-/** Ids that tell themselves apart: the first byte counts. */
-function counting(): (count: number) => Uint8Array {
+/** Replaces random bytes with a counter, so that topic ids are distinct and predictable. */
+function sequentialBytes(): (count: number) => Uint8Array {
   let next = 0;
   return (count) => new Uint8Array(count).fill(next++, 0, 1);
 }
 
 function openOn(keyValues: KeyValues): Promise<Catalogue> {
-  return Catalogue.open({ keyValues, random: counting(), defaultPartitionCount: 3 });
+  return Catalogue.open({ keyValues, random: sequentialBytes(), defaultPartitionCount: 3 });
 }
 
 async function setUp() {
   const keyValues = new ScriptedKeyValues();
   const catalogue = await openOn(keyValues);
-  const told: string[] = [];
+  const notifications: string[] = [];
   catalogue.onChange((names) => {
     for (const name of names) {
-      told.push(`${name} ${catalogue.view().topic(name)?.partitionCount ?? 'gone'}`);
+      notifications.push(`${name} ${catalogue.view().topic(name)?.partitionCount ?? 'gone'}`);
     }
   });
-  return { keyValues, catalogue, told };
+  return { keyValues, catalogue, notifications };
 }
 
-function wanted(name: string, more: Partial<NewTopic> = {}): NewTopic {
-  return { name, partitionCount: 1, replicationFactor: -1, configs: new Map(), ...more };
+function newTopic(name: string, overrides: Partial<NewTopic> = {}): NewTopic {
+  return { name, partitionCount: 1, replicationFactor: -1, configs: new Map(), ...overrides };
 }
 
-const judgement = ({ error, message }: CatalogueOutcome) => `${error}: ${message}`;
+const formatOutcome = ({ error, message }: CatalogueOutcome) => `${error}: ${message}`;
 
 describe('Catalogue', () => {
-  it('createTogether() shows all topics in one step and leaves out what is refused', async () => {
+  it('createBatch() publishes the valid topics together and skips invalid ones', async () => {
     const { catalogue } = await setUp();
-    const seen: (readonly string[])[] = [];
-    catalogue.onChange((names) => seen.push(names));
+    const batches: (readonly string[])[] = [];
+    catalogue.onChange((names) => batches.push(names));
     const outcomes = await catalogue.createAll([
-      wanted('a'),
-      wanted('b', { partitionCount: 0 }),
-      wanted('c'),
-      wanted('a'),
+      newTopic('a'),
+      newTopic('b', { partitionCount: 0 }),
+      newTopic('c'),
+      newTopic('a'),
     ]);
     expect(outcomes.map(({ error }) => error)).to.deep.equal([
       'NONE',
@@ -51,17 +51,17 @@ describe('Catalogue', () => {
       'NONE',
       'TOPIC_ALREADY_EXISTS',
     ]);
-    expect(seen).to.deep.equal([['a', 'c']]);
+    expect(batches).to.deep.equal([['a', 'c']]);
     expect(catalogue.list().map(({ name }) => name)).to.deep.equal(['a', 'c']);
   });
 
-  it('create() makes a topic with an id of its own, shows it and tells of it', async () => {
-    const { catalogue, told } = await setUp();
+  it('create() assigns an id, publishes the topic and notifies listeners', async () => {
+    const { catalogue, notifications } = await setUp();
     const configs = new Map([
       ['cleanup.policy', 'compact'],
       ['retention.ms', null],
     ]);
-    const outcome = await catalogue.create(wanted('in', { partitionCount: 2, configs }), now);
+    const outcome = await catalogue.create(newTopic('in', { partitionCount: 2, configs }), APPLY);
     const topic = {
       name: 'in',
       topicId: 'AAAAAAAAQACAAAAAAAAAAA',
@@ -75,151 +75,151 @@ describe('Catalogue', () => {
     expect(catalogue.byName('in')).to.deep.equal(topic);
     expect(catalogue.byId(topic.topicId)).to.deep.equal(topic);
     expect(catalogue.list()).to.deep.equal([topic]);
-    expect(told).to.deep.equal(['in 2']);
+    expect(notifications).to.deep.equal(['in 2']);
   });
 
-  it('create() takes the default number of partitions for -1', async () => {
+  it('create() uses the default partition count for -1', async () => {
     const { catalogue } = await setUp();
-    const outcome = await catalogue.create(wanted('in', { partitionCount: -1 }), now);
+    const outcome = await catalogue.create(newTopic('in', { partitionCount: -1 }), APPLY);
     expect(outcome.topic?.partitionCount).to.equal(3);
   });
 
-  it('create() refuses what cannot be, and changes nothing', async () => {
-    const { keyValues, catalogue, told } = await setUp();
+  it('create() rejects invalid topics and changes nothing', async () => {
+    const { keyValues, catalogue, notifications } = await setUp();
     const config = (name: string, value: string) =>
-      wanted('in', { configs: new Map([[name, value]]) });
-    const refusals = [];
+      newTopic('in', { configs: new Map([[name, value]]) });
+    const failures = [];
     for (const topic of [
-      wanted(''),
-      wanted('..'),
-      wanted('x'.repeat(250)),
-      wanted('a b'),
-      wanted('in', { partitionCount: 0 }),
-      wanted('in', { partitionCount: -2 }),
-      wanted('in', { partitionCount: 100_001 }),
-      wanted('in', { replicationFactor: 2 }),
-      wanted('in', { replicationFactor: 0 }),
+      newTopic(''),
+      newTopic('..'),
+      newTopic('x'.repeat(250)),
+      newTopic('a b'),
+      newTopic('in', { partitionCount: 0 }),
+      newTopic('in', { partitionCount: -2 }),
+      newTopic('in', { partitionCount: 100_001 }),
+      newTopic('in', { replicationFactor: 2 }),
+      newTopic('in', { replicationFactor: 0 }),
       config('cleanup.polisy', 'compact'),
       config('cleanup.policy', 'compact,remove'),
     ]) {
-      refusals.push(judgement(await catalogue.create(topic, now)));
+      failures.push(formatOutcome(await catalogue.create(topic, APPLY)));
     }
-    expect(refusals).to.deep.equal([
-      'INVALID_TOPIC_EXCEPTION: Name a topic: the name is empty',
-      'INVALID_TOPIC_EXCEPTION: Name a topic: ".." is not allowed',
-      'INVALID_TOPIC_EXCEPTION: Name a topic: 250 characters, at most 249',
-      'INVALID_TOPIC_EXCEPTION: Name a topic: "a b" has characters other than letters, digits, ".", "_" and "-"',
-      'INVALID_PARTITIONS: Create topic in: 0 partitions, wanted 1 to 100000, or -1',
-      'INVALID_PARTITIONS: Create topic in: -2 partitions, wanted 1 to 100000, or -1',
-      'INVALID_PARTITIONS: Create topic in: 100001 partitions, wanted 1 to 100000, or -1',
-      'INVALID_REPLICATION_FACTOR: Create topic in: replication factor 2, wanted 1 or -1, as there is one node',
-      'INVALID_REPLICATION_FACTOR: Create topic in: replication factor 0, wanted 1 or -1, as there is one node',
-      'INVALID_CONFIG: Set topic config cleanup.polisy: there is no such config',
-      'INVALID_CONFIG: Set topic config cleanup.policy: "compact,remove", wanted compact, delete or both',
+    expect(failures).to.deep.equal([
+      'INVALID_TOPIC_EXCEPTION: Topic name must not be empty',
+      'INVALID_TOPIC_EXCEPTION: Topic name must not be ".."',
+      'INVALID_TOPIC_EXCEPTION: Topic name has 250 characters; the maximum is 249',
+      'INVALID_TOPIC_EXCEPTION: Topic name "a b" has characters other than letters, digits, ".", "_" and "-"',
+      'INVALID_PARTITIONS: Cannot create topic in with 0 partitions: expected 1 to 100000, or -1',
+      'INVALID_PARTITIONS: Cannot create topic in with -2 partitions: expected 1 to 100000, or -1',
+      'INVALID_PARTITIONS: Cannot create topic in with 100001 partitions: expected 1 to 100000, or -1',
+      'INVALID_REPLICATION_FACTOR: Cannot create topic in with replication factor 2: expected 1 or -1 on a single node',
+      'INVALID_REPLICATION_FACTOR: Cannot create topic in with replication factor 0: expected 1 or -1 on a single node',
+      'INVALID_CONFIG: Unknown topic config cleanup.polisy',
+      'INVALID_CONFIG: Invalid value "compact,remove" for topic config cleanup.policy: expected compact, delete or both',
     ]);
     expect(keyValues.writes).to.have.length(0);
-    expect(told).to.deep.equal([]);
+    expect(notifications).to.deep.equal([]);
   });
 
-  it('create() of one name twice at once makes one topic', async () => {
+  it('create() accepts only the first of two concurrent calls for the same name', async () => {
     const { catalogue } = await setUp();
     const outcomes = await Promise.all([
-      catalogue.create(wanted('in'), now),
-      catalogue.create(wanted('in'), now),
+      catalogue.create(newTopic('in'), APPLY),
+      catalogue.create(newTopic('in'), APPLY),
     ]);
-    expect(outcomes.map(judgement)).to.deep.equal([
+    expect(outcomes.map(formatOutcome)).to.deep.equal([
       'NONE: null',
-      'TOPIC_ALREADY_EXISTS: Create topic in: it exists already',
+      'TOPIC_ALREADY_EXISTS: Topic in already exists',
     ]);
     expect(catalogue.list()).to.have.length(1);
   });
 
-  it('delete() takes a topic away; one of the same name gets another id', async () => {
-    const { catalogue, told } = await setUp();
-    const first = await catalogue.create(wanted('in'), now);
+  it('delete() removes a topic, and a recreated topic gets a new id', async () => {
+    const { catalogue, notifications } = await setUp();
+    const first = await catalogue.create(newTopic('in'), APPLY);
     expect(await catalogue.delete('in')).to.deep.equal(first);
     expect(catalogue.byId(first.topic?.topicId ?? '')).to.equal(undefined);
-    expect(judgement(await catalogue.delete('in'))).to.equal(
-      'UNKNOWN_TOPIC_OR_PARTITION: Delete topic in: there is no such topic',
+    expect(formatOutcome(await catalogue.delete('in'))).to.equal(
+      'UNKNOWN_TOPIC_OR_PARTITION: Cannot delete topic in: it does not exist',
     );
-    const second = await catalogue.create(wanted('in'), now);
+    const second = await catalogue.create(newTopic('in'), APPLY);
     expect(second.topic?.topicId).not.to.equal(first.topic?.topicId);
-    expect(told).to.deep.equal(['in 1', 'in gone', 'in 1']);
+    expect(notifications).to.deep.equal(['in 1', 'in gone', 'in 1']);
   });
 
-  it('grow() raises the count alone; a look taken before stays as it was', async () => {
-    const { catalogue, told } = await setUp();
-    await catalogue.create(wanted('in', { partitionCount: 2 }), now);
+  it('grow() only increases the partition count and leaves earlier views unchanged', async () => {
+    const { catalogue, notifications } = await setUp();
+    await catalogue.create(newTopic('in', { partitionCount: 2 }), APPLY);
     const before = catalogue.view();
-    const { topic } = await catalogue.grow('in', 4, now);
+    const { topic } = await catalogue.grow('in', 4, APPLY);
     expect([topic?.partitionCount, topic?.racks.length]).to.deep.equal([4, 4]);
     expect(before.topic('in')?.partitionCount).to.equal(2);
     expect(catalogue.view()).not.to.equal(before);
-    const refusals = [
-      await catalogue.grow('in', 4, now),
-      await catalogue.grow('in', 3, now),
-      await catalogue.grow('in', 100_001, now),
-      await catalogue.grow('out', 4, now),
+    const failures = [
+      await catalogue.grow('in', 4, APPLY),
+      await catalogue.grow('in', 3, APPLY),
+      await catalogue.grow('in', 100_001, APPLY),
+      await catalogue.grow('out', 4, APPLY),
     ];
-    expect(refusals.map(({ error }) => error)).to.deep.equal([
+    expect(failures.map(({ error }) => error)).to.deep.equal([
       'INVALID_PARTITIONS',
       'INVALID_PARTITIONS',
       'INVALID_PARTITIONS',
       'UNKNOWN_TOPIC_OR_PARTITION',
     ]);
-    expect(told).to.deep.equal(['in 2', 'in 4']);
+    expect(notifications).to.deep.equal(['in 2', 'in 4']);
   });
 
-  it('alterConfigs() sets and takes away values, and judges the whole', async () => {
+  it('alterConfigs() sets, removes and validates overrides', async () => {
     const { catalogue } = await setUp();
-    await catalogue.create(wanted('in', { configs: new Map([['retention.ms', '5']]) }), now);
+    await catalogue.create(newTopic('in', { configs: new Map([['retention.ms', '5']]) }), APPLY);
     const alter = (...pairs: [string, string | null][]) =>
-      catalogue.alterConfigs('in', new Map(pairs), now);
+      catalogue.alterConfigs('in', new Map(pairs), APPLY);
     expect((await alter(['retention.ms', null], ['segment.ms', '7'])).error).to.equal('NONE');
     expect((await alter(['retention.ms', '-2'])).error).to.equal('INVALID_CONFIG');
     expect([...(catalogue.byName('in')?.configs ?? [])]).to.deep.equal([['segment.ms', '7']]);
   });
 
-  it('changes nothing with validateOnly, and judges as always', async () => {
+  it('validates but changes nothing with validateOnly', async () => {
     const { keyValues, catalogue } = await setUp();
     const dry = { validateOnly: true };
-    const made = await catalogue.create(wanted('in', { partitionCount: 5 }), dry);
-    expect([made.error, made.topic?.partitionCount]).to.deep.equal(['NONE', 5]);
-    expect((await catalogue.create(wanted('in', { partitionCount: 0 }), dry)).error).to.equal(
+    const outcome = await catalogue.create(newTopic('in', { partitionCount: 5 }), dry);
+    expect([outcome.error, outcome.topic?.partitionCount]).to.deep.equal(['NONE', 5]);
+    expect((await catalogue.create(newTopic('in', { partitionCount: 0 }), dry)).error).to.equal(
       'INVALID_PARTITIONS',
     );
     expect(catalogue.list()).to.deep.equal([]);
     expect(keyValues.writes).to.have.length(0);
   });
 
-  it('is the same after a restart', async () => {
+  it('restores its topics after a restart', async () => {
     const { keyValues, catalogue } = await setUp();
-    await catalogue.create(wanted('b', { partitionCount: 2 }), now);
-    await catalogue.create(wanted('a', { configs: new Map([['segment.ms', '7']]) }), now);
-    await catalogue.create(wanted('c'), now);
-    await catalogue.grow('b', 6, now);
+    await catalogue.create(newTopic('b', { partitionCount: 2 }), APPLY);
+    await catalogue.create(newTopic('a', { configs: new Map([['segment.ms', '7']]) }), APPLY);
+    await catalogue.create(newTopic('c'), APPLY);
+    await catalogue.grow('b', 6, APPLY);
     await catalogue.delete('c');
-    const again = await openOn(keyValues);
-    expect(again.list()).to.deep.equal(catalogue.list());
-    expect(again.list().map(({ name }) => name)).to.deep.equal(['a', 'b']);
+    const reopened = await openOn(keyValues);
+    expect(reopened.list()).to.deep.equal(catalogue.list());
+    expect(reopened.list().map(({ name }) => name)).to.deep.equal(['a', 'b']);
     expect(keyValues.writes.every(({ sync }) => sync)).to.equal(true);
   });
 
-  it('shows nothing that could not be kept', async () => {
-    const { keyValues, catalogue, told } = await setUp();
+  it('does not publish a change whose write failed', async () => {
+    const { keyValues, catalogue, notifications } = await setUp();
     keyValues.failNext();
-    const [lost, kept] = await Promise.all([
-      catalogue.create(wanted('a'), now),
-      catalogue.create(wanted('b'), now),
+    const [failed, succeeded] = await Promise.all([
+      catalogue.create(newTopic('a'), APPLY),
+      catalogue.create(newTopic('b'), APPLY),
     ]);
-    expect(judgement(lost)).to.equal('UNKNOWN_SERVER_ERROR: Write the store: told to fail');
-    expect(judgement(kept)).to.equal('NONE: null');
-    expect(told).to.deep.equal(['b 1']);
+    expect(formatOutcome(failed)).to.equal('UNKNOWN_SERVER_ERROR: Write the store: told to fail');
+    expect(formatOutcome(succeeded)).to.equal('NONE: null');
+    expect(notifications).to.deep.equal(['b 1']);
   });
 
-  it('knows what topics are of the cluster itself', async () => {
+  it('marks __consumer_offsets as internal', async () => {
     const { catalogue } = await setUp();
-    const outcome = await catalogue.create(wanted('__consumer_offsets'), now);
+    const outcome = await catalogue.create(newTopic('__consumer_offsets'), APPLY);
     expect(outcome.topic?.internal).to.equal(true);
   });
 });

@@ -10,14 +10,14 @@ async function setUp() {
     random: (count) => new Uint8Array(count),
     defaultPartitionCount: 1,
   });
-  const now = { validateOnly: false };
+  const options = { validateOnly: false };
   const configs = new Map([['retention.ms', '5']]);
-  await catalogue.create({ name: 'in', partitionCount: 1, replicationFactor: 1, configs }, now);
-  return { resources: new TopicConfigResources(catalogue), now };
+  await catalogue.create({ name: 'in', partitionCount: 1, replicationFactor: 1, configs }, options);
+  return { resources: new TopicConfigResources(catalogue), options };
 }
 
 describe('TopicConfigResources', () => {
-  it('describe() gives every setting, what the topic sets before the default', async () => {
+  it('describe() returns every config, with overrides taking precedence over defaults', async () => {
     const { resources } = await setUp();
     const entries = resources.describe('in') ?? [];
     expect(entries.map(({ name }) => name)).to.deep.equal([...topicConfigs.keys()]);
@@ -44,18 +44,18 @@ describe('TopicConfigResources', () => {
     expect(resources.describe('out')).to.equal(undefined);
   });
 
-  it('alter() changes what overrides() and overridden() tell', async () => {
-    const { resources, now } = await setUp();
+  it('alter() updates overrides() and overridden(), and rejects invalid values', async () => {
+    const { resources, options } = await setUp();
     expect(resources.overridden()).to.deep.equal(['in']);
-    const taken = await resources.alter('in', new Map([['retention.ms', null]]), now);
-    expect(taken).to.deep.equal({ error: 'NONE', message: null });
+    const accepted = await resources.alter('in', new Map([['retention.ms', null]]), options);
+    expect(accepted).to.deep.equal({ error: 'NONE', message: null });
     expect([...resources.overrides('in'), ...resources.overrides('out')]).to.deep.equal([]);
     expect(resources.overridden()).to.deep.equal([]);
-    const refused = await resources.alter('in', new Map([['segment.ms', '0']]), now);
-    expect(refused).to.deep.equal({
+    const rejected = await resources.alter('in', new Map([['segment.ms', '0']]), options);
+    expect(rejected).to.deep.equal({
       error: 'INVALID_CONFIG',
       message:
-        'Set topic config segment.ms: "0", wanted a whole number from 1 to 9223372036854775807',
+        'Invalid value "0" for topic config segment.ms: expected an integer from 1 to 9223372036854775807',
     });
   });
 });

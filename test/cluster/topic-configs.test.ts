@@ -1,24 +1,24 @@
 import { expect } from 'chai';
 import { validateTopicConfigs, topicConfigs } from '../../src/cluster/topic-configs.ts';
 
-const fault = (name: string, value: string) => validateTopicConfigs(new Map([[name, value]]));
+const validate = (name: string, value: string) => validateTopicConfigs(new Map([[name, value]]));
 
-describe('faultOfTopicConfigs()', () => {
+describe('validateTopicConfigs()', () => {
   it('allows every default', () => {
-    for (const [name, { defaultValue: fallback }] of topicConfigs) {
-      expect(fault(name, fallback), name).to.equal(undefined);
+    for (const [name, { defaultValue }] of topicConfigs) {
+      expect(validate(name, defaultValue), name).to.equal(undefined);
     }
   });
 
-  it('allows what Kafka Streams asks of its internal topics', () => {
-    const asked = new Map([
+  it('allows the configs that Kafka Streams sets on internal topics', () => {
+    const configs = new Map([
       ['cleanup.policy', 'compact,delete'],
       ['message.timestamp.type', 'CreateTime'],
       ['retention.ms', '-1'],
       ['segment.bytes', '52428800'],
       ['max.message.bytes', '10485760'],
     ]);
-    expect(validateTopicConfigs(asked)).to.equal(undefined);
+    expect(validateTopicConfigs(configs)).to.equal(undefined);
   });
 
   for (const [name, ...values] of [
@@ -30,10 +30,10 @@ describe('faultOfTopicConfigs()', () => {
     ['compression.type', 'brotli'],
     ['leader.replication.throttled.replicas', '1', '1:2;3:4', 'all'],
   ] as const) {
-    it(`refuses values of ${name} that are not allowed, with the value seen and wanted`, () => {
+    it(`reports the actual and expected value for an invalid ${name}`, () => {
       for (const value of values) {
-        const text = fault(name, value);
-        expect(text).to.match(/^Set topic config .*, wanted /);
+        const text = validate(name, value);
+        expect(text).to.match(/^Invalid value .* for topic config .*: expected /);
         expect(text).to.include(`"${value}"`);
       }
     });

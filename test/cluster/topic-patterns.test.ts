@@ -5,33 +5,33 @@ import type { PatternOutcome } from '../../workers/regex/pattern-thread.ts';
 
 const MATCHED: PatternOutcome = { status: 'matched', matches: [['in-a'], []] };
 
-/** A search over topics that a test names, matched as it says. */
-function made(match: () => Promise<PatternOutcome> = async () => MATCHED) {
+/** Creates a `TopicPatterns` with a fake topic list and matcher. */
+function setUp(match: () => Promise<PatternOutcome> = async () => MATCHED) {
   const state = {
     list: { version: 1, names: ['in-a', 'other'] } as TopicList,
-    isLookedAt: true,
+    hasMetadata: true,
   };
-  const asked: { readonly patterns: readonly string[]; readonly names: string }[] = [];
-  const learned: (readonly string[])[] = [];
+  const matchCalls: { readonly patterns: readonly string[]; readonly names: string }[] = [];
+  const fetched: (readonly string[])[] = [];
   const patterns = new TopicPatterns({
     topics: {
       listAll: async () => state.list,
       ensureKnown: async (names) => {
-        learned.push(names);
-        return state.isLookedAt;
+        fetched.push(names);
+        return state.hasMetadata;
       },
     },
-    match: (wanted, names) => {
-      asked.push({ patterns: wanted, names });
+    match: (sources, names) => {
+      matchCalls.push({ patterns: sources, names });
       return match();
     },
   });
-  return { state, asked, learned, patterns };
+  return { state, matchCalls, fetched, patterns };
 }
 
 describe('TopicPatterns', () => {
-  it('search() gives each pattern its topics, which the view of topics then knows (R-2)', async () => {
-    const { patterns, asked, learned } = made();
+  it('search() returns the matches of each pattern and fetches their metadata (R-2)', async () => {
+    const { patterns, matchCalls, fetched } = setUp();
     expect(await patterns.search(['in-.*', 'none'])).to.deep.equal({
       kind: 'found',
       topicsVersion: 1,
@@ -40,40 +40,40 @@ describe('TopicPatterns', () => {
         { pattern: 'none', topics: [] },
       ],
     });
-    expect(asked).to.deep.equal([{ patterns: ['in-.*', 'none'], names: 'in-a\nother' }]);
-    expect(learned).to.deep.equal([['in-a']]);
+    expect(matchCalls).to.deep.equal([{ patterns: ['in-.*', 'none'], names: 'in-a\nother' }]);
+    expect(fetched).to.deep.equal([['in-a']]);
   });
 
-  it('search() fails while topics that match cannot be looked at: they are not missing', async () => {
-    const { patterns, state, asked } = made();
-    state.isLookedAt = false;
+  it('search() fails while metadata for matching topics is unavailable', async () => {
+    const { patterns, state, matchCalls } = setUp();
+    state.hasMetadata = false;
     expect(await patterns.search(['in-.*', 'none'])).to.deep.equal({
       kind: 'failed',
-      reason: 'Not all topics that match could be looked at',
+      reason: 'Cannot fetch metadata for some matching topics',
     });
-    state.isLookedAt = true;
+    state.hasMetadata = true;
     expect(await patterns.search(['in-.*', 'none'])).to.include({ kind: 'found' });
-    expect(asked).to.have.length(1);
+    expect(matchCalls).to.have.length(1);
   });
 
-  it('search() is shared by all who bring the same patterns, until the topics change', async () => {
-    const { patterns, asked, state } = made();
+  it('search() caches results until the topic list changes', async () => {
+    const { patterns, matchCalls, state } = setUp();
     await Promise.all([patterns.search(['a']), patterns.search(['a']), patterns.search(['b'])]);
     await patterns.search(['a']);
-    expect(asked.map(({ patterns: [pattern] }) => pattern)).to.deep.equal(['a', 'b']);
+    expect(matchCalls.map(({ patterns: [pattern] }) => pattern)).to.deep.equal(['a', 'b']);
     state.list = { version: 2, names: [] };
     expect(await patterns.search(['a'])).to.include({ kind: 'found', topicsVersion: 2 });
-    expect(asked).to.have.length(3);
+    expect(matchCalls).to.have.length(3);
   });
 
-  it('search() says what is wrong, in words (R-1)', async () => {
-    const said: readonly [outcome: PatternOutcome, wanted: object][] = [
+  it('search() explains why a pattern cannot be used (R-1)', async () => {
+    const cases: readonly [outcome: PatternOutcome, wanted: object][] = [
       [
         { status: 'invalid', pattern: '(', reason: 'missing )' },
         {
           kind: 'refused',
           error: 'INVALID_REGULAR_EXPRESSION',
-          reason: 'source topic pattern "(" is not taken: missing )',
+          reason: 'source topic pattern "(" is invalid: missing )',
         },
       ],
       [
@@ -81,23 +81,23 @@ describe('TopicPatterns', () => {
         {
           kind: 'refused',
           error: 'INVALID_REQUEST',
-          reason: 'source topic patterns need the package re2, which is not installed here',
+          reason: 'source topic patterns require the re2 package, which is not installed',
         },
       ],
       [
         { status: 'tooMany', pattern: '.*', count: 7, max: 3 },
-        { kind: 'unusable', reason: 'pattern .* matches 7 topics, wanted at most 3' },
+        { kind: 'unusable', reason: 'pattern .* matches 7 topics; the maximum is 3' },
       ],
     ];
-    for (const [outcome, wanted] of said) {
-      expect(await made(async () => outcome).patterns.search(['a'])).to.deep.equal(wanted);
+    for (const [outcome, expected] of cases) {
+      expect(await setUp(async () => outcome).patterns.search(['a'])).to.deep.equal(expected);
     }
   });
 
-  it('search() refuses patterns that are slow twice, and does not try them again until the topics change', async () => {
-    const { patterns, asked, state } = made(async () => ({ status: 'slow' }));
+  it('search() rejects patterns after two timeouts, until the topic list changes', async () => {
+    const { patterns, matchCalls, state } = setUp(async () => ({ status: 'slow' }));
     const failed = { kind: 'failed', reason: 'The source topic patterns took too long to match' };
-    const refused = {
+    const rejected = {
       kind: 'refused',
       error: 'INVALID_REGULAR_EXPRESSION',
       reason: 'the source topic patterns take too long to match',
@@ -105,19 +105,19 @@ describe('TopicPatterns', () => {
     const search = () => patterns.search(['a']);
     expect([await search(), await search(), await search()]).to.deep.equal([
       failed,
-      refused,
-      refused,
+      rejected,
+      rejected,
     ]);
-    expect(asked).to.have.length(2);
+    expect(matchCalls).to.have.length(2);
     state.list = { version: 2, names: [] };
     expect(await search()).to.deep.equal(failed);
   });
 
-  it('search() never rejects, and tries again what failed', async () => {
-    const { patterns, asked } = made(() => Promise.reject(new Error('away')));
-    const failed = { kind: 'failed', reason: 'away' };
+  it('search() returns matcher failures without caching them', async () => {
+    const { patterns, matchCalls } = setUp(() => Promise.reject(new Error('unavailable')));
+    const failed = { kind: 'failed', reason: 'unavailable' };
     expect(await patterns.search(['a'])).to.deep.equal(failed);
     expect(await patterns.search(['a'])).to.deep.equal(failed);
-    expect(asked).to.have.length(2);
+    expect(matchCalls).to.have.length(2);
   });
 });

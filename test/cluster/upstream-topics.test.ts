@@ -10,35 +10,35 @@ function topic(name: string, partitionCount: number, topicId = 'a', racks: strin
   return { name, topicId, partitionCount, racks: Array(partitionCount).fill(racks) };
 }
 
-/** Topics over a cluster that is as a test says. */
-function made(options: { pollMs?: number; chance?: number } = {}) {
+/** Creates an `UpstreamTopics` that polls a fake cluster. */
+function setUp(options: { pollMs?: number; random?: number } = {}) {
   const clock = new ManualClock();
   const cluster = new Map<string, TopicMetadata | 'unavailable'>();
-  const looks: ('all' | readonly string[])[] = [];
+  const fetches: ('all' | readonly string[])[] = [];
   const changes: (readonly string[])[] = [];
   const state = {
-    hasTemporarilyLeft: false,
-    /** It answers about topics that are named, not about all there are. */
-    listsNothing: false,
+    isUnreachable: false,
+    /** Makes listing all topics fail while fetches by name still succeed. */
+    failsListing: false,
     inUse: [] as string[],
-    held: undefined as Promise<void> | undefined,
+    gate: undefined as Promise<void> | undefined,
   };
   const topics = new UpstreamTopics({
     fetchTopics: async (names) => {
-      looks.push(names);
-      if (state.held !== undefined) await state.held;
-      if (state.hasTemporarilyLeft) throw new Error('away');
+      fetches.push(names);
+      if (state.gate !== undefined) await state.gate;
+      if (state.isUnreachable) throw new Error('unreachable');
       return names.map((name): TopicSnapshot => ({ name, metadata: cluster.get(name) ?? 'missing' }));
     },
     fetchAllTopics: async (isWanted) => {
-      looks.push('all');
-      if (state.held !== undefined) await state.held;
-      if (state.hasTemporarilyLeft || state.listsNothing) throw new Error('away');
+      fetches.push('all');
+      if (state.gate !== undefined) await state.gate;
+      if (state.isUnreachable || state.failsListing) throw new Error('unreachable');
       const names = [...cluster.keys()];
-      const looked = names.filter(isWanted);
+      const selected = names.filter(isWanted);
       return {
         names,
-        snapshots: looked.map(
+        snapshots: selected.map(
           (name): TopicSnapshot => ({ name, metadata: cluster.get(name) ?? 'missing' }),
         ),
       };
@@ -47,27 +47,27 @@ function made(options: { pollMs?: number; chance?: number } = {}) {
     log: new RecordingLogger(),
     pollMs: options.pollMs ?? 5_000,
     listPollMs: 30_000,
-    random: () => options.chance ?? 0.5,
+    random: () => options.random ?? 0.5,
     namesInUse: () => state.inUse,
   });
   topics.onChange((names) => changes.push(names));
   topics.start();
-  return { clock, cluster, looks, changes, state, topics };
+  return { clock, cluster, fetches, changes, state, topics };
 }
 
 describe('UpstreamTopics', () => {
-  it('ensureKnown() looks once at names that nobody asked for yet (4.11)', async () => {
-    const { topics, cluster, looks, changes } = made();
+  it('ensureKnown() fetches an existing topic only once', async () => {
+    const { topics, cluster, fetches, changes } = setUp();
     cluster.set('in', topic('in', 2));
     await topics.ensureKnown(['in']);
     await topics.ensureKnown(['in']);
-    expect(looks).to.deep.equal([['in']]);
+    expect(fetches).to.deep.equal([['in']]);
     expect(topics.view().topic('in')).to.deep.equal(topic('in', 2));
     expect(changes).to.deep.equal([['in']]);
   });
 
-  it('ensureKnown() looks again at what was not there: a join may follow a creation (4.11)', async () => {
-    const { topics, cluster } = made();
+  it('ensureKnown() refetches a missing topic, which may just have been created', async () => {
+    const { topics, cluster } = setUp();
     await topics.ensureKnown(['in']);
     expect(topics.isCached(['in'])).to.equal(true);
     cluster.set('in', topic('in', 1));
@@ -75,24 +75,24 @@ describe('UpstreamTopics', () => {
     expect(topics.view().topic('in')?.partitionCount).to.equal(1);
   });
 
-  it('ensureKnown() looks once for all that ask at a time', async () => {
-    const { topics, looks } = made();
+  it('ensureKnown() shares one fetch between concurrent callers', async () => {
+    const { topics, fetches } = setUp();
     await Promise.all(Array.from({ length: 100 }, () => topics.ensureKnown(['in', 'out'])));
-    expect(looks).to.deep.equal([['in', 'out']]);
+    expect(fetches).to.deep.equal([['in', 'out']]);
   });
 
-  it('ensureKnown() resolves when the cluster is away; the names stay unknown', async () => {
-    const { topics, state } = made();
-    state.hasTemporarilyLeft = true;
+  it('ensureKnown() returns false while the cluster is unreachable', async () => {
+    const { topics, state } = setUp();
+    state.isUnreachable = true;
     expect(await topics.ensureKnown(['in'])).to.equal(false);
     expect(topics.isCached(['in'])).to.equal(false);
-    state.hasTemporarilyLeft = false;
+    state.isUnreachable = false;
     expect(await topics.ensureKnown(['in'])).to.equal(true);
   });
 
   it('ensureKnown() waits five seconds at most', async () => {
-    const { topics, state, clock } = made();
-    state.held = new Promise(() => undefined);
+    const { topics, state, clock } = setUp();
+    state.gate = new Promise(() => undefined);
     let isDone = false;
     const waiting = topics.ensureKnown(['in']).then(() => {
       isDone = true;
@@ -103,20 +103,20 @@ describe('UpstreamTopics', () => {
     await waiting;
   });
 
-  it('polls the names that were asked for and those in use, with jitter', async () => {
-    const { topics, clock, looks, state } = made({ pollMs: 1_000, chance: 1 });
+  it('polls requested topics and topics in use, with jitter', async () => {
+    const { topics, clock, fetches, state } = setUp({ pollMs: 1_000, random: 1 });
     await topics.ensureKnown(['in']);
     state.inUse = ['changelog'];
-    // The quick looks of the start come before the pace of the poll.
+    // Skip the fast polls that follow startup.
     await clock.pass(20_000);
-    expect(looks.at(-1)).to.deep.equal(['in', 'changelog']);
-    const before = looks.length;
+    expect(fetches.at(-1)).to.deep.equal(['in', 'changelog']);
+    const before = fetches.length;
     await clock.pass(11_000);
-    expect(looks.length - before).to.equal(10);
+    expect(fetches.length - before).to.equal(10);
   });
 
-  it('shows growth and new topics at once (4.11)', async () => {
-    const { topics, cluster, clock, changes } = made();
+  it('applies new topics and partitions without confirmation', async () => {
+    const { topics, cluster, clock, changes } = setUp();
     cluster.set('in', topic('in', 2));
     await topics.ensureKnown(['in', 'out']);
     cluster.set('in', topic('in', 3));
@@ -126,13 +126,13 @@ describe('UpstreamTopics', () => {
     expect(changes).to.deep.equal([['in'], ['in', 'out']]);
   });
 
-  for (const [what, after] of [
+  for (const [change, after] of [
     ['deletion', undefined],
     ['fewer partitions', topic('in', 1)],
-    ['another id', topic('in', 2, 'b')],
+    ['a new topic id', topic('in', 2, 'b')],
   ] as const) {
-    it(`believes ${what} when two looks in a row say so (4.11)`, async () => {
-      const { topics, cluster, clock, changes } = made();
+    it(`applies ${change} after two consecutive fetches agree`, async () => {
+      const { topics, cluster, clock, changes } = setUp();
       cluster.set('in', topic('in', 2));
       await topics.ensureKnown(['in']);
       const next = () => clock.pass(5_000);
@@ -148,8 +148,8 @@ describe('UpstreamTopics', () => {
     });
   }
 
-  it('does not believe one look of a broker that lags', async () => {
-    const { topics, cluster, clock, changes } = made();
+  it('ignores a single stale response from a lagging broker', async () => {
+    const { topics, cluster, clock, changes } = setUp();
     cluster.set('in', topic('in', 2));
     await topics.ensureKnown(['in']);
     cluster.delete('in');
@@ -161,20 +161,20 @@ describe('UpstreamTopics', () => {
     expect(changes).to.deep.equal([['in']]);
   });
 
-  it('keeps what it knows while the cluster is away or unclear', async () => {
-    const { topics, cluster, clock, state } = made();
+  it('keeps cached metadata during outages and transient errors', async () => {
+    const { topics, cluster, clock, state } = setUp();
     cluster.set('in', topic('in', 2));
     await topics.ensureKnown(['in']);
-    state.hasTemporarilyLeft = true;
+    state.isUnreachable = true;
     await clock.pass(20_000);
-    state.hasTemporarilyLeft = false;
+    state.isUnreachable = false;
     cluster.set('in', 'unavailable');
     await clock.pass(20_000);
     expect(topics.view().topic('in')).to.deep.equal(topic('in', 2));
   });
 
-  it('tells of racks that changed (TOP-11)', async () => {
-    const { topics, cluster, clock, changes } = made();
+  it('notifies listeners of rack changes (TOP-11)', async () => {
+    const { topics, cluster, clock, changes } = setUp();
     cluster.set('in', topic('in', 1, 'a', ['east']));
     await topics.ensureKnown(['in']);
     cluster.set('in', topic('in', 1, 'a', ['east', 'west']));
@@ -182,20 +182,20 @@ describe('UpstreamTopics', () => {
     expect(changes).to.have.length(2);
   });
 
-  it('poke() looks at once and some more times soon', async () => {
-    const { topics, clock, looks } = made({ pollMs: 60_000 });
+  it('refresh() polls immediately and five more times shortly afterwards', async () => {
+    const { topics, clock, fetches } = setUp({ pollMs: 60_000 });
     await topics.ensureKnown(['in']);
     await clock.pass(100_000);
-    const before = looks.length;
+    const before = fetches.length;
     topics.refresh();
     await clock.settle();
-    expect(looks.length - before).to.equal(1);
+    expect(fetches.length - before).to.equal(1);
     await clock.pass(3_200);
-    expect(looks.length - before).to.equal(6);
+    expect(fetches.length - before).to.equal(6);
   });
 
-  it('gives an old view that does not change', async () => {
-    const { topics, cluster } = made();
+  it('returns immutable views', async () => {
+    const { topics, cluster } = setUp();
     await topics.ensureKnown(['in']);
     const before = topics.view();
     cluster.set('in', topic('in', 1));
@@ -203,15 +203,15 @@ describe('UpstreamTopics', () => {
     expect(before.topic('in')).to.equal(undefined);
   });
 
-  it('forgets names that nobody needs any more', async () => {
-    const { topics, clock, looks } = made();
+  it('evicts unused topics', async () => {
+    const { topics, clock, fetches } = setUp();
     await topics.ensureKnown(['in']);
     await clock.pass(400_000);
-    expect(looks.at(-1)).to.deep.equal(['in']);
+    expect(fetches.at(-1)).to.deep.equal(['in']);
     expect(topics.isCached(['in'])).to.equal(false);
   });
 
-  it('comes to show what is there, whatever happened before', async () => {
+  it('converges to the cluster\'s state after any sequence of changes', async () => {
     const steps = fc.array(
       fc.record({ name: fc.constantFrom('a', 'b'), count: fc.nat({ max: 3 }) }),
       {
@@ -220,7 +220,7 @@ describe('UpstreamTopics', () => {
     );
     await fc.assert(
       fc.asyncProperty(steps, async (history) => {
-        const { topics, cluster, clock } = made({ pollMs: 100 });
+        const { topics, cluster, clock } = setUp({ pollMs: 100 });
         await topics.ensureKnown(['a', 'b']);
         for (const { name, count } of history) {
           if (count === 0) cluster.delete(name);
@@ -236,12 +236,12 @@ describe('UpstreamTopics', () => {
     );
   });
 
-  it('listAll() lists all topics, and again when the list is older than five seconds', async () => {
-    const { topics, cluster, looks, clock } = made();
+  it('listAll() caches the topic list for five seconds', async () => {
+    const { topics, cluster, fetches, clock } = setUp();
     cluster.set('b', topic('b', 1)).set('a', topic('a', 1));
     const lists = [await topics.listAll(), await topics.listAll()];
     expect(lists).to.deep.equal(Array(2).fill({ version: 1, names: ['a', 'b'] }));
-    expect(looks).to.deep.equal(['all']);
+    expect(fetches).to.deep.equal(['all']);
     await clock.pass(4_999);
     cluster.set('c', topic('c', 1));
     expect((await topics.listAll()).version).to.equal(1);
@@ -249,26 +249,26 @@ describe('UpstreamTopics', () => {
     expect(await topics.listAll()).to.deep.equal({ version: 2, names: ['a', 'b', 'c'] });
   });
 
-  it('listAll() looks once for all that ask at a time', async () => {
-    const { topics, looks } = made();
+  it('listAll() shares one fetch between concurrent callers', async () => {
+    const { topics, fetches } = setUp();
     await Promise.all(Array.from({ length: 100 }, () => topics.listAll()));
-    expect(looks).to.deep.equal(['all']);
+    expect(fetches).to.deep.equal(['all']);
   });
 
-  it('listAll() rejects when the cluster is away, or silent for five seconds', async () => {
-    const { topics, state, clock } = made();
-    state.hasTemporarilyLeft = true;
-    expect(await rejectionOf(topics.listAll())).to.include({ message: 'away' });
-    state.held = new Promise(() => undefined);
+  it('listAll() rejects if the fetch fails or takes five seconds', async () => {
+    const { topics, state, clock } = setUp();
+    state.isUnreachable = true;
+    expect(await rejectionOf(topics.listAll())).to.include({ message: 'unreachable' });
+    state.gate = new Promise(() => undefined);
     const silent = rejectionOf(topics.listAll());
     await clock.pass(5_000);
     expect(await silent).to.include({
-      message: 'The topics upstream were not listed after 5000 ms',
+      message: 'Listing upstream topics timed out after 5000 ms',
     });
   });
 
-  it('tells of topics that nobody named, as long as lists are wanted (R-6)', async () => {
-    const { topics, cluster, clock, changes, looks } = made();
+  it('reports changes to untracked topics while the topic list is in use (R-6)', async () => {
+    const { topics, cluster, clock, changes, fetches } = setUp();
     cluster.set('a', topic('a', 1)).set('b', topic('b', 1));
     await topics.listAll();
     cluster.set('c', topic('c', 1));
@@ -277,19 +277,19 @@ describe('UpstreamTopics', () => {
     expect(changes).to.deep.equal([['c', 'a']]);
     cluster.delete('b');
     await clock.pass(900_000);
-    looks.length = 0;
+    fetches.length = 0;
     await clock.pass(100_000);
-    expect(looks).not.to.include('all');
+    expect(fetches).not.to.include('all');
     expect(changes).to.deep.equal([['c', 'a'], ['b']]);
     expect(await topics.listAll()).to.include({ version: 4 });
   });
 
-  it('goes on looking at topics in use when all topics cannot be listed', async () => {
-    const { topics, cluster, clock, state, changes } = made();
+  it('keeps polling tracked topics when listing all topics fails', async () => {
+    const { topics, cluster, clock, state, changes } = setUp();
     cluster.set('in', topic('in', 1));
     await topics.ensureKnown(['in']);
     await topics.listAll();
-    state.listsNothing = true;
+    state.failsListing = true;
     await clock.pass(60_000);
     cluster.set('in', topic('in', 2));
     changes.length = 0;
@@ -297,8 +297,8 @@ describe('UpstreamTopics', () => {
     expect(changes).to.deep.equal([['in']]);
   });
 
-  it('keeps a topic in the list that is only doubted to be gone', async () => {
-    const { topics, cluster, clock } = made();
+  it('keeps a topic in the list until its deletion is confirmed', async () => {
+    const { topics, cluster, clock } = setUp();
     cluster.set('a', topic('a', 1)).set('b', topic('b', 1));
     await topics.ensureKnown(['a']);
     await topics.listAll();
@@ -311,17 +311,17 @@ describe('UpstreamTopics', () => {
     expect(topics.view().topic('a')).to.equal(undefined);
   });
 
-  it('poke() has all topics listed soon, if lists are wanted', async () => {
-    const { topics, cluster, clock, looks } = made();
+  it('refresh() updates the topic list only if it is in use', async () => {
+    const { topics, cluster, clock, fetches } = setUp();
     topics.refresh();
     await clock.pass(4_000);
-    expect(looks).not.to.include('all');
+    expect(fetches).not.to.include('all');
     await topics.listAll();
     cluster.set('new', topic('new', 1));
     topics.refresh();
     await clock.pass(1_000);
     expect(await topics.listAll()).to.deep.equal({ version: 2, names: ['new'] });
     await clock.pass(4_000);
-    expect(looks.filter((look) => look === 'all').length).to.be.within(2, 6);
+    expect(fetches.filter((fetch) => fetch === 'all').length).to.be.within(2, 6);
   });
 });

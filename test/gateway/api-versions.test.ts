@@ -3,12 +3,14 @@ import type { Feature } from '../../src/server/api-versions.ts';
 import type { VersionRange } from '../../src/server/dispatch.ts';
 import { versionsWithoutStreams } from '../support/gateway/fake-broker.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
-import type { RunningGateway } from '../support/gateway/open-gateway.ts';
-import { openGateway } from '../support/gateway/open-gateway.ts';
+import { type RunningGateway, openGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { until } from '../support/server/open-server.ts';
+import { apis } from '../../src/wire/apis.ts';
+import { ERROR_CODES } from '../../src/wire/errors.ts';
 
-const WHO = { clientSoftwareName: 'c', clientSoftwareVersion: '1' };
+const DESCRIBE_QUORUM_KEY = 55;
+const CLIENT_SOFTWARE = { clientSoftwareName: 'c', clientSoftwareVersion: '1' };
 const TRANSACTIONS: Feature = {
   name: 'transaction.version',
   supported: { min: 0, max: 2 },
@@ -16,10 +18,10 @@ const TRANSACTIONS: Feature = {
 };
 const KRAFT: Feature = { name: 'kraft.version', supported: { min: 0, max: 1 }, level: 1 };
 
-describe('GatewayAbilities', () => {
+describe('GatewayApiVersions', () => {
   let clock: ManualClock;
   let cluster: FakeCluster;
-  let open: RunningGateway | undefined;
+  let running: RunningGateway | undefined;
 
   async function start(
     versions: ReadonlyMap<number, VersionRange>,
@@ -28,175 +30,210 @@ describe('GatewayAbilities', () => {
   ): Promise<RunningGateway> {
     clock = new ManualClock();
     cluster = await FakeCluster.open(clock, brokers, { versions, features });
-    open = await openGateway(cluster, clock);
-    return open;
+    running = await openGateway(cluster, clock);
+    return running;
   }
 
   afterEach(async () => {
-    await open?.stop();
-    open = undefined;
+    await running?.stop();
+    running = undefined;
     await cluster.stop();
   });
 
-  function with_(changes: readonly (readonly [number, VersionRange])[]) {
+  function versionsWith(changes: readonly (readonly [number, VersionRange])[]) {
     return new Map([...versionsWithoutStreams(), ...changes]);
   }
 
-  async function offered(nodeId: number | 'bootstrap' = 1) {
-    const answer = await (await open?.client(nodeId))?.call('ApiVersions', 4, WHO);
-    if (answer === undefined) throw new Error('No answer');
+  async function fetchVersions(nodeId: number | 'bootstrap' = 1) {
+    const response = await (await running?.client(nodeId))?.call('ApiVersions', 4, CLIENT_SOFTWARE);
+    if (response === undefined) throw new Error('No response');
     const ranges = new Map(
-      answer.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [
+      response.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [
         apiKey,
         `${minVersion}-${maxVersion}`,
       ]),
     );
-    return { answer, ranges };
+    return { response, ranges };
   }
 
-  it('adds the streams protocol that upstream lacks (4.6)', async () => {
+  it('advertises the streams group APIs although the broker lacks them', async () => {
     await start(versionsWithoutStreams());
-    const { ranges } = await offered();
-    expect([88, 89, 93, 18].map((key) => ranges.get(key))).to.deep.equal([
-      '0-1',
-      '0-1',
-      '0-0',
-      '0-5',
-    ]);
+    const { ranges } = await fetchVersions();
+    expect(
+      [
+        apis.StreamsGroupHeartbeat.key,
+        apis.StreamsGroupDescribe.key,
+        apis.StreamsGroupTopologyDescriptionUpdate.key,
+        apis.ApiVersions.key,
+      ].map((key) => ranges.get(key)),
+    ).to.deep.equal(['0-1', '0-1', '0-0', '0-5']);
   });
 
-  it('offers what both sides have, below its caps (4.6)', async () => {
+  it('advertises the common versions, up to the version caps', async () => {
     await start(
-      with_([
-        [1, { min: 4, max: 18 }],
-        [2, { min: 0, max: 5 }],
-        [3, { min: 0, max: 99 }],
-        [8, { min: 2, max: 10 }],
-        [9, { min: 1, max: 10 }],
-        [28, { min: 0, max: 6 }],
-        [55, { min: 0, max: 2 }],
-        [22, { min: 0, max: 5 }],
-        [21, { min: 30, max: 31 }],
+      versionsWith([
+        [apis.Fetch.key, { min: 4, max: 18 }],
+        [apis.ListOffsets.key, { min: 0, max: 5 }],
+        [apis.Metadata.key, { min: 0, max: 99 }],
+        [apis.OffsetCommit.key, { min: 2, max: 10 }],
+        [apis.OffsetFetch.key, { min: 1, max: 10 }],
+        [apis.TxnOffsetCommit.key, { min: 0, max: 6 }],
+        [DESCRIBE_QUORUM_KEY, { min: 0, max: 2 }],
+        [apis.InitProducerId.key, { min: 0, max: 5 }],
+        [apis.DeleteRecords.key, { min: 30, max: 31 }],
       ]),
     );
-    const { ranges } = await offered();
-    expect([1, 2, 3, 8, 9, 28, 55, 22, 21].map((key) => ranges.get(key))).to.deep.equal([
-      '4-15',
-      '0-5',
-      '0-13',
-      '2-9',
-      '1-9',
-      '0-5',
-      '0-1',
-      '0-5',
-      undefined,
-    ]);
+    const { ranges } = await fetchVersions();
+    expect(
+      [
+        apis.Fetch.key,
+        apis.ListOffsets.key,
+        apis.Metadata.key,
+        apis.OffsetCommit.key,
+        apis.OffsetFetch.key,
+        apis.TxnOffsetCommit.key,
+        DESCRIBE_QUORUM_KEY,
+        apis.InitProducerId.key,
+        apis.DeleteRecords.key,
+      ].map((key) => ranges.get(key)),
+    ).to.deep.equal(['4-15', '0-5', '0-13', '2-9', '1-9', '0-5', '0-1', '0-5', undefined]);
   });
 
-  it('drops telemetry, delegation tokens, keys between brokers and of other vendors (4.4, 4.6)', async () => {
-    const strange = [27, 38, 39, 40, 41, 71, 72, 80, 81, 94, 10_000] as const;
-    await start(with_(strange.map((key) => [key, { min: 0, max: 1 }])));
-    const { ranges } = await offered();
-    expect(strange.filter((key) => ranges.has(key))).to.deep.equal([]);
+  it('omits telemetry, delegation token, inter-broker and vendor APIs', async () => {
+    const unroutedKeys = Object.values({
+      WriteTxnMarkers: 27,
+      CreateDelegationToken: 38,
+      RenewDelegationToken: 39,
+      ExpireDelegationToken: 40,
+      DescribeDelegationToken: 41,
+      GetTelemetrySubscriptions: 71,
+      PushTelemetry: 72,
+      AddRaftVoter: 80,
+      RemoveRaftVoter: 81,
+      unknownApi: 94,
+      vendorApi: 10_000,
+    });
+    await start(versionsWith(unroutedKeys.map((key) => [key, { min: 0, max: 1 }])));
+    const { ranges } = await fetchVersions();
+    expect(unroutedKeys.filter((key) => ranges.has(key))).to.deep.equal([]);
   });
 
-  it('lists settings of groups though upstream cannot (4.4)', async () => {
+  it('advertises ListConfigResources and ListGroups whatever the broker supports', async () => {
     const versions = versionsWithoutStreams();
-    versions.delete(74);
-    await start(new Map([...versions, [16, { min: 0, max: 3 }]]));
-    const { ranges } = await offered();
-    expect([ranges.get(74), ranges.get(16)]).to.deep.equal(['0-1', '0-5']);
+    versions.delete(apis.ListConfigResources.key);
+    await start(new Map([...versions, [apis.ListGroups.key, { min: 0, max: 3 }]]));
+    const { ranges } = await fetchVersions();
+    expect([
+      ranges.get(apis.ListConfigResources.key),
+      ranges.get(apis.ListGroups.key),
+    ]).to.deep.equal(['0-1', '0-5']);
   });
 
-  it('offers on the bootstrap address what all brokers have in common (4.6)', async () => {
+  it('advertises the intersection over all brokers on the bootstrap listener', async () => {
     await start(versionsWithoutStreams(), [], 2);
-    cluster.broker(2).versions = with_([[2, { min: 1, max: 4 }]]);
+    cluster.broker(2).versions = versionsWith([[apis.ListOffsets.key, { min: 1, max: 4 }]]);
     await cluster.broker(2).stop();
     await cluster.broker(2).restart();
-    expect((await offered('bootstrap')).ranges.get(2)).to.equal('1-4');
-    expect((await offered(2)).ranges.get(2)).to.equal('1-4');
-    expect((await offered(1)).ranges.get(2)).to.equal('1-11');
+    expect((await fetchVersions('bootstrap')).ranges.get(apis.ListOffsets.key)).to.equal('1-4');
+    expect((await fetchVersions(2)).ranges.get(apis.ListOffsets.key)).to.equal('1-4');
+    expect((await fetchVersions(1)).ranges.get(apis.ListOffsets.key)).to.equal('1-11');
   });
 
-  it('copies the features of upstream and adds streams.version (4.6, FF-4)', async () => {
+  it('copies upstream features and adds streams.version (FF-4)', async () => {
     await start(versionsWithoutStreams(), [KRAFT, TRANSACTIONS]);
-    const { answer } = await offered();
-    expect(answer.supportedFeatures).to.deep.equal([
+    const { response } = await fetchVersions();
+    expect(response.supportedFeatures).to.deep.equal([
       { name: 'kraft.version', minVersion: 0, maxVersion: 1 },
       { name: 'transaction.version', minVersion: 0, maxVersion: 2 },
       { name: 'streams.version', minVersion: 0, maxVersion: 1 },
     ]);
-    expect(answer.finalizedFeatures).to.deep.equal([
+    expect(response.finalizedFeatures).to.deep.equal([
       { name: 'kraft.version', maxVersionLevel: 1, minVersionLevel: 1 },
       { name: 'transaction.version', maxVersionLevel: 2, minVersionLevel: 2 },
       { name: 'streams.version', maxVersionLevel: 1, minVersionLevel: 1 },
     ]);
-    expect(answer.finalizedFeaturesEpoch).to.equal(7n);
+    expect(response.finalizedFeaturesEpoch).to.equal(7n);
   });
 
-  for (const [key, max] of [
-    [0, 11],
-    [26, 4],
-    [28, 4],
+  for (const [api, max] of [
+    ['Produce', 11],
+    ['EndTxn', 4],
+    ['TxnOffsetCommit', 4],
   ] as const) {
-    it(`says transaction.version 1 where key ${key} ends at ${max} (4.6)`, async () => {
-      await start(with_([[key, { min: 0, max }]]), [TRANSACTIONS]);
-      const { answer } = await offered();
-      const level = answer.finalizedFeatures.find(({ name }) => name === TRANSACTIONS.name);
+    it(`caps transaction.version at 1 if the highest ${api} version is ${max}`, async () => {
+      await start(versionsWith([[apis[api].key, { min: 0, max }]]), [TRANSACTIONS]);
+      const { response } = await fetchVersions();
+      const level = response.finalizedFeatures.find(({ name }) => name === TRANSACTIONS.name);
       expect(level?.maxVersionLevel).to.equal(1);
     });
   }
 
-  it('tells the same story of transactions on all addresses (4.6)', async () => {
+  it('advertises the same transaction.version on all listeners', async () => {
     await start(versionsWithoutStreams(), [TRANSACTIONS], 2);
-    cluster.broker(2).versions = with_([[0, { min: 0, max: 11 }]]);
+    cluster.broker(2).versions = versionsWith([[apis.Produce.key, { min: 0, max: 11 }]]);
     await cluster.broker(2).stop();
     await cluster.broker(2).restart();
-    await offered(2);
+    await fetchVersions(2);
     for (const nodeId of [1, 2, 'bootstrap'] as const) {
-      const { answer } = await offered(nodeId);
-      const level = answer.finalizedFeatures.find(({ name }) => name === TRANSACTIONS.name);
+      const { response } = await fetchVersions(nodeId);
+      const level = response.finalizedFeatures.find(({ name }) => name === TRANSACTIONS.name);
       expect(level?.maxVersionLevel, String(nodeId)).to.equal(1);
     }
   });
 
-  it('answers ApiVersions that is too new in version 0 with its own range (KIP-511)', async () => {
+  it('responds in version 0 to an unsupported ApiVersions version (KIP-511)', async () => {
     const gateway = await start(versionsWithoutStreams());
     const client = await gateway.client(1);
-    const frame = client.request('ApiVersions', 5, WHO);
+    const frame = client.request('ApiVersions', 5, CLIENT_SOFTWARE);
     frame.writeInt16BE(99, 6);
     client.write(frame);
-    const [answer] = await client.take(1);
-    expect(answer?.toString('hex')).to.equal('00000000' + '0023' + '00000001' + '001200000005');
-    expect((await client.call('ApiVersions', 5, WHO)).errorCode).to.equal(0);
+    const [response] = await client.take(1);
+    expect(response?.toString('hex')).to.equal('00000000' + '0023' + '00000001' + '001200000005');
+    expect((await client.call('ApiVersions', 5, CLIENT_SOFTWARE)).errorCode).to.equal(
+      ERROR_CODES.NONE,
+    );
   });
 
-  it('holds a claim of cluster and node against what Metadata says on that address (KIP-1242)', async () => {
+  it('checks the cluster id and node id against the listener (KIP-1242)', async () => {
     await start(versionsWithoutStreams(), [], 2);
-    const ask = async (nodeId: number | 'bootstrap', claim: object) =>
-      (await (await open?.client(nodeId))?.call('ApiVersions', 5, { ...WHO, ...claim }))?.errorCode;
-    expect(await ask(1, { clusterId: cluster.clusterId, nodeId: 1 })).to.equal(0);
-    expect(await ask(2, { clusterId: cluster.clusterId, nodeId: 1 })).to.equal(129);
-    expect(await ask(1, { clusterId: 'another', nodeId: 1 })).to.equal(129);
-    expect(await ask(1, { clusterId: cluster.clusterId })).to.equal(42);
-    expect(await ask('bootstrap', {})).to.equal(0);
+    const errorFor = async (nodeId: number | 'bootstrap', ids: object) =>
+      (
+        await (
+          await running?.client(nodeId)
+        )?.call('ApiVersions', 5, { ...CLIENT_SOFTWARE, ...ids })
+      )?.errorCode;
+    expect(await errorFor(1, { clusterId: cluster.clusterId, nodeId: 1 })).to.equal(
+      ERROR_CODES.NONE,
+    );
+    expect(await errorFor(2, { clusterId: cluster.clusterId, nodeId: 1 })).to.equal(
+      ERROR_CODES.REBOOTSTRAP_REQUIRED,
+    );
+    expect(await errorFor(1, { clusterId: 'another', nodeId: 1 })).to.equal(
+      ERROR_CODES.REBOOTSTRAP_REQUIRED,
+    );
+    expect(await errorFor(1, { clusterId: cluster.clusterId })).to.equal(
+      ERROR_CODES.INVALID_REQUEST,
+    );
+    expect(await errorFor('bootstrap', {})).to.equal(ERROR_CODES.NONE);
   });
 
-  it('still answers from what it knows while upstream is away', async () => {
+  it('uses cached versions while the cluster is unreachable', async () => {
     const gateway = await start(versionsWithoutStreams());
     await cluster.broker(1).stop();
     await until(() => cluster.broker(1).connections === 0);
     const client = await gateway.client(1);
-    expect((await client.call('ApiVersions', 4, WHO)).errorCode).to.equal(0);
-    const beat = await client.call('StreamsGroupHeartbeat', 1, {
+    expect((await client.call('ApiVersions', 4, CLIENT_SOFTWARE)).errorCode).to.equal(
+      ERROR_CODES.NONE,
+    );
+    const heartbeat = await client.call('StreamsGroupHeartbeat', 1, {
       groupId: 'g',
       memberId: 'm',
       memberEpoch: -1,
     });
-    expect(beat.errorCode).to.equal(0);
+    expect(heartbeat.errorCode).to.equal(ERROR_CODES.NONE);
   });
 
-  it('closes a connection on a request that was not offered (1.6)', async () => {
+  it('closes the connection on a version that was not advertised', async () => {
     const gateway = await start(versionsWithoutStreams());
     const client = await gateway.client(1);
     client.write(client.request('Fetch', 16, {}));

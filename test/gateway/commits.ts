@@ -5,8 +5,8 @@ type CommitApi = 'OffsetCommit' | 'TxnOffsetCommit';
 /** The member of group `g` that commits. */
 export const MEMBER = { memberId: 'm', generationIdOrMemberEpoch: 3 };
 
-/** Commits 7 for these partitions of `in`. */
-export function commitOf(partitions: readonly number[], member: object = MEMBER, groupId = 'g') {
+/** Builds a request that commits offset 7 for these partitions of topic `in`. */
+export function commitRequest(partitions: readonly number[], member: object = MEMBER, groupId = 'g') {
   return {
     groupId,
     ...member,
@@ -24,7 +24,7 @@ export function commitOf(partitions: readonly number[], member: object = MEMBER,
   };
 }
 
-/** The error of each partition, in the order of the answer. */
-export function codesOf(answer: ResponseOf<CommitApi>): readonly number[] {
-  return answer.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode));
+/** Returns the partition error codes in response order. */
+export function partitionErrors(response: ResponseOf<CommitApi>): readonly number[] {
+  return response.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode));
 }

@@ -7,6 +7,7 @@ import { ManualClock } from '../support/manual-clock.ts';
 import { passUntil } from '../support/pass-until.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { until } from '../support/server/open-server.ts';
+import { ERROR_CODES } from '../../src/wire/errors.ts';
 
 const TOPOLOGY: Topology = {
   epoch: 0,
@@ -22,7 +23,7 @@ const TOPOLOGY: Topology = {
     },
   ],
 };
-const BEAT = { groupId: 'g', memberId: 'm', memberEpoch: 2 };
+const HEARTBEAT = { groupId: 'g', memberId: 'm', memberEpoch: 2 };
 
 describe('createGateway()', () => {
   let clock: ManualClock;
@@ -35,38 +36,38 @@ describe('createGateway()', () => {
 
   afterEach(() => cluster.stop());
 
-  it('ready() keeps trying until upstream is there', async () => {
+  it('ready() retries until the cluster is reachable', async () => {
     await cluster.broker(1).stop();
-    const open = await openGateway(cluster, clock, { notReady: true });
+    const running = await openGateway(cluster, clock, { notReady: true });
     let isReady = false;
-    const ready = open.gateway.ready({ failFast: false }).then(() => {
+    const ready = running.gateway.ready({ failFast: false }).then(() => {
       isReady = true;
     });
     await clock.pass(30_000);
-    expect([isReady, open.gateway.isReachable()]).to.deep.equal([false, false]);
+    expect([isReady, running.gateway.isReachable()]).to.deep.equal([false, false]);
     await cluster.broker(1).restart();
     await passUntil(clock, () => isReady, 1_000);
     await ready;
-    expect(open.gateway.isReachable()).to.equal(true);
-    await open.stop();
+    expect(running.gateway.isReachable()).to.equal(true);
+    await running.stop();
   });
 
-  it('ready() rejects with one clear line when it shall fail fast', async () => {
+  it('ready() rejects with a one-line message if failFast is set', async () => {
     const { port } = cluster.broker(1);
     await cluster.broker(1).stop();
-    const open = await openGateway(cluster, clock, { notReady: true });
-    const error = (await rejectionOf(open.gateway.ready({ failFast: true }))) as UpstreamError;
+    const running = await openGateway(cluster, clock, { notReady: true });
+    const error = (await rejectionOf(running.gateway.ready({ failFast: true }))) as UpstreamError;
     expect(error.name).to.equal('UpstreamError');
     expect(error.message).to.match(
       new RegExp(
-        `^No broker upstream can be reached: Cannot connect to upstream 127.0.0.1:${port}: `,
+        `^No upstream broker is reachable: Cannot connect to upstream 127.0.0.1:${port}: `,
       ),
     );
     expect(error.message).not.to.include('\n');
-    await open.stop();
+    await running.stop();
   });
 
-  it('opens the addresses it gave out before upstream has answered (4.7)', async () => {
+  it('reopens stored listeners before the cluster is reachable', async () => {
     const addressBook = new StoredAddresses();
     const first = await openGateway(cluster, clock, { addressBook });
     const port = first.port(1);
@@ -84,88 +85,90 @@ describe('createGateway()', () => {
 
   it('tries the other bootstrap addresses when the first is dead', async () => {
     const { port } = cluster.broker(1);
+    const deadBroker = await cluster.add(clock, 2);
+    await deadBroker.stop();
     const bootstrap = [
-      { host: '127.0.0.1', port: 1 },
+      { host: '127.0.0.1', port: deadBroker.port },
       { host: '127.0.0.1', port },
     ];
-    const open = await openGateway(cluster, clock, { bootstrap });
-    expect(open.gateway.isReachable()).to.equal(true);
-    await open.stop();
+    const running = await openGateway(cluster, clock, { bootstrap });
+    expect(running.gateway.isReachable()).to.equal(true);
+    await running.stop();
   });
 
-  it('sends the bootstrap address to any live broker when one is away (4.7)', async () => {
+  it('connects bootstrap clients to another broker when one is down', async () => {
     await cluster.add(clock, 2);
-    const open = await openGateway(cluster, clock);
+    const running = await openGateway(cluster, clock);
     await cluster.broker(1).stop();
-    const client = await open.client('bootstrap');
+    const client = await running.client('bootstrap');
     await client.call('ApiVersions', 0, {});
-    const answer = await client.call('Metadata', 12, { topics: [] });
-    expect(answer.brokers).to.have.length(2);
-    await open.stop();
+    const response = await client.call('Metadata', 12, { topics: [] });
+    expect(response.brokers).to.have.length(2);
+    await running.stop();
   });
 
-  it('says when upstream is away and when it is back', async () => {
-    const open = await openGateway(cluster, clock);
+  it('isReachable() reflects an outage and the recovery', async () => {
+    const running = await openGateway(cluster, clock);
     await cluster.broker(1).stop();
     await clock.pass(5_000);
-    await until(() => !open.gateway.isReachable());
+    await until(() => !running.gateway.isReachable());
     await cluster.broker(1).restart();
-    await passUntil(clock, () => open.gateway.isReachable(), 1_000);
-    await open.stop();
+    await passUntil(clock, () => running.gateway.isReachable(), 1_000);
+    await running.stop();
   });
 
-  it('close() ends the joins that wait upstream, each on a connection of its own', async () => {
-    const open = await openGateway(cluster, clock);
+  it('close() aborts pending placeholder joins', async () => {
+    const running = await openGateway(cluster, clock);
     cluster.broker(1).on('JoinGroup', () => new Promise(() => undefined));
-    const client = await open.client(1);
-    const answer = client.call('StreamsGroupHeartbeat', 1, { ...BEAT, memberEpoch: 0 });
+    const client = await running.client(1);
+    const response = client.call('StreamsGroupHeartbeat', 1, { ...HEARTBEAT, memberEpoch: 0 });
     await until(() => cluster.broker(1).requests('JoinGroup').length === 1);
-    open.gateway.close();
-    expect((await answer).errorCode).to.equal(15);
-    await open.stop();
+    running.gateway.close();
+    expect((await response).errorCode).to.equal(ERROR_CODES.COORDINATOR_NOT_AVAILABLE);
+    await running.stop();
   });
 
-  it('lets no heartbeat of a stored group pass before its topics were looked at once (6.4)', async () => {
+  it('fetches topic metadata before the first heartbeat of a stored group', async () => {
     const groups = new ScriptedGroups();
     groups.states.set('g', 'Stable');
     groups.topologies.set('g', TOPOLOGY);
     cluster.setTopic('in', 2);
-    const open = await openGateway(cluster, clock, { groups });
-    const client = await open.client(1);
-    const answer = await client.call('StreamsGroupHeartbeat', 1, BEAT);
-    expect(answer.errorCode).to.equal(0);
-    expect(open.gateway.topics.view().topic('in')?.partitionCount).to.equal(2);
+    const running = await openGateway(cluster, clock, { groups });
+    const client = await running.client(1);
+    const response = await client.call('StreamsGroupHeartbeat', 1, HEARTBEAT);
+    expect(response.errorCode).to.equal(ERROR_CODES.NONE);
+    expect(running.gateway.topics.view().topic('in')?.partitionCount).to.equal(2);
     expect(groups.heartbeats).to.have.length(1);
-    await open.stop();
+    await running.stop();
   });
 
-  it('tells a stored group 14 while nobody could look at its topics, and keeps its members (6.4, TMR-1)', async () => {
+  it('returns a retriable error and extends the session while metadata is unavailable (TMR-1)', async () => {
     const groups = new ScriptedGroups();
     groups.states.set('g', 'Stable');
     groups.topologies.set('g', TOPOLOGY);
-    const open = await openGateway(cluster, clock, { groups });
-    const client = await open.client(1);
+    const running = await openGateway(cluster, clock, { groups });
+    const client = await running.client(1);
     await cluster.broker(1).stop();
-    const answer = await client.call('StreamsGroupHeartbeat', 1, BEAT);
-    expect(answer.errorCode).to.equal(14);
+    const response = await client.call('StreamsGroupHeartbeat', 1, HEARTBEAT);
+    expect(response.errorCode).to.equal(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS);
     expect(groups.heartbeats).to.deep.equal([]);
-    expect(groups.heard).to.deep.equal([['g', BEAT.memberId]]);
-    await open.stop();
+    expect(groups.extendedSessions).to.deep.equal([['g', HEARTBEAT.memberId]]);
+    await running.stop();
   });
 
-  it('watches the topics of live topologies without being asked (4.11, TOP-12)', async () => {
+  it('polls the topics of current topologies (TOP-12)', async () => {
     const groups = new ScriptedGroups();
     groups.states.set('g', 'Stable');
     groups.topologies.set('g', TOPOLOGY);
-    const open = await openGateway(cluster, clock, { groups });
+    const running = await openGateway(cluster, clock, { groups });
     cluster.setTopic('in', 3);
     await clock.pass(6_000);
-    await until(() => open.gateway.topics.view().topic('in')?.partitionCount === 3);
-    expect(open.gateway.topics.view().topic('in')?.racks).to.deep.equal([
+    await until(() => running.gateway.topics.view().topic('in')?.partitionCount === 3);
+    expect(running.gateway.topics.view().topic('in')?.racks).to.deep.equal([
       ['rack-1'],
       ['rack-1'],
       ['rack-1'],
     ]);
-    await open.stop();
+    await running.stop();
   });
 });

@@ -5,12 +5,12 @@ import { UpstreamError } from '../../src/upstream/upstream-error.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 
-/** A map whose listeners are pretended; ports in `taken` cannot be had. */
-function made(options: {
+/** Creates a map with fake listeners. Ports in `busyPorts` fail to bind. */
+function setUp(options: {
   bootstrapPort?: number;
-  kept?: readonly StoredAddress[];
+  stored?: readonly StoredAddress[];
   addresses?: ReadonlyMap<number, { host: string; port: number }>;
-  taken?: readonly number[];
+  busyPorts?: readonly number[];
 }) {
   const saved: StoredAddress[] = [];
   const opened: string[] = [];
@@ -19,13 +19,13 @@ function made(options: {
     addresses: options.addresses ?? new Map(),
     bootstrapPort: options.bootstrapPort ?? 9092,
     addressBook: {
-      load: async () => options.kept ?? [],
+      load: async () => options.stored ?? [],
       save: async (address) => {
         saved.push(address);
       },
     },
     openListener: async ({ nodeId, host, port }) => {
-      if (options.taken?.includes(port)) throw new Error(`port ${port} is taken`);
+      if (options.busyPorts?.includes(port)) throw new Error(`port ${port} is taken`);
       opened.push(`${nodeId} ${host ?? '-'}:${port}`);
       if (port === 0) free += 1;
       return { host: host ?? 'gate', port: port === 0 ? free : port };
@@ -44,8 +44,8 @@ function list(...nodes: ReturnType<typeof node>[]) {
 }
 
 describe('ClusterMap', () => {
-  it('gives port + 1 + index, in the order in which ids came (records 7.2)', async () => {
-    const { map, saved } = made({});
+  it('assigns consecutive ports in order of discovery', async () => {
+    const { map, saved } = setUp({});
     await map.update(list(node(7), node(3)));
     expect([7, 3].map((id) => map.gatewayAddress(id)?.port)).to.deep.equal([9093, 9094]);
     expect(saved).to.deep.equal([
@@ -54,12 +54,12 @@ describe('ClusterMap', () => {
     ]);
   });
 
-  it('keeps the place of an id over a restart and appends new ones (records 7.2)', async () => {
-    const kept = [
+  it('keeps stored indexes after a restart and appends new brokers', async () => {
+    const stored = [
       { nodeId: 7, index: 0, port: 9093 },
       { nodeId: 3, index: 4, port: 9097 },
     ];
-    const { map, saved } = made({ kept });
+    const { map, saved } = setUp({ stored });
     await map.openStoredListeners();
     expect(map.gatewayAddress(3)?.port).to.equal(9097);
     await map.update(list(node(1), node(3), node(7)));
@@ -67,40 +67,40 @@ describe('ClusterMap', () => {
     expect(saved).to.deep.equal([{ nodeId: 1, index: 5, port: 9098 }]);
   });
 
-  it('with port 0 keeps the ports that were found (records 7.2)', async () => {
-    const { map, opened } = made({
+  it('reuses stored ephemeral ports', async () => {
+    const { map, opened } = setUp({
       bootstrapPort: 0,
-      kept: [{ nodeId: 1, index: 0, port: 31_000 }],
+      stored: [{ nodeId: 1, index: 0, port: 31_000 }],
     });
     await map.update(list(node(1), node(2)));
     expect(opened).to.deep.equal(['1 -:31000', '2 -:0']);
   });
 
-  it('with port 0 takes another where the kept one is taken, and keeps that', async () => {
-    const { map, saved } = made({
+  it('binds and stores another ephemeral port if the stored one is in use', async () => {
+    const { map, saved } = setUp({
       bootstrapPort: 0,
-      kept: [{ nodeId: 1, index: 0, port: 31_000 }],
-      taken: [31_000],
+      stored: [{ nodeId: 1, index: 0, port: 31_000 }],
+      busyPorts: [31_000],
     });
     await map.update(list(node(1)));
     expect(saved).to.deep.equal([{ nodeId: 1, index: 0, port: 40_001 }]);
   });
 
-  it('uses an address set by hand (gateway.addresses)', async () => {
+  it('uses the address configured in gateway.addresses', async () => {
     const addresses = new Map([[2, { host: 'edge', port: 7002 }]]);
-    const { map } = made({ addresses });
+    const { map } = setUp({ addresses });
     await map.update(list(node(2)));
     expect(map.gatewayAddress(2)).to.deep.equal({ host: 'edge', port: 7002 });
   });
 
-  it('rejects when an address cannot be opened (4.2, fail closed)', async () => {
-    const { map } = made({ taken: [9093] });
+  it('rejects if a listener cannot be opened', async () => {
+    const { map } = setUp({ busyPorts: [9093] });
     expect(await rejectionOf(map.update(list(node(1))))).to.be.instanceOf(UpstreamError);
     expect(map.gatewayAddress(1)).to.equal(undefined);
   });
 
-  it('opens one listener for an id that is learnt twice at once', async () => {
-    const { map, opened } = made({});
+  it('opens one listener for a broker that is discovered concurrently', async () => {
+    const { map, opened } = setUp({});
     await Promise.all([
       map.update(list(node(1))),
       map.addNodes([node(1)]),
@@ -109,24 +109,24 @@ describe('ClusterMap', () => {
     expect(opened).to.deep.equal(['1 -:9093']);
   });
 
-  it('follows a broker that moved, and keeps its own address for it', async () => {
-    const { map, opened } = made({});
+  it('keeps the listener when a broker changes its address', async () => {
+    const { map, opened } = setUp({});
     await map.update(list(node(1)));
     await map.update(list(node(1, 'elsewhere')));
     expect(map.node(1)?.host).to.equal('elsewhere');
     expect(opened).to.have.length(1);
   });
 
-  it('remembers the rack of a broker that is away (TOP-11)', async () => {
-    const { map } = made({});
+  it('remembers the rack of an offline broker (TOP-11)', async () => {
+    const { map } = setUp({});
     await map.update(list({ ...node(1), rack: 'a' } as never, node(2)));
     await map.update(list(node(2)));
     expect(map.rackOf(1)).to.equal('a');
     expect(map.aliveIds).to.deep.equal([2]);
   });
 
-  it('does not believe an empty list of brokers', async () => {
-    const { map } = made({});
+  it('ignores an empty broker list', async () => {
+    const { map } = setUp({});
     await map.update(list(node(1)));
     await map.update(list());
     expect(map.aliveIds).to.deep.equal([1]);

@@ -7,11 +7,15 @@ import { FakeBroker } from '../support/gateway/fake-broker.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { until } from '../support/server/open-server.ts';
+import { apis } from '../../src/wire/apis.ts';
+import { ERROR_CODES } from '../../src/wire/errors.ts';
 
-const BEAT = { groupId: 'g', generationId: 1, memberId: 'm' };
+const HEARTBEAT = { groupId: 'g', generationId: 1, memberId: 'm' };
 
-function frameOf(correlationId: number): Buffer {
-  return encodeRequestFrame('Heartbeat', 4, { correlationId, clientId: 'c' }, BEAT).subarray(4);
+function heartbeatFrame(correlationId: number): Buffer {
+  return encodeRequestFrame('Heartbeat', 4, { correlationId, clientId: 'c' }, HEARTBEAT).subarray(
+    4,
+  );
 }
 
 async function faultOf(work: Promise<unknown>): Promise<string> {
@@ -36,7 +40,7 @@ describe('UpstreamConnection', () => {
         requestTimeoutMs: 30_000,
         inFlightMax: 3,
         clientId: 'headgate',
-        software: { name: 'transient', version: '1.2' },
+        software: { name: 'test-client', version: '1.2' },
         firstCorrelationId,
         ...(signal === undefined ? {} : { signal }),
       },
@@ -46,7 +50,7 @@ describe('UpstreamConnection', () => {
   beforeEach(async () => {
     clock = new ManualClock();
     broker = await FakeBroker.open({ nodeId: 1, clusterId: 'k', clock });
-    broker.on('Heartbeat', () => ({ errorCode: 27 }));
+    broker.on('Heartbeat', () => ({ errorCode: ERROR_CODES.REBALANCE_IN_PROGRESS }));
   });
 
   afterEach(async () => {
@@ -56,63 +60,65 @@ describe('UpstreamConnection', () => {
     server = undefined;
   });
 
-  it('open() says whose software speaks and learns the versions', async () => {
+  it("open() sends the software name and records the broker's versions", async () => {
     connection = await open(broker.port);
     expect(broker.requests('ApiVersions')).to.deep.equal([
       {
-        clientSoftwareName: 'transient',
+        clientSoftwareName: 'test-client',
         clientSoftwareVersion: '1.2',
         clusterId: null,
         nodeId: -1,
       },
     ]);
-    expect(connection.versions.ranges.get(12)).to.deep.equal({ min: 0, max: 4 });
+    expect(connection.versions.ranges.get(apis.Heartbeat.key)).to.deep.equal({ min: 0, max: 4 });
     expect(connection.versions.finalizedFeaturesEpoch).to.equal(7n);
   });
 
-  it('open() comes again with the version that a broker names (KIP-511)', async () => {
-    broker.versions = new Map([...broker.versions, [18, { min: 0, max: 2 }]]);
+  it('open() retries with the ApiVersions version that the broker supports (KIP-511)', async () => {
+    broker.versions = new Map([...broker.versions, [apis.ApiVersions.key, { min: 0, max: 2 }]]);
     connection = await open(broker.port);
-    expect(broker.seen.map(({ version }) => version)).to.deep.equal([4, 2]);
-    expect(connection.versions.ranges.get(18)).to.deep.equal({ min: 0, max: 2 });
+    expect(broker.received.map(({ version }) => version)).to.deep.equal([4, 2]);
+    expect(connection.versions.ranges.get(apis.ApiVersions.key)).to.deep.equal({ min: 0, max: 2 });
   });
 
-  it('open() rejects when nobody listens', async () => {
+  it('open() rejects if the connection is refused', async () => {
     const { port } = broker;
     await broker.stop();
     expect(await faultOf(open(port))).to.equal('unreachable');
   });
 
-  it('open() rejects when the peer answers something else', async () => {
+  it('open() rejects if the peer is not a Kafka broker', async () => {
     server = createServer((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'));
-    const port = await listening(server);
+    const port = await listen(server);
     expect(await faultOf(open(port))).to.equal('unreachable');
   });
 
-  it('open() rejects when the peer does not answer in time', async () => {
+  it('open() rejects if the handshake times out', async () => {
     const sockets: Socket[] = [];
     server = createServer((socket) => sockets.push(socket));
-    const opening = faultOf(open(await listening(server)));
+    const opening = faultOf(open(await listen(server)));
     await until(() => sockets.length === 1);
     await clock.pass(30_000);
     expect(await opening).to.equal('unreachable');
   });
 
-  it('forward() gives the answer the correlation id that its request had', async () => {
+  it("forward() restores the client's correlation id", async () => {
     connection = await open(broker.port);
     const ids = [5, 5, -1];
-    const answers = await Promise.all(ids.map((id) => connection?.forward(frameOf(id))));
-    expect(answers.map((answer) => answer?.readInt32BE(0))).to.deep.equal(ids);
-    expect(broker.seen.slice(1).map((one) => one.correlationId)).to.deep.equal([1, 2, 3]);
+    const responses = await Promise.all(ids.map((id) => connection?.forward(heartbeatFrame(id))));
+    expect(responses.map((response) => response?.readInt32BE(0))).to.deep.equal(ids);
+    expect(broker.received.slice(1).map((request) => request.correlationId)).to.deep.equal([
+      1, 2, 3,
+    ]);
   });
 
-  it('counts on from 2147483647 to -2147483648', async () => {
+  it('wraps correlation ids around as an int32', async () => {
     connection = await open(broker.port, { firstCorrelationId: 2 ** 31 - 2 });
-    const answers = [];
+    const responses = [];
     for (const id of [1, 2, 3])
-      answers.push((await connection.forward(frameOf(id))).readInt32BE(0));
-    expect(answers).to.deep.equal([1, 2, 3]);
-    expect(broker.seen.map((one) => one.correlationId)).to.deep.equal([
+      responses.push((await connection.forward(heartbeatFrame(id))).readInt32BE(0));
+    expect(responses).to.deep.equal([1, 2, 3]);
+    expect(broker.received.map((request) => request.correlationId)).to.deep.equal([
       2 ** 31 - 2,
       2 ** 31 - 1,
       -(2 ** 31),
@@ -120,39 +126,39 @@ describe('UpstreamConnection', () => {
     ]);
   });
 
-  it('request() takes the highest version in common and gives the decoded answer', async () => {
-    broker.versions = new Map([...broker.versions, [12, { min: 0, max: 2 }]]);
+  it('request() uses the highest common version and decodes the response', async () => {
+    broker.versions = new Map([...broker.versions, [apis.Heartbeat.key, { min: 0, max: 2 }]]);
     connection = await open(broker.port);
-    expect(await connection.request('Heartbeat', BEAT)).to.deep.equal({
+    expect(await connection.request('Heartbeat', HEARTBEAT)).to.deep.equal({
       throttleTimeMs: 0,
-      errorCode: 27,
+      errorCode: ERROR_CODES.REBALANCE_IN_PROGRESS,
     });
-    expect(broker.seen.at(-1)?.version).to.equal(2);
+    expect(broker.received.at(-1)?.version).to.equal(2);
   });
 
-  it('request() rejects where there is no version in common', async () => {
-    broker.versions = new Map([...broker.versions, [12, { min: 5, max: 9 }]]);
+  it('request() rejects if there is no common version', async () => {
+    broker.versions = new Map([...broker.versions, [apis.Heartbeat.key, { min: 5, max: 9 }]]);
     connection = await open(broker.port);
-    expect(await faultOf(connection.request('Heartbeat', BEAT))).to.equal('unsupported');
+    expect(await faultOf(connection.request('Heartbeat', HEARTBEAT))).to.equal('unsupported');
   });
 
-  it('refuses one request more than it may have under way', async () => {
+  it('rejects requests beyond the in-flight limit', async () => {
     broker.on('Heartbeat', () => new Promise(() => undefined));
     connection = await open(broker.port);
     const lost = [1, 2, 3].map((id) =>
-      faultOf(connection?.forward(frameOf(id)) as Promise<Buffer>),
+      faultOf(connection?.forward(heartbeatFrame(id)) as Promise<Buffer>),
     );
-    expect(await faultOf(connection.forward(frameOf(4)))).to.equal('full');
+    expect(await faultOf(connection.forward(heartbeatFrame(4)))).to.equal('full');
     connection.close();
     expect(await Promise.all(lost)).to.deep.equal(['lost', 'lost', 'lost']);
   });
 
-  it('gives up a broker that does not answer a request of our own, and rejects everything', async () => {
+  it('closes and rejects all in-flight requests when one times out', async () => {
     broker.on('Heartbeat', () => new Promise(() => undefined));
     connection = await open(broker.port);
     const outcomes = [
-      faultOf(connection.forward(frameOf(1))),
-      faultOf(connection.request('Heartbeat', BEAT, { timeoutMs: 500 })),
+      faultOf(connection.forward(heartbeatFrame(1))),
+      faultOf(connection.request('Heartbeat', HEARTBEAT, { timeoutMs: 500 })),
     ];
     await until(() => broker.requests('Heartbeat').length === 2);
     await clock.pass(500);
@@ -160,16 +166,16 @@ describe('UpstreamConnection', () => {
     expect(connection.isOpen).to.equal(false);
   });
 
-  it('ends when an answer has the wrong correlation id', async () => {
-    broker.onFrame(12, () => Buffer.from([0, 0, 0, 7, 0, 0, 0, 99, 0, 0, 0]));
+  it('closes if a response has the wrong correlation id', async () => {
+    broker.onFrame(apis.Heartbeat.key, () => Buffer.from([0, 0, 0, 7, 0, 0, 0, 99, 0, 0, 0]));
     connection = await open(broker.port);
-    expect(await faultOf(connection.forward(frameOf(1)))).to.equal('lost');
+    expect(await faultOf(connection.forward(heartbeatFrame(1)))).to.equal('lost');
   });
 
-  it('open() is given up when its signal is aborted, whether it connects or waits for versions', async () => {
+  it('open() can be aborted while connecting and during the handshake', async () => {
     const sockets: Socket[] = [];
     server = createServer((socket) => sockets.push(socket.resume()));
-    const port = await listening(server);
+    const port = await listen(server);
     const early = new AbortController();
     const connecting = faultOf(open(port, { signal: early.signal }));
     early.abort();
@@ -184,21 +190,21 @@ describe('UpstreamConnection', () => {
     await until(() => sockets.every((socket) => socket.destroyed));
   });
 
-  it('end() waits for the answers that are outstanding', async () => {
-    let answer = (_: { errorCode: number }): void => undefined;
-    broker.on('Heartbeat', () => new Promise((resolve) => (answer = resolve)));
+  it('end() waits for in-flight requests', async () => {
+    let respond = (_: { errorCode: number }): void => undefined;
+    broker.on('Heartbeat', () => new Promise((resolve) => (respond = resolve)));
     connection = await open(broker.port);
-    const forwarded = connection.forward(frameOf(8));
+    const forwarded = connection.forward(heartbeatFrame(8));
     await until(() => broker.requests('Heartbeat').length === 1);
     connection.end();
-    expect(await faultOf(connection.forward(frameOf(9)))).to.equal('lost');
-    answer({ errorCode: 0 });
+    expect(await faultOf(connection.forward(heartbeatFrame(9)))).to.equal('lost');
+    respond({ errorCode: ERROR_CODES.NONE });
     expect((await forwarded).readInt32BE(0)).to.equal(8);
     await until(() => broker.connections === 0);
   });
 });
 
-async function listening(server: Server): Promise<number> {
+async function listen(server: Server): Promise<number> {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const address = server.address();
   return typeof address === 'object' && address !== null ? address.port : 0;

@@ -1,3 +1,4 @@
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { expect } from 'chai';
 import {
   translateUpstreamError,
@@ -5,49 +6,49 @@ import {
   translateValidationError,
 } from '../../../src/gateway/handlers/commit-errors.ts';
 
-describe('clientsError()', () => {
-  it('passes what upstream says of topic, offset, group right and producer (4.10)', () => {
-    const passed = [0, 3, 12, 14, 15, 16, 28, 29, 30, 7, 47, 90, 53];
+describe('translateUpstreamError()', () => {
+  it('leaves topic, offset, authorization and producer errors unchanged', () => {
+    const passed = [ERROR_CODES.NONE, ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION, ERROR_CODES.OFFSET_METADATA_TOO_LARGE, ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS, ERROR_CODES.COORDINATOR_NOT_AVAILABLE, ERROR_CODES.NOT_COORDINATOR, ERROR_CODES.INVALID_COMMIT_OFFSET_SIZE, ERROR_CODES.TOPIC_AUTHORIZATION_FAILED, ERROR_CODES.GROUP_AUTHORIZATION_FAILED, ERROR_CODES.REQUEST_TIMED_OUT, ERROR_CODES.INVALID_PRODUCER_EPOCH, ERROR_CODES.PRODUCER_FENCED, ERROR_CODES.TRANSACTIONAL_ID_AUTHORIZATION_FAILED];
     expect(passed.map((code) => translateUpstreamError(code, true))).to.deep.equal(passed);
   });
 
-  it('turns what speaks of the shadow group into 14 (4.10)', () => {
-    for (const code of [22, 25, 27, 68, 69, 113, -1]) expect(translateUpstreamError(code, true)).to.equal(14);
+  it('maps placeholder errors to COORDINATOR_LOAD_IN_PROGRESS', () => {
+    for (const code of [ERROR_CODES.ILLEGAL_GENERATION, ERROR_CODES.UNKNOWN_MEMBER_ID, ERROR_CODES.REBALANCE_IN_PROGRESS, ERROR_CODES.NON_EMPTY_GROUP, ERROR_CODES.GROUP_ID_NOT_FOUND, ERROR_CODES.STALE_MEMBER_EPOCH, ERROR_CODES.UNKNOWN_SERVER_ERROR]) expect(translateUpstreamError(code, true)).to.equal(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS);
   });
 
-  it('turns 82 into 16 while the identity is in use, else into 14 (4.9)', () => {
-    expect(translateUpstreamError(82, true)).to.equal(16);
-    expect(translateUpstreamError(82, false)).to.equal(14);
+  it('maps FENCED_INSTANCE_ID to NOT_COORDINATOR only for the current identity', () => {
+    expect(translateUpstreamError(ERROR_CODES.FENCED_INSTANCE_ID, true)).to.equal(ERROR_CODES.NOT_COORDINATOR);
+    expect(translateUpstreamError(ERROR_CODES.FENCED_INSTANCE_ID, false)).to.equal(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS);
   });
 
-  it('never tells a producer 82 or 120: stream threads die of them (6.3)', () => {
-    expect(translateUpstreamError(120, true)).to.equal(22);
+  it('never returns FENCED_INSTANCE_ID or TRANSACTION_ABORTABLE, which kill stream threads', () => {
+    expect(translateUpstreamError(ERROR_CODES.TRANSACTION_ABORTABLE, true)).to.equal(ERROR_CODES.ILLEGAL_GENERATION);
     for (let code = -1; code <= 140; code++) {
-      expect([82, 120]).not.to.include(translateUpstreamError(code, code % 2 === 0));
+      expect([ERROR_CODES.FENCED_INSTANCE_ID, ERROR_CODES.TRANSACTION_ABORTABLE]).not.to.include(translateUpstreamError(code, code % 2 === 0));
     }
   });
 });
 
-describe('shadowFault()', () => {
-  it('sees a lost and a taken place, and nothing in other errors', () => {
-    const faults = [22, 25, 82, 0, 14, 16, 27, 69, -1].map(placeholderFault);
+describe('placeholderFault()', () => {
+  it('detects lost membership and fencing, and ignores other errors', () => {
+    const faults = [ERROR_CODES.ILLEGAL_GENERATION, ERROR_CODES.UNKNOWN_MEMBER_ID, ERROR_CODES.FENCED_INSTANCE_ID, ERROR_CODES.NONE, ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS, ERROR_CODES.NOT_COORDINATOR, ERROR_CODES.REBALANCE_IN_PROGRESS, ERROR_CODES.GROUP_ID_NOT_FOUND, ERROR_CODES.UNKNOWN_SERVER_ERROR].map(placeholderFault);
     const none = undefined;
     expect(faults).to.deep.equal(['lost', 'lost', 'fenced', none, none, none, none, none, none]);
   });
 });
 
-describe('verdictFor()', () => {
+describe('translateValidationError()', () => {
   const plain = { transactional: false, apiVersion: 9 };
   const old = { transactional: true, apiVersion: 5 };
   const recent = { transactional: true, apiVersion: 6 };
 
-  it('tells an OffsetCommit 25 and 113, never 22 (4.10)', () => {
+  it('maps ILLEGAL_GENERATION to STALE_MEMBER_EPOCH for OffsetCommit', () => {
     expect(translateValidationError('UNKNOWN_MEMBER_ID', plain)).to.equal('UNKNOWN_MEMBER_ID');
     expect(translateValidationError('STALE_MEMBER_EPOCH', plain)).to.equal('STALE_MEMBER_EPOCH');
     expect(translateValidationError('ILLEGAL_GENERATION', plain)).to.equal('STALE_MEMBER_EPOCH');
   });
 
-  it('tells a TxnOffsetCommit before version 6 22 in the place of 113 and 69 (4.10)', () => {
+  it('maps newer errors to ILLEGAL_GENERATION for TxnOffsetCommit before version 6', () => {
     expect(translateValidationError('UNKNOWN_MEMBER_ID', old)).to.equal('UNKNOWN_MEMBER_ID');
     expect(translateValidationError('STALE_MEMBER_EPOCH', old)).to.equal('ILLEGAL_GENERATION');
     expect(translateValidationError('GROUP_ID_NOT_FOUND', old)).to.equal('ILLEGAL_GENERATION');

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
-import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
-import { openGateway } from '../../support/gateway/open-gateway.ts';
+import { type RunningGateway, openGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 
 const TOPIC = 2;
 const BROKER = 4;
@@ -11,37 +11,38 @@ const METRICS = 16;
 const GROUP = 32;
 const GROUP_CONFIG = 8;
 const HEARTBEAT = 'streams.heartbeat.interval.ms';
-const SESSION_OF_CONSUMERS = 'consumer.session.timeout.ms';
+const CONSUMER_SESSION = 'consumer.session.timeout.ms';
 const INTERVAL = 'group.streams.assignment.interval.ms';
 const CLEANER = 'log.cleaner.threads';
 
 type Config = { readonly name: string; readonly value: string };
 type Resource = readonly [type: number, name: string, configs: Readonly<Record<string, string>>];
 
-describe('ConfigSplits of the gateway', () => {
+describe('ConfigHandlers', () => {
   let clock: ManualClock;
   let cluster: FakeCluster;
-  let open: RunningGateway;
+  let running: RunningGateway;
   let client: WireClient;
-  /** What the cluster keeps, by type and name of the resource. */
-  let kept: Map<string, readonly Config[]>;
-  /** Errors of the cluster, by type and name of the resource. */
-  let refusals: Map<string, number>;
+  /** The configs stored upstream, by resource type and name. */
+  let upstreamConfigs: Map<string, readonly Config[]>;
+  /** The errors that the cluster returns, by resource type and name. */
+  let upstreamErrors: Map<string, number>;
 
   beforeEach(async () => {
     clock = new ManualClock();
     cluster = await FakeCluster.open(clock, 2);
-    open = await openGateway(cluster, clock);
-    client = await open.client(2);
-    kept = new Map();
-    refusals = new Map();
+    running = await openGateway(cluster, clock);
+    client = await running.client(2);
+    upstreamConfigs = new Map();
+    upstreamErrors = new Map();
     const broker = cluster.broker(2);
     for (const name of ['IncrementalAlterConfigs', 'AlterConfigs'] as const) {
       broker.on(name, ({ resources, validateOnly }) => ({
         responses: resources.map(({ resourceType, resourceName, configs }) => {
           const id = `${resourceType} ${resourceName}`;
-          const errorCode = refusals.get(id) ?? 0;
-          if (errorCode === 0 && !validateOnly) kept.set(id, configs as readonly Config[]);
+          const errorCode = upstreamErrors.get(id) ?? ERROR_CODES.NONE;
+          if (errorCode === ERROR_CODES.NONE && !validateOnly)
+            upstreamConfigs.set(id, configs as readonly Config[]);
           return { resourceType, resourceName, errorCode };
         }),
       }));
@@ -49,9 +50,16 @@ describe('ConfigSplits of the gateway', () => {
     broker.on('DescribeConfigs', ({ resources }) => ({
       results: resources.map(({ resourceType, resourceName, configurationKeys: keys }) => {
         const id = `${resourceType} ${resourceName}`;
-        const configs = (kept.get(id) ?? []).filter(({ name }) => keys?.includes(name) ?? true);
-        const errorCode = refusals.get(id) ?? 0;
-        return { resourceType, resourceName, errorCode, configs: errorCode === 0 ? configs : [] };
+        const configs = (upstreamConfigs.get(id) ?? []).filter(
+          ({ name }) => keys?.includes(name) ?? true,
+        );
+        const errorCode = upstreamErrors.get(id) ?? ERROR_CODES.NONE;
+        return {
+          resourceType,
+          resourceName,
+          errorCode,
+          configs: errorCode === ERROR_CODES.NONE ? configs : [],
+        };
       }),
     }));
     broker.on('ListConfigResources', (_, { apiVersion }) => ({
@@ -60,18 +68,18 @@ describe('ConfigSplits of the gateway', () => {
           ? [{ resourceName: 'metrics' }]
           : [
               { resourceName: 'metrics', resourceType: METRICS },
-              { resourceName: 'theirs', resourceType: GROUP },
+              { resourceName: 'upstream', resourceType: GROUP },
               { resourceName: 'both', resourceType: GROUP },
             ],
     }));
   });
 
   afterEach(async () => {
-    await open.stop();
+    await running.stop();
     await cluster.stop();
   });
 
-  /** The errors by resource, in the order of the answers. */
+  /** Returns each resource's name and error code, in response order. */
   async function alter(
     resources: readonly Resource[],
     options: {
@@ -92,7 +100,7 @@ describe('ConfigSplits of the gateway', () => {
     return responses.map(({ resourceName, errorCode }) => [resourceName, errorCode]);
   }
 
-  /** Values by name, of one resource; its error if it is refused. */
+  /** Returns a resource's values by name, or its error code. */
   async function describeOne(
     resourceType: number,
     resourceName: string,
@@ -102,80 +110,85 @@ describe('ConfigSplits of the gateway', () => {
       resources: [{ resourceType, resourceName, configurationKeys }],
     });
     const [result] = results;
-    if (result === undefined || result.errorCode !== 0) return result?.errorCode;
+    if (result === undefined || result.errorCode !== ERROR_CODES.NONE) return result?.errorCode;
     return Object.fromEntries(result.configs.map(({ name, value }) => [name, value]));
   }
 
-  /** The names and values that reached the cluster, without those it was only to judge. */
-  const reached = (id: string) => (kept.get(id) ?? []).map(({ name, value }) => [name, value]);
+  /** Returns the names and values that the cluster has stored for a resource. */
+  const storedUpstream = (id: string) =>
+    (upstreamConfigs.get(id) ?? []).map(({ name, value }) => [name, value]);
 
   for (const api of ['IncrementalAlterConfigs', 'AlterConfigs'] as const) {
-    it(`${api} keeps what is for streams groups and hands the rest on (wire.md 4.4)`, async () => {
+    it(`${api} stores streams configs locally and forwards the rest`, async () => {
       expect(
         await alter(
           [
             [TOPIC, 'in', { 'retention.ms': '1' }],
             [GROUP, 'g', { [HEARTBEAT]: '6000' }],
-            [GROUP, 'c', { [SESSION_OF_CONSUMERS]: '50000' }],
+            [GROUP, 'c', { [CONSUMER_SESSION]: '50000' }],
           ],
           { api },
         ),
       ).to.deep.equal([
-        ['in', 0],
-        ['g', 0],
-        ['c', 0],
+        ['in', ERROR_CODES.NONE],
+        ['g', ERROR_CODES.NONE],
+        ['c', ERROR_CODES.NONE],
       ]);
-      expect([...kept.keys()]).to.deep.equal(['2 in', '32 c']);
-      expect(reached('32 c')).to.deep.equal([[SESSION_OF_CONSUMERS, '50000']]);
+      expect([...upstreamConfigs.keys()]).to.deep.equal(['2 in', '32 c']);
+      expect(storedUpstream('32 c')).to.deep.equal([[CONSUMER_SESSION, '50000']]);
       expect(await describeOne(GROUP, 'g', [HEARTBEAT])).to.deep.equal({ [HEARTBEAT]: '6000' });
     });
   }
 
-  it('splits one resource by the names of its settings (GC-6)', async () => {
-    const both = { [HEARTBEAT]: '6000', [SESSION_OF_CONSUMERS]: '50000' };
-    expect(await alter([[GROUP, 'g', both]])).to.deep.equal([['g', 0]]);
-    expect(reached('32 g')).to.deep.equal([[SESSION_OF_CONSUMERS, '50000']]);
+  it('splits a resource by config name (GC-6)', async () => {
+    const both = { [HEARTBEAT]: '6000', [CONSUMER_SESSION]: '50000' };
+    expect(await alter([[GROUP, 'g', both]])).to.deep.equal([['g', ERROR_CODES.NONE]]);
+    expect(storedUpstream('32 g')).to.deep.equal([[CONSUMER_SESSION, '50000']]);
     expect(await describeOne(GROUP, 'g', Object.keys(both))).to.deep.equal(both);
   });
 
-  it('changes neither side when one refuses its part of a resource', async () => {
+  it('changes nothing if either side rejects its part of a resource', async () => {
     const both = (heartbeat: string) => ({
       [HEARTBEAT]: heartbeat,
-      [SESSION_OF_CONSUMERS]: '50000',
+      [CONSUMER_SESSION]: '50000',
     });
-    expect(await alter([[GROUP, 'g', both('1')]]), 'ours').to.deep.equal([['g', 40]]);
-    refusals.set('32 g', 44);
-    expect(await alter([[GROUP, 'g', both('6000')]]), 'theirs').to.deep.equal([['g', 44]]);
-    expect(reached('32 g')).to.deep.equal([]);
-    refusals.clear();
+    expect(await alter([[GROUP, 'g', both('1')]]), 'rejected locally').to.deep.equal([
+      ['g', ERROR_CODES.INVALID_CONFIG],
+    ]);
+    upstreamErrors.set('32 g', ERROR_CODES.POLICY_VIOLATION);
+    expect(await alter([[GROUP, 'g', both('6000')]]), 'rejected upstream').to.deep.equal([
+      ['g', ERROR_CODES.POLICY_VIOLATION],
+    ]);
+    expect(storedUpstream('32 g')).to.deep.equal([]);
+    upstreamErrors.clear();
     expect(await describeOne(GROUP, 'g', [HEARTBEAT])).to.deep.equal({ [HEARTBEAT]: '5000' });
   });
 
-  it('refuses a resource that is named twice, whichever side its settings belong to, and no other (GC-2)', async () => {
-    const twice: readonly Resource[] = [
+  it('rejects duplicate resources, even across sides, and applies the others (GC-2)', async () => {
+    const withDuplicates: readonly Resource[] = [
       [GROUP, 'g', { [HEARTBEAT]: '6000' }],
       [TOPIC, 'in', { 'retention.ms': '1' }],
       [GROUP, 'h', { [HEARTBEAT]: '7000' }],
-      [GROUP, 'g', { [SESSION_OF_CONSUMERS]: '50000' }],
+      [GROUP, 'g', { [CONSUMER_SESSION]: '50000' }],
       [TOPIC, 'in', { 'retention.ms': '2' }],
     ];
-    expect(await alter(twice)).to.deep.equal([
-      ['g', 42],
-      ['in', 42],
-      ['h', 0],
-      ['g', 42],
-      ['in', 42],
+    expect(await alter(withDuplicates)).to.deep.equal([
+      ['g', ERROR_CODES.INVALID_REQUEST],
+      ['in', ERROR_CODES.INVALID_REQUEST],
+      ['h', ERROR_CODES.NONE],
+      ['g', ERROR_CODES.INVALID_REQUEST],
+      ['in', ERROR_CODES.INVALID_REQUEST],
     ]);
-    expect([...kept.keys()]).to.deep.equal([]);
+    expect([...upstreamConfigs.keys()]).to.deep.equal([]);
     expect(await describeOne(GROUP, 'g', [HEARTBEAT])).to.deep.equal({ [HEARTBEAT]: '5000' });
     expect(await describeOne(GROUP, 'h', [HEARTBEAT])).to.deep.equal({ [HEARTBEAT]: '7000' });
   });
 
-  it('shows a resource as often as it is asked for, each time what was asked', async () => {
-    kept.set('32 g', [{ name: SESSION_OF_CONSUMERS, value: '50000' }]);
-    const asked = [[HEARTBEAT], [SESSION_OF_CONSUMERS], [HEARTBEAT, SESSION_OF_CONSUMERS]];
+  it('describes a repeated resource once per occurrence, with the requested keys', async () => {
+    upstreamConfigs.set('32 g', [{ name: CONSUMER_SESSION, value: '50000' }]);
+    const keyLists = [[HEARTBEAT], [CONSUMER_SESSION], [HEARTBEAT, CONSUMER_SESSION]];
     const { results } = await client.call('DescribeConfigs', 4, {
-      resources: asked.map((configurationKeys) => ({
+      resources: keyLists.map((configurationKeys) => ({
         resourceType: GROUP,
         resourceName: 'g',
         configurationKeys,
@@ -185,97 +198,99 @@ describe('ConfigSplits of the gateway', () => {
       results.map(({ configs }) => configs.map(({ name, value }) => [name, value])),
     ).to.deep.equal([
       [[HEARTBEAT, '5000']],
-      [[SESSION_OF_CONSUMERS, '50000']],
+      [[CONSUMER_SESSION, '50000']],
       [
-        [SESSION_OF_CONSUMERS, '50000'],
+        [CONSUMER_SESSION, '50000'],
         [HEARTBEAT, '5000'],
       ],
     ]);
   });
 
-  it('only judges on both sides with validateOnly (GC-4)', async () => {
-    const both = { [HEARTBEAT]: '6000', [SESSION_OF_CONSUMERS]: '50000' };
-    expect(await alter([[GROUP, 'g', both]], { dry: true })).to.deep.equal([['g', 0]]);
-    expect(reached('32 g')).to.deep.equal([]);
+  it('changes neither side with validateOnly (GC-4)', async () => {
+    const both = { [HEARTBEAT]: '6000', [CONSUMER_SESSION]: '50000' };
+    expect(await alter([[GROUP, 'g', both]], { dry: true })).to.deep.equal([
+      ['g', ERROR_CODES.NONE],
+    ]);
+    expect(storedUpstream('32 g')).to.deep.equal([]);
     expect(await describeOne(GROUP, 'g', [HEARTBEAT])).to.deep.equal({ [HEARTBEAT]: '5000' });
   });
 
-  it('shows settings of a streams group in front of a cluster that knows none of groups', async () => {
-    refusals.set('32 g', 42);
-    const shown = await describeOne(GROUP, 'g');
-    expect(Object.keys(shown ?? {}).filter((name) => !name.startsWith('streams.'))).to.deep.equal(
-      [],
-    );
-    expect(shown).to.include({ [HEARTBEAT]: '5000' });
-    expect(await describeOne(GROUP, 'g', [SESSION_OF_CONSUMERS])).to.equal(42);
-    expect(await alter([[GROUP, 'g', { [SESSION_OF_CONSUMERS]: '50000' }]])).to.deep.equal([
-      ['g', 42],
+  it('describes streams configs when the cluster does not support group configs', async () => {
+    upstreamErrors.set('32 g', ERROR_CODES.INVALID_REQUEST);
+    const described = await describeOne(GROUP, 'g');
+    expect(
+      Object.keys(described ?? {}).filter((name) => !name.startsWith('streams.')),
+    ).to.deep.equal([]);
+    expect(described).to.include({ [HEARTBEAT]: '5000' });
+    expect(await describeOne(GROUP, 'g', [CONSUMER_SESSION])).to.equal(ERROR_CODES.INVALID_REQUEST);
+    expect(await alter([[GROUP, 'g', { [CONSUMER_SESSION]: '50000' }]])).to.deep.equal([
+      ['g', ERROR_CODES.INVALID_REQUEST],
     ]);
   });
 
-  it('answers a group without a name and one without changes by itself', async () => {
-    expect(await alter([[GROUP, '', {}]])).to.deep.equal([['', 42]]);
-    expect(await alter([[GROUP, 'g', {}]])).to.deep.equal([['g', 0]]);
-    expect([...kept.keys()]).to.deep.equal([]);
+  it('handles an empty group name and an empty change list locally', async () => {
+    expect(await alter([[GROUP, '', {}]])).to.deep.equal([['', ERROR_CODES.INVALID_REQUEST]]);
+    expect(await alter([[GROUP, 'g', {}]])).to.deep.equal([['g', ERROR_CODES.NONE]]);
+    expect([...upstreamConfigs.keys()]).to.deep.equal([]);
   });
 
-  it('keeps what every broker gives to streams groups, whichever broker is named', async () => {
+  it('shares broker-level streams defaults across all broker ids', async () => {
     expect(await alter([[BROKER, '2', { [INTERVAL]: '7', [CLEANER]: '3' }]])).to.deep.equal([
-      ['2', 0],
+      ['2', ERROR_CODES.NONE],
     ]);
-    expect(reached('4 2')).to.deep.equal([[CLEANER, '3']]);
-    kept.set('4 2', [
+    expect(storedUpstream('4 2')).to.deep.equal([[CLEANER, '3']]);
+    upstreamConfigs.set('4 2', [
       { name: CLEANER, value: '3' },
-      { name: INTERVAL, value: "a broker's own" },
+      { name: INTERVAL, value: 'upstream value' },
     ]);
-    const shown = await describeOne(BROKER, '2');
-    expect(shown).to.include({ [CLEANER]: '3', [INTERVAL]: '7' });
-    expect(Object.keys(shown ?? {})).to.not.include('protocol.profile');
+    const described = await describeOne(BROKER, '2');
+    expect(described).to.include({ [CLEANER]: '3', [INTERVAL]: '7' });
+    expect(Object.keys(described ?? {})).to.not.include('protocol.profile');
     expect(await describeOne(GROUP, 'g', ['streams.assignment.interval.ms'])).to.deep.equal({
       'streams.assignment.interval.ms': '7',
     });
     expect(await describeOne(BROKER, '1', [INTERVAL])).to.deep.equal({ [INTERVAL]: '7' });
     expect(await alter([[BROKER, '2', { 'group.streams.max.size': '7' }]])).to.deep.equal([
-      ['2', 42],
+      ['2', ERROR_CODES.INVALID_REQUEST],
     ]);
   });
 
-  it("shows the cluster's refusal of a broker that is not there", async () => {
-    refusals.set('4 9', 42);
-    expect(await describeOne(BROKER, '9')).to.equal(42);
+  it('returns the upstream error for an unknown broker', async () => {
+    upstreamErrors.set('4 9', ERROR_CODES.INVALID_REQUEST);
+    expect(await describeOne(BROKER, '9')).to.equal(ERROR_CODES.INVALID_REQUEST);
   });
 
-  it('hands a request on as it came when nothing in it is ours', async () => {
+  it('forwards a request unchanged if it involves no local config', async () => {
     await alter([[TOPIC, 'in', { 'retention.ms': '1' }]]);
     await describeOne(TOPIC, 'in', ['retention.ms']);
     await describeOne(GROUP, 'g');
-    const seen = cluster.broker(2).seen.filter(({ name }) => name.includes('Configs'));
-    // What is asked in a client's place is asked in our name.
-    expect(seen.map(({ clientId }) => clientId)).to.deep.equal(['c', 'c', 'headgate']);
+    const received = cluster.broker(2).received.filter(({ name }) => name.includes('Configs'));
+    // Only rebuilt requests carry the gateway's client id.
+    expect(received.map(({ clientId }) => clientId)).to.deep.equal(['c', 'c', 'headgate']);
   });
 
-  it('ListConfigResources lists the groups of both sides, in the version of upstream (GC-9)', async () => {
+  it('ListConfigResources merges local and upstream groups (GC-9)', async () => {
     await alter([
-      [GROUP, 'ours', { [HEARTBEAT]: '6000' }],
+      [GROUP, 'local', { [HEARTBEAT]: '6000' }],
       [GROUP, 'both', { [HEARTBEAT]: '6000' }],
     ]);
-    const listed = async (version: number, resourceTypes: readonly number[] = []) => {
+    const listResources = async (version: number, resourceTypes: readonly number[] = []) => {
       const body = version > 0 ? { resourceTypes } : {};
       const { configResources } = await client.call('ListConfigResources', version, body);
-      return configResources.map((one) => `${one.resourceType} ${one.resourceName}`);
+      return configResources.map((resource) => `${resource.resourceType} ${resource.resourceName}`);
     };
-    const groups = ['32 theirs', '32 both', '32 ours'];
-    expect(await listed(1)).to.deep.equal(['16 metrics', ...groups]);
-    expect(await listed(0)).to.deep.equal(['16 metrics']);
+    const groups = ['32 upstream', '32 both', '32 local'];
+    expect(await listResources(1)).to.deep.equal(['16 metrics', ...groups]);
+    expect(await listResources(0)).to.deep.equal(['16 metrics']);
     cluster.broker(2).on('ListConfigResources', ({ resourceTypes }) => ({
       configResources: resourceTypes.includes(GROUP)
-        ? [{ resourceName: 'theirs', resourceType: GROUP }]
+        ? [{ resourceName: 'upstream', resourceType: GROUP }]
         : [],
     }));
-    expect(await listed(1, [GROUP])).to.deep.equal(['32 theirs', '32 both', '32 ours']);
+    expect(await listResources(1, [GROUP])).to.deep.equal(['32 upstream', '32 both', '32 local']);
   });
 
-  it('shows the source of a value set here', async () => {
+  it('reports the source and synonyms of a local config', async () => {
     await alter([[GROUP, 'g', { [HEARTBEAT]: '6000' }]]);
     const { results } = await client.call('DescribeConfigs', 4, {
       resources: [{ resourceType: GROUP, resourceName: 'g', configurationKeys: [HEARTBEAT] }],

@@ -5,9 +5,9 @@ import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
 import { until } from '../../support/server/open-server.ts';
-import type { WireClient } from '../../support/server/wire-client.ts';
-import { decodeResponseFrame } from '../../support/server/wire-client.ts';
-import { codesOf, commitOf, MEMBER } from '../commits.ts';
+import { type WireClient, decodeResponseFrame } from '../../support/server/wire-client.ts';
+import { MEMBER, partitionErrors, commitRequest } from '../commits.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 
 const IDENTITY = {
   generationIdOrMemberEpoch: 1,
@@ -15,33 +15,33 @@ const IDENTITY = {
   groupInstanceId: 'headgate-shard-3',
 };
 
-describe('Offsets of streams groups behind the gateway', () => {
-  let stage: GatewayFixture;
+describe('Gateway offset commits', () => {
+  let fixture: GatewayFixture;
   let clock: ManualClock;
   let cluster: FakeCluster;
-  let open: RunningGateway;
+  let running: RunningGateway;
   let client: WireClient;
 
   beforeEach(async () => {
-    stage = await GatewayFixture.start();
-    ({ clock, cluster, open } = stage);
-    client = await open.client(1);
+    fixture = await GatewayFixture.start();
+    ({ clock, cluster, running } = fixture);
+    client = await running.client(1);
     await client.call('StreamsGroupHeartbeat', 1, { groupId: 'g', memberId: 'm', memberEpoch: 0 });
-    stage.becomes('Stable');
+    fixture.setGroupState('Stable');
   });
 
-  afterEach(() => stage.stop());
+  afterEach(() => fixture.stop());
 
-  /** Holds the answers of an API upstream until they are let go, one by one. */
-  function hold<N extends ApiName>(name: N, answer: () => object): (() => void)[] {
-    const held: (() => void)[] = [];
+  /** Delays the broker's responses. Each function in the returned array releases one. */
+  function delayResponses<N extends ApiName>(name: N, respond: () => object): (() => void)[] {
+    const pending: (() => void)[] = [];
     cluster
       .broker(1)
-      .on(name, () => new Promise((resolve) => held.push(() => resolve(answer() as never))));
-    return held;
+      .on(name, () => new Promise((resolve) => pending.push(() => resolve(respond() as never))));
+    return pending;
   }
 
-  const accepted = (code = 0) => ({
+  const commitResponse = (code: number = ERROR_CODES.NONE) => ({
     topics: [{ name: 'in', partitions: [{ partitionIndex: 0, errorCode: code }] }],
   });
 
@@ -50,10 +50,10 @@ describe('Offsets of streams groups behind the gateway', () => {
     ['TxnOffsetCommit', 5],
     ['TxnOffsetCommit', 3],
   ] as const) {
-    it(`stores ${name} ${version} upstream in the placeholder's name (4.10)`, async () => {
+    it(`sends ${name} v${version} upstream with the placeholder's identity`, async () => {
       const extra = name === 'TxnOffsetCommit' ? { transactionalId: 't', producerId: 9n } : {};
-      const answer = await client.call(name, version, { ...extra, ...commitOf([0, 1]) });
-      expect(codesOf(answer)).to.deep.equal([0, 0]);
+      const response = await client.call(name, version, { ...extra, ...commitRequest([0, 1]) });
+      expect(partitionErrors(response)).to.deep.equal([ERROR_CODES.NONE, ERROR_CODES.NONE]);
       const [sent] = cluster.broker(1).requests(name);
       expect(sent).to.deep.include({ groupId: 'g', ...IDENTITY });
       expect(sent?.topics[0]?.partitions[1]).to.deep.equal({
@@ -66,9 +66,9 @@ describe('Offsets of streams groups behind the gateway', () => {
     });
   }
 
-  it('judges member and epoch as the client sent them (4.10)', async () => {
-    await client.call('OffsetCommit', 9, commitOf([0], { ...MEMBER, groupInstanceId: 'i' }));
-    expect(open.groups.judged[0]).to.deep.include({
+  it('validates the member id and epoch that the client sent', async () => {
+    await client.call('OffsetCommit', 9, commitRequest([0], { ...MEMBER, groupInstanceId: 'i' }));
+    expect(running.groups.validatedCommits[0]).to.deep.include({
       groupId: 'g',
       memberId: 'm',
       memberEpoch: 3,
@@ -78,63 +78,81 @@ describe('Offsets of streams groups behind the gateway', () => {
     });
   });
 
-  it('forwards nothing that is refused here (4.10)', async () => {
-    open.groups.validateCommit = () => 'STALE_MEMBER_EPOCH';
-    expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0])))).to.deep.equal([113]);
-    expect(codesOf(await client.call('TxnOffsetCommit', 5, commitOf([0])))).to.deep.equal([22]);
-    open.groups.validateCommit = () => 'UNKNOWN_MEMBER_ID';
-    expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0])))).to.deep.equal([25]);
-    const sent = cluster.broker(1).seen.filter(({ name }) => name.endsWith('OffsetCommit'));
+  it('does not forward a commit that fails validation', async () => {
+    running.groups.validateCommit = () => 'STALE_MEMBER_EPOCH';
+    expect(partitionErrors(await client.call('OffsetCommit', 9, commitRequest([0])))).to.deep.equal(
+      [ERROR_CODES.STALE_MEMBER_EPOCH],
+    );
+    expect(
+      partitionErrors(await client.call('TxnOffsetCommit', 5, commitRequest([0]))),
+    ).to.deep.equal([ERROR_CODES.ILLEGAL_GENERATION]);
+    running.groups.validateCommit = () => 'UNKNOWN_MEMBER_ID';
+    expect(partitionErrors(await client.call('OffsetCommit', 9, commitRequest([0])))).to.deep.equal(
+      [ERROR_CODES.UNKNOWN_MEMBER_ID],
+    );
+    const sent = cluster.broker(1).received.filter(({ name }) => name.endsWith('OffsetCommit'));
     expect(sent).to.deep.equal([]);
   });
 
-  describe('topics that nobody looked at yet', () => {
-    const isMissing = (topic: string) =>
-      open.gateway.topics.view().topic(topic) === undefined ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'NONE';
+  describe('uncached topics', () => {
+    const validateTopic = (topic: string) =>
+      running.gateway.topics.view().topic(topic) === undefined
+        ? 'UNKNOWN_TOPIC_OR_PARTITION'
+        : 'NONE';
 
-    it('are looked at before a commit is judged by them (4.11)', async () => {
+    it('are fetched before a commit is validated', async () => {
       cluster.setTopic('in', 2);
-      open.groups.validateCommit = ({ topics }) => isMissing(topics[0]?.name ?? '');
-      expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0, 1])))).to.deep.equal([0, 0]);
-      expect(codesOf(await client.call('TxnOffsetCommit', 5, commitOf([0])))).to.deep.equal([0]);
+      running.groups.validateCommit = ({ topics }) => validateTopic(topics[0]?.name ?? '');
+      expect(
+        partitionErrors(await client.call('OffsetCommit', 9, commitRequest([0, 1]))),
+      ).to.deep.equal([ERROR_CODES.NONE, ERROR_CODES.NONE]);
+      expect(
+        partitionErrors(await client.call('TxnOffsetCommit', 5, commitRequest([0]))),
+      ).to.deep.equal([ERROR_CODES.NONE]);
     });
 
-    it('are looked at before a deletion is judged by them (4.11)', async () => {
+    it('are fetched before a deletion is validated', async () => {
       cluster.setTopic('old', 1);
       cluster.group('g').offsets.set('old 0', 1n);
-      open.groups.judgeDelete = isMissing;
+      running.groups.validateDelete = validateTopic;
       const topics = [{ name: 'old', partitions: [{ partitionIndex: 0 }] }];
-      const answer = await client.call('OffsetDelete', 0, { groupId: 'g', topics });
-      expect(answer.topics[0]?.partitions[0]?.errorCode).to.equal(0);
+      const response = await client.call('OffsetDelete', 0, { groupId: 'g', topics });
+      expect(response.topics[0]?.partitions[0]?.errorCode).to.equal(ERROR_CODES.NONE);
       expect(cluster.group('g').offsets.size).to.equal(0);
     });
 
-    it('are not taken for missing while upstream does not say: 14', async () => {
+    it('cause COORDINATOR_LOAD_IN_PROGRESS while their metadata is unavailable', async () => {
       cluster.broker(1).on('Metadata', () => ({
         brokers: cluster.nodes(),
-        topics: [{ name: 'in', errorCode: 5 }],
+        topics: [{ name: 'in', errorCode: ERROR_CODES.LEADER_NOT_AVAILABLE }],
       }));
-      expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0])))).to.deep.equal([14]);
+      expect(
+        partitionErrors(await client.call('OffsetCommit', 9, commitRequest([0]))),
+      ).to.deep.equal([ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS]);
       const topics = [{ name: 'in', partitions: [{ partitionIndex: 0 }] }];
       const deleted = await client.call('OffsetDelete', 0, { groupId: 'g', topics });
-      expect(deleted.errorCode).to.equal(14);
-      expect(open.groups.judged).to.deep.equal([]);
+      expect(deleted.errorCode).to.equal(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS);
+      expect(running.groups.validatedCommits).to.deep.equal([]);
     });
   });
 
-  it('passes commits of other groups untouched, in any version', async () => {
-    const simple = commitOf([0], {}, 'theirs');
-    expect(codesOf(await client.call('OffsetCommit', 4, simple))).to.deep.equal([0]);
-    const [seen] = cluster.broker(1).seen.filter(({ name }) => name === 'OffsetCommit');
-    expect(seen?.version).to.equal(4);
-    expect(open.groups.judged).to.deep.equal([]);
+  it('forwards commits of other groups in their original version', async () => {
+    const simple = commitRequest([0], {}, 'foreign');
+    expect(partitionErrors(await client.call('OffsetCommit', 4, simple))).to.deep.equal([
+      ERROR_CODES.NONE,
+    ]);
+    const [received] = cluster.broker(1).received.filter(({ name }) => name === 'OffsetCommit');
+    expect(received?.version).to.equal(4);
+    expect(running.groups.validatedCommits).to.deep.equal([]);
   });
 
-  it('stores a simple commit to an empty group without an identity (13.2)', async () => {
-    stage.becomes('Empty');
+  it('commits to an empty group without a member identity', async () => {
+    fixture.setGroupState('Empty');
     await until(() => cluster.group('g').members.length === 0);
-    const simple = commitOf([0], { memberId: '', generationIdOrMemberEpoch: -1 });
-    expect(codesOf(await client.call('OffsetCommit', 8, simple))).to.deep.equal([0]);
+    const simple = commitRequest([0], { memberId: '', generationIdOrMemberEpoch: -1 });
+    expect(partitionErrors(await client.call('OffsetCommit', 8, simple))).to.deep.equal([
+      ERROR_CODES.NONE,
+    ]);
     expect(cluster.broker(1).requests('OffsetCommit')[0]).to.deep.include({
       generationIdOrMemberEpoch: -1,
       memberId: '',
@@ -142,118 +160,145 @@ describe('Offsets of streams groups behind the gateway', () => {
     });
   });
 
-  it("gives a transactional commit without a member the placeholder's identity too (OFF-C2, 4.10)", async () => {
-    const nobody = { memberId: '', generationIdOrMemberEpoch: -1 };
-    const answer = await client.call('TxnOffsetCommit', 3, commitOf([0], nobody));
-    expect(codesOf(answer)).to.deep.equal([0]);
+  it("adds the placeholder's identity to a transactional commit without a member (OFF-C2)", async () => {
+    const noMember = { memberId: '', generationIdOrMemberEpoch: -1 };
+    const response = await client.call('TxnOffsetCommit', 3, commitRequest([0], noMember));
+    expect(partitionErrors(response)).to.deep.equal([ERROR_CODES.NONE]);
     expect(cluster.broker(1).requests('TxnOffsetCommit')[0]).to.deep.include(IDENTITY);
   });
 
-  it('answers 14 while the shard cannot say whose the group is', async () => {
-    open.groups.shardError = 'COORDINATOR_LOAD_IN_PROGRESS';
-    expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0, 1])))).to.deep.equal([14, 14]);
+  it('returns COORDINATOR_LOAD_IN_PROGRESS while the shard is loading', async () => {
+    running.groups.shardError = 'COORDINATOR_LOAD_IN_PROGRESS';
+    expect(
+      partitionErrors(await client.call('OffsetCommit', 9, commitRequest([0, 1]))),
+    ).to.deep.equal([
+      ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
+      ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
+    ]);
   });
 
-  for (const code of [22, 25]) {
-    it(`turns upstream's ${code} into 14, and joins again (4.10)`, async () => {
-      cluster.broker(1).on('OffsetCommit', () => accepted(code));
-      expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0])))).to.deep.equal([14]);
+  for (const error of ['ILLEGAL_GENERATION', 'UNKNOWN_MEMBER_ID'] as const) {
+    it(`returns a retriable error and rejoins after an upstream ${error}`, async () => {
+      cluster.broker(1).on('OffsetCommit', () => commitResponse(ERROR_CODES[error]));
+      expect(
+        partitionErrors(await client.call('OffsetCommit', 9, commitRequest([0]))),
+      ).to.deep.equal([ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS]);
       await until(() => cluster.broker(1).requests('JoinGroup').length === 2);
     });
   }
 
-  it('answers 16 when another gateway owns the shard (82), and forwards nothing any more (4.9)', async () => {
-    const [held] = cluster.group('g').members;
-    if (held !== undefined) held.memberId = 'of-another-gateway';
-    expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0])))).to.deep.equal([16]);
-    expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0])))).to.deep.equal([16]);
+  it('returns NOT_COORDINATOR and stops forwarding after a takeover', async () => {
+    const [placeholder] = cluster.group('g').members;
+    if (placeholder !== undefined) placeholder.memberId = 'other-gateway';
+    expect(partitionErrors(await client.call('OffsetCommit', 9, commitRequest([0])))).to.deep.equal(
+      [ERROR_CODES.NOT_COORDINATOR],
+    );
+    expect(partitionErrors(await client.call('OffsetCommit', 9, commitRequest([0])))).to.deep.equal(
+      [ERROR_CODES.NOT_COORDINATOR],
+    );
     expect(cluster.broker(1).requests('OffsetCommit')).to.have.length(1);
   });
 
-  it('answers for a partition that upstream left out (6.5)', async () => {
-    cluster.broker(1).on('OffsetCommit', () => accepted());
-    expect(codesOf(await client.call('OffsetCommit', 9, commitOf([0, 1])))).to.deep.equal([0, 14]);
+  it('returns a retriable error for a partition that the broker omitted', async () => {
+    cluster.broker(1).on('OffsetCommit', () => commitResponse());
+    expect(
+      partitionErrors(await client.call('OffsetCommit', 9, commitRequest([0, 1]))),
+    ).to.deep.equal([ERROR_CODES.NONE, ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS]);
   });
 
-  it('judges a transactional commit again when upstream has taken it (R1)', async () => {
-    const held = hold('TxnOffsetCommit', accepted);
-    client.write(client.request('TxnOffsetCommit', 5, commitOf([0])));
-    await until(() => held.length === 1);
-    open.groups.validateCommit = () => 'STALE_MEMBER_EPOCH';
-    held[0]?.();
+  it('validates a transactional commit again after the broker accepts it', async () => {
+    const pending = delayResponses('TxnOffsetCommit', commitResponse);
+    client.write(client.request('TxnOffsetCommit', 5, commitRequest([0])));
+    await until(() => pending.length === 1);
+    running.groups.validateCommit = () => 'STALE_MEMBER_EPOCH';
+    pending[0]?.();
     const [frame] = await client.take(1);
-    if (frame === undefined) throw new Error('No answer');
-    expect(codesOf(decodeResponseFrame('TxnOffsetCommit', 5, frame))).to.deep.equal([22]);
+    if (frame === undefined) throw new Error('No response');
+    expect(partitionErrors(decodeResponseFrame('TxnOffsetCommit', 5, frame))).to.deep.equal([
+      ERROR_CODES.ILLEGAL_GENERATION,
+    ]);
   });
 
-  it('puts a fetch off while a commit of the partition is under way (R2)', async () => {
-    const held = hold('TxnOffsetCommit', accepted);
+  it('returns UNSTABLE_OFFSET_COMMIT to a stable fetch while a commit is in flight', async () => {
+    const pending = delayResponses('TxnOffsetCommit', commitResponse);
     cluster.group('g').offsets.set('in 1', 3n);
-    client.write(client.request('TxnOffsetCommit', 5, commitOf([0])));
-    await until(() => held.length === 1);
-    const other = await open.client(1);
+    client.write(client.request('TxnOffsetCommit', 5, commitRequest([0])));
+    await until(() => pending.length === 1);
+    const other = await running.client(1);
     const fetch = (requireStable: boolean) =>
       other.call('OffsetFetch', 9, {
         requireStable,
         groups: [{ groupId: 'g', topics: [{ name: 'in', partitionIndexes: [0, 1] }] }],
       });
     const stable = (await fetch(true)).groups[0]?.topics[0]?.partitions;
-    expect(stable?.map((one) => [one.errorCode, one.committedOffset])).to.deep.equal([
-      [88, -1n],
-      [0, 3n],
+    expect(
+      stable?.map((partition) => [partition.errorCode, partition.committedOffset]),
+    ).to.deep.equal([
+      [ERROR_CODES.UNSTABLE_OFFSET_COMMIT, -1n],
+      [ERROR_CODES.NONE, 3n],
     ]);
-    const loose = (await fetch(false)).groups[0]?.topics[0]?.partitions;
-    expect(loose?.map(({ errorCode }) => errorCode)).to.deep.equal([0, 0]);
-    held[0]?.();
+    const unchecked = (await fetch(false)).groups[0]?.topics[0]?.partitions;
+    expect(unchecked?.map(({ errorCode }) => errorCode)).to.deep.equal([
+      ERROR_CODES.NONE,
+      ERROR_CODES.NONE,
+    ]);
+    pending[0]?.();
     await client.take(1);
     const after = (await fetch(true)).groups[0]?.topics[0]?.partitions;
-    expect(after?.map(({ errorCode }) => errorCode)).to.deep.equal([0, 0]);
+    expect(after?.map(({ errorCode }) => errorCode)).to.deep.equal([
+      ERROR_CODES.NONE,
+      ERROR_CODES.NONE,
+    ]);
   });
 
-  it('sends commits of one partition one after the other, and others at once', async () => {
-    const held = hold('OffsetCommit', accepted);
-    const others = [await open.client(1), await open.client(1), await open.client(1)];
-    others[0]?.write(client.request('OffsetCommit', 9, commitOf([0])));
-    others[1]?.write(client.request('OffsetCommit', 9, commitOf([0, 1])));
-    others[2]?.write(client.request('OffsetCommit', 9, commitOf([2])));
-    await until(() => held.length === 2);
+  it('serializes commits to the same partition and runs others concurrently', async () => {
+    const pending = delayResponses('OffsetCommit', commitResponse);
+    const others = [await running.client(1), await running.client(1), await running.client(1)];
+    others[0]?.write(client.request('OffsetCommit', 9, commitRequest([0])));
+    others[1]?.write(client.request('OffsetCommit', 9, commitRequest([0, 1])));
+    others[2]?.write(client.request('OffsetCommit', 9, commitRequest([2])));
+    await until(() => pending.length === 2);
     await clock.settle();
-    expect(held).to.have.length(2);
-    // Which of the two commits of partition 0 came first is the sockets' to say.
-    for (const release of held.splice(0)) release();
-    await until(() => held.length === 1);
+    expect(pending).to.have.length(2);
+    // The two commits to partition 0 may arrive in either order.
+    for (const release of pending.splice(0)) release();
+    await until(() => pending.length === 1);
   });
 
-  it('ends the client whose commit is in doubt, without an answer (4.10)', async () => {
+  it('disconnects the client if the outcome of its commit is unknown', async () => {
     cluster.broker(1).on('TxnOffsetCommit', () => 'close');
-    client.write(client.request('TxnOffsetCommit', 5, commitOf([0])));
+    client.write(client.request('TxnOffsetCommit', 5, commitRequest([0])));
     await client.closed;
     expect(client.frames).to.deep.equal([]);
   });
 
-  it('answers 15 when upstream is away, which is sure not to have stored anything', async () => {
-    const fresh = await open.client(1);
+  it('returns COORDINATOR_NOT_AVAILABLE if the request could not be sent', async () => {
+    const fresh = await running.client(1);
     await fresh.call('ApiVersions', 0, {});
-    await open.gateway.topics.ensureKnown(['in']);
+    await running.gateway.topics.ensureKnown(['in']);
     await cluster.broker(1).stop();
-    expect(codesOf(await fresh.call('OffsetCommit', 9, commitOf([0])))).to.deep.equal([15]);
+    expect(partitionErrors(await fresh.call('OffsetCommit', 9, commitRequest([0])))).to.deep.equal([
+      ERROR_CODES.COORDINATOR_NOT_AVAILABLE,
+    ]);
     const fetched = await fresh.call('OffsetFetch', 9, {
       groups: [{ groupId: 'g', topics: [{ name: 'in', partitionIndexes: [0] }] }],
     });
-    expect(fetched.groups.map(({ errorCode }) => errorCode)).to.deep.equal([15]);
+    expect(fetched.groups.map(({ errorCode }) => errorCode)).to.deep.equal([
+      ERROR_CODES.COORDINATOR_NOT_AVAILABLE,
+    ]);
   });
 
-  it('sends nothing of a connection upstream before its commit', async () => {
+  it('does not let later requests on a connection overtake a commit', async () => {
     cluster.broker(1).on('ListOffsets', () => ({}));
     client.write(
       Buffer.concat([
-        client.request('OffsetCommit', 9, commitOf([0])),
+        client.request('OffsetCommit', 9, commitRequest([0])),
         client.request('ListOffsets', 6, {}),
-        client.request('OffsetCommit', 9, commitOf([1])),
+        client.request('OffsetCommit', 9, commitRequest([1])),
       ]),
     );
     await client.take(3);
-    const order = cluster.broker(1).seen.map(({ name }) => name);
+    const order = cluster.broker(1).received.map(({ name }) => name);
     expect(order.slice(-3)).to.deep.equal(['OffsetCommit', 'ListOffsets', 'OffsetCommit']);
   });
 });

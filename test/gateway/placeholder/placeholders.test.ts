@@ -11,29 +11,30 @@ import type { ManualClock } from '../../support/manual-clock.ts';
 import { passUntil } from '../../support/pass-until.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 import { until } from '../../support/server/open-server.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 
 describe('Placeholders', () => {
-  let stage: GatewayFixture;
+  let fixture: GatewayFixture;
   let clock: ManualClock;
   let cluster: FakeCluster;
-  let open: RunningGateway;
+  let running: RunningGateway;
 
   beforeEach(async () => {
-    stage = await GatewayFixture.start();
-    ({ clock, cluster, open } = stage);
+    fixture = await GatewayFixture.start();
+    ({ clock, cluster, running } = fixture);
   });
 
-  afterEach(() => stage.stop());
+  afterEach(() => fixture.stop());
 
-  it('joins before the first member does, with a protocol type of its own (4.10)', async () => {
-    expect((await stage.heartbeat()).errorCode).to.equal(0);
-    const [asked] = cluster.broker(1).requests('JoinGroup');
-    expect({ ...asked, reason: null }).to.deep.equal({
+  it('joins before the first member, with protocol type streams-gateway', async () => {
+    expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NONE);
+    const [request] = cluster.broker(1).requests('JoinGroup');
+    expect({ ...request, reason: null }).to.deep.equal({
       groupId: 'g',
       sessionTimeoutMs: 1_800_000,
       rebalanceTimeoutMs: 20_000,
       memberId: '',
-      groupInstanceId: stage.instanceId,
+      groupInstanceId: fixture.instanceId,
       protocolType: 'streams-gateway',
       protocols: [{ name: 'placeholder', metadata: Buffer.alloc(0) }],
       reason: null,
@@ -41,44 +42,52 @@ describe('Placeholders', () => {
     expect(cluster.broker(1).requests('SyncGroup')[0]?.assignments).to.deep.equal([
       { memberId: 'member-1', assignment: Buffer.alloc(0) },
     ]);
-    expect(open.groups.heartbeats).to.deep.equal([{ groupId: 'g', memberEpoch: 0 }]);
+    expect(running.groups.heartbeats).to.deep.equal([{ groupId: 'g', memberEpoch: 0 }]);
   });
 
-  it('joins once for members that come together', async () => {
-    const answers = await Promise.all([stage.heartbeat(), stage.heartbeat(), stage.heartbeat()]);
-    expect(answers.map(({ errorCode }) => errorCode)).to.deep.equal([0, 0, 0]);
+  it('joins once for concurrent members', async () => {
+    const responses = await Promise.all([
+      fixture.heartbeat(),
+      fixture.heartbeat(),
+      fixture.heartbeat(),
+    ]);
+    expect(responses.map(({ errorCode }) => errorCode)).to.deep.equal([
+      ERROR_CODES.NONE,
+      ERROR_CODES.NONE,
+      ERROR_CODES.NONE,
+    ]);
     expect(cluster.broker(1).requests('JoinGroup')).to.have.length(1);
   });
 
-  it('refuses the first member with 69 where a live group of another kind holds the id (stage.join-3)', async () => {
-    cluster.group('g').members.push({ memberId: 'theirs', instanceId: null });
+  it('returns GROUP_ID_NOT_FOUND if a non-empty classic group uses the id (JOIN-3)', async () => {
+    cluster.group('g').members.push({ memberId: 'foreign', instanceId: null });
     cluster.group('g').protocolType = 'consumer';
-    const answer = await stage.heartbeat();
-    expect(answer.errorCode).to.equal(69);
-    expect(open.groups.heartbeats).to.deep.equal([]);
+    const response = await fixture.heartbeat();
+    expect(response.errorCode).to.equal(ERROR_CODES.GROUP_ID_NOT_FOUND);
+    expect(running.groups.heartbeats).to.deep.equal([]);
   });
 
-  it('leaves a consumer group alone, an empty one too (13)', async () => {
+  it('does not join a consumer group, even an empty one', async () => {
     cluster.group('g').isConsumerGroup = true;
-    const answer = await stage.heartbeat();
-    expect(answer.errorCode).to.equal(69);
+    const response = await fixture.heartbeat();
+    expect(response.errorCode).to.equal(ERROR_CODES.GROUP_ID_NOT_FOUND);
     expect(cluster.broker(1).requests('JoinGroup')).to.deep.equal([]);
     expect(cluster.group('g').isConsumerGroup).to.equal(true);
   });
 
-  it('asks a broker without consumer groups for none', async () => {
+  it('skips ConsumerGroupDescribe if the broker does not support it', async () => {
     const versions = versionsWithoutStreams();
     versions.delete(apis.ConsumerGroupDescribe.key);
     cluster.broker(1).versions = versions;
-    open = await stage.restart();
-    expect((await stage.heartbeat()).errorCode).to.equal(0);
+    running = await fixture.restart();
+    expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NONE);
     expect(cluster.broker(1).requests('ConsumerGroupDescribe')).to.deep.equal([]);
   });
 
-  it('tries ever more rarely for a group that another kind of group has displaced, and warns once', async () => {
+  it('backs off exponentially after a group id conflict and warns once', async () => {
     const log = new RecordingLogger();
     const joinedAtMs: number[] = [];
-    let code = 23;
+    let code: number = ERROR_CODES.INCONSISTENT_GROUP_PROTOCOL;
     const connection = {
       versions: { ranges: new Map([[apis.JoinGroup.key, { min: 0, max: 9 }]]) },
       request: async (name: string) => {
@@ -92,8 +101,8 @@ describe('Placeholders', () => {
       forgetCoordinator: () => undefined,
       open: async () => connection,
     } as unknown as UpstreamPool;
-    const parts = { pool, locks: new KeyedLocks(), clock, log, shardCount: 50 };
-    const placeholders = new Placeholders({ ...parts, stateOf: () => 'Stable' });
+    const deps = { pool, locks: new KeyedLocks(), clock, log, shardCount: 50 };
+    const placeholders = new Placeholders({ ...deps, stateOf: () => 'Stable' });
     const startMs = clock.monotonicMs();
     for (let sweeps = 0; sweeps <= 60; sweeps++) {
       placeholders.sweep(['g']);
@@ -102,75 +111,77 @@ describe('Placeholders', () => {
     expect(joinedAtMs).to.deep.equal([
       ...[0, 5_000, 10_000, 15_000, 25_000, 45_000, 80_000, 140_000, 200_000, 260_000],
     ]);
-    expect(log.texts('warn')).to.deep.equal(['Placeholder was refused upstream']);
+    expect(log.texts('warn')).to.deep.equal(['The upstream cluster rejected the placeholder']);
     expect(placeholders.counts()).to.deep.equal(new Map([['conflict', 1]]));
-    // A member that comes is not kept waiting for what may have changed.
-    code = 0;
+    // A joining member bypasses the back-off.
+    code = ERROR_CODES.NONE;
     expect(await placeholders.ensureJoined('g')).to.equal('joined');
     expect(placeholders.counts()).to.deep.equal(new Map([['joined', 1]]));
     placeholders.close();
   });
 
-  it('lets many groups join side by side, each waiting for its own delay upstream', async () => {
-    const held: (() => void)[] = [];
+  it('runs up to 128 joins concurrently', async () => {
+    const pending: (() => void)[] = [];
     cluster.broker(1).on('JoinGroup', async () => {
-      await new Promise<void>((resolve) => held.push(resolve));
+      await new Promise<void>((resolve) => pending.push(resolve));
       return { generationId: 1, memberId: 'p', leader: 'p', protocolName: 'placeholder' };
     });
     cluster.broker(1).on('SyncGroup', () => ({}));
-    const ids = Array.from({ length: 150 }, (_, at) => `g${at}`);
+    const ids = Array.from({ length: 150 }, (_, index) => `g${index}`);
     for (const groupId of ids) {
-      open.groups.states.set(groupId, 'Stable');
-      open.gateway.groupWatcher.groupChanged(groupId, 'Stable');
+      running.groups.states.set(groupId, 'Stable');
+      running.gateway.groupWatcher.groupChanged(groupId, 'Stable');
     }
-    await until(() => held.length === 128);
+    await until(() => pending.length === 128);
     await clock.settle();
-    expect(held).to.have.length(128);
-    for (const release of held.splice(0)) release();
-    await until(() => held.length === 22);
-    for (const release of held.splice(0)) release();
-    await until(() => open.gateway.placeholders().get('joined') === 150);
+    expect(pending).to.have.length(128);
+    for (const release of pending.splice(0)) release();
+    await until(() => pending.length === 22);
+    for (const release of pending.splice(0)) release();
+    await until(() => running.gateway.placeholders().get('joined') === 150);
   });
 
   it('takes over an empty classic group and its offsets (O-1)', async () => {
     cluster.group('g').protocolType = 'consumer';
     cluster.group('g').offsets.set('in 0', 5n);
-    expect((await stage.heartbeat()).errorCode).to.equal(0);
+    expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NONE);
     expect(cluster.group('g').offsets.get('in 0')).to.equal(5n);
   });
 
-  for (const [code, told] of [
-    [30, 30],
-    [81, 69],
-    [-1, 15],
+  for (const [upstreamError, clientError] of [
+    ['GROUP_AUTHORIZATION_FAILED', 'GROUP_AUTHORIZATION_FAILED'],
+    ['GROUP_MAX_SIZE_REACHED', 'GROUP_ID_NOT_FOUND'],
+    ['UNKNOWN_SERVER_ERROR', 'COORDINATOR_NOT_AVAILABLE'],
   ] as const) {
-    it(`tells a member ${told} when upstream refuses the join with ${code}`, async () => {
-      cluster.broker(1).on('JoinGroup', () => ({ errorCode: code, protocolName: '' }));
-      expect((await stage.heartbeat()).errorCode).to.equal(told);
+    it(`returns ${clientError} if the upstream join fails with ${upstreamError}`, async () => {
+      cluster
+        .broker(1)
+        .on('JoinGroup', () => ({ errorCode: ERROR_CODES[upstreamError], protocolName: '' }));
+      expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES[clientError]);
     });
   }
 
-  it('tells a member 14 when the join takes too long, and lets it in afterwards', async () => {
+  it('returns a retriable error during a slow join and admits the member afterwards', async () => {
     let release = (): void => undefined;
-    const held = new Promise<void>((resolve) => {
+    const pending = new Promise<void>((resolve) => {
       release = resolve;
     });
     const join = { generationId: 4, memberId: 'p', leader: 'p', protocolName: 'placeholder' };
     cluster.broker(1).on('JoinGroup', async () => {
-      await held;
+      await pending;
       return join;
     });
     cluster.broker(1).on('SyncGroup', () => ({}));
-    const answer = stage.heartbeat();
+    const response = fixture.heartbeat();
     await until(() => cluster.broker(1).requests('JoinGroup').length === 1);
     await clock.pass(5_000);
-    expect((await answer).errorCode).to.equal(14);
+    expect((await response).errorCode).to.equal(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS);
     release();
-    expect((await stage.heartbeat()).errorCode).to.equal(0);
+    expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NONE);
     expect(cluster.broker(1).requests('JoinGroup')).to.have.length(1);
   });
 
-  it('lets no later request of the connection overtake a join that waits', async () => {
+  it('does not let later requests on a connection overtake a deferred join', async () => {
     let release = (): void => undefined;
     cluster.broker(1).on(
       'SyncGroup',
@@ -179,44 +190,48 @@ describe('Placeholders', () => {
           release = () => resolve({});
         }),
     );
-    const client = await open.client(1);
+    const client = await running.client(1);
     client.write(
       Buffer.concat([
-        client.request('StreamsGroupHeartbeat', 1, stage.join),
-        client.request('StreamsGroupHeartbeat', 1, { ...stage.join, memberEpoch: -1 }),
+        client.request('StreamsGroupHeartbeat', 1, fixture.join),
+        client.request('StreamsGroupHeartbeat', 1, { ...fixture.join, memberEpoch: -1 }),
       ]),
     );
     await until(() => cluster.broker(1).requests('SyncGroup').length === 1);
     release();
     await client.take(2);
-    expect(open.groups.heartbeats.map(({ memberEpoch }) => memberEpoch)).to.deep.equal([0, -1]);
+    expect(running.groups.heartbeats.map(({ memberEpoch }) => memberEpoch)).to.deep.equal([0, -1]);
   });
 
-  it('waits for a cluster that makes its coordinator at the first question (2.2)', async () => {
-    let asked = 0;
+  it('retries FindCoordinator until a new cluster has a coordinator', async () => {
+    let lookups = 0;
     const { nodeId, host, port } = cluster.nodes()[0] ?? { nodeId: 1, host: '', port: 0 };
     cluster.broker(1).on('FindCoordinator', ({ coordinatorKeys: [key = ''] }) => {
-      asked += 1;
+      lookups += 1;
       const coordinator =
-        asked < 3 ? { key, nodeId: -1, port: -1, errorCode: 15 } : { key, nodeId, host, port };
+        lookups < 3
+          ? { key, nodeId: -1, port: -1, errorCode: ERROR_CODES.COORDINATOR_NOT_AVAILABLE }
+          : { key, nodeId, host, port };
       return { coordinators: [coordinator] };
     });
-    const answer = stage.heartbeat();
-    await passUntil(clock, () => asked === 3, 1);
-    expect((await answer).errorCode).to.equal(0);
+    const response = fixture.heartbeat();
+    await passUntil(clock, () => lookups === 3, 1);
+    expect((await response).errorCode).to.equal(ERROR_CODES.NONE);
   });
 
-  it('asks for a shorter session where the long one is not allowed (26)', async () => {
+  it('retries with a shorter session timeout after INVALID_SESSION_TIMEOUT', async () => {
     const script = { generationId: 1, memberId: 'p', leader: 'p', protocolName: 'placeholder' };
     cluster
       .broker(1)
       .on('JoinGroup', ({ sessionTimeoutMs }) =>
-        sessionTimeoutMs > 300_000 ? { errorCode: 26, protocolName: '' } : script,
+        sessionTimeoutMs > 300_000
+          ? { errorCode: ERROR_CODES.INVALID_SESSION_TIMEOUT, protocolName: '' }
+          : script,
       );
     cluster.broker(1).on('SyncGroup', () => ({}));
-    const answer = stage.heartbeat();
+    const response = fixture.heartbeat();
     await until(() => cluster.broker(1).requests('JoinGroup').length === 1);
     await passUntil(clock, () => cluster.broker(1).requests('JoinGroup').length === 2, 1);
-    expect((await answer).errorCode).to.equal(0);
+    expect((await response).errorCode).to.equal(ERROR_CODES.NONE);
   });
 });

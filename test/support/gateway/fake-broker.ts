@@ -1,29 +1,32 @@
 import type { Clock } from '../../../actors/ports.ts';
-import type { Feature } from '../../../src/server/api-versions.ts';
-import { apiVersionsHandler } from '../../../src/server/api-versions.ts';
-import type {
-  Handler,
-  HandlerResult,
-  IncomingRequest,
-  VersionRange,
+import { type Feature, apiVersionsHandler } from '../../../src/server/api-versions.ts';
+import {
+  type Handler,
+  type HandlerResult,
+  type IncomingRequest,
+  type VersionRange,
+  createDispatch,
 } from '../../../src/server/dispatch.ts';
-import { createDispatch } from '../../../src/server/dispatch.ts';
-import type { Listener } from '../../../src/server/listener.ts';
-import { openListener } from '../../../src/server/listener.ts';
-import type { ApiName, RequestOf, ResponseInput } from '../../../src/wire/apis.ts';
-import { apiByKey, apis, decodeRequest } from '../../../src/wire/apis.ts';
+import { type Listener, openListener } from '../../../src/server/listener.ts';
+import {
+  type ApiName,
+  type RequestOf,
+  type ResponseInput,
+  apiByKey,
+  apis,
+  decodeRequest,
+} from '../../../src/wire/apis.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { Reader } from '../../../src/wire/reader.ts';
 import { RecordingLogger } from '../recording-logger.ts';
 import { TEST_LIMITS } from '../server/open-server.ts';
 
-/** One request as the broker got it. */
-export type Seen = {
+export type ReceivedRequest = {
   readonly name: string;
   readonly key: number;
   readonly version: number;
   readonly clientId: string;
-  /** Decoded when it came; undefined where the codec has no such message. */
+  /** Undefined if there is no codec for this API version. */
   readonly body: unknown;
   readonly connection: number;
   readonly correlationId: number;
@@ -39,14 +42,18 @@ export type FakeBrokerOptions = {
   readonly clusterId: string;
   readonly clock: Clock;
   readonly port?: number;
-  /** What ApiVersions tells; else every key of the codec, but not the streams protocol. */
+  /** The advertised versions. Defaults to {@link versionsWithoutStreams}. */
   readonly versions?: ReadonlyMap<number, VersionRange>;
   readonly features?: readonly Feature[];
 };
 
-/** Everything the codec knows but the streams protocol: a cluster that has never heard of it. */
+/** Returns every version that the codec supports, except for the streams group APIs. */
 export function versionsWithoutStreams(): Map<number, VersionRange> {
-  const streams: readonly number[] = [88, 89, 93];
+  const streams: readonly number[] = [
+    apis.StreamsGroupHeartbeat.key,
+    apis.StreamsGroupDescribe.key,
+    apis.StreamsGroupTopologyDescriptionUpdate.key,
+  ];
   return new Map(
     Object.values(apis)
       .filter(({ key }) => !streams.includes(key))
@@ -54,12 +61,12 @@ export function versionsWithoutStreams(): Map<number, VersionRange> {
   );
 }
 
-/** A broker on a real socket that answers what a test scripts, and keeps what it was asked. */
+/** A broker on a real socket that sends scripted responses and records its requests. */
 export class FakeBroker {
   readonly nodeId: number;
   readonly log = new RecordingLogger();
-  readonly seen: Seen[] = [];
-  /** May be changed: the next connection is told. */
+  readonly received: ReceivedRequest[] = [];
+  /** Tests may replace this. Clients see the change in their next handshake. */
   versions: ReadonlyMap<number, VersionRange>;
   features: readonly Feature[];
   private readonly options: FakeBrokerOptions;
@@ -73,13 +80,13 @@ export class FakeBroker {
     this.versions = options.versions ?? versionsWithoutStreams();
     this.features = options.features ?? [];
     const { clusterId } = options;
-    const answer = apiVersionsHandler(() => ({
+    const handler = apiVersionsHandler(() => ({
       versions: this.versions,
       features: this.features,
       featuresEpoch: 7n,
       clusterId,
     }));
-    this.scripts.set(apis.ApiVersions.key, answer);
+    this.scripts.set(apis.ApiVersions.key, handler);
   }
 
   static async open(options: FakeBrokerOptions): Promise<FakeBroker> {
@@ -92,55 +99,57 @@ export class FakeBroker {
     return this.lastPort;
   }
 
-  /** Open connections. */
+  /** The number of open connections. */
   get connections(): number {
     return this.listener?.connections ?? 0;
   }
 
-  /** Says how an API is answered from now on. */
+  /** Sets the handler of an API. */
   on<N extends ApiName>(name: N, script: Script<N>): void {
     this.scripts.set(apis[name].key, async (incoming) => {
       const { apiVersion, correlationId, frame, bodyOffset } = incoming;
       const body = decodeRequest(name, apiVersion, new Reader(frame, bodyOffset));
-      const answer = await script(body, incoming);
-      const isReady =
-        typeof answer === 'string' || Buffer.isBuffer(answer) || Array.isArray(answer);
-      if (isReady) return answer as HandlerResult;
-      return encodeResponseFrame(name, apiVersion, correlationId, answer as ResponseInput<N>);
+      const response = await script(body, incoming);
+      const isEncoded =
+        typeof response === 'string' || Buffer.isBuffer(response) || Array.isArray(response);
+      if (isEncoded) return response as HandlerResult;
+      return encodeResponseFrame(name, apiVersion, correlationId, response as ResponseInput<N>);
     });
   }
 
-  /** Answers a key frame by frame. */
+  /** Sets a handler that works on raw frames. */
   onFrame(key: number, handler: Handler): void {
     this.scripts.set(key, handler);
   }
 
-  /** What it was asked of one API, decoded. */
+  /** Returns the decoded requests received for an API. */
   requests<N extends ApiName>(name: N): readonly RequestOf<N>[] {
-    return this.seen.filter((one) => one.name === name).map((one) => one.body as RequestOf<N>);
+    return this.received
+      .filter((request) => request.name === name)
+      .map((request) => request.body as RequestOf<N>);
   }
 
-  /** Cuts all connections and listens no longer. */
+  /** Closes the listener and all connections. */
   async stop(): Promise<void> {
     const { listener } = this;
     this.listener = undefined;
     if (listener === undefined) return;
-    // Nothing in a test's clock may keep a socket open.
+    // Fire the shutdown timers directly, because the test's clock may never advance.
     const stopped = listener.stop(0);
-    this.kill?.();
+    this.fireShutdownTimers?.();
     await stopped;
   }
 
-  /** Listens again, on the port it had. */
+  /** Listens again on the same port. */
   async restart(): Promise<void> {
     await this.listen(this.lastPort);
   }
 
-  private kill: (() => void) | undefined;
+  private fireShutdownTimers: (() => void) | undefined;
 
   private async listen(port: number): Promise<void> {
     const timers: (() => void)[] = [];
-    this.kill = () => {
+    this.fireShutdownTimers = () => {
       for (const fire of timers) fire();
     };
     const { clock } = this.options;
@@ -150,12 +159,12 @@ export class FakeBroker {
       info: (bound) => ({ nodeId: this.nodeId, ...bound }),
       dispatch: createDispatch({
         handlers: new Map(),
-        fallback: (request) => this.answer(request),
+        fallback: (request) => this.handle(request),
         versions: () => this.versions,
         log: this.log,
       }),
       limits: TEST_LIMITS,
-      // A stop without grace is at once, whatever the test's clock says.
+      // Collect zero-delay timers for `stop` to fire. Other timers never fire.
       clock: {
         nowMs: () => clock.nowMs(),
         monotonicMs: () => clock.monotonicMs(),
@@ -170,7 +179,7 @@ export class FakeBroker {
     this.lastPort = this.listener.port;
   }
 
-  private answer(request: IncomingRequest): HandlerResult | Promise<HandlerResult> {
+  private handle(request: IncomingRequest): HandlerResult | Promise<HandlerResult> {
     const { apiKey: key, apiVersion: version, clientId, frame, bodyOffset, connection } = request;
     const api = apiByKey(key);
     const body =
@@ -179,7 +188,7 @@ export class FakeBroker {
         : decodeRequest(api.name, version, new Reader(Buffer.from(frame), bodyOffset));
     const { correlationId } = request;
     const name = api?.name ?? `key ${key}`;
-    this.seen.push({
+    this.received.push({
       name,
       key,
       version,
@@ -189,7 +198,7 @@ export class FakeBroker {
       correlationId,
     });
     const script = this.scripts.get(key);
-    if (script === undefined) throw new Error(`Nobody said how ${name} is answered`);
+    if (script === undefined) throw new Error(`No response is scripted for ${name}`);
     return script(request);
   }
 }

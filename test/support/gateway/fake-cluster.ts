@@ -1,27 +1,27 @@
 import type { Clock } from '../../../actors/ports.ts';
 import type { ResponseInput } from '../../../src/wire/apis.ts';
-import { errorCode } from '../../../src/wire/errors.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { FakeBrokerOptions } from './fake-broker.ts';
 import { FakeBroker } from './fake-broker.ts';
 
 type ClassicMember = { memberId: string; instanceId: string | null };
 
-/** A classic group upstream, as far as a placeholder and its commits need one. */
+/** The subset of a classic group that placeholders and commits need. */
 export type ClassicGroup = {
   protocolType: string;
   generationId: number;
   members: ClassicMember[];
-  /** Of the consumer protocol instead; no client of that is played here. */
+  /** Reports the group as a consumer group (KIP-848). Its members are not simulated. */
   isConsumerGroup?: boolean;
   readonly offsets: Map<string, bigint>;
 };
 
 export type FakeTopic = { topicId: string; partitionCount: number };
 
-/** The host of every broker upstream: no client's answer may carry it. The gateway's own is 127.0.0.1. */
+/** Differs from the gateway's host, 127.0.0.1, so that tests can detect leaked addresses. */
 export const UPSTREAM_HOST = 'localhost';
 
-/** Some brokers of one cluster: metadata, coordinators, classic groups with static members, offsets. */
+/** Fake brokers that share topics, classic groups with static members, and offsets. */
 export class FakeCluster {
   readonly clusterId = 'fake-cluster';
   readonly brokers: FakeBroker[] = [];
@@ -41,13 +41,13 @@ export class FakeCluster {
       const { clusterId } = cluster;
       const broker = await FakeBroker.open({ nodeId, clusterId, clock, ...options });
       cluster.brokers.push(broker);
-      cluster.script(broker);
+      cluster.installHandlers(broker);
     }
     return cluster;
   }
 
   broker(nodeId: number): FakeBroker {
-    const broker = this.brokers.find((one) => one.nodeId === nodeId);
+    const broker = this.brokers.find((candidate) => candidate.nodeId === nodeId);
     if (broker === undefined) throw new Error(`No broker ${nodeId}`);
     return broker;
   }
@@ -56,7 +56,7 @@ export class FakeCluster {
   async add(clock: Clock, nodeId: number): Promise<FakeBroker> {
     const broker = await FakeBroker.open({ nodeId, clusterId: this.clusterId, clock });
     this.brokers.push(broker);
-    this.script(broker);
+    this.installHandlers(broker);
     return broker;
   }
 
@@ -65,11 +65,11 @@ export class FakeCluster {
   }
 
   group(groupId: string): ClassicGroup {
-    const known = this.groups.get(groupId);
-    if (known !== undefined) return known;
-    const made = { protocolType: '', generationId: 0, members: [], offsets: new Map() };
-    this.groups.set(groupId, made);
-    return made;
+    const existing = this.groups.get(groupId);
+    if (existing !== undefined) return existing;
+    const created = { protocolType: '', generationId: 0, members: [], offsets: new Map() };
+    this.groups.set(groupId, created);
+    return created;
   }
 
   nodes() {
@@ -81,14 +81,14 @@ export class FakeCluster {
     }));
   }
 
-  private script(broker: FakeBroker): void {
+  private installHandlers(broker: FakeBroker): void {
     broker.on('Metadata', ({ topics }) => this.metadata(topics?.map(({ name }) => name ?? '')));
     broker.on('FindCoordinator', ({ key, coordinatorKeys }, { apiVersion }) => {
       const node = this.nodes().find(({ nodeId }) => nodeId === this.coordinatorId);
-      if (node === undefined) throw new Error('The coordinator is no broker');
+      if (node === undefined) throw new Error('The coordinator id matches no broker');
       const { nodeId, host, port } = node;
       if (apiVersion < 4) return { nodeId, host, port, errorMessage: key };
-      return { coordinators: coordinatorKeys.map((each) => ({ key: each, nodeId, host, port })) };
+      return { coordinators: coordinatorKeys.map((groupId) => ({ key: groupId, nodeId, host, port })) };
     });
     broker.on('DescribeCluster', () => ({
       clusterId: this.clusterId,
@@ -98,20 +98,20 @@ export class FakeCluster {
     broker.on('JoinGroup', (body) => this.join(body));
     broker.on('ConsumerGroupDescribe', ({ groupIds }) => ({
       groups: groupIds.map((groupId) => {
-        const isThere = this.groups.get(groupId)?.isConsumerGroup === true;
-        return { groupId, errorCode: isThere ? 0 : errorCode('GROUP_ID_NOT_FOUND') };
+        const exists = this.groups.get(groupId)?.isConsumerGroup === true;
+        return { groupId, errorCode: exists ? ERROR_CODES.NONE : ERROR_CODES.GROUP_ID_NOT_FOUND };
       }),
     }));
-    broker.on('SyncGroup', ({ groupId, memberId }) => this.judged(groupId, memberId));
+    broker.on('SyncGroup', ({ groupId, memberId }) => this.membershipResponse(groupId, memberId));
     broker.on('Heartbeat', ({ groupId, memberId, groupInstanceId }) =>
-      this.judged(groupId, memberId, groupInstanceId),
+      this.membershipResponse(groupId, memberId, groupInstanceId),
     );
     broker.on('LeaveGroup', ({ groupId, members }) => {
       const joined = this.groups.get(groupId)?.members ?? [];
       const left = members.map(({ memberId, groupInstanceId }) => {
-        const at = joined.findIndex((one) => one.instanceId === groupInstanceId);
-        if (at >= 0) joined.splice(at, 1);
-        return { memberId, groupInstanceId, errorCode: at < 0 ? 25 : 0 };
+        const index = joined.findIndex((member) => member.instanceId === groupInstanceId);
+        if (index >= 0) joined.splice(index, 1);
+        return { memberId, groupInstanceId, errorCode: index < 0 ? ERROR_CODES.UNKNOWN_MEMBER_ID : ERROR_CODES.NONE };
       });
       return { members: left };
     });
@@ -133,8 +133,8 @@ export class FakeCluster {
     }));
     broker.on('OffsetDelete', ({ groupId, topics }) => {
       const group = this.groups.get(groupId);
-      if (group === undefined) return { errorCode: errorCode('GROUP_ID_NOT_FOUND') };
-      if (group.members.length > 0) return { errorCode: errorCode('NON_EMPTY_GROUP') };
+      if (group === undefined) return { errorCode: ERROR_CODES.GROUP_ID_NOT_FOUND };
+      if (group.members.length > 0) return { errorCode: ERROR_CODES.NON_EMPTY_GROUP };
       return {
         topics: topics.map(({ name, partitions }) => ({
           name,
@@ -148,8 +148,8 @@ export class FakeCluster {
     broker.on('DeleteGroups', ({ groupsNames }) => ({
       results: groupsNames.map((groupId) => {
         const group = this.groups.get(groupId);
-        if (group === undefined) return { groupId, errorCode: errorCode('GROUP_ID_NOT_FOUND') };
-        if (group.members.length > 0) return { groupId, errorCode: errorCode('NON_EMPTY_GROUP') };
+        if (group === undefined) return { groupId, errorCode: ERROR_CODES.GROUP_ID_NOT_FOUND };
+        if (group.members.length > 0) return { groupId, errorCode: ERROR_CODES.NON_EMPTY_GROUP };
         this.groups.delete(groupId);
         return { groupId };
       }),
@@ -166,7 +166,7 @@ export class FakeCluster {
     }));
     broker.on('CreateTopics', ({ topics }) => ({
       topics: topics.map(({ name, numPartitions }) => {
-        if (this.topics.has(name)) return { name, errorCode: errorCode('TOPIC_ALREADY_EXISTS') };
+        if (this.topics.has(name)) return { name, errorCode: ERROR_CODES.TOPIC_ALREADY_EXISTS };
         this.setTopic(name, numPartitions);
         return { name, numPartitions };
       }),
@@ -174,8 +174,8 @@ export class FakeCluster {
   }
 
   setTopic(name: string, partitionCount: number): void {
-    const known = this.topics.get(name);
-    const topicId = known?.topicId ?? `${name}-`.padEnd(21, 'x').slice(0, 21).concat('A');
+    const existing = this.topics.get(name);
+    const topicId = existing?.topicId ?? `${name}-`.padEnd(21, 'x').slice(0, 21).concat('A');
     this.topics.set(name, { topicId, partitionCount });
   }
 
@@ -187,7 +187,7 @@ export class FakeCluster {
       topics: (names ?? [...this.topics.keys()]).map((name) => {
         const topic = this.topics.get(name);
         if (topic === undefined)
-          return { name, errorCode: errorCode('UNKNOWN_TOPIC_OR_PARTITION') };
+          return { name, errorCode: ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION };
         const partitions = Array.from({ length: topic.partitionCount }, (_, partitionIndex) => ({
           partitionIndex,
           leaderId: 1,
@@ -207,18 +207,18 @@ export class FakeCluster {
     const { groupId, protocolType, groupInstanceId: instanceId } = body;
     const group = this.group(groupId);
     if (group.members.length > 0 && group.protocolType !== protocolType) {
-      return { errorCode: errorCode('INCONSISTENT_GROUP_PROTOCOL') };
+      return { errorCode: ERROR_CODES.INCONSISTENT_GROUP_PROTOCOL };
     }
-    // A broker dissolves an empty consumer group for a classic member.
+    // Kafka converts an empty consumer group when a classic member joins.
     group.isConsumerGroup = false;
     group.protocolType = protocolType;
     this.members += 1;
     const memberId = `member-${this.members}`;
-    const known = group.members.find((one) => one.instanceId === instanceId);
-    if (known === undefined) {
+    const existing = group.members.find((member) => member.instanceId === instanceId);
+    if (existing === undefined) {
       group.generationId += 1;
       group.members.push({ memberId, instanceId });
-    } else known.memberId = memberId;
+    } else existing.memberId = memberId;
     const { generationId } = group;
     return {
       generationId,
@@ -230,18 +230,18 @@ export class FakeCluster {
     };
   }
 
-  private judged(groupId: string, memberId: string, instanceId: string | null = null) {
-    return { errorCode: this.judge(this.group(groupId), memberId, instanceId) };
+  private membershipResponse(groupId: string, memberId: string, instanceId: string | null = null) {
+    return { errorCode: this.validateMember(this.group(groupId), memberId, instanceId) };
   }
 
-  private judge(group: ClassicGroup, memberId: string, instanceId: string | null): number {
+  private validateMember(group: ClassicGroup, memberId: string, instanceId: string | null): number {
     if (instanceId !== null) {
-      const holder = group.members.find((one) => one.instanceId === instanceId);
-      if (holder === undefined) return errorCode('UNKNOWN_MEMBER_ID');
-      if (holder.memberId !== memberId) return errorCode('FENCED_INSTANCE_ID');
+      const holder = group.members.find((member) => member.instanceId === instanceId);
+      if (holder === undefined) return ERROR_CODES.UNKNOWN_MEMBER_ID;
+      if (holder.memberId !== memberId) return ERROR_CODES.FENCED_INSTANCE_ID;
     }
-    const isKnown = group.members.some((one) => one.memberId === memberId);
-    return isKnown ? 0 : errorCode('UNKNOWN_MEMBER_ID');
+    const isKnown = group.members.some((member) => member.memberId === memberId);
+    return isKnown ? ERROR_CODES.NONE : ERROR_CODES.UNKNOWN_MEMBER_ID;
   }
 
   private commit(body: {
@@ -258,12 +258,12 @@ export class FakeCluster {
   }) {
     const group = this.group(body.groupId);
     const isSimple = body.memberId === '' && group.members.length === 0;
-    const code = isSimple ? 0 : this.judge(group, body.memberId, body.groupInstanceId);
+    const code = isSimple ? ERROR_CODES.NONE : this.validateMember(group, body.memberId, body.groupInstanceId);
     return {
       topics: body.topics.map(({ name, partitions }) => ({
         name,
         partitions: partitions.map(({ partitionIndex, committedOffset }) => {
-          if (code === 0) group.offsets.set(`${name} ${partitionIndex}`, committedOffset);
+          if (code === ERROR_CODES.NONE) group.offsets.set(`${name} ${partitionIndex}`, committedOffset);
           return { partitionIndex, errorCode: code };
         }),
       })),

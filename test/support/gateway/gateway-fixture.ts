@@ -2,20 +2,20 @@ import { ManualClock } from '../manual-clock.ts';
 import { FakeCluster } from './fake-cluster.ts';
 import { openGateway, type RunningGateway } from './open-gateway.ts';
 
-/** A gateway in front of a cluster that is none, on a clock that moves when told. */
+/** A gateway in front of a fake cluster, with a manual clock. */
 export class GatewayFixture {
   readonly clock: ManualClock;
   readonly cluster: FakeCluster;
-  /** The placeholder's in group `g`: abs(hash of "g") mod 50 = 103 mod 50. */
+  /** The instance id of group `g`'s placeholder: hash 103 modulo 50 shards is 3. */
   readonly instanceId = 'headgate-shard-3';
   /** The heartbeat of a member that joins group `g`. */
   readonly join = { groupId: 'g', memberId: 'm', memberEpoch: 0 };
-  #open: RunningGateway;
+  #running: RunningGateway;
 
-  private constructor(clock: ManualClock, cluster: FakeCluster, open: RunningGateway) {
+  private constructor(clock: ManualClock, cluster: FakeCluster, running: RunningGateway) {
     this.clock = clock;
     this.cluster = cluster;
-    this.#open = open;
+    this.#running = running;
   }
 
   static async start(): Promise<GatewayFixture> {
@@ -24,34 +24,34 @@ export class GatewayFixture {
     return new GatewayFixture(clock, cluster, await openGateway(cluster, clock));
   }
 
-  get open(): RunningGateway {
-    return this.#open;
+  get running(): RunningGateway {
+    return this.#running;
   }
 
-  /** Another gateway in the place of this one, which is stopped; the groups are as they were. */
+  /** Replaces the gateway with a new one that has the same groups. */
   async restart(): Promise<RunningGateway> {
-    const { groups } = this.#open;
-    await this.#open.stop();
-    this.#open = await openGateway(this.cluster, this.clock, { groups });
-    return this.#open;
+    const { groups } = this.#running;
+    await this.#running.stop();
+    this.#running = await openGateway(this.cluster, this.clock, { groups });
+    return this.#running;
   }
 
-  /** From a client of its own. */
+  /** Sends a heartbeat on a new connection. */
   async heartbeat(body: object = this.join) {
-    const client = await this.open.client(1);
+    const client = await this.running.client(1);
     return client.call('StreamsGroupHeartbeat', 1, body);
   }
 
-  /** Group `g` is in this state now, as the coordinator committed it; Dead: there is none. */
-  becomes(state: 'Stable' | 'Empty' | 'Dead'): void {
-    const { groups, gateway } = this.open;
+  /** Sets the state of group `g` and notifies the gateway. `Dead` deletes the group. */
+  setGroupState(state: 'Stable' | 'Empty' | 'Dead'): void {
+    const { groups, gateway } = this.running;
     if (state === 'Dead') groups.states.delete('g');
     else groups.states.set('g', state);
     gateway.groupWatcher.groupChanged('g', state);
   }
 
   async stop(): Promise<void> {
-    await this.open.stop();
+    await this.running.stop();
     await this.cluster.stop();
   }
 }

@@ -4,11 +4,13 @@ import type { ErrorName } from '../../../machines/model/errors.ts';
 import type { Group, GroupState } from '../../../machines/model/group.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import type { CommitRequest, CommitResponse } from '../../../machines/state/commands.ts';
-import type { Gateway, GatewayDependencies } from '../../../src/gateway/gateway.ts';
-import { createGateway } from '../../../src/gateway/gateway.ts';
+import {
+  type Gateway,
+  type GatewayDependencies,
+  createGateway,
+} from '../../../src/gateway/gateway.ts';
 import { createDispatch, type ListenerInfo } from '../../../src/server/dispatch.ts';
-import type { Listener } from '../../../src/server/listener.ts';
-import { openListener } from '../../../src/server/listener.ts';
+import { type Listener, openListener } from '../../../src/server/listener.ts';
 import { createStandalone } from '../../../src/server/standalone.ts';
 import type { AddressBook, StoredAddress } from '../../../src/upstream/cluster-map.ts';
 import type { ManualClock } from '../manual-clock.ts';
@@ -18,31 +20,30 @@ import { TEST_LIMITS } from '../server/open-server.ts';
 import { standaloneDependencies } from '../server/standalone-dependencies.ts';
 import { WireClient } from '../server/wire-client.ts';
 
-/** Streams groups as a test says they are; what members may do is scripted. */
+/** A fake coordinator whose group states and validation results are set by the test. */
 export class ScriptedGroups {
   readonly states = new Map<string, GroupState>();
   readonly topologies = new Map<string, Topology>();
   readonly deleted: string[] = [];
-  readonly gaveWay: string[] = [];
-  /** Groups that cannot be ended for now. */
+  readonly converted: string[] = [];
+  /** Groups whose conversion to classic never completes. */
   readonly stuck = new Set<string>();
   readonly heartbeats: { readonly groupId: string; readonly memberEpoch: number }[] = [];
-  /** Members that spoke while nothing could be judged. */
-  readonly heard: (readonly [groupId: string, memberId: string])[] = [];
-  readonly judged: CommitRequest[] = [];
-  /** A shard error answers everything. */
+  readonly extendedSessions: (readonly [groupId: string, memberId: string])[] = [];
+  readonly validatedCommits: CommitRequest[] = [];
+  /** The error returned by group lookups and listings. */
   shardError: ErrorName = 'NONE';
   validateCommit: (request: CommitRequest) => ErrorName = () => 'NONE';
   validateFetch: () => ErrorName = () => 'NONE';
-  judgeDelete: (topic: string) => ErrorName = () => 'NONE';
+  validateDelete: (topic: string) => ErrorName = () => 'NONE';
 
-  answers(): Partial<GroupCoordinator> {
+  coordinatorMethods(): Partial<GroupCoordinator> {
     return {
       heartbeat: async (request) => {
         this.heartbeats.push({ groupId: request.groupId, memberEpoch: request.memberEpoch });
         return { ...IDLE_RESPONSE, memberId: request.memberId };
       },
-      extendSession: (groupId, memberId) => void this.heard.push([groupId, memberId]),
+      extendSession: (groupId, memberId) => void this.extendedSessions.push([groupId, memberId]),
       streamsGroup: async (groupId) => ({
         error: this.shardError,
         state: this.states.get(groupId),
@@ -55,8 +56,8 @@ export class ScriptedGroups {
       },
       groupIds: () => [...this.states.keys()].sort(),
       validateCommit: async (request) => {
-        this.judged.push(request);
-        return this.commitAnswer(request, this.validateCommit(request));
+        this.validatedCommits.push(request);
+        return this.commitResponse(request, this.validateCommit(request));
       },
       validateFetch: async () => this.validateFetch(),
       validateOffsetDelete: async ({ topics }) => ({
@@ -65,7 +66,7 @@ export class ScriptedGroups {
           name,
           partitions: partitions.map((partition) => ({
             partition,
-            error: this.judgeDelete(name),
+            error: this.validateDelete(name),
           })),
         })),
       }),
@@ -86,7 +87,7 @@ export class ScriptedGroups {
         if (state === undefined) return 'GROUP_ID_NOT_FOUND';
         if (state !== 'Empty') return 'INCONSISTENT_GROUP_PROTOCOL';
         this.states.delete(groupId);
-        this.gaveWay.push(groupId);
+        this.converted.push(groupId);
         return 'NONE';
       },
       delete: async (groupIds) =>
@@ -100,7 +101,7 @@ export class ScriptedGroups {
     };
   }
 
-  private commitAnswer({ topics }: CommitRequest, error: ErrorName): CommitResponse {
+  private commitResponse({ topics }: CommitRequest, error: ErrorName): CommitResponse {
     return {
       topics: topics.map(({ name, partitions }) => ({
         name,
@@ -120,7 +121,7 @@ export class StoredAddresses implements AddressBook {
   }
 }
 
-/** A gateway on real sockets in front of a cluster, mostly a fake one. */
+/** A running gateway with its listeners and test clients. */
 export class RunningGateway {
   readonly gateway: Gateway;
   readonly groups: ScriptedGroups;
@@ -138,7 +139,7 @@ export class RunningGateway {
 
   port(nodeId: ListenerInfo['nodeId']): number {
     const listener = this.listeners.get(nodeId);
-    if (listener === undefined) throw new Error(`No address for ${nodeId}`);
+    if (listener === undefined) throw new Error(`No listener for node ${nodeId}`);
     return listener.port;
   }
 
@@ -174,7 +175,9 @@ export async function openGateway(
   options: OpenGatewayOptions = {},
 ): Promise<RunningGateway> {
   const groups = options.groups ?? new ScriptedGroups();
-  const parts = await standaloneDependencies(groups.answers(), { representsAllBrokers: true });
+  const deps = await standaloneDependencies(groups.coordinatorMethods(), {
+    representsAllBrokers: true,
+  });
   const log = new RecordingLogger();
   const listen = async (nodeId: ListenerInfo['nodeId'], host: string, port: number) => {
     const listener = await openListener({
@@ -186,7 +189,7 @@ export async function openGateway(
       clock,
       log,
     });
-    open.listeners.set(nodeId, listener);
+    running.listeners.set(nodeId, listener);
     return { host: listener.info.host, port: listener.info.port };
   };
   const gateway = createGateway({
@@ -197,7 +200,7 @@ export async function openGateway(
     topicListPollMs: 30_000,
     createTimeoutMs: 30_000,
     shardCount: 50,
-    coordinator: () => parts.coordinator,
+    coordinator: () => deps.coordinator,
     addressBook: new StoredAddresses(),
     openListener: ({ nodeId, host, port }) => listen(nodeId, host ?? '127.0.0.1', port),
     clock,
@@ -205,8 +208,8 @@ export async function openGateway(
     random: () => 0.5,
     ...options,
   });
-  const open = new RunningGateway(gateway, groups, log, clock);
-  const local = createStandalone({ ...parts, topics: gateway.topics });
+  const running = new RunningGateway(gateway, groups, log, clock);
+  const local = createStandalone({ ...deps, topics: gateway.topics });
   const dispatch = createDispatch({
     handlers: gateway.handlers(local.handlers),
     versions: (listener) => gateway.versions(listener),
@@ -214,5 +217,5 @@ export async function openGateway(
   });
   await listen('bootstrap', '127.0.0.1', 0);
   if (options.notReady !== true) await gateway.ready({ failFast: true });
-  return open;
+  return running;
 }

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer as createSocketServer } from 'node:net';
 import type { BrokerAddress } from '../../../src/client/connection.ts';
 import { HeadgateProcess } from '../headgate-process.ts';
 
-/** A gateway that another process may ask to start again, on its address and its data. */
+/** A gateway process that another process can restart, keeping its port and data directory. */
 export class RestartableGateway {
   readonly #folder: string;
   readonly #flags: readonly string[];
@@ -22,20 +22,20 @@ export class RestartableGateway {
   }
 
   async start(): Promise<BrokerAddress> {
-    const port = this.#address?.port ?? (await lastingPort());
+    const port = this.#address?.port ?? (await findStablePort());
     const flags = [...this.#flags, '--port', String(port)];
     this.#process = HeadgateProcess.servePlainly(this.#folder, ...flags);
     this.#address = await this.#process.ready();
     return this.#address;
   }
 
-  /** A shell command that returns when the gateway was ended in good order and answers again. */
+  /** Returns a shell command that restarts the gateway gracefully and waits until it is ready. */
   async restartCommand(): Promise<string> {
     await new Promise<void>((resolve) => this.#server.listen(0, '127.0.0.1', resolve));
     const { port } = this.#server.address() as AddressInfo;
-    const tell = 'answer.ok || answer.text().then((text) => { throw new Error(text) })';
-    const ask = `fetch('http://127.0.0.1:${port}').then((answer) => ${tell})`;
-    return `${process.execPath} -e "${ask}"`;
+    const check = 'response.ok || response.text().then((text) => { throw new Error(text) })';
+    const script = `fetch('http://127.0.0.1:${port}').then((response) => ${check})`;
+    return `${process.execPath} -e "${script}"`;
   }
 
   close(): void {
@@ -48,15 +48,15 @@ export class RestartableGateway {
   }
 }
 
-/** Ports from which no system takes one for a connection that goes out; how many of them are tried. */
-const LASTING_PORTS = { from: 20_000, to: 30_000, tries: 50 };
+/** A range below the operating system's ephemeral ports. */
+const STABLE_PORTS = { from: 20_000, to: 30_000, tries: 50 };
 
 /**
- * A free port that stays free while nobody listens there: one that the system gives to whoever asks for any may be the
- * near end of a client's connection by the time that the gateway is back.
+ * Finds a free port outside the ephemeral range. An ephemeral port could be taken by an outgoing
+ * connection while the gateway restarts.
  */
-async function lastingPort(): Promise<number> {
-  const { from, to, tries } = LASTING_PORTS;
+async function findStablePort(): Promise<number> {
+  const { from, to, tries } = STABLE_PORTS;
   for (let i = 0; i < tries; i++) {
     const port = from + Math.floor(Math.random() * (to - from));
     const server = createSocketServer();
@@ -68,5 +68,5 @@ async function lastingPort(): Promise<number> {
     await new Promise((resolve) => server.close(resolve));
     return port;
   }
-  throw new Error(`Find a port from ${from} to ${to}: ${tries} are in use`);
+  throw new Error(`No free port between ${from} and ${to} after ${tries} attempts`);
 }
