@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { RequestInput, RequestOf, ResponseOf } from '../wire/apis.ts';
-import { errorName, ERROR_CODES } from '../wire/errors.ts';
+import { ERROR_CODES, errorName } from '../wire/errors.ts';
 import { ClientError } from './client-error.ts';
 import { type BrokerAddress, ClientConnection } from './connection.ts';
 

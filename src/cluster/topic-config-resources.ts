@@ -44,11 +44,17 @@ export class TopicConfigResources implements ConfigResources {
   }
 }
 
-function toConfigEntry(topic: Topic, name: string, { type, defaultValue }: TopicConfig): ConfigEntry {
+function toConfigEntry(
+  topic: Topic,
+  name: string,
+  { type, defaultValue }: TopicConfig,
+): ConfigEntry {
   const override = topic.configs.get(name);
   const defaultSynonym: ConfigSynonym = { name, value: defaultValue, source: 'DEFAULT_CONFIG' };
   const synonyms: readonly ConfigSynonym[] =
-    override === undefined ? [defaultSynonym] : [{ name, value: override, source: 'TOPIC_CONFIG' }, defaultSynonym];
+    override === undefined
+      ? [defaultSynonym]
+      : [{ name, value: override, source: 'TOPIC_CONFIG' }, defaultSynonym];
   return {
     name,
     value: override ?? defaultValue,

@@ -2,7 +2,7 @@ import type { Clock, Log, TopicList, TopicsPort } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { TopicMetadata, TopicsView } from '../../machines/model/topics.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
-import { TopicListCache } from './upstream-names.ts';
+import { TopicListCache } from './topic-list-cache.ts';
 
 /** One topic in a metadata response. `unavailable` means a transient error. */
 export type TopicSnapshot = {
@@ -119,9 +119,7 @@ export class UpstreamTopics implements TopicsPort {
     this.listing ??= this.fetchAllTopics().finally(() => {
       this.listing = undefined;
     });
-    let failure: unknown = new Error(
-      `Listing upstream topics timed out after ${FETCH_WAIT_MS} ms`,
-    );
+    let failure: unknown = new Error(`Listing upstream topics timed out after ${FETCH_WAIT_MS} ms`);
     let isListed = false;
     const listed = this.listing.then(
       () => {
@@ -210,13 +208,21 @@ export class UpstreamTopics implements TopicsPort {
   /** Lists all topics, and treats tracked topics that are not listed as missing. */
   private async fetchAllTopics(): Promise<void> {
     const tracked = [...this.lastUsedMs.keys()];
-    const { names, snapshots } = await this.deps.fetchAllTopics((name) => this.lastUsedMs.has(name));
+    const { names, snapshots } = await this.deps.fetchAllTopics((name) =>
+      this.lastUsedMs.has(name),
+    );
     const existing = new Set(names);
     const absent = tracked.filter((name) => !existing.has(name));
-    this.applySnapshots([...snapshots, ...absent.map((name) => ({ name, metadata: 'missing' as const }))]);
+    this.applySnapshots([
+      ...snapshots,
+      ...absent.map((name) => ({ name, metadata: 'missing' as const })),
+    ]);
     // A topic stays in the list until its deletion is confirmed.
     const unconfirmedDeletions = absent.filter((name) => this.cache.get(name));
-    const changed = this.topicList.update([...names, ...unconfirmedDeletions], this.deps.clock.monotonicMs());
+    const changed = this.topicList.update(
+      [...names, ...unconfirmedDeletions],
+      this.deps.clock.monotonicMs(),
+    );
     if (changed.length > 0) for (const listener of this.listeners) listener(changed);
   }
 
@@ -229,12 +235,16 @@ export class UpstreamTopics implements TopicsPort {
 
   private async fetchTopics(names: readonly string[]): Promise<void> {
     for (let from = 0; from < names.length; from += TOPICS_PER_REQUEST) {
-      this.applySnapshots(await this.deps.fetchTopics(names.slice(from, from + TOPICS_PER_REQUEST)));
+      this.applySnapshots(
+        await this.deps.fetchTopics(names.slice(from, from + TOPICS_PER_REQUEST)),
+      );
     }
   }
 
   private applySnapshots(snapshots: readonly TopicSnapshot[]): void {
-    const changed = snapshots.flatMap((snapshot) => (this.applySnapshot(snapshot) ? snapshot.name : []));
+    const changed = snapshots.flatMap((snapshot) =>
+      this.applySnapshot(snapshot) ? snapshot.name : [],
+    );
     if (changed.length === 0) return;
     this.currentView = viewOf(this.cache);
     this.deps.log.debug({ topics: changed }, 'Upstream topic metadata changed');

@@ -24,8 +24,8 @@ import { Placeholders, type PlaceholderStatus } from './placeholder/placeholders
 import { Forwarder } from './proxy/forward.ts';
 import { routes } from './routing.ts';
 import { GatewayApiVersions } from './api-versions.ts';
-import { ConfigHandlers } from './handlers/config-splits.ts';
-import { GroupAdminHandlers } from './handlers/splits.ts';
+import { ConfigHandlers } from './handlers/configs.ts';
+import { GroupAdminHandlers } from './handlers/group-admin.ts';
 
 export type GatewayDependencies = {
   /** `upstream.bootstrap.servers`. */

@@ -158,7 +158,10 @@ export class ClusterMap {
     const pending = this.opening.get(nodeId);
     if (pending !== undefined) return pending;
     if (this.gatewayAddresses.size + this.opening.size >= NODES_MAX) {
-      throw new UpstreamError('rejected', `Cannot open another broker listener: the limit is ${NODES_MAX}`);
+      throw new UpstreamError(
+        'rejected',
+        `Cannot open another broker listener: the limit is ${NODES_MAX}`,
+      );
     }
     const opening = this.openAndRegister(nodeId).finally(() => this.opening.delete(nodeId));
     this.opening.set(nodeId, opening);

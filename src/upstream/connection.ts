@@ -1,17 +1,17 @@
-import { ERROR_CODES } from '../wire/errors.ts';
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import type { Clock } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../wire/apis.ts';
 import { apis, decodeResponse } from '../wire/apis.ts';
+import { ERROR_CODES } from '../wire/errors.ts';
 import { FrameSplitter } from '../wire/frame.ts';
 import { encodeRequestFrame } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
 import type { BrokerVersions } from './broker-versions.ts';
 import { brokerVersions, highestCommonVersion, NO_VERSIONS } from './broker-versions.ts';
 import { decodeResponseFrame } from './decode-response.ts';
-import { UpstreamError, formatErrorCode } from './upstream-error.ts';
+import { formatErrorCode, UpstreamError } from './upstream-error.ts';
 
 export type Address = { readonly host: string; readonly port: number };
 
@@ -86,7 +86,11 @@ export class UpstreamConnection {
     socket.on('data', (chunk: Buffer) => this.handleData(chunk));
     socket.on('drain', () => this.notifyDrained());
     socket.on('error', (error) => {
-      this.destroy('lost', `Connection to upstream ${this.hostPort} failed: ${error.message}`, error);
+      this.destroy(
+        'lost',
+        `Connection to upstream ${this.hostPort} failed: ${error.message}`,
+        error,
+      );
     });
     socket.on('end', () => {
       this.destroy('lost', `Connection to upstream ${this.hostPort} was closed by the broker`);
@@ -108,10 +112,17 @@ export class UpstreamConnection {
       return connection;
     } catch (error) {
       const reason = errorMessage(error);
-      connection.destroy('unreachable', `Kafka handshake with ${connection.hostPort} failed: ${reason}`);
-      throw new UpstreamError('unreachable', `Kafka handshake with ${connection.hostPort} failed: ${reason}`, {
-        cause: error,
-      });
+      connection.destroy(
+        'unreachable',
+        `Kafka handshake with ${connection.hostPort} failed: ${reason}`,
+      );
+      throw new UpstreamError(
+        'unreachable',
+        `Kafka handshake with ${connection.hostPort} failed: ${reason}`,
+        {
+          cause: error,
+        },
+      );
     } finally {
       stopWatching();
     }
@@ -324,7 +335,11 @@ export class UpstreamConnection {
     for (const resolve of this.drainWaiters.splice(0)) resolve();
   }
 
-  private destroy(fault: 'lost' | 'timeout' | 'unreachable', message: string, cause?: unknown): void {
+  private destroy(
+    fault: 'lost' | 'timeout' | 'unreachable',
+    message: string,
+    cause?: unknown,
+  ): void {
     if (this.failure !== undefined) return;
     this.failure = new UpstreamError(fault, message, { cause });
     this.socket.destroy();
@@ -357,7 +372,9 @@ async function openSocket(address: Address, options: ConnectionOptions): Promise
       reject(new UpstreamError('unreachable', message, { cause }));
     };
     const stopDeadline = options.clock.after(options.connectTimeoutMs, () => {
-      fail(`Cannot connect to upstream ${hostPort}: timed out after ${options.connectTimeoutMs} ms`);
+      fail(
+        `Cannot connect to upstream ${hostPort}: timed out after ${options.connectTimeoutMs} ms`,
+      );
     });
     const stopWatching = whenAborted(options.signal, () => {
       fail(`Cannot connect to upstream ${hostPort}: aborted`);

@@ -40,7 +40,9 @@ export function allTopicsFetcher(pool: UpstreamPool, clusterMap: ClusterMap): Fe
       allowAutoTopicCreation: false,
     });
     await pool.applyMetadata(response);
-    const topics = response.topics.filter(({ errorCode: code }) => !MISSING_TOPIC_ERRORS.includes(code));
+    const topics = response.topics.filter(
+      ({ errorCode: code }) => !MISSING_TOPIC_ERRORS.includes(code),
+    );
     return {
       names: topics.flatMap(({ name }) => name ?? []),
       snapshots: topics
@@ -57,7 +59,11 @@ function toSnapshot(topic: MetadataTopic, clusterMap: ClusterMap): TopicSnapshot
   return { name, metadata: toTopicMetadata(name, topic, clusterMap) };
 }
 
-function toTopicMetadata(name: string, topic: MetadataTopic, clusterMap: ClusterMap): TopicMetadata {
+function toTopicMetadata(
+  name: string,
+  topic: MetadataTopic,
+  clusterMap: ClusterMap,
+): TopicMetadata {
   const partitions = [...topic.partitions].sort((a, b) => a.partitionIndex - b.partitionIndex);
   return {
     name,

@@ -1,15 +1,15 @@
-import { ERROR_CODES } from '../wire/errors.ts';
 import { setMaxListeners } from 'node:events';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { VERSION } from '../lib/version.ts';
 import type { ResponseOf } from '../wire/apis.ts';
+import { ERROR_CODES } from '../wire/errors.ts';
 import type { BrokerVersions } from './broker-versions.ts';
 import { highestCommonVersion } from './broker-versions.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import type { Address, ConnectionOptions, Software } from './connection.ts';
 import { UpstreamConnection } from './connection.ts';
-import { UpstreamError, formatErrorCode } from './upstream-error.ts';
+import { formatErrorCode, UpstreamError } from './upstream-error.ts';
 
 export type PoolDependencies = {
   readonly bootstrap: readonly Address[];
@@ -24,7 +24,7 @@ const CONNECT_TIMEOUT_MS = 10_000;
 const REQUEST_TIMEOUT_MS = 30_000;
 /** The limit for each of the gateway's own connections. */
 const IN_FLIGHT_MAX = 1_000;
-/** The upper bound of `requests.in.flight.max`, so a client's link never hits this limit first. */
+/** The limit for a client link. `requests.in.flight.max` is expected to be lower. */
 const CLIENT_IN_FLIGHT_MAX = 10_000;
 const BACK_OFF_FIRST_MS = 100;
 const BACK_OFF_MAX_MS = 5_000;
@@ -99,7 +99,8 @@ export class UpstreamPool {
     const cached = this.coordinators.get(groupId);
     if (cached !== undefined && this.deps.clusterMap.node(cached) !== undefined) return cached;
     const connection = await this.any();
-    const batched = highestCommonVersion(connection.versions, 'FindCoordinator') >= COORDINATOR_KEYS_SINCE;
+    const batched =
+      highestCommonVersion(connection.versions, 'FindCoordinator') >= COORDINATOR_KEYS_SINCE;
     const response = await connection.request('FindCoordinator', {
       keyType: GROUP_KEY_TYPE,
       ...(batched ? { coordinatorKeys: [groupId] } : { key: groupId }),
@@ -107,7 +108,10 @@ export class UpstreamPool {
     const coordinator = batched ? response.coordinators[0] : response;
     if (coordinator === undefined || coordinator.errorCode !== ERROR_CODES.NONE) {
       const code = coordinator?.errorCode ?? ERROR_CODES.UNKNOWN_SERVER_ERROR;
-      throw new UpstreamError('rejected', `Cannot find the upstream coordinator of group "${groupId}": ${formatErrorCode(code)}`);
+      throw new UpstreamError(
+        'rejected',
+        `Cannot find the upstream coordinator of group "${groupId}": ${formatErrorCode(code)}`,
+      );
     }
     await this.deps.clusterMap.addNodes([coordinator]);
     // Clearing bounds the cache's size and costs only repeated lookups.
@@ -145,7 +149,10 @@ export class UpstreamPool {
 
   /** Opens a dedicated connection, which the caller must close. @throws UpstreamError */
   async open(nodeId: number): Promise<UpstreamConnection> {
-    const connection = await UpstreamConnection.open(this.addressOf(nodeId), this.connectionOptions());
+    const connection = await UpstreamConnection.open(
+      this.addressOf(nodeId),
+      this.connectionOptions(),
+    );
     if (this.closing.signal.aborted) connection.close();
     this.dedicated.add(connection);
     connection.onClose(() => this.dedicated.delete(connection));

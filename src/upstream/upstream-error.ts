@@ -10,7 +10,13 @@ import { errorCode, errorName } from '../wire/errors.ts';
  * - `full`: too many requests are in flight.
  * - `rejected`: the broker returned an error, or its response could not be used.
  */
-export type UpstreamFault = 'unreachable' | 'lost' | 'timeout' | 'unsupported' | 'full' | 'rejected';
+export type UpstreamFault =
+  | 'unreachable'
+  | 'lost'
+  | 'timeout'
+  | 'unsupported'
+  | 'full'
+  | 'rejected';
 
 /** A failed upstream operation. After `lost` or `timeout`, the request may have been executed. */
 export class UpstreamError extends Error {

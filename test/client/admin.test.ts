@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { AdminClient } from '../../src/client/admin.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { apis } from '../../src/wire/apis.ts';
-import { errorCode, type WireErrorName, ERROR_CODES } from '../../src/wire/errors.ts';
+import { ERROR_CODES, errorCode, type WireErrorName } from '../../src/wire/errors.ts';
 import { FakeBroker } from '../support/gateway/fake-broker.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 

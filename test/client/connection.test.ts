@@ -1,10 +1,10 @@
-import { ERROR_CODES } from '../../src/wire/errors.ts';
 import type { AddressInfo } from 'node:net';
 import { createServer, type Server, type Socket } from 'node:net';
 import { expect } from 'chai';
 import { ClientError } from '../../src/client/client-error.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { apis } from '../../src/wire/apis.ts';
+import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FrameSplitter } from '../../src/wire/frame.ts';
 import { decodeRequestHeader, encodeResponseFrame } from '../../src/wire/headers.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
@@ -68,7 +68,10 @@ describe('ClientConnection', () => {
     return connection;
   }
 
-  function sendGroupList({ socket, correlationId, apiVersion }: ReceivedRequest, groupId: string): void {
+  function sendGroupList(
+    { socket, correlationId, apiVersion }: ReceivedRequest,
+    groupId: string,
+  ): void {
     const groups = [{ groupId, protocolType: 'streams' }];
     socket.write(encodeResponseFrame('ListGroups', apiVersion, correlationId, { groups }));
   }
@@ -86,7 +89,10 @@ describe('ClientConnection', () => {
     const received: number[] = [];
     handshake = ({ socket, correlationId, apiVersion }) => {
       received.push(apiVersion);
-      const body = apiVersion === 0 ? versions() : { ...versions(), errorCode: ERROR_CODES.UNSUPPORTED_VERSION };
+      const body =
+        apiVersion === 0
+          ? versions()
+          : { ...versions(), errorCode: ERROR_CODES.UNSUPPORTED_VERSION };
       // An UNSUPPORTED_VERSION response always uses version 0.
       socket.write(encodeResponseFrame('ApiVersions', 0, correlationId, body));
     };
@@ -108,10 +114,14 @@ describe('ClientConnection', () => {
 
   it('reads a response that arrives byte by byte', async () => {
     respond = ({ socket, correlationId, apiVersion }) => {
-      const frame = encodeResponseFrame('ListGroups', apiVersion, correlationId, { errorCode: ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS });
+      const frame = encodeResponseFrame('ListGroups', apiVersion, correlationId, {
+        errorCode: ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
+      });
       for (const byte of frame) socket.write(Buffer.from([byte]));
     };
-    expect(await (await open()).request('ListGroups', {})).to.include({ errorCode: ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS });
+    expect(await (await open()).request('ListGroups', {})).to.include({
+      errorCode: ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
+    });
   });
 
   it('rejects in-flight and later requests when the peer disconnects', async () => {
@@ -130,11 +140,14 @@ describe('ClientConnection', () => {
     expect(late).to.include({ failure: 'timeout' });
     expect(late)
       .to.have.property('message')
-      .that.equals(`The connection to ${host}:${port} timed out after 1 ms waiting for the ListGroups response`);
+      .that.equals(
+        `The connection to ${host}:${port} timed out after 1 ms waiting for the ListGroups response`,
+      );
   });
 
   it('rejects a response with the wrong correlation id', async () => {
-    respond = (request) => sendGroupList({ ...request, correlationId: request.correlationId + 1 }, 'g');
+    respond = (request) =>
+      sendGroupList({ ...request, correlationId: request.correlationId + 1 }, 'g');
     const failure = await rejectionOf((await open()).request('ListGroups', {}));
     expect(failure).to.include({ failure: 'protocol' });
   });

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { validateTopicConfigs, topicConfigs } from '../../src/cluster/topic-configs.ts';
+import { topicConfigs, validateTopicConfigs } from '../../src/cluster/topic-configs.ts';
 
 const validate = (name: string, value: string) => validateTopicConfigs(new Map([[name, value]]));
 

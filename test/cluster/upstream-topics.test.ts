@@ -28,7 +28,9 @@ function setUp(options: { pollMs?: number; random?: number } = {}) {
       fetches.push(names);
       if (state.gate !== undefined) await state.gate;
       if (state.isUnreachable) throw new Error('unreachable');
-      return names.map((name): TopicSnapshot => ({ name, metadata: cluster.get(name) ?? 'missing' }));
+      return names.map(
+        (name): TopicSnapshot => ({ name, metadata: cluster.get(name) ?? 'missing' }),
+      );
     },
     fetchAllTopics: async (isWanted) => {
       fetches.push('all');
@@ -211,7 +213,7 @@ describe('UpstreamTopics', () => {
     expect(topics.isCached(['in'])).to.equal(false);
   });
 
-  it('converges to the cluster\'s state after any sequence of changes', async () => {
+  it("converges to the cluster's state after any sequence of changes", async () => {
     const steps = fc.array(
       fc.record({ name: fc.constantFrom('a', 'b'), count: fc.nat({ max: 3 }) }),
       {

@@ -6,7 +6,11 @@ type CommitApi = 'OffsetCommit' | 'TxnOffsetCommit';
 export const MEMBER = { memberId: 'm', generationIdOrMemberEpoch: 3 };
 
 /** Builds a request that commits offset 7 for these partitions of topic `in`. */
-export function commitRequest(partitions: readonly number[], member: object = MEMBER, groupId = 'g') {
+export function commitRequest(
+  partitions: readonly number[],
+  member: object = MEMBER,
+  groupId = 'g',
+) {
   return {
     groupId,
     ...member,

@@ -2,6 +2,8 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { expect } from 'chai';
 import { UpstreamConnection } from '../../src/upstream/connection.ts';
 import type { UpstreamError } from '../../src/upstream/upstream-error.ts';
+import { apis } from '../../src/wire/apis.ts';
+import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { encodeRequestFrame } from '../../src/wire/headers.ts';
 import { FakeBroker } from '../support/gateway/fake-broker.ts';
 import { ManualClock } from '../support/manual-clock.ts';

@@ -56,7 +56,9 @@ export class GroupGuards {
   private async convertToClassic(request: IncomingRequest, groupId: string): Promise<GuardAction> {
     if (!isNewMember(request)) return 'reject';
     const { coordinator, placeholders, clock } = this.deps;
-    const conversion = placeholders.withoutPlaceholder(groupId, () => coordinator().convertToClassic(groupId));
+    const conversion = placeholders.withoutPlaceholder(groupId, () =>
+      coordinator().convertToClassic(groupId),
+    );
     const error = await withTimeout(clock, CONVERSION_TIMEOUT_MS, conversion);
     if (error === 'NONE' || error === 'GROUP_ID_NOT_FOUND') return 'forward';
     return error === 'INCONSISTENT_GROUP_PROTOCOL' ? 'reject' : 'close';
@@ -78,7 +80,11 @@ export class GroupGuards {
         if (error !== 'NONE') return 'close';
         const isEmpty = state === 'Empty';
         const action =
-          state === undefined ? 'forward' : isEmpty ? await onEmptyGroup(request, groupId) : 'reject';
+          state === undefined
+            ? 'forward'
+            : isEmpty
+              ? await onEmptyGroup(request, groupId)
+              : 'reject';
         if (action === 'close') return 'close';
         if (action === 'reject') return reject(request);
         const forwarded = forwarder.forward(request);

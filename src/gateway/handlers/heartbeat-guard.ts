@@ -25,13 +25,18 @@ const UPSTREAM_TIMEOUT_MS = 5_000;
 const GROUPS_MAX = 1_000_000;
 
 /** The error that a joining member gets for each placeholder status other than `joined`. */
-const PLACEHOLDER_ERRORS: Readonly<Record<Exclude<PlaceholderStatus, 'joined'>, readonly [WireErrorName, string]>> = {
+const PLACEHOLDER_ERRORS: Readonly<
+  Record<Exclude<PlaceholderStatus, 'joined'>, readonly [WireErrorName, string]>
+> = {
   conflict: [
     'GROUP_ID_NOT_FOUND',
     'The group id is in use by a group of another type in the upstream cluster',
   ],
   fenced: ['NOT_COORDINATOR', 'Another gateway has taken over this group'],
-  forbidden: ['GROUP_AUTHORIZATION_FAILED', 'The gateway is not authorized to join this group upstream'],
+  forbidden: [
+    'GROUP_AUTHORIZATION_FAILED',
+    'The gateway is not authorized to join this group upstream',
+  ],
   unavailable: ['COORDINATOR_NOT_AVAILABLE', 'The upstream group coordinator is not available'],
 };
 
@@ -56,7 +61,8 @@ export class HeartbeatGuard {
     const { placeholders, local } = this.deps;
     return (request) => {
       const { groupId, memberId, memberEpoch } = readMemberFields(request);
-      if (placeholders.isFenced(groupId)) return errorResponse(request, ...PLACEHOLDER_ERRORS.fenced);
+      if (placeholders.isFenced(groupId))
+        return errorResponse(request, ...PLACEHOLDER_ERRORS.fenced);
       if (memberEpoch < JOIN_EPOCH) return local(request);
       const isAdmitted = memberEpoch > JOIN_EPOCH || placeholders.identity(groupId) !== undefined;
       if (isAdmitted && this.groupsWithMetadata.has(groupId)) {
@@ -75,8 +81,13 @@ export class HeartbeatGuard {
   ): Promise<HandlerResult> {
     const { clock } = this.deps;
     const isJoin = memberId === undefined;
-    const placeholderStatus = isJoin ? this.deps.placeholders.ensureJoined(groupId) : Promise.resolve<PlaceholderStatus>('joined');
-    const ready = Promise.all([this.loadTopicMetadata(groupId, isJoin ? request : undefined), placeholderStatus]);
+    const placeholderStatus = isJoin
+      ? this.deps.placeholders.ensureJoined(groupId)
+      : Promise.resolve<PlaceholderStatus>('joined');
+    const ready = Promise.all([
+      this.loadTopicMetadata(groupId, isJoin ? request : undefined),
+      placeholderStatus,
+    ]);
     // Later requests wait only for the dispatch. Wrapping the response in an object keeps this
     // promise from waiting for it too.
     const dispatched = withTimeout(clock, UPSTREAM_TIMEOUT_MS, ready).then((outcome) => ({
@@ -98,15 +109,25 @@ export class HeartbeatGuard {
     if (hasMetadata) return this.deps.local(request);
     // Keep the member's session alive while it retries.
     extendSession();
-    return errorResponse(request, 'COORDINATOR_LOAD_IN_PROGRESS', 'Waiting for a response from the upstream cluster');
+    return errorResponse(
+      request,
+      'COORDINATOR_LOAD_IN_PROGRESS',
+      'Waiting for a response from the upstream cluster',
+    );
   }
 
   /** Fetches metadata for the stored topology and the join's topology. Returns true on success. */
-  private async loadTopicMetadata(groupId: string, join: IncomingRequest | undefined): Promise<boolean> {
+  private async loadTopicMetadata(
+    groupId: string,
+    join: IncomingRequest | undefined,
+  ): Promise<boolean> {
     const { coordinator, topics } = this.deps;
     const stored = coordinator().view(groupId)?.group.topology;
-    const requested = join === undefined ? null : decodeBody('StreamsGroupHeartbeat', join).topology;
-    const names = [stored, requested].flatMap((topology) => (topology ? requiredTopics(topology) : []));
+    const requested =
+      join === undefined ? null : decodeBody('StreamsGroupHeartbeat', join).topology;
+    const names = [stored, requested].flatMap((topology) =>
+      topology ? requiredTopics(topology) : [],
+    );
     if (!(await topics.ensureCached(names))) return false;
     if (stored === undefined) return true;
     if (this.groupsWithMetadata.size >= GROUPS_MAX) this.groupsWithMetadata.clear();
@@ -124,7 +145,11 @@ function readMemberFields(request: IncomingRequest) {
   });
 }
 
-function errorResponse(request: IncomingRequest, error: WireErrorName, message: string): HandlerResult {
+function errorResponse(
+  request: IncomingRequest,
+  error: WireErrorName,
+  message: string,
+): HandlerResult {
   return reply('StreamsGroupHeartbeat', request, {
     errorCode: errorCode(error),
     errorMessage: message,

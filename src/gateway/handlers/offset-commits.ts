@@ -6,13 +6,17 @@ import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';
-import { errorCode, ERROR_CODES } from '../../wire/errors.ts';
+import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { KeyedLocks } from '../placeholder/keyed-locks.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { PlaceholderIdentity } from '../placeholder/requests.ts';
 import type { Forwarder } from '../proxy/forward.ts';
-import { translateUpstreamError, placeholderFault, translateValidationError } from './commit-errors.ts';
+import {
+  placeholderFault,
+  translateUpstreamError,
+  translateValidationError,
+} from './commit-errors.ts';
 
 export type OffsetCommitsDependencies = {
   readonly coordinator: () => GroupCoordinator;
@@ -64,7 +68,9 @@ export class OffsetCommits {
 
   handler(name: CommitApi): Handler {
     return (request) =>
-      this.deps.forwarder.inOrder(request, (releaseNext) => this.handle(name, request, releaseNext));
+      this.deps.forwarder.inOrder(request, (releaseNext) =>
+        this.handle(name, request, releaseNext),
+      );
   }
 
   private async handle(
@@ -141,7 +147,9 @@ export class OffsetCommits {
     const accepted = body.topics
       .map((topic, topicIndex) => ({
         ...topic,
-        partitions: topic.partitions.filter((_, index) => validationCodes[topicIndex]?.[index] === ERROR_CODES.NONE),
+        partitions: topic.partitions.filter(
+          (_, index) => validationCodes[topicIndex]?.[index] === ERROR_CODES.NONE,
+        ),
       }))
       .filter((topic) => topic.partitions.length > 0);
     const response: ResponseOf<CommitApi> | undefined = await forwarder
@@ -152,7 +160,8 @@ export class OffsetCommits {
         Math.max(request.apiVersion, INSTANCE_ID_SINCE[name]),
       )
       .catch(undefinedIfUnreachable);
-    if (response === undefined) return mergeErrors(validationCodes, forAllPartitions(body.topics, NOT_AVAILABLE));
+    if (response === undefined)
+      return mergeErrors(validationCodes, forAllPartitions(body.topics, NOT_AVAILABLE));
     const clientCodes = this.processUpstreamErrors(groupId, identity, response);
     return body.topics.map((topic, topicIndex) =>
       topic.partitions.map(({ partitionIndex }, index) => {
@@ -182,7 +191,10 @@ export class OffsetCommits {
       }
     }
     for (const code of faults) {
-      log.warn({ groupId, code }, 'The upstream cluster rejected the placeholder identity in a commit');
+      log.warn(
+        { groupId, code },
+        'The upstream cluster rejected the placeholder identity in a commit',
+      );
       if (identity !== undefined) placeholders.invalidateIdentity(groupId, identity, code);
     }
     return clientCodes;
@@ -227,7 +239,9 @@ function forAllPartitions(topics: Topics, code: number): ErrorCodes {
 /** Combines two results. An error in `first` takes precedence. */
 function mergeErrors(first: ErrorCodes, second: ErrorCodes): ErrorCodes {
   return first.map((codes, topicIndex) =>
-    codes.map((code, index) => (code === ERROR_CODES.NONE ? (second[topicIndex]?.[index] ?? LOADING) : code)),
+    codes.map((code, index) =>
+      code === ERROR_CODES.NONE ? (second[topicIndex]?.[index] ?? LOADING) : code,
+    ),
   );
 }
 

@@ -4,7 +4,7 @@ import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
 import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';
-import { errorCode, ERROR_CODES } from '../../wire/errors.ts';
+import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { translateUpstreamError } from './commit-errors.ts';
@@ -66,7 +66,8 @@ async function deleteStreamsOffsets(
   const response = await placeholders.withoutPlaceholder(groupId, () =>
     forwarder.link(connection).request('OffsetDelete', { groupId, topics: accepted }, apiVersion),
   );
-  if (response.errorCode !== ERROR_CODES.NONE) return { errorCode: translateUpstreamError(response.errorCode, false) };
+  if (response.errorCode !== ERROR_CODES.NONE)
+    return { errorCode: translateUpstreamError(response.errorCode, false) };
   return buildResponse(validation, errorsByPartition(response));
 }
 

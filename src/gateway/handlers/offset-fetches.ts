@@ -3,7 +3,7 @@ import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
 import { undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
 import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';
-import { errorCode, ERROR_CODES } from '../../wire/errors.ts';
+import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { KeyedLocks } from '../placeholder/keyed-locks.ts';
 import type { Forwarder } from '../proxy/forward.ts';
@@ -53,7 +53,9 @@ export function offsetFetchHandler(deps: OffsetFetchDependencies): Handler {
       const { apiVersion } = request;
       const body = decodeBody('OffsetFetch', request);
       const validated = await Promise.all(
-        requestedGroups(body, apiVersion).map((group) => validateGroup(deps, group, body.requireStable)),
+        requestedGroups(body, apiVersion).map((group) =>
+          validateGroup(deps, group, body.requireStable),
+        ),
       );
       if (validated.every(({ validation }) => validation === 'foreign')) {
         const forwarded = forwarder.forward(request);
@@ -63,7 +65,9 @@ export function offsetFetchHandler(deps: OffsetFetchDependencies): Handler {
       const fetching = fetchUpstream(deps, request, body, validated);
       releaseNext();
       const fetched = await fetching;
-      const groups = validated.map((entry) => buildGroupResponse(entry, fetched.get(entry.group.groupId), apiVersion));
+      const groups = validated.map((entry) =>
+        buildGroupResponse(entry, fetched.get(entry.group.groupId), apiVersion),
+      );
       return reply('OffsetFetch', request, buildResponse(groups, apiVersion));
     });
 }
@@ -75,7 +79,8 @@ async function validateGroup(
 ): Promise<ValidatedGroup> {
   const { groupId, memberId, memberEpoch } = group;
   const { error, state } = await coordinator().streamsGroup(groupId);
-  if (error !== 'NONE') return { group, validation: errorCode(error), lockedPartitions: NO_PARTITIONS };
+  if (error !== 'NONE')
+    return { group, validation: errorCode(error), lockedPartitions: NO_PARTITIONS };
   if (state === undefined) return { group, validation: 'foreign', lockedPartitions: NO_PARTITIONS };
   const topics = group.topics?.map(({ name, partitionIndexes: partitions }) => ({
     name,
@@ -130,7 +135,8 @@ function buildGroupResponse(
 ): GroupResponse {
   if (validation === 'foreign' && fetched !== undefined) return fetched;
   if (validation !== ERROR_CODES.NONE || fetched === undefined) {
-    const code = validation === 'foreign' || validation === ERROR_CODES.NONE ? NOT_AVAILABLE : validation;
+    const code =
+      validation === 'foreign' || validation === ERROR_CODES.NONE ? NOT_AVAILABLE : validation;
     return groupErrorResponse(group, code, apiVersion);
   }
   const { groupId } = group;
@@ -152,7 +158,11 @@ function buildGroupResponse(
  * Builds a group-level error without partitions, which a client could mistake for partitions that
  * have no offset. Older versions lack a group-level error and report it per partition.
  */
-function groupErrorResponse({ groupId, topics }: Group, code: number, apiVersion: number): GroupResponse {
+function groupErrorResponse(
+  { groupId, topics }: Group,
+  code: number,
+  apiVersion: number,
+): GroupResponse {
   if (apiVersion >= GROUP_ERROR_SINCE) return { groupId, errorCode: code, topics: [] };
   return {
     groupId,

@@ -2,13 +2,13 @@ import type { Clock, GroupWatcher, Log } from '../../../actors/ports.ts';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import type { UpstreamPool } from '../../upstream/pool.ts';
-import { UpstreamError, formatErrorCode } from '../../upstream/upstream-error.ts';
+import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import type { JoinOutcome } from './joins.ts';
-import { COORDINATOR_ERRORS, PlaceholderJoiner } from './joins.ts';
+import type { JoinOutcome } from './joiner.ts';
+import { COORDINATOR_ERRORS, PlaceholderJoiner } from './joiner.ts';
 import type { KeyedLocks } from './keyed-locks.ts';
 import type { PlaceholderIdentity } from './requests.ts';
-import { sendPlaceholderHeartbeat, removePlaceholder } from './requests.ts';
+import { removePlaceholder, sendPlaceholderHeartbeat } from './requests.ts';
 
 /** A {@link JoinOutcome} status, or `fenced` if another gateway has taken over the group. */
 export type PlaceholderStatus = JoinOutcome['status'] | 'fenced';
@@ -125,7 +125,8 @@ export class Placeholders implements GroupWatcher {
   /** Starts {@link ensureJoined} unless the placeholder is backing off. */
   joinInBackground(groupId: string): void {
     const placeholder = this.byGroup.get(groupId);
-    if (placeholder === undefined || !this.isBackingOff(placeholder)) void this.ensureJoined(groupId);
+    if (placeholder === undefined || !this.isBackingOff(placeholder))
+      void this.ensureJoined(groupId);
   }
 
   /**
@@ -170,10 +171,12 @@ export class Placeholders implements GroupWatcher {
       !this.hasMembers(groupId) && nowMs >= (this.byGroup.get(groupId)?.neededUntilMs ?? 0);
     for (const groupId of groupIds) {
       if (this.hasMembers(groupId)) this.joinInBackground(groupId);
-      else if (!this.confirmedAbsent.has(groupId) && mayLeave(groupId)) this.leaveInBackground(groupId);
+      else if (!this.confirmedAbsent.has(groupId) && mayLeave(groupId))
+        this.leaveInBackground(groupId);
     }
     const live = new Set(groupIds);
-    for (const groupId of this.confirmedAbsent) if (!live.has(groupId)) this.confirmedAbsent.delete(groupId);
+    for (const groupId of this.confirmedAbsent)
+      if (!live.has(groupId)) this.confirmedAbsent.delete(groupId);
     for (const placeholder of this.byGroup.values()) {
       const { groupId } = placeholder;
       if (!mayLeave(groupId)) continue;
@@ -253,7 +256,10 @@ export class Placeholders implements GroupWatcher {
     placeholder: Placeholder,
     { status, reason }: Exclude<JoinOutcome, { readonly status: 'joined' }>,
   ): void {
-    const backOffMs = Math.min(REJOIN_FIRST_MS * 2 ** placeholder.joinFailures, REJOIN_MAX_MS[status]);
+    const backOffMs = Math.min(
+      REJOIN_FIRST_MS * 2 ** placeholder.joinFailures,
+      REJOIN_MAX_MS[status],
+    );
     const shouldWarn = placeholder.lastWarnedStatus !== status && status !== 'unavailable';
     placeholder.joinFailures = Math.min(placeholder.joinFailures + 1, 16);
     placeholder.retryAtMs = this.nowMs() + backOffMs;
@@ -271,7 +277,10 @@ export class Placeholders implements GroupWatcher {
   private scheduleHeartbeat(placeholder: Placeholder, delayMs: number): void {
     placeholder.cancelHeartbeat();
     if (this.isClosed) return;
-    placeholder.cancelHeartbeat = this.deps.clock.after(delayMs, () => void this.heartbeat(placeholder));
+    placeholder.cancelHeartbeat = this.deps.clock.after(
+      delayMs,
+      () => void this.heartbeat(placeholder),
+    );
   }
 
   /** Never rejects. */
@@ -292,7 +301,10 @@ export class Placeholders implements GroupWatcher {
   }
 
   /** Returns the heartbeat's error code, or undefined if there was no response. */
-  private async trySendHeartbeat(groupId: string, identity: PlaceholderIdentity): Promise<number | undefined> {
+  private async trySendHeartbeat(
+    groupId: string,
+    identity: PlaceholderIdentity,
+  ): Promise<number | undefined> {
     const { pool, log } = this.deps;
     try {
       const connection = await pool.node(await pool.coordinatorId(groupId));
@@ -327,7 +339,8 @@ export class Placeholders implements GroupWatcher {
   }
 
   private leaveInBackground(groupId: string): void {
-    if (this.byGroup.get(groupId)?.isTakenOver === true || this.confirmedAbsent.has(groupId)) return;
+    if (this.byGroup.get(groupId)?.isTakenOver === true || this.confirmedAbsent.has(groupId))
+      return;
     const leaving = this.withLock(groupId, async () => {
       // A member may have joined while this call waited for the lock.
       if (!this.hasMembers(groupId)) await this.leave(groupId);
@@ -356,7 +369,10 @@ export class Placeholders implements GroupWatcher {
     const code = await removePlaceholder(connection, groupId, this.joiner.instanceId(groupId));
     if (COORDINATOR_ERRORS.includes(code)) {
       pool.forgetCoordinator(groupId);
-      throw new UpstreamError('rejected', `Cannot leave upstream group "${groupId}": ${formatErrorCode(code)}`);
+      throw new UpstreamError(
+        'rejected',
+        `Cannot leave upstream group "${groupId}": ${formatErrorCode(code)}`,
+      );
     }
     this.confirmedAbsent.add(groupId);
     if (placeholder?.joining === undefined) this.byGroup.delete(groupId);

@@ -65,7 +65,8 @@ export async function joinAsPlaceholder(
     },
     { timeoutMs: JOIN_TIMEOUT_MS },
   );
-  if (joined.errorCode !== ERROR_CODES.NONE) return { kind: 'rejected', step: 'join', code: joined.errorCode };
+  if (joined.errorCode !== ERROR_CODES.NONE)
+    return { kind: 'rejected', step: 'join', code: joined.errorCode };
   const { generationId, memberId } = joined;
   const isLeader = joined.leader === memberId;
   const synced = await connection.request('SyncGroup', {
@@ -77,7 +78,8 @@ export async function joinAsPlaceholder(
     protocolName: PROTOCOL_NAME,
     assignments: isLeader ? [{ memberId, assignment: NO_BYTES }] : [],
   });
-  if (synced.errorCode !== ERROR_CODES.NONE) return { kind: 'rejected', step: 'sync', code: synced.errorCode };
+  if (synced.errorCode !== ERROR_CODES.NONE)
+    return { kind: 'rejected', step: 'sync', code: synced.errorCode };
   return { kind: 'joined', identity: { generationId, memberId, instanceId } };
 }
 
@@ -111,7 +113,10 @@ export async function removePlaceholder(
     groupId,
     members: [{ memberId: '', groupInstanceId: instanceId, reason: 'The group is empty' }],
   });
-  const code = response.errorCode === ERROR_CODES.NONE ? (response.members[0]?.errorCode ?? ERROR_CODES.NONE) : response.errorCode;
+  const code =
+    response.errorCode === ERROR_CODES.NONE
+      ? (response.members[0]?.errorCode ?? ERROR_CODES.NONE)
+      : response.errorCode;
   return code === ERROR_CODES.UNKNOWN_MEMBER_ID ? ERROR_CODES.NONE : code;
 }
 

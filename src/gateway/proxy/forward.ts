@@ -49,7 +49,10 @@ export class Forwarder {
   }
 
   /** Converts an {@link UpstreamError} into a result that closes the client's connection. */
-  async closeOnFailure(request: IncomingRequest, work: Promise<HandlerResult>): Promise<HandlerResult> {
+  async closeOnFailure(
+    request: IncomingRequest,
+    work: Promise<HandlerResult>,
+  ): Promise<HandlerResult> {
     try {
       return await work;
     } catch (error) {
@@ -118,7 +121,9 @@ export class Forwarder {
       const { endpointType } = decodeBody('DescribeCluster', request);
       if (endpointType === BROKER_ENDPOINT) return forwardAndRewrite(request);
       const error =
-        endpointType === CONTROLLER_ENDPOINT ? 'MISMATCHED_ENDPOINT_TYPE' : 'UNSUPPORTED_ENDPOINT_TYPE';
+        endpointType === CONTROLLER_ENDPOINT
+          ? 'MISMATCHED_ENDPOINT_TYPE'
+          : 'UNSUPPORTED_ENDPOINT_TYPE';
       return reply('DescribeCluster', request, {
         errorCode: errorCode(error),
         errorMessage: `Unsupported endpoint type ${endpointType}: the gateway serves only type ${BROKER_ENDPOINT} (brokers)`,
@@ -189,7 +194,10 @@ export class Forwarder {
   ): Promise<HandlerResult> {
     const response = await this.link(request.connection).forward(request);
     const { clusterMap } = this.deps;
-    return (await rewriteResponse(name, request.apiVersion, response, clusterMap)) ?? withLengthPrefix(response);
+    return (
+      (await rewriteResponse(name, request.apiVersion, response, clusterMap)) ??
+      withLengthPrefix(response)
+    );
   }
 }
 

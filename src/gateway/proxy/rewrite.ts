@@ -87,10 +87,16 @@ async function rewriteNodeEndpoints<T extends { readonly nodeEndpoints: readonly
   const { nodeEndpoints } = body;
   if (nodeEndpoints.length === 0) return body;
   await registerNodes(nodeEndpoints, clusterMap);
-  return { ...body, nodeEndpoints: nodeEndpoints.map((node) => withGatewayAddress(node, clusterMap)) };
+  return {
+    ...body,
+    nodeEndpoints: nodeEndpoints.map((node) => withGatewayAddress(node, clusterMap)),
+  };
 }
 
-async function registerNodes(nodes: readonly NodeEndpoint[], clusterMap: ClusterMap): Promise<void> {
+async function registerNodes(
+  nodes: readonly NodeEndpoint[],
+  clusterMap: ClusterMap,
+): Promise<void> {
   await clusterMap.addNodes(nodes.filter(isRealNode));
 }
 

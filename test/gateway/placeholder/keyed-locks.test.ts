@@ -24,7 +24,8 @@ describe('KeyedLocks', () => {
             }),
           ),
         );
-        for (const [, indexes] of order) expect(indexes).to.deep.equal([...indexes].sort((a, b) => a - b));
+        for (const [, indexes] of order)
+          expect(indexes).to.deep.equal([...indexes].sort((a, b) => a - b));
         expect(locks.lockedKeys('g')).to.deep.equal(new Set());
       }),
       { numRuns: 50 },

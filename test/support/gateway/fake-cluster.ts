@@ -88,7 +88,9 @@ export class FakeCluster {
       if (node === undefined) throw new Error('The coordinator id matches no broker');
       const { nodeId, host, port } = node;
       if (apiVersion < 4) return { nodeId, host, port, errorMessage: key };
-      return { coordinators: coordinatorKeys.map((groupId) => ({ key: groupId, nodeId, host, port })) };
+      return {
+        coordinators: coordinatorKeys.map((groupId) => ({ key: groupId, nodeId, host, port })),
+      };
     });
     broker.on('DescribeCluster', () => ({
       clusterId: this.clusterId,
@@ -111,7 +113,11 @@ export class FakeCluster {
       const left = members.map(({ memberId, groupInstanceId }) => {
         const index = joined.findIndex((member) => member.instanceId === groupInstanceId);
         if (index >= 0) joined.splice(index, 1);
-        return { memberId, groupInstanceId, errorCode: index < 0 ? ERROR_CODES.UNKNOWN_MEMBER_ID : ERROR_CODES.NONE };
+        return {
+          memberId,
+          groupInstanceId,
+          errorCode: index < 0 ? ERROR_CODES.UNKNOWN_MEMBER_ID : ERROR_CODES.NONE,
+        };
       });
       return { members: left };
     });
@@ -186,8 +192,7 @@ export class FakeCluster {
       controllerId: 1,
       topics: (names ?? [...this.topics.keys()]).map((name) => {
         const topic = this.topics.get(name);
-        if (topic === undefined)
-          return { name, errorCode: ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION };
+        if (topic === undefined) return { name, errorCode: ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION };
         const partitions = Array.from({ length: topic.partitionCount }, (_, partitionIndex) => ({
           partitionIndex,
           leaderId: 1,
@@ -258,12 +263,15 @@ export class FakeCluster {
   }) {
     const group = this.group(body.groupId);
     const isSimple = body.memberId === '' && group.members.length === 0;
-    const code = isSimple ? ERROR_CODES.NONE : this.validateMember(group, body.memberId, body.groupInstanceId);
+    const code = isSimple
+      ? ERROR_CODES.NONE
+      : this.validateMember(group, body.memberId, body.groupInstanceId);
     return {
       topics: body.topics.map(({ name, partitions }) => ({
         name,
         partitions: partitions.map(({ partitionIndex, committedOffset }) => {
-          if (code === ERROR_CODES.NONE) group.offsets.set(`${name} ${partitionIndex}`, committedOffset);
+          if (code === ERROR_CODES.NONE)
+            group.offsets.set(`${name} ${partitionIndex}`, committedOffset);
           return { partitionIndex, errorCode: code };
         }),
       })),

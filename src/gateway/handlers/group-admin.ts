@@ -57,8 +57,16 @@ export class GroupAdminHandlers {
     const isStreamsGroup = (groupId: string) => this.isStreamsGroup(groupId);
     const byGroup = { isLocal: isStreamsGroup };
     return new Map([
-      this.splitRoute('DescribeGroups', { requestField: 'groups', responseField: 'groups', ...byGroup }),
-      this.splitRoute('ConsumerGroupDescribe', { requestField: 'groupIds', responseField: 'groups', ...byGroup }),
+      this.splitRoute('DescribeGroups', {
+        requestField: 'groups',
+        responseField: 'groups',
+        ...byGroup,
+      }),
+      this.splitRoute('ConsumerGroupDescribe', {
+        requestField: 'groupIds',
+        responseField: 'groups',
+        ...byGroup,
+      }),
       this.route('ListGroups', (request, body) => this.listGroups(request, body)),
       this.route('DeleteGroups', (request, body) => this.deleteGroups(request, body)),
     ]);
@@ -101,13 +109,17 @@ export class GroupAdminHandlers {
         return forwarded;
       }
       if (!isLocal.includes(false)) return local(request);
-      const pendingUpstream = forwarder.link(connection).request(name, subRequest(false), apiVersion);
+      const pendingUpstream = forwarder
+        .link(connection)
+        .request(name, subRequest(false), apiVersion);
       releaseNext();
       const [localResponse, upstreamResponse] = await Promise.all([
         respondLocally(local, name, request, subRequest(true)),
         pendingUpstream,
       ]);
-      const results = [localResponse, upstreamResponse].flatMap((response) => response[split.responseField] as unknown[]);
+      const results = [localResponse, upstreamResponse].flatMap(
+        (response) => response[split.responseField] as unknown[],
+      );
       const merged = { ...upstreamResponse, [split.responseField]: results } as ResponseInput<N>;
       return encodeResponseFrame(name, apiVersion, correlationId, merged);
     };
@@ -126,7 +138,10 @@ export class GroupAdminHandlers {
       const body = decodeBody(name, request);
       return encodeResponseFrame(name, apiVersion, correlationId, await respond(request, body));
     };
-    return [apis[name].key, (request) => this.deps.forwarder.inOrder(request, () => handle(request))];
+    return [
+      apis[name].key,
+      (request) => this.deps.forwarder.inOrder(request, () => handle(request)),
+    ];
   }
 
   /**
@@ -139,7 +154,8 @@ export class GroupAdminHandlers {
   ): Promise<ResponseInput<'ListGroups'>> {
     const { coordinator, clusterMap } = this.deps;
     const { nodeId } = request.connection.listener;
-    const listsStreamsGroups = nodeId === 'bootstrap' || nodeId === (clusterMap.aliveIds[0] ?? nodeId);
+    const listsStreamsGroups =
+      nodeId === 'bootstrap' || nodeId === (clusterMap.aliveIds[0] ?? nodeId);
     const [localResponse, upstreamResponse] = await Promise.all([
       respondLocally(this.localHandler('ListGroups'), 'ListGroups', request, body),
       this.listUpstreamGroups(request, body),
@@ -147,7 +163,10 @@ export class GroupAdminHandlers {
     const streams = new Set(coordinator().groupIds());
     const otherGroups = upstreamResponse.groups.filter(({ groupId }) => !streams.has(groupId));
     return {
-      errorCode: localResponse.errorCode === ERROR_CODES.NONE ? upstreamResponse.errorCode : localResponse.errorCode,
+      errorCode:
+        localResponse.errorCode === ERROR_CODES.NONE
+          ? upstreamResponse.errorCode
+          : localResponse.errorCode,
       groups: listsStreamsGroups ? [...otherGroups, ...localResponse.groups] : otherGroups,
     };
   }
@@ -179,7 +198,10 @@ export class GroupAdminHandlers {
       version,
     );
     if (version >= TYPES_SINCE) return response;
-    return { ...response, groups: response.groups.map((group) => ({ ...group, groupType: CLASSIC_TYPE })) };
+    return {
+      ...response,
+      groups: response.groups.map((group) => ({ ...group, groupType: CLASSIC_TYPE })),
+    };
   }
 
   private async deleteGroups(
@@ -224,7 +246,9 @@ export class GroupAdminHandlers {
       const connection = await pool.node(await pool.coordinatorId(groupId));
       const response = await connection.request('DeleteGroups', { groupsNames: [groupId] });
       return response.results.map((result) =>
-        DELETED_CODES.includes(result.errorCode) ? { ...result, errorCode: ERROR_CODES.NONE, errorMessage: null } : result,
+        DELETED_CODES.includes(result.errorCode)
+          ? { ...result, errorCode: ERROR_CODES.NONE, errorMessage: null }
+          : result,
       );
     });
   }

@@ -173,11 +173,9 @@ describe('Gateway group and topic administration', () => {
 
     it('returns the error if the upstream deletion fails', async () => {
       running.groups.states.set('g', 'Empty');
-      cluster
-        .broker(1)
-        .on('DeleteGroups', () => ({
-          results: [{ groupId: 'g', errorCode: ERROR_CODES.NOT_COORDINATOR }],
-        }));
+      cluster.broker(1).on('DeleteGroups', () => ({
+        results: [{ groupId: 'g', errorCode: ERROR_CODES.NOT_COORDINATOR }],
+      }));
       expect(await deleteGroups('g')).to.deep.equal(['g NOT_COORDINATOR']);
     });
 

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { type RunningGateway, openGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';

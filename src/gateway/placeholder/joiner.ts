@@ -1,9 +1,9 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
 import type { UpstreamPool } from '../../upstream/pool.ts';
-import { UpstreamError, formatErrorCode } from '../../upstream/upstream-error.ts';
+import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { PlaceholderIdentity, JoinResult } from './requests.ts';
+import type { JoinResult, PlaceholderIdentity } from './requests.ts';
 import { joinAsPlaceholder } from './requests.ts';
 
 /**
@@ -112,7 +112,8 @@ export class PlaceholderJoiner {
       return this.interpretResult(await this.tryJoin(groupId));
     } catch (error) {
       const isUpstreamError = error instanceof UpstreamError;
-      if (!isUpstreamError) this.deps.log.error({ groupId, err: error }, 'Placeholder could not join');
+      if (!isUpstreamError)
+        this.deps.log.error({ groupId, err: error }, 'Placeholder could not join');
       const outcome = unavailable(isUpstreamError ? error.message : 'Internal error');
       // Retry rejections: a new cluster has no coordinator until it creates `__consumer_offsets`.
       return { outcome, isFinal: !isUpstreamError || error.fault !== 'rejected' };
@@ -130,14 +131,18 @@ export class PlaceholderJoiner {
     }
     const { step, code } = result;
     const reason = `The upstream broker rejected the ${step} with ${formatErrorCode(code)}`;
-    if (code === errorCode('INVALID_SESSION_TIMEOUT') && this.sessionTimeoutIndex < SESSION_TIMEOUTS_MS.length - 1) {
+    if (
+      code === errorCode('INVALID_SESSION_TIMEOUT') &&
+      this.sessionTimeoutIndex < SESSION_TIMEOUTS_MS.length - 1
+    ) {
       this.sessionTimeoutIndex += 1;
       return { outcome: unavailable(reason), isFinal: false };
     }
     if (COORDINATOR_ERRORS.includes(code) || step === 'sync') {
       return { outcome: unavailable(reason), isFinal: false };
     }
-    if (code === errorCode('GROUP_AUTHORIZATION_FAILED')) return { outcome: { status: 'forbidden', reason }, isFinal: true };
+    if (code === errorCode('GROUP_AUTHORIZATION_FAILED'))
+      return { outcome: { status: 'forbidden', reason }, isFinal: true };
     const status = CONFLICT_ERRORS.includes(code) ? 'conflict' : 'unavailable';
     return { outcome: { status, reason }, isFinal: true };
   }
