@@ -212,7 +212,7 @@ describe('Catalogue', () => {
       catalogue.create(newTopic('a'), APPLY),
       catalogue.create(newTopic('b'), APPLY),
     ]);
-    expect(formatOutcome(failed)).to.equal('UNKNOWN_SERVER_ERROR: Write the store: told to fail');
+    expect(formatOutcome(failed)).to.equal('UNKNOWN_SERVER_ERROR: Injected write failure');
     expect(formatOutcome(succeeded)).to.equal('NONE: null');
     expect(notifications).to.deep.equal(['b 1']);
   });
