@@ -1,5 +1,5 @@
 import type { ResponseOf } from '../wire/apis.ts';
-import { errorName, type WireErrorName, ERROR_CODES } from '../wire/errors.ts';
+import { ERROR_CODES, errorName, type WireErrorName } from '../wire/errors.ts';
 import { ClientError } from './client-error.ts';
 import {
   type BrokerAddress,
@@ -288,8 +288,9 @@ export class AdminClient {
     return this.#withRetries(`${action} group "${groupId}"`, async () => {
       const lookup = await this.#findCoordinator(groupId);
       const { error, message, value: coordinator } = lookup;
-      if (error !== 'NONE' || coordinator === undefined)
+      if (error !== 'NONE' || coordinator === undefined) {
         return { error, message, broker: this.#bootstrap.address, value: undefined };
+      }
       const outcome = await send(await this.#connectionTo(coordinator), coordinator);
       return { ...outcome, broker: coordinator };
     });

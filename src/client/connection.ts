@@ -8,7 +8,7 @@ import {
   type RequestInput,
   type ResponseOf,
 } from '../wire/apis.ts';
-import { errorName, ERROR_CODES } from '../wire/errors.ts';
+import { ERROR_CODES, errorName } from '../wire/errors.ts';
 import { FrameSplitter } from '../wire/frame.ts';
 import { decodeResponseHeader, encodeRequestFrame } from '../wire/headers.ts';
 import { Reader } from '../wire/reader.ts';
@@ -133,8 +133,9 @@ export class ClientConnection {
       // Every broker supports version 0.
       response = await send(0);
     }
-    if (response.errorCode !== ERROR_CODES.NONE)
+    if (response.errorCode !== ERROR_CODES.NONE) {
       throw new Error(`ApiVersions: ${errorName(response.errorCode)}`);
+    }
     return new Map(response.apiKeys.map((range) => [range.apiKey, range]));
   }
 

@@ -66,8 +66,9 @@ export class TopicPatterns implements PatternsPort {
     const cached = this.#searches.get(key);
     if (cached !== undefined) return cached;
     const cacheSize = this.#searches.size + this.#timedOutOnce.size;
-    if (cacheSize >= CACHED_SEARCHES_MAX || this.#cachedMatchCount >= CACHED_MATCHES_MAX)
+    if (cacheSize >= CACHED_SEARCHES_MAX || this.#cachedMatchCount >= CACHED_MATCHES_MAX) {
       this.#clearCache();
+    }
     const version = this.#version;
     const internedNames = this.#internedNames;
     const search = this.#deps.match(patterns, this.#names).then((outcome) => {

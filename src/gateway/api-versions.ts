@@ -1,8 +1,8 @@
 import type { Clock } from '../../actors/ports.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
-import { type Capabilities, type Feature, apiVersionsHandler } from '../server/api-versions.ts';
+import { apiVersionsHandler, type Capabilities, type Feature } from '../server/api-versions.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
-import { type BrokerVersions, type VersionRange, intersect } from '../upstream/broker-versions.ts';
+import { type BrokerVersions, intersect, type VersionRange } from '../upstream/broker-versions.ts';
 import type { ClusterMap } from '../upstream/cluster-map.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
 import { apis } from '../wire/apis.ts';
@@ -105,8 +105,9 @@ export class GatewayApiVersions {
   /** Runs on every client request, so it must stay cheap. */
   private isCurrent(): boolean {
     const { aliveIds, clusterId } = this.deps.clusterMap;
-    if (aliveIds.length !== this.brokerVersions.length || clusterId !== this.clusterId)
+    if (aliveIds.length !== this.brokerVersions.length || clusterId !== this.clusterId) {
       return false;
+    }
     for (let index = 0; index < aliveIds.length; index++) {
       if (this.versionsOf(aliveIds[index] as number) !== this.brokerVersions[index]) return false;
     }

@@ -7,25 +7,25 @@ import { requiredTopics } from '../../machines/topology/topology.ts';
 import { TopicCreator } from '../cluster/topic-creator.ts';
 import { UpstreamTopics } from '../cluster/upstream-topics.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
-import { type AddressBook, type OpenListener, ClusterMap } from '../upstream/cluster-map.ts';
+import { type AddressBook, ClusterMap, type OpenListener } from '../upstream/cluster-map.ts';
 import type { Address } from '../upstream/connection.ts';
 import { upstreamTopicCreator } from '../upstream/create-topics.ts';
 import { allTopicsFetcher, topicFetcher } from '../upstream/fetch-metadata.ts';
 import { UpstreamPool } from '../upstream/pool.ts';
 import { UpstreamError } from '../upstream/upstream-error.ts';
 import { apis } from '../wire/apis.ts';
+import { GatewayApiVersions } from './api-versions.ts';
+import { ConfigHandlers } from './handlers/configs.ts';
+import { GroupAdminHandlers } from './handlers/group-admin.ts';
 import { GroupGuards } from './handlers/group-guards.ts';
 import { HeartbeatGuard } from './handlers/heartbeat-guard.ts';
 import { OffsetCommits } from './handlers/offset-commits.ts';
 import { offsetDeleteHandler } from './handlers/offset-deletes.ts';
 import { offsetFetchHandler } from './handlers/offset-fetches.ts';
 import { KeyedLocks } from './placeholder/keyed-locks.ts';
-import { Placeholders, type PlaceholderStatus } from './placeholder/placeholders.ts';
+import { type PlaceholderStatus, Placeholders } from './placeholder/placeholders.ts';
 import { Forwarder } from './proxy/forward.ts';
 import { routes } from './routing.ts';
-import { GatewayApiVersions } from './api-versions.ts';
-import { ConfigHandlers } from './handlers/configs.ts';
-import { GroupAdminHandlers } from './handlers/group-admin.ts';
 
 export type GatewayDependencies = {
   /** `upstream.bootstrap.servers`. */
@@ -138,8 +138,9 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     const commits = new OffsetCommits(offsets);
     const guards = new GroupGuards({ ...shared, clock, local });
     const heartbeats = local.get(apis.StreamsGroupHeartbeat.key);
-    if (heartbeats === undefined)
+    if (heartbeats === undefined) {
       throw new Error('Missing local handler for StreamsGroupHeartbeat');
+    }
     const guard = new HeartbeatGuard({ ...shared, clock, local: heartbeats });
     const table = new Map<number, Handler>();
     for (const [key, { handling }] of routes) {

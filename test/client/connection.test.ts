@@ -164,9 +164,9 @@ describe('ClientConnection', () => {
   });
 
   it('reports a refused connection in one line', async () => {
-    const gone = { host, port };
+    const closedAddress = { host, port };
     await new Promise((resolve) => server.close(resolve));
-    const failure = await rejectionOf(ClientConnection.open(gone, OPTIONS));
+    const failure = await rejectionOf(ClientConnection.open(closedAddress, OPTIONS));
     expect(failure).to.include({
       failure: 'unreachable',
       message: `Cannot connect to ${host}:${port}: connection refused`,

@@ -67,7 +67,7 @@ describe('TopicPatterns', () => {
   });
 
   it('search() explains why a pattern cannot be used (R-1)', async () => {
-    const cases: readonly [outcome: PatternOutcome, wanted: object][] = [
+    const cases: readonly [outcome: PatternOutcome, expected: object][] = [
       [
         { status: 'invalid', pattern: '(', reason: 'missing )' },
         {

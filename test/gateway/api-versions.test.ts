@@ -1,15 +1,13 @@
 import { expect } from 'chai';
 import type { Feature } from '../../src/server/api-versions.ts';
 import type { VersionRange } from '../../src/server/dispatch.ts';
-import { apis } from '../../src/wire/apis.ts';
-import { ERROR_CODES } from '../../src/wire/errors.ts';
+import { apis, apis } from '../../src/wire/apis.ts';
+import { ERROR_CODES, ERROR_CODES } from '../../src/wire/errors.ts';
 import { versionsWithoutStreams } from '../support/gateway/fake-broker.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
-import { type RunningGateway, openGateway } from '../support/gateway/open-gateway.ts';
+import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { until } from '../support/server/open-server.ts';
-import { apis } from '../../src/wire/apis.ts';
-import { ERROR_CODES } from '../../src/wire/errors.ts';
 
 const DESCRIBE_QUORUM_KEY = 55;
 const CLIENT_SOFTWARE = { clientSoftwareName: 'c', clientSoftwareVersion: '1' };

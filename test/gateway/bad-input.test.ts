@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import { isFlexibleApi, apis } from '../../src/wire/apis.ts';
-import { FakeCluster } from '../support/gateway/fake-cluster.ts';
-import { type RunningGateway, openGateway } from '../support/gateway/open-gateway.ts';
-import { ManualClock } from '../support/manual-clock.ts';
 import fc from 'fast-check';
+import { apis, isFlexibleApi } from '../../src/wire/apis.ts';
+import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
+import { ManualClock } from '../support/manual-clock.ts';
 
 const CLIENT_SOFTWARE = { clientSoftwareName: 'c', clientSoftwareVersion: '1' };
 

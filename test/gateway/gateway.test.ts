@@ -1,14 +1,13 @@
 import { expect } from 'chai';
 import type { Topology } from '../../machines/model/topology.ts';
 import type { UpstreamError } from '../../src/upstream/upstream-error.ts';
-import { ERROR_CODES } from '../../src/wire/errors.ts';
+import { ERROR_CODES, ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import { openGateway, ScriptedGroups, StoredAddresses } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { passUntil } from '../support/pass-until.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { until } from '../support/server/open-server.ts';
-import { ERROR_CODES } from '../../src/wire/errors.ts';
 
 const TOPOLOGY: Topology = {
   epoch: 0,

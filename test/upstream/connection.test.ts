@@ -2,15 +2,13 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { expect } from 'chai';
 import { UpstreamConnection } from '../../src/upstream/connection.ts';
 import type { UpstreamError } from '../../src/upstream/upstream-error.ts';
-import { apis } from '../../src/wire/apis.ts';
-import { ERROR_CODES } from '../../src/wire/errors.ts';
+import { apis, apis } from '../../src/wire/apis.ts';
+import { ERROR_CODES, ERROR_CODES } from '../../src/wire/errors.ts';
 import { encodeRequestFrame } from '../../src/wire/headers.ts';
 import { FakeBroker } from '../support/gateway/fake-broker.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { until } from '../support/server/open-server.ts';
-import { apis } from '../../src/wire/apis.ts';
-import { ERROR_CODES } from '../../src/wire/errors.ts';
 
 const HEARTBEAT = { groupId: 'g', generationId: 1, memberId: 'm' };
 
@@ -117,8 +115,9 @@ describe('UpstreamConnection', () => {
   it('wraps correlation ids around as an int32', async () => {
     connection = await open(broker.port, { firstCorrelationId: 2 ** 31 - 2 });
     const responses = [];
-    for (const id of [1, 2, 3])
+    for (const id of [1, 2, 3]) {
       responses.push((await connection.forward(heartbeatFrame(id))).readInt32BE(0));
+    }
     expect(responses).to.deep.equal([1, 2, 3]);
     expect(broker.received.map((request) => request.correlationId)).to.deep.equal([
       2 ** 31 - 2,

@@ -42,8 +42,9 @@ export function placeholderFault(code: number): PlaceholderFault {
  *   FENCED_INSTANCE_ID may result from its own rejoin and does not indicate a takeover.
  */
 export function translateUpstreamError(code: number, isCurrentIdentity: boolean): number {
-  if (code === errorCode('FENCED_INSTANCE_ID') && isCurrentIdentity)
+  if (code === errorCode('FENCED_INSTANCE_ID') && isCurrentIdentity) {
     return errorCode('NOT_COORDINATOR');
+  }
   if (PLACEHOLDER_ERRORS.has(code)) return errorCode('COORDINATOR_LOAD_IN_PROGRESS');
   if (code === errorCode('TRANSACTION_ABORTABLE')) return errorCode('ILLEGAL_GENERATION');
   return code;

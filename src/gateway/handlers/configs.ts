@@ -2,16 +2,16 @@ import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import {
   type ApiName,
+  apis,
   type RequestInput,
   type RequestOf,
   type ResponseInput,
   type ResponseOf,
-  apis,
 } from '../../wire/apis.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { respondLocally } from '../proxy/local-response.ts';
-import { ERROR_CODES } from '../../wire/errors.ts';
 
 export type ConfigHandlersDependencies = {
   readonly forwarder: Forwarder;
@@ -256,8 +256,9 @@ function mergeResults(
   upstreamResult: DescribeResult | undefined,
 ): readonly DescribeResult[] {
   if (localResult === undefined) return upstreamResult === undefined ? [] : [upstreamResult];
-  if (localResult.errorCode !== ERROR_CODES.NONE || upstreamResult === undefined)
+  if (localResult.errorCode !== ERROR_CODES.NONE || upstreamResult === undefined) {
     return [localResult];
+  }
   const localConfigs = localResult.configs.filter(({ name }) => isLocalConfig(resource, name));
   if (upstreamResult.errorCode !== ERROR_CODES.NONE) {
     return resource.resourceType === BROKER_RESOURCE

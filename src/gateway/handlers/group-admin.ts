@@ -187,8 +187,9 @@ export class GroupAdminHandlers {
     const cannotFilterTypes = version < TYPES_SINCE && types.length > 0;
     const hasClassic = types.some((type) => type.toLowerCase() === CLASSIC_TYPE);
     const cannotFilterStates = statesFilter.length > 0 && version < STATES_SINCE;
-    if (wantsOnlyStreams || cannotFilterStates || (cannotFilterTypes && !hasClassic))
+    if (wantsOnlyStreams || cannotFilterStates || (cannotFilterTypes && !hasClassic)) {
       return { errorCode: ERROR_CODES.NONE, groups: [] };
+    }
     const response = await link.request(
       'ListGroups',
       {

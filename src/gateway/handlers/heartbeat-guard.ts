@@ -61,8 +61,9 @@ export class HeartbeatGuard {
     const { placeholders, local } = this.deps;
     return (request) => {
       const { groupId, memberId, memberEpoch } = readMemberFields(request);
-      if (placeholders.isFenced(groupId))
+      if (placeholders.isFenced(groupId)) {
         return errorResponse(request, ...PLACEHOLDER_ERRORS.fenced);
+      }
       if (memberEpoch < JOIN_EPOCH) return local(request);
       const isAdmitted = memberEpoch > JOIN_EPOCH || placeholders.identity(groupId) !== undefined;
       if (isAdmitted && this.groupsWithMetadata.has(groupId)) {

@@ -160,8 +160,9 @@ export class OffsetCommits {
         Math.max(request.apiVersion, INSTANCE_ID_SINCE[name]),
       )
       .catch(undefinedIfUnreachable);
-    if (response === undefined)
+    if (response === undefined) {
       return mergeErrors(validationCodes, forAllPartitions(body.topics, NOT_AVAILABLE));
+    }
     const clientCodes = this.processUpstreamErrors(groupId, identity, response);
     return body.topics.map((topic, topicIndex) =>
       topic.partitions.map(({ partitionIndex }, index) => {

@@ -66,8 +66,9 @@ async function deleteStreamsOffsets(
   const response = await placeholders.withoutPlaceholder(groupId, () =>
     forwarder.link(connection).request('OffsetDelete', { groupId, topics: accepted }, apiVersion),
   );
-  if (response.errorCode !== ERROR_CODES.NONE)
+  if (response.errorCode !== ERROR_CODES.NONE) {
     return { errorCode: translateUpstreamError(response.errorCode, false) };
+  }
   return buildResponse(validation, errorsByPartition(response));
 }
 

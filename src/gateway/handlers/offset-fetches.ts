@@ -79,8 +79,9 @@ async function validateGroup(
 ): Promise<ValidatedGroup> {
   const { groupId, memberId, memberEpoch } = group;
   const { error, state } = await coordinator().streamsGroup(groupId);
-  if (error !== 'NONE')
+  if (error !== 'NONE') {
     return { group, validation: errorCode(error), lockedPartitions: NO_PARTITIONS };
+  }
   if (state === undefined) return { group, validation: 'foreign', lockedPartitions: NO_PARTITIONS };
   const topics = group.topics?.map(({ name, partitionIndexes: partitions }) => ({
     name,

@@ -112,8 +112,9 @@ export class PlaceholderJoiner {
       return this.interpretResult(await this.tryJoin(groupId));
     } catch (error) {
       const isUpstreamError = error instanceof UpstreamError;
-      if (!isUpstreamError)
+      if (!isUpstreamError) {
         this.deps.log.error({ groupId, err: error }, 'Placeholder could not join');
+      }
       const outcome = unavailable(isUpstreamError ? error.message : 'Internal error');
       // Retry rejections: a new cluster has no coordinator until it creates `__consumer_offsets`.
       return { outcome, isFinal: !isUpstreamError || error.fault !== 'rejected' };
@@ -141,8 +142,9 @@ export class PlaceholderJoiner {
     if (COORDINATOR_ERRORS.includes(code) || step === 'sync') {
       return { outcome: unavailable(reason), isFinal: false };
     }
-    if (code === errorCode('GROUP_AUTHORIZATION_FAILED'))
+    if (code === errorCode('GROUP_AUTHORIZATION_FAILED')) {
       return { outcome: { status: 'forbidden', reason }, isFinal: true };
+    }
     const status = CONFLICT_ERRORS.includes(code) ? 'conflict' : 'unavailable';
     return { outcome: { status, reason }, isFinal: true };
   }

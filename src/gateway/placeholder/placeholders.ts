@@ -125,8 +125,9 @@ export class Placeholders implements GroupWatcher {
   /** Starts {@link ensureJoined} unless the placeholder is backing off. */
   joinInBackground(groupId: string): void {
     const placeholder = this.byGroup.get(groupId);
-    if (placeholder === undefined || !this.isBackingOff(placeholder))
+    if (placeholder === undefined || !this.isBackingOff(placeholder)) {
       void this.ensureJoined(groupId);
+    }
   }
 
   /**
@@ -171,12 +172,14 @@ export class Placeholders implements GroupWatcher {
       !this.hasMembers(groupId) && nowMs >= (this.byGroup.get(groupId)?.neededUntilMs ?? 0);
     for (const groupId of groupIds) {
       if (this.hasMembers(groupId)) this.joinInBackground(groupId);
-      else if (!this.confirmedAbsent.has(groupId) && mayLeave(groupId))
+      else if (!this.confirmedAbsent.has(groupId) && mayLeave(groupId)) {
         this.leaveInBackground(groupId);
+      }
     }
     const live = new Set(groupIds);
-    for (const groupId of this.confirmedAbsent)
+    for (const groupId of this.confirmedAbsent) {
       if (!live.has(groupId)) this.confirmedAbsent.delete(groupId);
+    }
     for (const placeholder of this.byGroup.values()) {
       const { groupId } = placeholder;
       if (!mayLeave(groupId)) continue;
@@ -339,8 +342,9 @@ export class Placeholders implements GroupWatcher {
   }
 
   private leaveInBackground(groupId: string): void {
-    if (this.byGroup.get(groupId)?.isTakenOver === true || this.confirmedAbsent.has(groupId))
+    if (this.byGroup.get(groupId)?.isTakenOver === true || this.confirmedAbsent.has(groupId)) {
       return;
+    }
     const leaving = this.withLock(groupId, async () => {
       // A member may have joined while this call waited for the lock.
       if (!this.hasMembers(groupId)) await this.leave(groupId);

@@ -65,8 +65,9 @@ export async function joinAsPlaceholder(
     },
     { timeoutMs: JOIN_TIMEOUT_MS },
   );
-  if (joined.errorCode !== ERROR_CODES.NONE)
+  if (joined.errorCode !== ERROR_CODES.NONE) {
     return { kind: 'rejected', step: 'join', code: joined.errorCode };
+  }
   const { generationId, memberId } = joined;
   const isLeader = joined.leader === memberId;
   const synced = await connection.request('SyncGroup', {
@@ -78,8 +79,9 @@ export async function joinAsPlaceholder(
     protocolName: PROTOCOL_NAME,
     assignments: isLeader ? [{ memberId, assignment: NO_BYTES }] : [],
   });
-  if (synced.errorCode !== ERROR_CODES.NONE)
+  if (synced.errorCode !== ERROR_CODES.NONE) {
     return { kind: 'rejected', step: 'sync', code: synced.errorCode };
+  }
   return { kind: 'joined', identity: { generationId, memberId, instanceId } };
 }
 

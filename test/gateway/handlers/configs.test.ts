@@ -1,10 +1,9 @@
 import { expect } from 'chai';
-import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { ERROR_CODES, ERROR_CODES } from '../../../src/wire/errors.ts';
 import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
-import { type RunningGateway, openGateway } from '../../support/gateway/open-gateway.ts';
+import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
-import { ERROR_CODES } from '../../../src/wire/errors.ts';
 
 const TOPIC = 2;
 const BROKER = 4;
@@ -42,8 +41,9 @@ describe('ConfigHandlers', () => {
         responses: resources.map(({ resourceType, resourceName, configs }) => {
           const id = `${resourceType} ${resourceName}`;
           const errorCode = upstreamErrors.get(id) ?? ERROR_CODES.NONE;
-          if (errorCode === ERROR_CODES.NONE && !validateOnly)
+          if (errorCode === ERROR_CODES.NONE && !validateOnly) {
             upstreamConfigs.set(id, configs as readonly Config[]);
+          }
           return { resourceType, resourceName, errorCode };
         }),
       }));

@@ -1,13 +1,13 @@
 import { expect } from 'chai';
+import { apis } from '../../../src/wire/apis.ts';
+import { ERROR_CODES, errorName } from '../../../src/wire/errors.ts';
 import { versionsWithoutStreams } from '../../support/gateway/fake-broker.ts';
 import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
-import { type RunningGateway, openGateway } from '../../support/gateway/open-gateway.ts';
+import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { passUntil } from '../../support/pass-until.ts';
 import { until } from '../../support/server/open-server.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
-import { apis } from '../../../src/wire/apis.ts';
-import { errorName, ERROR_CODES } from '../../../src/wire/errors.ts';
 
 describe('Gateway group and topic administration', () => {
   let clock: ManualClock;

@@ -1,13 +1,13 @@
 import { expect } from 'chai';
 import type { ApiName } from '../../../src/wire/apis.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
 import { until } from '../../support/server/open-server.ts';
-import { type WireClient, decodeResponseFrame } from '../../support/server/wire-client.ts';
-import { MEMBER, partitionErrors, commitRequest } from '../commits.ts';
-import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { decodeResponseFrame, type WireClient } from '../../support/server/wire-client.ts';
+import { commitRequest, MEMBER, partitionErrors } from '../commits.ts';
 
 const IDENTITY = {
   generationIdOrMemberEpoch: 1,

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { until } from '../../support/server/open-server.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
-import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { partitionErrors, commitRequest } from '../commits.ts';
+import { commitRequest, partitionErrors } from '../commits.ts';
 
 describe('Gateway offset fetches and deletions', () => {
   let fixture: GatewayFixture;

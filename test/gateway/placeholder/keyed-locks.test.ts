@@ -24,8 +24,9 @@ describe('KeyedLocks', () => {
             }),
           ),
         );
-        for (const [, indexes] of order)
+        for (const [, indexes] of order) {
           expect(indexes).to.deep.equal([...indexes].sort((a, b) => a - b));
+        }
         expect(locks.lockedKeys('g')).to.deep.equal(new Set());
       }),
       { numRuns: 50 },

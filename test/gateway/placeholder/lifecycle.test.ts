@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { KeyedLocks } from '../../../src/gateway/placeholder/keyed-locks.ts';
 import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
 import type { UpstreamPool } from '../../../src/upstream/pool.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
@@ -9,7 +10,6 @@ import type { ManualClock } from '../../support/manual-clock.ts';
 import { passUntil } from '../../support/pass-until.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 import { until } from '../../support/server/open-server.ts';
-import { ERROR_CODES } from '../../../src/wire/errors.ts';
 
 describe('Placeholder lifecycle', () => {
   let fixture: GatewayFixture;

@@ -3,6 +3,7 @@ import { KeyedLocks } from '../../../src/gateway/placeholder/keyed-locks.ts';
 import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
 import type { UpstreamPool } from '../../../src/upstream/pool.ts';
 import { apis } from '../../../src/wire/apis.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { versionsWithoutStreams } from '../../support/gateway/fake-broker.ts';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
@@ -11,7 +12,6 @@ import type { ManualClock } from '../../support/manual-clock.ts';
 import { passUntil } from '../../support/pass-until.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 import { until } from '../../support/server/open-server.ts';
-import { ERROR_CODES } from '../../../src/wire/errors.ts';
 
 describe('Placeholders', () => {
   let fixture: GatewayFixture;

@@ -1,13 +1,13 @@
 import { expect } from 'chai';
-import { type ApiName, type RequestInput, apis, decodeRequest } from '../../../src/wire/apis.ts';
+import { type ApiName, apis, decodeRequest, type RequestInput } from '../../../src/wire/apis.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { encodeRequestFrame } from '../../../src/wire/headers.ts';
 import { Reader } from '../../../src/wire/reader.ts';
 import { FakeCluster, UPSTREAM_HOST } from '../../support/gateway/fake-cluster.ts';
-import { type RunningGateway, openGateway } from '../../support/gateway/open-gateway.ts';
+import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { until } from '../../support/server/open-server.ts';
-import { type WireClient, decodeResponseFrame } from '../../support/server/wire-client.ts';
-import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { decodeResponseFrame, type WireClient } from '../../support/server/wire-client.ts';
 
 const HEARTBEAT = { groupId: 'g', memberId: 'm', memberEpoch: 1 };
 

@@ -1,20 +1,20 @@
 import type { Clock } from '../../../actors/ports.ts';
-import { type Feature, apiVersionsHandler } from '../../../src/server/api-versions.ts';
+import { apiVersionsHandler, type Feature } from '../../../src/server/api-versions.ts';
 import {
+  createDispatch,
   type Handler,
   type HandlerResult,
   type IncomingRequest,
   type VersionRange,
-  createDispatch,
 } from '../../../src/server/dispatch.ts';
 import { type Listener, openListener } from '../../../src/server/listener.ts';
 import {
   type ApiName,
-  type RequestOf,
-  type ResponseInput,
   apiByKey,
   apis,
   decodeRequest,
+  type RequestOf,
+  type ResponseInput,
 } from '../../../src/wire/apis.ts';
 import { encodeResponseFrame } from '../../../src/wire/headers.ts';
 import { Reader } from '../../../src/wire/reader.ts';

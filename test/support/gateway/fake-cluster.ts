@@ -270,8 +270,9 @@ export class FakeCluster {
       topics: body.topics.map(({ name, partitions }) => ({
         name,
         partitions: partitions.map(({ partitionIndex, committedOffset }) => {
-          if (code === ERROR_CODES.NONE)
+          if (code === ERROR_CODES.NONE) {
             group.offsets.set(`${name} ${partitionIndex}`, committedOffset);
+          }
           return { partitionIndex, errorCode: code };
         }),
       })),

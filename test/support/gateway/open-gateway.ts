@@ -5,9 +5,9 @@ import type { Group, GroupState } from '../../../machines/model/group.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import type { CommitRequest, CommitResponse } from '../../../machines/state/commands.ts';
 import {
+  createGateway,
   type Gateway,
   type GatewayDependencies,
-  createGateway,
 } from '../../../src/gateway/gateway.ts';
 import { createDispatch, type ListenerInfo } from '../../../src/server/dispatch.ts';
 import { type Listener, openListener } from '../../../src/server/listener.ts';
