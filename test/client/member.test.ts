@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { apis, type ResponseInput } from '../../src/wire/apis.ts';
-import { ERROR_CODES, ERROR_CODES } from '../../src/wire/errors.ts';
+import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeBroker, versionsWithoutStreams } from '../support/gateway/fake-broker.ts';
 
 const NO_TASKS = { activeTasks: [], standbyTasks: [], warmupTasks: [] };

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { Topology } from '../../machines/model/topology.ts';
 import type { UpstreamError } from '../../src/upstream/upstream-error.ts';
-import { ERROR_CODES, ERROR_CODES } from '../../src/wire/errors.ts';
+import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import { openGateway, ScriptedGroups, StoredAddresses } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';

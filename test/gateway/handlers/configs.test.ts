@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { ERROR_CODES, ERROR_CODES } from '../../../src/wire/errors.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
