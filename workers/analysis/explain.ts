@@ -157,14 +157,14 @@ function countStandbys({ size, standby }: InputAndResult, task: number): number 
 
 /** Lazily counts the previous active tasks of one subtopology per member and per process. */
 class SubtopologyCounts {
-  readonly #dense: InputAndResult;
+  readonly #workspace: InputAndResult;
   readonly #tally: Tally;
   readonly #byMember: Int32Array;
   readonly #byProcess: Int32Array;
   #cachedSubtopology = -1;
 
   constructor(workspace: InputAndResult, tally: Tally) {
-    this.#dense = workspace;
+    this.#workspace = workspace;
     this.#tally = tally;
     this.#byMember = new Int32Array(workspace.size.members);
     this.#byProcess = new Int32Array(workspace.size.processes);
@@ -173,7 +173,7 @@ class SubtopologyCounts {
   /** Whether the member, or its process, had more than its share of the subtopology. */
   isAboveShare(s: number, member: number): boolean {
     if (this.#cachedSubtopology !== s) this.#count(s);
-    const { subtopologyStart, procOf } = this.#dense;
+    const { subtopologyStart, procOf } = this.#workspace;
     const { participants, procParticipants } = this.#tally;
     const process = at(procOf, member);
     const taskCount = at(subtopologyStart, s + 1) - at(subtopologyStart, s);
@@ -187,7 +187,7 @@ class SubtopologyCounts {
   }
 
   #count(s: number): void {
-    const { subtopologyStart, prevActive, procOf } = this.#dense;
+    const { subtopologyStart, prevActive, procOf } = this.#workspace;
     this.#byMember.fill(0);
     this.#byProcess.fill(0);
     for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
@@ -203,13 +203,13 @@ class SubtopologyCounts {
 
 /** Checks whether every eligible process is assigned a replica of a task. */
 class ProcessCoverage {
-  readonly #dense: InputAndResult;
+  readonly #workspace: InputAndResult;
   readonly #isEligible: Uint8Array;
   readonly #eligibleCount: number;
 
   constructor(workspace: InputAndResult) {
     const { size, isStale, procOf } = workspace;
-    this.#dense = workspace;
+    this.#workspace = workspace;
     this.#isEligible = new Uint8Array(size.processes);
     for (let m = 0; m < size.members; m++) {
       if (!isSet(isStale, m)) this.#isEligible[at(procOf, m)] = 1;
@@ -218,7 +218,7 @@ class ProcessCoverage {
   }
 
   isComplete(task: number): boolean {
-    const { size, active, standby } = this.#dense;
+    const { size, active, standby } = this.#workspace;
     let replicas = this.#countIfEligible(at(active, task));
     for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
       replicas += this.#countIfEligible(at(standby, slot));
@@ -227,6 +227,6 @@ class ProcessCoverage {
   }
 
   #countIfEligible(member: number): number {
-    return member === -1 ? 0 : (this.#isEligible[at(this.#dense.procOf, member)] as number);
+    return member === -1 ? 0 : (this.#isEligible[at(this.#workspace.procOf, member)] as number);
   }
 }

@@ -2,22 +2,22 @@ import { at, type InputAndResult } from '../buffer/layout.ts';
 
 /** Compares the rack tags of a task's replicas in a finished assignment. */
 export class ReplicaTags {
-  readonly #dense: InputAndResult;
+  readonly #workspace: InputAndResult;
 
   constructor(workspace: InputAndResult) {
-    this.#dense = workspace;
+    this.#workspace = workspace;
   }
 
   /** Whether the member's standby has a tag value that no other replica of the task has. */
   addsTagValue(task: number, member: number): boolean {
-    const { tagKeys } = this.#dense.size;
+    const { tagKeys } = this.#workspace.size;
     for (let k = 0; k < tagKeys; k++) if (this.#isNew(task, member, k, member)) return true;
     return false;
   }
 
   /** Whether the member adds a new value for a tag key for which the former holder would not. */
   improvesDiversity(task: number, member: number, former: number): boolean {
-    const { tagKeys } = this.#dense.size;
+    const { tagKeys } = this.#workspace.size;
     for (let k = 0; k < tagKeys; k++) {
       if (this.#isNew(task, member, k, member) && !this.#isNew(task, former, k, member)) {
         return true;
@@ -30,7 +30,7 @@ export class ReplicaTags {
    * Whether the member's value for key `k` differs from that of every replica except `excluded`.
    */
   #isNew(task: number, member: number, k: number, excluded: number): boolean {
-    const { size, active, standby } = this.#dense;
+    const { size, active, standby } = this.#workspace;
     const value = this.#valueOf(member, k);
     if (value === -1) return false;
     const owner = at(active, task);
@@ -43,7 +43,7 @@ export class ReplicaTags {
   }
 
   #valueOf(member: number, k: number): number {
-    const { size, procOf, tagValue } = this.#dense;
+    const { size, procOf, tagValue } = this.#workspace;
     return at(tagValue, at(procOf, member) * size.tagKeys + k);
   }
 }

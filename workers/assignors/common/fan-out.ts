@@ -107,7 +107,7 @@ const MAX_TABLE_SIZE = 1 << 22;
  * 3. The remainder is assigned one per member, again preferring current holders.
  */
 class FanOut {
-  readonly #dense: Workspace;
+  readonly #workspace: Workspace;
   readonly #spec: FanOutSpec;
   /** The range of `procMember` that belongs to the current process. */
   #membersStart = 0;
@@ -120,12 +120,12 @@ class FanOut {
   #table: Int32Array | undefined;
 
   constructor(workspace: Workspace, spec: FanOutSpec) {
-    this.#dense = workspace;
+    this.#workspace = workspace;
     this.#spec = spec;
   }
 
   distribute(process: number): void {
-    const { entryStart, procStart, size } = this.#dense;
+    const { entryStart, procStart, size } = this.#workspace;
     this.#nextEntry = at(entryStart, process);
     this.#entriesEnd = at(entryStart, process + 1);
     if (this.#nextEntry === this.#entriesEnd) return;
@@ -145,7 +145,7 @@ class FanOut {
 
   /** Returns the mean task count of the eligible members after distribution, rounded down. */
   #findLevel(): number {
-    const { procMember, count } = this.#dense;
+    const { procMember, count } = this.#workspace;
     let members = 0;
     let tasks = this.#entriesEnd - this.#nextEntry;
     for (let m = this.#membersStart; m < this.#membersEnd; m++) {
@@ -159,7 +159,7 @@ class FanOut {
 
   /** Assigns entries to their current holders where allowed, and compacts the remaining entries. */
   #keepOnHolders(mayKeep: (load: number) => boolean): void {
-    const { count, entry, procMember } = this.#dense;
+    const { count, entry, procMember } = this.#workspace;
     let unplaced = this.#nextEntry;
     for (let i = this.#nextEntry; i < this.#entriesEnd; i++) {
       const item = at(entry, i);
@@ -174,7 +174,7 @@ class FanOut {
   }
 
   #fillRoundRobin(): void {
-    const { count, entry, procMember } = this.#dense;
+    const { count, entry, procMember } = this.#workspace;
     let below = 0;
     for (let m = this.#membersStart; m < this.#membersEnd; m++) {
       if (at(count, at(procMember, m)) < this.#level) below++;
@@ -191,7 +191,7 @@ class FanOut {
 
   /** At this point, fewer entries remain than there are members at the level. */
   #assignRemainder(): void {
-    const { entry } = this.#dense;
+    const { entry } = this.#workspace;
     while (this.#nextEntry < this.#entriesEnd) {
       const item = at(entry, this.#nextEntry++);
       this.#assign(
@@ -206,7 +206,7 @@ class FanOut {
    * subtopology limit. At least one member must be accepted. Returns an index into `procMember`.
    */
   #findReceiver(entry: number, from: number, accepts: (load: number) => boolean): number {
-    const { count, procMember } = this.#dense;
+    const { count, procMember } = this.#workspace;
     let fallback = -1;
     let m = from;
     do {
@@ -223,12 +223,12 @@ class FanOut {
     const { subtopologyLimits } = this.#spec;
     if (this.#table === undefined || subtopologyLimits === undefined) return true;
     const s = this.#subtopologyOf(entry);
-    const index = (m - this.#membersStart) * this.#dense.size.subtopologies + s;
+    const index = (m - this.#membersStart) * this.#workspace.size.subtopologies + s;
     return at(this.#table, index) < at(subtopologyLimits, s);
   }
 
   #assign(entry: number, m: number): void {
-    const { count, procMember, size } = this.#dense;
+    const { count, procMember, size } = this.#workspace;
     const member = at(procMember, m);
     this.#spec.owners[entry] = member;
     count[member] = at(count, member) + 1;
@@ -238,12 +238,12 @@ class FanOut {
   }
 
   #subtopologyOf(entry: number): number {
-    return at(this.#dense.subtopologyOf, Math.floor(entry / this.#spec.entriesPerTask));
+    return at(this.#workspace.subtopologyOf, Math.floor(entry / this.#spec.entriesPerTask));
   }
 
   /** Returns the `procMember` index of the task's current holder in this process, or -1. */
   #holderOf(entry: number): number {
-    const { prevActive, candStart, candDisk, candMember } = this.#dense;
+    const { prevActive, candStart, candDisk, candMember } = this.#workspace;
     const task = Math.floor(entry / this.#spec.entriesPerTask);
     const previous = at(prevActive, task);
     let m = previous === -1 ? -1 : this.#indexOf(previous);
@@ -254,8 +254,8 @@ class FanOut {
   }
 
   #indexOf(member: number): number {
-    const m = at(this.#dense.indexInProcess, member) + this.#membersStart;
-    return m < this.#membersEnd && at(this.#dense.procMember, m) === member ? m : -1;
+    const m = at(this.#workspace.indexInProcess, member) + this.#membersStart;
+    return m < this.#membersEnd && at(this.#workspace.procMember, m) === member ? m : -1;
   }
 }
 

@@ -6,7 +6,7 @@ import type { Shares } from './shares.ts';
  * its proportional share of the tasks, rounded up or down.
  */
 export class Spread {
-  readonly #dense: Workspace;
+  readonly #workspace: Workspace;
   readonly #shares: Shares;
   /** Per process: its tasks of the current subtopology. */
   readonly #count: Int32Array;
@@ -17,7 +17,7 @@ export class Spread {
   #extrasLeft = 0;
 
   constructor(workspace: Workspace, shares: Shares) {
-    this.#dense = workspace;
+    this.#workspace = workspace;
     this.#shares = shares;
     this.#count = new Int32Array(workspace.size.processes);
     this.#floor = new Int32Array(workspace.size.processes);
@@ -26,7 +26,7 @@ export class Spread {
 
   /** Switches to a subtopology and counts its tasks from `taskProc`. */
   start(subtopology: number): void {
-    const { size, subtopologyStart, taskProc, active } = this.#dense;
+    const { size, subtopologyStart, taskProc, active } = this.#workspace;
     const { members, memberCount } = this.#shares;
     const from = at(subtopologyStart, subtopology);
     const to = at(subtopologyStart, subtopology + 1);
