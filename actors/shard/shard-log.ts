@@ -10,7 +10,7 @@ import { type PendingReply, type PendingWrite, ShardGroups } from './shard-group
  * The backpressure limit. At this many in-flight writes the shard stops processing messages, and
  * once its mailbox is full, clients get a retriable error.
  */
-const WRITES_IN_FLIGHT_MAX = 64;
+export const WRITES_IN_FLIGHT_MAX = 64;
 
 type ShardLogDependencies = {
   readonly shard: number;

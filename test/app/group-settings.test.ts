@@ -65,7 +65,7 @@ describe('EffectiveGroupSettings', () => {
     await set('broker', '1', INTERVAL, 'soon');
     expect(effective.broker().assignmentIntervalMs).to.equal(1_000);
     expect(warnings()).to.deep.equal([
-      `Broker setting: ${INTERVAL} is "soon", expected a whole number from 0 to 2147483647; ` +
+      `Broker setting: ${INTERVAL} is "soon", expected an integer from 0 to 2147483647; ` +
         'ignoring it',
     ]);
   });

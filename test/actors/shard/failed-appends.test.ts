@@ -13,6 +13,21 @@ import { idleHeartbeat } from '../../support/machines/idle-heartbeat.ts';
 import { info, subtopology, topology } from '../../support/machines/topology-samples.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
+const SHORT_INTERVAL_MS = 300;
+
+/**
+ * Creates a group in which B waits for tasks of A on the short heartbeat interval. `revoke` is A's
+ * next heartbeat, which starts the revocation and so qualifies A for the short interval too.
+ */
+async function startHandover(options: { readonly shortIntervalMembersMax: number }) {
+  const { harness, log } = await harnessOnFaultyLog(options);
+  const first = await harness.heartbeat(joinHeartbeat('g', 'A'));
+  await harness.heartbeat(acknowledge('g', 'A', first));
+  const second = await harness.heartbeat(joinHeartbeat('g', 'B'));
+  expect(second.heartbeatIntervalMs).to.equal(SHORT_INTERVAL_MS);
+  return { harness, log, revoke: idleHeartbeat('g', 'A', first.memberEpoch) };
+}
+
 describe('ShardActor with failed appends', () => {
   it('rolls back durable and transient state and returns a retriable error (BA-3, ORD-2)', async () => {
     const { harness, log } = await harnessOnFaultyLog();
@@ -32,6 +47,22 @@ describe('ShardActor with failed appends', () => {
     // The failed join has no effect on its retry.
     const restarted = await harness.heartbeat(joinHeartbeat('g', 'B'));
     expect([restarted.error, restarted.memberEpoch]).to.deep.equal(['NONE', 3]);
+  });
+
+  it('frees the short-interval slot that a rolled-back heartbeat took (RSP-8)', async () => {
+    const { harness, log, revoke } = await startHandover({ shortIntervalMembersMax: 2 });
+    log.failAppend(log.appendCount + 1);
+    expect((await harness.heartbeat(revoke)).error).to.equal('COORDINATOR_NOT_AVAILABLE');
+    expect((await harness.heartbeat(revoke)).heartbeatIntervalMs).to.equal(SHORT_INTERVAL_MS);
+  });
+
+  it('takes back the short-interval slot that a rolled-back leave freed (RSP-8)', async () => {
+    const { harness, log, revoke } = await startHandover({ shortIntervalMembersMax: 1 });
+    log.failAppend(log.appendCount + 1);
+    const leave = await harness.heartbeat(idleHeartbeat('g', 'B', -1));
+    expect(leave.error).to.equal('COORDINATOR_NOT_AVAILABLE');
+    const { heartbeatIntervalMs } = await harness.heartbeat(revoke);
+    expect(heartbeatIntervalMs).to.equal(harness.settings.heartbeatIntervalMs);
   });
 
   it('does not wait for a run whose result was rolled back (BA-3, OFF-1)', async () => {

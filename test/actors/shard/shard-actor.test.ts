@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { WRITES_IN_FLIGHT_MAX } from '../../../actors/shard/shard-log.ts';
 import { TICK_BUDGET_MS } from '../../../actors/runtime/scheduler.ts';
 import type { QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
 import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
@@ -120,7 +121,7 @@ describe('ShardActor', () => {
     expect(targetLines()).to.deep.equal([]);
     finishAnalysis();
     await harness.clock.settle();
-    expect(targetLines()).to.deep.equal(['Target of epoch 2: 0_0, 0_1, 0_2, 0_3 go to A']);
+    expect(targetLines()).to.deep.equal(['Target of epoch 2: 0_0, 0_1, 0_2, 0_3 are assigned to A']);
     expect(harness.router.view('g')?.transient.targetQuality).to.equal(figures);
     harness.assignor.analysis = undefined;
     await harness.heartbeat(joinHeartbeat('g', 'B'));
@@ -225,6 +226,29 @@ describe('ShardActor', () => {
     await restarted.clock.pass(2000);
     expect(restarted.router.view('g')?.group.state).to.equal('Empty');
   });
+
+  for (const outcome of ['commit', 'fail']) {
+    it(`pauses at the limit of in-flight writes and resumes when they ${outcome}`, async () => {
+      // The initial delay prevents assignor runs, so each join is exactly one write.
+      const settings = { initialRebalanceDelayMs: 3000 };
+      const { harness, log } = await harnessOnFaultyLog({ shardCount: 1, mailboxMax: 1, settings });
+      const join = (groupId: string) => harness.router.heartbeat(joinHeartbeat(groupId, 'A'), someClient);
+      await harness.clock.settle();
+      log.hold();
+      for (let index = 0; index < WRITES_IN_FLIGHT_MAX; index++) {
+        void join(`g${index}`);
+        await harness.clock.settle();
+      }
+      const queued = join('queued');
+      await harness.clock.settle();
+      expect(log.appendCount).to.equal(WRITES_IN_FLIGHT_MAX);
+      expect((await harness.settle(join('excess'))).error).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
+
+      if (outcome === 'fail') log.failAppend(1);
+      log.release();
+      expect((await harness.settle(queued)).error).to.equal('NONE');
+    });
+  }
 
   it('returns a retriable error when the mailbox is full', async () => {
     const { harness } = await harnessOnFaultyLog({ mailboxMax: 2, shardCount: 1 });

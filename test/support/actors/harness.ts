@@ -189,6 +189,7 @@ export type HarnessOptions = {
   readonly coordinator?: Partial<CoordinatorSettings>;
   readonly shardCount?: number;
   readonly mailboxMax?: number;
+  readonly shortIntervalMembersMax?: number;
   readonly clock?: ManualClock;
   readonly topics?: FakeTopics;
   /** Called for each group in a commit or a load. */
@@ -254,7 +255,7 @@ export class Harness {
       mailboxMax: options.mailboxMax ?? 10_000,
       assignorRunTimeoutMs: 30_000,
       commitTimeoutMs: 5000,
-      shortIntervalMembersMax: 1000,
+      shortIntervalMembersMax: options.shortIntervalMembersMax ?? 1000,
       offsetsRetentionCheckMs: 600_000,
     });
     this.router = new Router(this.shards, shared);
