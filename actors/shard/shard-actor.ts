@@ -1,11 +1,12 @@
 import { decideExpiry, decideTopicsDeleted } from '../../machines/admin/offsets.ts';
 import { type QualityUpdate, recordQuality } from '../../machines/assignment/record-quality.ts';
 import {
-  nextShardState,
+  type ShardAction,
   type ShardEvent,
   type ShardState,
+  stepShard,
 } from '../../machines/charts/shard-machine.ts';
-import { ApiError } from '../../machines/model/errors.ts';
+import { ApiError, unreachable } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { DecisionContext, GroupDecision } from '../../machines/state/decision.ts';
 import { decideSearch, decideSearchFinished } from '../../machines/topology/patterns.ts';
@@ -20,6 +21,7 @@ import { DecisionExecutor } from './decision-executor.ts';
 import { DeferredHeartbeats } from './deferred-heartbeats.ts';
 import { Effects } from './effects.ts';
 import { Jobs } from './jobs.ts';
+import { LoadRetry } from './load-retry.ts';
 import { loadShard } from './loader.ts';
 import { toClientError } from './log-errors.ts';
 import { type AnyCommand, type AnyQuery, costOf, type Message, queueKeyOf } from './messages.ts';
@@ -44,11 +46,13 @@ export class ShardActor implements Schedulable {
   readonly #timers: Timers<TimerPurpose>;
   readonly #executor: DecisionExecutor;
   readonly #deferred: DeferredHeartbeats;
+  readonly #loadRetry: LoadRetry;
   #state: ShardState = 'initial';
 
   constructor(shard: number, env: ShardEnvironment) {
     this.shard = shard;
     this.#env = env;
+    this.#loadRetry = new LoadRetry(shard, env);
     this.#log = new ShardLog({
       shard,
       env,
@@ -91,32 +95,26 @@ export class ShardActor implements Schedulable {
     return this.#state;
   }
 
-  /** Loads the shard from its log. Until it is done, everything is answered with 14 (BA-11). Never rejects. */
+  /** Makes one attempt to load the shard, and schedules a retry if it fails. Never rejects. */
   async load(): Promise<void> {
     if (!this.#transition('LOAD')) return;
     const startedMs = this.#env.clock.monotonicMs();
     try {
       const entries = await loadShard(this.shard, this.#env);
-      if (this.#state !== 'loading') return;
-      this.#log.initialize(entries);
-      this.#transition('LOADED');
-      armLoadedTimers(this.#log.entries, this.#timers, (groupId) =>
+      if (this.#state === 'closed') return;
+      armLoadedTimers(entries, this.#timers, (groupId) =>
         createDecisionContext(groupId, this.#env),
       );
       this.#scheduleSweep();
-      for (const entry of this.#log.entries.values()) {
-        if (entry.group !== undefined)
-          this.#env.watcher.groupChanged(entry.groupId, entry.group.state);
-      }
-      const ms = this.#env.clock.monotonicMs() - startedMs;
-      this.#env.metrics.loaded(ms);
-      this.#env.log.debug({ shard: this.shard, groups: entries.size, ms }, 'Shard loaded');
+      // Publish the groups last, so that a failed attempt leaves none behind.
+      this.#log.initialize(entries);
     } catch (cause) {
-      // The log may be closed under a load that nobody waits for any more.
-      if (!this.#transition('LOAD_FAILED')) return;
-      this.#env.log.error({ shard: this.shard, err: cause }, 'Shard could not be loaded');
+      // A closed shard ignores this event, so a load interrupted by shutdown is not an error.
+      this.#transition('LOAD_FAILED', cause);
+      return;
     }
-    this.#schedule();
+    this.#transition('LOADED');
+    this.#reportLoaded(this.#env.clock.monotonicMs() - startedMs);
   }
 
   /** Queues a client request, or responds with a retriable error if the shard cannot accept it. */
@@ -145,14 +143,7 @@ export class ShardActor implements Schedulable {
 
   /** Stops all timers and fails queued and deferred requests with NOT_COORDINATOR. */
   close(): void {
-    if (!this.#transition('CLOSE')) return;
-    this.#timers.clear();
-    for (const message of this.#mailbox.drain()) {
-      if (message.kind === 'command' || message.kind === 'query') {
-        message.reply(message.errorResponse('NOT_COORDINATOR', null));
-      }
-    }
-    this.#deferred.close();
+    this.#transition('CLOSE');
   }
 
   /** Processing pauses while too many writes are in flight, and resumes when one completes. */
@@ -188,11 +179,57 @@ export class ShardActor implements Schedulable {
     };
   }
 
-  #transition(type: ShardEvent['type']): boolean {
-    const next = nextShardState(this.#state, { type });
-    const changed = next !== this.#state;
-    this.#state = next;
-    return changed;
+  /** Sends an event to the shard machine and runs its actions. Returns false if it is unhandled. */
+  #transition(type: ShardEvent['type'], cause?: unknown): boolean {
+    const transition = stepShard(this.#state, { type });
+    if (transition === undefined) return false;
+    this.#state = transition.to;
+    for (const action of transition.actions) this.#runAction(action, cause);
+    return true;
+  }
+
+  #runAction(action: ShardAction, cause: unknown): void {
+    switch (action) {
+      case 'scheduleRetry':
+        this.#loadRetry.schedule(cause, () => void this.load());
+        return;
+      case 'cancelRetry':
+        this.#loadRetry.cancel();
+        return;
+      case 'clearTimers':
+        this.#timers.clear();
+        return;
+      case 'rejectRequests':
+        this.#rejectRequests();
+        return;
+      default:
+        unreachable(action);
+    }
+  }
+
+  #rejectRequests(): void {
+    for (const message of this.#mailbox.drain()) {
+      if (message.kind === 'command' || message.kind === 'query') {
+        message.reply(message.errorResponse('NOT_COORDINATOR', null));
+      }
+    }
+    this.#deferred.close();
+  }
+
+  #reportLoaded(ms: number): void {
+    const { watcher, metrics, log } = this.#env;
+    for (const { groupId, group } of this.#log.entries.values()) {
+      try {
+        if (group !== undefined) watcher.groupChanged(groupId, group.state);
+      } catch (cause) {
+        log.error({ err: cause, groupId }, 'Group watcher failed');
+      }
+    }
+    metrics.loaded(ms);
+    const fields = { shard: this.shard, groups: this.#log.entries.size, ms };
+    const { failures } = this.#loadRetry;
+    if (failures === 0) log.debug(fields, 'Shard loaded');
+    else log.info({ ...fields, failures }, 'Shard loaded after retrying');
   }
 
   #postInternal(message: Message): void {

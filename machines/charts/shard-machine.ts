@@ -1,7 +1,6 @@
-import { setup } from 'xstate';
-import { step } from './step.ts';
+import { createMachine } from 'xstate';
+import { stepWithActions, type Transition } from './step.ts';
 
-/** The life of one shard (BA-11). */
 export type ShardState = 'initial' | 'loading' | 'active' | 'failed' | 'closed';
 
 export type ShardEvent =
@@ -10,20 +9,59 @@ export type ShardEvent =
   | { readonly type: 'LOAD_FAILED' }
   | { readonly type: 'CLOSE' };
 
-/** A shard answers only while it is active; a failed load may be tried again, a closed shard is gone (BA-11, BA-15). */
-export const shardMachine = setup({ types: { events: {} as ShardEvent } }).createMachine({
+/** Executed by `ShardActor`. */
+export type ShardAction =
+  /** Sends LOAD again after an exponential back-off. */
+  | 'scheduleRetry'
+  | 'cancelRetry'
+  /** Stops the timers of all groups and members. */
+  | 'clearTimers'
+  /** Responds to queued and deferred requests with NOT_COORDINATOR. */
+  | 'rejectRequests';
+
+const CLOSE = { target: 'closed', description: 'shutdown' } as const;
+
+/**
+ * The lifecycle of a shard. It serves requests only while it is active. A failed load is retried
+ * until it succeeds or the shard is closed.
+ */
+export const shardMachine = createMachine({
+  types: {} as { events: ShardEvent; actions: { type: ShardAction } },
   id: 'shard',
   initial: 'initial',
   states: {
-    initial: { on: { LOAD: 'loading', CLOSE: 'closed' } },
-    loading: { on: { LOADED: 'active', LOAD_FAILED: 'failed', CLOSE: 'closed' } },
-    active: { on: { CLOSE: 'closed' } },
-    failed: { on: { LOAD: 'loading', CLOSE: 'closed' } },
+    initial: { on: { LOAD: { target: 'loading', description: 'startup' }, CLOSE } },
+    loading: {
+      on: {
+        LOADED: { target: 'active', description: 'all records replayed' },
+        LOAD_FAILED: {
+          target: 'failed',
+          actions: ['clearTimers', 'scheduleRetry'],
+          description: 'read error or invalid record',
+        },
+        CLOSE,
+      },
+    },
+    active: { on: { CLOSE: { ...CLOSE, actions: ['clearTimers', 'rejectRequests'] } } },
+    failed: {
+      on: {
+        LOAD: { target: 'loading', actions: 'cancelRetry', description: 'retry after back-off' },
+        CLOSE: { ...CLOSE, actions: 'cancelRetry' },
+      },
+    },
     closed: { type: 'final' },
   },
 });
 
-/** The state of a shard after an event; an event that means nothing in a state leaves it (BA-11). */
+/** Returns the transition for an event, or undefined if the current state does not handle it. */
+export function stepShard(
+  current: ShardState,
+  event: ShardEvent,
+): Transition<ShardState, ShardAction> | undefined {
+  return stepWithActions(shardMachine, current, event);
+}
+
+/** Returns the state after an event. An unhandled event leaves the state unchanged. */
 export function nextShardState(current: ShardState, event: ShardEvent): ShardState {
-  return step(shardMachine, current, event);
+  return stepShard(current, event)?.to ?? current;
 }

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { WRITES_IN_FLIGHT_MAX } from '../../../actors/shard/shard-log.ts';
 import { TICK_BUDGET_MS } from '../../../actors/runtime/scheduler.ts';
+import { WRITES_IN_FLIGHT_MAX } from '../../../actors/shard/shard-log.ts';
 import type { QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
 import type { HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { Harness, joinHeartbeat, someClient } from '../../support/actors/harness.ts';
@@ -121,7 +121,9 @@ describe('ShardActor', () => {
     expect(targetLines()).to.deep.equal([]);
     finishAnalysis();
     await harness.clock.settle();
-    expect(targetLines()).to.deep.equal(['Target of epoch 2: 0_0, 0_1, 0_2, 0_3 are assigned to A']);
+    expect(targetLines()).to.deep.equal([
+      'Target of epoch 2: 0_0, 0_1, 0_2, 0_3 are assigned to A',
+    ]);
     expect(harness.router.view('g')?.transient.targetQuality).to.equal(figures);
     harness.assignor.analysis = undefined;
     await harness.heartbeat(joinHeartbeat('g', 'B'));
@@ -232,7 +234,8 @@ describe('ShardActor', () => {
       // The initial delay prevents assignor runs, so each join is exactly one write.
       const settings = { initialRebalanceDelayMs: 3000 };
       const { harness, log } = await harnessOnFaultyLog({ shardCount: 1, mailboxMax: 1, settings });
-      const join = (groupId: string) => harness.router.heartbeat(joinHeartbeat(groupId, 'A'), someClient);
+      const join = (groupId: string) =>
+        harness.router.heartbeat(joinHeartbeat(groupId, 'A'), someClient);
       await harness.clock.settle();
       log.hold();
       for (let index = 0; index < WRITES_IN_FLIGHT_MAX; index++) {
@@ -271,6 +274,20 @@ describe('ShardActor', () => {
     await harness.clock.pass(10);
     await closing;
     expect((await harness.heartbeat(joinHeartbeat('g', 'A'))).error).to.equal('NOT_COORDINATOR');
+  });
+
+  it('fails queued and deferred requests with NOT_COORDINATOR on close (BA-15)', async () => {
+    const { harness } = await harnessOnFaultyLog();
+    harness.assignor.hold();
+    const deferred = harness.router.heartbeat(joinHeartbeat('g', 'A'), someClient);
+    await harness.clock.settle();
+    const queued = harness.router.heartbeat(joinHeartbeat('g', 'B'), someClient);
+    await harness.shards.close(0);
+    const responses = await harness.settle(Promise.all([deferred, queued]));
+    expect(responses.map(({ error }) => error)).to.deep.equal([
+      'NOT_COORDINATOR',
+      'NOT_COORDINATOR',
+    ]);
   });
 
   it('writes an explanation in every journal entry', async () => {
