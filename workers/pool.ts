@@ -319,10 +319,10 @@ export class AssignorPool implements AssignorPort {
     encoded: EncodedProblem,
     outcome: AssignmentOutcome,
   ): GroupResult {
-    // Only this outcome releases the buffer here. A valid result needs it for the analysis, and the
-    // buffer of an invalid result is discarded.
-    if (outcome.status === 'noProcess') encoded.release();
     if (outcome.status === 'noProcess') {
+      // Only this outcome releases the buffer here. A valid result needs it for the analysis, and
+      // the buffer of an invalid result is discarded.
+      encoded.release();
       throw new AssignorError(
         'noProcess',
         `Cannot assign the tasks of group "${problem.groupId}": no process is available`,

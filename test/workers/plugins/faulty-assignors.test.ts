@@ -120,7 +120,7 @@ const FAULT_CASES: Readonly<
   ],
   'sends an oversized response': [
     'invalid',
-    /bytes, expected at most/,
+    /bytes long, expected at most/,
     "const { writeSync } = await import('node:fs'); writeSync(3, Buffer.from([64, 0, 0, 0])); await new Promise(() => {})",
   ],
   'overwrites built-in prototypes': [
