@@ -53,20 +53,12 @@ export class DecisionExecutor {
     analysis?: PendingAnalysis,
   ): GroupEntry | undefined {
     const { groupId, cause, memberId } = origin;
-    const {
-      records,
-      nextEntry: folded,
-      transient,
-      effects,
-      because,
-      pendingExplanation,
-    } = decision;
+    const { records, nextEntry, transient, effects, because, pendingExplanation } = decision;
     const before = this.#log.get(groupId);
     if (records.length > 0 || before?.transient !== transient) {
-      // Admit the batch first, so that an unwritable one cannot fail the other batches of this
-      // tick.
+      // Admit first, so that an unwritable batch cannot fail the other batches of this tick.
       const batch = records.length > 0 ? this.#log.admit(records) : undefined;
-      let entry = folded ?? records.reduce(apply, before ?? emptyGroupEntry(groupId));
+      let entry = nextEntry ?? records.reduce(apply, before ?? emptyGroupEntry(groupId));
       if (entry.transient !== transient) entry = { ...entry, transient };
       this.#log.put(entry);
       this.countShortIntervalMembers(before, entry);
@@ -113,10 +105,10 @@ export class DecisionExecutor {
   ): Promise<JournalEntry> {
     const analysisResult = await analysis;
     if (analysisResult !== undefined) {
-      const { quality: figures } = analysisResult;
+      const { quality } = analysisResult;
       const { incarnation, group } = pendingExplanation;
-      this.#env.metrics.targetInstalled(figures);
-      this.#recordQuality(summary.groupId, { incarnation, group, figures });
+      this.#env.metrics.targetInstalled(quality);
+      this.#recordQuality(summary.groupId, { incarnation, group, figures: quality });
     }
     const { because, report } = await runCooperatively(
       explainTarget(pendingExplanation, analysisResult),

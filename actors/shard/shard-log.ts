@@ -169,6 +169,7 @@ export class ShardLog {
     const { env, shard, onRollback } = this.#dependencies;
     const discarded = this.#groups.entries;
     const failedWrites = this.#groups.rollBack(env.nextIncarnation);
+    // `turns` is the established log field for the number of writes rolled back.
     env.log.error({ err: cause, shard, turns: failedWrites.length }, 'Failed to write records');
     const groupIds = new Set(failedWrites.flatMap((failed) => [...failed.touched.keys()]));
     onRollback(new Map([...groupIds].map((groupId) => [groupId, discarded.get(groupId)])), cause);

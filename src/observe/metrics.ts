@@ -267,7 +267,7 @@ function serverMetrics(registry: Registry): ServerMetrics {
     },
   });
   const opened = meter(registry, 'connection_creation_count', 'Client connections opened');
-  const refused = meter(registry, 'connection_refused_count', 'Client connections rejected');
+  const rejected = meter(registry, 'connection_refused_count', 'Client connections rejected');
   const requests = histogram(registry, 'request_time_seconds', {
     help: 'Time from receiving a complete request until its response is ready, by API',
     labelName: 'api',
@@ -296,7 +296,7 @@ function serverMetrics(registry: Registry): ServerMetrics {
     connectionClosed: () => {
       open--;
     },
-    connectionRefused: () => refused(),
+    connectionRefused: () => rejected(),
     requestCompleted: (apiKey, ms) => seriesOf(apiKey).observeMs(ms),
     recordError: (api, code) => errors.inc({ api, error: errorName(code) }),
   };

@@ -55,7 +55,7 @@ export class ConfigOverrides {
    * Applies changes atomically. A null value removes an override, and removing the last one removes
    * the resource. Calls are serialized, so nothing changes between validation and the write.
    *
-   * @param options.judge receives the complete updated set and returns an error to reject it.
+   * @param options.validate receives the complete updated set and returns an error to reject it.
    * @returns the validation error, if any.
    * @throws `StoreError` if the write fails.
    */

@@ -45,8 +45,8 @@ describe('ShardActor with failed appends', () => {
     expect(incarnation).to.be.above(before?.transient.incarnation ?? 0);
     expect(refreshDue).to.equal(true);
     // The failed join has no effect on its retry.
-    const restarted = await harness.heartbeat(joinHeartbeat('g', 'B'));
-    expect([restarted.error, restarted.memberEpoch]).to.deep.equal(['NONE', 3]);
+    const retry = await harness.heartbeat(joinHeartbeat('g', 'B'));
+    expect([retry.error, retry.memberEpoch]).to.deep.equal(['NONE', 3]);
   });
 
   it('frees the short-interval slot that a rolled-back heartbeat took (RSP-8)', async () => {

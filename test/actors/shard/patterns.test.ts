@@ -32,14 +32,14 @@ async function setUp() {
   }).start();
   let { memberEpoch } = await join(harness, 'A');
   await clock.pass(10_000);
-  const beat = async () => {
+  const heartbeat = async () => {
     const response = await harness.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
     memberEpoch = response.memberEpoch;
     return response;
   };
   const sourceTopics = () =>
     harness.router.view('g')?.transient.configured?.subtopologies[0]?.sourceTopics;
-  return { harness, memory, log, topics, clock, beat, sourceTopics };
+  return { harness, memory, log, topics, clock, heartbeat, sourceTopics };
 }
 
 async function join(harness: Harness, memberId: string) {
@@ -54,12 +54,12 @@ async function joinRequest({ topics }: Harness, memberId: string) {
 
 describe('ShardActor with source topic patterns', () => {
   it('searches when a topic is created and uses the match on the next heartbeat (R-6)', async () => {
-    const { harness, topics, clock, beat, sourceTopics } = await setUp();
+    const { harness, topics, clock, heartbeat, sourceTopics } = await setUp();
     topics.set('in-b', 4);
     await clock.settle();
     expect(harness.patterns.searches).to.deep.equal([['in-.*']]);
     expect(sourceTopics()).to.deep.equal(['in-a']);
-    const response = await beat();
+    const response = await heartbeat();
     expect([response.memberEpoch, response.activeTasks]).to.deep.equal([
       3,
       [{ subtopologyId: '0', partitions: [0, 1, 2, 3] }],
@@ -68,25 +68,25 @@ describe('ShardActor with source topic patterns', () => {
   });
 
   it('runs one search at a time and searches again if topics changed meanwhile (R-6)', async () => {
-    const { harness, topics, clock, beat, sourceTopics } = await setUp();
+    const { harness, topics, clock, heartbeat, sourceTopics } = await setUp();
     harness.patterns.hold();
     topics.set('in-b', 2);
     await clock.settle();
     topics.set('in-c', 2);
     await clock.pass(20_000);
-    await beat();
+    await heartbeat();
     expect(harness.patterns.searches).to.have.length(1);
     harness.patterns.release();
     await clock.settle();
-    await beat();
+    await heartbeat();
     await clock.settle();
-    await beat();
+    await heartbeat();
     expect(harness.patterns.searches).to.have.length(2);
     expect(sourceTopics()).to.deep.equal(['in-a', 'in-b', 'in-c']);
   });
 
   it('discards a search that was running during a rollback and searches again (OFF-2)', async () => {
-    const { harness, log, topics, clock, beat, sourceTopics } = await setUp();
+    const { harness, log, topics, clock, heartbeat, sourceTopics } = await setUp();
     harness.patterns.hold();
     topics.set('in-b', 2);
     await clock.settle();
@@ -96,18 +96,18 @@ describe('ShardActor with source topic patterns', () => {
     await clock.settle();
     expect(harness.router.view('g')?.transient.refreshDue).to.equal(true);
     await clock.pass(10_000);
-    await beat();
+    await heartbeat();
     await clock.settle();
-    await beat();
+    await heartbeat();
     expect(harness.patterns.searches).to.have.length(2);
     expect(sourceTopics()).to.deep.equal(['in-a', 'in-b']);
   });
 
   it('finds a topic that was created while a failing write was in flight (H-5, R-6)', async () => {
-    const { harness, log, topics, clock, beat, sourceTopics } = await setUp();
+    const { harness, log, topics, clock, heartbeat, sourceTopics } = await setUp();
     topics.set('in-b', 2);
     await clock.settle();
-    await beat();
+    await heartbeat();
     log.hold();
     log.failAppend(log.appendCount + 1, 'KAFKA_STORAGE_ERROR');
     const failing = harness.router.heartbeat(await joinRequest(harness, 'B'), someClient);
@@ -118,9 +118,9 @@ describe('ShardActor with source topic patterns', () => {
     log.release();
     expect((await harness.settle(failing)).error).to.equal('NOT_COORDINATOR');
     await clock.pass(10_000);
-    await beat();
+    await heartbeat();
     await clock.settle();
-    await beat();
+    await heartbeat();
     expect(harness.patterns.searches).to.have.length(2);
     expect(sourceTopics()).to.deep.equal(['in-a', 'in-b', 'in-c']);
   });
@@ -133,10 +133,10 @@ describe('ShardActor with source topic patterns', () => {
       compute: assignDirectly,
       topics,
     }).start();
-    const beat = () => restarted.heartbeat(idleHeartbeat('g', 'A', 2));
-    expect((await beat()).error).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
+    const heartbeat = () => restarted.heartbeat(idleHeartbeat('g', 'A', 2));
+    expect((await heartbeat()).error).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
     await restarted.clock.settle();
-    expect((await beat()).error).to.equal('NONE');
+    expect((await heartbeat()).error).to.equal('NONE');
     expect([log.appendCount, restarted.patterns.searches.length]).to.deep.equal([0, 1]);
     expect(restarted.router.view('g')?.group.state).to.equal('Stable');
   });
@@ -149,14 +149,14 @@ describe('ShardActor with source topic patterns', () => {
       topics,
     }).start();
     restarted.patterns.hold();
-    const beat = async () => (await restarted.heartbeat(idleHeartbeat('g', 'A', 2))).error;
+    const heartbeat = async () => (await restarted.heartbeat(idleHeartbeat('g', 'A', 2))).error;
     for (let attempt = 0; attempt < 6; attempt++) {
-      expect(await beat()).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
+      expect(await heartbeat()).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
       await restarted.clock.pass(10_000);
     }
     restarted.patterns.release();
     await restarted.clock.settle();
-    expect(await beat()).to.equal('NONE');
+    expect(await heartbeat()).to.equal('NONE');
     await restarted.clock.pass(45_000);
     expect(restarted.router.view('g')?.group.state).to.equal('Empty');
   });

@@ -108,11 +108,11 @@ describe('ShardActor', () => {
 
   it('installs a target immediately and journals it when its analysis finishes', async () => {
     const { harness } = await harnessOnFaultyLog();
-    const figures = { moved: 1 } as QualityMetrics;
+    const quality = { moved: 1 } as QualityMetrics;
     const reasons = { forActives: () => () => undefined, forStandbys: () => () => undefined };
     let finishAnalysis = () => {};
     harness.assignor.analysis = new Promise((resolve) => {
-      finishAnalysis = () => resolve({ quality: figures, reasons });
+      finishAnalysis = () => resolve({ quality, reasons });
     });
     const response = await harness.heartbeat(joinHeartbeat('g', 'A'));
     expect(response.activeTasks).to.deep.equal(ALL_INPUT_TASKS);
@@ -124,7 +124,7 @@ describe('ShardActor', () => {
     expect(targetLines()).to.deep.equal([
       'Target of epoch 2: 0_0, 0_1, 0_2, 0_3 are assigned to A',
     ]);
-    expect(harness.router.view('g')?.transient.targetQuality).to.equal(figures);
+    expect(harness.router.view('g')?.transient.targetQuality).to.equal(quality);
     harness.assignor.analysis = undefined;
     await harness.heartbeat(joinHeartbeat('g', 'B'));
     expect(harness.router.view('g')?.transient.targetQuality).to.equal(undefined);
