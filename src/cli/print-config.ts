@@ -1,8 +1,8 @@
+import { settingsByName } from '../config/definitions.ts';
 import { renderSettingsDocs } from '../config/settings-docs.ts';
 import type { CommandIo } from './command-io.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
 import { formatJson, formatTable } from './output/table.ts';
-import { settingsByName } from '../config/definitions.ts';
 
 export type PrintConfigFlags = ConfigFlags & {
   readonly markdown?: boolean;

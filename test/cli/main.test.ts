@@ -106,7 +106,7 @@ describe('the headgate executable', function () {
       const second = await run(...args);
       expect([second.code, second.out]).to.deep.equal([1, '']);
       expect(linesOf(second.err)).to.deep.equal([
-        `Open the store in ${store}: it is in use by another process (--data-dir)`,
+        `Cannot open the store in ${store}: it is in use by another process (--data-dir)`,
         '',
       ]);
 

@@ -179,8 +179,8 @@ async function toResult(
   if (analysis === undefined) {
     return { assignor, error: `The analysis of the assignment by ${assignor} timed out` };
   }
-  const { quality: figures } = analysis;
-  const required = figures.statefulTasks * (problem.configs?.numStandbyReplicas ?? 0);
+  const { quality } = analysis;
+  const required = quality.statefulTasks * (problem.configs?.numStandbyReplicas ?? 0);
   const placed = [...targets].reduce((sum, { standby }) => sum + countTasks(standby), 0);
   const moves = findMoves(problem, run, analysis);
   const standbys = moves.filter(({ role, to }) => role === 'standby' && to !== null);
@@ -188,8 +188,8 @@ async function toResult(
   return {
     assignor,
     moves,
-    figures,
-    activesUnowned: figures.tasks - figures.held,
+    figures: quality,
+    activesUnowned: quality.tasks - quality.held,
     standbysMoved: standbys.length - standbysUnowned,
     standbysUnowned,
     standbysMissing: Math.max(0, required - placed),

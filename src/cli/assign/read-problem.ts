@@ -42,7 +42,7 @@ function readFile(file: string): string {
   const { size } = statSync(file);
   if (size > PROBLEM_BYTES_MAX) {
     throw new ProblemFileError(
-      `the file size of ${size} bytes exceeds the limit of ${PROBLEM_BYTES_MAX} bytes`,
+      `The file size of ${size} bytes exceeds the limit of ${PROBLEM_BYTES_MAX} bytes`,
     );
   }
   return decodeText(readBounded(file));
@@ -69,7 +69,7 @@ function readBounded(file: string): Buffer {
 }
 
 function sizeLimitError(): ProblemFileError {
-  return new ProblemFileError(`the input exceeds the limit of ${PROBLEM_BYTES_MAX} bytes`);
+  return new ProblemFileError(`The input exceeds the limit of ${PROBLEM_BYTES_MAX} bytes`);
 }
 
 const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);

@@ -258,7 +258,7 @@ describe('headgate assign', () => {
       [['--problem', file, '--tasks', '0'], /Expected SUBTOPOLOGY=NUMBER/],
       [
         ['--problem', file, '--remove-member', 'x'],
-        /^Cannot remove: the problem has no member "x"\n$/,
+        /^Cannot remove member "x": it is not in the problem\n$/,
       ],
       [
         ['--problem', file, '--lag', 'x'],

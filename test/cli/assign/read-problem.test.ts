@@ -33,14 +33,16 @@ describe('headgate assign input', () => {
     });
     expect(await runWithFile()).to.deep.equal([
       1,
-      `Cannot read ${file}: members[1].id is "a", as members[0].id: wanted each once\n`,
+      `Cannot read ${file}: members[1].id is "a", which duplicates members[0].id\n`,
     ]);
     writeFileSync(file, '{"cell": 1');
-    expect((await runWithFile())[1]).to.match(/^Cannot read .*: It is not JSON: [^\n]*\n$/);
+    expect((await runWithFile())[1]).to.match(
+      /^Cannot read .*: The input is not valid JSON: [^\n]*\n$/,
+    );
     writeFileSync(file, ' '.repeat(64 * 1024 * 1024 + 1));
     expect(await runWithFile()).to.deep.equal([
       1,
-      `Cannot read ${file}: the file size of 67108865 bytes exceeds the limit of 67108864 bytes\n`,
+      `Cannot read ${file}: The file size of 67108865 bytes exceeds the limit of 67108864 bytes\n`,
     ]);
     await rm(file);
     expect((await runWithFile())[1]).to.equal(`Cannot read ${file}: no such file\n`);
@@ -72,10 +74,10 @@ describe('headgate assign input', () => {
     };
     expect(await runWithStdin(Buffer.alloc(64 * 1024 * 1024), Buffer.alloc(1))).to.deep.equal([
       ...[1, ''],
-      'Cannot read standard input: the input exceeds the limit of 67108864 bytes\n',
+      'Cannot read standard input: The input exceeds the limit of 67108864 bytes\n',
     ]);
     expect((await runWithStdin())[2]).to.match(
-      /^Cannot read standard input: It is not JSON: [^\n]*\n$/,
+      /^Cannot read standard input: The input is not valid JSON: [^\n]*\n$/,
     );
   });
 
@@ -83,7 +85,7 @@ describe('headgate assign input', () => {
     if (process.platform !== 'linux') this.skip();
     expect(await io.run('assign', '--problem', '/dev/zero')).to.equal(1);
     expect(io.errors).to.equal(
-      `Cannot read /dev/zero: the input exceeds the limit of ${PROBLEM_BYTES_MAX} bytes\n`,
+      `Cannot read /dev/zero: The input exceeds the limit of ${PROBLEM_BYTES_MAX} bytes\n`,
     );
   });
 

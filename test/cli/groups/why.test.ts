@@ -197,7 +197,7 @@ describe('commands that use the admin API', () => {
     ]);
     const none = { held: 0, statefulTasks: 0, statefulHeld: 0, tagDiversity: [], unassigned: 8 };
     expect(await qualityOf(none)).to.deep.equal([
-      '    Quality: 9 active tasks without a previous owner; spread: active tasks 1; 8 unassigned tasks',
+      '    Quality: 9 active tasks without a previous owner; spread: active tasks 1; 8 tasks unassigned',
     ]);
   });
 
