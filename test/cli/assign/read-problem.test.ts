@@ -36,9 +36,7 @@ describe('headgate assign input', () => {
       `Cannot read ${file}: members[1].id is "a", which duplicates members[0].id\n`,
     ]);
     writeFileSync(file, '{"cell": 1');
-    expect((await runWithFile())[1]).to.match(
-      /^Cannot read .*: The input is not valid JSON: [^\n]*\n$/,
-    );
+    expect((await runWithFile())[1]).to.match(/^Cannot read .*: The input is not JSON: [^\n]*\n$/);
     writeFileSync(file, ' '.repeat(64 * 1024 * 1024 + 1));
     expect(await runWithFile()).to.deep.equal([
       1,
@@ -77,7 +75,7 @@ describe('headgate assign input', () => {
       'Cannot read standard input: The input exceeds the limit of 67108864 bytes\n',
     ]);
     expect((await runWithStdin())[2]).to.match(
-      /^Cannot read standard input: The input is not valid JSON: [^\n]*\n$/,
+      /^Cannot read standard input: The input is not JSON: [^\n]*\n$/,
     );
   });
 
