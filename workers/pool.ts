@@ -195,7 +195,7 @@ export class AssignorPool implements AssignorPort {
       groupId: problem.groupId,
       buildCall: async () => {
         const encoded = await encode();
-        const { tasks, slots } = encoded.workspace.size;
+        const { tasks, standbysPerTask: slots } = encoded.workspace.size;
         return { payload: encodeModuleRequest(problem, encoded), tasks, standbysPerTask: slots };
       },
       validate: async (placement) => {
@@ -335,9 +335,12 @@ export class AssignorPool implements AssignorPort {
       );
     }
     const { size } = encoded.workspace;
-    if (size.slots < size.replicas && problem.subtopologies.some(({ stateful }) => stateful)) {
+    if (
+      size.standbysPerTask < size.numStandbyReplicas &&
+      problem.subtopologies.some(({ stateful }) => stateful)
+    ) {
       this.#log.warn(
-        { groupId: problem.groupId, replicas: size.replicas, processes: size.processes },
+        { groupId: problem.groupId, replicas: size.numStandbyReplicas, processes: size.processes },
         'Too few processes for the configured number of standby replicas',
       );
     }

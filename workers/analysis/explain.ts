@@ -61,7 +61,7 @@ function explainStandbys(workspace: InputAndResult, shareReasons: ShareReasons):
   const { size, standbyStart, standbyTask, standbyReason } = workspace;
   const { candStart, candDisk, candMember, candRole } = workspace;
   standbyReason.fill(0);
-  if (size.slots === 0) return;
+  if (size.standbysPerTask === 0) return;
   const tags = new ReplicaTags(workspace);
   const coverage = new ProcessCoverage(workspace);
   for (let m = 0; m < size.members; m++) {
@@ -141,7 +141,7 @@ function standbyDepartureReason(
 }
 
 function isStandby({ size, standby }: InputAndResult, task: number, member: number): boolean {
-  for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
+  for (let slot = task * size.standbysPerTask; slot < (task + 1) * size.standbysPerTask; slot++) {
     if (at(standby, slot) === member) return true;
   }
   return false;
@@ -149,7 +149,7 @@ function isStandby({ size, standby }: InputAndResult, task: number, member: numb
 
 function countStandbys({ size, standby }: InputAndResult, task: number): number {
   let count = 0;
-  for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
+  for (let slot = task * size.standbysPerTask; slot < (task + 1) * size.standbysPerTask; slot++) {
     if (at(standby, slot) !== -1) count++;
   }
   return count;
@@ -220,7 +220,7 @@ class ProcessCoverage {
   isComplete(task: number): boolean {
     const { size, active, standby } = this.#workspace;
     let replicas = this.#countIfEligible(at(active, task));
-    for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
+    for (let slot = task * size.standbysPerTask; slot < (task + 1) * size.standbysPerTask; slot++) {
       replicas += this.#countIfEligible(at(standby, slot));
     }
     return replicas === this.#eligibleCount;

@@ -123,7 +123,11 @@ function countReplicas(workspace: InputAndResult): void {
         assigned[process] = task;
         if (at(held, process) !== task) copiesBuilt++;
       }
-      for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
+      for (
+        let slot = task * size.standbysPerTask;
+        slot < (task + 1) * size.standbysPerTask;
+        slot++
+      ) {
         const member = at(standby, slot);
         if (member === -1) continue;
         const process = at(procOf, member);
@@ -142,7 +146,7 @@ function countReplicas(workspace: InputAndResult): void {
       }
       if (replicas > 0) {
         const holderStays = holderProcess !== -1 && at(assigned, holderProcess) === task;
-        const retainable = Math.min(replicas, size.slots + (holderStays ? 0 : 1));
+        const retainable = Math.min(replicas, size.standbysPerTask + (holderStays ? 0 : 1));
         copiesHeld += retainable;
         copiesKept += Math.min(retainable, retained);
       }
@@ -177,12 +181,16 @@ function computeTagDiversity(workspace: InputAndResult, statefulTasks: number): 
       if (!isSet(stateful, s)) continue;
       for (let task = at(subtopologyStart, s); task < at(subtopologyStart, s + 1); task++) {
         distinct += countIfNewValue(workspace, k, at(workspace.active, task), task, seenFor);
-        for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
+        for (
+          let slot = task * size.standbysPerTask;
+          slot < (task + 1) * size.standbysPerTask;
+          slot++
+        ) {
           distinct += countIfNewValue(workspace, k, at(workspace.standby, slot), task, seenFor);
         }
       }
     }
-    const best = Math.min(1 + size.replicas, valueCount);
+    const best = Math.min(1 + size.numStandbyReplicas, valueCount);
     quality[QUALITY_METRICS.length + k] = distinct / best / statefulTasks;
   }
 }

@@ -35,7 +35,7 @@ export class ReplicaTags {
     if (value === -1) return false;
     const owner = at(active, task);
     if (owner !== -1 && this.#valueOf(owner, k) === value) return false;
-    for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
+    for (let slot = task * size.standbysPerTask; slot < (task + 1) * size.standbysPerTask; slot++) {
       const other = at(standby, slot);
       if (other !== -1 && other !== excluded && this.#valueOf(other, k) === value) return false;
     }

@@ -26,9 +26,9 @@ export type ProblemSizes = {
   readonly members: number;
   readonly processes: number;
   /** The configured `num.standby.replicas`. The total quota is based on this value. */
-  readonly replicas: number;
+  readonly numStandbyReplicas: number;
   /** The configured number of standbys, capped at `processes - 1`. */
-  readonly slots: number;
+  readonly standbysPerTask: number;
   readonly tagKeys: number;
   /** The number of distinct combinations of tag values, or 1 if there are no tag keys. */
   readonly tagGroups: number;
@@ -43,11 +43,11 @@ export type ProblemStats = {
   /** An index into {@link ALGORITHMS}. */
   readonly algorithm: number;
   /** The number of tasks that currently have an active owner. */
-  readonly held: number;
+  readonly heldTasks: number;
   /** The number of candidates that hold a replica. The others only have state on disk. */
-  readonly copies: number;
+  readonly replicaCandidates: number;
   /** The number of members with a stale topology epoch. */
-  readonly stale: number;
+  readonly staleMembers: number;
 };
 
 /** Why a member is a candidate. `secondActive` means that two members claim the active task. */
@@ -220,13 +220,18 @@ const EMPTY_SIZES: ProblemSizes = {
   tasks: 0,
   members: 0,
   processes: 0,
-  replicas: 0,
-  slots: 0,
+  numStandbyReplicas: 0,
+  standbysPerTask: 0,
   tagKeys: 0,
   tagGroups: 0,
   candidates: 0,
 };
-const EMPTY_STATS: ProblemStats = { algorithm: 0, held: 0, copies: 0, stale: 0 };
+const EMPTY_STATS: ProblemStats = {
+  algorithm: 0,
+  heldTasks: 0,
+  replicaCandidates: 0,
+  staleMembers: 0,
+};
 const SIZE_FIELDS = Object.keys(EMPTY_SIZES) as (keyof ProblemSizes)[];
 const STAT_FIELDS = Object.keys(EMPTY_STATS) as (keyof ProblemStats)[];
 /** The header length in 32-bit words. It is even so that the arrays are 8-byte aligned. */
@@ -277,7 +282,7 @@ function layOut(size: ProblemSizes, stats: ProblemStats, arena: Arena): Workspac
     tasks: T,
     members: M,
     processes: P,
-    slots: R,
+    standbysPerTask: R,
     tagKeys: K,
     candidates: C,
   } = size;

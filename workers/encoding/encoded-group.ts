@@ -192,17 +192,17 @@ export class EncodedGroup {
       tasks: this.#numbers.count,
       members: members.length,
       processes: processes.length,
-      replicas: request.numStandbyReplicas,
-      slots: Math.max(0, Math.min(request.numStandbyReplicas, processes.length - 1)),
+      numStandbyReplicas: request.numStandbyReplicas,
+      standbysPerTask: Math.max(0, Math.min(request.numStandbyReplicas, processes.length - 1)),
       tagKeys: rackAwareAssignmentTags.length,
       tagGroups: tags.groupCount,
       candidates: this.#state.candidateCount,
     };
     const stats: ProblemStats = {
       algorithm,
-      held: this.#state.ownedCount,
-      copies: this.#state.replicaCount,
-      stale,
+      heldTasks: this.#state.ownedCount,
+      replicaCandidates: this.#state.replicaCount,
+      staleMembers: stale,
     };
     const lease = this.#buffer.acquire(size, stats, buffers);
     const { workspace } = lease;

@@ -42,7 +42,7 @@ export function buildModuleProblem(request: ModuleRequest): ModuleProblem {
       tasks,
       members: membersOf(request, workspace, tasks),
       processes: processesOf(request),
-      standbysPerTask: size.slots,
+      standbysPerTask: size.standbysPerTask,
       rackAwareAssignmentTags: request.rackAwareAssignmentTags,
     },
     workspace,
@@ -146,7 +146,7 @@ export function readAssignment(value: unknown, moduleProblem: ModuleProblem): Pl
   const memberNumbers = new Map(memberIds.map((memberId, m) => [memberId, m]));
   const taskNumbers = new Map(taskIds.map((taskId, t) => [taskId, t]));
   const active = new Int32Array(size.tasks).fill(-1);
-  const standby = new Int32Array(size.tasks * size.slots).fill(-1);
+  const standby = new Int32Array(size.tasks * size.standbysPerTask).fill(-1);
   for (const [memberId, tasks] of entriesOf(value)) {
     const member = memberNumbers.get(memberId as string);
     if (member === undefined) throw new Error(`Unknown member ${formatValue(memberId)}`);
@@ -181,9 +181,9 @@ export function readAssignment(value: unknown, moduleProblem: ModuleProblem): Pl
       if (!isSet(stateful, at(subtopologyOf, t))) {
         throw new Error(`Task ${taskIds[t]} is stateless and cannot have a standby`);
       }
-      const freeIndex = standby.indexOf(-1, t * size.slots);
-      if (freeIndex === -1 || freeIndex >= (t + 1) * size.slots) {
-        throw new Error(`Task ${taskIds[t]} has more than ${size.slots} standbys`);
+      const freeIndex = standby.indexOf(-1, t * size.standbysPerTask);
+      if (freeIndex === -1 || freeIndex >= (t + 1) * size.standbysPerTask) {
+        throw new Error(`Task ${taskIds[t]} has more than ${size.standbysPerTask} standbys`);
       }
       standby[freeIndex] = member;
     }
@@ -209,7 +209,10 @@ function validateReplicas({ active, standby }: Placement, moduleProblem: ModuleP
     if (owner === -1 && hasCurrentMember)
       throw new Error(`Task ${taskId} is not active on any member`);
     const holders = owner === -1 ? [] : [owner];
-    for (const member of standby.subarray(t * size.slots, (t + 1) * size.slots)) {
+    for (const member of standby.subarray(
+      t * size.standbysPerTask,
+      (t + 1) * size.standbysPerTask,
+    )) {
       if (member === -1) continue;
       const other = holders.find((holder) => at(procOf, holder) === at(procOf, member));
       if (other !== undefined) {
@@ -222,8 +225,8 @@ function validateReplicas({ active, standby }: Placement, moduleProblem: ModuleP
     }
     const isStateful = isSet(stateful, at(subtopologyOf, t));
     const standbys = holders.length - (owner === -1 ? 0 : 1);
-    if (isStateful && areAllCurrent && standbys < size.slots) {
-      throw new Error(`Task ${taskId} has ${standbys} standbys, expected ${size.slots}`);
+    if (isStateful && areAllCurrent && standbys < size.standbysPerTask) {
+      throw new Error(`Task ${taskId} has ${standbys} standbys, expected ${size.standbysPerTask}`);
     }
   }
 }

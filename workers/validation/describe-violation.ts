@@ -20,7 +20,7 @@ export function describeViolation(
 ): string | undefined {
   const { size } = workspace;
   const owner = new Int32Array(size.tasks).fill(-1);
-  const standbyProcesses = new Int32Array(size.tasks * size.slots).fill(-1);
+  const standbyProcesses = new Int32Array(size.tasks * size.standbysPerTask).fill(-1);
   return (
     readActives(workspace, owner) ??
     readStandbys(workspace, owner, standbyProcesses) ??
@@ -87,15 +87,15 @@ function readStandbys(
       if (active !== -1 && at(procOf, active) === process) {
         return `H3: task ${t} is assigned twice to process ${process}`;
       }
-      let slot = t * size.slots;
-      const end = slot + size.slots;
+      let slot = t * size.standbysPerTask;
+      const end = slot + size.standbysPerTask;
       while (slot < end && at(standbyProcesses, slot) !== -1) {
         if (at(standbyProcesses, slot) === process) {
           return `H3: task ${t} is assigned twice to process ${process}`;
         }
         slot++;
       }
-      if (slot === end) return `H5: task ${t} has more than ${size.slots} standbys`;
+      if (slot === end) return `H5: task ${t} has more than ${size.standbysPerTask} standbys`;
       standbyProcesses[slot] = process;
     }
   }
@@ -119,7 +119,7 @@ function checkStandbyCounts(
   standbyProcesses: Int32Array,
 ): string | undefined {
   const { size, procOf, isStale, stateful, subtopologyOf } = workspace;
-  if (size.slots === 0) return undefined;
+  if (size.standbysPerTask === 0) return undefined;
   const procEligible = new Uint8Array(size.processes);
   for (let m = 0; m < size.members; m++) if (!isSet(isStale, m)) procEligible[at(procOf, m)] = 1;
   let eligibleCount = 0;
@@ -132,9 +132,13 @@ function checkStandbyCounts(
     if (eligibleCount < size.processes) {
       available += countStaleHolders(workspace, t, activeProcess, procEligible);
     }
-    const expected = Math.min(size.slots, available);
+    const expected = Math.min(size.standbysPerTask, available);
     let actual = 0;
-    while (actual < size.slots && at(standbyProcesses, t * size.slots + actual) !== -1) actual++;
+    while (
+      actual < size.standbysPerTask &&
+      at(standbyProcesses, t * size.standbysPerTask + actual) !== -1
+    )
+      actual++;
     if (actual !== expected) return `H5: task ${t} has ${actual} standbys, expected ${expected}`;
   }
   return undefined;
@@ -166,7 +170,7 @@ function countStaleHolders(
 /** Checks the active task quotas, which cannot be guaranteed if any member is stale. */
 function checkQuotas(workspace: InputAndResult): string | undefined {
   const { size, activeStart, activeTask, subtopologyOf, stateful, subtopologyStart } = workspace;
-  if (workspace.stats.stale > 0) return undefined;
+  if (workspace.stats.staleMembers > 0) return undefined;
   let statefulTasks = 0;
   for (let s = 0; s < size.subtopologies; s++) {
     if (isSet(stateful, s)) statefulTasks += at(subtopologyStart, s + 1) - at(subtopologyStart, s);

@@ -20,8 +20,8 @@ export function applyPlacement(
   { active, standby }: Placement,
 ): string | undefined {
   const { size, subtopologyOf, stateful } = workspace;
-  if (active.length !== size.tasks || standby.length !== size.tasks * size.slots) {
-    return `H2: the assignment has ${active.length} tasks and ${standby.length} standby slots, expected ${size.tasks} and ${size.tasks * size.slots}`;
+  if (active.length !== size.tasks || standby.length !== size.tasks * size.standbysPerTask) {
+    return `H2: the assignment has ${active.length} tasks and ${standby.length} standby slots, expected ${size.tasks} and ${size.tasks * size.standbysPerTask}`;
   }
   for (let t = 0; t < size.tasks; t++) {
     const owner = at(active, t);
@@ -30,7 +30,7 @@ export function applyPlacement(
   for (let index = 0; index < standby.length; index++) {
     const member = at(standby, index);
     if (member === -1) continue;
-    const task = Math.floor(index / size.slots);
+    const task = Math.floor(index / size.standbysPerTask);
     if (!isMember(workspace, member)) {
       return `H2: standby task ${task} is on unknown member ${member}`;
     }

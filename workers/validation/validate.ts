@@ -14,7 +14,7 @@ export function findViolation(
   workspace: Workspace,
   { promisesQuotas = ALGORITHMS[workspace.stats.algorithm] === 'sticky' } = {},
 ): string | undefined {
-  if (workspace.stats.stale > 0) return describeViolation(workspace, promisesQuotas);
+  if (workspace.stats.staleMembers > 0) return describeViolation(workspace, promisesQuotas);
   if (isValid(workspace) && (!promisesQuotas || isWithinQuotas(workspace))) return undefined;
   return (
     describeViolation(workspace, promisesQuotas) ??
@@ -25,7 +25,7 @@ export function findViolation(
 /** Checks everything except the quotas, assuming that no member is stale. */
 function isValid(workspace: Workspace): boolean {
   const { size, subtopologyStart, stateful, standbyStart, standbyCursor } = workspace;
-  const standbys = countTasks(workspace, 'stateful') * size.slots;
+  const standbys = countTasks(workspace, 'stateful') * size.standbysPerTask;
   if (
     !areOffsetsValid(workspace.activeStart, size.tasks) ||
     !areOffsetsValid(standbyStart, standbys)
@@ -83,7 +83,7 @@ function areStandbysValid(
   from: number,
   to: number,
 ): boolean {
-  const { slots: standbysPerTask } = size;
+  const { standbysPerTask } = size;
   for (let task = from; task < to; task++) {
     const owner = procOf[active[task] as number] as number;
     const first = task * standbysPerTask;

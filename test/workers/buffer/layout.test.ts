@@ -14,13 +14,13 @@ const SIZE: ProblemSizes = {
   tasks: 50,
   members: 10,
   processes: 10,
-  replicas: 1,
-  slots: 1,
+  numStandbyReplicas: 1,
+  standbysPerTask: 1,
   tagKeys: 0,
   tagGroups: 1,
   candidates: 20,
 };
-const STATS: ProblemStats = { algorithm: 0, held: 5, copies: 2, stale: 0 };
+const STATS: ProblemStats = { algorithm: 0, heldTasks: 5, replicaCandidates: 2, staleMembers: 0 };
 
 /** Returns a function that checks whether two objects share a V8 hidden class. */
 function haveSameShape(): (a: object, b: object) => boolean {

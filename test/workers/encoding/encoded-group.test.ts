@@ -169,7 +169,7 @@ describe('EncodedGroup', () => {
         expect(rows(workspace.diskStart, workspace.candTask)).to.deep.equal(
           members.map((m) => tasks.filter((t) => isCandidate(m, candDisk[t], candStart[t + 1]))),
         );
-        expect(workspace.replicaStart[size.members]).to.equal(stats.copies);
+        expect(workspace.replicaStart[size.members]).to.equal(stats.replicaCandidates);
         scenario.apply(assignDirectly(scenario.problem));
         scenario.change();
       }

@@ -31,7 +31,7 @@ export function assignBalanced(workspace: Workspace): void {
   workspace.procActive.set(workspace.procCount);
   distributeActives(run, 'stateful');
   fanOutActives(run, 'stateful', { sticky: true, balanceSubtopologies: false });
-  if (workspace.size.slots > 0) {
+  if (workspace.size.standbysPerTask > 0) {
     placeStandbys(run);
     levelStandbys(run);
     fanOutStandbys(run);
@@ -60,7 +60,7 @@ function distributeActives(run: RunContext, kind: TaskKind): void {
 function placeStandbys(run: RunContext): void {
   const { workspace, members } = run;
   const { size, stats, procCount, groupLimit, standbyCount } = workspace;
-  if (stats.stale > 0) keepStaleStandbys(run);
+  if (stats.staleMembers > 0) keepStaleStandbys(run);
   if (size.tagKeys > 0) {
     groupLimit.fill(NO_LIMIT);
     const processes = leastLoadedBy(run, procCount, workspace.tagGroup);
@@ -69,7 +69,7 @@ function placeStandbys(run: RunContext): void {
     );
     forEachTask(workspace, 'stateful', (task) => {
       markHolders(workspace, task);
-      for (let key = 0; key < size.tagKeys && at(standbyCount, task) < size.slots; ) {
+      for (let key = 0; key < size.tagKeys && at(standbyCount, task) < size.standbysPerTask; ) {
         const holderCount = listHolders(workspace, task);
         const pass = {
           workspace,
@@ -89,7 +89,7 @@ function placeStandbys(run: RunContext): void {
   const processes = leastLoadedBy(run, procCount);
   forEachTask(workspace, 'stateful', (task) => {
     markHolders(workspace, task);
-    while (at(standbyCount, task) < size.slots) {
+    while (at(standbyCount, task) < size.standbysPerTask) {
       const process = processes.firstUnmarked(task);
       if (process === -1) return;
       placeStandbyOnProcess(workspace, task, process);
@@ -103,7 +103,7 @@ const NO_LIMIT = 2 ** 30;
 function placeStandbyOnProcess(workspace: Workspace, task: number, process: number): void {
   const { size, standby, standbyCount, marks, procCount } = workspace;
   const placed = at(standbyCount, task);
-  standby[task * size.slots + placed] = encodeProcess(process);
+  standby[task * size.standbysPerTask + placed] = encodeProcess(process);
   standbyCount[task] = placed + 1;
   marks[process] = task;
   procCount[process] = at(procCount, process) + 1;

@@ -73,7 +73,7 @@ function moveStandbys(workspace: Workspace, donor: number, receiver: number): bo
     const slot = at(entry, i);
     // The standby may already have moved to another receiver.
     if (decodeProcess(at(standby, slot)) !== donor) continue;
-    if (hasReplicaOn(workspace, Math.floor(slot / size.slots), receiver)) continue;
+    if (hasReplicaOn(workspace, Math.floor(slot / size.standbysPerTask), receiver)) continue;
     standby[slot] = encodeProcess(receiver);
     procCount[donor] = at(procCount, donor) - 1;
     procCount[receiver] = at(procCount, receiver) + 1;
@@ -96,7 +96,7 @@ function hasReplicaOn(workspace: InputAndResult, task: number, process: number):
   const { size, active, procOf, standby } = workspace;
   const owner = at(active, task);
   if (owner !== -1 && at(procOf, owner) === process) return true;
-  for (let slot = task * size.slots; slot < (task + 1) * size.slots; slot++) {
+  for (let slot = task * size.standbysPerTask; slot < (task + 1) * size.standbysPerTask; slot++) {
     const slotValue = at(standby, slot);
     if (slotValue === -1) continue;
     if ((slotValue < -1 ? decodeProcess(slotValue) : at(procOf, slotValue)) === process) {

@@ -12,7 +12,9 @@ export type CandidateKind = 'replica' | 'disk';
 export const CANDIDATE_KINDS: readonly CandidateKind[] = ['replica', 'disk'];
 
 export function hasCandidates({ size, stats }: WorkspaceInput, kind: CandidateKind): boolean {
-  return kind === 'replica' ? stats.copies > 0 : size.candidates > stats.copies;
+  return kind === 'replica'
+    ? stats.replicaCandidates > 0
+    : size.candidates > stats.replicaCandidates;
 }
 
 /** Returns the index in `candMember` of the task's first candidate of the given kind. */
@@ -39,7 +41,10 @@ export function candidateBounds(
 ): { readonly start: Int32Array; readonly stop: Int32Array } {
   if (kind === 'replica') return { start: candStart, stop: candDisk };
   // Without replica candidates the two arrays are equal, and reading only one saves CPU cache.
-  return { start: stats.copies === 0 ? candStart : candDisk, stop: candStart.subarray(1) };
+  return {
+    start: stats.replicaCandidates === 0 ? candStart : candDisk,
+    stop: candStart.subarray(1),
+  };
 }
 
 /** Whether process `a` has fewer tasks per member than process `b`. */

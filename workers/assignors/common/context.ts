@@ -42,24 +42,24 @@ export const COUNT_MASK = STALE_OFFSET - 1;
  */
 export function startRun(workspace: Workspace, { keepCurrent = false } = {}): RunContext {
   const { size, stats } = workspace;
-  const copyCurrent = keepCurrent && stats.held > 0;
-  if (copyCurrent && stats.stale === 0) workspace.active.set(workspace.prevActive);
+  const copyCurrent = keepCurrent && stats.heldTasks > 0;
+  if (copyCurrent && stats.staleMembers === 0) workspace.active.set(workspace.prevActive);
   else workspace.active.fill(-1);
   workspace.standby.fill(-1);
   workspace.marks.fill(UNMARKED);
   for (const counter of [workspace.count, workspace.procCount, workspace.procStateless]) {
     counter.fill(0);
   }
-  for (const counter of size.slots > 0
+  for (const counter of size.standbysPerTask > 0
     ? [workspace.standbyCount, workspace.finalStandbyCount]
     : []) {
     counter.fill(0);
   }
   const statefulCount = countTasks(workspace, 'stateful');
-  const eligibleCount = size.members - stats.stale;
+  const eligibleCount = size.members - stats.staleMembers;
   let staleStateful = 0;
   let staleStateless = 0;
-  if (stats.stale > 0) {
+  if (stats.staleMembers > 0) {
     const participants = eligibleCount + countStaleHolders(workspace);
     const share = (tasks: number): number =>
       eligibleCount === 0 ? tasks : Math.ceil(tasks / participants);
@@ -77,8 +77,8 @@ export function startRun(workspace: Workspace, { keepCurrent = false } = {}): Ru
     statefulCount,
     statefulQuota: new Quota(statefulCount - staleStateful, eligibleCount),
     activeQuota: new Quota(remainingTasks, eligibleCount),
-    totalQuota: new Quota(remainingTasks + size.replicas * statefulCount, eligibleCount),
-    missingStandbys: statefulCount * size.slots,
+    totalQuota: new Quota(remainingTasks + size.numStandbyReplicas * statefulCount, eligibleCount),
+    missingStandbys: statefulCount * size.standbysPerTask,
     hasRestartedProcess: false,
   };
 }
@@ -165,7 +165,7 @@ function processesByLoad(
 ): LeastLoadedItems {
   const { size, stats, count, procCount, procStateless, procCapacity, procGroup, procOrder } =
     workspace;
-  if (stats.stale > 0) {
+  if (stats.staleMembers > 0) {
     for (let p = 0; p < size.processes; p++) {
       const isEligible = at(count, members.leastLoaded(p)) < STALE_OFFSET;
       procGroup[p] = !isEligible ? -1 : group === undefined ? 0 : at(group, p);
@@ -178,7 +178,7 @@ function processesByLoad(
   }
   return {
     count: procCount,
-    group: stats.stale > 0 ? procGroup : group,
+    group: stats.staleMembers > 0 ? procGroup : group,
     groupCount: group === undefined ? 1 : size.tagGroups,
     // Capacities are irrelevant when every process has one member.
     capacity: size.members === size.processes ? undefined : procCapacity,

@@ -40,7 +40,7 @@ export function fanOutStandbys({ workspace }: RunContext): void {
   const { standby, size } = workspace;
   distributeAll(workspace, {
     owners: standby,
-    entriesPerTask: size.slots,
+    entriesPerTask: size.standbysPerTask,
     sticky: true,
     subtopologyLimits: undefined,
   });
@@ -267,5 +267,5 @@ function computeSubtopologyLimits(workspace: InputAndResult, kind: TaskKind): In
     const s = at(subtopologyOf, task);
     if (at(active, task) === -1) shares[s] = at(shares, s) + 1;
   });
-  return shares.map((taskCount) => Math.ceil(taskCount / (size.members - stats.stale)));
+  return shares.map((taskCount) => Math.ceil(taskCount / (size.members - stats.staleMembers)));
 }

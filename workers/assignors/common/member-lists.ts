@@ -34,7 +34,7 @@ export function listActives(workspace: InputAndResult, count: Int32Array, mask: 
 export function listStandbys(workspace: InputAndResult, count: Int32Array, mask: number): void {
   const { size, subtopologyStart, stateful, standby, activeStart, standbyStart, standbyTask } =
     workspace;
-  const { members, slots: standbysPerTask } = size;
+  const { members, standbysPerTask } = size;
   let end = 0;
   for (let m = 0; m < members; m++) {
     standbyStart[m] = end;

@@ -23,7 +23,7 @@ export function listHolders(workspace: Workspace, task: number): number {
   let holderCount = 0;
   const owner = at(active, task);
   if (owner !== -1) holders[holderCount++] = at(procOf, owner);
-  const from = task * size.slots;
+  const from = task * size.standbysPerTask;
   for (let i = from; i < from + at(standbyCount, task); i++) {
     const slotValue = at(standby, i);
     holders[holderCount++] = slotValue < -1 ? decodeProcess(slotValue) : at(procOf, slotValue);
@@ -45,7 +45,7 @@ export function keepStaleStandbys(run: RunContext): number {
   forEachTask(workspace, 'stateful', (task) => {
     markHolders(workspace, task);
     for (let c = at(candStart, task); c < at(candDisk, task); c++) {
-      if (at(workspace.standbyCount, task) >= size.slots) return;
+      if (at(workspace.standbyCount, task) >= size.standbysPerTask) return;
       const member = at(candMember, c);
       if (candRole[c] !== CANDIDATE.standby || !isSet(isStale, member)) continue;
       if (at(marks, at(procOf, member)) === task) continue;
@@ -66,8 +66,8 @@ export function placeStandby(run: RunContext, task: number, member: number): voi
     run.workspace;
   const process = at(procOf, member);
   const placed = at(standbyCount, task);
-  const slot = task * size.slots + at(finalStandbyCount, task);
-  for (let i = task * size.slots + placed; i > slot; i--) standby[i] = at(standby, i - 1);
+  const slot = task * size.standbysPerTask + at(finalStandbyCount, task);
+  for (let i = task * size.standbysPerTask + placed; i > slot; i--) standby[i] = at(standby, i - 1);
   standby[slot] = member;
   standbyCount[task] = placed + 1;
   finalStandbyCount[task] = at(finalStandbyCount, task) + 1;

@@ -21,7 +21,7 @@ export function findRestartedProcesses(run: RunContext, held: Int32Array): void 
     restartedCount += procRestarted[p] as number;
   }
   if (restartedCount === 0) return;
-  for (let m = 0; stats.stale > 0 && m < size.members; m++) {
+  for (let m = 0; stats.staleMembers > 0 && m < size.members; m++) {
     if (isSet(isStale, m)) procRestarted[at(procOf, m)] = 0;
   }
   run.hasRestartedProcess = hasStateOnRestartedDisk(workspace);

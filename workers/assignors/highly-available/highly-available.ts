@@ -46,7 +46,7 @@ export function assignHighlyAvailable(workspace: Workspace): void {
     run.totalQuota.recordCount(at(workspace.count, m));
   }
   listActives(workspace, workspace.count, COUNT_MASK);
-  if (workspace.size.slots > 0) placeStandbys(run);
+  if (workspace.size.standbysPerTask > 0) placeStandbys(run);
   listStandbys(workspace, workspace.count, COUNT_MASK);
 }
 
@@ -112,7 +112,7 @@ function keepOnHolders(
 ): void {
   const { workspace } = run;
   const { size, stats, subtopologyStart, active, prevActive, procOf, taskProc } = workspace;
-  if (stats.held === 0) return;
+  if (stats.heldTasks === 0) return;
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isOfKind(workspace, s, kind)) continue;
     spread.start(s);

@@ -13,7 +13,7 @@ export function computeShares({ size, procOf, isStale, stats }: WorkspaceInput):
     const process = at(procOf, m);
     if (!isSet(isStale, m)) members[process] = at(members, process) + 1;
   }
-  return { members, memberCount: size.members - stats.stale };
+  return { members, memberCount: size.members - stats.staleMembers };
 }
 
 /**

@@ -53,11 +53,11 @@ export function assignAsKafka(workspace: Workspace): void {
     workspace,
     order,
     activeQuota: new Quota(size.tasks, size.members),
-    totalQuota: new Quota(size.tasks + size.replicas * stateful.length, size.members),
+    totalQuota: new Quota(size.tasks + size.numStandbyReplicas * stateful.length, size.members),
     members: [],
   };
   placeActives(run);
-  if (size.replicas > 0) placeStandbys(run, stateful.reverse());
+  if (size.numStandbyReplicas > 0) placeStandbys(run, stateful.reverse());
   listAll(workspace);
 }
 
@@ -99,7 +99,7 @@ function placeStandbys(run: KafkaRun, tasks: readonly number[]): void {
   const { prevActive, procOf, count, holders, size } = workspace;
   const remaining: { readonly task: number; readonly replicas: number }[] = [];
   for (const task of tasks) {
-    for (let placed = 0; placed < size.replicas; placed++) {
+    for (let placed = 0; placed < size.numStandbyReplicas; placed++) {
       const holderCount = listHolders(workspace, task);
       let member = at(prevActive, task);
       const isBelowQuota = () => member !== -1 && at(count, member) < totalQuota.limit;
@@ -107,7 +107,7 @@ function placeStandbys(run: KafkaRun, tasks: readonly number[]): void {
         member = findBestCandidate(workspace, task, holderCount);
       }
       if (!isBelowQuota()) {
-        remaining.push({ task, replicas: size.replicas - placed });
+        remaining.push({ task, replicas: size.numStandbyReplicas - placed });
         break;
       }
       placeStandby(run, task, member);
@@ -148,7 +148,7 @@ function placeOnLeastLoaded(run: KafkaRun, processes: PriorityHeap, task: number
 function placeStandby({ workspace, totalQuota }: KafkaRun, task: number, member: number): void {
   const { size, standby, standbyCount } = workspace;
   const placed = at(standbyCount, task);
-  standby[task * size.slots + placed] = member;
+  standby[task * size.standbysPerTask + placed] = member;
   standbyCount[task] = placed + 1;
   totalQuota.recordCount(countTask(workspace, member));
 }

@@ -10,7 +10,7 @@ export function placeRemaining(run: RunContext): void {
   const { workspace, members } = run;
   const { size, subtopologyStart, active, procOf, standby, standbyCount, marks, count, procCount } =
     workspace;
-  const { slots: standbysPerTask } = size;
+  const { standbysPerTask } = size;
   const leastLoaded = leastLoadedProcesses(run, 'stateful');
   const processes = leastLoaded.singleQueue ?? leastLoaded;
   for (let s = size.subtopologies - 1; s >= 0; s--) {

@@ -18,7 +18,7 @@ import { guaranteedShare } from '../common/quota.ts';
 export function planUncontested(workspace: Workspace, kind: CandidateKind): number {
   const { size, subtopologyStart, stateful, worklist, active, procOf, candMember } = workspace;
   const { standby, standbyCount, tentativeStandbys } = workspace;
-  const { slots: standbysPerTask } = size;
+  const { standbysPerTask } = size;
   const { start, stop } = candidateBounds(workspace, kind);
   let length = 0;
   tentativeStandbys.fill(0);
@@ -64,8 +64,8 @@ export function planUncontested(workspace: Workspace, kind: CandidateKind): numb
 /** Removes one tentative standby and preserves the order of the others. */
 export function removeTentative(workspace: Workspace, task: number, member: number): void {
   const { size, standby, standbyCount, tentativeStandbys } = workspace;
-  const last = task * size.slots + at(standbyCount, task) - 1;
-  let slot = task * size.slots;
+  const last = task * size.standbysPerTask + at(standbyCount, task) - 1;
+  let slot = task * size.standbysPerTask;
   while (standby[slot] !== member) slot++;
   for (; slot < last; slot++) standby[slot] = at(standby, slot + 1);
   standby[last] = -1;
@@ -78,8 +78,8 @@ export function revertTentative(
   { size, standby, standbyCount, finalStandbyCount, tentativeStandbys }: Workspace,
   task: number,
 ): void {
-  const from = task * size.slots + at(finalStandbyCount, task);
-  const end = task * size.slots + at(standbyCount, task);
+  const from = task * size.standbysPerTask + at(finalStandbyCount, task);
+  const end = task * size.standbysPerTask + at(standbyCount, task);
   for (let slot = from; slot < end; slot++) {
     const member = standby[slot] as number;
     tentativeStandbys[member] = (tentativeStandbys[member] as number) - 1;
@@ -153,8 +153,12 @@ function isContested(
   { size, standby, standbyCount, finalStandbyCount, isOverQuota }: Workspace,
   task: number,
 ): boolean {
-  const end = task * size.slots + (standbyCount[task] as number);
-  for (let slot = task * size.slots + (finalStandbyCount[task] as number); slot < end; slot++) {
+  const end = task * size.standbysPerTask + (standbyCount[task] as number);
+  for (
+    let slot = task * size.standbysPerTask + (finalStandbyCount[task] as number);
+    slot < end;
+    slot++
+  ) {
     if (isOverQuota[standby[slot] as number] === 1) return true;
   }
   return false;

@@ -32,7 +32,7 @@ export function computeRackLimits(workspace: Workspace): void {
       sum.members += at(eligible, p);
       racks.set(value, sum);
     }
-    const inAllRacks = size.slots >= racks.size - 1;
+    const inAllRacks = size.standbysPerTask >= racks.size - 1;
     for (let p = 0; p < size.processes; p++) {
       const sum = racks.get(at(tagValue, p * size.tagKeys + key));
       if (sum === undefined || sum.members === 0) continue;

@@ -91,7 +91,7 @@ function tryFreeSlot(workspace: Workspace, task: number, process: number): boole
   } = workspace;
   const owner = active[task] as number;
   if (owner !== -1 && procOf[owner] === process) return false;
-  const first = task * size.slots;
+  const first = task * size.standbysPerTask;
   const end = first + (standbyCount[task] as number);
   const firstTentative = first + (finalStandbyCount[task] as number);
   let donor = -1;
@@ -102,7 +102,7 @@ function tryFreeSlot(workspace: Workspace, task: number, process: number): boole
     if (donor !== -1 || slot < firstTentative) continue;
     if ((procSurplus[holder] as number) + (procMovedTasks[holder] as number) > 0) donor = member;
   }
-  if (end < first + size.slots) return true;
+  if (end < first + size.standbysPerTask) return true;
   if (donor === -1) return false;
   removeTentative(workspace, task, donor);
   recordLoss(workspace, donor);
@@ -129,7 +129,7 @@ function distributeMovedTasks(run: RunContext, movedCount: number): number {
   resetMemberCursors(workspace);
   for (let i = 0; i < movedCount; i++) {
     const task = selected[i] as number;
-    while ((standbyCount[task] as number) < size.slots) {
+    while ((standbyCount[task] as number) < size.standbysPerTask) {
       const holder = findHolderWithLargestDeficit(workspace, task);
       if (holder === -1) break;
       const process = procOf[holder] as number;

@@ -30,13 +30,13 @@ import { TagIndex } from './tag-index.ts';
 export function placeStandbys(run: RunContext): void {
   const { workspace } = run;
   const { size, stats, standbyCount } = workspace;
-  if (stats.stale > 0) run.missingStandbys -= keepStaleStandbys(run);
+  if (stats.staleMembers > 0) run.missingStandbys -= keepStaleStandbys(run);
   if (size.tagKeys > 0) run.missingStandbys -= placeForRacks(run);
   for (const kind of CANDIDATE_KINDS) {
     if (run.missingStandbys === 0) return;
     const anyCandidates = hasCandidates(workspace, kind);
     let contestedCount = anyCandidates ? planUncontested(workspace, kind) : 0;
-    if (kind === 'replica' && (anyCandidates || stats.held > 0)) {
+    if (kind === 'replica' && (anyCandidates || stats.heldTasks > 0)) {
       run.missingStandbys -= placeForMovedActives(run);
     }
     if (!anyCandidates) continue;
@@ -64,13 +64,13 @@ function placeForRacks(run: RunContext): number {
   );
   let placed = 0;
   for (const holderPolicy of ['only', 'first'] as const) {
-    if (holderPolicy === 'only' && workspace.stats.held + size.candidates === 0) continue;
+    if (holderPolicy === 'only' && workspace.stats.heldTasks + size.candidates === 0) continue;
     for (let i = run.statefulCount - 1; i >= 0; i--) {
       const task = at(worklist, i);
       markHolders(workspace, task);
       const before = at(standbyCount, task);
       for (let key = 0; key < size.tagKeys; ) {
-        if (at(standbyCount, task) === size.slots) break;
+        if (at(standbyCount, task) === size.standbysPerTask) break;
         const holderCount = listHolders(workspace, task);
         const { limit } = totalQuota;
         const rackPass = { workspace, task, holderCount, limit, members, processes, tagIndex };
@@ -95,12 +95,12 @@ function placeForMovedActives(run: RunContext): number {
   const { size, selected, standbyCount, prevActive, count, procOf, marks } = workspace;
   const movedCount = selectMovedTasks(workspace);
   for (let i = 0; i < movedCount; i++) revertTentative(workspace, at(selected, i));
-  const canReuseState = workspace.stats.copies > 0 && run.hasRestartedProcess;
+  const canReuseState = workspace.stats.replicaCandidates > 0 && run.hasRestartedProcess;
   let placed = canReuseState ? reuseLocalState(run, movedCount) : 0;
   let taskCount = 0;
   for (let i = 0; i < movedCount; i++) {
     const task = at(selected, i);
-    if (at(standbyCount, task) < size.slots) selected[taskCount++] = task;
+    if (at(standbyCount, task) < size.standbysPerTask) selected[taskCount++] = task;
   }
   const tasks = sortSelected(workspace, taskCount, 'stateful');
   for (let i = taskCount - 1; i >= 0; i--) {
@@ -120,7 +120,7 @@ function placeForMovedActives(run: RunContext): number {
 /** Writes the moved tasks that need standbys to `selected`, ascending. Returns their number. */
 function selectMovedTasks(workspace: Workspace): number {
   const { size, subtopologyStart, stateful, finalStandbyCount, selected } = workspace;
-  const { slots: standbysPerTask } = size;
+  const { standbysPerTask } = size;
   let length = 0;
   for (let s = 0; s < size.subtopologies; s++) {
     if (!isSet(stateful, s)) continue;
@@ -136,7 +136,7 @@ function selectMovedTasks(workspace: Workspace): number {
 
 function placeOnCandidates(run: RunContext, task: number, kind: CandidateKind): void {
   const { standbyCount, size } = run.workspace;
-  while (at(standbyCount, task) < size.slots) {
+  while (at(standbyCount, task) < size.standbysPerTask) {
     const member = findBestCandidate(run, task, kind, run.totalQuota);
     if (member === -1) return;
     placeStandby(run, task, member);

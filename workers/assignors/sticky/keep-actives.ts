@@ -22,7 +22,7 @@ export function keepActives(run: RunContext, kind: TaskKind): number {
   const { workspace } = run;
   const { stats } = workspace;
   countTentativeActives(workspace, kind);
-  let hasTentative = stats.held > 0 && confirmGuaranteed(run, kind);
+  let hasTentative = stats.heldTasks > 0 && confirmGuaranteed(run, kind);
   if (kind === 'stateful' && shedActives(run)) hasTentative = confirmGuaranteed(run, kind);
   if (hasTentative) keepWithinQuota(run, kind);
   return listUnplaced(workspace, kind);
@@ -38,7 +38,7 @@ function countTentativeActives(
     const held = (heldStart[m + 1] as number) - (heldStart[m] as number);
     tentativeActives[m] = held - (heldStateful[m] as number);
   }
-  for (let m = 0; stats.stale > 0 && m < tentativeActives.length; m++) {
+  for (let m = 0; stats.staleMembers > 0 && m < tentativeActives.length; m++) {
     if (isSet(isStale, m)) tentativeActives[m] = 0;
   }
 }

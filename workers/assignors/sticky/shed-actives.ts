@@ -27,8 +27,9 @@ import {
 export function shedActives(run: RunContext): boolean {
   const { workspace, statefulQuota } = run;
   const { size, stats } = workspace;
-  if (stats.held + stats.copies > 0) detectRestarts(run);
-  if (stats.held === 0 || size.candidates === 0 || stats.stale === size.members) return false;
+  if (stats.heldTasks + stats.replicaCandidates > 0) detectRestarts(run);
+  if (stats.heldTasks === 0 || size.candidates === 0 || stats.staleMembers === size.members)
+    return false;
   const { floor } = statefulQuota;
   const donors = countDonors(workspace, floor);
   if (donors === 0 || !markProcessesBelowFloor(workspace, floor)) return false;
@@ -73,7 +74,7 @@ function markProcessesBelowFloor(workspace: Workspace, floor: number): boolean {
 function detectRestarts(run: RunContext): void {
   const { stats, procOf, heldStateful, procHeld } = run.workspace;
   procHeld.fill(0);
-  for (let m = 0; stats.held > 0 && m < procOf.length; m++) {
+  for (let m = 0; stats.heldTasks > 0 && m < procOf.length; m++) {
     const process = procOf[m] as number;
     procHeld[process] = (procHeld[process] as number) + (heldStateful[m] as number);
   }

@@ -40,7 +40,7 @@ export function assignSticky(workspace: Workspace): void {
     placeOnLeastLoaded(run, kind, unplacedCount);
   }
   listActives(workspace, workspace.count, COUNT_MASK);
-  if (workspace.size.slots > 0) placeStandbys(run);
+  if (workspace.size.standbysPerTask > 0) placeStandbys(run);
   listStandbys(workspace, workspace.count, COUNT_MASK);
 }
 
