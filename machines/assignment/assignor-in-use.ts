@@ -1,6 +1,6 @@
+import { defaultAssignorFor } from '../model/assignors.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { GroupSettings } from '../model/settings.ts';
-import { defaultAssignorFor } from '../model/assignors.ts';
 
 export type AssignorChoice = Pick<GroupSettings, 'assignorName' | 'assignorSelected'>;
 

@@ -10,13 +10,13 @@ const STATE_LINE = '#3b6ea5';
 const MARK_FILL = '#ffd479';
 const MARK_LINE = '#b7791f';
 
-/** Renders a diagram as Graphviz DOT. States run from top to bottom in definition order. */
+/** Renders a diagram as Graphviz DOT. States run from left to right in definition order. */
 export function chartDot({ model, title, arrows, frames }: ChartDrawing): string {
   const lines = [
-    `graph [label=${label([title, ''])}, labelloc=t, fontsize=20, compound=true, newrank=true, nodesep=0.4, ranksep=0.5, pad=0.3, bgcolor=white, ${FONT}, fontcolor="${TEXT_COLOR}"]`,
-    `node [${FONT}, fontsize=14, fontcolor="${TEXT_COLOR}", shape=box, style="rounded,filled", color="${STATE_LINE}", fillcolor="${STATE_FILL}", width=1.7, margin="0.22,0.11"]`,
-    `edge [${FONT}, fontsize=11, fontcolor="${TEXT_COLOR}", color="${LINE_COLOR}", arrowsize=0.8]`,
-    `start [shape=circle, label="", width=0.16, style=filled, fillcolor="${TEXT_COLOR}", color="${TEXT_COLOR}"]`,
+    `graph [label=${label([title, ''])}, labelloc=t, fontsize=20, rankdir=LR, compound=true, newrank=true, nodesep=0.4, ranksep=0.15, pad=0.3, bgcolor=white, ${FONT}, fontcolor="${TEXT_COLOR}"]`,
+    `node [${FONT}, fontsize=14, fontcolor="${TEXT_COLOR}", shape=box, style="rounded,filled", color="${STATE_LINE}", fillcolor="${STATE_FILL}", height=0.9, margin="0.18,0.11"]`,
+    `edge [${FONT}, fontsize=12, fontcolor="${TEXT_COLOR}", color="${LINE_COLOR}", arrowsize=0.8]`,
+    `start [shape=circle, label="", width=0.16, height=0.16, style=filled, fillcolor="${TEXT_COLOR}", color="${TEXT_COLOR}"]`,
     ...model.states.map((state) => stateLine(state, model)),
     ...clusterLines(frames, 0),
     `start -> ${quote(model.initial)}`,
@@ -46,21 +46,19 @@ function clusterLines(frames: readonly Frame[], depth: number): readonly string[
   const frame = frames[depth];
   if (frame === undefined) return [];
   const body = [
-    `graph [label="", style="rounded,dashed", color="${STATE_LINE}", margin=16]`,
+    `graph [label="", style="rounded,dashed", color="${STATE_LINE}", margin=36]`,
     ...frame.states.map(quote),
     ...clusterLines(frames, depth + 1),
   ];
   return [`subgraph cluster_${depth} {`, ...body.map((line) => `  ${line}`), '}'];
 }
 
-/** Graphviz puts a tail above its head, so an upward arrow is written in reverse with `dir=back`. */
+/** Graphviz orders nodes by their edges, so an arrow to an earlier state is written in reverse. */
 function arrowLine({ from, to, label: text }: Arrow, model: ChartModel): string {
   const attributes = `label=${label(wrapLabel(text))}`;
-  const distance = stateIndex(model, to) - stateIndex(model, from);
-  // The weight keeps the main path, from each state to the next, straight.
-  return distance < 0
+  return stateIndex(model, to) < stateIndex(model, from)
     ? `${quote(to)} -> ${quote(from)} [dir=back, ${attributes}, ${colored(RETURN_COLOR)}]`
-    : `${quote(from)} -> ${quote(to)} [${attributes}, weight=${distance === 1 ? 10 : 1}]`;
+    : `${quote(from)} -> ${quote(to)} [${attributes}]`;
 }
 
 /** Graphviz connects only nodes, so the arrow starts at a state and is clipped at the frame. */
@@ -69,12 +67,12 @@ function frameArrowLine(
   depth: number,
   model: ChartModel,
 ): string {
-  const top = states[0] ?? '';
-  const bottom = states.at(-1) ?? '';
-  const attributes = `label=${label(['from any state in the box:', ...wrapLabel(text)])}, ${colored(STATE_LINE)}`;
-  return stateIndex(model, to) < stateIndex(model, top)
-    ? `${quote(to)} -> ${quote(top)} [dir=back, lhead=cluster_${depth}, ${attributes}]`
-    : `${quote(bottom)} -> ${quote(to)} [ltail=cluster_${depth}, ${attributes}]`;
+  const first = states[0] ?? '';
+  const last = states.at(-1) ?? '';
+  const attributes = `label=${label(['from any boxed state:', ...wrapLabel(text)])}, ${colored(STATE_LINE)}`;
+  return stateIndex(model, to) < stateIndex(model, first)
+    ? `${quote(to)} -> ${quote(first)} [dir=back, lhead=cluster_${depth}, ${attributes}]`
+    : `${quote(last)} -> ${quote(to)} [ltail=cluster_${depth}, ${attributes}]`;
 }
 
 function stateIndex({ states }: ChartModel, state: string): number {

@@ -1,13 +1,20 @@
-import type { ChartDrawing, Frame } from './chart-drawing.ts';
+import type { ChartDrawing } from './chart-drawing.ts';
 
-/** Renders a diagram as a Mermaid state diagram, in which frames are composite states. */
+/**
+ * Renders a diagram as a Mermaid state diagram. Mermaid overlaps the labels of arrows that leave a
+ * composite state, so a frame is drawn as a dashed node that lists its states.
+ */
 export function chartMermaid({ model, title, arrows, frames }: ChartDrawing): string {
   const marked = Object.keys(model.marks);
   const lines = [
-    ...compositeLines(frames, 0),
+    'classDef anyOf fill:none,stroke-dasharray:4',
     `[*] --> ${model.initial}`,
     ...arrows.map(({ from, to, label }) => `${from} --> ${to} : ${sanitize(label)}`),
-    ...frames.map(({ to, label }, depth) => `frame${depth} --> ${to} : ${sanitize(label)}`),
+    ...frames.flatMap(({ states, to, label }, depth) => [
+      `state "any of ${states.join(', ')}" as frame${depth}`,
+      `class frame${depth} anyOf`,
+      `frame${depth} --> ${to} : ${sanitize(label)}`,
+    ]),
     ...model.states.filter(({ final }) => final).map(({ name }) => `${name} --> [*]`),
     ...model.states.flatMap(({ name, note }) => {
       const notes = [note, model.marks[name]].filter((text) => typeof text === 'string');
@@ -21,18 +28,6 @@ export function chartMermaid({ model, title, arrows, frames }: ChartDrawing): st
         ]),
   ];
   return `---\ntitle: ${sanitize(title)}\n---\nstateDiagram-v2\n${lines.map((line) => `  ${line}\n`).join('')}`;
-}
-
-function compositeLines(frames: readonly Frame[], depth: number): readonly string[] {
-  const frame = frames[depth];
-  if (frame === undefined) return [];
-  const ownStates = frame.states.filter((state) => !frames[depth + 1]?.states.includes(state));
-  const body = [...compositeLines(frames, depth + 1), ...ownStates];
-  return [
-    `state "any of these states" as frame${depth} {`,
-    ...body.map((line) => `  ${line}`),
-    '}',
-  ];
 }
 
 /** Replaces the characters that end a label in Mermaid. */

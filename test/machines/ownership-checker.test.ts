@@ -15,8 +15,8 @@ function threeMembers() {
   const { group } = fixture.coordinator.slot;
   const checker = new OwnershipChecker();
   return {
-    stage: fixture,
-    told: checker,
+    fixture,
+    checker,
     assign: (memberId: string, lists: string) => checker.told(response(memberId, lists)),
     report: (memberId: string, lists: string) => {
       const { activeTasks, standbyTasks, warmupTasks } = response(memberId, lists);
@@ -60,7 +60,7 @@ describe('OwnershipChecker', () => {
   });
 
   it('releases the tasks of a member that leaves, rejoins or is removed', () => {
-    const { told: checker, stage: fixture, assign, violations } = threeMembers();
+    const { checker, fixture, assign, violations } = threeMembers();
     assign('A', '0:[0]');
     assign('B', '0:[0]');
     checker.heard(idleHeartbeat('g', 'A', -1));

@@ -9,13 +9,13 @@ import {
 } from '../../../machines/heartbeat/timeouts.ts';
 import { REPORTED_OFFSETS_MAX } from '../../../machines/heartbeat/validate.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
+import { MAX_EPOCH } from '../../../machines/model/ids.ts';
 import type { Profile } from '../../../machines/model/profile.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
 import type { DeferredHeartbeat } from '../../../machines/state/decision.ts';
 import { topicsChanged } from '../../../machines/topology/topics-changed.ts';
 import { runAssignor } from '../../support/assignors/run-assignor.ts';
 import { errorOf, GroupFixture, statusesOf } from '../../support/machines/group-fixture.ts';
-import { MAX_EPOCH } from '../../../machines/model/ids.ts';
 
 const CLIENT = { clientId: 'client-A', clientHost: '/127.0.0.1', apiVersion: 1 };
 

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { isInHandover, selectTaskLists } from '../../../machines/heartbeat/response.ts';
 import { newMember } from '../../../machines/model/empty.ts';
+import { withEpoch } from '../../../machines/model/task-list.ts';
 import type { TasksByRole } from '../../../machines/model/tasks.ts';
 import { readTasks } from '../../support/machines/task-notation.ts';
-import { withEpoch } from '../../../machines/model/task-list.ts';
 
 const assigned = { active: withEpoch(readTasks('0:[0]'), 2), standby: [], warmup: [] };
 const allTasks: TasksByRole = { active: readTasks('0:[0]'), standby: [], warmup: [] };
