@@ -5,7 +5,13 @@ import { expect } from 'chai';
 import { formatHostPort } from '../../src/config/host-port.ts';
 import { RestartableGateway } from '../support/gateway/restartable-gateway.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
-import { projectRoot, type RealBroker, run, startKafka, whyNoOracle } from '../support/oracle.ts';
+import {
+  oracleSkipReason,
+  projectRoot,
+  type RealBroker,
+  run,
+  startKafka,
+} from '../support/oracle.ts';
 
 /** Quick groups, as the battery needs them. */
 const quickGroups = {
@@ -50,7 +56,7 @@ for (const version of ['4.4.0', '3.9.2']) {
     let output = '';
 
     before(async function () {
-      const why = whyNoOracle();
+      const why = oracleSkipReason();
       if (why !== undefined) {
         console.log(`      skipped: ${why}`);
         this.skip();

@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { mainFile } from '../support/headgate-process.ts';
-import { projectRoot, run, whyNoOracle } from '../support/oracle.ts';
+import { oracleSkipReason, projectRoot, run } from '../support/oracle.ts';
 
 describe("the codec against Kafka's own classes", function () {
   this.timeout(900_000);
 
   it('agrees on every vector, on made-up messages and on damaged ones', async function () {
-    const why = whyNoOracle();
+    const why = oracleSkipReason();
     if (why !== undefined) {
       console.log(`      skipped: ${why}`);
       this.skip();

@@ -9,7 +9,7 @@ import { type Outcome, playHistory, scriptOf } from '../differential/play-histor
 import { openServers, type ServersUnderTest } from '../differential/recorded-scene.ts';
 import { shrinkHistory } from '../differential/shrink-history.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
-import { type RealBroker, startKafka, whyNoOracle } from '../support/oracle.ts';
+import { oracleSkipReason, type RealBroker, startKafka } from '../support/oracle.ts';
 
 /** How many histories are played; many by hand, a few each time. */
 const HISTORIES = Number(process.env['TEST_DIFFERENTIAL'] ?? 12);
@@ -36,7 +36,7 @@ describe(`${HISTORIES} random histories from seed ${FIRST_SEED}: Headgate (profi
   let under: ServersUnderTest | undefined;
 
   before(async function () {
-    const why = whyNoOracle();
+    const why = oracleSkipReason();
     if (why !== undefined) {
       console.log(`      skipped: ${why}`);
       this.skip();

@@ -2,13 +2,13 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { settingNames } from '../../src/config/definitions.ts';
 import { ignoredSettings } from '../../src/config/ignored-settings.ts';
-import { kafkaTool, projectRoot, whyNoOracle } from '../support/oracle.ts';
+import { kafkaTool, oracleSkipReason, projectRoot } from '../support/oracle.ts';
 
 describe("Kafka's own broker settings", function () {
   this.timeout(600_000);
 
   it('are known here by name, each of them and no others (BC-8)', async function () {
-    const why = whyNoOracle();
+    const why = oracleSkipReason();
     if (why !== undefined) {
       console.log(`      skipped: ${why}`);
       this.skip();

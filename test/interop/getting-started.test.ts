@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { expect } from 'chai';
 import type { JournalEntry } from '../../actors/ports.ts';
-import { freePorts, oracleEnvironment, projectRoot, whyNoOracle } from '../support/oracle.ts';
+import { freePorts, oracleEnvironment, oracleSkipReason, projectRoot } from '../support/oracle.ts';
 
 const EXAMPLE = 'docs/examples/word-count';
 const SCRIPT_TIMEOUT_MS = 540_000;
@@ -60,7 +60,7 @@ describe('docs/getting-started.md', function () {
   const movedTasks = (): string[] => outputOf('tail -n 1').match(/\d_\d/g) ?? [];
 
   before(async function () {
-    const reason = whyNoOracle();
+    const reason = oracleSkipReason();
     if (reason !== undefined) {
       console.log(`      skipped: ${reason}`);
       this.skip();

@@ -5,7 +5,7 @@ import type { RunningGateway } from '../support/gateway/open-gateway.ts';
 import { openGateway } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import type { RealBroker } from '../support/oracle.ts';
-import { startKafka, whyNoOracle } from '../support/oracle.ts';
+import { oracleSkipReason, startKafka } from '../support/oracle.ts';
 import {
   closeCoordinators,
   type OpenCoordinator,
@@ -41,7 +41,7 @@ for (const version of ['4.4.0', '3.9.2']) {
     let ticking: NodeJS.Timeout | undefined;
 
     before(async function () {
-      const why = whyNoOracle();
+      const why = oracleSkipReason();
       if (why !== undefined) {
         console.log(`      skipped: ${why}`);
         this.skip();

@@ -7,7 +7,7 @@ import { formatHostPort, type HostPort, parseHostPort } from '../../src/config/h
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { KafkaTools, type ToolName } from '../support/kafka/kafka-tools.ts';
 import { ToolsFixture } from '../support/kafka/tools-fixture.ts';
-import { type RealBroker, startKafka, whyNoOracle } from '../support/oracle.ts';
+import { oracleSkipReason, type RealBroker, startKafka } from '../support/oracle.ts';
 
 /** A command of the script, as it would be typed without the server's address; only what matches `seen` is compared. */
 type Command = readonly [tool: ToolName, line: string, seen?: RegExp | undefined];
@@ -209,7 +209,7 @@ describe('stock tools print the same as with Apache Kafka 4.4.0 (profile kafka)'
   const topicsLeft: Record<string, unknown> = {};
 
   before(async function () {
-    const why = whyNoOracle();
+    const why = oracleSkipReason();
     if (why !== undefined) {
       console.log(`      skipped: ${why}`);
       this.skip();

@@ -6,7 +6,7 @@ import type { BrokerAddress } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { formatHostPort } from '../../src/config/host-port.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
-import { kafkaTool, whyNoOracle } from '../support/oracle.ts';
+import { kafkaTool, oracleSkipReason } from '../support/oracle.ts';
 
 const streamsGroups = 'org.apache.kafka.tools.streams.StreamsGroupCommand';
 const groups = 'org.apache.kafka.tools.GroupsCommand';
@@ -18,7 +18,7 @@ describe('stock tools against a standalone coordinator', function () {
   let address: BrokerAddress = { host: '', port: 0 };
 
   before(async function () {
-    const why = whyNoOracle();
+    const why = oracleSkipReason();
     if (why !== undefined) {
       console.log(`      skipped: ${why}`);
       this.skip();

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { mainFile } from '../support/headgate-process.ts';
-import { projectRoot, run, whyNoOracle } from '../support/oracle.ts';
+import { oracleSkipReason, projectRoot, run } from '../support/oracle.ts';
 
 type Trace = { name: string; title: string; defect?: boolean; upstream?: boolean };
 type TraceResult = {
@@ -40,7 +40,7 @@ for (const { folder, upstream } of runs) {
     let output = '';
 
     before(async function () {
-      const why = whyNoOracle();
+      const why = oracleSkipReason();
       if (why !== undefined) {
         console.log(`      skipped: ${why}`);
         this.skip();

@@ -6,8 +6,8 @@ import type { BrokerAddress } from '../../src/client/connection.ts';
 /** The compiled program beside the compiled tests. */
 export const mainFile = fileURLToPath(new URL('../../src/main.js', import.meta.url));
 const LINES_MAX = 10_000;
-const READY_MS = 30_000;
-const END_MS = 20_000;
+const OUTPUT_TIMEOUT_MS = 30_000;
+const EXIT_TIMEOUT_MS = 20_000;
 /** What the caller of the tests has set for Headgate is no setting of what they start. */
 export const ambientEnvironment: NodeJS.ProcessEnv = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !name.startsWith('HEADGATE_')),
@@ -39,7 +39,7 @@ export class HeadgateProcess {
     ] as const) {
       createInterface({ input: stream }).on('line', (line) => {
         if (lines.length < LINES_MAX) lines.push(line);
-        for (const look of this.#watchers) look();
+        for (const check of this.#watchers) check();
       });
     }
     this.ended = new Promise((resolve) => {
@@ -63,14 +63,14 @@ export class HeadgateProcess {
 
   /** `serve` with its store in `folder`, on a free port unless one is given, otherwise as it is for everybody. */
   static servePlainly(folder: string, ...flags: readonly string[]): HeadgateProcess {
-    const places = { '--data-dir': folder, '--port': '0', '--admin-port': 'off' };
-    const others = Object.entries(places).filter(([flag]) => !flags.includes(flag));
-    return new HeadgateProcess(['serve', ...others.flat(), ...flags]);
+    const defaults = { '--data-dir': folder, '--port': '0', '--admin-port': 'off' };
+    const defaultFlags = Object.entries(defaults).filter(([flag]) => !flags.includes(flag));
+    return new HeadgateProcess(['serve', ...defaultFlags.flat(), ...flags]);
   }
 
   /** Ends what a test left running. */
   static async endAll(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
-    await Promise.all([...HeadgateProcess.#running].map((each) => each.end(signal)));
+    await Promise.all([...HeadgateProcess.#running].map((child) => child.end(signal)));
   }
 
   /** Where clients connect, once it says so. Rejects when it ends before, or takes too long. */
@@ -81,37 +81,42 @@ export class HeadgateProcess {
   }
 
   /** The first line of {@link out} or {@link err} that matches, said already or to come; not among the first `after`. */
-  async line(lines: readonly string[], pattern: RegExp, after = 0): Promise<string> {
-    let look = () => {};
+  async line(lines: readonly string[], pattern: RegExp, fromIndex = 0): Promise<string> {
+    let check = () => {};
     let timer: NodeJS.Timeout | undefined;
-    const found = new Promise<string>((resolve, reject) => {
-      const said = () => [...this.out, ...this.err].slice(-20).join('\n');
-      look = () => {
-        const line = lines.find((each, at) => at >= after && pattern.test(each));
+    const match = new Promise<string>((resolve, reject) => {
+      const recentOutput = () => [...this.out, ...this.err].slice(-20).join('\n');
+      check = () => {
+        const line = lines.find(
+          (candidate, index) => index >= fromIndex && pattern.test(candidate),
+        );
         if (line !== undefined) resolve(line);
       };
-      timer = setTimeout(() => reject(new Error(`Waited for ${pattern}: ${said()}`)), READY_MS);
-      void this.ended.then((how) => {
-        look();
-        reject(new Error(`Ended with ${how}, waited for ${pattern}: ${said()}`));
+      timer = setTimeout(
+        () => reject(new Error(`Waited for ${pattern}: ${recentOutput()}`)),
+        OUTPUT_TIMEOUT_MS,
+      );
+      void this.ended.then((status) => {
+        check();
+        reject(new Error(`Ended with ${status}, waited for ${pattern}: ${recentOutput()}`));
       });
-      this.#watchers.add(look);
-      look();
+      this.#watchers.add(check);
+      check();
     });
     try {
-      return await found;
+      return await match;
     } finally {
       clearTimeout(timer);
-      this.#watchers.delete(look);
+      this.#watchers.delete(check);
     }
   }
 
   /** Sends a signal and waits for the end; what takes too long about it is ended with SIGKILL. */
   async end(signal: NodeJS.Signals): Promise<number | NodeJS.Signals | null> {
     this.#child.kill(signal);
-    const late = setTimeout(() => this.#child.kill('SIGKILL'), END_MS);
-    const how = await this.ended;
-    clearTimeout(late);
-    return how;
+    const killTimer = setTimeout(() => this.#child.kill('SIGKILL'), EXIT_TIMEOUT_MS);
+    const status = await this.ended;
+    clearTimeout(killTimer);
+    return status;
   }
 }

@@ -1,12 +1,12 @@
 import type { Clock } from '../../actors/ports.ts';
 
-type Waiting = { readonly atMs: number; readonly order: number; readonly callback: () => void };
+type Timer = { readonly atMs: number; readonly order: number; readonly callback: () => void };
 
 /** A clock that moves when told. What is due runs in order of time, then of arming. */
 export class ManualClock implements Clock {
   #nowMs: number;
   #order = 0;
-  #waiting: Waiting[] = [];
+  #timers: Timer[] = [];
   #soon: (() => void)[] = [];
 
   constructor(startMs = 1_000_000) {
@@ -22,10 +22,10 @@ export class ManualClock implements Clock {
   }
 
   after(delayMs: number, callback: () => void): () => void {
-    const waiting = { atMs: this.#nowMs + Math.max(0, delayMs), order: this.#order++, callback };
-    this.#waiting.push(waiting);
+    const scheduled = { atMs: this.#nowMs + Math.max(0, delayMs), order: this.#order++, callback };
+    this.#timers.push(scheduled);
     return () => {
-      this.#waiting = this.#waiting.filter((each) => each !== waiting);
+      this.#timers = this.#timers.filter((timer) => timer !== scheduled);
     };
   }
 
@@ -35,9 +35,9 @@ export class ManualClock implements Clock {
 
   /** Ends the turn, and the turns that this starts, until nothing is at hand and no promise is pending. */
   async settle(): Promise<void> {
-    for (let quiet = 0; quiet < 3; ) {
+    for (let idleTicks = 0; idleTicks < 3; ) {
       const callbacks = this.#soon.splice(0);
-      quiet = callbacks.length === 0 ? quiet + 1 : 0;
+      idleTicks = callbacks.length === 0 ? idleTicks + 1 : 0;
       for (const callback of callbacks) callback();
       await new Promise((resolve) => setImmediate(resolve));
     }
@@ -48,11 +48,11 @@ export class ManualClock implements Clock {
     const endMs = this.#nowMs + ms;
     await this.settle();
     for (;;) {
-      const next = this.#waiting
-        .filter((each) => each.atMs <= endMs)
+      const next = this.#timers
+        .filter((timer) => timer.atMs <= endMs)
         .sort((a, b) => a.atMs - b.atMs || a.order - b.order)[0];
       if (next === undefined) break;
-      this.#waiting = this.#waiting.filter((each) => each !== next);
+      this.#timers = this.#timers.filter((timer) => timer !== next);
       this.#nowMs = Math.max(this.#nowMs, next.atMs);
       next.callback();
       await this.settle();

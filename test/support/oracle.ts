@@ -12,8 +12,8 @@ export const projectRoot = findRoot(fileURLToPath(new URL('.', import.meta.url))
 export const oracleScript = join(projectRoot, 'test/oracle/oracle.sh');
 
 function findRoot(from: string): string {
-  const at = from.search(/[/\\](dist|\.build)[/\\]/);
-  return at < 0 ? join(from, '../..') : from.slice(0, at);
+  const index = from.search(/[/\\](dist|\.build)[/\\]/);
+  return index < 0 ? join(from, '../..') : from.slice(0, index);
 }
 
 /** Where Kafka's jars are kept; the scripts take it from ORACLE_HOME. */
@@ -25,7 +25,7 @@ export const oracleHome =
 export const oracleEnvironment = { ...ambientEnvironment, ORACLE_HOME: oracleHome };
 
 /** Why tests with the real Kafka cannot run here; undefined if they can. */
-export function whyNoOracle(): string | undefined {
+export function oracleSkipReason(): string | undefined {
   for (const [command, argument] of [
     ['java', '-version'],
     ['mvn', '-v'],
@@ -37,7 +37,7 @@ export function whyNoOracle(): string | undefined {
   return undefined;
 }
 
-export type Run = { readonly code: number | null; readonly output: string };
+export type CommandResult = { readonly code: number | null; readonly output: string };
 
 /** Runs a command to its end; kills it past the deadline. Output is what it wrote on both streams. */
 export function run(
@@ -49,7 +49,7 @@ export function run(
     cwd?: string;
     onLine?: (line: string) => void;
   },
-): Promise<Run> {
+): Promise<CommandResult> {
   return new Promise((resolve) => {
     const child = spawn(command, args, {
       cwd: options.cwd ?? projectRoot,
@@ -86,7 +86,7 @@ export function kafkaTool(
   main: string,
   args: readonly string[],
   { version = '4.4.0' }: { readonly version?: string } = {},
-): Promise<Run> {
+): Promise<CommandResult> {
   const options = { timeoutMs: 90_000, env: { KAFKA_VERSION: version } };
   return run('bash', [oracleScript, 'tool', main, ...args], options);
 }
@@ -134,7 +134,7 @@ export async function startKafka(
 }
 
 /** The script leaves a broker behind that keeps its output open: only the exit counts, not the end of the streams. */
-function runDetached(args: readonly string[], env: Record<string, string>): Promise<Run> {
+function runDetached(args: readonly string[], env: Record<string, string>): Promise<CommandResult> {
   return new Promise((resolve) => {
     const child = spawn('bash', [oracleScript, ...args], {
       env: { ...oracleEnvironment, ...env },

@@ -16,7 +16,7 @@ const WARNING = 'Source topic patterns will be refused: the package re2 is not i
 
 /** What was said, as lines or as lines of a log, but for the word about the package: with it or without, the same is left. */
 export function besidesRe2<T extends string | { readonly text: string }>(
-  said: readonly T[],
+  lines: readonly T[],
 ): readonly T[] {
-  return said.filter((line) => !(typeof line === 'string' ? line : line.text).includes(WARNING));
+  return lines.filter((line) => !(typeof line === 'string' ? line : line.text).includes(WARNING));
 }

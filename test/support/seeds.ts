@@ -9,5 +9,5 @@ export const isReplay = replayed !== undefined;
 /** The seeds of so many random scenarios, or of more ({@link times}), from 1. */
 export function seeds(count: number): readonly number[] {
   if (replayed !== undefined) return [Number(replayed)];
-  return Array.from({ length: times(count) }, (_, at) => at + 1);
+  return Array.from({ length: times(count) }, (_, index) => index + 1);
 }

@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { oracleEnvironment, oracleScript, type Run } from '../oracle.ts';
+import { type CommandResult, oracleEnvironment, oracleScript } from '../oracle.ts';
 
 /** A command that answers nothing for this long fails; the driver gives up on it sooner. */
-const ANSWER_MS = 90_000;
+const COMMAND_TIMEOUT_MS = 90_000;
 
 /** Main classes of Kafka's tools. */
 export const toolClasses = {
@@ -33,17 +33,20 @@ export class KafkaTools {
   }
 
   /** Runs one command to its end. Output is what it wrote on both streams. */
-  run(tool: ToolName, args: readonly string[]): Promise<Run> {
-    const answer = this.#last.then(() => this.#ask({ main: toolClasses[tool], args }));
-    this.#last = answer.catch(() => undefined);
-    return answer;
+  run(tool: ToolName, args: readonly string[]): Promise<CommandResult> {
+    const result = this.#last.then(() => this.#send({ main: toolClasses[tool], args }));
+    this.#last = result.catch(() => undefined);
+    return result;
   }
 
-  #ask(command: { readonly main: string; readonly args: readonly string[] }): Promise<Run> {
+  #send(command: {
+    readonly main: string;
+    readonly args: readonly string[];
+  }): Promise<CommandResult> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(
         () => reject(new Error(`No answer to ${command.args.join(' ')}`)),
-        ANSWER_MS,
+        COMMAND_TIMEOUT_MS,
       );
       this.#waiting.push((line) => {
         clearTimeout(timer);

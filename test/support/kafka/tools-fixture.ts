@@ -12,13 +12,13 @@ const ROUNDS_MAX = 200;
 const TRIES_MAX = 100;
 const PAUSE_MS = 100;
 /** Unknown partition, no leader, another leader, coordinator loading, not there, elsewhere. */
-const PASSING: readonly number[] = [3, 5, 6, 14, 15, 16];
+const RETRIABLE_ERRORS: readonly number[] = [3, 5, 6, 14, 15, 16];
 /** From 10 on topics go by id. */
 const COMMIT_BY_NAME_MAX = 9;
 const PRODUCE_BY_NAME_MAX = 12;
 
 /** `orders` is grouped anew, and counted in a store with a changelog. */
-const counting: MemberTopology = {
+const COUNT_TOPOLOGY: MemberTopology = {
   epoch: 0,
   subtopologies: [
     {
@@ -49,26 +49,26 @@ const counting: MemberTopology = {
  */
 export class ToolsFixture {
   readonly #connection: ClientConnection;
-  readonly #carriesData: boolean;
+  readonly #storesRecords: boolean;
   readonly #members: ScriptedMember[];
   readonly #waiting: ScriptedMember;
 
-  /** @param carriesData the server keeps records; else offsets end where somebody has committed. */
-  static async open(address: HostPort, carriesData: boolean): Promise<ToolsFixture> {
+  /** @param storesRecords the server keeps records; else offsets end where somebody has committed. */
+  static async open(address: HostPort, storesRecords: boolean): Promise<ToolsFixture> {
     const connection = await ClientConnection.open(address, { clientId: 'scripted' });
-    return new ToolsFixture(connection, carriesData);
+    return new ToolsFixture(connection, storesRecords);
   }
 
-  private constructor(connection: ClientConnection, carriesData: boolean) {
+  private constructor(connection: ClientConnection, storesRecords: boolean) {
     this.#connection = connection;
-    this.#carriesData = carriesData;
+    this.#storesRecords = storesRecords;
     this.#members = ['alpha', 'beta'].map(
       (memberId) =>
         new ScriptedMember(connection, {
           groupId: 'shop',
           memberId,
           processId: `process-of-${memberId}`,
-          topology: counting,
+          topology: COUNT_TOPOLOGY,
         }),
     );
     this.#waiting = new ScriptedMember(connection, {
@@ -90,9 +90,9 @@ export class ToolsFixture {
       })),
       timeoutMs: CREATE_TIMEOUT_MS,
     });
-    const refused = topics.filter(({ errorCode }) => errorCode !== 0);
-    if (refused.length > 0) throw new Error(`Cannot create topics: ${JSON.stringify(refused)}`);
-    if (this.#carriesData) await this.#produce(partitionCounts);
+    const failed = topics.filter(({ errorCode }) => errorCode !== 0);
+    if (failed.length > 0) throw new Error(`Cannot create topics: ${JSON.stringify(failed)}`);
+    if (this.#storesRecords) await this.#produce(partitionCounts);
     // A broker makes its topic of offsets when somebody first asks who keeps them.
     await this.#connection.request('FindCoordinator', { coordinatorKeys: ['offline'], keyType: 0 });
     const offline = { groupId: 'offline', memberId: '', memberEpoch: -1 };
@@ -102,8 +102,8 @@ export class ToolsFixture {
   async #produce(partitionCounts: Readonly<Record<string, number>>): Promise<void> {
     const records = encodeRecordBatches([
       {
-        records: Array.from({ length: RECORD_COUNT }, (_, at) => ({
-          offset: BigInt(at),
+        records: Array.from({ length: RECORD_COUNT }, (_, index) => ({
+          offset: BigInt(index),
           timestamp: BigInt(Date.now()),
           key: Buffer.from('key'),
           value: Buffer.from('value'),
@@ -113,7 +113,7 @@ export class ToolsFixture {
     ]);
     for (const [name, count] of Object.entries(partitionCounts)) {
       for (let index = 0; index < count; index++) {
-        await untilTaken(`produce to ${name}-${index}`, async () => {
+        await withRetries(`produce to ${name}-${index}`, async () => {
           const { responses } = await this.#connection.request(
             'Produce',
             {
@@ -131,11 +131,11 @@ export class ToolsFixture {
 
   /** Lets the members join and beat until everybody runs what it should; commits what they have read. */
   async start(): Promise<void> {
-    await untilTaken('join', async () => [(await this.#waiting.join()).errorCode]);
+    await withRetries('join', async () => [(await this.#waiting.join()).errorCode]);
     // One after the other: how often the group's epoch rises must not depend on how long topics take to appear.
-    for (const [at, member] of this.#members.entries()) {
-      await untilTaken('join', async () => [(await member.join()).errorCode]);
-      await this.#settle(this.#members.slice(0, at + 1));
+    for (const [index, member] of this.#members.entries()) {
+      await withRetries('join', async () => [(await member.join()).errorCode]);
+      await this.#settle(this.#members.slice(0, index + 1));
     }
     for (const member of this.#members) {
       const partitions = member.owned.activeTasks.find((task) => task.subtopologyId === '0');
@@ -154,7 +154,7 @@ export class ToolsFixture {
         groupIds: ['shop'],
       });
       const isStable = groups[0]?.groupState === 'Stable';
-      if (isStable && members.every(({ owned, assigned: given }) => owned === given)) return;
+      if (isStable && members.every(({ owned, assigned }) => owned === assigned)) return;
     }
     throw new Error(`The group did not settle in ${ROUNDS_MAX} rounds`);
   }
@@ -167,9 +167,9 @@ export class ToolsFixture {
   /** Topics as the server lists them, by name, with the number of their partitions. */
   async topics(): Promise<Readonly<Record<string, number>>> {
     const { topics } = await this.#connection.request('Metadata', { topics: null });
-    const shown = topics.filter(({ isInternal }) => !isInternal);
+    const userTopics = topics.filter(({ isInternal }) => !isInternal);
     return Object.fromEntries(
-      shown.map(({ name, partitions }) => [name, partitions.length] as const).sort(),
+      userTopics.map(({ name, partitions }) => [name, partitions.length] as const).sort(),
     );
   }
 
@@ -194,7 +194,7 @@ export class ToolsFixture {
     },
     partitionsByTopic: Readonly<Record<string, readonly number[]>>,
   ): Promise<void> {
-    await untilTaken(`commit for ${groupId}`, async () => {
+    await withRetries(`commit for ${groupId}`, async () => {
       const { topics } = await this.#connection.request(
         'OffsetCommit',
         {
@@ -212,18 +212,18 @@ export class ToolsFixture {
         },
         { version: this.#connection.version('OffsetCommit', COMMIT_BY_NAME_MAX) },
       );
-      return topics.flatMap((topic) => topic.partitions.map((one) => one.errorCode));
+      return topics.flatMap((topic) => topic.partitions.map((partition) => partition.errorCode));
     });
   }
 }
 
 /** Asks again while all that stands in the way passes by itself. */
-async function untilTaken(what: string, ask: () => Promise<readonly number[]>): Promise<void> {
+async function withRetries(action: string, send: () => Promise<readonly number[]>): Promise<void> {
   for (let tries = 1; ; tries++) {
-    const codes = (await ask()).filter((code) => code !== 0);
+    const codes = (await send()).filter((code) => code !== 0);
     if (codes.length === 0) return;
-    if (tries === TRIES_MAX || codes.some((code) => !PASSING.includes(code))) {
-      throw new Error(`Cannot ${what}: errors ${codes}`);
+    if (tries === TRIES_MAX || codes.some((code) => !RETRIABLE_ERRORS.includes(code))) {
+      throw new Error(`Cannot ${action}: errors ${codes}`);
     }
     await pause(PAUSE_MS);
   }

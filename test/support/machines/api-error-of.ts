@@ -7,8 +7,8 @@ export function apiErrorOf(
   try {
     run();
     return undefined;
-  } catch (refusal) {
-    if (!(refusal instanceof ApiError)) throw refusal;
-    return { error: refusal.error, text: refusal.text };
+  } catch (thrown) {
+    if (!(thrown instanceof ApiError)) throw thrown;
+    return { error: thrown.error, text: thrown.text };
   }
 }

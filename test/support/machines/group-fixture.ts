@@ -27,12 +27,16 @@ export class GroupFixture {
   readonly coordinator = new InMemoryCoordinator(keepingAssignor);
   readonly topology: Topology;
   readonly #members = new Map<string, SimulatedMember>();
-  readonly #told = new OwnershipChecker();
+  readonly #ownership = new OwnershipChecker();
 
   constructor(
-    given: { readonly in?: number; readonly topology?: 'S' | 'T'; readonly profile?: Profile } = {},
+    options: {
+      readonly in?: number;
+      readonly topology?: 'S' | 'T';
+      readonly profile?: Profile;
+    } = {},
   ) {
-    const { in: partitions = 2, topology = 'S', profile = 'kip' } = given;
+    const { in: partitions = 2, topology = 'S', profile = 'kip' } = options;
     this.topology = topologyOf(topology);
     this.coordinator.behaviour = resolveBehaviour(profile);
     this.coordinator.setTopic('in', partitions);
@@ -42,9 +46,9 @@ export class GroupFixture {
   member(name: string, processId = `p${name}`): SimulatedMember {
     const known = this.#members.get(name);
     if (known !== undefined) return known;
-    const made = new SimulatedMember(name, processId, this.topology);
-    this.#members.set(name, made);
-    return made;
+    const member = new SimulatedMember(name, processId, this.topology);
+    this.#members.set(name, member);
+    return member;
   }
 
   /** A full join; the member starts with nothing. */
@@ -63,7 +67,7 @@ export class GroupFixture {
   /** A heartbeat with the last epoch it was given; `lost`: it never reads the answer. */
   beat(
     name: string,
-    said: Said = 'silent',
+    report: Said = 'silent',
     options: {
       readonly lost?: boolean;
       readonly with?: Partial<HeartbeatRequest>;
@@ -71,7 +75,7 @@ export class GroupFixture {
     } = {},
   ): HeartbeatResponse | undefined {
     const member = this.member(name);
-    return this.#send(member, { ...member.request(said), ...options.with }, options);
+    return this.#send(member, { ...member.request(report), ...options.with }, options);
   }
 
   leave(name: string, fields: Partial<HeartbeatRequest> = {}): HeartbeatResponse | undefined {
@@ -81,11 +85,11 @@ export class GroupFixture {
 
   /** Everybody beats and reports what it was told, until three rounds change nothing. */
   settle(...names: readonly string[]): void {
-    for (let calm = 0, round = 0; calm < 3; round++) {
+    for (let idleRounds = 0, round = 0; idleRounds < 3; round++) {
       if (round > 100) throw new Error('The group does not settle');
       const { length } = this.coordinator.log;
       for (const name of names) this.beat(name, 'told');
-      calm = this.coordinator.log.length === length ? calm + 1 : 0;
+      idleRounds = this.coordinator.log.length === length ? idleRounds + 1 : 0;
     }
   }
 
@@ -104,10 +108,10 @@ export class GroupFixture {
   }
 
   /** Lets time pass in small steps, while the named members keep beating with what `said` says. */
-  pass(ms: number, said: Said, ...names: readonly string[]): void {
-    for (let passed = 0; passed < ms; passed += 1000) {
-      this.deliver(this.coordinator.advance(Math.min(1000, ms - passed)));
-      for (const name of names) this.beat(name, said);
+  pass(ms: number, report: Said, ...names: readonly string[]): void {
+    for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 1000) {
+      this.deliver(this.coordinator.advance(Math.min(1000, ms - elapsedMs)));
+      for (const name of names) this.beat(name, report);
     }
   }
 
@@ -118,11 +122,11 @@ export class GroupFixture {
 
   /** The answer of a step that was nobody's request reaches the member it is for. */
   deliver(outcome: Outcome): void {
-    const { answer } = outcome;
-    if (answer === undefined) return;
-    this.#told.told(answer);
-    this.#told.hold(this.coordinator.slot.group);
-    this.#members.get(answer.memberId)?.read(answer);
+    const { answer: response } = outcome;
+    if (response === undefined) return;
+    this.#ownership.told(response);
+    this.#ownership.hold(this.coordinator.slot.group);
+    this.#members.get(response.memberId)?.read(response);
   }
 
   #send(
@@ -135,27 +139,27 @@ export class GroupFixture {
       clientHost: '/127.0.0.1',
       apiVersion: version,
     };
-    const { answer } = this.coordinator.heartbeat(request, client);
-    if ((answer?.error ?? 'NONE') === 'NONE') this.#told.heard(request);
-    if (answer !== undefined) this.#told.told(answer);
-    this.#told.hold(this.coordinator.slot.group);
-    if (answer !== undefined && !lost) member.read(answer);
-    return answer;
+    const { answer: response } = this.coordinator.heartbeat(request, client);
+    if ((response?.error ?? 'NONE') === 'NONE') this.#ownership.heard(request);
+    if (response !== undefined) this.#ownership.told(response);
+    this.#ownership.hold(this.coordinator.slot.group);
+    if (response !== undefined && !lost) member.read(response);
+    return response;
   }
 }
 
 /** The error of an answer. */
-export function errorOf(answer: HeartbeatResponse | undefined): ErrorName | undefined {
-  return answer?.error;
+export function errorOf(response: HeartbeatResponse | undefined): ErrorName | undefined {
+  return response?.error;
 }
 
 /** The active tasks of an answer as text; undefined where it carries no lists. */
-export function activeOf(answer: HeartbeatResponse | undefined): string | undefined {
-  const tasks = answer?.activeTasks ?? null;
+export function activeOf(response: HeartbeatResponse | undefined): string | undefined {
+  const tasks = response?.activeTasks ?? null;
   return tasks === null ? undefined : writeTasks(tasks);
 }
 
 /** The names of an answer's statuses. */
-export function statusesOf(answer: HeartbeatResponse | undefined): readonly string[] {
-  return answer?.statuses.map(({ status }) => status) ?? [];
+export function statusesOf(response: HeartbeatResponse | undefined): readonly string[] {
+  return response?.statuses.map(({ status }) => status) ?? [];
 }

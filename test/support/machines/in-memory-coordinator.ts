@@ -100,7 +100,7 @@ export class InMemoryCoordinator {
   readonly heldRuns: AssignmentRun[] = [];
   readonly #topics = new Map<string, TopicMetadata>();
   readonly #timers = new Map<string, { readonly atMs: number; readonly fire: () => void }>();
-  readonly #parked = new Map<number, DeferredHeartbeat>();
+  readonly #deferred = new Map<number, DeferredHeartbeat>();
   #incarnation = 0;
   #topicsVersion = 0;
   #outcome: { answer: HeartbeatResponse | undefined; records: GroupRecord[]; because: string[] } = {
@@ -120,14 +120,14 @@ export class InMemoryCoordinator {
   heartbeat(request: HeartbeatRequest, client: Client): Outcome {
     return this.#step(() => {
       try {
-        const asked = this.#withSearch(request);
-        const decision = decideHeartbeat(this.slotOrNone, asked, client, this.context());
+        const resolvedRequest = this.#withSearch(request);
+        const decision = decideHeartbeat(this.slotOrNone, resolvedRequest, client, this.context());
         this.#execute(decision);
-      } catch (refusal) {
-        if (!(refusal instanceof ApiError)) throw refusal;
-        this.#outcome.answer = heartbeatErrorResponse(refusal.error, refusal.text);
+      } catch (thrown) {
+        if (!(thrown instanceof ApiError)) throw thrown;
+        this.#outcome.answer = heartbeatErrorResponse(thrown.error, thrown.text);
       }
-      this.#endOrphanedWaits();
+      this.#expireOrphanedDeferrals();
     });
   }
 
@@ -186,27 +186,27 @@ export class InMemoryCoordinator {
   }
 
   /** A held run, the oldest unless said otherwise, ends as the assignor has it. */
-  release(at = 0): Outcome {
+  release(index = 0): Outcome {
     return this.#step(() => {
-      const [run] = this.heldRuns.splice(at, 1);
-      if (run !== undefined) this.#endRun(run);
+      const [run] = this.heldRuns.splice(index, 1);
+      if (run !== undefined) this.#completeRun(run);
     });
   }
 
   /** A held run, the oldest unless said otherwise, fails. */
-  fail(reason: string, at = 0): Outcome {
+  fail(reason: string, index = 0): Outcome {
     return this.#step(() => {
-      const [run] = this.heldRuns.splice(at, 1);
+      const [run] = this.heldRuns.splice(index, 1);
       if (run === undefined) return;
       const { incarnation } = run;
-      this.#runOver({ kind: 'failed', incarnation, run: run.run, reason });
+      this.#onRunFinished({ kind: 'failed', incarnation, run: run.run, reason });
     });
   }
 
   /** Every answer that waits has waited long enough. */
   endWaits(): Outcome {
     return this.#step(() => {
-      for (const held of [...this.#parked.values()]) this.#endWait(held);
+      for (const deferred of [...this.#deferred.values()]) this.#expireDeferral(deferred);
     });
   }
 
@@ -214,7 +214,7 @@ export class InMemoryCoordinator {
   failOver(): Outcome {
     return this.#step(() => {
       this.#timers.clear();
-      this.#parked.clear();
+      this.#deferred.clear();
       this.#incarnation++;
       const loaded = this.log.reduce(apply, emptyGroupEntry(GROUP_ID));
       this.slot = { ...loaded, transient: newTransientState(this.#incarnation) };
@@ -224,20 +224,20 @@ export class InMemoryCoordinator {
 
   /** Remembers everything as it is now. @returns what brings it back, as often as wanted. */
   keep(): () => void {
-    const { slot, nowMs } = this;
+    const { slot: entry, nowMs } = this;
     const log = [...this.log];
     const heldRuns = [...this.heldRuns];
     const timers = [...this.#timers];
-    const parked = [...this.#parked];
+    const deferredByRun = [...this.#deferred];
     return () => {
-      this.slot = slot;
+      this.slot = entry;
       this.nowMs = nowMs;
       this.log.splice(0, this.log.length, ...log);
       this.heldRuns.splice(0, this.heldRuns.length, ...heldRuns);
       this.#timers.clear();
       for (const [key, timer] of timers) this.#timers.set(key, timer);
-      this.#parked.clear();
-      for (const [run, held] of parked) this.#parked.set(run, held);
+      this.#deferred.clear();
+      for (const [run, deferred] of deferredByRun) this.#deferred.set(run, deferred);
     };
   }
 
@@ -272,19 +272,19 @@ export class InMemoryCoordinator {
   }
 
   #execute(decision: GroupDecision<HeartbeatResponse | undefined>): void {
-    const { records, nextEntry: folded, transient, reply, effects, because } = decision;
+    const { records, nextEntry, transient, reply, effects, because } = decision;
     const after = records.reduce(apply, this.slot);
     // What a decision folded itself is what its records give to whoever replays them.
-    if (folded !== undefined && records.length > 0) {
-      expect(plainGroup(folded.group)).to.deep.equal(plainGroup(after.group));
-      expect([...folded.offsets]).to.deep.equal([...after.offsets]);
+    if (nextEntry !== undefined && records.length > 0) {
+      expect(plainGroup(nextEntry.group)).to.deep.equal(plainGroup(after.group));
+      expect([...nextEntry.offsets]).to.deep.equal([...after.offsets]);
     }
     this.slot = { ...after, transient };
     this.#incarnation = Math.max(this.#incarnation, transient.incarnation);
     this.log.push(...records);
     this.#outcome.records.push(...records);
     this.#outcome.because.push(...because);
-    if (reply.kind === 'held') this.#parked.set(reply.deferred.run, reply.deferred);
+    if (reply.kind === 'held') this.#deferred.set(reply.deferred.run, reply.deferred);
     else if (reply.value !== undefined) this.#outcome.answer = reply.value;
     for (const effect of effects) this.#perform(effect);
   }
@@ -335,7 +335,7 @@ export class InMemoryCoordinator {
         return;
       case 'startRun':
         if (this.holdRuns) this.heldRuns.push(effect.run);
-        else this.#endRun(effect.run);
+        else this.#completeRun(effect.run);
         return;
     }
   }
@@ -344,35 +344,35 @@ export class InMemoryCoordinator {
     const fire = () => {
       const decision = decide();
       if (decision !== undefined) this.#execute(decision);
-      this.#endOrphanedWaits();
+      this.#expireOrphanedDeferrals();
     };
     this.#timers.set(key, { atMs: this.nowMs + delayMs, fire });
   }
 
-  #endRun({ incarnation, run, groupEpoch, problem }: AssignmentRun): void {
+  #completeRun({ incarnation, run, groupEpoch, problem }: AssignmentRun): void {
     const result = runAssignor(this.assignor, problem);
-    this.#runOver({ kind: 'assigned', incarnation, run, groupEpoch, problem, result });
+    this.#onRunFinished({ kind: 'assigned', incarnation, run, groupEpoch, problem, result });
   }
 
-  #runOver(outcome: Parameters<typeof decideRunFinished>[1]): void {
-    const isOurs = outcome.incarnation === this.slot.transient.incarnation;
-    const held = isOurs ? this.#parked.get(outcome.run) : undefined;
-    if (held !== undefined) this.#parked.delete(outcome.run);
-    this.#execute(decideRunFinished(this.slotOrNone, outcome, held, this.context()));
+  #onRunFinished(outcome: Parameters<typeof decideRunFinished>[1]): void {
+    const isCurrent = outcome.incarnation === this.slot.transient.incarnation;
+    const deferred = isCurrent ? this.#deferred.get(outcome.run) : undefined;
+    if (deferred !== undefined) this.#deferred.delete(outcome.run);
+    this.#execute(decideRunFinished(this.slotOrNone, outcome, deferred, this.context()));
   }
 
-  #endWait(held: DeferredHeartbeat): void {
-    this.#parked.delete(held.run);
-    this.#execute(decideDeferralExpired(this.slotOrNone, held, this.context()));
+  #expireDeferral(deferred: DeferredHeartbeat): void {
+    this.#deferred.delete(deferred.run);
+    this.#execute(decideDeferralExpired(this.slotOrNone, deferred, this.context()));
   }
 
   /** A member that is gone waits for nothing. Its answer is lost here: the step's own answer is the one to show. */
-  #endOrphanedWaits(): void {
-    for (const held of [...this.#parked.values()]) {
-      if (this.slot.group?.members.has(held.request.memberId) === true) continue;
-      const { answer } = this.#outcome;
-      this.#endWait(held);
-      this.#outcome.answer = answer;
+  #expireOrphanedDeferrals(): void {
+    for (const deferred of [...this.#deferred.values()]) {
+      if (this.slot.group?.members.has(deferred.request.memberId) === true) continue;
+      const { answer: response } = this.#outcome;
+      this.#expireDeferral(deferred);
+      this.#outcome.answer = response;
     }
   }
 }

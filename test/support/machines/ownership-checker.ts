@@ -22,24 +22,24 @@ import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/stat
  * Source: scenarios S08 and S10.
  */
 export class OwnershipChecker {
-  readonly #told = new Map<string, TasksByRole>();
+  readonly #granted = new Map<string, TasksByRole>();
 
   /** A request that was accepted: what it says it owns is all it still runs; a join starts with nothing. */
   heard({ memberId, memberEpoch, activeTasks, standbyTasks, warmupTasks }: HeartbeatRequest): void {
     if (memberEpoch < 0) {
-      this.#told.delete(memberId);
+      this.#granted.delete(memberId);
       return;
     }
     if (activeTasks === null || standbyTasks === null || warmupTasks === null) return;
     const owned = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
-    this.#change(memberId, (role, told) => intersectTasks(told, toTaskList(owned[role])));
+    this.#change(memberId, (role, granted) => intersectTasks(granted, toTaskList(owned[role])));
   }
 
   /** An answer was sent, whether or not it arrives. Without lists it tells nothing new. */
   told({ memberId, activeTasks, standbyTasks, warmupTasks }: HeartbeatResponse): void {
     if (activeTasks === null || standbyTasks === null || warmupTasks === null) return;
     const lists = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
-    this.#change(memberId, (role, told) => unionTasks(told, lists[role]));
+    this.#change(memberId, (role, granted) => unionTasks(granted, lists[role]));
   }
 
   /**
@@ -51,59 +51,59 @@ export class OwnershipChecker {
    */
   violations(group: Group | undefined): readonly string[] {
     const owners = new Map<string, Set<string>>();
-    const copies = new Map<string, Set<string>>();
+    const replicas = new Map<string, Set<string>>();
     const stateful = new Set(
       (group?.topology?.subtopologies ?? [])
         .filter(({ stateChangelogTopics }) => stateChangelogTopics.length > 0)
         .map(({ subtopologyId }) => subtopologyId),
     );
-    for (const memberId of [...this.#told.keys()]) {
+    for (const memberId of [...this.#granted.keys()]) {
       const member = group?.members.get(memberId);
       if (member === undefined) {
-        this.#told.delete(memberId);
+        this.#granted.delete(memberId);
         continue;
       }
       for (const role of ROLES) {
-        forEachTask(this.#of(memberId)[role], (subtopologyId, partition) => {
+        forEachTask(this.#tasksOf(memberId)[role], (subtopologyId, partition) => {
           const task = taskKey(subtopologyId, partition);
           if (role === 'active') add(owners, task, memberId);
           if (stateful.has(subtopologyId)) {
-            add(copies, `${task} in ${member.processId}`, memberId);
+            add(replicas, `${task} in ${member.processId}`, memberId);
           }
         });
       }
     }
     return [
-      ...several(owners).map((words) => `Two owners: ${words}`),
-      ...several(copies).map((words) => `Two copies: ${words}`),
+      ...describeConflicts(owners).map((conflict) => `Two owners: ${conflict}`),
+      ...describeConflicts(replicas).map((conflict) => `Two copies: ${conflict}`),
     ];
   }
 
   /** Throws what {@link violations} finds. */
   hold(group: Group | undefined): void {
-    const broken = this.violations(group);
-    if (broken.length > 0) throw new Error(broken.join('; '));
+    const violations = this.violations(group);
+    if (violations.length > 0) throw new Error(violations.join('; '));
   }
 
   /** As it is now. @returns what brings it back, as often as wanted. */
-  keep(): () => void {
-    const told = [...this.#told];
+  snapshot(): () => void {
+    const granted = [...this.#granted];
     return () => {
-      this.#told.clear();
-      for (const [memberId, tasks] of told) this.#told.set(memberId, tasks);
+      this.#granted.clear();
+      for (const [memberId, tasks] of granted) this.#granted.set(memberId, tasks);
     };
   }
 
-  #of(memberId: string): TasksByRole {
-    return this.#told.get(memberId) ?? NO_TASKS_BY_ROLE;
+  #tasksOf(memberId: string): TasksByRole {
+    return this.#granted.get(memberId) ?? NO_TASKS_BY_ROLE;
   }
 
-  #change(memberId: string, change: (role: Role, told: TaskList) => TaskList): void {
-    const told = this.#of(memberId);
-    this.#told.set(memberId, {
-      active: change('active', told.active),
-      standby: change('standby', told.standby),
-      warmup: change('warmup', told.warmup),
+  #change(memberId: string, change: (role: Role, granted: TaskList) => TaskList): void {
+    const granted = this.#tasksOf(memberId);
+    this.#granted.set(memberId, {
+      active: change('active', granted.active),
+      standby: change('standby', granted.standby),
+      warmup: change('warmup', granted.warmup),
     });
   }
 }
@@ -114,7 +114,7 @@ function add(sets: Map<string, Set<string>>, key: string, memberId: string): voi
   else known.add(memberId);
 }
 
-function several(sets: ReadonlyMap<string, ReadonlySet<string>>): readonly string[] {
+function describeConflicts(sets: ReadonlyMap<string, ReadonlySet<string>>): readonly string[] {
   return [...sets]
     .filter(([, members]) => members.size > 1)
     .map(([key, members]) => `${key} with ${[...members].join(' and ')}`);

@@ -39,10 +39,10 @@ export function slowState(group: Group): GroupState {
   if (members.length === 0) return 'Empty';
   if (group.topology?.epoch !== group.validatedTopologyEpoch) return 'NotReady';
   if (group.groupEpoch > group.assignmentEpoch) return 'Assigning';
-  const isSettled = members.every(
+  const isReconciled = members.every(
     ({ state, memberEpoch }) => state === 'stable' && memberEpoch === group.assignmentEpoch,
   );
-  return isSettled ? 'Stable' : 'Reconciling';
+  return isReconciled ? 'Stable' : 'Reconciling';
 }
 
 /** Per task and role the processes of every member that has it, assigned or pending revocation. */
@@ -51,21 +51,24 @@ export function slowHolders(group: Group): {
   readonly copies: ReadonlyMap<string, ReadonlyMap<string, readonly string[]>>;
 } {
   const active = new Map<string, string[]>();
-  const copies = new Map<string, Map<string, string[]>>();
+  const replicas = new Map<string, Map<string, string[]>>();
   for (const { memberId, processId, assigned, pendingRevocation } of group.members.values()) {
     for (const held of [assigned, pendingRevocation]) {
-      forEachTask(held.active, (id, at) => {
-        active.set(taskKey(id, at), [...(active.get(taskKey(id, at)) ?? []), memberId]);
+      forEachTask(held.active, (id, partition) => {
+        active.set(taskKey(id, partition), [
+          ...(active.get(taskKey(id, partition)) ?? []),
+          memberId,
+        ]);
       });
       for (const list of [held.active, held.standby, held.warmup]) {
-        forEachTask(list, (id, at) => {
-          const byProcess = copies.get(taskKey(id, at)) ?? new Map<string, string[]>();
+        forEachTask(list, (id, partition) => {
+          const byProcess = replicas.get(taskKey(id, partition)) ?? new Map<string, string[]>();
           const members = byProcess.get(processId) ?? [];
           if (!members.includes(memberId)) byProcess.set(processId, [...members, memberId]);
-          copies.set(taskKey(id, at), byProcess);
+          replicas.set(taskKey(id, partition), byProcess);
         });
       }
     }
   }
-  return { active, copies };
+  return { active, copies: replicas };
 }

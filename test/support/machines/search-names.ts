@@ -8,8 +8,8 @@ export function searchNames(
 ): PatternSearch {
   const all = [...names].sort();
   const matches = patterns.map((pattern) => {
-    const whole = new RegExp(`^(?:${pattern})$`);
-    return { pattern, topics: all.filter((name) => whole.test(name)) };
+    const anchored = new RegExp(`^(?:${pattern})$`);
+    return { pattern, topics: all.filter((name) => anchored.test(name)) };
   });
   return { kind: 'found', topicsVersion, matches };
 }

@@ -28,15 +28,15 @@ export class SimulatedMember {
   }
 
   /** Its next request; a join when it has no epoch, having dropped everything first. */
-  request(said: Said): HeartbeatRequest {
+  request(report: Said): HeartbeatRequest {
     if (this.epoch === 0) return this.join();
-    if (said === 'told') this.runs = this.told;
-    const own = said === 'silent' ? undefined : this.runs;
+    if (report === 'told') this.runs = this.told;
+    const owned = report === 'silent' ? undefined : this.runs;
     return {
       ...idleHeartbeat(GROUP_ID, this.memberId, this.epoch),
-      activeTasks: own?.active ?? null,
-      standbyTasks: own?.standby ?? null,
-      warmupTasks: own?.warmup ?? null,
+      activeTasks: owned?.active ?? null,
+      standbyTasks: owned?.standby ?? null,
+      warmupTasks: owned?.warmup ?? null,
     };
   }
 
@@ -55,7 +55,7 @@ export class SimulatedMember {
   }
 
   leave(): HeartbeatRequest {
-    this.#drop();
+    this.#reset();
     return idleHeartbeat(GROUP_ID, this.memberId, -1);
   }
 
@@ -71,14 +71,14 @@ export class SimulatedMember {
   }
 
   /** Reads an answer to one of its requests. */
-  read(answer: HeartbeatResponse): void {
-    if (answer.error !== 'NONE') {
-      this.#drop();
+  read(response: HeartbeatResponse): void {
+    if (response.error !== 'NONE') {
+      this.#reset();
       return;
     }
-    if (answer.memberEpoch < 0) return;
-    this.epoch = answer.memberEpoch;
-    const { activeTasks, standbyTasks, warmupTasks } = answer;
+    if (response.memberEpoch < 0) return;
+    this.epoch = response.memberEpoch;
+    const { activeTasks, standbyTasks, warmupTasks } = response;
     if (activeTasks === null || standbyTasks === null || warmupTasks === null) return;
     this.told = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
     // What is not in the lists any more takes time to close; until then it is what it was.
@@ -87,7 +87,7 @@ export class SimulatedMember {
     this.runs = { active, standby, warmup: warmupTasks };
   }
 
-  #drop(): void {
+  #reset(): void {
     this.epoch = 0;
     this.told = NO_TASKS_BY_ROLE;
     this.runs = NO_TASKS_BY_ROLE;

@@ -7,7 +7,7 @@ export function readTasks(text: string): TaskList {
     const [, subtopologyId = '', list = ''] = /^(.+):\[(.*)\]$/.exec(part) ?? [];
     const partitions = list.split(',').flatMap((range) => {
       const [from = 0, to = from] = range.split('-').map(Number);
-      return Array.from({ length: to - from + 1 }, (_, at) => from + at);
+      return Array.from({ length: to - from + 1 }, (_, index) => from + index);
     });
     return { subtopologyId, partitions };
   });

@@ -12,7 +12,7 @@ import {
   InMemoryCoordinator,
 } from '../machines/in-memory-coordinator.ts';
 import { DEFAULTS, SETTINGS } from './recorded-settings.ts';
-import { ERROR_CODES, exactOffsets, onTheWire, plain } from './recorded-wire.ts';
+import { ERROR_CODES, parseOffsets, toJsonValue, toWireResponse } from './recorded-wire.ts';
 
 /** A trace recorded from a real coordinator; `test/recorded/README.md` says what its fields mean. */
 export type RecordedTrace = {
@@ -33,13 +33,13 @@ type Step = Fields & { readonly do: string; readonly answer?: unknown };
 type Body = Record<string, unknown>;
 
 /** The words that answers are compared in; shared with the check over the wire. */
-type Answers = {
+type ResponseHelpers = {
   shortHeartbeat(body: Body, memberId: unknown, version: number): Body;
   shortDescribed(group: Body, version: number): Body;
   normalise(value: unknown, names: { hide(text: string): string }): Body;
   longTasks(tasks: unknown): readonly TaskIds[] | null;
   shortTasks(tasks: unknown): Body;
-  differences(expected: unknown, got: unknown, options: object): readonly object[];
+  differences(expected: unknown, actual: unknown, options: object): readonly object[];
 };
 
 const PLAYABLE = new Set([
@@ -48,7 +48,7 @@ const PLAYABLE = new Set([
 ]);
 
 /** What is judged before a request becomes a command. */
-const ELSEWHERE: Readonly<Record<string, string>> = {
+const SKIP_REASONS: Readonly<Record<string, string>> = {
   'topology-illegal-names': 'names are judged at the edge (A-3, A-4)',
   'topology-internal-names': 'names are judged at the edge (A-3, A-4)',
 };
@@ -57,7 +57,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
 export function reasonToSkip(trace: RecordedTrace): string | undefined {
   if (trace.defect !== undefined) return 'shows a defect';
   if (trace.upstream === true) return 'needs an upstream cluster';
-  if (ELSEWHERE[trace.name] !== undefined) return ELSEWHERE[trace.name];
+  if (SKIP_REASONS[trace.name] !== undefined) return SKIP_REASONS[trace.name];
   const other = trace.steps.find((step) => !PLAYABLE.has(step.do));
   if (other !== undefined) return `has a step ${other.do}`;
   if (trace.steps.some(({ group, groups }) => group !== undefined || groups !== undefined)) {
@@ -69,11 +69,11 @@ export function reasonToSkip(trace: RecordedTrace): string | undefined {
 /** Plays a trace on decisions alone, in profile kafka. @returns every difference, named by its step; none is right. */
 export async function playRecorded(trace: RecordedTrace): Promise<readonly string[]> {
   const path = join(process.cwd(), 'test', 'recorded', 'runner', 'answers.mjs');
-  const answers = (await import(pathToFileURL(path).href)) as Answers;
-  return new RecordedPlay(trace, answers).play();
+  const helpers = (await import(pathToFileURL(path).href)) as ResponseHelpers;
+  return new RecordedTracePlayer(trace, helpers).play();
 }
 
-type PlayedMember = {
+type MemberState = {
   readonly alias: string;
   readonly fields: Fields;
   epoch: number;
@@ -86,16 +86,16 @@ type PlayedMember = {
 const NO_LISTS = { activeTasks: {}, standbyTasks: {}, warmupTasks: {} };
 const ROLES = ['activeTasks', 'standbyTasks', 'warmupTasks'] as const;
 
-class RecordedPlay {
+class RecordedTracePlayer {
   readonly #trace: RecordedTrace;
-  readonly #answers: Answers;
+  readonly #helpers: ResponseHelpers;
   readonly #coordinator = new InMemoryCoordinator(stickyAssignor);
-  readonly #members = new Map<string, PlayedMember>();
+  readonly #members = new Map<string, MemberState>();
   readonly #names: { hide(text: string): string };
 
-  constructor(trace: RecordedTrace, answers: Answers) {
+  constructor(trace: RecordedTrace, helpers: ResponseHelpers) {
     this.#trace = trace;
-    this.#answers = answers;
+    this.#helpers = helpers;
     this.#names = { hide: (text) => (text === GROUP_ID ? '{group}' : text) };
     const coordinator = this.#coordinator;
     coordinator.behaviour = resolveBehaviour('kafka');
@@ -110,18 +110,20 @@ class RecordedPlay {
   }
 
   play(): readonly string[] {
-    const found: string[] = [];
-    this.#trace.steps.forEach((step, at) => {
-      const got = this.#step(step);
-      this.#makeTopics();
-      if (step.answer === undefined || got === undefined) return;
+    const differences: string[] = [];
+    this.#trace.steps.forEach((step, index) => {
+      const actual = this.#step(step);
+      this.#createRequestedTopics();
+      if (step.answer === undefined || actual === undefined) return;
       const countTasks = step['compareTasks'] === 'counts';
       const options = { countTasks, exactMessage: false };
-      for (const each of this.#answers.differences(step.answer, got, options)) {
-        found.push(`${at + 1} ${step.do} ${step['as'] ?? ''}: ${JSON.stringify(each)}`);
+      for (const difference of this.#helpers.differences(step.answer, actual, options)) {
+        differences.push(
+          `${index + 1} ${step.do} ${step['as'] ?? ''}: ${JSON.stringify(difference)}`,
+        );
       }
     });
-    return found;
+    return differences;
   }
 
   #step(step: Step): unknown {
@@ -158,20 +160,20 @@ class RecordedPlay {
   }
 
   /** Plays a step again, as time goes by, until the condition it waits for holds. */
-  #repeat(step: Step, once: () => { readonly short: Body; readonly full: Body }): Body {
+  #repeat(step: Step, attempt: () => { readonly short: Body; readonly full: Body }): Body {
     const until = step['until'] as Fields | undefined;
-    for (let passedMs = 0; ; passedMs += 100) {
-      const { short, full } = once();
-      if (until === undefined || passedMs > 8000 || holds(until, full)) return short;
+    for (let elapsedMs = 0; ; elapsedMs += 100) {
+      const { short, full } = attempt();
+      if (until === undefined || elapsedMs > 8000 || meetsCondition(until, full)) return short;
       this.#coordinator.advance(100);
     }
   }
 
-  #member(alias: string): PlayedMember {
+  #member(alias: string): MemberState {
     const known = this.#members.get(alias);
     if (known !== undefined) return known;
     const fields = { ...this.#trace.members?.[alias] };
-    const made: PlayedMember = {
+    const member: MemberState = {
       alias,
       fields,
       epoch: 0,
@@ -180,8 +182,8 @@ class RecordedPlay {
       joined: false,
       unacknowledged: false,
     };
-    this.#members.set(alias, made);
-    return made;
+    this.#members.set(alias, member);
+    return member;
   }
 
   #heartbeat(kind: string, step: Fields): { readonly short: Body; readonly full: Body } {
@@ -191,14 +193,14 @@ class RecordedPlay {
     const body = this.#body(kind, member, step);
     const clientId = String(member.fields['clientId'] ?? `client-${member.alias}`);
     const client = { clientId, clientHost: '/127.0.0.1', apiVersion: version };
-    const { answer } = this.#coordinator.heartbeat(body, client);
-    if (answer === undefined) throw new Error('The answer waits');
-    const full = this.#answers.normalise(onTheWire(answer, version), this.#names);
-    if (step['lose'] !== true) this.#heed(member, kind, full);
-    return { short: this.#answers.shortHeartbeat(full, body.memberId, version), full };
+    const { answer: response } = this.#coordinator.heartbeat(body, client);
+    if (response === undefined) throw new Error('The answer waits');
+    const full = this.#helpers.normalise(toWireResponse(response, version), this.#names);
+    if (step['lose'] !== true) this.#applyResponse(member, kind, full);
+    return { short: this.#helpers.shortHeartbeat(full, body.memberId, version), full };
   }
 
-  #body(kind: string, member: PlayedMember, step: Fields): HeartbeatRequest {
+  #body(kind: string, member: MemberState, step: Fields): HeartbeatRequest {
     const { fields } = member;
     const isJoin = kind === 'join';
     const body: Body = {
@@ -222,31 +224,32 @@ class RecordedPlay {
       ...(kind === 'ack' ? member.owned : {}),
       ...(step['send'] as Body | undefined),
     };
-    for (const role of ROLES) body[role] = this.#answers.longTasks(body[role]);
-    for (const list of ['taskOffsets', 'taskEndOffsets']) body[list] = exactOffsets(body[list]);
+    for (const role of ROLES) body[role] = this.#helpers.longTasks(body[role]);
+    for (const list of ['taskOffsets', 'taskEndOffsets']) body[list] = parseOffsets(body[list]);
     body['topology'] = this.#topology(body['topology']);
     return body as unknown as HeartbeatRequest;
   }
 
-  #topology(given: unknown): Topology | null {
-    if (given === null) return null;
-    const named = typeof given === 'string' ? this.#trace.topologies?.[given] : (given as Topology);
+  #topology(source: unknown): Topology | null {
+    if (source === null) return null;
+    const named =
+      typeof source === 'string' ? this.#trace.topologies?.[source] : (source as Topology);
     const { epoch = 0, subtopologies = [{ subtopologyId: '0', sourceTopics: ['{in}'] }] } =
       named ?? {};
-    return { epoch, subtopologies: subtopologies.map((each) => whole(each)) };
+    return { epoch, subtopologies: subtopologies.map((partial) => withDefaults(partial)) };
   }
 
-  #heed(member: PlayedMember, kind: string, answer: Body): void {
-    if (answer['errorCode'] !== 0) return;
-    member.epoch = Number(answer['memberEpoch']);
+  #applyResponse(member: MemberState, kind: string, response: Body): void {
+    if (response['errorCode'] !== 0) return;
+    member.epoch = Number(response['memberEpoch']);
     member.joined = member.epoch >= 0;
     if (!member.joined) return;
     if (member.fields['iq'] === true) {
-      member.endpointEpoch = Number(answer['endpointInformationEpoch']);
+      member.endpointEpoch = Number(response['endpointInformationEpoch']);
     }
     if (kind === 'ack') member.unacknowledged = false;
-    if (answer['activeTasks'] === null) return;
-    for (const role of ROLES) member.owned[role] = this.#answers.shortTasks(answer[role] ?? []);
+    if (response['activeTasks'] === null) return;
+    for (const role of ROLES) member.owned[role] = this.#helpers.shortTasks(response[role] ?? []);
     member.unacknowledged = true;
   }
 
@@ -254,7 +257,7 @@ class RecordedPlay {
     const joined = [...this.#members.values()].filter((member) => member.joined);
     const aliases = (step['members'] as string[] | undefined) ?? joined.map(({ alias }) => alias);
     const errors = new Map<string, unknown>();
-    for (let calm = 0, round = 0; calm < 2 && round < 200; round++) {
+    for (let idleRounds = 0, round = 0; idleRounds < 2 && round < 200; round++) {
       let changed = false;
       for (const alias of aliases) {
         const member = this.#member(alias);
@@ -266,8 +269,8 @@ class RecordedPlay {
         changed ||=
           full['errorCode'] === 0 && (member.epoch !== before || member.unacknowledged || delayed);
       }
-      calm = changed ? 0 : calm + 1;
-      this.#makeTopics();
+      idleRounds = changed ? 0 : idleRounds + 1;
+      this.#createRequestedTopics();
       this.#coordinator.advance(50);
     }
     const members: Body = {};
@@ -281,11 +284,11 @@ class RecordedPlay {
 
   #describe(step: Step): { readonly short: Body; readonly full: Body } {
     const version = Number(step['version'] ?? 1);
-    const { slotOrNone, behaviour, settings } = this.#coordinator;
+    const { slotOrNone: existingEntry, behaviour, settings } = this.#coordinator;
     const { error, ...described } =
-      slotOrNone?.group === undefined
+      existingEntry?.group === undefined
         ? describeMissing(GROUP_ID)
-        : describeGroup(slotOrNone, { behaviour, settings });
+        : describeGroup(existingEntry, { behaviour, settings });
     const body: Body = {
       errorCode: ERROR_CODES[error],
       ...described,
@@ -293,8 +296,8 @@ class RecordedPlay {
       ...(version >= 1 ? { topologyDescription: null, topologyDescriptionStatus: 0 } : {}),
     };
     if (version < 1) delete body['assignorName'];
-    const full = this.#answers.normalise(plain(body), this.#names);
-    return { short: this.#answers.shortDescribed(full, version), full };
+    const full = this.#helpers.normalise(toJsonValue(body), this.#names);
+    return { short: this.#helpers.shortDescribed(full, version), full };
   }
 
   #alter(step: Step): void {
@@ -326,15 +329,15 @@ class RecordedPlay {
   }
 
   /** Topics that the coordinator asked for are there by the next step. */
-  #makeTopics(): void {
-    for (const asked of this.#coordinator.createdTopics.splice(0)) {
-      const at = asked.lastIndexOf(':');
-      this.#coordinator.setTopic(asked.slice(0, at), Number(asked.slice(at + 1)));
+  #createRequestedTopics(): void {
+    for (const topic of this.#coordinator.createdTopics.splice(0)) {
+      const index = topic.lastIndexOf(':');
+      this.#coordinator.setTopic(topic.slice(0, index), Number(topic.slice(index + 1)));
     }
   }
 }
 
-function holds(until: Fields, full: Body): boolean {
+function meetsCondition(until: Fields, full: Body): boolean {
   const statuses = ((full['status'] ?? []) as { statusCode: number }[]).map((s) => s.statusCode);
   return Object.entries(until).every(([key, value]) => {
     if (key === 'told') return (full['activeTasks'] !== null) === value;
@@ -344,7 +347,7 @@ function holds(until: Fields, full: Body): boolean {
   });
 }
 
-function whole(given: Partial<Subtopology>): Subtopology {
+function withDefaults(partial: Partial<Subtopology>): Subtopology {
   const topics = (list: readonly Partial<Subtopology['stateChangelogTopics'][number]>[] = []) =>
     list.map(({ name = '', partitions = 0, replicationFactor = 0, topicConfigs = [] }) => ({
       name,
@@ -353,13 +356,13 @@ function whole(given: Partial<Subtopology>): Subtopology {
       topicConfigs,
     }));
   return {
-    subtopologyId: given.subtopologyId ?? '',
-    sourceTopics: given.sourceTopics ?? [],
-    sourceTopicRegex: given.sourceTopicRegex ?? [],
-    stateChangelogTopics: topics(given.stateChangelogTopics),
-    repartitionSinkTopics: given.repartitionSinkTopics ?? [],
-    repartitionSourceTopics: topics(given.repartitionSourceTopics),
-    copartitionGroups: (given.copartitionGroups ?? []).map((group) => ({
+    subtopologyId: partial.subtopologyId ?? '',
+    sourceTopics: partial.sourceTopics ?? [],
+    sourceTopicRegex: partial.sourceTopicRegex ?? [],
+    stateChangelogTopics: topics(partial.stateChangelogTopics),
+    repartitionSinkTopics: partial.repartitionSinkTopics ?? [],
+    repartitionSourceTopics: topics(partial.repartitionSourceTopics),
+    copartitionGroups: (partial.copartitionGroups ?? []).map((group) => ({
       sourceTopics: group.sourceTopics ?? [],
       sourceTopicRegex: group.sourceTopicRegex ?? [],
       repartitionSourceTopics: group.repartitionSourceTopics ?? [],

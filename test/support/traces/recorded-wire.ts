@@ -30,17 +30,17 @@ export const STATUS_CODES: Readonly<Record<StatusName, number>> = {
 };
 
 /** Offsets of a trace as the exact numbers they stand for; null where none are sent. */
-export function exactOffsets(list: unknown): unknown {
+export function parseOffsets(list: unknown): unknown {
   if (!Array.isArray(list)) return list ?? null;
-  return list.map((each: Fields) => ({
-    ...each,
-    offset: BigInt(String(each['offset']).replace('long:', '')),
+  return list.map((entry: Fields) => ({
+    ...entry,
+    offset: BigInt(String(entry['offset']).replace('long:', '')),
   }));
 }
 
 /** The answer as its wire form names things, for a version. */
-export function onTheWire(answer: HeartbeatResponse, version: number): Body {
-  const { error, statuses, acceptableRecoveryLag, topologyDescriptionRequired, ...rest } = answer;
+export function toWireResponse(response: HeartbeatResponse, version: number): Body {
+  const { error, statuses, acceptableRecoveryLag, topologyDescriptionRequired, ...rest } = response;
   const errorCode = ERROR_CODES[error];
   if (errorCode === undefined) throw new Error(`No code known for ${error}`);
   const byVersion =
@@ -51,11 +51,11 @@ export function onTheWire(answer: HeartbeatResponse, version: number): Body {
     statusCode: STATUS_CODES[name],
     statusDetail: detail,
   }));
-  return plain({ ...rest, ...byVersion, errorCode, status }) as Body;
+  return toJsonValue({ ...rest, ...byVersion, errorCode, status }) as Body;
 }
 
 /** The value as JSON has it; large numbers as the traces write them. */
-export function plain(value: unknown): unknown {
+export function toJsonValue(value: unknown): unknown {
   return JSON.parse(
     JSON.stringify(value, (_, field) => {
       if (typeof field !== 'bigint') return field;

@@ -2,7 +2,7 @@ import { decideCommit, decideOffsetDelete, fetchOffsets } from '../../../machine
 import type { CommitRequest, RequestedPartitions } from '../../../machines/state/commands.ts';
 import type { Decision } from '../../../machines/state/decision.ts';
 import { GROUP_ID, type InMemoryCoordinator } from '../machines/in-memory-coordinator.ts';
-import type { Words } from './trace-request.ts';
+import type { CommandArgs } from './trace-request.ts';
 import { showRecords } from './trace-response.ts';
 
 /** Commands about committed offsets. `in-0,in-1` names partitions; the name `admin` stands for no member at all. */
@@ -13,9 +13,9 @@ import { showRecords } from './trace-response.ts';
  */
 export function commitOffsets(
   coordinator: InMemoryCoordinator,
-  { plain, named }: Words,
+  { positional, named }: CommandArgs,
 ): readonly string[] {
-  const name = plain[0] ?? '';
+  const name = positional[0] ?? '';
   const offset = BigInt(named.get('offset') ?? '5');
   const transactional = named.get('transaction') === 'yes';
   const request: CommitRequest = {
@@ -25,7 +25,7 @@ export function commitOffsets(
     instanceId: named.get('instance') ?? null,
     transactional,
     apiVersion: Number(named.get('version') ?? (transactional ? '6' : '9')),
-    topics: readPartitions(plain[2]).map(({ name: topic, partitions }) => ({
+    topics: readPartitions(positional[2]).map(({ name: topic, partitions }) => ({
       name: topic,
       topicId: '',
       partitions: partitions.map((partition) => ({
@@ -37,22 +37,22 @@ export function commitOffsets(
     })),
   };
   const decision = decideCommit(coordinator.slotOrNone, request, coordinator.context());
-  coordinator.execute(silently(decision));
+  coordinator.execute(withoutReply(decision));
   if (decision.reply.kind !== 'answer') return [];
   return [`${name} committed: ${showErrors(decision.reply.value.topics)}`];
 }
 
 /** `A fetches in-0 epoch=3`: the offsets, `-` where there is none. */
 export function fetchCommitted(
-  { slotOrNone }: InMemoryCoordinator,
-  { plain, named }: Words,
+  { slotOrNone: existingEntry }: InMemoryCoordinator,
+  { positional, named }: CommandArgs,
 ): readonly string[] {
-  const name = plain[0] ?? '';
-  const fetched = fetchOffsets(slotOrNone, {
+  const name = positional[0] ?? '';
+  const fetched = fetchOffsets(existingEntry, {
     groupId: GROUP_ID,
     memberId: name === 'admin' ? null : name,
     memberEpoch: Number(named.get('epoch') ?? '-1'),
-    topics: readPartitions(plain[2]),
+    topics: readPartitions(positional[2]),
   });
   if (fetched.error !== 'NONE') return [`${name} fetched: ${fetched.error}`];
   const offsets = fetched.topics.flatMap(({ name: topic, partitions }) =>
@@ -64,11 +64,11 @@ export function fetchCommitted(
 /** `forget in-0,in-1`: OffsetDelete. */
 export function deleteOffsets(
   coordinator: InMemoryCoordinator,
-  { plain }: Words,
+  { positional }: CommandArgs,
 ): readonly string[] {
-  const request = { groupId: GROUP_ID, topics: readPartitions(plain[1]) };
+  const request = { groupId: GROUP_ID, topics: readPartitions(positional[1]) };
   const decision = decideOffsetDelete(coordinator.slotOrNone, request, coordinator.context());
-  coordinator.execute(silently(decision));
+  coordinator.execute(withoutReply(decision));
   if (decision.reply.kind !== 'answer') return [];
   const { error, topics } = decision.reply.value;
   return [
@@ -78,16 +78,18 @@ export function deleteOffsets(
 }
 
 /** The decision without its reply: a trace shows that itself. */
-export function silently<R, S, T, E>(decision: Decision<R, S, T, E>): Decision<R, S, undefined, E> {
+export function withoutReply<R, S, T, E>(
+  decision: Decision<R, S, T, E>,
+): Decision<R, S, undefined, E> {
   return { ...decision, reply: { kind: 'answer', value: undefined } };
 }
 
 function readPartitions(text = ''): readonly RequestedPartitions[] {
   const topics = new Map<string, number[]>();
   for (const word of text.split(',')) {
-    const at = word.lastIndexOf('-');
-    const name = word.slice(0, at);
-    topics.set(name, [...(topics.get(name) ?? []), Number(word.slice(at + 1))]);
+    const index = word.lastIndexOf('-');
+    const name = word.slice(0, index);
+    topics.set(name, [...(topics.get(name) ?? []), Number(word.slice(index + 1))]);
   }
   return [...topics].map(([name, partitions]) => ({ name, partitions }));
 }

@@ -7,17 +7,17 @@ import { readTasks } from '../machines/task-notation.ts';
 import { copartition, info, subtopology } from '../machines/topology-samples.ts';
 
 /** The words of a command: those without `=` in order, the others by name, and all of them as they were written. */
-export type Words = {
+export type CommandArgs = {
   readonly all: readonly string[];
-  readonly plain: readonly string[];
+  readonly positional: readonly string[];
   readonly named: ReadonlyMap<string, string>;
 };
 
-export function readWords(line: string): Words {
+export function parseCommand(line: string): CommandArgs {
   const all = line.split(/\s+/);
   return {
     all,
-    plain: all.filter((word) => !word.includes('=')),
+    positional: all.filter((word) => !word.includes('=')),
     named: new Map(
       all
         .filter((word) => word.includes('='))
@@ -34,41 +34,41 @@ export function readWords(line: string): Words {
  */
 export function readHeartbeat(
   name: string,
-  named: Words['named'],
+  named: CommandArgs['named'],
   known: { readonly topologies: ReadonlyMap<number, Topology>; readonly endpointEpoch: number },
 ): HeartbeatRequest {
-  const given = (word: string): string | null => {
+  const optional = (word: string): string | null => {
     const value = named.get(word);
     return value === undefined || value === '-' ? null : value;
   };
   const memberEpoch = Number(named.get('epoch'));
   const isJoin = memberEpoch === 0;
   const [active, standby, warmup] = readOwned(named.get('own') ?? '-');
-  const topologyEpoch = given('topology');
-  const processId = named.has('process') ? given('process') : isJoin ? `p${name}` : null;
+  const topologyEpoch = optional('topology');
+  const processId = named.has('process') ? optional('process') : isJoin ? `p${name}` : null;
   return {
     groupId: named.get('group') ?? GROUP_ID,
     memberId: named.get('member') ?? name,
     memberEpoch,
     endpointInformationEpoch: Number(named.get('iq') ?? known.endpointEpoch),
-    instanceId: given('instance'),
-    rackId: given('rack'),
+    instanceId: optional('instance'),
+    rackId: optional('rack'),
     rebalanceTimeoutMs: Number(named.get('timeout') ?? (isJoin ? '60000' : '-1')),
     topology: topologyEpoch === null ? null : (known.topologies.get(Number(topologyEpoch)) ?? null),
     activeTasks: active,
     standbyTasks: standby,
     warmupTasks: warmup,
     processId,
-    userEndpoint: readEndpoint(given('endpoint')),
-    clientTags: readTags(given('tags')),
-    taskOffsets: readOffsets(given('offsets')),
-    taskEndOffsets: readOffsets(given('ends')),
+    userEndpoint: readEndpoint(optional('endpoint')),
+    clientTags: readTags(optional('tags')),
+    taskOffsets: readOffsets(optional('offsets')),
+    taskEndOffsets: readOffsets(optional('ends')),
     shutdownApplication: named.get('shutdown') === 'yes',
   };
 }
 
 /** Who asks: `client` (client-NAME) and `host` (127.0.0.1); `version` (1) is the request's. */
-export function readClient(name: string, named: Words['named']): Client {
+export function readClient(name: string, named: CommandArgs['named']): Client {
   return {
     clientId: named.get('client') ?? `client-${name}`,
     clientHost: `/${named.get('host') ?? '127.0.0.1'}`,
@@ -80,7 +80,7 @@ export function readClient(name: string, named: Words['named']): Client {
  * `topology 1: in | in2 changelog=c sink=r | repartition=r:8`: the words of each subtopology, whose ids are 0, 1, ..., or `id`.
  * Plain words are source topics; `regex`, `changelog`, `sink` and `repartition` take several names, `with=a+b` copartitions.
  */
-export function readTopology({ all }: Words): Topology {
+export function readTopology({ all }: CommandArgs): Topology {
   const parts = all
     .slice(2)
     .join(' ')
@@ -88,24 +88,24 @@ export function readTopology({ all }: Words): Topology {
     .map((part) => part.trim());
   return {
     epoch: Number.parseInt(all[1] ?? '0', 10),
-    subtopologies: parts.map((part, at) => {
-      const words = readWords(part);
-      return readSubtopology(words.named.get('id') ?? String(at), words);
+    subtopologies: parts.map((part, index) => {
+      const args = parseCommand(part);
+      return readSubtopology(args.named.get('id') ?? String(index), args);
     }),
   };
 }
 
-function readSubtopology(subtopologyId: string, { plain, named }: Words): Subtopology {
+function readSubtopology(subtopologyId: string, { positional, named }: CommandArgs): Subtopology {
   const list = (word: string) => (named.has(word) ? (named.get(word) ?? '').split(',') : []);
   const infos = (word: string) =>
-    list(word).map((each) => {
-      const [name = '', partitions = '0'] = each.split(':');
+    list(word).map((item) => {
+      const [name = '', partitions = '0'] = item.split(':');
       return info(name, { partitions: Number(partitions) });
     });
-  const sourceTopics = plain.filter((word) => word !== '');
+  const sourceTopics = positional.filter((word) => word !== '');
   const repartitionSourceTopics = infos('repartition');
   const indices = (names: readonly string[], among: readonly string[]) =>
-    names.map((name) => among.indexOf(name)).filter((at) => at >= 0);
+    names.map((name) => among.indexOf(name)).filter((index) => index >= 0);
   const sourceTopicRegex = list('regex');
   return subtopology(subtopologyId, {
     sourceTopics,
@@ -128,11 +128,11 @@ function readSubtopology(subtopologyId: string, { plain, named }: Words): Subtop
 /** `-` not sent; `0:[0]|[]|[]` by role; a role left out is empty, a role written `-` is null. */
 function readOwned(text: string) {
   const roles = text.split('|');
-  const at = (role: number) => {
+  const readRole = (role: number) => {
     const list = roles[role] ?? (text === '-' ? '-' : '[]');
     return list === '-' ? null : readTasks(list);
   };
-  return [at(0), at(1), at(2)] as const;
+  return [readRole(0), readRole(1), readRole(2)] as const;
 }
 
 function readEndpoint(text: string | null): Endpoint | null {
@@ -158,9 +158,9 @@ function readOffsets(text: string | null): readonly TaskOffset[] | null {
   if (text === null) return null;
   return text
     .split(',')
-    .filter((each) => each !== '')
-    .map((each) => {
-      const [, subtopologyId = '', partition, offset = ''] = /^(.+)_(\d+):(.+)$/.exec(each) ?? [];
+    .filter((item) => item !== '')
+    .map((item) => {
+      const [, subtopologyId = '', partition, offset = ''] = /^(.+)_(\d+):(.+)$/.exec(item) ?? [];
       const exact = offset === 'max' ? 2n ** 63n - 1n : BigInt(offset);
       return { subtopologyId, partition: Number(partition), offset: exact };
     });

@@ -16,11 +16,11 @@ import { STATUS_CODES } from './recorded-wire.ts';
 /** What a step did: the answer, if `name` is to get one, the records, and the group as it is now. */
 export function showOutcome(
   name: string,
-  { answer, records }: Outcome,
+  { answer: response, records }: Outcome,
   group: Group | undefined,
 ): readonly string[] {
   const lines: string[] = [];
-  if (answer !== undefined) lines.push(showAnswer(name, answer));
+  if (response !== undefined) lines.push(showResponse(name, response));
   else if (name !== '') lines.push(`${name} waits`);
   return [...lines, ...showRecords(records), showGroup(group)];
 }
@@ -36,14 +36,16 @@ export function showGroup(group: Group | undefined): string {
 
 /** Every member as stored: state, epochs, assigned and pending tasks, active ones with the epoch since when. */
 export function showMembers(group: Group | undefined): readonly string[] {
-  return sorted(group).map((member) => {
+  return sortedMembers(group).map((member) => {
     const { memberId, memberEpoch, previousMemberEpoch, assigned, pendingRevocation } = member;
-    const owes = showOwes(member);
+    const revoking = showPendingRevocation(member);
     return [
-      `${memberId}: ${STATE_WORDS[member.state]} ${memberEpoch}/${previousMemberEpoch}`,
-      `act{${showSince(assigned.active)}} stb{${brief(assigned.standby)}}`,
-      `wrm{${brief(assigned.warmup)}}`,
-      owes === '' ? 'rev{}' : `rev{${showSince(pendingRevocation.active)}|${owes.split('|')[1]}}`,
+      `${memberId}: ${STATE_LABELS[member.state]} ${memberEpoch}/${previousMemberEpoch}`,
+      `act{${showTasksWithEpochs(assigned.active)}} stb{${showTasksOrBlank(assigned.standby)}}`,
+      `wrm{${showTasksOrBlank(assigned.warmup)}}`,
+      revoking === ''
+        ? 'rev{}'
+        : `rev{${showTasksWithEpochs(pendingRevocation.active)}|${revoking.split('|')[1]}}`,
     ].join(' ');
   });
 }
@@ -57,8 +59,8 @@ export function showProblem(problem: AssignmentProblem): readonly string[] {
   return [
     `shown: ${tasks.join(', ')}, topology ${problem.topologyEpoch}, standbys ${problem.numStandbyReplicas}`,
     ...problem.members.map((member) => {
-      const has = [member.active, member.standby, member.warmup].map(writeTasks).join('|');
-      const said = showFields([
+      const assigned = [member.active, member.standby, member.warmup].map(writeTasks).join('|');
+      const fields = showFields([
         [
           'topology',
           member.topologyEpoch === problem.topologyEpoch ? null : `${member.topologyEpoch}`,
@@ -70,7 +72,7 @@ export function showProblem(problem: AssignmentProblem): readonly string[] {
         ['offsets', showOffsets(member.taskOffsets)],
         ['ends', showOffsets(member.taskEndOffsets)],
       ]);
-      return `  ${member.memberId} has ${has}${said}`;
+      return `  ${member.memberId} has ${assigned}${fields}`;
     }),
   ];
 }
@@ -79,18 +81,19 @@ export function showProblem(problem: AssignmentProblem): readonly string[] {
 export function showDescribed(described: DescribedGroup): readonly string[] {
   if (described.error !== 'NONE') return [`described: ${described.error}`];
   const { groupState, groupEpoch, assignmentEpoch, topology } = described;
-  const subtopologies = (topology?.subtopologies ?? []).map((one) => {
-    const infos = [...one.repartitionSourceTopics, ...one.stateChangelogTopics];
-    return [...one.sourceTopics, ...infos.map((each) => `${each.name}:${each.partitions}`)].join(
-      ' ',
-    );
+  const subtopologies = (topology?.subtopologies ?? []).map((subtopology) => {
+    const infos = [...subtopology.repartitionSourceTopics, ...subtopology.stateChangelogTopics];
+    return [
+      ...subtopology.sourceTopics,
+      ...infos.map((item) => `${item.name}:${item.partitions}`),
+    ].join(' ');
   });
   return [
     `described: ${groupState} ${groupEpoch}/${assignmentEpoch}, topology ${topology?.epoch}: ${subtopologies.join(' | ')}`,
     ...described.members.map(({ assignment, targetAssignment, ...member }) => {
-      const has = [assignment.activeTasks, assignment.standbyTasks, assignment.warmupTasks];
+      const assigned = [assignment.activeTasks, assignment.standbyTasks, assignment.warmupTasks];
       const target = [targetAssignment.activeTasks, targetAssignment.standbyTasks];
-      const said = showFields([
+      const fields = showFields([
         ['topology', member.topologyEpoch === topology?.epoch ? null : `${member.topologyEpoch}`],
         ['instance', member.instanceId],
         ['rack', member.rackId],
@@ -105,42 +108,42 @@ export function showDescribed(described: DescribedGroup): readonly string[] {
         ['offsets', showOffsets(member.taskOffsets)],
         ['ends', showOffsets(member.taskEndOffsets)],
       ]);
-      const lists = `has ${has.map(writeTasks).join('|')} target ${target.map(writeTasks).join('|')}`;
-      return `  ${member.memberId} epoch=${member.memberEpoch} ${lists}${said}`;
+      const lists = `has ${assigned.map(writeTasks).join('|')} target ${target.map(writeTasks).join('|')}`;
+      return `  ${member.memberId} epoch=${member.memberEpoch} ${lists}${fields}`;
     }),
   ];
 }
 
-function showAnswer(name: string, answer: HeartbeatResponse): string {
-  if (answer.error !== 'NONE') return `${name} error=${answer.error}`;
-  const words = [`${name} epoch=${answer.memberEpoch}`];
-  const { activeTasks, standbyTasks, warmupTasks } = answer;
-  if (activeTasks === null) words.push('tasks=-');
+function showResponse(name: string, response: HeartbeatResponse): string {
+  if (response.error !== 'NONE') return `${name} error=${response.error}`;
+  const fields = [`${name} epoch=${response.memberEpoch}`];
+  const { activeTasks, standbyTasks, warmupTasks } = response;
+  if (activeTasks === null) fields.push('tasks=-');
   else {
-    words.push(`active=${writeTasks(activeTasks)}`);
-    words.push(`standby=${writeTasks(standbyTasks ?? [])}`);
-    words.push(`warmup=${writeTasks(warmupTasks ?? [])}`);
+    fields.push(`active=${writeTasks(activeTasks)}`);
+    fields.push(`standby=${writeTasks(standbyTasks ?? [])}`);
+    fields.push(`warmup=${writeTasks(warmupTasks ?? [])}`);
   }
-  if (answer.statuses.length > 0) {
-    words.push(`status=[${answer.statuses.map(({ status }) => STATUS_CODES[status])}]`);
+  if (response.statuses.length > 0) {
+    fields.push(`status=[${response.statuses.map(({ status }) => STATUS_CODES[status])}]`);
   }
-  const isLeave = answer.memberEpoch < 0;
-  const usual = isLeave ? UNSET_INTERVALS : USUAL_INTERVALS;
+  const isLeave = response.memberEpoch < 0;
+  const defaults = isLeave ? UNSET_INTERVALS : DEFAULT_INTERVALS;
   for (const [word, value, expected] of [
-    ['interval', answer.heartbeatIntervalMs, usual.heartbeat],
-    ['offset-interval', answer.taskOffsetIntervalMs, usual.offsets],
-    ['lag', Number(answer.acceptableRecoveryLag), usual.lag],
+    ['interval', response.heartbeatIntervalMs, defaults.heartbeat],
+    ['offset-interval', response.taskOffsetIntervalMs, defaults.offsets],
+    ['lag', Number(response.acceptableRecoveryLag), defaults.lag],
   ] as const) {
-    if (value !== expected) words.push(`${word}=${value}`);
+    if (value !== expected) fields.push(`${word}=${value}`);
   }
-  if (answer.partitionsByUserEndpoint !== null) {
-    const entries = answer.partitionsByUserEndpoint.map(showEndpoint);
-    words.push(`iq=${answer.endpointInformationEpoch} endpoints=[${entries.join(' ')}]`);
+  if (response.partitionsByUserEndpoint !== null) {
+    const entries = response.partitionsByUserEndpoint.map(showEndpoint);
+    fields.push(`iq=${response.endpointInformationEpoch} endpoints=[${entries.join(' ')}]`);
   }
-  return words.join(' ');
+  return fields.join(' ');
 }
 
-const USUAL_INTERVALS = { heartbeat: 5000, offsets: 60_000, lag: 10_000 };
+const DEFAULT_INTERVALS = { heartbeat: 5000, offsets: 60_000, lag: 10_000 };
 const UNSET_INTERVALS = { heartbeat: 0, offsets: 0, lag: -1 };
 
 function showEndpoint(entry: EndpointToPartitions): string {
@@ -169,43 +172,46 @@ function showRecord(record: GroupRecord): string {
     case 'currentAssignment': {
       if (record.value === null) return `-current ${record.memberId}`;
       const { memberEpoch, previousMemberEpoch, state } = record.value;
-      const owes = showOwes(record.value);
-      const words = state === 'unreleasedTasks' ? ' waiting' : owes === '' ? '' : ` owes ${owes}`;
-      return `current ${record.memberId} ${memberEpoch}/${previousMemberEpoch}${words}`;
+      const revoking = showPendingRevocation(record.value);
+      const suffix =
+        state === 'unreleasedTasks' ? ' waiting' : revoking === '' ? '' : ` owes ${revoking}`;
+      return `current ${record.memberId} ${memberEpoch}/${previousMemberEpoch}${suffix}`;
     }
   }
 }
 
-const STATE_WORDS: Readonly<Record<CurrentAssignment['state'], string>> = {
+const STATE_LABELS: Readonly<Record<CurrentAssignment['state'], string>> = {
   stable: 'STABLE',
   unrevokedTasks: 'UNREVOKED',
   unreleasedTasks: 'UNRELEASED',
   unknown: 'UNKNOWN',
 };
 
-function showOwes({ pendingRevocation: { active, standby, warmup } }: CurrentAssignment): string {
+function showPendingRevocation({
+  pendingRevocation: { active, standby, warmup },
+}: CurrentAssignment): string {
   if (active.length + standby.length + warmup.length === 0) return '';
   const roles = warmup.length === 0 ? [active, standby] : [active, standby, warmup];
   return roles.map(writeTasks).join('|');
 }
 
 /** `0:[0-1]@2`: tasks and since which epoch they are held, runs of one epoch together. */
-function showSince(tasks: ActiveTaskList): string {
+function showTasksWithEpochs(tasks: ActiveTaskList): string {
   return tasks
     .map(({ subtopologyId, partitions, assignmentEpochs }) => {
-      const since = new Map<number, number[]>();
-      partitions.forEach((partition, at) => {
-        const epoch = assignmentEpochs[at] ?? Number.NaN;
-        since.set(epoch, [...(since.get(epoch) ?? []), partition]);
+      const byEpoch = new Map<number, number[]>();
+      partitions.forEach((partition, index) => {
+        const epoch = assignmentEpochs[index] ?? Number.NaN;
+        byEpoch.set(epoch, [...(byEpoch.get(epoch) ?? []), partition]);
       });
-      return [...since]
+      return [...byEpoch]
         .map(([epoch, list]) => `${writeTasks([{ subtopologyId, partitions: list }])}@${epoch}`)
         .join(';');
     })
     .join(';');
 }
 
-function brief(tasks: Parameters<typeof writeTasks>[0]): string {
+function showTasksOrBlank(tasks: Parameters<typeof writeTasks>[0]): string {
   return tasks.length === 0 ? '' : writeTasks(tasks);
 }
 
@@ -220,9 +226,9 @@ function showTags(tags: readonly KeyValue[]): string | null {
 
 function showOffsets(offsets: readonly TaskOffset[]): string | null {
   if (offsets.length === 0) return null;
-  return offsets.map((each) => `${each.subtopologyId}_${each.partition}:${each.offset}`).join(',');
+  return offsets.map((item) => `${item.subtopologyId}_${item.partition}:${item.offset}`).join(',');
 }
 
-function sorted(group: Group | undefined): readonly Member[] {
+function sortedMembers(group: Group | undefined): readonly Member[] {
   return [...(group?.members.values() ?? [])].sort((a, b) => (a.memberId < b.memberId ? -1 : 1));
 }
