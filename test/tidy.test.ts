@@ -5,89 +5,118 @@ import { projectRoot } from './support/oracle.ts';
 
 type Source = { readonly path: string; readonly text: string };
 
-function sources(folder: string): Source[] {
-  return readdirSync(join(projectRoot, folder), { recursive: true, withFileTypes: true })
+function readSources(...folders: string[]): Source[] {
+  return folders
+    .flatMap((folder) =>
+      readdirSync(join(projectRoot, folder), { recursive: true, withFileTypes: true }),
+    )
     .filter((entry) => entry.isFile() && entry.name.endsWith('.ts'))
     .map((entry) => join(entry.parentPath, entry.name))
     .map((file) => ({ path: relative(projectRoot, file), text: readFileSync(file, 'utf8') }));
 }
 
-/** What a file imports, as paths from the project's folder; packages and Node's modules by name. */
-function importsOf({ path, text }: Source): { path: string; typeOnly: boolean }[] {
-  const found = text.matchAll(/^(?:import|export)\s+(type\s)?[^'"]*?from '([^']+)';/gms);
-  return [...found].map(([, type, from = '']) => ({
-    path: from.startsWith('.') ? join(path, '..', from) : from,
-    typeOnly: type !== undefined,
-  }));
+/** Lists a file's imports: project files by their path from the root, packages by name. */
+function importsOf({ path, text }: Source): string[] {
+  return [...text.matchAll(/^(?:import|export)\s[^'"]*?from '([^']+)';/gms)].map(([, from = '']) =>
+    from.startsWith('.') ? join(path, '..', from) : from,
+  );
 }
 
-const core = [...sources('machines'), ...sources('actors')];
-const product = [...core, ...sources('workers'), ...sources('src')];
+function findImports(sources: Source[], isForbidden: (target: string) => boolean): string[] {
+  return sources.flatMap((source) =>
+    importsOf(source)
+      .filter(isForbidden)
+      .map((target) => `${source.path} imports ${target}`),
+  );
+}
 
-describe('the house', () => {
-  it('looks at every room', () => {
-    for (const room of ['machines/', 'actors/', 'workers/', 'src/server/', 'src/upstream/']) {
-      expect(
-        product.some(({ path }) => path.startsWith(room)),
-        room,
-      ).to.equal(true);
-    }
-  });
+function findMatches(sources: Source[], pattern: RegExp): string[] {
+  return sources.flatMap(({ path, text }) =>
+    [...text.matchAll(pattern)].map(([match]) => `${path}: ${match}`),
+  );
+}
 
-  it('machines/ and actors/ take time and chance from outside', () => {
-    const wrong = core.filter(({ text }) =>
-      /\bDate\.now\b|\bnew Date\b|\bMath\.random\b/.test(text),
-    );
-    expect(wrong.map(({ path }) => path)).to.deep.equal([]);
-  });
+/** Each of these folders may import only those before it. */
+const MACHINE_FOLDERS = [
+  'lib',
+  'model',
+  'config',
+  'charts',
+  'state',
+  'topology',
+  'explain',
+  'assignment',
+  'warmup',
+  'membership',
+  'admin',
+  'migration',
+  'heartbeat',
+].map((name) => `machines/${name}/`);
 
-  const rules: readonly [room: RegExp, mayImport: RegExp][] = [
-    [/^machines\//, /^(machines\/|xstate$|hash-wasm$)/],
-    [/^actors\//, /^(actors|machines)\//],
-    [/^workers\//, /^(workers\/|machines\/(lib|model)\/|actors\/ports\.ts$|node:|piscina$)/],
-    [/^src\/wire\//, /^(src\/wire\/|machines\/(lib\/|model\/|state\/records\.ts)|node:)/],
-    [/^src\/config\//, /^(src\/config\/|machines\/(lib|model|config)\/|node:)/],
-    [
-      /^src\/store\//,
-      /^(src\/(store|wire|config)\/|actors\/ports\.ts$|machines\/|node:|classic-level$)/,
-    ],
-    [
-      /^src\/problem\//,
-      /^(src\/(problem\/|lib\/version\.ts$)|machines\/(lib|model)\/|actors\/ports\.ts$|workers\/pool\.ts$|node:)/,
-    ],
-    [/^src\/client\//, /^(src\/(client|wire)\/|machines\/lib\/|src\/lib\/version\.ts$|node:)/],
-    [/^src\/server\//, /^(src\/(server|security|wire|config)\/|actors\/|machines\/|node:)/],
-  ];
-  for (const [room, mayImport] of rules) {
-    it(`${room.source} imports what it may, and nothing else`, () => {
-      const wrong = product
-        .filter(({ path }) => room.test(path))
-        .flatMap((source) =>
-          importsOf(source)
-            .filter(({ path }) => !mayImport.test(path))
-            .map(({ path }) => `${source.path} imports ${path}`),
-        );
-      expect(wrong).to.deep.equal([]);
+const MODEL = ['machines/lib/', 'machines/model/'];
+
+/** The path prefixes that a folder may import, apart from its own files. */
+const ALLOWED_IMPORTS: Record<string, string[]> = {
+  ...Object.fromEntries(
+    MACHINE_FOLDERS.map((folder, index) => [folder, MACHINE_FOLDERS.slice(0, index)]),
+  ),
+  'machines/lib/': ['hash-wasm'],
+  'machines/charts/': [...MODEL, 'xstate'],
+  'actors/': ['machines/'],
+  'workers/': [...MODEL, 'actors/ports.ts', 'node:', 'piscina'],
+  'src/wire/': [...MODEL, 'machines/state/records.ts', 'node:'],
+  'src/config/': [...MODEL, 'machines/config/', 'node:'],
+  'src/store/': [
+    'src/wire/',
+    'src/config/',
+    'actors/ports.ts',
+    'machines/',
+    'node:',
+    'classic-level',
+  ],
+  'src/problem/': [...MODEL, 'src/lib/', 'actors/ports.ts', 'workers/pool.ts', 'node:'],
+  'src/client/': ['src/wire/', 'src/lib/', 'machines/lib/', 'node:'],
+  'src/server/': ['src/security/', 'src/wire/', 'src/config/', 'actors/', 'machines/', 'node:'],
+};
+
+describe('source tree', () => {
+  const core = readSources('machines', 'actors');
+  const product = [...core, ...readSources('workers', 'src')];
+  const shipped = [...product, ...readSources('bench')];
+
+  for (const [folder, allowed] of Object.entries(ALLOWED_IMPORTS)) {
+    it(`${folder} imports only from the layers below it`, () => {
+      const isForbidden = (target: string) =>
+        ![folder, ...allowed].some((prefix) => target.startsWith(prefix));
+      expect(findImports(readSources(folder), isForbidden)).to.deep.equal([]);
     });
   }
 
-  it('test/ and bench/ are imported by no one', () => {
-    const wrong = product
-      .filter(({ path }) => !path.startsWith('src/main.ts'))
-      .flatMap((source) =>
-        importsOf(source)
-          .filter(({ path }) => /^(test|bench)\//.test(path))
-          .map(({ path }) => `${source.path} imports ${path}`),
-      );
-    expect(wrong).to.deep.equal([]);
+  it('has an import rule for every file in machines/', () => {
+    const uncovered = readSources('machines')
+      .map(({ path }) => path)
+      .filter((path) => !MACHINE_FOLDERS.some((folder) => path.startsWith(folder)));
+    expect(uncovered).to.deep.equal([]);
   });
 
-  it('names no machine and no leftover', () => {
-    const all = [...product, ...sources('test'), ...sources('bench')].filter(
-      ({ path }) =>
-        !path.endsWith('tidy.test.ts') && !/test\/(oracle|recorded|vectors)\//.test(path),
-    );
-    const marks = /\/work\/|\/root\/|TODO|FIXME|\bXXX\b|\.only\(/;
-    expect(all.filter(({ text }) => marks.test(text)).map(({ path }) => path)).to.deep.equal([]);
+  it('does not import tests from shipped code, or benchmarks from the server', () => {
+    expect(findImports(shipped, (target) => target.startsWith('test/'))).to.deep.equal([]);
+    expect(findImports(product, (target) => target.startsWith('bench/'))).to.deep.equal([]);
+  });
+
+  it('does not read the clock or random numbers directly in machines/ and actors/', () => {
+    expect(findMatches(core, /\b(Date\.now|new Date|Math\.random)\b/g)).to.deep.equal([]);
+  });
+
+  it('cites no rule ids or specification sections outside tests', () => {
+    const ruleId = /\b(?!KIP|KAFKA|UTF|SHA|ISO|CRC|RFC)[A-Z]{1,5}-\d{1,2}[a-z]?\b/g;
+    const section = /\b(wire\.md|records-and-configs|topology-and-admin|assignors \d|section \d)/g;
+    expect([...findMatches(shipped, ruleId), ...findMatches(shipped, section)]).to.deep.equal([]);
+  });
+
+  it('contains no local paths, unfinished-work markers or focused tests', () => {
+    const tests = readSources('test').filter(({ path }) => path !== 'test/tidy.test.ts');
+    const leftovers = /\/(work|root)\/|TODO|FIXME|\bXXX\b|\.only\(/g;
+    expect(findMatches([...shipped, ...tests], leftovers)).to.deep.equal([]);
   });
 });
