@@ -81,7 +81,7 @@ describe('the headgate executable', function () {
   it('draws a chart', async () => {
     const { code, out } = await run('visualize', 'shard', '--format', 'mermaid');
     expect(code).to.equal(0);
-    expect(out).to.contain('initial --> loading : LOAD');
+    expect(out).to.contain('initial --> loading : startup');
   });
 
   it('runs a benchmark in a child process and propagates its exit code', async () => {
