@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { JournalEntry } from '../../actors/ports.ts';
-import { needRe2 } from '../support/re2.ts';
+import { skipWithoutRe2 } from '../support/re2.ts';
 import { AdminFixture, entry } from '../support/server/admin-fixture.ts';
 
 describe('admin API journal route', () => {
@@ -30,7 +30,7 @@ describe('admin API journal route', () => {
   });
 
   it('GET /groups/{id}/journal filters by a pattern', async function () {
-    await needRe2(this);
+    await skipWithoutRe2(this);
     fixture.journal = [1, 2, 3].map((atMs) => entry({ atMs, because: [`Task 0_${atMs} moves`] }));
     const timesOf = async (query: string) => {
       const { body } = await fixture.request(`/groups/orders/journal${query}`);

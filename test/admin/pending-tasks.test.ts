@@ -21,7 +21,7 @@ function createFixture(warmups: number): GroupFixture {
 function summarizePending({
   coordinator,
 }: GroupFixture): Readonly<Record<string, readonly string[]>> {
-  const { group, transient } = coordinator.slot;
+  const { group, transient } = coordinator.entry;
   if (group === undefined) throw new Error('There is no group');
   const pendingTasks = new PendingTasks(group, transient);
   const entries = [...group.members.values()].map((member) => [
@@ -50,7 +50,7 @@ describe('PendingTasks', () => {
       A: ['standby 0_2 heartbeat', 'standby 0_3 heartbeat'],
       B: ['active 0_2 held A', 'active 0_3 held A'],
     });
-    fixture.beat('A');
+    fixture.heartbeat('A');
     expect(summarizePending(fixture)).to.deep.equal({
       A: [],
       B: ['active 0_2 held A', 'active 0_3 held A'],
@@ -61,9 +61,9 @@ describe('PendingTasks', () => {
 
   it('reports a member as its own blocker if it regains a task that it is still revoking', () => {
     const fixture = createFixture(0);
-    fixture.beat('A');
+    fixture.heartbeat('A');
     fixture.leave('B');
-    fixture.beat('A');
+    fixture.heartbeat('A');
     expect(summarizePending(fixture)).to.deep.equal({
       A: ['active 0_2 held A', 'active 0_3 held A'],
     });

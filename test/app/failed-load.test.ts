@@ -25,7 +25,7 @@ describe('startup with a shard that fails to load', () => {
   afterEach(async () => {
     LevelLog.prototype.load = load;
     await closeCoordinators();
-    await HeadgateProcess.endAll();
+    await HeadgateProcess.killAll();
   });
 
   it('becomes ready when a retry succeeds', () =>
@@ -52,15 +52,15 @@ describe('startup with a shard that fails to load', () => {
   it('starts the process with the other shards, reports 503 and stops cleanly', () =>
     inTemporaryFolder(async (folder) => {
       await corruptShard(folder);
-      const headgate = HeadgateProcess.servePlainly(folder, '--admin-port', '0');
+      const headgate = HeadgateProcess.serveWithDefaults(folder, '--admin-port', '0');
       await headgate.ready();
-      const failure = JSON.parse(await headgate.line(headgate.err, /"level":"error"/));
+      const failure = JSON.parse(await headgate.waitForLine(headgate.err, /"level":"error"/));
       expect(failure).to.include({ shard: 3, failures: 1, retryInMs: 1_000 });
 
-      const { admin } = JSON.parse(await headgate.line(headgate.err, /"admin":/));
+      const { admin } = JSON.parse(await headgate.waitForLine(headgate.err, /"admin":/));
       const response = await fetch(`http://${admin}/health/ready`);
       expect(response.status).to.equal(503);
       expect(await response.json()).to.nested.include({ ready: false, 'shards.active': 49 });
-      expect(await headgate.end('SIGTERM')).to.equal(0);
+      expect(await headgate.kill('SIGTERM')).to.equal(0);
     })).timeout(60_000);
 });

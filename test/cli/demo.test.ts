@@ -3,7 +3,7 @@ import { startCoordinator } from '../../src/app/coordinator.ts';
 import { runCommand } from '../../src/cli/run-command.ts';
 import { expectAccepted, ScriptedMember } from '../../src/client/member.ts';
 import { FakeIo } from '../support/fake-io.ts';
-import { found } from '../support/found.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 describe('headgate demo', () => {
   it('lets three members join and one leave, then explains the moves', async () => {
@@ -40,13 +40,13 @@ describe('headgate demo', () => {
       });
     });
     afterEach(async () => {
-      io.askToStop();
+      io.requestStop();
       await running;
     });
 
     /** Waits for the suggested commands and returns their arguments. */
     async function commands(): Promise<readonly (readonly string[])[]> {
-      await found('the suggested commands', async () =>
+      await waitFor('the suggested commands', async () =>
         io.output.includes('Ctrl-C') ? true : undefined,
       );
       const lines = io.output.split('\n').filter((line) => line.startsWith('  headgate '));
@@ -69,7 +69,7 @@ describe('headgate demo', () => {
       expect(members).to.match(/^beta .*\n(.*\n)*gamma /m);
       expect(why).to.match(/0_\d moves? from (alpha|beta) to gamma/);
       expect(assign).to.match(/0_\d +active +(beta|gamma) +member-new /);
-      io.askToStop();
+      io.requestStop();
       expect(await running).to.equal(0);
       const shell = new FakeIo();
       expect(await shell.run(...(suggested[1] ?? []))).to.equal(1);
@@ -97,8 +97,8 @@ describe('headgate demo', () => {
       }
       const [command = []] = await commands();
       const shell = new FakeIo();
-      const isBack = await found('beta in the group', async () => {
-        await io.clock.pass(60_000);
+      const isBack = await waitFor('beta in the group', async () => {
+        await io.clock.advance(60_000);
         await shell.run(...command);
         return /^beta .* stable .* 0_\d 0_\d 0_\d /m.test(shell.output) ? true : undefined;
       });
@@ -109,8 +109,8 @@ describe('headgate demo', () => {
       const guest = await connectMember('guest');
       try {
         expectAccepted(await guest.join(), 'join');
-        const tasks = await found('tasks for the guest', async () => {
-          await io.clock.pass(60_000);
+        const tasks = await waitFor('tasks for the guest', async () => {
+          await io.clock.advance(60_000);
           await guest.acknowledge();
           return guest.owned.activeTasks[0]?.partitions;
         });

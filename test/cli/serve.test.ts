@@ -29,7 +29,7 @@ describe('headgate serve', () => {
     expect(io.output).to.equal('Headgate ready on 127.0.0.1:7000\n');
     expect(io.errors).to.equal('');
     expect(io.stops).to.equal(0);
-    io.askToStop();
+    io.requestStop();
     expect(await code).to.equal(0);
     expect([io.stops, io.flushes]).to.deep.equal([1, 1]);
     expect(io.exits).to.deep.equal([]);
@@ -41,7 +41,7 @@ describe('headgate serve', () => {
     expect(io.output).to.equal('Headgate ready on 127.0.0.1:9092\n');
     expect(io.errors).to.contain('headgate groups list --bootstrap 127.0.0.1:9092');
     expect(io.errors).to.contain('http://127.0.0.1:10093/');
-    io.askToStop();
+    io.requestStop();
     await code;
   });
 
@@ -52,7 +52,7 @@ describe('headgate serve', () => {
       nodeAddresses: new Map([[3, { host: '::1', port: 9_093 }]]),
     });
     const { code } = await startServe('--upstream', 'kafka:9092', '--data-dir', 'd');
-    io.askToStop();
+    io.requestStop();
     await code;
     expect(io.log.lines.find(({ text }) => text === 'Ready')?.fields).to.deep.equal({
       version: VERSION,
@@ -67,8 +67,8 @@ describe('headgate serve', () => {
 
   it('exits immediately on a second signal', async () => {
     const { code } = await startServe();
-    io.askToStop();
-    io.askToStop();
+    io.requestStop();
+    io.requestStop();
     await code;
     expect(io.exits).to.deep.equal([130]);
   });
@@ -76,10 +76,10 @@ describe('headgate serve', () => {
   it('exits with code 1 if startup still hangs 5 s after stop.timeout.ms', async () => {
     io.start = () => new Promise(() => {});
     await startServe('--set', 'stop.timeout.ms=1000');
-    io.askToStop();
-    await io.clock.pass(5_999);
+    io.requestStop();
+    await io.clock.advance(5_999);
     expect([io.errors, io.exits]).to.deep.equal(['', []]);
-    await io.clock.pass(1);
+    await io.clock.advance(1);
     expect([io.errors, io.exits]).to.deep.equal([
       'Shutdown did not finish within 6000 ms; forcing exit\n',
       [1],
@@ -88,15 +88,15 @@ describe('headgate serve', () => {
 
   it('cancels the forced exit after a clean shutdown', async () => {
     const { code } = await startServe();
-    io.askToStop();
+    io.requestStop();
     await code;
-    await io.clock.pass(60_000);
+    await io.clock.advance(60_000);
     expect(io.exits).to.deep.equal([]);
   });
 
   it('stops right after startup if the signal arrived earlier', async () => {
     const running = io.run('serve');
-    io.askToStop();
+    io.requestStop();
     expect(await running).to.equal(0);
     expect(io.stops).to.equal(1);
   });
@@ -107,7 +107,7 @@ describe('headgate serve', () => {
         signal?.addEventListener('abort', () => reject(signal.reason));
       });
     const { code } = await startServe('--upstream', 'nobody:9092');
-    io.askToStop();
+    io.requestStop();
     expect(await code).to.equal(0);
     expect([io.output, io.errors, io.flushes]).to.deep.equal(['', '', 1]);
   });
@@ -127,7 +127,7 @@ describe('headgate serve', () => {
     io.environment = { HEADGATE_PORT: '2', HEADGATE_HOST: 'env', HEADGATE_DATA_DIR: 'env' };
     const args = ['--config', file, '--set', 'port=3', '--set', 'host=set', '--port', '4'];
     const { code } = await startServe(...args, '--upstream', 'a:1,b:2', '--fail-fast');
-    io.askToStop();
+    io.requestStop();
     await code;
     const [config] = io.started;
     expect(config?.listen).to.deep.equal({ host: 'set', port: 4 });

@@ -82,11 +82,11 @@ describe('TopicCreator', () => {
     creator.create(topics('a', 'b'), TTL_MS);
     await respond(failed('a', 'not here'), ok('b'));
     creator.create(topics('a'), TTL_MS);
-    await clock.pass(TTL_MS - 1);
+    await clock.advance(TTL_MS - 1);
     creator.create(topics('a'), TTL_MS);
     expect(requestedNames()).to.deep.equal([['a', 'b']]);
     expect(creator.failures(topics('a', 'b'))).to.equal('creation failed: a (not here)');
-    await clock.pass(1);
+    await clock.advance(1);
     expect(creator.failures(topics('a', 'b'))).to.equal(undefined);
     creator.create(topics('a'), TTL_MS);
     expect(requestedNames()).to.deep.equal([['a', 'b'], ['a']]);
@@ -125,12 +125,12 @@ describe('TopicCreator', () => {
   it('records a failure if the request times out', async () => {
     const { clock, creator, requestedNames, respond } = setUp();
     creator.create(topics('a'), TTL_MS);
-    await clock.pass(TIMEOUT_MS);
+    await clock.advance(TIMEOUT_MS);
     expect(creator.failures(topics('a'))).to.equal(
       'creation failed: a (No response within 30000 ms)',
     );
     await respond(ok('a'));
-    await clock.pass(TTL_MS);
+    await clock.advance(TTL_MS);
     creator.create(topics('a'), TTL_MS);
     expect(requestedNames()).to.deep.equal([['a'], ['a']]);
   });

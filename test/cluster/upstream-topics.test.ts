@@ -99,9 +99,9 @@ describe('UpstreamTopics', () => {
     const waiting = topics.ensureKnown(['in']).then(() => {
       isDone = true;
     });
-    await clock.pass(4_999);
+    await clock.advance(4_999);
     expect(isDone).to.equal(false);
-    await clock.pass(1);
+    await clock.advance(1);
     await waiting;
   });
 
@@ -110,10 +110,10 @@ describe('UpstreamTopics', () => {
     await topics.ensureKnown(['in']);
     state.inUse = ['changelog'];
     // Skip the fast polls that follow startup.
-    await clock.pass(20_000);
+    await clock.advance(20_000);
     expect(fetches.at(-1)).to.deep.equal(['in', 'changelog']);
     const before = fetches.length;
-    await clock.pass(11_000);
+    await clock.advance(11_000);
     expect(fetches.length - before).to.equal(10);
   });
 
@@ -123,7 +123,7 @@ describe('UpstreamTopics', () => {
     await topics.ensureKnown(['in', 'out']);
     cluster.set('in', topic('in', 3));
     cluster.set('out', topic('out', 1));
-    await clock.pass(6_000);
+    await clock.advance(6_000);
     expect(topics.view().topic('in')?.partitionCount).to.equal(3);
     expect(changes).to.deep.equal([['in'], ['in', 'out']]);
   });
@@ -137,7 +137,7 @@ describe('UpstreamTopics', () => {
       const { topics, cluster, clock, changes } = setUp();
       cluster.set('in', topic('in', 2));
       await topics.ensureKnown(['in']);
-      const next = () => clock.pass(5_000);
+      const next = () => clock.advance(5_000);
       if (after === undefined) cluster.delete('in');
       else cluster.set('in', after);
       topics.refresh();
@@ -158,7 +158,7 @@ describe('UpstreamTopics', () => {
     topics.refresh();
     await clock.settle();
     cluster.set('in', topic('in', 2));
-    await clock.pass(20_000);
+    await clock.advance(20_000);
     expect(topics.view().topic('in')).to.deep.equal(topic('in', 2));
     expect(changes).to.deep.equal([['in']]);
   });
@@ -168,10 +168,10 @@ describe('UpstreamTopics', () => {
     cluster.set('in', topic('in', 2));
     await topics.ensureKnown(['in']);
     state.isUnreachable = true;
-    await clock.pass(20_000);
+    await clock.advance(20_000);
     state.isUnreachable = false;
     cluster.set('in', 'unavailable');
-    await clock.pass(20_000);
+    await clock.advance(20_000);
     expect(topics.view().topic('in')).to.deep.equal(topic('in', 2));
   });
 
@@ -180,19 +180,19 @@ describe('UpstreamTopics', () => {
     cluster.set('in', topic('in', 1, 'a', ['east']));
     await topics.ensureKnown(['in']);
     cluster.set('in', topic('in', 1, 'a', ['east', 'west']));
-    await clock.pass(6_000);
+    await clock.advance(6_000);
     expect(changes).to.have.length(2);
   });
 
   it('refresh() polls immediately and five more times shortly afterwards', async () => {
     const { topics, clock, fetches } = setUp({ pollMs: 60_000 });
     await topics.ensureKnown(['in']);
-    await clock.pass(100_000);
+    await clock.advance(100_000);
     const before = fetches.length;
     topics.refresh();
     await clock.settle();
     expect(fetches.length - before).to.equal(1);
-    await clock.pass(3_200);
+    await clock.advance(3_200);
     expect(fetches.length - before).to.equal(6);
   });
 
@@ -208,7 +208,7 @@ describe('UpstreamTopics', () => {
   it('evicts unused topics', async () => {
     const { topics, clock, fetches } = setUp();
     await topics.ensureKnown(['in']);
-    await clock.pass(400_000);
+    await clock.advance(400_000);
     expect(fetches.at(-1)).to.deep.equal(['in']);
     expect(topics.isCached(['in'])).to.equal(false);
   });
@@ -227,9 +227,9 @@ describe('UpstreamTopics', () => {
         for (const { name, count } of history) {
           if (count === 0) cluster.delete(name);
           else cluster.set(name, topic(name, count));
-          await clock.pass(120);
+          await clock.advance(120);
         }
-        await clock.pass(400);
+        await clock.advance(400);
         for (const name of ['a', 'b']) {
           expect(topics.view().topic(name)).to.deep.equal(cluster.get(name));
         }
@@ -244,10 +244,10 @@ describe('UpstreamTopics', () => {
     const lists = [await topics.listAll(), await topics.listAll()];
     expect(lists).to.deep.equal(Array(2).fill({ version: 1, names: ['a', 'b'] }));
     expect(fetches).to.deep.equal(['all']);
-    await clock.pass(4_999);
+    await clock.advance(4_999);
     cluster.set('c', topic('c', 1));
     expect((await topics.listAll()).version).to.equal(1);
-    await clock.pass(1);
+    await clock.advance(1);
     expect(await topics.listAll()).to.deep.equal({ version: 2, names: ['a', 'b', 'c'] });
   });
 
@@ -263,7 +263,7 @@ describe('UpstreamTopics', () => {
     expect(await rejectionOf(topics.listAll())).to.include({ message: 'unreachable' });
     state.gate = new Promise(() => undefined);
     const silent = rejectionOf(topics.listAll());
-    await clock.pass(5_000);
+    await clock.advance(5_000);
     expect(await silent).to.include({
       message: 'Listing upstream topics timed out after 5000 ms',
     });
@@ -275,12 +275,12 @@ describe('UpstreamTopics', () => {
     await topics.listAll();
     cluster.set('c', topic('c', 1));
     cluster.delete('a');
-    await clock.pass(40_000);
+    await clock.advance(40_000);
     expect(changes).to.deep.equal([['c', 'a']]);
     cluster.delete('b');
-    await clock.pass(900_000);
+    await clock.advance(900_000);
     fetches.length = 0;
-    await clock.pass(100_000);
+    await clock.advance(100_000);
     expect(fetches).not.to.include('all');
     expect(changes).to.deep.equal([['c', 'a'], ['b']]);
     expect(await topics.listAll()).to.include({ version: 4 });
@@ -292,10 +292,10 @@ describe('UpstreamTopics', () => {
     await topics.ensureKnown(['in']);
     await topics.listAll();
     state.failsListing = true;
-    await clock.pass(60_000);
+    await clock.advance(60_000);
     cluster.set('in', topic('in', 2));
     changes.length = 0;
-    await clock.pass(10_000);
+    await clock.advance(10_000);
     expect(changes).to.deep.equal([['in']]);
   });
 
@@ -305,10 +305,10 @@ describe('UpstreamTopics', () => {
     await topics.ensureKnown(['a']);
     await topics.listAll();
     cluster.clear();
-    await clock.pass(5_000);
+    await clock.advance(5_000);
     expect((await topics.listAll()).names).to.deep.equal(['a']);
     expect(topics.view().topic('a')).not.to.equal(undefined);
-    await clock.pass(5_000);
+    await clock.advance(5_000);
     expect((await topics.listAll()).names).to.deep.equal([]);
     expect(topics.view().topic('a')).to.equal(undefined);
   });
@@ -316,14 +316,14 @@ describe('UpstreamTopics', () => {
   it('refresh() updates the topic list only if it is in use', async () => {
     const { topics, cluster, clock, fetches } = setUp();
     topics.refresh();
-    await clock.pass(4_000);
+    await clock.advance(4_000);
     expect(fetches).not.to.include('all');
     await topics.listAll();
     cluster.set('new', topic('new', 1));
     topics.refresh();
-    await clock.pass(1_000);
+    await clock.advance(1_000);
     expect(await topics.listAll()).to.deep.equal({ version: 2, names: ['new'] });
-    await clock.pass(4_000);
+    await clock.advance(4_000);
     expect(fetches.filter((fetch) => fetch === 'all').length).to.be.within(2, 6);
   });
 });

@@ -12,7 +12,7 @@ const SEED = Number(process.env['TEST_SEED'] ?? 1);
 const ANSWERS_MAX = 900;
 
 describe('headgate serve and SIGKILL', () => {
-  afterEach(() => HeadgateProcess.endAll());
+  afterEach(() => HeadgateProcess.killAll());
 
   it(`keeps every answer through ${KILLS} kills in a storm of joins, seed ${SEED} (BA-1, LOAD-1)`, () =>
     inTemporaryFolder(async (folder) => {
@@ -23,9 +23,9 @@ describe('headgate serve and SIGKILL', () => {
         const address = await headgate.ready();
         if (kill === 0) await Storm.createTopic(address);
         await storm.check(address);
-        let ended: ReturnType<HeadgateProcess['end']> | undefined;
+        let ended: ReturnType<HeadgateProcess['kill']> | undefined;
         await storm.rage(address, 1 + random.below(ANSWERS_MAX), () => {
-          ended = headgate.end('SIGKILL');
+          ended = headgate.kill('SIGKILL');
         });
         expect(await ended).to.equal('SIGKILL');
       }
@@ -33,7 +33,7 @@ describe('headgate serve and SIGKILL', () => {
       const address = await headgate.ready();
       await storm.check(address);
       await storm.calmDown(address);
-      expect(await headgate.end('SIGTERM')).to.equal(0);
+      expect(await headgate.kill('SIGTERM')).to.equal(0);
       if (KILLS > 10) console.log(`      ${storm.joins} joins were sent`);
     })).timeout(30_000 + KILLS * 10_000);
 });

@@ -4,10 +4,10 @@ import { expect } from 'chai';
 import type { BrokerAddress } from '../../src/client/connection.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
-import { found, gone } from '../support/found.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { createTopics } from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
+import { waitFor, waitForExit } from '../support/wait-for.ts';
 
 /** Leaves the ids of its process and of one that it starts, and never answers. */
 const HANGS = `
@@ -28,7 +28,7 @@ const ALL = [{ subtopologyId: '0', partitions: [0, 1, 2, 3] }];
 
 /** The process that the module ran in when it was asked about this group, and the one that it started. */
 function moduleProcesses(folder: string, groupId: string): Promise<readonly [number, number]> {
-  return found('the module to be asked', async () => {
+  return waitFor('the module to be asked', async () => {
     const text = await readFile(join(folder, groupId), 'utf8').catch(() => '');
     const [own, started] = text.split(' ');
     return started === undefined ? undefined : ([Number(own), Number(started)] as const);
@@ -57,7 +57,7 @@ async function joined(address: BrokerAddress, groupId: string): Promise<Scripted
 }
 
 describe("headgate serve with an assignor of one's own that hangs", () => {
-  afterEach(() => HeadgateProcess.endAll());
+  afterEach(() => HeadgateProcess.killAll());
 
   it('gives its groups tasks all the same, and others at once', () =>
     inTemporaryFolder(async (folder) => {
@@ -75,7 +75,7 @@ describe("headgate serve with an assignor of one's own that hangs", () => {
       const slow = await memberOf('slow');
       const [pid, started] = await moduleProcesses(folder, 'slow');
       const quick = await memberOf('quick');
-      const quickTasks = await found('tasks of the quick group', async () => {
+      const quickTasks = await waitFor('tasks of the quick group', async () => {
         if (quick.assigned.activeTasks.length === 0) await quick.heartbeat();
         return quick.assigned.activeTasks[0];
       });
@@ -85,20 +85,20 @@ describe("headgate serve with an assignor of one's own that hangs", () => {
         ALL[0],
         true,
       ]);
-      await found('tasks of the slow group', async () => {
+      await waitFor('tasks of the slow group', async () => {
         await slow.heartbeat();
         return slow.assigned.activeTasks[0];
       });
       expect(slow.assigned.activeTasks).to.deep.equal(ALL);
-      const line = await headgate.line(headgate.err, /Assignor module gave no assignment/);
+      const line = await headgate.waitForLine(headgate.err, /Assignor module gave no assignment/);
       expect(JSON.parse(line)).to.include({
         assignor: 'hangs',
         fault: 'timeout',
         reason: 'It gave no answer within 2000 ms',
       });
-      await Promise.all([gone(pid), gone(started)]);
+      await Promise.all([waitForExit(pid), waitForExit(started)]);
       for (const each of [slow, quick, connection]) each.close();
-      expect(await headgate.end('SIGTERM')).to.equal(0);
+      expect(await headgate.kill('SIGTERM')).to.equal(0);
     }));
 
   for (const [signal, ended] of [
@@ -110,8 +110,8 @@ describe("headgate serve with an assignor of one's own that hangs", () => {
         const { headgate, connection, memberOf } = await serve(folder, 60_000);
         const member = await memberOf('g');
         const pids = await moduleProcesses(folder, 'g');
-        expect(await headgate.end(signal)).to.equal(ended);
-        await Promise.all(pids.map(gone));
+        expect(await headgate.kill(signal)).to.equal(ended);
+        await Promise.all(pids.map(waitForExit));
         for (const each of [member, connection]) each.close();
       }));
   }
@@ -123,11 +123,11 @@ describe("headgate serve with an assignor of one's own that hangs", () => {
       const headgate = HeadgateProcess.serve(folder, '--set', `assignors.modules=loads=${file}`);
       const [pid] = await moduleProcesses(folder, 'loading');
       const signalledMs = performance.now();
-      expect(await headgate.end('SIGTERM')).to.equal(0);
+      expect(await headgate.kill('SIGTERM')).to.equal(0);
       // Well below the 20 s that a module may take to load.
       expect(performance.now() - signalledMs).to.be.below(8_000);
-      await headgate.line(headgate.err, /Stopped before clients could be served/);
-      await gone(pid);
+      await headgate.waitForLine(headgate.err, /Stopped before clients could be served/);
+      await waitForExit(pid);
     }));
 
   it('does not start with a module that is none, and says so in one line', () =>
@@ -135,7 +135,7 @@ describe("headgate serve with an assignor of one's own that hangs", () => {
       const file = join(folder, 'none.mjs');
       await writeFile(file, 'export const answer = 42;');
       const headgate = HeadgateProcess.serve(folder, '--set', `assignors.modules=none=${file}`);
-      expect([await headgate.ended, headgate.out, headgate.err]).to.deep.equal([
+      expect([await headgate.exited, headgate.out, headgate.err]).to.deep.equal([
         1,
         [],
         [

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import type { Said } from '../support/machines/simulated-member.ts';
+import type { TaskReport } from '../support/machines/simulated-member.ts';
 import { times } from '../support/times.ts';
 import { LawHistory } from './random-history.ts';
 import type { Step } from './random-steps.ts';
@@ -24,7 +24,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     arbitrary: fc.record({
       kind: fc.constant('beat' as const),
       who,
-      said: fc.constantFrom<Said>('silent', 'told', 'told', 'all'),
+      said: fc.constantFrom<TaskReport>('silent', 'told', 'told', 'all'),
       lost,
     }),
   },

@@ -4,7 +4,7 @@ import { AdminClient } from '../../src/client/admin.ts';
 import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
-import { besidesRe2 } from '../support/re2.ts';
+import { withoutRe2Warning } from '../support/re2.ts';
 import { decodeResponseFrame, WireClient } from '../support/server/wire-client.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
@@ -41,7 +41,7 @@ function saidPlainly({ err }: HeadgateProcess): readonly string[] {
 }
 
 describe('headgate serve, a process of its own', () => {
-  afterEach(() => HeadgateProcess.endAll());
+  afterEach(() => HeadgateProcess.killAll());
 
   it('says one line on standard output; SIGTERM ends it with 0; groups are there again at the next start', () =>
     inTemporaryFolder(async (folder) => {
@@ -54,7 +54,7 @@ describe('headgate serve, a process of its own', () => {
         { subtopologyId: '0', partitions: [0, 1, 2, 3] },
       ]);
       const before = await described(address, 'orders');
-      expect(await first.end('SIGTERM')).to.equal(0);
+      expect(await first.kill('SIGTERM')).to.equal(0);
       expect(first.out).to.have.length(1);
       expect(first.out[0]).to.match(READY);
       expect(saidPlainly(first)).to.deep.equal([]);
@@ -74,7 +74,7 @@ describe('headgate serve, a process of its own', () => {
       });
       expect([answer.errorCode, answer.memberEpoch]).to.deep.equal([0, memberEpoch]);
       for (const each of [member, beat]) each.close();
-      expect(await second.end('SIGTERM')).to.equal(0);
+      expect(await second.kill('SIGTERM')).to.equal(0);
     }));
 
   it('answers what it took before SIGTERM, and ends (graceful stop)', () =>
@@ -89,7 +89,7 @@ describe('headgate serve, a process of its own', () => {
       );
       client.write(Buffer.concat(joins));
       const [answer] = await client.take(1);
-      const ended = headgate.end('SIGTERM');
+      const ended = headgate.kill('SIGTERM');
       const answers = [answer, ...(await client.take(29))].map(
         (frame) => frame && decodeResponseFrame('StreamsGroupHeartbeat', 1, frame),
       );
@@ -113,9 +113,9 @@ describe('headgate serve, a process of its own', () => {
           HeadgateProcess.serve(folder),
           HeadgateProcess.serve(otherFolder, '--port', String(port)),
         ];
-        expect(await Promise.all([sameFolder.ended, samePort.ended])).to.deep.equal([1, 1]);
+        expect(await Promise.all([sameFolder.exited, samePort.exited])).to.deep.equal([1, 1]);
         expect([sameFolder.out, samePort.out]).to.deep.equal([[], []]);
-        expect([sameFolder.err, samePort.err].map(besidesRe2)).to.deep.equal([
+        expect([sameFolder.err, samePort.err].map(withoutRe2Warning)).to.deep.equal([
           [`Open the store in ${folder}: it is in use by another process (--data-dir)`],
           [`Cannot listen on 127.0.0.1:${port}: the port is in use (--port)`],
         ]);
@@ -138,7 +138,7 @@ describe('headgate serve, a process of its own', () => {
       const { port } = silent.address() as AddressInfo;
       const headgate = HeadgateProcess.serve(folder, '--upstream', `127.0.0.1:${port}`);
       await heard;
-      expect(await headgate.end('SIGTERM')).to.equal(0);
+      expect(await headgate.kill('SIGTERM')).to.equal(0);
       expect(headgate.out).to.deep.equal([]);
       expect(saidPlainly(headgate)).to.deep.equal([]);
       silent.close();
@@ -150,7 +150,7 @@ describe('headgate serve, a process of its own', () => {
         folder,
         ...['--set', 'mailbox.max=none', '--set', 'no.such.setting=1', '--port', '70000'],
       );
-      expect(await headgate.ended).to.equal(2);
+      expect(await headgate.exited).to.equal(2);
       expect(headgate.out).to.deep.equal([]);
       const [title, ...faults] = headgate.err;
       expect(title).to.contain('3 faults');
@@ -182,7 +182,7 @@ describe('headgate serve and its clients', () => {
     await createTopic(address);
   });
   after(async () => {
-    await HeadgateProcess.endAll();
+    await HeadgateProcess.killAll();
     done();
     await gone;
   });
@@ -199,7 +199,7 @@ describe('headgate serve and its clients', () => {
       hostile.write(bytes);
       await hostile.closed;
       expect(hostile.frames).to.deep.equal([]);
-      await headgate.line(headgate.err, /Connection closed: bad/, linesBefore);
+      await headgate.waitForLine(headgate.err, /Connection closed: bad/, linesBefore);
       expect((await member.heartbeat()).errorCode).to.equal(0);
     }
     // It went away in the middle of a frame.
@@ -234,7 +234,7 @@ describe('headgate serve and its clients', () => {
 
   it('tells over HTTP how it is, what it counts, how a group stands and why', async () => {
     const member = await settledMember(address, 'seen');
-    const ready = JSON.parse(await headgate.line(headgate.err, /"msg":"Ready"/));
+    const ready = JSON.parse(await headgate.waitForLine(headgate.err, /"msg":"Ready"/));
     const get = async (path: string) => {
       const answer = await fetch(`http://${ready.admin}${path}`);
       return { status: answer.status, text: await answer.text() };

@@ -10,12 +10,12 @@ import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
 import { Harness, someClient } from '../support/actors/harness.ts';
 import { assignDirectly } from '../support/assignors/assignment.ts';
 import { rotatingAssignor } from '../support/assignors/rotating-assignor.ts';
+import { immediateClock } from '../support/immediate-clock.ts';
 import { OwnershipChecker } from '../support/machines/ownership-checker.ts';
-import { plainGroup, slowHolders, slowState } from '../support/machines/plain-group.ts';
+import { plainGroup, referenceHolders, referenceState } from '../support/machines/plain-group.ts';
 import { SimulatedMember } from '../support/machines/simulated-member.ts';
-import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
+import { subtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
 import { ManualClock } from '../support/manual-clock.ts';
-import { promptly } from '../support/promptly.ts';
 import { AppendsLog } from '../support/store/appends-log.ts';
 import { FaultyLog } from '../support/store/faulty-log.ts';
 import { foldAppends } from '../support/store/fold-appends.ts';
@@ -33,13 +33,13 @@ const EXPECTED = ['NONE', 'UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'GROUP_ID_
 /** Two subtopologies, the second with state. */
 const TOPOLOGY = topology(
   subtopology('0', { sourceTopics: ['in'] }),
-  subtopology('1', { sourceTopics: ['in2'], stateChangelogTopics: [info('changelog')] }),
+  subtopology('1', { sourceTopics: ['in2'], stateChangelogTopics: [topicInfo('changelog')] }),
 );
 
 /** The same, found by a pattern that may match a wider topic as well. */
 const PATTERN_TOPOLOGY = topology(
   subtopology('0', { sourceTopicRegex: ['in|ext.*'] }),
-  subtopology('1', { sourceTopics: ['in2'], stateChangelogTopics: [info('changelog')] }),
+  subtopology('1', { sourceTopics: ['in2'], stateChangelogTopics: [topicInfo('changelog')] }),
 );
 
 /** A client of one of the groups; at most one request of it is under way. */
@@ -102,7 +102,7 @@ export class LawHistory {
         this.#send(step.who, step.lost, (client) => ({
           ...client.request(step.said),
           // Whoever says what it has also says that its copies are caught up.
-          ...client.reports(step.said === 'silent' ? undefined : 0),
+          ...client.offsetReport(step.said === 'silent' ? undefined : 0),
         }));
         return;
       case 'join':
@@ -162,7 +162,7 @@ export class LawHistory {
         this.#check();
         return;
       case 'pass':
-        await harness.clock.pass(step.ms);
+        await harness.clock.advance(step.ms);
         this.#check();
         return;
       case 'restart':
@@ -196,9 +196,9 @@ export class LawHistory {
       const unanswered = players.filter(({ pending }) => pending !== undefined);
       expect([group?.members.size, unanswered.length]).to.deep.equal([players.length, 0]);
       for (const { client } of players) {
-        expect(client.told.warmup, `${client.memberId} is done`).to.deep.equal([]);
+        expect(client.assigned.warmup, `${client.memberId} is done`).to.deep.equal([]);
       }
-      const owned = players.flatMap(({ client }) => keysOf(client.told.active));
+      const owned = players.flatMap(({ client }) => keysOf(client.assigned.active));
       const all = ['0', '1'].flatMap((id) =>
         Array.from({ length: this.#partitions }, (_, partition) => taskKey(id, partition)),
       );
@@ -282,12 +282,12 @@ export class LawHistory {
     const patternSearch = patterns.length === 0 ? undefined : this.#harness.patterns.find(patterns);
     const sent = { ...said, groupId, patternSearch };
     // What an honest client does not report is not running any more, whatever becomes of the request.
-    this.#toldIn(groupId).heard(sent);
+    this.#toldIn(groupId).recordRequest(sent);
     void this.#harness.router.heartbeat(sent, someClient).then((answer) => {
       // The process it asked is dead.
       if (player.pending !== mine) return;
       player.pending = undefined;
-      this.#toldIn(groupId).told(answer);
+      this.#toldIn(groupId).recordResponse(answer);
       this.#read(client, answer, lost);
     });
   }
@@ -308,13 +308,13 @@ export class LawHistory {
     if (new Set(lists.map((list) => list === null)).size > 1) {
       this.#strange.push(`${client.memberId}: some lists are null, some not (RSP-4)`);
     }
-    if (!lost) client.read(answer);
+    if (!lost) client.receive(answer);
   }
 
   /** Commits an offset of a task it runs. */
   #commit(who: number): void {
     const player = this.#players[who];
-    const [task] = player?.client.runs.active ?? [];
+    const [task] = player?.client.running.active ?? [];
     if (player === undefined || task === undefined) return;
     void this.#harness.router.commit({
       groupId: player.groupId,
@@ -350,8 +350,8 @@ export class LawHistory {
       const group = this.#harness.router.view(groupId)?.group;
       expect(this.#toldIn(groupId).violations(group), groupId).to.deep.equal([]);
       if (group === undefined) continue;
-      expect(group.state).to.equal(slowState(group));
-      for (const [task, members] of slowHolders(group).active) {
+      expect(group.state).to.equal(referenceState(group));
+      for (const [task, members] of referenceHolders(group).active) {
         expect(members, `owners of ${task} in ${groupId}`).to.have.length(1);
       }
     }
@@ -371,7 +371,7 @@ export class LawHistory {
 
   /** A store of bytes gives back what a log of values does. */
   async #compareStores(): Promise<void> {
-    const levelLog = new LevelLog(new MemoryKeyValues(), promptly);
+    const levelLog = new LevelLog(new MemoryKeyValues(), immediateClock);
     for (const append of this.#log.batches) await levelLog.append([append]);
     const [fromBytes, fromValues] = await Promise.all(
       [levelLog, new MemoryLog(this.#log.batches)].map(async (recordLog) => {

@@ -1,10 +1,15 @@
 import type { LogErrorName } from '../../actors/ports.ts';
 import type { Profile } from '../../machines/model/profile.ts';
-import type { Said } from '../support/machines/simulated-member.ts';
+import type { TaskReport } from '../support/machines/simulated-member.ts';
 
 /** One step of a history. What is done to clients happens at once; `turn` lets everybody concerned get on with it. */
 export type Step =
-  | { readonly kind: 'beat'; readonly who: number; readonly said: Said; readonly lost: boolean }
+  | {
+      readonly kind: 'beat';
+      readonly who: number;
+      readonly said: TaskReport;
+      readonly lost: boolean;
+    }
   | { readonly kind: 'join'; readonly who: number; readonly lost: boolean }
   | { readonly kind: 'leave' | 'commit'; readonly who: number }
   | { readonly kind: 'pass'; readonly ms: number }

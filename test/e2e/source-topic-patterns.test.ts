@@ -4,7 +4,7 @@ import { ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { errorCode } from '../../src/wire/errors.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
-import { needRe2 } from '../support/re2.ts';
+import { skipWithoutRe2 } from '../support/re2.ts';
 import {
   closeCoordinators,
   createTopics,
@@ -34,7 +34,7 @@ async function described(connection: ClientConnection) {
 
 describe('source topic patterns, over sockets', () => {
   before(function () {
-    return needRe2(this);
+    return skipWithoutRe2(this);
   });
   afterEach(closeCoordinators);
 

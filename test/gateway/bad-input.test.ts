@@ -69,7 +69,7 @@ describe('Gateway, bad input', () => {
     await client.closed;
     await clock.settle();
     expect(unhandledRejections).to.deep.equal([]);
-    expect(running.log.told.filter(({ level }) => level === 'error')).to.deep.equal([]);
+    expect(running.log.nonDebugLines.filter(({ level }) => level === 'error')).to.deep.equal([]);
   });
 
   it('survives malformed upstream responses without an unhandled rejection', async () => {

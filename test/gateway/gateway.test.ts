@@ -2,10 +2,10 @@ import { expect } from 'chai';
 import type { Topology } from '../../machines/model/topology.ts';
 import type { UpstreamError } from '../../src/upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
+import { advanceUntil } from '../support/advance-until.ts';
 import { FakeCluster } from '../support/gateway/fake-cluster.ts';
 import { openGateway, ScriptedGroups, StoredAddresses } from '../support/gateway/open-gateway.ts';
 import { ManualClock } from '../support/manual-clock.ts';
-import { passUntil } from '../support/pass-until.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { until } from '../support/server/open-server.ts';
 
@@ -43,10 +43,10 @@ describe('createGateway()', () => {
     const ready = running.gateway.ready({ failFast: false }).then(() => {
       isReady = true;
     });
-    await clock.pass(30_000);
+    await clock.advance(30_000);
     expect([isReady, running.gateway.isReachable()]).to.deep.equal([false, false]);
     await cluster.broker(1).restart();
-    await passUntil(clock, () => isReady, 1_000);
+    await advanceUntil(clock, () => isReady, 1_000);
     await ready;
     expect(running.gateway.isReachable()).to.equal(true);
     await running.stop();
@@ -110,10 +110,10 @@ describe('createGateway()', () => {
   it('isReachable() reflects an outage and the recovery', async () => {
     const running = await openGateway(cluster, clock);
     await cluster.broker(1).stop();
-    await clock.pass(5_000);
+    await clock.advance(5_000);
     await until(() => !running.gateway.isReachable());
     await cluster.broker(1).restart();
-    await passUntil(clock, () => running.gateway.isReachable(), 1_000);
+    await advanceUntil(clock, () => running.gateway.isReachable(), 1_000);
     await running.stop();
   });
 
@@ -162,7 +162,7 @@ describe('createGateway()', () => {
     groups.topologies.set('g', TOPOLOGY);
     const running = await openGateway(cluster, clock, { groups });
     cluster.setTopic('in', 3);
-    await clock.pass(6_000);
+    await clock.advance(6_000);
     await until(() => running.gateway.topics.view().topic('in')?.partitionCount === 3);
     expect(running.gateway.topics.view().topic('in')?.racks).to.deep.equal([
       ['rack-1'],

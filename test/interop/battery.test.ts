@@ -94,7 +94,7 @@ for (const version of ['4.4.0', '3.9.2']) {
 
     after(async () => {
       gateway?.close();
-      await HeadgateProcess.endAll('SIGTERM');
+      await HeadgateProcess.killAll('SIGTERM');
       await kafka?.stop();
       rmSync(folder, { recursive: true, force: true });
     });

@@ -43,7 +43,7 @@ describe(`${HISTORIES} random histories from seed ${FIRST_SEED}: Headgate (profi
     }
     kafka = await startKafka('4.4.0', SETTINGS);
     const settings = Object.entries({ ...SETTINGS, 'protocol.profile': 'kafka' });
-    const headgate = HeadgateProcess.servePlainly(
+    const headgate = HeadgateProcess.serveWithDefaults(
       join(folder, 'data'),
       ...settings.flatMap(([key, value]) => ['--set', `${key}=${value}`]),
     );
@@ -53,7 +53,7 @@ describe(`${HISTORIES} random histories from seed ${FIRST_SEED}: Headgate (profi
 
   after(async () => {
     under?.close();
-    await HeadgateProcess.endAll('SIGTERM');
+    await HeadgateProcess.killAll('SIGTERM');
     await kafka?.stop();
     rmSync(folder, { recursive: true, force: true });
   });

@@ -52,7 +52,7 @@ for (const version of ['4.4.0', '3.9.2']) {
       });
       port = Number(broker.address.split(':')[1]);
       // Time passes by itself, and faster when told to.
-      ticking = setInterval(() => void clock.pass(TICK_MS), TICK_MS);
+      ticking = setInterval(() => void clock.advance(TICK_MS), TICK_MS);
       open = await openGateway({ brokers: [{ port }] }, clock);
       client = await open.client(1);
       upstream = await WireClient.connect(port);
@@ -140,11 +140,11 @@ for (const version of ['4.4.0', '3.9.2']) {
 
     it('beats, and keeps its place', async () => {
       for (let beats = 0; beats < 3; beats++) {
-        await clock.pass(30_000);
+        await clock.advance(30_000);
         await new Promise((resolve) => setTimeout(resolve, 300));
       }
       expect(await described()).to.equal('Stable streams-gateway 1');
-      expect(open.log.told.filter(({ level }) => level !== 'info')).to.deep.equal([]);
+      expect(open.log.nonDebugLines.filter(({ level }) => level !== 'info')).to.deep.equal([]);
     });
 
     it('keeps offsets from expiring, which those of a group without members do (S46)', async () => {

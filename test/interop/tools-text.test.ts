@@ -220,14 +220,14 @@ describe('stock tools print the same as with Apache Kafka 4.4.0 (profile kafka)'
     const flags = Object.entries({ ...quick, 'protocol.profile': 'kafka' });
     const set = flags.flatMap(([key, value]) => ['--set', `${key}=${value}`]);
     const serve = (name: string, ...more: readonly string[]) =>
-      HeadgateProcess.servePlainly(join(folder, name), ...set, ...more).ready();
+      HeadgateProcess.serveWithDefaults(join(folder, name), ...set, ...more).ready();
     await play('standalone', await serve('standalone'));
     await play('gateway', await serve('gateway', '--upstream', kafka.address));
   });
 
   after(async () => {
     tools?.close();
-    await HeadgateProcess.endAll('SIGTERM');
+    await HeadgateProcess.killAll('SIGTERM');
     await kafka?.stop();
     rmSync(folder, { recursive: true, force: true });
   });

@@ -24,11 +24,11 @@ describe('stock tools against a standalone coordinator', function () {
       this.skip();
     }
     const noDelay = 'group.streams.initial.rebalance.delay.ms=0';
-    address = await HeadgateProcess.servePlainly(folder, '--set', noDelay).ready();
+    address = await HeadgateProcess.serveWithDefaults(folder, '--set', noDelay).ready();
   });
 
   after(async () => {
-    await HeadgateProcess.endAll('SIGTERM');
+    await HeadgateProcess.killAll('SIGTERM');
     rmSync(folder, { recursive: true, force: true });
   });
 

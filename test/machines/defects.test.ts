@@ -4,7 +4,12 @@ import type { Profile } from '../../machines/model/profile.ts';
 import type { TaskOffset } from '../../machines/model/tasks.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import { activeOf, errorOf, GroupFixture, statusesOf } from '../support/machines/group-fixture.ts';
-import { copartition, info, subtopology, topology } from '../support/machines/topology-samples.ts';
+import {
+  copartition,
+  subtopology,
+  topicInfo,
+  topology,
+} from '../support/machines/topology-samples.ts';
 
 const ENDPOINT_A = { host: 'host-a', port: 7001 };
 const ENDPOINT_B = { host: 'host-b', port: 7002 };
@@ -26,7 +31,10 @@ const BAD_REPARTITION_INDEX = topology({
 /** A subtopology that feeds a stateful one through a repartition topic. */
 const CHAIN = topology(
   subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
-  subtopology('1', { repartitionSourceTopics: [info('r')], stateChangelogTopics: [info('c')] }),
+  subtopology('1', {
+    repartitionSourceTopics: [topicInfo('r')],
+    stateChangelogTopics: [topicInfo('c')],
+  }),
 );
 
 function createFixture(
@@ -40,7 +48,7 @@ function createFixture(
 }
 
 function describeFixture({ coordinator }: GroupFixture) {
-  const { slot, behaviour, settings } = coordinator;
+  const { entry: slot, behaviour, settings } = coordinator;
   return describeGroup(slot, { behaviour, settings });
 }
 
@@ -98,20 +106,20 @@ for (const profile of ['kip', 'kafka'] as const) {
     it('topology-unreadable-against-a-living-group: rejects an invalid topology in an existing group too (V-5, V-10, V-11)', () => {
       const fixture = createFixture(profile);
       fixture.join('A');
-      const { slot } = fixture.coordinator;
+      const { entry: slot } = fixture.coordinator;
       expect(joinErrors(fixture, [BAD_SOURCE_INDEX, DUPLICATE_ID, NEGATIVE_EPOCH])).to.deep.equal(
         Array(3).fill('STREAMS_INVALID_TOPOLOGY'),
       );
-      expect(fixture.coordinator.slot).to.equal(slot);
-      expect(errorOf(fixture.beat('A'))).to.equal('NONE');
+      expect(fixture.coordinator.entry).to.equal(slot);
+      expect(errorOf(fixture.heartbeat('A'))).to.equal('NONE');
     });
 
     it('topology-repartition-two-sizes: rejects conflicting partition counts in either order (V-13)', () => {
       const read = (sample: number, other: number) =>
         topology(
           subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
-          subtopology('1', { repartitionSourceTopics: [info('r', { partitions: sample })] }),
-          subtopology('2', { repartitionSourceTopics: [info('r', { partitions: other })] }),
+          subtopology('1', { repartitionSourceTopics: [topicInfo('r', { partitions: sample })] }),
+          subtopology('2', { repartitionSourceTopics: [topicInfo('r', { partitions: other })] }),
         );
       const fixture = createFixture(profile);
       expect(joinErrors(fixture, [read(3, 5), read(5, 3)])).to.deep.equal(
@@ -125,7 +133,7 @@ for (const profile of ['kip', 'kafka'] as const) {
         topology(
           subtopology('0', { sourceTopics: [first], repartitionSinkTopics: ['r'] }),
           subtopology('1', { sourceTopics: [second], repartitionSinkTopics: ['r'] }),
-          subtopology('2', { repartitionSourceTopics: [info('r')] }),
+          subtopology('2', { repartitionSourceTopics: [topicInfo('r')] }),
         );
       for (const sample of [written('narrow', 'wide'), written('wide', 'narrow')]) {
         const fixture = createFixture(profile, { narrow: 2, wide: 5 });
@@ -143,7 +151,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       ['describe-before-first-beat', CHAIN, { in: 3, r: 3, c: 3 }, { c: 3, r: 3 }],
       [
         'topology-source-is-changelog',
-        topology({ ...SOURCE_READER, stateChangelogTopics: [info('in')] }),
+        topology({ ...SOURCE_READER, stateChangelogTopics: [topicInfo('in')] }),
         { in: 3 },
         { in: 3 },
       ],
@@ -178,21 +186,21 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(second?.partitionsByUserEndpoint).to.deep.equal([empty]);
       fixture.coordinator.setTopic('in', 2);
       fixture.settle('A', 'B');
-      const response = fixture.beat('B', 'silent', { with: { endpointInformationEpoch: -1 } });
+      const response = fixture.heartbeat('B', 'silent', { with: { endpointInformationEpoch: -1 } });
       const activePartitions = [{ topic: 'in', partitions: [0] }];
       expect(response?.partitionsByUserEndpoint).to.deep.equal([{ ...empty, activePartitions }]);
     });
 
     it('topology-uneven-sources: creates tasks for the largest source and lists only existing partitions (I-7, I-9)', () => {
       const uneven = topology(
-        subtopology('0', { sourceTopics: ['a', 'b'], stateChangelogTopics: [info('c')] }),
+        subtopology('0', { sourceTopics: ['a', 'b'], stateChangelogTopics: [topicInfo('c')] }),
       );
       const fixture = createFixture(profile, { a: 3, b: 5 });
       const endpoint = { userEndpoint: ENDPOINT_A, endpointInformationEpoch: -1 };
       const joined = fixture.join('A', { with: { ...endpoint, topology: uneven } });
       expect(statusesOf(joined)).to.deep.equal(['MISSING_INTERNAL_TOPICS']);
       fixture.coordinator.setTopic('c', 5);
-      const response = fixture.beat('A', 'silent', { with: { endpointInformationEpoch: -1 } });
+      const response = fixture.heartbeat('A', 'silent', { with: { endpointInformationEpoch: -1 } });
       expect(activeOf(response)).to.equal('0:[0-4]');
       expect(response?.partitionsByUserEndpoint).to.deep.equal([
         {
@@ -215,7 +223,9 @@ for (const profile of ['kip', 'kafka'] as const) {
       fixture.join('B', { with: { userEndpoint: ENDPOINT_B, endpointInformationEpoch: -1 } });
       fixture.settle('A', 'B');
       const fetchEndpoints = (epoch: number) => {
-        const response = fixture.beat('A', 'silent', { with: { endpointInformationEpoch: epoch } });
+        const response = fixture.heartbeat('A', 'silent', {
+          with: { endpointInformationEpoch: epoch },
+        });
         return [response?.endpointInformationEpoch, response?.partitionsByUserEndpoint];
       };
       const [before] = fetchEndpoints(-1);
@@ -234,11 +244,11 @@ for (const profile of ['kip', 'kafka'] as const) {
         with: { taskOffsets: offsetReport(0, 1n), taskEndOffsets: offsetReport(0, 9n) },
       });
       expect(describedOffsets(fixture)).to.deep.equal(['A 0:1/9']);
-      fixture.beat('A');
+      fixture.heartbeat('A');
       expect(describedOffsets(fixture), 'no offsets sent').to.deep.equal(['A 0:1/9']);
-      fixture.beat('A', 'silent', { with: { taskOffsets: offsetReport(1, 7n) } });
+      fixture.heartbeat('A', 'silent', { with: { taskOffsets: offsetReport(1, 7n) } });
       expect(describedOffsets(fixture)).to.deep.equal(['A 1:7/-']);
-      fixture.beat('A', 'silent', { with: { taskOffsets: [] } });
+      fixture.heartbeat('A', 'silent', { with: { taskOffsets: [] } });
       expect(describedOffsets(fixture)).to.deep.equal(['A']);
     });
 
@@ -255,7 +265,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       const fixture = createFixture(profile);
       const joined = fixture.join('A', { with: { shutdownApplication: true } });
       expect(statusesOf(joined)).to.deep.equal(SHUTDOWN);
-      expect(statusesOf(fixture.beat('A'))).to.deep.equal(SHUTDOWN);
+      expect(statusesOf(fixture.heartbeat('A'))).to.deep.equal(SHUTDOWN);
       expect(statusesOf(fixture.join('B'))).to.deep.equal(SHUTDOWN);
     });
 
@@ -267,7 +277,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       fixture.leave('A', { memberEpoch: -2, instanceId, shutdownApplication: true });
       const returned = fixture.join('B', { processId: 'p1', with: { instanceId } });
       expect(statusesOf(returned)).to.deep.equal(SHUTDOWN);
-      expect(statusesOf(fixture.beat('B', 'told'))).to.deep.equal(SHUTDOWN);
+      expect(statusesOf(fixture.heartbeat('B', 'told'))).to.deep.equal(SHUTDOWN);
     });
 
     it('topology-task-that-is-gone: accepts an assigned task after its topic has shrunk (REQ-16)', () => {
@@ -275,12 +285,12 @@ for (const profile of ['kip', 'kafka'] as const) {
       fixture.join('A');
       fixture.settle('A');
       fixture.coordinator.setTopic('in', 2);
-      const reported = fixture.beat('A', 'told');
+      const reported = fixture.heartbeat('A', 'told');
       expect([errorOf(reported), activeOf(reported)]).to.deep.equal(['NONE', '0:[0-1]']);
       const activeTasks = [{ subtopologyId: '0', partitions: [0, 1, 3] }];
-      fixture.beat('A', 'told');
+      fixture.heartbeat('A', 'told');
       const unknownTasks = { activeTasks, standbyTasks: [], warmupTasks: [] };
-      expect(errorOf(fixture.beat('A', 'told', { with: unknownTasks, lost: true }))).to.equal(
+      expect(errorOf(fixture.heartbeat('A', 'told', { with: unknownTasks, lost: true }))).to.equal(
         'INVALID_REQUEST',
       );
     });

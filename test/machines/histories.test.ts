@@ -13,22 +13,22 @@ import {
   InMemoryCoordinator,
   type Outcome,
 } from '../support/machines/in-memory-coordinator.ts';
-import { plainGroup, slowHolders, slowState } from '../support/machines/plain-group.ts';
-import { type Said, SimulatedMember } from '../support/machines/simulated-member.ts';
-import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
+import { plainGroup, referenceHolders, referenceState } from '../support/machines/plain-group.ts';
+import { SimulatedMember, type TaskReport } from '../support/machines/simulated-member.ts';
+import { subtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
 import { times } from '../support/times.ts';
 
 /** One stateless and one stateful subtopology. */
 const TOPOLOGY = topology(
   subtopology('0', { sourceTopics: ['in'] }),
-  subtopology('1', { sourceTopics: ['in2'], stateChangelogTopics: [info('log')] }),
+  subtopology('1', { sourceTopics: ['in2'], stateChangelogTopics: [topicInfo('log')] }),
 );
 
 type Action =
   | {
       readonly kind: 'heartbeat';
       readonly clientIndex: number;
-      readonly report: Said;
+      readonly report: TaskReport;
       readonly lost: boolean;
       /** The lag to report for the member's replicas, or undefined to report none. */
       readonly lag: number | undefined;
@@ -47,7 +47,7 @@ const action: fc.Arbitrary<Action> = fc.oneof(
     arbitrary: fc.record({
       kind: fc.constant('heartbeat' as const),
       clientIndex,
-      report: fc.constantFrom<Said>('silent', 'told', 'all'),
+      report: fc.constantFrom<TaskReport>('silent', 'told', 'all'),
       lost: fc.boolean(),
       lag: fc.constantFrom(undefined, undefined, 0, 10_000, 10_001),
     }),
@@ -161,8 +161,8 @@ class History {
       assignmentIntervalMs: options.intervalMs,
       numWarmupReplicas: options.warmups,
     };
-    coordinator.coordinator = {
-      ...coordinator.coordinator,
+    coordinator.coordinatorSettings = {
+      ...coordinator.coordinatorSettings,
       assignorResponseWaitMs: options.waitMs,
       handoverHeartbeatIntervalMs: options.handoverMs,
     };
@@ -179,7 +179,7 @@ class History {
       case 'heartbeat':
         this.#send(step.clientIndex, step.lost, (client) => ({
           ...client.request(step.report),
-          ...client.reports(step.lag),
+          ...client.offsetReport(step.lag),
         }));
         break;
       case 'join':
@@ -209,7 +209,7 @@ class History {
         this.#deliver(coordinator.fail('it broke'));
         break;
       case 'expireDeferrals':
-        this.#deliver(coordinator.endWaits());
+        this.#deliver(coordinator.expireDeferrals());
         break;
       case 'failOver':
         this.#deliver(coordinator.failOver());
@@ -240,18 +240,18 @@ class History {
       clientHost: '/127.0.0.1',
       apiVersion: 1,
     });
-    const { answer } = outcome;
+    const { response: answer } = outcome;
     if (answer === undefined) return;
     expect(EXPECTED_ERRORS, answer.errorMessage ?? '').to.include(answer.error);
-    if (!lost) client.read(answer);
+    if (!lost) client.receive(answer);
   }
 
-  #deliver({ answer }: Outcome): void {
-    this.clients.find(({ memberId }) => memberId === answer?.memberId)?.read(answer as never);
+  #deliver({ response: answer }: Outcome): void {
+    this.clients.find(({ memberId }) => memberId === answer?.memberId)?.receive(answer as never);
   }
 
   check(): void {
-    const { slot, log } = this.coordinator;
+    const { entry: slot, log } = this.coordinator;
     const { group, transient } = slot;
     const replayed = log.reduce(apply, emptyGroupEntry(GROUP_ID)).group;
     expect(plainGroup(replayed), 'state after replaying the log').to.deep.equal(plainGroup(group));
@@ -260,7 +260,7 @@ class History {
       plainGroup(group),
     );
     if (group === undefined) return;
-    expect(group.state).to.equal(slowState(group));
+    expect(group.state).to.equal(referenceState(group));
     expect(group.assignmentEpoch).to.be.at.most(group.groupEpoch);
     for (const { memberEpoch, memberId } of group.members.values()) {
       expect(memberEpoch, memberId).to.be.at.most(group.assignmentEpoch);
@@ -284,9 +284,9 @@ class History {
   }
 
   #checkOwners(): void {
-    const { group } = this.coordinator.slot;
+    const { group } = this.coordinator.entry;
     if (group === undefined) return;
-    const { active, copies } = slowHolders(group);
+    const { active, replicas: copies } = referenceHolders(group);
     for (const [task, members] of active) {
       expect(members, `active ${task} has one owner`).to.have.length(1);
       const holder = group.holders.active.get(task);
@@ -304,7 +304,7 @@ class History {
     for (const client of this.clients) {
       if (!group.members.has(client.memberId)) continue;
       if (client.epoch === 0) continue;
-      for (const { subtopologyId, partitions } of client.runs.active) {
+      for (const { subtopologyId, partitions } of client.running.active) {
         for (const partition of partitions) {
           const task = taskKey(subtopologyId, partition);
           expect(running.get(task), `${task} also runs on ${client.memberId}`).to.equal(undefined);
@@ -321,7 +321,7 @@ class History {
     coordinator.assignor = keepingAssignor;
     this.#setTopics();
     while (coordinator.heldRuns.length > 0) this.#deliver(coordinator.release());
-    this.#deliver(coordinator.endWaits());
+    this.#deliver(coordinator.expireDeferrals());
     // Kafka sends an assignment only once, so a member that missed it has to rejoin.
     if (this.profile === 'kafka') {
       for (let index = 0; index < 5; index++)
@@ -334,15 +334,15 @@ class History {
       this.check();
       this.play({ kind: 'clock', ms: 2000 });
     }
-    const { group } = coordinator.slot;
+    const { group } = coordinator.entry;
     expect(group?.state).to.equal('Stable');
     expect(group?.members.size).to.equal(5);
     for (const client of this.clients) {
       const target = group?.targets.get(client.memberId) ?? NO_TASKS_BY_ROLE;
       expect(client.epoch).to.equal(group?.assignmentEpoch);
-      expect(sameTasks(client.told.active, target.active), client.memberId).to.equal(true);
-      expect(sameTasks(client.told.standby, target.standby), client.memberId).to.equal(true);
-      expect(client.told.warmup, client.memberId).to.deep.equal([]);
+      expect(sameTasks(client.assigned.active, target.active), client.memberId).to.equal(true);
+      expect(sameTasks(client.assigned.standby, target.standby), client.memberId).to.equal(true);
+      expect(client.assigned.warmup, client.memberId).to.deep.equal([]);
     }
     const records = coordinator.log.length;
     for (let index = 0; index < 5; index++) {

@@ -12,16 +12,16 @@ function threeMembers() {
   fixture.join('A', { processId: 'p' });
   fixture.join('A2', { processId: 'p' });
   fixture.join('B', { processId: 'q' });
-  const { group } = fixture.coordinator.slot;
+  const { group } = fixture.coordinator.entry;
   const checker = new OwnershipChecker();
   return {
     fixture,
     checker,
-    assign: (memberId: string, lists: string) => checker.told(response(memberId, lists)),
+    assign: (memberId: string, lists: string) => checker.recordResponse(response(memberId, lists)),
     report: (memberId: string, lists: string) => {
       const { activeTasks, standbyTasks, warmupTasks } = response(memberId, lists);
       const owned = { activeTasks, standbyTasks, warmupTasks };
-      checker.heard({ ...idleHeartbeat('g', memberId, 2), ...owned });
+      checker.recordRequest({ ...idleHeartbeat('g', memberId, 2), ...owned });
     },
     violations: () => checker.violations(group),
   };
@@ -63,10 +63,10 @@ describe('OwnershipChecker', () => {
     const { checker, fixture, assign, violations } = threeMembers();
     assign('A', '0:[0]');
     assign('B', '0:[0]');
-    checker.heard(idleHeartbeat('g', 'A', -1));
+    checker.recordRequest(idleHeartbeat('g', 'A', -1));
     expect(violations()).to.deep.equal([]);
     assign('A', '0:[0]');
-    checker.heard({
+    checker.recordRequest({
       ...idleHeartbeat('g', 'A', 0),
       activeTasks: [],
       standbyTasks: [],
@@ -75,6 +75,6 @@ describe('OwnershipChecker', () => {
     expect(violations()).to.deep.equal([]);
     assign('A', '0:[0]');
     fixture.leave('B');
-    expect(checker.violations(fixture.coordinator.slot.group)).to.deep.equal([]);
+    expect(checker.violations(fixture.coordinator.entry.group)).to.deep.equal([]);
   });
 });

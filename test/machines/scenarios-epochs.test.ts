@@ -11,19 +11,19 @@ describe('scenarios: epochs, fencing and lifecycle', () => {
       fixture.join('A');
       fixture.settle('A');
       fixture.join('B');
-      fixture.beat('A');
+      fixture.heartbeat('A');
       const { epoch } = fixture.member('A');
-      const acknowledged = fixture.beat('A', 'told', { lost: true });
+      const acknowledged = fixture.heartbeat('A', 'told', { lost: true });
       expect(acknowledged?.memberEpoch).to.equal(epoch + 1);
       const written = fixture.coordinator.log.length;
 
       for (let repeat = 0; repeat < 2; repeat++) {
-        const again = fixture.beat('A', 'told', { lost: true });
+        const again = fixture.heartbeat('A', 'told', { lost: true });
         expect([again?.error, again?.memberEpoch]).to.deep.equal(['NONE', epoch + 1]);
       }
       expect(fixture.coordinator.log.length).to.equal(written);
 
-      const restore = fixture.coordinator.keep();
+      const restore = fixture.coordinator.snapshot();
       const retained = { ...EMPTY, activeTasks: readTasks('0:[0]') };
       const invalid = [
         { ...EMPTY, memberEpoch: epoch, activeTasks: readTasks('0:[0-1]') },
@@ -33,7 +33,7 @@ describe('scenarios: epochs, fencing and lifecycle', () => {
       ];
       for (const fields of invalid) {
         restore();
-        const fenced = fixture.beat('A', 'told', { lost: true, with: fields });
+        const fenced = fixture.heartbeat('A', 'told', { lost: true, with: fields });
         expect(errorOf(fenced)).to.equal('FENCED_MEMBER_EPOCH');
       }
     });
@@ -49,10 +49,10 @@ describe('scenarios: epochs, fencing and lifecycle', () => {
         fixture.settle('A');
       }
       const check = () => {
-        const before = fixture.coordinator.slot.group?.groupEpoch ?? 0;
-        const fenced = fixture.beat('A', 'told', { lost: true, with: { memberEpoch: 999 } });
+        const before = fixture.coordinator.entry.group?.groupEpoch ?? 0;
+        const fenced = fixture.heartbeat('A', 'told', { lost: true, with: { memberEpoch: 999 } });
         expect(errorOf(fenced)).to.equal('FENCED_MEMBER_EPOCH');
-        expect(fixture.coordinator.slot.group?.members.has('A')).to.equal(!removed);
+        expect(fixture.coordinator.entry.group?.members.has('A')).to.equal(!removed);
         const response = fixture.join('A');
         expect(errorOf(response)).to.equal('NONE');
         expect(response?.memberEpoch).to.be.above(0);
@@ -61,24 +61,24 @@ describe('scenarios: epochs, fencing and lifecycle', () => {
           response?.standbyTasks,
           response?.warmupTasks,
         ]).not.to.include(null);
-        const after = fixture.coordinator.slot.group?.groupEpoch ?? 0;
+        const after = fixture.coordinator.entry.group?.groupEpoch ?? 0;
         expect(after - before).to.equal(removed ? 2 : 0);
       };
       check();
       // A has a pending revocation. Its rejoin releases the tasks to B.
       fixture.settle('A');
       fixture.join('B');
-      fixture.beat('A');
+      fixture.heartbeat('A');
       check();
       fixture.settle('A', 'B');
-      expect(fixture.member('B').told.active).not.to.deep.equal([]);
+      expect(fixture.member('B').assigned.active).not.to.deep.equal([]);
       // A is waiting for tasks from B.
       fixture.leave('A');
       fixture.settle('B');
       fixture.join('A');
       check();
       fixture.settle('A', 'B');
-      expect(fixture.member('A').told.active).not.to.deep.equal([]);
+      expect(fixture.member('A').assigned.active).not.to.deep.equal([]);
     });
 
     it(`S03 No member is ever given epoch 0 (${profile})`, () => {
@@ -87,16 +87,16 @@ describe('scenarios: epochs, fencing and lifecycle', () => {
       coordinator.settings = { ...coordinator.settings, initialRebalanceDelayMs: 3000 };
       const first = fixture.join('A');
       expect(first?.memberEpoch).to.be.above(0);
-      expect(first?.memberEpoch).to.be.below(coordinator.slot.group?.groupEpoch ?? 0);
+      expect(first?.memberEpoch).to.be.below(coordinator.entry.group?.groupEpoch ?? 0);
       expect(statusesOf(first)).to.deep.equal(['ASSIGNMENT_DELAYED']);
       expect(activeOf(first)).to.equal('[]');
       coordinator.advance(3000);
-      expect(activeOf(fixture.beat('A'))).to.equal('0:[0-1]');
+      expect(activeOf(fixture.heartbeat('A'))).to.equal('0:[0-1]');
       // The same holds when a slow assignor run causes the delay.
       const slowRun = new GroupFixture({ profile });
       slowRun.coordinator.holdRuns = true;
-      slowRun.coordinator.coordinator = {
-        ...slowRun.coordinator.coordinator,
+      slowRun.coordinator.coordinatorSettings = {
+        ...slowRun.coordinator.coordinatorSettings,
         assignorResponseWaitMs: 0,
       };
       const response = slowRun.join('A');
@@ -108,7 +108,7 @@ describe('scenarios: epochs, fencing and lifecycle', () => {
       const fixture = new GroupFixture({ profile });
       fixture.join('A');
       fixture.settle('A');
-      const { slot } = fixture.coordinator;
+      const { entry: slot } = fixture.coordinator;
       const offsets = { taskOffsets: [{ subtopologyId: '0', partition: 0, offset: 7n }] };
       const invalid = [
         { ...EMPTY, activeTasks: readTasks('7:[0]') },
@@ -117,15 +117,18 @@ describe('scenarios: epochs, fencing and lifecycle', () => {
         { activeTasks: [], standbyTasks: [], warmupTasks: null },
       ];
       for (const fields of invalid) {
-        const rejected = fixture.beat('A', 'told', { lost: true, with: { ...fields, ...offsets } });
+        const rejected = fixture.heartbeat('A', 'told', {
+          lost: true,
+          with: { ...fields, ...offsets },
+        });
         expect(errorOf(rejected)).to.equal('INVALID_REQUEST');
-        expect(fixture.coordinator.slot).to.equal(slot);
+        expect(fixture.coordinator.entry).to.equal(slot);
       }
       const both = readTasks('0:[0]');
       const overlap = { ...EMPTY, activeTasks: both, standbyTasks: both };
-      const response = fixture.beat('A', 'told', { lost: true, with: overlap });
+      const response = fixture.heartbeat('A', 'told', { lost: true, with: overlap });
       expect(errorOf(response)).to.equal(profile === 'kip' ? 'INVALID_REQUEST' : 'NONE');
-      expect(fixture.coordinator.slot.group).to.equal(slot.group);
+      expect(fixture.coordinator.entry.group).to.equal(slot.group);
     });
 
     it(`S05 A shutdown request sent with a leave reaches every member (${profile})`, () => {
@@ -135,7 +138,7 @@ describe('scenarios: epochs, fencing and lifecycle', () => {
       fixture.leave('A', { shutdownApplication: true });
       for (let times = 0; times < 3; times++) {
         for (const name of ['B', 'C']) {
-          const response = fixture.beat(name, 'told', {
+          const response = fixture.heartbeat(name, 'told', {
             with: { shutdownApplication: times === 2 },
           });
           expect(statusesOf(response)).to.include('SHUTDOWN_APPLICATION');
@@ -148,7 +151,7 @@ describe('scenarios: epochs, fencing and lifecycle', () => {
       // An unknown member's leave is rejected, but the kafka profile records its shutdown request.
       const rejected = fixture.leave('X', { shutdownApplication: true });
       expect(errorOf(rejected)).to.equal('UNKNOWN_MEMBER_ID');
-      const marked = statusesOf(fixture.beat('D', 'told')).includes('SHUTDOWN_APPLICATION');
+      const marked = statusesOf(fixture.heartbeat('D', 'told')).includes('SHUTDOWN_APPLICATION');
       expect(marked).to.equal(profile === 'kafka');
     });
 

@@ -6,7 +6,7 @@ describe('scenarios: reconciliation and ownership', () => {
     it(`S07 A response carries all three task lists or none (${profile})`, () => {
       const fixture = new GroupFixture({ profile, topology: 'T' });
       const nulls: number[] = [];
-      const countNullLists = (response: ReturnType<GroupFixture['beat']>) => {
+      const countNullLists = (response: ReturnType<GroupFixture['heartbeat']>) => {
         const lists = [response?.activeTasks, response?.standbyTasks, response?.warmupTasks];
         nulls.push(lists.filter((list) => list === null).length);
       };
@@ -16,10 +16,10 @@ describe('scenarios: reconciliation and ownership', () => {
       const { coordinator } = fixture;
       coordinator.settings = { ...coordinator.settings, numStandbyReplicas: 1 };
       for (let round = 0; round < 4; round++) {
-        for (const name of ['A', 'B']) countNullLists(fixture.beat(name, 'told'));
+        for (const name of ['A', 'B']) countNullLists(fixture.heartbeat(name, 'told'));
       }
       expect(new Set(nulls)).to.deep.equal(new Set([0, 3]));
-      expect(fixture.member('A').told.standby).not.to.deep.equal([]);
+      expect(fixture.member('A').assigned.standby).not.to.deep.equal([]);
       expect(nulls.at(-1)).to.equal(3);
     });
 
@@ -28,14 +28,14 @@ describe('scenarios: reconciliation and ownership', () => {
       fixture.join('A');
       fixture.settle('A');
       fixture.join('B');
-      fixture.beat('B', 'told');
-      fixture.beat('B', 'told');
-      expect(fixture.member('B').told.active).to.deep.equal([]);
-      expect(activeOf(fixture.beat('A'))).to.equal('0:[0]');
-      fixture.beat('B');
-      expect(fixture.member('B').told.active).to.deep.equal([]);
-      fixture.beat('A', 'told');
-      expect(activeOf(fixture.beat('B'))).to.equal('0:[1]');
+      fixture.heartbeat('B', 'told');
+      fixture.heartbeat('B', 'told');
+      expect(fixture.member('B').assigned.active).to.deep.equal([]);
+      expect(activeOf(fixture.heartbeat('A'))).to.equal('0:[0]');
+      fixture.heartbeat('B');
+      expect(fixture.member('B').assigned.active).to.deep.equal([]);
+      fixture.heartbeat('A', 'told');
+      expect(activeOf(fixture.heartbeat('B'))).to.equal('0:[1]');
     });
 
     it(`S09 A leaving member releases only its own tasks (${profile})`, () => {
@@ -55,10 +55,10 @@ describe('scenarios: reconciliation and ownership', () => {
           unassigned: [],
         });
         expect(activeOf(fixture.join('C'))).to.equal('0:[2-3]');
-        fixture.beat('A');
-        expect(activeOf(fixture.beat('C'))).to.not.equal('0:[0-3]');
-        fixture.beat('A', 'told');
-        expect(activeOf(fixture.beat('C'))).to.equal('0:[0-3]');
+        fixture.heartbeat('A');
+        expect(activeOf(fixture.heartbeat('C'))).to.not.equal('0:[0-3]');
+        fixture.heartbeat('A', 'told');
+        expect(activeOf(fixture.heartbeat('C'))).to.equal('0:[0-3]');
       }
     });
 
@@ -67,13 +67,13 @@ describe('scenarios: reconciliation and ownership', () => {
       fixture.join('A');
       fixture.settle('A');
       fixture.join('B');
-      fixture.beat('A');
+      fixture.heartbeat('A');
       const { epoch } = fixture.member('A');
-      expect(fixture.beat('A')?.memberEpoch).to.equal(epoch);
-      fixture.beat('B');
-      expect(fixture.member('B').told.active).to.deep.equal([]);
-      expect(fixture.beat('A', 'told')?.memberEpoch).to.equal(epoch + 1);
-      expect(activeOf(fixture.beat('B'))).to.equal('0:[1]');
+      expect(fixture.heartbeat('A')?.memberEpoch).to.equal(epoch);
+      fixture.heartbeat('B');
+      expect(fixture.member('B').assigned.active).to.deep.equal([]);
+      expect(fixture.heartbeat('A', 'told')?.memberEpoch).to.equal(epoch + 1);
+      expect(activeOf(fixture.heartbeat('B'))).to.equal('0:[1]');
     });
   }
 });
@@ -86,7 +86,7 @@ describe('scenarios: timers and delays', () => {
     fixture.settle('A', 'B');
     fixture.coordinator.failOver();
     expect(fixture.coordinator.timers).to.deep.equal(['session A', 'session B']);
-    fixture.pass(46_000, 'told', 'A');
+    fixture.advance(46_000, 'told', 'A');
     expect(fixture.describe().slice(1)).to.deep.equal(['A 4 0:[0-1]|[]']);
   });
 
@@ -95,12 +95,12 @@ describe('scenarios: timers and delays', () => {
     fixture.join('A');
     fixture.settle('A');
     fixture.join('B');
-    fixture.beat('A');
+    fixture.heartbeat('A');
     fixture.coordinator.failOver();
-    fixture.pass(59_000, 'all', 'A', 'B');
-    expect(errorOf(fixture.beat('A', 'all'))).to.equal('NONE');
+    fixture.advance(59_000, 'all', 'A', 'B');
+    expect(errorOf(fixture.heartbeat('A', 'all'))).to.equal('NONE');
     fixture.coordinator.advance(1000);
-    expect(errorOf(fixture.beat('A', 'all', { lost: true }))).to.equal('UNKNOWN_MEMBER_ID');
+    expect(errorOf(fixture.heartbeat('A', 'all', { lost: true }))).to.equal('UNKNOWN_MEMBER_ID');
   });
 
   it('S31 The rebalance timer uses the latest timeout and stops when the revocation completes', () => {
@@ -109,32 +109,34 @@ describe('scenarios: timers and delays', () => {
       fixture.join('A');
       fixture.settle('A');
       fixture.join('B');
-      fixture.beat('A', 'silent', { with: { rebalanceTimeoutMs: 10_000 } });
-      expect(fixture.coordinator.slot.group?.members.get('A')?.state).to.equal('unrevokedTasks');
+      fixture.heartbeat('A', 'silent', { with: { rebalanceTimeoutMs: 10_000 } });
+      expect(fixture.coordinator.entry.group?.members.get('A')?.state).to.equal('unrevokedTasks');
       return fixture;
     };
-    const isMember = (fixture: GroupFixture) => fixture.coordinator.slot.group?.members.has('A');
+    const isMember = (fixture: GroupFixture) => fixture.coordinator.entry.group?.members.has('A');
 
     const neverRevokes = start();
-    neverRevokes.pass(9000, 'all', 'A');
+    neverRevokes.advance(9000, 'all', 'A');
     expect(isMember(neverRevokes)).to.equal(true);
     neverRevokes.coordinator.advance(1000);
     expect(isMember(neverRevokes)).to.equal(false);
 
     const revokesInTime = start();
-    revokesInTime.pass(5000, 'all', 'A');
-    revokesInTime.beat('A', 'told');
-    revokesInTime.pass(60_000, 'told', 'A', 'B');
+    revokesInTime.advance(5000, 'all', 'A');
+    revokesInTime.heartbeat('A', 'told');
+    revokesInTime.advance(60_000, 'told', 'A', 'B');
     expect(isMember(revokesInTime)).to.equal(true);
 
     const revokesTwice = start();
-    revokesTwice.pass(5000, 'all', 'A');
+    revokesTwice.advance(5000, 'all', 'A');
     revokesTwice.settle('A', 'B');
-    revokesTwice.pass(3000, 'told', 'A', 'B');
+    revokesTwice.advance(3000, 'told', 'A', 'B');
     revokesTwice.join('C');
-    revokesTwice.beat('A');
-    expect(revokesTwice.coordinator.slot.group?.members.get('A')?.state).to.equal('unrevokedTasks');
-    revokesTwice.pass(9000, 'all', 'A');
+    revokesTwice.heartbeat('A');
+    expect(revokesTwice.coordinator.entry.group?.members.get('A')?.state).to.equal(
+      'unrevokedTasks',
+    );
+    revokesTwice.advance(9000, 'all', 'A');
     expect(isMember(revokesTwice)).to.equal(true);
     revokesTwice.coordinator.advance(1000);
     expect(isMember(revokesTwice)).to.equal(false);
@@ -151,14 +153,14 @@ describe('scenarios: timers and delays', () => {
         fixture.join(second);
         coordinator.advance(1000);
         for (const name of [first, second]) {
-          const response = fixture.beat(name, 'told');
+          const response = fixture.heartbeat(name, 'told');
           expect(statusesOf(response)).to.deep.equal(['ASSIGNMENT_DELAYED']);
-          expect(fixture.member(name).told.active).to.deep.equal([]);
+          expect(fixture.member(name).assigned.active).to.deep.equal([]);
         }
         coordinator.advance(1000);
         fixture.settle(first, second);
         const tasks = [first, second].map(
-          (name) => fixture.member(name).told.active[0]?.partitions,
+          (name) => fixture.member(name).assigned.active[0]?.partitions,
         );
         expect(tasks).to.deep.equal([
           [0, 2, 4, 6],
@@ -180,8 +182,8 @@ describe('scenarios: timers and delays', () => {
       coordinator.advance(1000);
       coordinator.failOver();
       expect(coordinator.timers).to.deep.equal(['session A4']);
-      fixture.beat('A4', 'told');
-      expect(fixture.member('A4').told.active[0]?.partitions).to.have.length(8);
+      fixture.heartbeat('A4', 'told');
+      expect(fixture.member('A4').assigned.active[0]?.partitions).to.have.length(8);
     });
   }
 });
@@ -195,7 +197,7 @@ describe('scenarios: persistence and replay', () => {
     fixture.coordinator.failOver();
     expect(fixture.describe()[0]).to.equal('Stable 2/2');
     fixture.coordinator.setTopic('in', 0);
-    fixture.beat('A', 'told');
+    fixture.heartbeat('A', 'told');
     expect(fixture.describe()[0]).to.match(/^NotReady /);
     fixture.coordinator.failOver();
     expect(fixture.describe()[0]).to.match(/^NotReady /);
@@ -207,14 +209,14 @@ describe('scenarios: persistence and replay', () => {
       fixture.join('A');
       fixture.settle('A');
       const { coordinator } = fixture;
-      const { group } = coordinator.slot;
+      const { group } = coordinator.entry;
       if (group === undefined) throw new Error('no group');
-      coordinator.slot = {
-        ...coordinator.slot,
+      coordinator.entry = {
+        ...coordinator.entry,
         group: { ...group, lastAssignmentConfigs: keys.map((key) => ({ key, value: '0' })) },
       };
-      fixture.beat('A', 'told');
-      return (coordinator.slot.group?.groupEpoch ?? 0) - group.groupEpoch;
+      fixture.heartbeat('A', 'told');
+      return (coordinator.entry.group?.groupEpoch ?? 0) - group.groupEpoch;
     };
     expect(bumps('kip', ['num.standby.replicas'])).to.equal(0);
     expect(bumps('kip', [])).to.equal(0);
@@ -257,7 +259,7 @@ describe('scenarios: asynchronous work', () => {
       fixture.join('Z');
       expect(coordinator.heldRuns).to.have.length(2);
       const dropped = coordinator.release();
-      expect([dropped.records, dropped.answer]).to.deep.equal([[], undefined]);
+      expect([dropped.records, dropped.response]).to.deep.equal([[], undefined]);
       fixture.deliver(coordinator.release());
       fixture.settle('Z');
       expect(fixture.describe()).to.deep.equal(['Stable 2/2', 'Z 2 0:[0-3]|[]']);
@@ -271,13 +273,13 @@ describe('scenarios: asynchronous work', () => {
     coordinator.holdRuns = true;
     fixture.join('A');
     const failed = coordinator.fail('the thread died');
-    expect(statusesOf(failed.answer)).to.deep.equal(['ASSIGNMENT_DELAYED']);
+    expect(statusesOf(failed.response)).to.deep.equal(['ASSIGNMENT_DELAYED']);
     fixture.deliver(failed);
     coordinator.advance(999);
-    expect(statusesOf(fixture.beat('A', 'told'))).to.deep.equal(['ASSIGNMENT_DELAYED']);
+    expect(statusesOf(fixture.heartbeat('A', 'told'))).to.deep.equal(['ASSIGNMENT_DELAYED']);
     expect(coordinator.heldRuns).to.have.length(0);
     coordinator.advance(1);
-    fixture.beat('A', 'told');
+    fixture.heartbeat('A', 'told');
     fixture.deliver(coordinator.release());
     fixture.settle('A');
     expect(fixture.describe()).to.deep.equal(['Stable 2/2', 'A 2 0:[0-3]|[]']);

@@ -10,7 +10,7 @@ import {
 } from '../../machines/model/task-list.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { HeartbeatResponse } from '../../machines/state/commands.ts';
-import { plainGroup, slowHolders, slowState } from '../support/machines/plain-group.ts';
+import { plainGroup, referenceHolders, referenceState } from '../support/machines/plain-group.ts';
 import { slotOf } from './coordinator.ts';
 import { taskBits } from './fingerprint.ts';
 import type { Played } from './moves.ts';
@@ -157,7 +157,7 @@ const WORLD_LAWS: readonly WorldLaw[] = [
 
 /** Section 5, by looking at every member. */
 const stateLaw: GroupLaw = (group) => {
-  const state = slowState(group);
+  const state = referenceState(group);
   return state === group.state ? undefined : `the group is ${group.state}, by its members ${state}`;
 };
 
@@ -190,7 +190,7 @@ const epochsLaw: GroupLaw = ({ groupEpoch, assignmentEpoch, members, targets }, 
 
 /** One active owner per task; holders are what all members have (section 7). */
 const holdersLaw: GroupLaw = (group) => {
-  const { active, copies } = slowHolders(group);
+  const { active, replicas: copies } = referenceHolders(group);
   for (const [task, members] of active) {
     if (members.length !== 1) return `${task} is active with ${members}`;
     const owner = group.members.get(members[0] ?? '')?.processId;

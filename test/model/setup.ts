@@ -11,7 +11,7 @@ import type { Profile } from '../../machines/model/profile.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import { topicsChanged } from '../../machines/topology/topics-changed.ts';
 import type { TestAssignor } from '../support/machines/in-memory-coordinator.ts';
-import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
+import { subtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
 
 /** The real decisions, as one value: a mutation check puts a broken one in the place of one of them. */
 export const DECISIONS = {
@@ -86,13 +86,15 @@ export const MEMBERS: readonly string[] = ['A', 'B', 'C'];
 
 const TOPOLOGY = topology(
   subtopology('0', { sourceTopics: ['in'] }),
-  subtopology('1', { sourceTopics: ['in2'], stateChangelogTopics: [info('log')] }),
+  subtopology('1', { sourceTopics: ['in2'], stateChangelogTopics: [topicInfo('log')] }),
 );
 const STATELESS = topology(subtopology('0', { sourceTopics: ['in'] }));
 
 /** One subtopology is gone, the other reads the topic of the former. */
 const NEXT_TOPOLOGY = {
-  ...topology(subtopology('0', { sourceTopics: ['in2'], stateChangelogTopics: [info('log')] })),
+  ...topology(
+    subtopology('0', { sourceTopics: ['in2'], stateChangelogTopics: [topicInfo('log')] }),
+  ),
   epoch: 1,
 };
 

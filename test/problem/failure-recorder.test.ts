@@ -82,7 +82,7 @@ describe('FailureRecorder', () => {
         error: 'broken',
         message: `${reason}; the problem is in ${file}`,
       });
-      expect(log.told).to.deep.equal([
+      expect(log.nonDebugLines).to.deep.equal([
         {
           level: 'error',
           fields: {
@@ -167,7 +167,7 @@ describe('FailureRecorder', () => {
         first.replace('the problem is', 'a similar earlier problem is'),
       );
       expect(await messageOf('b')).to.match(/; the problem is in .*-2-b-broken\.json$/);
-      await clock.pass(600_000);
+      await clock.advance(600_000);
       expect(await messageOf('a')).to.match(/; the problem is in .*-3-a-broken\.json$/);
       expect(log.lines.map(({ level, text }) => [level, text])).to.deep.equal([
         ['error', 'Assignment failed'],

@@ -28,7 +28,7 @@ describe('ProblemFolder', () => {
       await problems.idle();
       expect(await readFile(file ?? '', 'utf8')).to.equal(`${'x'.repeat(100_000)}ü\n`);
       expect(await readdir(folder)).to.have.length(1);
-      expect(log.told).to.deep.equal([]);
+      expect(log.nonDebugLines).to.deep.equal([]);
     }));
 
   it('deletes the oldest files above the count limit, and ignores unrelated files', () =>

@@ -4,7 +4,7 @@ import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
 import { stickyAssignor } from '../support/assignors/sticky-assignor.ts';
 import { InMemoryCoordinator, type Outcome } from '../support/machines/in-memory-coordinator.ts';
-import { info, subtopology, topology } from '../support/machines/topology-samples.ts';
+import { subtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
 import { Disks } from './disks.ts';
 import type { Event, Scenario } from './generate-scenario.ts';
 import { type SimulationMetrics, ZERO_METRICS } from './metrics.ts';
@@ -84,7 +84,7 @@ class Simulation implements SimulationResult {
       const [source, store] = [`in-${id}`, `store-${id}-changelog`];
       coordinator.setTopic(source, tasks);
       if (isStateful) coordinator.setTopic(store, tasks);
-      const stateChangelogTopics = isStateful ? [info(store)] : [];
+      const stateChangelogTopics = isStateful ? [topicInfo(store)] : [];
       return subtopology(id, { sourceTopics: [source], stateChangelogTopics });
     });
     this.#topology = topology(...subtopologies);
@@ -157,7 +157,7 @@ class Simulation implements SimulationResult {
   }
 
   /** Delivers the response, unless it is deferred. Returns whether the member's tasks changed. */
-  #deliver(member: SimulatedMember, { answer: response, because }: Outcome): boolean {
+  #deliver(member: SimulatedMember, { response, because }: Outcome): boolean {
     this.#scanJournal(because);
     if (response === undefined) return false;
     const before = member.applyResponse(response);
@@ -176,7 +176,7 @@ class Simulation implements SimulationResult {
 
   #send(request: HeartbeatRequest): Outcome {
     const outcome = this.#coordinator.heartbeat(request, CLIENT);
-    this.#onHeartbeat(this.#coordinator.slot);
+    this.#onHeartbeat(this.#coordinator.entry);
     return outcome;
   }
 
@@ -232,7 +232,7 @@ class Simulation implements SimulationResult {
   }
 
   #hasConverged(): boolean {
-    const { group } = this.#coordinator.slot;
+    const { group } = this.#coordinator.entry;
     if (group === undefined || group.state !== 'Stable') return false;
     if (group.assignmentEpoch !== group.groupEpoch) return false;
     return [...this.#members.values()].every((member) => {
@@ -307,7 +307,7 @@ class Simulation implements SimulationResult {
     coordinator.assignor = syntheticAssignor(seed);
     while (coordinator.heldRuns.length > 0) {
       const outcome = coordinator.release();
-      this.#onHeartbeat(coordinator.slot);
+      this.#onHeartbeat(coordinator.entry);
       this.#deliver(requester, outcome);
     }
     coordinator.assignor = stickyAssignor;

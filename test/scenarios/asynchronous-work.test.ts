@@ -70,7 +70,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       const { harness } = troupe;
       harness.assignor.hold();
       const joining = troupe.joining('A');
-      await harness.clock.pass(WAIT_MS);
+      await harness.clock.advance(WAIT_MS);
       expect((await harness.settle(joining)).error).to.equal('NONE');
       await troupe.leave('A');
       const [deleted] = await harness.settle(harness.router.delete(['g']));
@@ -166,13 +166,13 @@ describe('what members and groups leave behind', () => {
       const [joined] = await harness.settle(Promise.all(joins));
       for (let beats = 0; beats < 5; beats++) {
         await harness.settle(beat(joined?.memberEpoch ?? 0));
-        await harness.clock.pass(50);
+        await harness.clock.advance(50);
       }
       const left = await harness.settle(beat(-1));
       expect(new Set(left.map(({ error }) => error))).to.deep.equal(new Set(['NONE']));
       const deleted = await harness.settle(router.delete(ids));
       expect(new Set(deleted.map(({ error }) => error))).to.deep.equal(new Set(['NONE']));
-      await harness.clock.pass(60_000);
+      await harness.clock.advance(60_000);
       harness.journal.length = 0;
       harness.states.length = 0;
       harness.log.lines.length = 0;

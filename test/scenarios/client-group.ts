@@ -5,7 +5,7 @@ import { Harness, type HarnessOptions, someClient } from '../support/actors/harn
 import { assignDirectly } from '../support/assignors/assignment.ts';
 import { topologyOf } from '../support/machines/group-fixture.ts';
 import { OwnershipChecker } from '../support/machines/ownership-checker.ts';
-import { type Said, SimulatedMember } from '../support/machines/simulated-member.ts';
+import { SimulatedMember, type TaskReport } from '../support/machines/simulated-member.ts';
 
 const SETTLED_ROUNDS = 3;
 const ROUNDS_MAX = 30;
@@ -61,7 +61,7 @@ export class ClientGroup {
     return this.#send(name, this.member(name, extra.processId).join(), extra);
   }
 
-  beat(name: string, said: Said = 'silent', extra: Extra = {}): Promise<HeartbeatResponse> {
+  beat(name: string, said: TaskReport = 'silent', extra: Extra = {}): Promise<HeartbeatResponse> {
     return this.harness.settle(this.#send(name, this.member(name).request(said), extra));
   }
 
@@ -90,12 +90,12 @@ export class ClientGroup {
   /** `subtopology_partition` of the active tasks it was told. */
   activeOf(name: string): readonly string[] {
     const keys: string[] = [];
-    forEachTask(this.member(name).told.active, (id, at) => keys.push(taskKey(id, at)));
+    forEachTask(this.member(name).assigned.active, (id, at) => keys.push(taskKey(id, at)));
     return keys;
   }
 
   #standing(name: string): string {
-    const { epoch, told } = this.member(name);
+    const { epoch, assigned: told } = this.member(name);
     return `${epoch} ${JSON.stringify(told)}`;
   }
 
@@ -106,11 +106,11 @@ export class ClientGroup {
     this.#told.set(groupId, told);
     return this.harness.router.heartbeat(sent, someClient).then((answer) => {
       if (answer.error === 'NONE') {
-        told.heard(sent);
-        told.told(answer);
+        told.recordRequest(sent);
+        told.recordResponse(answer);
       }
-      told.hold(this.harness.router.view(groupId)?.group);
-      this.member(name).read(answer);
+      told.assertValid(this.harness.router.view(groupId)?.group);
+      this.member(name).receive(answer);
       return answer;
     });
   }

@@ -61,7 +61,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect([beat.error, beat.endpointInformationEpoch]).to.deep.equal(['NONE', endpointEpoch]);
       const journaled = harness.journal.length;
       for (let waited = 0; waited < 60_000; waited += 20_000) {
-        await harness.clock.pass(20_000);
+        await harness.clock.advance(20_000);
         expect((await troupe.beat('A')).error).to.equal('NONE');
       }
       expect(harness.journal.slice(journaled), 'nobody expired').to.deep.equal([]);
@@ -132,7 +132,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect((await troupe.beat('A')).error).to.equal('NOT_COORDINATOR');
       const { appendCount: called } = log;
       harness.assignor.release();
-      await harness.clock.pass(120_000);
+      await harness.clock.advance(120_000);
       expect(log.appendCount).to.equal(called);
     });
 
@@ -171,7 +171,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       const stable = harness.router.fetchOffsets(noOffsets, { stable: true });
       const plain = await harness.settle(harness.router.fetchOffsets(noOffsets, { stable: false }));
       expect(plain.error).to.equal('NONE');
-      await harness.clock.pass(5_100);
+      await harness.clock.advance(5_100);
       expect((await harness.settle(stable)).error).to.equal('NOT_COORDINATOR');
       log.release();
       await harness.clock.settle();

@@ -23,7 +23,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       const check = () => {
         const copies = new Map<string, string>();
         for (const name of present) {
-          const { runs, processId } = troupe.member(name);
+          const { running: runs, processId } = troupe.member(name);
           const mine = new Set<string>();
           for (const list of [runs.active, runs.standby, runs.warmup]) {
             forEachTask(list, (id, at) => mine.add(`${processId} ${taskKey(id, at)}`));
@@ -95,7 +95,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(statuses.map((each) => each.map(({ status }) => status))).to.deep.equal(
         statuses.map(() => ['ASSIGNMENT_DELAYED']),
       );
-      await troupe.harness.clock.pass(3000);
+      await troupe.harness.clock.advance(3000);
       expect((await troupe.beat('A')).statuses).to.deep.equal([]);
       expect(troupe.activeOf('A')).to.deep.equal(['0_0', '0_1']);
     });
@@ -124,6 +124,6 @@ for (const profile of ['kip', 'kafka'] as const) {
 
 function standbysOf(troupe: ClientGroup, names: ReadonlySet<string>): number {
   return [...names]
-    .flatMap((name) => troupe.member(name).told.standby)
+    .flatMap((name) => troupe.member(name).assigned.standby)
     .reduce((sum, { partitions }) => sum + partitions.length, 0);
 }

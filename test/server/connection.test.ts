@@ -51,7 +51,7 @@ describe('Connection', () => {
   afterEach(async () => {
     for (const client of clients.splice(0)) client.destroy();
     const stopped = server.listener.stop(0);
-    await server.clock.pass(0);
+    await server.clock.advance(0);
     await stopped;
   });
 
@@ -176,7 +176,7 @@ describe('Connection', () => {
     expect(correlationIds(await client.take(3))).to.deep.equal([0, 1, 2]);
     await client.closed;
     await until(() => server.listener.connections === 0);
-    expect(server.log.told).to.deep.equal([]);
+    expect(server.log.nonDebugLines).to.deep.equal([]);
   });
 
   it('processes received requests after the client resets, without logging an error', async () => {
@@ -192,7 +192,7 @@ describe('Connection', () => {
     await until(() => deferred.requests.length === 3);
     deferred.respond(2);
     await until(() => server.listener.connections === 0);
-    expect(server.log.told).to.deep.equal([]);
+    expect(server.log.nonDebugLines).to.deep.equal([]);
   });
 
   it('S61 bounds the memory used by a client that never reads', async () => {
@@ -246,7 +246,7 @@ describe('Connection', () => {
     await server.clock.settle();
     stalled.socket.resetAndDestroy();
     await until(() => server.listener.connections === 0);
-    expect(server.log.told).to.deep.equal([]);
+    expect(server.log.nonDebugLines).to.deep.equal([]);
   });
 
   it('S59 reassembles frames however they are fragmented', async () => {
@@ -281,12 +281,14 @@ describe('Connection', () => {
     const other = await connect();
     slow.write(slow.request('Heartbeat', 4, HEARTBEAT).subarray(0, 9));
     await other.call('Heartbeat', 4, HEARTBEAT);
-    await server.clock.pass(20_000);
+    await server.clock.advance(20_000);
     expect(server.listener.connections).to.equal(2);
-    await server.clock.pass(20_000);
+    await server.clock.advance(20_000);
     await slow.closed;
     expect(server.listener.connections).to.equal(1);
-    expect(server.log.told.map(({ text }) => text)).to.deep.equal(['Connection closed: bad frame']);
+    expect(server.log.nonDebugLines.map(({ text }) => text)).to.deep.equal([
+      'Connection closed: bad frame',
+    ]);
     expect((await other.call('Heartbeat', 4, HEARTBEAT)).errorCode).to.equal(0);
   });
 
@@ -297,11 +299,11 @@ describe('Connection', () => {
     await idle.call('Heartbeat', 4, HEARTBEAT);
     for (const _ of upTo(5)) {
       await busy.call('Heartbeat', 4, HEARTBEAT);
-      await server.clock.pass(16_000);
+      await server.clock.advance(16_000);
     }
     await idle.closed;
     expect((await busy.call('Heartbeat', 4, HEARTBEAT)).errorCode).to.equal(0);
-    expect(server.log.told).to.deep.equal([]);
+    expect(server.log.nonDebugLines).to.deep.equal([]);
   });
 
   it('applies the idle timeout to a client that has stopped reading', async () => {
@@ -312,11 +314,11 @@ describe('Connection', () => {
     stalled.socket.pause();
     stalled.write(stalled.request('Heartbeat', 4, HEARTBEAT));
     await until(() => server.listener.connections === 1);
-    await server.clock.pass(500_000);
+    await server.clock.advance(500_000);
     expect(server.listener.connections).to.equal(1);
-    await server.clock.pass(200_000);
+    await server.clock.advance(200_000);
     await until(() => server.listener.connections === 0);
-    expect(server.log.told).to.deep.equal([]);
+    expect(server.log.nonDebugLines).to.deep.equal([]);
   });
 
   it('does not apply the idle timeout while a request is in flight', async () => {
@@ -325,7 +327,7 @@ describe('Connection', () => {
     const client = await connect();
     client.write(client.request('Heartbeat', 4, HEARTBEAT));
     await until(() => deferred.requests.length === 1);
-    await server.clock.pass(300_000);
+    await server.clock.advance(300_000);
     deferred.respond(0);
     expect(correlationIds(await client.take(1))).to.deep.equal([0]);
   });
@@ -357,8 +359,8 @@ describe('Connection', () => {
       expect(client.frames).to.deep.equal([]);
       expect((await member.call('Heartbeat', 4, HEARTBEAT)).errorCode).to.equal(0);
     }
-    expect(server.log.told.map(({ level }) => level)).to.deep.equal(bad.map(() => 'info'));
-    expect(JSON.stringify(server.log.told[0]?.fields)).to.include('TLS');
+    expect(server.log.nonDebugLines.map(({ level }) => level)).to.deep.equal(bad.map(() => 'info'));
+    expect(JSON.stringify(server.log.nonDebugLines[0]?.fields)).to.include('TLS');
   });
 
   it('S58 keeps serving a member while 500 connections send malformed frames', async () => {
@@ -370,7 +372,7 @@ describe('Connection', () => {
       await Promise.all(bad.map((client) => client.closed));
       expect((await member.call('Heartbeat', 4, HEARTBEAT)).errorCode).to.equal(0);
     }
-    expect(server.log.told).to.have.length(500);
+    expect(server.log.nonDebugLines).to.have.length(500);
   });
 
   it('responds to the requests before an invalid one and ignores those after it', async () => {
@@ -397,7 +399,7 @@ describe('Connection', () => {
     client.write(client.request('Heartbeat', 4, HEARTBEAT));
     await client.closed;
     expect(client.frames).to.deep.equal([]);
-    expect(server.log.told.map(({ level, text }) => [level, text])).to.deep.equal([
+    expect(server.log.nonDebugLines.map(({ level, text }) => [level, text])).to.deep.equal([
       ['error', 'Request failed'],
     ]);
   });

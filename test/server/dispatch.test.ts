@@ -70,7 +70,9 @@ describe('createDispatch()', () => {
     expect(handle(Buffer.from('000c0005', 'hex'))).to.equal('close');
     expect(handle(Buffer.from('000c0000', 'hex'))).to.equal('close');
     expect(handle(Buffer.from('000c0004', 'hex'))).to.equal('close');
-    expect(log.told.map(({ fields }) => (fields as { reason: string }).reason)).to.deep.equal([
+    expect(
+      log.nonDebugLines.map(({ fields }) => (fields as { reason: string }).reason),
+    ).to.deep.equal([
       'API key 9999 is not supported',
       'API key 12: version 5 is not supported, expected 1 to 4',
       'API key 12: version 0 is not supported, expected 1 to 4',
@@ -103,7 +105,7 @@ describe('createDispatch()', () => {
     for (const handler of failing) {
       const { handle, log } = dispatchOf(handler);
       expect(await handle(frame())).to.equal('close');
-      expect(log.told.map(({ level, text }) => [level, text])).to.deep.equal([
+      expect(log.nonDebugLines.map(({ level, text }) => [level, text])).to.deep.equal([
         ['error', 'Request failed'],
       ]);
     }

@@ -39,7 +39,7 @@ describe('openListener()', () => {
     const excess = await Promise.all(upTo(3).map(() => WireClient.connect(port)));
     await Promise.all(excess.map((client) => client.closed));
     expect((await accepted[0]?.call('Heartbeat', 4, HEARTBEAT))?.errorCode).to.equal(0);
-    expect(log.told).to.deep.equal([
+    expect(log.nonDebugLines).to.deep.equal([
       {
         level: 'warn',
         fields: { port, connectionsMax: 2, count: 1 },
@@ -144,7 +144,7 @@ describe('openListener()', () => {
     expect(await waiting.take(1)).to.have.length(1);
     await waiting.closed;
     expect(listener.connections).to.equal(1);
-    await clock.pass(500);
+    await clock.advance(500);
     await stopped;
     for (const client of [idle, waiting]) client.destroy();
   });
@@ -164,9 +164,9 @@ describe('openListener()', () => {
     const stopped = listener.stop(5_000).then(() => {
       isStopped = true;
     });
-    await clock.pass(4_000);
+    await clock.advance(4_000);
     expect(isStopped).to.equal(false);
-    await clock.pass(2_000);
+    await clock.advance(2_000);
     await stopped;
     await client.closed;
     expect(client.frames).to.deep.equal([]);

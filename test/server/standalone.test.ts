@@ -119,7 +119,7 @@ describe('createStandalone()', () => {
       client.write(bytes);
       await client.closed;
       expect(client.frames).to.deep.equal([]);
-      expect(server.log.told.map(({ text }) => text)).to.deep.equal([
+      expect(server.log.nonDebugLines.map(({ text }) => text)).to.deep.equal([
         'Connection closed: bad request',
       ]);
     });
@@ -160,7 +160,7 @@ describe('createStandalone()', () => {
     const valid = { groupId: 'g', memberId: 'm', memberEpoch: 2 };
     expect((await other.call('StreamsGroupHeartbeat', 1, valid)).errorCode).to.equal(0);
     other.destroy();
-    const { told } = server.log;
+    const { nonDebugLines: told } = server.log;
     expect(told).to.have.length(225);
     expect(told.every(({ level }) => level === 'info')).to.equal(true);
     // Each request must fail on its oversized count, not on an earlier field.

@@ -5,7 +5,7 @@ import type { GroupRecord } from '../../machines/state/records.ts';
 import { LevelKeyValues } from '../../src/store/level/level-key-values.ts';
 import { LevelLog } from '../../src/store/level/level-log.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
-import { promptly } from '../support/promptly.ts';
+import { immediateClock } from '../support/immediate-clock.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { FaultyLog } from '../support/store/faulty-log.ts';
 import { anyRecord, batchOf, compacted, epochRecord } from '../support/store/group-records.ts';
@@ -15,11 +15,11 @@ import { inTemporaryFolder } from '../support/temporary-folder.ts';
 const logs: Record<string, (use: (log: RecordLog) => Promise<void>) => Promise<void>> = {
   MemoryLog: (use) => use(new MemoryLog()),
   'FaultyLog without a fault': (use) => use(new FaultyLog(new MemoryLog())),
-  'LevelLog in memory': (use) => use(new LevelLog(new MemoryKeyValues(), promptly)),
+  'LevelLog in memory': (use) => use(new LevelLog(new MemoryKeyValues(), immediateClock)),
   'LevelLog in a folder': (use) =>
     inTemporaryFolder(async (folder) => {
       const keyValues = await LevelKeyValues.open({ folder, shardCount: 50 });
-      await use(new LevelLog(keyValues, promptly));
+      await use(new LevelLog(keyValues, immediateClock));
       await keyValues.close();
     }),
 };
@@ -122,7 +122,7 @@ describe('LevelLog and MemoryLog', () => {
   it('load the same records after compaction', () =>
     fc.assert(
       fc.asyncProperty(fc.array(anyBatch, { maxLength: 12 }), (batches) =>
-        expectSameRecords(new LevelLog(new MemoryKeyValues(), promptly), batches),
+        expectSameRecords(new LevelLog(new MemoryKeyValues(), immediateClock), batches),
       ),
     ));
 
@@ -132,12 +132,12 @@ describe('LevelLog and MemoryLog', () => {
         inTemporaryFolder(async (folder) => {
           const open = () => LevelKeyValues.open({ folder, shardCount: 3 });
           const first = await open();
-          const before = new LevelLog(first, promptly);
+          const before = new LevelLog(first, immediateClock);
           await Promise.all(batches.map((batch) => before.append([batch])));
           await before.close();
           await first.close();
           const second = await open();
-          await expectSameRecords(new LevelLog(second, promptly), batches);
+          await expectSameRecords(new LevelLog(second, immediateClock), batches);
           await second.close();
         }),
       ),

@@ -8,7 +8,7 @@ import { RecordingLogger } from './recording-logger.ts';
 /** A world for commands that only remembers: what was written, started and asked. */
 export class FakeIo implements CommandIo {
   /** What comes on standard input, part by part. */
-  given: readonly Uint8Array[] = [];
+  inputChunks: readonly Uint8Array[] = [];
   output = '';
   errors = '';
   isTerminal = false;
@@ -28,7 +28,7 @@ export class FakeIo implements CommandIo {
     });
   private readonly stopListeners: (() => void)[] = [];
 
-  readonly input = () => Readable.from(this.given);
+  readonly input = () => Readable.from(this.inputChunks);
   readonly out = (text: string) => {
     this.output += text;
   };
@@ -60,7 +60,7 @@ export class FakeIo implements CommandIo {
   };
 
   /** As a signal would. */
-  askToStop(): void {
+  requestStop(): void {
     for (const listener of this.stopListeners) listener();
   }
 

@@ -21,7 +21,7 @@ export class HeadgateProcess {
   readonly out: string[] = [];
   readonly err: string[] = [];
   /** Exit code, or the signal that ended it; both streams are read to their ends by then. */
-  readonly ended: Promise<number | NodeJS.Signals | null>;
+  readonly exited: Promise<number | NodeJS.Signals | null>;
   readonly #child: ChildProcess;
   readonly #watchers = new Set<() => void>();
 
@@ -42,7 +42,7 @@ export class HeadgateProcess {
         for (const check of this.#watchers) check();
       });
     }
-    this.ended = new Promise((resolve) => {
+    this.exited = new Promise((resolve) => {
       child.once('close', (code, signal) => {
         HeadgateProcess.#running.delete(this);
         resolve(code ?? signal);
@@ -52,7 +52,7 @@ export class HeadgateProcess {
 
   /** `serve` with its store in `folder`, on a free port and quick to hand out tasks; more flags win over these. */
   static serve(folder: string, ...flags: readonly string[]): HeadgateProcess {
-    return HeadgateProcess.servePlainly(
+    return HeadgateProcess.serveWithDefaults(
       folder,
       ...['--set', 'group.streams.initial.rebalance.delay.ms=0'],
       ...['--set', 'group.streams.assignment.interval.ms=0'],
@@ -62,26 +62,26 @@ export class HeadgateProcess {
   }
 
   /** `serve` with its store in `folder`, on a free port unless one is given, otherwise as it is for everybody. */
-  static servePlainly(folder: string, ...flags: readonly string[]): HeadgateProcess {
+  static serveWithDefaults(folder: string, ...flags: readonly string[]): HeadgateProcess {
     const defaults = { '--data-dir': folder, '--port': '0', '--admin-port': 'off' };
     const defaultFlags = Object.entries(defaults).filter(([flag]) => !flags.includes(flag));
     return new HeadgateProcess(['serve', ...defaultFlags.flat(), ...flags]);
   }
 
   /** Ends what a test left running. */
-  static async endAll(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
-    await Promise.all([...HeadgateProcess.#running].map((child) => child.end(signal)));
+  static async killAll(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
+    await Promise.all([...HeadgateProcess.#running].map((child) => child.kill(signal)));
   }
 
   /** Where clients connect, once it says so. Rejects when it ends before, or takes too long. */
   async ready(): Promise<BrokerAddress> {
-    const line = await this.line(this.out, /^Headgate ready on .+:\d+$/);
+    const line = await this.waitForLine(this.out, /^Headgate ready on .+:\d+$/);
     const [, host = '', port] = /on (.+):(\d+)$/.exec(line) ?? [];
     return { host, port: Number(port) };
   }
 
   /** The first line of {@link out} or {@link err} that matches, said already or to come; not among the first `after`. */
-  async line(lines: readonly string[], pattern: RegExp, fromIndex = 0): Promise<string> {
+  async waitForLine(lines: readonly string[], pattern: RegExp, fromIndex = 0): Promise<string> {
     let check = () => {};
     let timer: NodeJS.Timeout | undefined;
     const match = new Promise<string>((resolve, reject) => {
@@ -96,7 +96,7 @@ export class HeadgateProcess {
         () => reject(new Error(`Waited for ${pattern}: ${recentOutput()}`)),
         OUTPUT_TIMEOUT_MS,
       );
-      void this.ended.then((status) => {
+      void this.exited.then((status) => {
         check();
         reject(new Error(`Ended with ${status}, waited for ${pattern}: ${recentOutput()}`));
       });
@@ -112,10 +112,10 @@ export class HeadgateProcess {
   }
 
   /** Sends a signal and waits for the end; what takes too long about it is ended with SIGKILL. */
-  async end(signal: NodeJS.Signals): Promise<number | NodeJS.Signals | null> {
+  async kill(signal: NodeJS.Signals): Promise<number | NodeJS.Signals | null> {
     this.#child.kill(signal);
     const killTimer = setTimeout(() => this.#child.kill('SIGKILL'), EXIT_TIMEOUT_MS);
-    const status = await this.ended;
+    const status = await this.exited;
     clearTimeout(killTimer);
     return status;
   }

@@ -44,7 +44,7 @@ export class ManualClock implements Clock {
   }
 
   /** Lets time pass, stopping at everything that falls due on the way. */
-  async pass(ms: number): Promise<void> {
+  async advance(ms: number): Promise<void> {
     const endMs = this.#nowMs + ms;
     await this.settle();
     for (;;) {

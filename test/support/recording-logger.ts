@@ -32,7 +32,7 @@ export class RecordingLogger implements Log {
   }
 
   /** Lines that are not for debugging. */
-  get told(): readonly LogLine[] {
+  get nonDebugLines(): readonly LogLine[] {
     return this.lines.filter(({ level }) => level !== 'debug');
   }
 }

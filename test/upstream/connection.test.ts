@@ -98,7 +98,7 @@ describe('UpstreamConnection', () => {
     server = createServer((socket) => sockets.push(socket));
     const opening = faultOf(open(await listen(server)));
     await until(() => sockets.length === 1);
-    await clock.pass(30_000);
+    await clock.advance(30_000);
     expect(await opening).to.equal('unreachable');
   });
 
@@ -162,7 +162,7 @@ describe('UpstreamConnection', () => {
       faultOf(connection.request('Heartbeat', HEARTBEAT, { timeoutMs: 500 })),
     ];
     await until(() => broker.requests('Heartbeat').length === 2);
-    await clock.pass(500);
+    await clock.advance(500);
     expect(await Promise.all(outcomes)).to.deep.equal(['timeout', 'timeout']);
     expect(connection.isOpen).to.equal(false);
   });

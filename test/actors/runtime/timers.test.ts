@@ -16,9 +16,9 @@ describe('Timers', () => {
     const clock = new ManualClock(0);
     const { timers, fired } = createTimers(clock);
     timers.arm('a', 1234, 'a');
-    await clock.pass(1233);
+    await clock.advance(1233);
     expect(fired).to.deep.equal([]);
-    await clock.pass(20);
+    await clock.advance(20);
     expect(fired).to.deep.equal([{ key: 'a', atMs: 1240 }]);
   });
 
@@ -29,7 +29,7 @@ describe('Timers', () => {
     timers.arm('later', 500, 'later');
     timers.arm('sooner', 500, 'sooner');
     timers.arm('sooner', 100, 'sooner');
-    await clock.pass(1000);
+    await clock.advance(1000);
     expect(fired).to.deep.equal([
       { key: 'sooner', atMs: 100 },
       { key: 'later', atMs: 500 },
@@ -42,10 +42,10 @@ describe('Timers', () => {
     const waiting: FiredTimer<string>[] = [];
     const timers = new Timers<string>(clock, (event) => waiting.push(event));
     timers.arm('a', 100, 'a');
-    await clock.pass(100);
+    await clock.advance(100);
     timers.arm('a', 100, 'a');
     expect(waiting.map((event) => timers.claim(event))).to.deep.equal([false]);
-    await clock.pass(110);
+    await clock.advance(110);
     expect(waiting.slice(1).map((event) => timers.claim(event))).to.deep.equal([true]);
   });
 
@@ -54,7 +54,7 @@ describe('Timers', () => {
     const { timers, fired } = createTimers(clock);
     for (let n = 0; n < 100; n++) timers.arm(`${n}`, 2 ** 31 - 1, `${n}`);
     for (let n = 0; n < 100; n++) timers.cancel(`${n}`);
-    await clock.pass(61_000);
+    await clock.advance(61_000);
     expect([timers.bucketedCount, timers.size, fired]).to.deep.equal([0, 0, []]);
   });
 
@@ -62,9 +62,9 @@ describe('Timers', () => {
     const clock = new ManualClock(0);
     const { timers, fired } = createTimers(clock);
     timers.arm('a', 3_600_000, 'a');
-    await clock.pass(3_599_999);
+    await clock.advance(3_599_999);
     expect(fired).to.deep.equal([]);
-    await clock.pass(20);
+    await clock.advance(20);
     expect(fired).to.deep.equal([{ key: 'a', atMs: 3_600_000 }]);
   });
 
@@ -94,7 +94,7 @@ describe('Timers', () => {
           } else {
             // Advance to a bucket boundary, where rounding cannot change which timers are due.
             const endMs = Math.ceil((clock.nowMs() + event.ms) / 10) * 10;
-            await clock.pass(endMs - clock.nowMs());
+            await clock.advance(endMs - clock.nowMs());
             for (const [key, atMs] of [...deadlines].sort((a, b) => a[1] - b[1])) {
               if (atMs > endMs) continue;
               deadlines.delete(key);

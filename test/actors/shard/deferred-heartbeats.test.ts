@@ -12,7 +12,7 @@ describe('ShardActor with deferred heartbeats', () => {
       clientHost: '/1',
       apiVersion: 1,
     });
-    await harness.clock.pass(120);
+    await harness.clock.advance(120);
     const response = await harness.settle(pending);
     expect(response.statuses.map((entry) => entry.status)).to.deep.equal(['ASSIGNMENT_DELAYED']);
     expect(response.activeTasks).to.deep.equal([]);
@@ -33,7 +33,7 @@ describe('ShardActor with deferred heartbeats', () => {
     const tooSoon = await harness.heartbeat(idleHeartbeat('g', 'A', response.memberEpoch));
     expect(tooSoon.statuses.map((entry) => entry.status)).to.deep.equal(['ASSIGNMENT_DELAYED']);
     expect(harness.assignor.runs).to.equal(1);
-    await harness.clock.pass(1100);
+    await harness.clock.advance(1100);
     const later = await harness.heartbeat(idleHeartbeat('g', 'A', tooSoon.memberEpoch));
     expect(later.activeTasks).to.deep.equal(ALL_INPUT_TASKS);
   });
@@ -49,7 +49,7 @@ describe('ShardActor with deferred heartbeats', () => {
     expect(harness.journal.at(-1)?.because[0]).to.equal(
       'Computing the target of epoch 2 failed: The batch is too large',
     );
-    await harness.clock.pass(1100);
+    await harness.clock.advance(1100);
     const later = await harness.heartbeat(idleHeartbeat('g', 'A', response.memberEpoch));
     expect(later.activeTasks).to.deep.equal(ALL_INPUT_TASKS);
   });

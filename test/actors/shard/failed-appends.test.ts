@@ -10,7 +10,7 @@ import {
 } from '../../support/actors/harness-on-faulty-log.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
 import { idleHeartbeat } from '../../support/machines/idle-heartbeat.ts';
-import { info, subtopology, topology } from '../../support/machines/topology-samples.ts';
+import { subtopology, topicInfo, topology } from '../../support/machines/topology-samples.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const SHORT_INTERVAL_MS = 300;
@@ -71,7 +71,7 @@ describe('ShardActor with failed appends', () => {
     });
     const { memberEpoch } = await harness.heartbeat(joinHeartbeat('g', 'A'));
     log.failAppend(log.appendCount + 1);
-    await harness.clock.pass(3000);
+    await harness.clock.advance(3000);
     const next = await harness.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
     expect([next.error, next.activeTasks]).to.deep.equal(['NONE', ALL_INPUT_TASKS]);
   });
@@ -139,9 +139,9 @@ describe('ShardActor with failed appends', () => {
     const { harness, log } = await harnessOnFaultyLog();
     await harness.heartbeat(joinHeartbeat('g', 'A'));
     log.failAppend(log.appendCount + 1);
-    await harness.clock.pass(46_000);
+    await harness.clock.advance(46_000);
     expect(harness.router.view('g')?.group.state).to.equal('Stable');
-    await harness.clock.pass(46_000);
+    await harness.clock.advance(46_000);
     expect(harness.router.view('g')?.group.state).to.equal('Empty');
   });
 
@@ -151,7 +151,7 @@ describe('ShardActor with failed appends', () => {
     });
     const { memberEpoch } = await harness.heartbeat(joinHeartbeat('g', 'A'));
     log.failAppend(log.appendCount + 1);
-    await harness.clock.pass(6100);
+    await harness.clock.advance(6100);
     expect(harness.router.view('g')?.group.state).to.equal('Assigning');
     const response = await harness.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
     expect(response.activeTasks).to.deep.equal(ALL_INPUT_TASKS);
@@ -168,7 +168,7 @@ describe('ShardActor with failed appends', () => {
     expect(deleted?.error).to.equal('COORDINATOR_NOT_AVAILABLE');
     const { memberEpoch, activeTasks } = await harness.heartbeat(joinHeartbeat('g', 'B'));
     expect(activeTasks).to.deep.equal([]);
-    await harness.clock.pass(3000);
+    await harness.clock.advance(3000);
     const response = await harness.heartbeat(idleHeartbeat('g', 'B', memberEpoch));
     expect(response.activeTasks).to.deep.equal(ALL_INPUT_TASKS);
   });
@@ -176,7 +176,7 @@ describe('ShardActor with failed appends', () => {
   it('requests internal topics after the commit and before the response (C-2)', async () => {
     const { harness, log } = await harnessOnFaultyLog();
     const stateful = topology(
-      subtopology('0', { sourceTopics: ['in'], stateChangelogTopics: [info('app-c')] }),
+      subtopology('0', { sourceTopics: ['in'], stateChangelogTopics: [topicInfo('app-c')] }),
     );
     log.failAppend(log.appendCount + 1);
     const failed = await harness.heartbeat(joinHeartbeat('g', 'A', stateful));
@@ -200,7 +200,7 @@ describe('ShardActor with failed appends', () => {
       clientHost: '/1',
       apiVersion: 1,
     });
-    await harness.clock.pass(5100);
+    await harness.clock.advance(5100);
     expect((await harness.settle(pending)).error).to.equal('COORDINATOR_NOT_AVAILABLE');
     log.release();
     await harness.clock.settle();

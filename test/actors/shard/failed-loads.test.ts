@@ -63,17 +63,17 @@ describe('ShardActor with failed loads', () => {
     expect(await probe()).to.deep.equal(['failed', 'NOT_COORDINATOR']);
     disk.isBroken = false;
     disk.latency = new Promise((resolve) => clock.after(1_500, resolve));
-    await clock.pass(1_000);
+    await clock.advance(1_000);
     expect(await probe()).to.deep.equal(['loading', 'COORDINATOR_LOAD_IN_PROGRESS']);
-    await clock.pass(500);
+    await clock.advance(500);
     expect(await probe()).to.deep.equal(['active', 'NONE']);
-    await clock.pass(120_000);
+    await clock.advance(120_000);
     expect(attemptsMs).to.deep.equal([0, 1_000]);
   });
 
   it('doubles the delay between attempts from 1 s up to 30 s', async () => {
     const { clock, attemptsMs } = await restartWithFailingLoads();
-    await clock.pass(125_000);
+    await clock.advance(125_000);
     expect(attemptsMs.map((ms) => ms / 1_000)).to.deep.equal([0, 1, 3, 7, 15, 31, 61, 91, 121]);
   });
 
@@ -84,7 +84,7 @@ describe('ShardActor with failed loads', () => {
       disk.contents.batches.filter(({ records }) => records[0]?.groupId === 'g'),
     );
     disk.isBroken = false;
-    await clock.pass(1_000);
+    await clock.advance(1_000);
     expect([harness.router.groupIds(), harness.states]).to.deep.equal([['g'], [['g', 'Stable']]]);
     expect(await probe()).to.deep.equal(['active', 'NONE']);
   });
@@ -98,21 +98,21 @@ describe('ShardActor with failed loads', () => {
       return view;
     };
     disk.isBroken = false;
-    await clock.pass(1_000);
+    await clock.advance(1_000);
     expect(await probe()).to.deep.equal(['failed', 'NOT_COORDINATOR']);
     expect([harness.router.groupIds(), harness.states]).to.deep.equal([[], []]);
     expect(clock.pending.size, 'only the retry is pending').to.equal(1);
-    await clock.pass(2_000);
+    await clock.advance(2_000);
     expect(await probe()).to.deep.equal(['active', 'NONE']);
   });
 
   it('gives members a full session timeout from the successful load', async () => {
     const { harness, clock, disk } = await restartWithFailingLoads();
-    await clock.pass(60_000);
+    await clock.advance(60_000);
     disk.isBroken = false;
-    await clock.pass(1_000 + harness.settings.sessionTimeoutMs - 1);
+    await clock.advance(1_000 + harness.settings.sessionTimeoutMs - 1);
     expect(harness.router.view('g')?.group.state).to.equal('Stable');
-    await clock.pass(1);
+    await clock.advance(1);
     expect(harness.router.view('g')?.group.state).to.equal('Empty');
   });
 
@@ -123,7 +123,7 @@ describe('ShardActor with failed loads', () => {
       },
     });
     disk.isBroken = false;
-    await clock.pass(1_000);
+    await clock.advance(1_000);
     expect(await probe()).to.deep.equal(['active', 'NONE']);
     expect(harness.log.texts('error').at(-1)).to.equal('Group watcher failed');
   });
@@ -140,9 +140,9 @@ describe('ShardActor with failed loads', () => {
       const { harness, clock, disk, attemptsMs, probe } = await restartWithFailingLoads();
       disk.isBroken = outcome === 'fails';
       disk.latency = new Promise((resolve) => clock.after(1_500, resolve));
-      await clock.pass(1_000);
+      await clock.advance(1_000);
       await harness.shards.close(0);
-      await clock.pass(500);
+      await clock.advance(500);
       expect(await probe()).to.deep.equal(['closed', 'NOT_COORDINATOR']);
       expect(attemptsMs).to.deep.equal([0, 1_000]);
       expect([clock.pending.size, harness.router.groupIds()]).to.deep.equal([0, []]);
@@ -151,9 +151,9 @@ describe('ShardActor with failed loads', () => {
 
   it('logs at most one failure per minute, and logs the recovery', async () => {
     const { harness, clock, disk } = await restartWithFailingLoads();
-    await clock.pass(125_000);
+    await clock.advance(125_000);
     disk.isBroken = false;
-    await clock.pass(30_000);
+    await clock.advance(30_000);
     const lines = harness.log.lines.map(({ level, text, fields }) => [
       level,
       text,

@@ -31,7 +31,7 @@ async function setUp() {
     clock,
   }).start();
   let { memberEpoch } = await join(harness, 'A');
-  await clock.pass(10_000);
+  await clock.advance(10_000);
   const heartbeat = async () => {
     const response = await harness.heartbeat(idleHeartbeat('g', 'A', memberEpoch));
     memberEpoch = response.memberEpoch;
@@ -73,7 +73,7 @@ describe('ShardActor with source topic patterns', () => {
     topics.set('in-b', 2);
     await clock.settle();
     topics.set('in-c', 2);
-    await clock.pass(20_000);
+    await clock.advance(20_000);
     await heartbeat();
     expect(harness.patterns.searches).to.have.length(1);
     harness.patterns.release();
@@ -95,7 +95,7 @@ describe('ShardActor with source topic patterns', () => {
     harness.patterns.release();
     await clock.settle();
     expect(harness.router.view('g')?.transient.refreshDue).to.equal(true);
-    await clock.pass(10_000);
+    await clock.advance(10_000);
     await heartbeat();
     await clock.settle();
     await heartbeat();
@@ -117,7 +117,7 @@ describe('ShardActor with source topic patterns', () => {
     await clock.settle();
     log.release();
     expect((await harness.settle(failing)).error).to.equal('NOT_COORDINATOR');
-    await clock.pass(10_000);
+    await clock.advance(10_000);
     await heartbeat();
     await clock.settle();
     await heartbeat();
@@ -152,12 +152,12 @@ describe('ShardActor with source topic patterns', () => {
     const heartbeat = async () => (await restarted.heartbeat(idleHeartbeat('g', 'A', 2))).error;
     for (let attempt = 0; attempt < 6; attempt++) {
       expect(await heartbeat()).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
-      await restarted.clock.pass(10_000);
+      await restarted.clock.advance(10_000);
     }
     restarted.patterns.release();
     await restarted.clock.settle();
     expect(await heartbeat()).to.equal('NONE');
-    await restarted.clock.pass(45_000);
+    await restarted.clock.advance(45_000);
     expect(restarted.router.view('g')?.group.state).to.equal('Empty');
   });
 
@@ -165,7 +165,7 @@ describe('ShardActor with source topic patterns', () => {
     const { harness, topics, clock } = await setUp();
     await harness.heartbeat(joinHeartbeat('other', 'A'));
     const before = harness.patterns.searches.length;
-    await clock.pass(60_000);
+    await clock.advance(60_000);
     await harness.heartbeat(idleHeartbeat('other', 'A', 2));
     topics.set('new', 1);
     await clock.settle();

@@ -162,13 +162,13 @@ describe('ShardActor', () => {
   it('removes a member only when its session expires without a heartbeat (FENCE-1, TMR-1)', async () => {
     const { harness } = await harnessOnFaultyLog();
     const response = await harness.heartbeat(joinHeartbeat('g', 'A'));
-    await harness.clock.pass(40_000);
+    await harness.clock.advance(40_000);
     expect((await harness.heartbeat(acknowledge('g', 'A', response))).error).to.equal('NONE');
-    await harness.clock.pass(40_000);
+    await harness.clock.advance(40_000);
     expect((await harness.heartbeat(idleHeartbeat('g', 'A', response.memberEpoch))).error).to.equal(
       'NONE',
     );
-    await harness.clock.pass(46_000);
+    await harness.clock.advance(46_000);
     expect((await harness.heartbeat(idleHeartbeat('g', 'A', response.memberEpoch))).error).to.equal(
       'UNKNOWN_MEMBER_ID',
     );
@@ -185,7 +185,7 @@ describe('ShardActor', () => {
       { subtopologyId: '0', partitions: [0, 1] },
     ]);
     for (const passedMs of [30_000, 29_000]) {
-      await harness.clock.pass(passedMs);
+      await harness.clock.advance(passedMs);
       expect(
         (await harness.heartbeat(idleHeartbeat('g', 'A', revocation.memberEpoch))).error,
       ).to.equal('NONE');
@@ -193,7 +193,7 @@ describe('ShardActor', () => {
         'NONE',
       );
     }
-    await harness.clock.pass(2_000);
+    await harness.clock.advance(2_000);
     expect(
       (await harness.heartbeat(idleHeartbeat('g', 'A', revocation.memberEpoch))).error,
     ).to.equal('UNKNOWN_MEMBER_ID');
@@ -207,14 +207,14 @@ describe('ShardActor', () => {
     const { sessionTimeoutMs } = harness.settings;
     await harness.heartbeat(joinHeartbeat('g', 'A'));
     for (let round = 0; round < 3; round++) {
-      await harness.clock.pass(sessionTimeoutMs - 1);
+      await harness.clock.advance(sessionTimeoutMs - 1);
       for (const memberId of ['A', 'B']) harness.router.extendSession('g', memberId);
       harness.router.extendSession('h', 'A');
       await harness.clock.settle();
     }
     expect([...(harness.router.view('g')?.group.members.keys() ?? [])]).to.deep.equal(['A']);
     expect(harness.router.view('h')).to.equal(undefined);
-    await harness.clock.pass(2 * sessionTimeoutMs);
+    await harness.clock.advance(2 * sessionTimeoutMs);
     expect(harness.router.view('g')?.group.members.size).to.equal(0);
   });
 
@@ -223,9 +223,9 @@ describe('ShardActor', () => {
     await harness.heartbeat(joinHeartbeat('g', 'A'));
     const restarted = await new Harness({ recordLog: memory, compute: assignDirectly }).start();
     restarted.topics.set('in', 4);
-    await restarted.clock.pass(44_000);
+    await restarted.clock.advance(44_000);
     expect(restarted.router.view('g')?.group.state).to.equal('Stable');
-    await restarted.clock.pass(2000);
+    await restarted.clock.advance(2000);
     expect(restarted.router.view('g')?.group.state).to.equal('Empty');
   });
 
@@ -271,7 +271,7 @@ describe('ShardActor', () => {
     );
     await harness.start();
     const closing = harness.shards.close(1000);
-    await harness.clock.pass(10);
+    await harness.clock.advance(10);
     await closing;
     expect((await harness.heartbeat(joinHeartbeat('g', 'A'))).error).to.equal('NOT_COORDINATOR');
   });

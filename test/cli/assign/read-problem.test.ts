@@ -63,11 +63,11 @@ describe('headgate assign input', () => {
     expect(output).to.match(/^Group é at epoch 7: /);
     const bytes = readFileSync(file);
     const splitIndex = bytes.indexOf(0xc3) + 1;
-    io.given = [bytes.subarray(0, splitIndex), bytes.subarray(splitIndex)];
+    io.inputChunks = [bytes.subarray(0, splitIndex), bytes.subarray(splitIndex)];
     expect(await io.run('assign', '--problem', '-')).to.equal(0);
     expect([io.output, io.errors]).to.deep.equal([output, '']);
     const runWithStdin = async (...chunks: readonly Buffer[]) => {
-      io.given = chunks;
+      io.inputChunks = chunks;
       return [await io.run('assign', '--problem', '-'), io.output, io.errors];
     };
     expect(await runWithStdin(Buffer.alloc(64 * 1024 * 1024), Buffer.alloc(1))).to.deep.equal([

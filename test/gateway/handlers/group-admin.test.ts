@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import { apis } from '../../../src/wire/apis.ts';
 import { ERROR_CODES, errorName } from '../../../src/wire/errors.ts';
+import { advanceUntil } from '../../support/advance-until.ts';
 import { versionsWithoutStreams } from '../../support/gateway/fake-broker.ts';
 import { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { passUntil } from '../../support/pass-until.ts';
 import { until } from '../../support/server/open-server.ts';
 import type { WireClient } from '../../support/server/wire-client.ts';
 
@@ -234,7 +234,7 @@ describe('Gateway group and topic administration', () => {
       void client.closed.then(() => {
         isClosed = true;
       });
-      await passUntil(clock, () => isClosed, 1_000);
+      await advanceUntil(clock, () => isClosed, 1_000);
       expect(cluster.broker(1).requests('JoinGroup')).to.deep.equal([]);
     });
 

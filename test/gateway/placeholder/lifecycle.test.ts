@@ -3,11 +3,11 @@ import { KeyedLocks } from '../../../src/gateway/placeholder/keyed-locks.ts';
 import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
 import type { UpstreamPool } from '../../../src/upstream/pool.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { advanceUntil } from '../../support/advance-until.ts';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
-import { passUntil } from '../../support/pass-until.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 import { until } from '../../support/server/open-server.ts';
 
@@ -27,7 +27,7 @@ describe('Placeholder lifecycle', () => {
   it('sends heartbeats while the group has members', async () => {
     await fixture.heartbeat();
     fixture.setGroupState('Stable');
-    await clock.pass(30_000);
+    await clock.advance(30_000);
     await until(() => cluster.broker(1).requests('Heartbeat').length === 1);
     expect(cluster.broker(1).requests('Heartbeat')[0]).to.deep.equal({
       groupId: 'g',
@@ -41,9 +41,9 @@ describe('Placeholder lifecycle', () => {
     await fixture.heartbeat();
     fixture.setGroupState('Stable');
     cluster.group('g').members.length = 0;
-    await clock.pass(30_000);
+    await clock.advance(30_000);
     await until(() => cluster.group('g').members.length === 1);
-    expect(running.log.told.map(({ text }) => text)).to.include(
+    expect(running.log.nonDebugLines.map(({ text }) => text)).to.include(
       'Placeholder lost its upstream membership and is rejoining',
     );
   });
@@ -54,9 +54,9 @@ describe('Placeholder lifecycle', () => {
     const other = await cluster.add(clock, 2);
     cluster.broker(1).on('Heartbeat', () => ({ errorCode: ERROR_CODES.NOT_COORDINATOR }));
     cluster.coordinatorId = 2;
-    await clock.pass(30_000);
+    await clock.advance(30_000);
     await until(() => cluster.broker(1).requests('Heartbeat').length === 1);
-    await passUntil(clock, () => other.requests('Heartbeat').length > 0, 100);
+    await advanceUntil(clock, () => other.requests('Heartbeat').length > 0, 100);
     expect(cluster.group('g').members).to.have.length(1);
   });
 
@@ -65,7 +65,7 @@ describe('Placeholder lifecycle', () => {
     const [placeholder] = cluster.group('g').members;
     if (placeholder !== undefined) placeholder.memberId = 'other-gateway';
     const errors = running.log.texts('error').length;
-    await passUntil(clock, () => running.log.texts('error').length > errors, 1_000);
+    await advanceUntil(clock, () => running.log.texts('error').length > errors, 1_000);
   }
 
   it('stops serving the group after a takeover', async () => {
@@ -77,7 +77,7 @@ describe('Placeholder lifecycle', () => {
       ERROR_CODES.NOT_COORDINATOR,
     );
     // The group stays fenced for as long as it has members, even after the back-off.
-    await clock.pass(3_600_000);
+    await clock.advance(3_600_000);
     expect((await fixture.heartbeat({ ...fixture.join, memberEpoch: 2 })).errorCode).to.equal(
       ERROR_CODES.NOT_COORDINATOR,
     );
@@ -90,9 +90,9 @@ describe('Placeholder lifecycle', () => {
     fixture.setGroupState('Stable');
     await takeOver();
     fixture.setGroupState('Empty');
-    await clock.pass(120_000);
+    await clock.advance(120_000);
     fixture.setGroupState('Dead');
-    await clock.pass(120_000);
+    await clock.advance(120_000);
     expect(cluster.broker(1).requests('LeaveGroup')).to.deep.equal([]);
     expect(cluster.group('g').members).to.have.length(1);
   });
@@ -103,11 +103,11 @@ describe('Placeholder lifecycle', () => {
       fixture.setGroupState('Stable');
       await takeOver();
       fixture.setGroupState('Empty');
-      await clock.pass(waitMs - 10_000);
+      await clock.advance(waitMs - 10_000);
       expect((await fixture.heartbeat()).errorCode, `before ${waitMs} ms`).to.equal(
         ERROR_CODES.NOT_COORDINATOR,
       );
-      await clock.pass(10_000);
+      await clock.advance(10_000);
       expect((await fixture.heartbeat()).errorCode, `after ${waitMs} ms`).to.equal(
         ERROR_CODES.NONE,
       );
@@ -120,7 +120,7 @@ describe('Placeholder lifecycle', () => {
     fixture.setGroupState('Stable');
     fixture.setGroupState('Empty');
     await until(() => cluster.group('g').members.length === 0);
-    await clock.pass(60_000);
+    await clock.advance(60_000);
     expect(cluster.broker(1).requests('Heartbeat')).to.deep.equal([]);
     expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NONE);
     expect(cluster.group('g').members).to.have.length(1);
@@ -134,7 +134,7 @@ describe('Placeholder lifecycle', () => {
     cluster.broker(1).on('SyncGroup', () => 'close');
     expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.COORDINATOR_NOT_AVAILABLE);
     expect(cluster.group('g').members).to.have.length(1);
-    await clock.pass(20_000);
+    await clock.advance(20_000);
     await until(() => cluster.group('g').members.length === 0);
   });
 
@@ -142,7 +142,7 @@ describe('Placeholder lifecycle', () => {
     await fixture.heartbeat();
     fixture.setGroupState('Stable');
     running = await fixture.restart();
-    await clock.pass(5_000);
+    await clock.advance(5_000);
     await until(() => cluster.broker(1).requests('JoinGroup').length === 2);
     await until(() => cluster.group('g').members[0]?.memberId === 'member-2');
     expect(cluster.group('g').members).to.have.length(1);
@@ -152,13 +152,13 @@ describe('Placeholder lifecycle', () => {
     await fixture.heartbeat();
     running.groups.states.set('g', 'Empty');
     running = await fixture.restart();
-    await clock.pass(5_000);
+    await clock.advance(5_000);
     await until(() => cluster.group('g').members.length === 0);
   });
 
   it('leaves if the first member never completes its join', async () => {
     await fixture.heartbeat();
-    await clock.pass(20_000);
+    await clock.advance(20_000);
     await until(() => cluster.group('g').members.length === 0);
   });
 
@@ -168,14 +168,14 @@ describe('Placeholder lifecycle', () => {
     const client = await running.client(1);
     await cluster.broker(1).stop();
     cluster.groups.clear();
-    await clock.pass(60_000);
+    await clock.advance(60_000);
     const heartbeat = await client.call('StreamsGroupHeartbeat', 1, {
       ...fixture.join,
       memberEpoch: 2,
     });
     expect(heartbeat.errorCode).to.equal(ERROR_CODES.NONE);
     await cluster.broker(1).restart();
-    await passUntil(clock, () => cluster.group('g').members.length > 0, 1_000);
+    await advanceUntil(clock, () => cluster.group('g').members.length > 0, 1_000);
   });
 
   it('ensureJoined() logs an unexpected error instead of rejecting', async () => {
@@ -225,7 +225,7 @@ describe('Placeholder lifecycle', () => {
     const other = await running.client(1);
     other.write(other.request('FindCoordinator', 6, { coordinatorKeys: ['g', 'another'] }));
     await waitForLookups(2);
-    await clock.pass(3_000);
+    await clock.advance(3_000);
     const { coordinators } = await lookup;
     expect(coordinators.map(({ key, nodeId, port }) => [key, nodeId, port])).to.deep.equal([
       ['g', 1, running.port(1)],

@@ -4,12 +4,12 @@ import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
 import type { UpstreamPool } from '../../../src/upstream/pool.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { advanceUntil } from '../../support/advance-until.ts';
 import { versionsWithoutStreams } from '../../support/gateway/fake-broker.ts';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
 import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
-import { passUntil } from '../../support/pass-until.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 import { until } from '../../support/server/open-server.ts';
 
@@ -106,7 +106,7 @@ describe('Placeholders', () => {
     const startMs = clock.monotonicMs();
     for (let sweeps = 0; sweeps <= 60; sweeps++) {
       placeholders.sweep(['g']);
-      await clock.pass(5_000);
+      await clock.advance(5_000);
     }
     expect(joinedAtMs).to.deep.equal([
       ...[0, 5_000, 10_000, 15_000, 25_000, 45_000, 80_000, 140_000, 200_000, 260_000],
@@ -174,7 +174,7 @@ describe('Placeholders', () => {
     cluster.broker(1).on('SyncGroup', () => ({}));
     const response = fixture.heartbeat();
     await until(() => cluster.broker(1).requests('JoinGroup').length === 1);
-    await clock.pass(5_000);
+    await clock.advance(5_000);
     expect((await response).errorCode).to.equal(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS);
     release();
     expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NONE);
@@ -215,7 +215,7 @@ describe('Placeholders', () => {
       return { coordinators: [coordinator] };
     });
     const response = fixture.heartbeat();
-    await passUntil(clock, () => lookups === 3, 1);
+    await advanceUntil(clock, () => lookups === 3, 1);
     expect((await response).errorCode).to.equal(ERROR_CODES.NONE);
   });
 
@@ -231,7 +231,7 @@ describe('Placeholders', () => {
     cluster.broker(1).on('SyncGroup', () => ({}));
     const response = fixture.heartbeat();
     await until(() => cluster.broker(1).requests('JoinGroup').length === 1);
-    await passUntil(clock, () => cluster.broker(1).requests('JoinGroup').length === 2, 1);
+    await advanceUntil(clock, () => cluster.broker(1).requests('JoinGroup').length === 2, 1);
     expect((await response).errorCode).to.equal(ERROR_CODES.NONE);
   });
 });

@@ -252,7 +252,7 @@ describe('Gateway forwarding', () => {
   it('reopens an upstream connection that was closed while idle', async () => {
     const client = await running.client(1);
     await client.call('Metadata', 12, { topics: [] });
-    await clock.pass(60_000);
+    await clock.advance(60_000);
     await cluster.broker(1).stop();
     await cluster.broker(1).restart();
     await clock.settle();

@@ -13,9 +13,9 @@ import type { TopicsView } from '../../../machines/model/topics.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
 import {
-  info,
   REPARTITIONED,
   subtopology,
+  topicInfo,
   topicsOf,
   topology,
 } from '../../support/machines/topology-samples.ts';
@@ -51,8 +51,8 @@ const asSent = {
       subtopologyId: '1',
       sourceTopics: [],
       repartitionSinkTopics: [],
-      stateChangelogTopics: [info('app-agg-changelog')],
-      repartitionSourceTopics: [info('app-r-repartition')],
+      stateChangelogTopics: [topicInfo('app-agg-changelog')],
+      repartitionSourceTopics: [topicInfo('app-r-repartition')],
     },
   ],
 };
@@ -62,8 +62,8 @@ const decided = {
     asSent.subtopologies[0],
     {
       ...asSent.subtopologies[1],
-      stateChangelogTopics: [info('app-agg-changelog', { partitions: 4 })],
-      repartitionSourceTopics: [info('app-r-repartition', { partitions: 4 })],
+      stateChangelogTopics: [topicInfo('app-agg-changelog', { partitions: 4 })],
+      repartitionSourceTopics: [topicInfo('app-r-repartition', { partitions: 4 })],
     },
   ],
 };
@@ -122,7 +122,10 @@ describe('describeGroup()', () => {
       subtopology('9', {
         sourceTopics: ['in', 'b', 'in'],
         repartitionSinkTopics: ['r2', 'r1'],
-        stateChangelogTopics: [info('d'), info('c', { topicConfigs: [{ key: 'z', value: '1' }] })],
+        stateChangelogTopics: [
+          topicInfo('d'),
+          topicInfo('c', { topicConfigs: [{ key: 'z', value: '1' }] }),
+        ],
       }),
       subtopology('10', { sourceTopics: ['in'] }),
     );
@@ -139,7 +142,10 @@ describe('describeGroup()', () => {
         subtopologyId: '9',
         sourceTopics,
         repartitionSinkTopics: ['r1', 'r2'],
-        stateChangelogTopics: [info('c', { topicConfigs: [{ key: 'z', value: '1' }] }), info('d')],
+        stateChangelogTopics: [
+          topicInfo('c', { topicConfigs: [{ key: 'z', value: '1' }] }),
+          topicInfo('d'),
+        ],
         repartitionSourceTopics: [],
       },
     ];

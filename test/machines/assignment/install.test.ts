@@ -12,7 +12,7 @@ import type { DecisionContext } from '../../../machines/state/decision.ts';
 import { DecisionBuilder } from '../../../machines/state/decision-builder.ts';
 import { assignmentOf } from '../../../machines/state/member-fields.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
-import { toEnd } from '../../support/machines/to-end.ts';
+import { runCountingYields } from '../../support/machines/run-counting-yields.ts';
 import { readRoles, writeRoles } from '../../support/warmup/refiner.ts';
 
 const GROUP = { groupId: 'G' } as const;
@@ -100,7 +100,7 @@ function installIn(
     groupEpoch: 2,
     problem: { group: original } as RunProblem,
     result,
-    ...(isPrepared && { prepared: toEnd(prepareTarget(original, result)).result }),
+    ...(isPrepared && { prepared: runCountingYields(prepareTarget(original, result)).result }),
   });
   return builder.build({ kind: 'answer', value: undefined });
 }
@@ -232,7 +232,7 @@ describe('prepareTarget()', () => {
       targets: ids.map((_, index) => readRoles(`0:[${index}]|[]|[]`)),
       unassigned: [],
     };
-    const { result: prepared, stops } = toEnd(prepareTarget(original, result));
+    const { result: prepared, yields: stops } = runCountingYields(prepareTarget(original, result));
     expect(prepared.changes).to.have.length(450);
     // There are two passes over the members, and each yields twice.
     expect(stops).to.equal(2 + 2);

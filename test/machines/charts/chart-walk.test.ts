@@ -154,15 +154,15 @@ function changeTargetsDuringRebalance(): void {
   };
   join('A', { A: '0:[0-3]' });
   join('B', { A: '0:[0-2]', B: '0:[3]' });
-  fixture.beat('A', 'silent');
+  fixture.heartbeat('A', 'silent');
   join('C', { A: '0:[0]', B: '0:[2-3]', C: '0:[1]' });
-  fixture.beat('A', 'told');
-  fixture.beat('B', 'silent');
+  fixture.heartbeat('A', 'told');
+  fixture.heartbeat('B', 'silent');
   join('D', { A: '0:[0]', B: '0:[2]', C: '0:[1]', D: '0:[3]' });
-  fixture.beat('B', 'told');
-  fixture.beat('B', 'silent');
+  fixture.heartbeat('B', 'told');
+  fixture.heartbeat('B', 'silent');
   join('E', { A: '0:[0,3]', B: '0:[2]', C: '0:[1]' });
-  fixture.beat('A', 'told');
+  fixture.heartbeat('A', 'told');
 }
 
 /** Returns a group in which member A is in the given state. */
@@ -171,14 +171,14 @@ function groupWithMemberIn(state: MemberState): GroupFixture {
   const { coordinator } = fixture;
   const ownsTasks = state === 'stable' || state === 'unrevokedTasks';
   for (const name of ownsTasks ? ['A', 'B'] : ['B', 'A']) fixture.join(name);
-  if (state === 'unrevokedTasks') fixture.beat('A');
+  if (state === 'unrevokedTasks') fixture.heartbeat('A');
   if (state === 'unknown') {
     const last = coordinator.log.findLast((record) => record.type === 'currentAssignment');
     if (!last?.value) throw new Error('A has no assignment record');
     coordinator.log.push({ ...last, value: { ...last.value, state } });
     coordinator.failOver();
   }
-  expect(coordinator.slot.group?.members.get('A')?.state).to.equal(state);
+  expect(coordinator.entry.group?.members.get('A')?.state).to.equal(state);
   return fixture;
 }
 
@@ -186,21 +186,21 @@ function recoverFromUnknownState(): void {
   for (const tasksAreFree of [false, true]) {
     const fixture = groupWithMemberIn('unknown');
     if (tasksAreFree) fixture.leave('B');
-    fixture.beat('A', 'told');
+    fixture.heartbeat('A', 'told');
   }
 }
 
 function removeInEveryState(): void {
   const removals: readonly ((fixture: GroupFixture) => unknown)[] = [
     (fixture) => fixture.leave('A'),
-    (fixture) => fixture.beat('A', 'told', { with: { memberEpoch: 99 } }),
+    (fixture) => fixture.heartbeat('A', 'told', { with: { memberEpoch: 99 } }),
     (fixture) => fixture.coordinator.fire('session A'),
   ];
   for (const state of ['stable', 'unrevokedTasks', 'unreleasedTasks', 'unknown'] as const) {
     for (const remove of removals) {
       const fixture = groupWithMemberIn(state);
       remove(fixture);
-      expect(fixture.coordinator.slot.group?.members.has('A'), state).to.equal(false);
+      expect(fixture.coordinator.entry.group?.members.has('A'), state).to.equal(false);
     }
   }
 }

@@ -20,12 +20,12 @@ function change(stage: GroupFixture, settings: Partial<GroupSettings>): void {
 }
 
 function groupEpoch({ coordinator }: GroupFixture): number {
-  return coordinator.slot.group?.groupEpoch ?? -1;
+  return coordinator.entry.group?.groupEpoch ?? -1;
 }
 
 /** What is stored of the assignment configs, as `key=value`. */
 function storedConfigs({ coordinator }: GroupFixture): readonly string[] {
-  const stored = coordinator.slot.group?.lastAssignmentConfigs ?? [];
+  const stored = coordinator.entry.group?.lastAssignmentConfigs ?? [];
   return stored.map(({ key, value }) => `${key}=${value}`);
 }
 
@@ -73,7 +73,7 @@ describe('a changed setting of a living group', () => {
         const { settings } = stage.coordinator;
         change(stage, row.change);
         expect(groupEpoch(stage), 'nobody has beaten yet').to.equal(before);
-        stage.beat('A');
+        stage.heartbeat('A');
         expect(groupEpoch(stage), 'the first beat').to.equal(before + raises);
         stage.settle('A', 'B');
         expect(groupEpoch(stage), 'all others').to.equal(before + raises);
@@ -117,14 +117,14 @@ describe('a changed setting of a living group', () => {
 
   it('raises the epoch at once and leaves the computation for later inside the assignment interval (RT-4)', () => {
     const stage = settled('kip', { assignmentIntervalMs: 10_000 });
-    stage.pass(20_000, 'told', 'A', 'B');
+    stage.advance(20_000, 'told', 'A', 'B');
     change(stage, { rackAwareAssignmentTags: ['zone'] });
     stage.settle('A', 'B');
     expect(stage.describe()[0], 'the interval was over').to.equal('Stable 4/4');
     change(stage, { numStandbyReplicas: 1 });
-    expect(statusesOf(stage.beat('A'))).to.include('ASSIGNMENT_DELAYED');
+    expect(statusesOf(stage.heartbeat('A'))).to.include('ASSIGNMENT_DELAYED');
     expect(stage.describe()[0]).to.equal('Assigning 5/4');
-    stage.pass(10_000, 'told', 'A', 'B');
+    stage.advance(10_000, 'told', 'A', 'B');
     expect(stage.describe()).to.deep.equal(['Stable 5/5', 'A 5 0:[0]|0:[1]', 'B 5 0:[1]|0:[0]']);
   });
 
@@ -134,9 +134,9 @@ describe('a changed setting of a living group', () => {
     stage.join('A');
     stage.join('B');
     change(stage, { numStandbyReplicas: 1 });
-    expect(statusesOf(stage.beat('A'))).to.include('ASSIGNMENT_DELAYED');
+    expect(statusesOf(stage.heartbeat('A'))).to.include('ASSIGNMENT_DELAYED');
     expect(stage.describe()[0]).to.equal('Assigning 4/1');
-    stage.pass(3_000, 'silent', 'A', 'B');
+    stage.advance(3_000, 'silent', 'A', 'B');
     stage.settle('A', 'B');
     expect(stage.describe()).to.deep.equal(['Stable 4/4', 'A 4 0:[0]|0:[1]', 'B 4 0:[1]|0:[0]']);
   });
@@ -161,27 +161,27 @@ describe('a changed setting of a living group', () => {
     change(stage, { numStandbyReplicas: 0 });
     stage.settle('A', 'B');
     expect(stage.describe()).to.deep.equal(['Stable 4/4', 'A 4 0:[0]|[]', 'B 4 0:[1]|[]']);
-    const told = stage.beat('A', 'silent');
+    const told = stage.heartbeat('A', 'silent');
     expect(told?.standbyTasks ?? null, 'nothing more to tell').to.equal(null);
   });
 
   it('lets a session timer that runs be, and starts the next with the new length', () => {
     const stage = settled();
     const { coordinator } = stage;
-    const isThere = () => coordinator.slot.group?.members.has('B') === true;
+    const isThere = () => coordinator.entry.group?.members.has('B') === true;
     change(stage, { sessionTimeoutMs: 50_000 });
-    stage.beat('B');
-    stage.pass(46_000, 'told', 'A');
+    stage.heartbeat('B');
+    stage.advance(46_000, 'told', 'A');
     expect(isThere(), 'after 46 s').to.equal(true);
-    stage.pass(5_000, 'told', 'A');
+    stage.advance(5_000, 'told', 'A');
     expect(isThere(), 'after 51 s').to.equal(false);
 
     stage.join('B');
     stage.settle('A', 'B');
     change(stage, { sessionTimeoutMs: 60_000 });
-    stage.pass(49_000, 'told', 'A');
+    stage.advance(49_000, 'told', 'A');
     expect(isThere(), 'its own timer was armed with 50 s').to.equal(true);
-    stage.pass(2_000, 'told', 'A');
+    stage.advance(2_000, 'told', 'A');
     expect(isThere(), 'after 51 s').to.equal(false);
   });
 
@@ -192,7 +192,7 @@ describe('a changed setting of a living group', () => {
       taskOffsetIntervalMs: 15_000,
       acceptableRecoveryLag: 9_007_199_254_740_993n,
     });
-    const answer = stage.beat('B');
+    const answer = stage.heartbeat('B');
     expect([
       answer?.heartbeatIntervalMs,
       answer?.taskOffsetIntervalMs,
@@ -205,13 +205,13 @@ describe('a changed setting of a living group', () => {
     change(stage, { initialRebalanceDelayMs: 3_000 });
     stage.join('A');
     change(stage, { initialRebalanceDelayMs: 9_000 });
-    stage.pass(3_000, 'silent', 'A');
+    stage.advance(3_000, 'silent', 'A');
     expect(stage.describe()[0]).to.equal('Stable 2/2');
     stage.leave('A');
     expect(statusesOf(stage.join('A'))).to.include('ASSIGNMENT_DELAYED');
-    stage.pass(8_000, 'silent', 'A');
+    stage.advance(8_000, 'silent', 'A');
     expect(stage.describe()[0]).to.equal('Assigning 4/3');
-    stage.pass(1_000, 'silent', 'A');
+    stage.advance(1_000, 'silent', 'A');
     expect(stage.describe()[0]).to.equal('Stable 4/4');
   });
 
@@ -219,16 +219,18 @@ describe('a changed setting of a living group', () => {
     const stage = settled();
     change(stage, { assignmentIntervalMs: 60_000 });
     stage.leave('B');
-    expect(statusesOf(stage.beat('A'))).to.include('ASSIGNMENT_DELAYED');
+    expect(statusesOf(stage.heartbeat('A'))).to.include('ASSIGNMENT_DELAYED');
     change(stage, { assignmentIntervalMs: 0 });
-    const answer = stage.beat('A');
+    const answer = stage.heartbeat('A');
     expect(writeTasks(answer?.activeTasks ?? [])).to.equal('0:[0-1]');
   });
 
   it('tells members of version 1 which new tags they lack, and others nothing (S16, RSP-3)', () => {
     const stage = settled();
     change(stage, { rackAwareAssignmentTags: ['zone', 'cluster'] });
-    const beat = stage.beat('A', 'silent', { with: { clientTags: [{ key: 'zone', value: '1' }] } });
+    const beat = stage.heartbeat('A', 'silent', {
+      with: { clientTags: [{ key: 'zone', value: '1' }] },
+    });
     expect(beat?.statuses).to.deep.equal([
       {
         status: 'MISSING_CLIENT_TAGS',
@@ -236,6 +238,6 @@ describe('a changed setting of a living group', () => {
       },
     ]);
     change(stage, { rackAwareAssignmentTags: [] });
-    expect(statusesOf(stage.beat('A'))).to.deep.equal([]);
+    expect(statusesOf(stage.heartbeat('A'))).to.deep.equal([]);
   });
 });

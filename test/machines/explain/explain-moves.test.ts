@@ -12,7 +12,7 @@ import { newGroup, newMember } from '../../../machines/model/empty.ts';
 import type { Member } from '../../../machines/model/member.ts';
 import { withEpoch } from '../../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE, type TasksByRole } from '../../../machines/model/tasks.ts';
-import { toEnd } from '../../support/machines/to-end.ts';
+import { runCountingYields } from '../../support/machines/run-counting-yields.ts';
 
 function active(...partitions: number[]): TasksByRole {
   return { ...NO_TASKS_BY_ROLE, active: [{ subtopologyId: '0', partitions }] };
@@ -38,7 +38,7 @@ function explain(
     group: { ...base, members, assignmentEpoch: 3 },
     explain: (line: string) => void lines.push(line.replace(/^Target of epoch 3: /, '')),
   };
-  const { result: report } = toEnd(explainMoves(builder, changes, run));
+  const { result: report } = runCountingYields(explainMoves(builder, changes, run));
   return { lines, report };
 }
 

@@ -5,7 +5,7 @@ import type { TargetChange } from '../../../machines/model/assignment-analysis.t
 import { taskKey, toTaskList } from '../../../machines/model/task-list.ts';
 import type { TaskList, TasksByRole } from '../../../machines/model/tasks.ts';
 import { NO_TASKS_BY_ROLE } from '../../../machines/model/tasks.ts';
-import { toEnd } from '../../support/machines/to-end.ts';
+import { runCountingYields } from '../../support/machines/run-counting-yields.ts';
 
 const MEMBERS = ['A', 'B', 'C', 'D'];
 const TASKS = ['0', '1'].flatMap((subtopologyId) =>
@@ -87,7 +87,7 @@ describe('findMoves()', () => {
     fc.assert(
       fc.property(target, target, (before, after) => {
         const generator = findMoves(changesOf(before, after), noReasons, unlimited);
-        const { groups, taskCount } = toEnd(generator).result;
+        const { groups, taskCount } = runCountingYields(generator).result;
         const lines = linesOf(groups);
         expect(lines.sort()).to.deep.equal(expectedMoves(before, after).sort());
         expect(taskCount).to.equal(lines.length);
@@ -104,7 +104,9 @@ describe('findMoves()', () => {
       before: NO_TASKS_BY_ROLE,
       after: { ...NO_TASKS_BY_ROLE, active: [{ subtopologyId: '0', partitions: [i] }] },
     }));
-    const { result, stops } = toEnd(findMoves(changes, noReasons, { groups: 1, tasks: 1 }));
+    const { result, yields: stops } = runCountingYields(
+      findMoves(changes, noReasons, { groups: 1, tasks: 1 }),
+    );
     expect(result.taskCount).to.equal(250);
     // Each of the six passes over the changes yields twice.
     expect(stops).to.equal(6 * 2);
@@ -114,8 +116,8 @@ describe('findMoves()', () => {
     fc.assert(
       fc.property(target, target, fc.nat(6), fc.nat(8), (before, after, groups, tasks) => {
         const changes = changesOf(before, after);
-        const whole = toEnd(findMoves(changes, noReasons, unlimited)).result;
-        const part = toEnd(findMoves(changes, noReasons, { groups, tasks })).result;
+        const whole = runCountingYields(findMoves(changes, noReasons, unlimited)).result;
+        const part = runCountingYields(findMoves(changes, noReasons, { groups, tasks })).result;
         expect(part.taskCount).to.equal(whole.taskCount);
         expect(part.groups).to.deep.equal(whole.groups.slice(0, part.groups.length));
         if (part.groups.length < whole.groups.length) {
@@ -140,7 +142,7 @@ describe('findMoves()', () => {
       },
       { groups: 1, tasks: 1 },
     );
-    const { groups } = toEnd(generator).result;
+    const { groups } = runCountingYields(generator).result;
     const toA = { role: 'active', from: undefined, to: 'A' };
     expect(groups).to.deep.equal([
       {

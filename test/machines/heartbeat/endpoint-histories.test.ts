@@ -34,7 +34,9 @@ function fetchEndpoints(
   epoch: number,
   report: 'silent' | 'told' = 'silent',
 ) {
-  return endpointsOf(fixture.beat(name, report, { with: { endpointInformationEpoch: epoch } }));
+  return endpointsOf(
+    fixture.heartbeat(name, report, { with: { endpointInformationEpoch: epoch } }),
+  );
 }
 
 const staleEpoch = { endpointInformationEpoch: -1 };
@@ -98,7 +100,7 @@ describe('interactive-query endpoints', () => {
       fixture.join('A', { with: staleEpoch });
       fixture.join('B', { with: { userEndpoint: HOST_B } });
       fixture.settle('A', 'B');
-      fixture.pass(SESSION_MS, 'told', 'A');
+      fixture.advance(SESSION_MS, 'told', 'A');
       expect(fetchEndpoints(fixture, 'A', 2)).to.deep.equal(
         profile === 'kip' ? [3, []] : [2, null],
       );
@@ -107,11 +109,11 @@ describe('interactive-query endpoints', () => {
     it(`drops an endpoint when its member misses the rebalance timeout (I-3, ${profile})`, () => {
       const fixture = createFixture(profile);
       fixture.join('B', { with: { userEndpoint: HOST_B, rebalanceTimeoutMs: 10_000 } });
-      const before = fixture.coordinator.slot.transient.endpointEpoch;
+      const before = fixture.coordinator.entry.transient.endpointEpoch;
       fixture.settle('B');
       fixture.join('A', { with: staleEpoch });
       // B keeps sending heartbeats but never confirms the revocation.
-      fixture.pass(11_000, 'silent', 'B', 'A');
+      fixture.advance(11_000, 'silent', 'B', 'A');
       const [epoch, map] = fetchEndpoints(fixture, 'A', -1, 'told');
       expect(map).to.deep.equal([]);
       const bumps = profile === 'kip' ? 2 : 1;
@@ -124,12 +126,12 @@ describe('interactive-query endpoints', () => {
       fixture.join('B', { with: { userEndpoint: HOST_B } });
       fixture.settle('A', 'B');
       const moved = { userEndpoint: HOST_A, endpointInformationEpoch: 2 };
-      expect(endpointsOf(fixture.beat('B', 'silent', { with: moved }))).to.deep.equal([
+      expect(endpointsOf(fixture.heartbeat('B', 'silent', { with: moved }))).to.deep.equal([
         3,
         ['host-a:50000 in[1]/'],
       ]);
       expect(
-        endpointsOf(fixture.beat('B', 'silent', { with: moved })),
+        endpointsOf(fixture.heartbeat('B', 'silent', { with: moved })),
         'endpoint repeated',
       ).to.deep.equal([3, ['host-a:50000 in[1]/']]);
       expect(fetchEndpoints(fixture, 'B', 3), 'endpoint omitted').to.deep.equal([3, null]);
@@ -154,9 +156,9 @@ describe('interactive-query endpoints', () => {
       const staticFields = { instanceId: 'i', userEndpoint: HOST_B };
       fixture.join('B', { processId: 'P2', with: staticFields });
       fixture.settle('A');
-      fixture.beat('B', 'told', { with: { instanceId: 'i' } });
+      fixture.heartbeat('B', 'told', { with: { instanceId: 'i' } });
       fixture.settle('A');
-      const { assigned } = fixture.coordinator.slot.group?.members.get('B') ?? {};
+      const { assigned } = fixture.coordinator.entry.group?.members.get('B') ?? {};
       expect(assigned?.active.map(({ partitions }) => partitions)).to.deep.equal([[1]]);
       fixture.leave('B', { memberEpoch: -2, instanceId: 'i' });
       expect(fetchEndpoints(fixture, 'A', -1)[1]).to.deep.equal(['host-b:65535 in[1]/']);

@@ -29,7 +29,7 @@ function stableGroup(): GroupFixture {
 describe('decideHeartbeat()', () => {
   it('only restarts the session timer for an idle heartbeat', () => {
     const fixture = stableGroup();
-    const { slot: entry } = fixture.coordinator;
+    const { entry } = fixture.coordinator;
     const request = fixture.member('A').request('silent');
     const decision = decideHeartbeat(entry, request, CLIENT, fixture.coordinator.context());
     expect(decision.transient).to.equal(entry.transient);
@@ -48,18 +48,18 @@ describe('decideHeartbeat()', () => {
 
   it('rejects a join that would overflow the group epoch (WR-12)', () => {
     const fixture = stableGroup();
-    const { group } = fixture.coordinator.slot;
+    const { group } = fixture.coordinator.entry;
     if (group === undefined) throw new Error('no group');
     const last = { ...group, groupEpoch: MAX_EPOCH, assignmentEpoch: MAX_EPOCH };
-    fixture.coordinator.slot = { ...fixture.coordinator.slot, group: last };
+    fixture.coordinator.entry = { ...fixture.coordinator.entry, group: last };
     expect(errorOf(fixture.join('B'))).to.equal('COORDINATOR_NOT_AVAILABLE');
-    expect(fixture.coordinator.slot.group).to.equal(last);
+    expect(fixture.coordinator.entry.group).to.equal(last);
   });
 
   it('applies the group size limit to new members only (SIZE-1)', () => {
     const fixture = stableGroup();
     const { coordinator } = fixture;
-    coordinator.coordinator = { ...coordinator.coordinator, maxGroupSize: 1 };
+    coordinator.coordinatorSettings = { ...coordinator.coordinatorSettings, maxGroupSize: 1 };
     expect(errorOf(fixture.join('B'))).to.equal('GROUP_MAX_SIZE_REACHED');
     expect(errorOf(fixture.join('A'))).to.equal('NONE');
   });
@@ -77,18 +77,18 @@ describe('decideHeartbeat()', () => {
       fixture.join('A');
       const activeTasks = [{ subtopologyId: 'old', partitions: [0] }];
       const owned = { activeTasks, standbyTasks: [], warmupTasks: [] };
-      expect(errorOf(fixture.beat('A', 'silent', { with: owned }))).to.equal(error);
+      expect(errorOf(fixture.heartbeat('A', 'silent', { with: owned }))).to.equal(error);
     });
   }
 
   it('rejects unknown groups and members (MEM-1, MEM-3, LEAVE-1)', () => {
     const fixture = new GroupFixture();
     fixture.member('A').epoch = 5;
-    expect(errorOf(fixture.beat('A'))).to.equal('GROUP_ID_NOT_FOUND');
+    expect(errorOf(fixture.heartbeat('A'))).to.equal('GROUP_ID_NOT_FOUND');
     expect(errorOf(fixture.leave('A'))).to.equal('GROUP_ID_NOT_FOUND');
     fixture.join('B');
     fixture.member('A').epoch = 5;
-    expect(errorOf(fixture.beat('A'))).to.equal('UNKNOWN_MEMBER_ID');
+    expect(errorOf(fixture.heartbeat('A'))).to.equal('UNKNOWN_MEMBER_ID');
     expect(errorOf(fixture.leave('A'))).to.equal('UNKNOWN_MEMBER_ID');
   });
 
@@ -109,11 +109,11 @@ describe('decideHeartbeat()', () => {
         offset: 1n,
       })),
     });
-    const { transient } = fixture.coordinator.slot;
-    const many = fixture.beat('A', 'silent', { with: reported(REPORTED_OFFSETS_MAX + 1) });
+    const { transient } = fixture.coordinator.entry;
+    const many = fixture.heartbeat('A', 'silent', { with: reported(REPORTED_OFFSETS_MAX + 1) });
     expect(errorOf(many)).to.equal('INVALID_REQUEST');
-    expect(fixture.coordinator.slot.transient).to.equal(transient);
-    const most = fixture.beat('A', 'silent', { with: reported(REPORTED_OFFSETS_MAX) });
+    expect(fixture.coordinator.entry.transient).to.equal(transient);
+    const most = fixture.heartbeat('A', 'silent', { with: reported(REPORTED_OFFSETS_MAX) });
     expect(errorOf(most)).to.equal('NONE');
   });
 
@@ -121,7 +121,7 @@ describe('decideHeartbeat()', () => {
     const fixture = stableGroup();
     const offset = { subtopologyId: '0', partition: 0, offset: 1n };
     const twice = { taskOffsets: [offset, offset] };
-    expect(errorOf(fixture.beat('A', 'silent', { with: twice, lost: true }))).to.equal(
+    expect(errorOf(fixture.heartbeat('A', 'silent', { with: twice, lost: true }))).to.equal(
       'INVALID_REQUEST',
     );
   });
@@ -129,17 +129,17 @@ describe('decideHeartbeat()', () => {
   it('keeps each offset list until it is replaced or cleared (OFS-1, OFS-2)', () => {
     const fixture = stableGroup();
     const offsetReport = (offset: bigint) => [{ subtopologyId: '0', partition: 0, offset }];
-    const transient = () => fixture.coordinator.slot.transient.members.get('A');
-    fixture.beat('A', 'silent', {
+    const transient = () => fixture.coordinator.entry.transient.members.get('A');
+    fixture.heartbeat('A', 'silent', {
       with: { taskOffsets: offsetReport(2n ** 60n), taskEndOffsets: offsetReport(9n) },
     });
-    fixture.beat('A', 'silent', { with: { taskOffsets: offsetReport(3n) } });
-    fixture.beat('A');
+    fixture.heartbeat('A', 'silent', { with: { taskOffsets: offsetReport(3n) } });
+    fixture.heartbeat('A');
     expect([transient()?.taskOffsets, transient()?.taskEndOffsets]).to.deep.equal([
       offsetReport(3n),
       offsetReport(9n),
     ]);
-    fixture.beat('A', 'silent', { with: { taskEndOffsets: [] } });
+    fixture.heartbeat('A', 'silent', { with: { taskEndOffsets: [] } });
     expect([transient()?.taskOffsets, transient()?.taskEndOffsets]).to.deep.equal([
       offsetReport(3n),
       [],
@@ -153,12 +153,12 @@ describe('decideHeartbeat()', () => {
     const { coordinator } = fixture;
     coordinator.settings = { ...coordinator.settings, rackAwareAssignmentTags: ['zone', 'rack'] };
     const tags = [{ key: 'zone', value: 'z' }];
-    const response = fixture.beat('A', 'silent', { with: { clientTags: tags } });
+    const response = fixture.heartbeat('A', 'silent', { with: { clientTags: tags } });
     expect(response?.statuses).to.deep.equal([
       { status: 'MISSING_CLIENT_TAGS', detail: 'The member lacks the client tag rack' },
     ]);
-    expect(fixture.beat('A', 'silent', { version: 0 })?.statuses).to.deep.equal([]);
-    expect(fixture.beat('A', 'silent', { with: { clientTags: [] } })?.statuses).to.deep.equal([
+    expect(fixture.heartbeat('A', 'silent', { version: 0 })?.statuses).to.deep.equal([]);
+    expect(fixture.heartbeat('A', 'silent', { with: { clientTags: [] } })?.statuses).to.deep.equal([
       { status: 'MISSING_CLIENT_TAGS', detail: 'The member lacks the client tags zone, rack' },
     ]);
   });
@@ -179,7 +179,7 @@ describe('decideDeferralExpired()', () => {
     return reply.kind === 'answer' ? reply.value.error : reply.kind;
   };
   const bound = ({ coordinator }: GroupFixture) => ({
-    slotOrNone: coordinator.slotOrNone,
+    slotOrNone: coordinator.existingEntry,
     context: coordinator.context(),
   });
 
@@ -203,14 +203,14 @@ describe('decideRunFinished()', () => {
     for (const other of [{ incarnation: run.incarnation + 1 }, { run: run.run + 1 }]) {
       const outcome = { kind: 'assigned', ...run, ...other, result } as const;
       const decision = decideRunFinished(
-        coordinator.slot,
+        coordinator.entry,
         outcome,
         undefined,
         coordinator.context(),
       );
       expect([decision.records, decision.transient]).to.deep.equal([
         [],
-        coordinator.slot.transient,
+        coordinator.entry.transient,
       ]);
     }
   });
@@ -221,9 +221,9 @@ describe('decideRunFinished()', () => {
     coordinator.holdRuns = true;
     fixture.join('B');
     coordinator.setTopic('in', 0);
-    fixture.beat('A', 'told');
+    fixture.heartbeat('A', 'told');
     expect(fixture.describe()[0]).to.match(/^NotReady 4\/4$/);
-    const { records, answer: response } = coordinator.release();
+    const { records, response } = coordinator.release();
     // B is reconciled to the installed target, which is empty.
     expect(records.map(({ type }) => type)).to.deep.equal(['currentAssignment']);
     expect(statusesOf(response)).to.deep.equal(['MISSING_SOURCE_TOPICS']);
@@ -234,16 +234,16 @@ describe('timers', () => {
   it('are ignored for an unknown member or a stale epoch (FENCE-3)', () => {
     const { coordinator } = stableGroup();
     const context = coordinator.context();
-    expect(decideSessionExpired(coordinator.slot, 'X', context)).to.equal(undefined);
+    expect(decideSessionExpired(coordinator.entry, 'X', context)).to.equal(undefined);
     expect(decideSessionExpired(undefined, 'A', context)).to.equal(undefined);
-    expect(decideRebalanceExpired(coordinator.slot, 'A', 1, context)).to.equal(undefined);
+    expect(decideRebalanceExpired(coordinator.entry, 'A', 1, context)).to.equal(undefined);
   });
 
   it('restart for every member after a load (LOAD-1)', () => {
     const fixture = stableGroup();
     fixture.join('B');
-    fixture.beat('A');
-    const effects = decideLoaded(fixture.coordinator.slot, fixture.coordinator.context());
+    fixture.heartbeat('A');
+    const effects = decideLoaded(fixture.coordinator.entry, fixture.coordinator.context());
     expect(effects).to.have.deep.members([
       { type: 'armSession', memberId: 'A', delayMs: 45_000 },
       { type: 'armRebalance', memberId: 'A', delayMs: 60_000, memberEpoch: 2 },
@@ -254,7 +254,7 @@ describe('timers', () => {
 
 describe('topicsChanged()', () => {
   it('marks a group for refresh only if its topology uses a changed topic (TOP-12, H-4)', () => {
-    const { slot: entry } = stableGroup().coordinator;
+    const { entry } = stableGroup().coordinator;
     expect(topicsChanged(entry, new Set(['other']))).to.equal(undefined);
     expect(topicsChanged(entry, new Set(['in']))).to.deep.equal({
       ...entry.transient,
@@ -268,11 +268,11 @@ describe('topicsChanged()', () => {
 describe('ApiError', () => {
   it('leaves the group unchanged', () => {
     const fixture = stableGroup();
-    const { slot: entry } = fixture.coordinator;
+    const { entry } = fixture.coordinator;
     const request = { ...fixture.member('A').request('silent'), memberId: '' };
     const decide = () => decideHeartbeat(entry, request, CLIENT, fixture.coordinator.context());
     expect(decide).to.throw(ApiError);
-    expect(fixture.coordinator.slot).to.equal(entry);
+    expect(fixture.coordinator.entry).to.equal(entry);
   });
 });
 
@@ -371,7 +371,7 @@ describe('the endpoint epoch', () => {
 
   it('increases when a member with an endpoint joins, gets tasks or leaves (IQ-1)', () => {
     const fixture = new GroupFixture();
-    const epoch = () => fixture.coordinator.slot.transient.endpointEpoch;
+    const epoch = () => fixture.coordinator.entry.transient.endpointEpoch;
     fixture.join('A');
     fixture.settle('A');
     expect(epoch()).to.equal(0);
@@ -392,16 +392,19 @@ describe('the short heartbeat interval', () => {
       const fixture = stableGroup();
       const { coordinator } = fixture;
       coordinator.mayShortenInterval = mayShortenInterval;
-      coordinator.coordinator = { ...coordinator.coordinator, handoverHeartbeatIntervalMs: 300 };
-      const intervalsMs = [fixture.join('B'), fixture.beat('A')].map(
+      coordinator.coordinatorSettings = {
+        ...coordinator.coordinatorSettings,
+        handoverHeartbeatIntervalMs: 300,
+      };
+      const intervalsMs = [fixture.join('B'), fixture.heartbeat('A')].map(
         (response) => response?.heartbeatIntervalMs,
       );
-      const { shortIntervalMembers } = coordinator.slot.transient;
+      const { shortIntervalMembers } = coordinator.entry.transient;
       fixture.leave('B');
       return [
         ...intervalsMs,
         shortIntervalMembers,
-        coordinator.slot.transient.shortIntervalMembers,
+        coordinator.entry.transient.shortIntervalMembers,
       ];
     };
     expect(intervals(true)).to.deep.equal([300, 300, 2, 1]);

@@ -19,7 +19,10 @@ function rejoin(fixture: GroupFixture, name: string): string | undefined {
 describe('a static member', () => {
   it('counts toward the size limit after a temporary leave, but can be replaced (SIZE-1, SIZE-2)', () => {
     const fixture = stableGroup();
-    fixture.coordinator.coordinator = { ...fixture.coordinator.coordinator, maxGroupSize: 1 };
+    fixture.coordinator.coordinatorSettings = {
+      ...fixture.coordinator.coordinatorSettings,
+      maxGroupSize: 1,
+    };
     expect(errorOf(fixture.join('S2', { with: I1 }))).to.equal('UNRELEASED_INSTANCE_ID');
     fixture.leave('S1', TEMPORARY_LEAVE);
     expect(errorOf(fixture.join('B', { with: { instanceId: 'i2' } }))).to.equal(
@@ -31,10 +34,10 @@ describe('a static member', () => {
   it('releases tasks pending revocation when it leaves temporarily (LEAVE-4, REC-11)', () => {
     const fixture = stableGroup();
     fixture.join('B');
-    fixture.beat('S1');
-    expect(fixture.coordinator.slot.group?.members.get('S1')?.state).to.equal('unrevokedTasks');
+    fixture.heartbeat('S1');
+    expect(fixture.coordinator.entry.group?.members.get('S1')?.state).to.equal('unrevokedTasks');
     fixture.leave('S1', TEMPORARY_LEAVE);
-    const departed = fixture.coordinator.slot.group?.members.get('S1');
+    const departed = fixture.coordinator.entry.group?.members.get('S1');
     expect(departed).to.deep.include({
       memberEpoch: -2,
       state: 'unrevokedTasks',
@@ -43,7 +46,7 @@ describe('a static member', () => {
     expect(departed?.assigned.active).to.deep.equal([
       { subtopologyId: '0', partitions: [0], assignmentEpochs: [0] },
     ]);
-    fixture.beat('B', 'told');
+    fixture.heartbeat('B', 'told');
     expect(rejoin(fixture, 'S2')).to.equal('NONE');
     fixture.settle('S2', 'B');
     expect(fixture.describe()).to.deep.equal(['Stable 3/3', 'B 3 0:[1]|[]', 'S2 3 0:[0]|[]']);
@@ -51,12 +54,12 @@ describe('a static member', () => {
 
   it('loses its transient state and timers when it is replaced (STAT-3, OFS-2)', () => {
     const fixture = stableGroup();
-    fixture.beat('S1', 'silent', {
+    fixture.heartbeat('S1', 'silent', {
       with: { taskOffsets: [{ subtopologyId: '0', partition: 0, offset: 7n }] },
     });
     fixture.leave('S1', TEMPORARY_LEAVE);
     rejoin(fixture, 'S2');
-    const { transient, group } = fixture.coordinator.slot;
+    const { transient, group } = fixture.coordinator.entry;
     expect([...transient.members.keys()]).to.deep.equal(['S2']);
     expect([...(group?.members.keys() ?? [])]).to.deep.equal(['S2']);
     expect(fixture.coordinator.timers).to.deep.equal(['session S2']);
@@ -82,7 +85,7 @@ describe('a static member', () => {
     expect(fixture.coordinator.timers).to.deep.equal(['session S1']);
     expect(errorOf(fixture.join('X', { with: { instanceId: 'i2' } }))).to.equal('NONE');
     expect(rejoin(fixture, 'S2')).to.equal('NONE');
-    expect(fixture.coordinator.slot.group?.staticMembers.get('i1')).to.equal('S2');
+    expect(fixture.coordinator.entry.group?.staticMembers.get('i1')).to.equal('S2');
   });
 
   for (const [profile, error] of [
@@ -115,9 +118,9 @@ describe('a static member', () => {
     fixture.coordinator.holdRuns = true;
     expect(fixture.join('S1', { with: I1 })).to.equal(undefined);
     fixture.leave('S1', TEMPORARY_LEAVE);
-    const { answer: response } = fixture.coordinator.release();
+    const { response } = fixture.coordinator.release();
     expect(errorOf(response)).to.equal('FENCED_MEMBER_EPOCH');
-    expect(fixture.coordinator.slot.group?.members.get('S1')?.memberEpoch).to.equal(-2);
+    expect(fixture.coordinator.entry.group?.members.get('S1')?.memberEpoch).to.equal(-2);
   });
 
   it('holds its instance id while the response to its rejoin is deferred (OFF-8, STAT-3)', () => {
@@ -126,8 +129,8 @@ describe('a static member', () => {
     fixture.coordinator.holdRuns = true;
     const elsewhere = { ...I1, processId: 'elsewhere' };
     expect(fixture.join('S1', { with: elsewhere })).to.equal(undefined);
-    expect(fixture.coordinator.slot.group?.members.get('S1')?.memberEpoch).to.equal(0);
+    expect(fixture.coordinator.entry.group?.members.get('S1')?.memberEpoch).to.equal(0);
     expect(errorOf(fixture.join('S2', { with: I1 }))).to.equal('UNRELEASED_INSTANCE_ID');
-    expect(fixture.coordinator.release().answer?.memberEpoch).to.equal(3);
+    expect(fixture.coordinator.release().response?.memberEpoch).to.equal(3);
   });
 });

@@ -66,11 +66,11 @@ describe('the journal of a group with rack-aware tags', () => {
   ): readonly string[] {
     const member = fixture.member(name);
     const { clientTags } = tagged(name, ...keys);
-    const { answer, because } = fixture.coordinator.heartbeat(
+    const { response: answer, because } = fixture.coordinator.heartbeat(
       { ...member.request('silent'), clientTags },
       client,
     );
-    if (answer !== undefined) member.read(answer);
+    if (answer !== undefined) member.receive(answer);
     return because.filter((line) => /tag|joined/.test(line));
   }
 

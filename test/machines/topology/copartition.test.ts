@@ -3,8 +3,8 @@ import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
 import {
   copartition,
-  info,
   subtopology,
+  topicInfo,
   topicsOf,
   topology,
 } from '../../support/machines/topology-samples.ts';
@@ -18,8 +18,8 @@ const JOINED = (fixed: number) =>
     subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
     subtopology('1', {
       sourceTopics: ['table'],
-      repartitionSourceTopics: [info('r', { partitions: fixed })],
-      stateChangelogTopics: [info('c')],
+      repartitionSourceTopics: [topicInfo('r', { partitions: fixed })],
+      stateChangelogTopics: [topicInfo('c')],
       copartitionGroups: [copartition({ sourceTopics: [0], repartitionSourceTopics: [0] })],
     }),
   );
@@ -69,7 +69,7 @@ describe('configureTopology(): topics that are joined (6.5)', () => {
       subtopology('0', { sourceTopics: ['a'], repartitionSinkTopics: ['r1'] }),
       subtopology('1', { sourceTopics: ['b'], repartitionSinkTopics: ['r2'] }),
       subtopology('2', {
-        repartitionSourceTopics: [info('r1'), info('r2')],
+        repartitionSourceTopics: [topicInfo('r1'), topicInfo('r2')],
         copartitionGroups: [copartition({ repartitionSourceTopics: [0, 1] })],
       }),
     );
@@ -84,10 +84,13 @@ describe('configureTopology(): topics that are joined (6.5)', () => {
     topology(
       subtopology('0', { sourceTopics: ['a'], repartitionSinkTopics: ['s1', 's2', 'x'] }),
       subtopology('1', {
-        repartitionSourceTopics: [info('s1', { partitions: s1 }), info('s2', { partitions: s2 })],
+        repartitionSourceTopics: [
+          topicInfo('s1', { partitions: s1 }),
+          topicInfo('s2', { partitions: s2 }),
+        ],
         copartitionGroups: [copartition({ repartitionSourceTopics: [0, 1] })],
       }),
-      subtopology('2', { repartitionSourceTopics: [info('x', { partitions: x })] }),
+      subtopology('2', { repartitionSourceTopics: [topicInfo('x', { partitions: x })] }),
     );
 
   it('lets the fixed one of joined repartition topics decide, and refuses two that clash (6.5.3)', () => {

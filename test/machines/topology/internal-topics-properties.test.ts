@@ -13,8 +13,8 @@ import { validateTopology } from '../../../machines/topology/topology.ts';
 import { apiErrorOf } from '../../support/machines/api-error-of.ts';
 import {
   copartition,
-  info,
   subtopology,
+  topicInfo,
   topicsOf,
   topology,
 } from '../../support/machines/topology-samples.ts';
@@ -48,10 +48,10 @@ const anyTopology = fc
       subtopology(String(at), {
         sourceTopics: sources,
         repartitionSourceTopics: reads.map((name) =>
-          info(name, { partitions: fixed[name as keyof typeof fixed] }),
+          topicInfo(name, { partitions: fixed[name as keyof typeof fixed] }),
         ),
         repartitionSinkTopics: writes,
-        stateChangelogTopics: keeps.map((name) => info(name)),
+        stateChangelogTopics: keeps.map((name) => topicInfo(name)),
         copartitionGroups: joined
           ? [
               copartition({

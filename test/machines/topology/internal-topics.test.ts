@@ -2,10 +2,10 @@ import { expect } from 'chai';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import { configureTopology, topicsHash } from '../../../machines/topology/internal-topics.ts';
 import {
-  info,
   REPARTITIONED,
   STATEFUL,
   subtopology,
+  topicInfo,
   topicsOf,
   topology,
 } from '../../support/machines/topology-samples.ts';
@@ -40,8 +40,8 @@ describe('configureTopology()', () => {
           stateful: true,
           sourceTopics: [],
           repartitionSinkTopics: [],
-          stateChangelogTopics: [info('app-agg-changelog', { partitions: 4 })],
-          repartitionSourceTopics: [info('app-r-repartition', { partitions: 4 })],
+          stateChangelogTopics: [topicInfo('app-agg-changelog', { partitions: 4 })],
+          repartitionSourceTopics: [topicInfo('app-r-repartition', { partitions: 4 })],
         },
       ],
       missingInternalTopics: [
@@ -86,7 +86,7 @@ describe('configureTopology()', () => {
 
   it('takes the widest source for tasks and changelogs (6.6, 6.10, vector 1)', () => {
     const one = topology(
-      subtopology('0', { sourceTopics: ['a', 'b'], stateChangelogTopics: [info('c')] }),
+      subtopology('0', { sourceTopics: ['a', 'b'], stateChangelogTopics: [topicInfo('c')] }),
     );
     expect(sizesOf(configureTopology(one, topicsOf({ a: 3, b: 5 }), kip))).to.deep.equal({
       problem: 'MISSING_INTERNAL_TOPICS',
@@ -99,8 +99,8 @@ describe('configureTopology()', () => {
     const one = topology(
       subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
       subtopology('1', {
-        repartitionSourceTopics: [info('r', { partitions: 8 })],
-        stateChangelogTopics: [info('c')],
+        repartitionSourceTopics: [topicInfo('r', { partitions: 8 })],
+        stateChangelogTopics: [topicInfo('c')],
       }),
     );
     expect(sizesOf(configureTopology(one, topicsOf({ in: 4 }), kip))).to.deep.equal({
@@ -115,7 +115,7 @@ describe('configureTopology()', () => {
       topology(
         subtopology('0', { sourceTopics: [first], repartitionSinkTopics: ['r'] }),
         subtopology('1', { sourceTopics: [second], repartitionSinkTopics: ['r'] }),
-        subtopology('2', { repartitionSourceTopics: [info('r')] }),
+        subtopology('2', { repartitionSourceTopics: [topicInfo('r')] }),
       );
     const topics = topicsOf({ narrow: 2, wide: 5 });
     const narrowFirst = written('narrow', 'wide');
@@ -132,10 +132,10 @@ describe('configureTopology()', () => {
       subtopology('2', { sourceTopics: ['a'], repartitionSinkTopics: ['r1'] }),
       subtopology('1', {
         sourceTopics: ['b'],
-        repartitionSourceTopics: [info('r1')],
+        repartitionSourceTopics: [topicInfo('r1')],
         repartitionSinkTopics: ['r2'],
       }),
-      subtopology('0', { repartitionSourceTopics: [info('r2')] }),
+      subtopology('0', { repartitionSourceTopics: [topicInfo('r2')] }),
     );
     for (const behaviour of [kip, kafka]) {
       expect(sizesOf(configureTopology(one, topicsOf({ a: 2, b: 5 }), behaviour))).to.deep.equal({
@@ -150,18 +150,18 @@ describe('configureTopology()', () => {
     const loop = topology(
       subtopology('0', {
         sourceTopics: ['in'],
-        repartitionSourceTopics: [info('r1')],
+        repartitionSourceTopics: [topicInfo('r1')],
         repartitionSinkTopics: ['r1'],
       }),
     );
     const ring = topology(
       subtopology('0', {
         sourceTopics: ['in'],
-        repartitionSourceTopics: [info('r3')],
+        repartitionSourceTopics: [topicInfo('r3')],
         repartitionSinkTopics: ['r4'],
       }),
       subtopology('1', {
-        repartitionSourceTopics: [info('r4')],
+        repartitionSourceTopics: [topicInfo('r4')],
         repartitionSinkTopics: ['r3'],
       }),
     );
@@ -207,7 +207,7 @@ describe('configureTopology()', () => {
 
   it('creates nothing for a source that doubles as changelog, but wants it wide enough (6.6, vector 11)', () => {
     const one = topology(
-      subtopology('0', { sourceTopics: ['in', 'wide'], stateChangelogTopics: [info('in')] }),
+      subtopology('0', { sourceTopics: ['in', 'wide'], stateChangelogTopics: [topicInfo('in')] }),
     );
     expect(sizesOf(configureTopology(one, topicsOf({ in: 5, wide: 5 }), kip))).to.deep.equal({
       problem: undefined,
@@ -227,13 +227,13 @@ describe('configureTopology()', () => {
         sourceTopics: ['in'],
         repartitionSinkTopics: ['r'],
         stateChangelogTopics: [
-          info('shared'),
-          info('c', { replicationFactor: 3, topicConfigs: configs }),
+          topicInfo('shared'),
+          topicInfo('c', { replicationFactor: 3, topicConfigs: configs }),
         ],
       }),
       subtopology('1', {
-        repartitionSourceTopics: [info('r')],
-        stateChangelogTopics: [info('shared'), info('d')],
+        repartitionSourceTopics: [topicInfo('r')],
+        stateChangelogTopics: [topicInfo('shared'), topicInfo('d')],
       }),
     );
     expect(configureTopology(one, topicsOf({ in: 2 }), kip)).to.deep.include({

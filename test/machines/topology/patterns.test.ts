@@ -67,7 +67,7 @@ const found = (topicsVersion: number, ...topics: readonly string[]): PatternSear
 });
 
 /** What the group is told it reads. */
-const sources = ({ slot }: InMemoryCoordinator) =>
+const sources = ({ entry: slot }: InMemoryCoordinator) =>
   slot.transient.configured?.subtopologies[0]?.sourceTopics;
 
 describe('decideHeartbeat() with patterns', () => {
@@ -83,19 +83,24 @@ describe('decideHeartbeat() with patterns', () => {
   it('has a new group come again while nobody can search, and makes no group (R-7)', () => {
     const coordinator = new InMemoryCoordinator(keepingAssignor);
     coordinator.searchFailure = 'away';
-    const { answer, records } = coordinator.heartbeat(join(), client);
-    expect([answer?.error, answer?.errorMessage, records, coordinator.slotOrNone]).to.deep.equal([
-      'COORDINATOR_LOAD_IN_PROGRESS',
-      'Source topic patterns are not resolved yet: away',
-      [],
-      undefined,
-    ]);
+    const { response: answer, records } = coordinator.heartbeat(join(), client);
+    expect([answer?.error, answer?.errorMessage, records, coordinator.existingEntry]).to.deep.equal(
+      [
+        'COORDINATOR_LOAD_IN_PROGRESS',
+        'Source topic patterns are not resolved yet: away',
+        [],
+        undefined,
+      ],
+    );
   });
 
   it('lets a member into a group whose patterns are known, whatever its own search came to', () => {
     const coordinator = joined();
     const patternSearch = { kind: 'failed', reason: 'away' } as const;
-    const { answer } = coordinator.heartbeat(join({ memberId: 'B', patternSearch }), client);
+    const { response: answer } = coordinator.heartbeat(
+      join({ memberId: 'B', patternSearch }),
+      client,
+    );
     expect(answer?.error).to.equal('NONE');
   });
 
@@ -103,7 +108,7 @@ describe('decideHeartbeat() with patterns', () => {
     const coordinator = new InMemoryCoordinator(keepingAssignor);
     coordinator.setTopic('in-a', 2);
     const patternSearch = { kind: 'unusable', reason: 'pattern in-.* matches 7 topics' } as const;
-    const { answer } = coordinator.heartbeat(join({ patternSearch }), client);
+    const { response: answer } = coordinator.heartbeat(join({ patternSearch }), client);
     expect(answer?.statuses).to.deep.equal([
       {
         status: 'MISSING_SOURCE_TOPICS',
@@ -118,7 +123,7 @@ describe('decideHeartbeat() with patterns', () => {
     const coordinator = new InMemoryCoordinator(keepingAssignor);
     const patternSearch = { kind: 'unusable', reason: 'it is too much' } as const;
     coordinator.heartbeat(join({ patternSearch }), client);
-    const { answer } = coordinator.heartbeat(join({ patternSearch: found(1) }), client);
+    const { response: answer } = coordinator.heartbeat(join({ patternSearch: found(1) }), client);
     expect(answer?.statuses.map(({ detail }) => detail)).to.deep.equal([
       'Source topics are missing: pattern in-.*',
     ]);
@@ -127,7 +132,7 @@ describe('decideHeartbeat() with patterns', () => {
 
 describe('decideSearchFinished()', () => {
   const search = found(99, 'in-a', 'in-b');
-  const outcomeFor = ({ slot }: InMemoryCoordinator) => ({
+  const outcomeFor = ({ entry: slot }: InMemoryCoordinator) => ({
     incarnation: slot.transient.incarnation,
     topologyEpoch: 0,
     search,
@@ -135,7 +140,7 @@ describe('decideSearchFinished()', () => {
 
   it('marks the group to look at its topics, and writes nothing (R-6, R-7)', () => {
     const coordinator = joined();
-    const { slot } = coordinator;
+    const { entry: slot } = coordinator;
     const decision = decideSearchFinished(slot, outcomeFor(coordinator), coordinator.context());
     expect(decision?.records).to.deep.equal([]);
     expect(decision?.transient.refreshDue).to.equal(true);
@@ -144,7 +149,7 @@ describe('decideSearchFinished()', () => {
 
   it('changes nothing but the version when it finds what is known', () => {
     const coordinator = joined();
-    const { slot } = coordinator;
+    const { entry: slot } = coordinator;
     const outcome = { ...outcomeFor(coordinator), search: found(99, 'in-a') };
     const decision = decideSearchFinished(slot, outcome, coordinator.context());
     expect(decision?.because).to.deep.equal([]);
@@ -159,15 +164,15 @@ describe('decideSearchFinished()', () => {
     const coordinator = joined();
     const outcome = { ...outcomeFor(coordinator), incarnation: 77 };
     const context = coordinator.context();
-    expect(decideSearchFinished(coordinator.slot, outcome, context)).to.equal(undefined);
+    expect(decideSearchFinished(coordinator.entry, outcome, context)).to.equal(undefined);
     expect(decideSearchFinished(undefined, outcome, context)).to.equal(undefined);
   });
 
   it('for another topology only makes another search due', () => {
     const coordinator = joined();
     const outcome = { ...outcomeFor(coordinator), topologyEpoch: 4 };
-    const decision = decideSearchFinished(coordinator.slot, outcome, coordinator.context());
-    const { transient } = coordinator.slot;
+    const decision = decideSearchFinished(coordinator.entry, outcome, coordinator.context());
+    const { transient } = coordinator.entry;
     expect(decision?.transient).to.deep.equal({
       ...transient,
       patterns: { ...transient.patterns, due: true },
@@ -182,8 +187,8 @@ describe('decideSearchFinished()', () => {
     it(`leaves the group what it has when the search is ${bad.kind} (R-7)`, () => {
       const coordinator = joined();
       const outcome = { ...outcomeFor(coordinator), search: bad };
-      const decision = decideSearchFinished(coordinator.slot, outcome, coordinator.context());
-      const { transient } = coordinator.slot;
+      const decision = decideSearchFinished(coordinator.entry, outcome, coordinator.context());
+      const { transient } = coordinator.entry;
       expect(decision?.transient.patterns.resolved).to.deep.equal(transient.patterns.resolved);
       expect(decision?.transient.refreshDue).to.equal(false);
       expect(decision?.because.join()).to.contain(bad.reason);
@@ -198,10 +203,10 @@ describe('decideSearch()', () => {
   it('asks once, 10 s after the last search at the earliest (R-6)', () => {
     const coordinator = joined();
     const due = () => ({
-      ...coordinator.slot,
+      ...coordinator.entry,
       transient: {
-        ...coordinator.slot.transient,
-        patterns: { ...coordinator.slot.transient.patterns, due: true },
+        ...coordinator.entry.transient,
+        patterns: { ...coordinator.entry.transient.patterns, due: true },
       },
     });
     expect(decideSearch(due(), coordinator.context())).to.equal(undefined);
@@ -209,14 +214,14 @@ describe('decideSearch()', () => {
     const decision = decideSearch(due(), coordinator.context());
     expect(searches(decision?.effects ?? [])).to.deep.equal([
       {
-        incarnation: coordinator.slot.transient.incarnation,
+        incarnation: coordinator.entry.transient.incarnation,
         topologyEpoch: 0,
         patterns: ['in-.*'],
       },
     ]);
     const out = {
-      ...coordinator.slot,
-      transient: decision?.transient ?? coordinator.slot.transient,
+      ...coordinator.entry,
+      transient: decision?.transient ?? coordinator.entry.transient,
     };
     coordinator.nowMs += 600_000;
     expect(decideSearch(out, coordinator.context())).to.equal(undefined);
@@ -225,7 +230,7 @@ describe('decideSearch()', () => {
   it('does not wait for a wall clock that went back', () => {
     const coordinator = joined();
     coordinator.nowMs -= 1;
-    const { slot } = coordinator;
+    const { entry: slot } = coordinator;
     const transient = { ...slot.transient, patterns: { ...slot.transient.patterns, due: true } };
     const decision = decideSearch({ ...slot, transient }, coordinator.context());
     expect(searches(decision?.effects ?? [])).to.have.length(1);
@@ -235,7 +240,7 @@ describe('decideSearch()', () => {
     const coordinator = joined();
     coordinator.heartbeat({ ...beat(-1) }, client);
     coordinator.nowMs += 600_000;
-    expect(decideSearch(coordinator.slot, coordinator.context())).to.equal(undefined);
+    expect(decideSearch(coordinator.entry, coordinator.context())).to.equal(undefined);
   });
 });
 

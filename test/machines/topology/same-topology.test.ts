@@ -5,9 +5,9 @@ import type { Subtopology, Topology } from '../../../machines/model/topology.ts'
 import { sameTopology } from '../../../machines/topology/topology.ts';
 import {
   copartition,
-  info,
-  reading,
+  sourceSubtopology,
   subtopology,
+  topicInfo,
   topology,
 } from '../../support/machines/topology-samples.ts';
 
@@ -15,40 +15,40 @@ const kip = resolveBehaviour('kip');
 const kafka = resolveBehaviour('kafka');
 
 describe('sameTopology()', () => {
-  const joined = reading('1', {
+  const joined = sourceSubtopology('1', {
     sourceTopics: ['a', 'b'],
     sourceTopicRegex: ['x.*', 'y.*'],
     repartitionSourceTopics: [
-      info('r1', {
+      topicInfo('r1', {
         topicConfigs: [
           { key: 'k', value: '1' },
           { key: 'l', value: '2' },
         ],
       }),
-      info('r2', { partitions: 3 }),
+      topicInfo('r2', { partitions: 3 }),
     ],
-    stateChangelogTopics: [info('c1'), info('c2')],
+    stateChangelogTopics: [topicInfo('c1'), topicInfo('c2')],
     repartitionSinkTopics: ['r1', 'r2'],
     copartitionGroups: [
       copartition({ sourceTopics: [0], repartitionSourceTopics: [0, 1] }),
       copartition({ sourceTopics: [1], sourceTopicRegex: [1] }),
     ],
   });
-  const one = topology(reading('0'), joined);
+  const one = topology(sourceSubtopology('0'), joined);
 
-  const turned = reading('1', {
+  const turned = sourceSubtopology('1', {
     sourceTopics: ['b', 'a'],
     sourceTopicRegex: ['y.*', 'x.*'],
     repartitionSourceTopics: [
-      info('r2', { partitions: 3 }),
-      info('r1', {
+      topicInfo('r2', { partitions: 3 }),
+      topicInfo('r1', {
         topicConfigs: [
           { key: 'l', value: '2' },
           { key: 'k', value: '1' },
         ],
       }),
     ],
-    stateChangelogTopics: [info('c2'), info('c1')],
+    stateChangelogTopics: [topicInfo('c2'), topicInfo('c1')],
     repartitionSinkTopics: ['r2', 'r1'],
     copartitionGroups: [
       copartition({ sourceTopics: [0], sourceTopicRegex: [0] }),
@@ -57,12 +57,12 @@ describe('sameTopology()', () => {
   });
 
   it('S24 A topology changes only through its epoch (step 4): no list order counts (E-2, vector 20)', () => {
-    expect(sameTopology(one, topology(turned, reading('0')), kip)).to.equal(true);
+    expect(sameTopology(one, topology(turned, sourceSubtopology('0')), kip)).to.equal(true);
   });
 
   it('S24 in profile kafka: only the order of the subtopologies is free (E-2)', () => {
-    expect(sameTopology(one, topology(joined, reading('0')), kafka)).to.equal(true);
-    expect(sameTopology(one, topology(turned, reading('0')), kafka)).to.equal(false);
+    expect(sameTopology(one, topology(joined, sourceSubtopology('0')), kafka)).to.equal(true);
+    expect(sameTopology(one, topology(turned, sourceSubtopology('0')), kafka)).to.equal(false);
     const orders: Partial<Subtopology>[] = [
       { sourceTopics: ['b', 'a'] },
       { stateChangelogTopics: joined.stateChangelogTopics.toReversed() },
@@ -76,35 +76,35 @@ describe('sameTopology()', () => {
       },
     ];
     for (const order of orders) {
-      expect(sameTopology(one, topology(reading('0'), { ...joined, ...order }), kafka)).to.equal(
-        false,
-      );
+      expect(
+        sameTopology(one, topology(sourceSubtopology('0'), { ...joined, ...order }), kafka),
+      ).to.equal(false);
     }
   });
 
   it('tells every difference in content, in both profiles (E-2, E-4)', () => {
     const others: Topology[] = [
       { ...one, epoch: 1 },
-      topology(reading('0')),
-      topology(reading('0'), { ...joined, subtopologyId: '2' }),
-      topology(reading('0'), { ...joined, sourceTopics: ['a', 'b', 'c'] }),
-      topology(reading('0'), { ...joined, sourceTopicRegex: ['x.*', 'z.*'] }),
-      topology(reading('0'), { ...joined, repartitionSinkTopics: ['r1'] }),
-      topology(reading('0'), { ...joined, stateChangelogTopics: [info('c1')] }),
-      topology(reading('0'), {
+      topology(sourceSubtopology('0')),
+      topology(sourceSubtopology('0'), { ...joined, subtopologyId: '2' }),
+      topology(sourceSubtopology('0'), { ...joined, sourceTopics: ['a', 'b', 'c'] }),
+      topology(sourceSubtopology('0'), { ...joined, sourceTopicRegex: ['x.*', 'z.*'] }),
+      topology(sourceSubtopology('0'), { ...joined, repartitionSinkTopics: ['r1'] }),
+      topology(sourceSubtopology('0'), { ...joined, stateChangelogTopics: [topicInfo('c1')] }),
+      topology(sourceSubtopology('0'), {
         ...joined,
-        stateChangelogTopics: [info('c1'), info('c2', { replicationFactor: 2 })],
+        stateChangelogTopics: [topicInfo('c1'), topicInfo('c2', { replicationFactor: 2 })],
       }),
-      topology(reading('0'), {
+      topology(sourceSubtopology('0'), {
         ...joined,
-        repartitionSourceTopics: [info('r1'), info('r2', { partitions: 3 })],
+        repartitionSourceTopics: [topicInfo('r1'), topicInfo('r2', { partitions: 3 })],
       }),
-      topology(reading('0'), {
+      topology(sourceSubtopology('0'), {
         ...joined,
-        repartitionSourceTopics: joined.repartitionSourceTopics.with(1, info('r2')),
+        repartitionSourceTopics: joined.repartitionSourceTopics.with(1, topicInfo('r2')),
       }),
-      topology(reading('0'), { ...joined, copartitionGroups: [] }),
-      topology(reading('0'), {
+      topology(sourceSubtopology('0'), { ...joined, copartitionGroups: [] }),
+      topology(sourceSubtopology('0'), {
         ...joined,
         copartitionGroups: joined.copartitionGroups.with(0, copartition({ sourceTopics: [0] })),
       }),

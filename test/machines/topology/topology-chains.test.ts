@@ -5,7 +5,12 @@ import type { Subtopology, Topology } from '../../../machines/model/topology.ts'
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
 import { validateTopology } from '../../../machines/topology/topology.ts';
 import { SUBTOPOLOGIES_MAX } from '../../../machines/topology/topology-size.ts';
-import { info, subtopology, topicsOf, topology } from '../../support/machines/topology-samples.ts';
+import {
+  subtopology,
+  topicInfo,
+  topicsOf,
+  topology,
+} from '../../support/machines/topology-samples.ts';
 
 const SOURCES = { a: 2, b: 5, c: 9 };
 const REPARTITIONS = ['r0', 'r1', 'r2', 'r3', 'r4'];
@@ -55,7 +60,7 @@ function chain(length: number): { readonly topology: Topology; readonly looks: (
     const isFirst = at === length - 1;
     const one = subtopology(String(at).padStart(5, '0'), {
       sourceTopics: isFirst ? ['a'] : [],
-      repartitionSourceTopics: isFirst ? [] : [info(`r${at}`)],
+      repartitionSourceTopics: isFirst ? [] : [topicInfo(`r${at}`)],
     });
     const repartitionSinkTopics = at === 0 ? [] : [`r${at - 1}`];
     return Object.defineProperty(one, 'repartitionSinkTopics', {
@@ -81,7 +86,7 @@ describe('repartition topics in chains and rings', () => {
             subtopology(String(at), {
               sourceTopics: reads,
               repartitionSourceTopics: follows.map((name) =>
-                info(name, { partitions: sizes[name] ?? 0 }),
+                topicInfo(name, { partitions: sizes[name] ?? 0 }),
               ),
               repartitionSinkTopics: writes,
             }),

@@ -2,7 +2,12 @@ import { expect } from 'chai';
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import { configureTopology } from '../../../machines/topology/internal-topics.ts';
 import { apiErrorOf } from '../../support/machines/api-error-of.ts';
-import { info, subtopology, topicsOf, topology } from '../../support/machines/topology-samples.ts';
+import {
+  subtopology,
+  topicInfo,
+  topicsOf,
+  topology,
+} from '../../support/machines/topology-samples.ts';
 import { sizesOf } from './configured-sizes.ts';
 
 const kafka = resolveBehaviour('kafka');
@@ -11,11 +16,11 @@ describe('configureTopology() in profile kafka', () => {
   it('refuses what cannot be sized, once the sources are there (V-6, V-7, V-8)', () => {
     const unwritten = topology(
       subtopology('0', { sourceTopics: ['in'] }),
-      subtopology('1', { repartitionSourceTopics: [info('r')] }),
+      subtopology('1', { repartitionSourceTopics: [topicInfo('r')] }),
     );
     const closed = topology(
       subtopology('0', {
-        repartitionSourceTopics: [info('r')],
+        repartitionSourceTopics: [topicInfo('r')],
         repartitionSinkTopics: ['r'],
       }),
     );
@@ -33,7 +38,7 @@ describe('configureTopology() in profile kafka', () => {
   it('creates a fixed repartition topic that nobody writes (V-6)', () => {
     const one = topology(
       subtopology('0', { sourceTopics: ['in'] }),
-      subtopology('1', { repartitionSourceTopics: [info('r', { partitions: 3 })] }),
+      subtopology('1', { repartitionSourceTopics: [topicInfo('r', { partitions: 3 })] }),
     );
     expect(sizesOf(configureTopology(one, topicsOf({ in: 2 }), kafka))).to.deep.equal({
       problem: 'MISSING_INTERNAL_TOPICS',
@@ -46,8 +51,8 @@ describe('configureTopology() in profile kafka', () => {
     const read = (one: number, other: number) =>
       topology(
         subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
-        subtopology('1', { repartitionSourceTopics: [info('r', { partitions: one })] }),
-        subtopology('2', { repartitionSourceTopics: [info('r', { partitions: other })] }),
+        subtopology('1', { repartitionSourceTopics: [topicInfo('r', { partitions: one })] }),
+        subtopology('2', { repartitionSourceTopics: [topicInfo('r', { partitions: other })] }),
       );
     for (const one of [read(5, 0), read(0, 5)]) {
       const configured = configureTopology(one, topicsOf({ in: 2 }), kafka);
@@ -56,7 +61,7 @@ describe('configureTopology() in profile kafka', () => {
         tasks: { '0': 2, '1': 5, '2': 5 },
         missing: { r: 5 },
       });
-      const sized = info('r', { partitions: 5 });
+      const sized = topicInfo('r', { partitions: 5 });
       expect(configured.subtopologies.flatMap((sub) => sub.repartitionSourceTopics)).to.deep.equal([
         sized,
         sized,
@@ -67,7 +72,7 @@ describe('configureTopology() in profile kafka', () => {
   it('uses topics in two roles as they are (V-2, V-3, V-4)', () => {
     const alsoSource = topology(
       subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
-      subtopology('1', { repartitionSourceTopics: [info('r')] }),
+      subtopology('1', { repartitionSourceTopics: [topicInfo('r')] }),
       subtopology('2', { sourceTopics: ['r'] }),
     );
     expect(configureTopology(alsoSource, topicsOf({ in: 2 }), kafka).problem?.status).to.equal(
@@ -79,8 +84,8 @@ describe('configureTopology() in profile kafka', () => {
     const alsoChangelog = topology(
       subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r', 'c'] }),
       subtopology('1', {
-        repartitionSourceTopics: [info('r')],
-        stateChangelogTopics: [info('r'), info('c')],
+        repartitionSourceTopics: [topicInfo('r')],
+        stateChangelogTopics: [topicInfo('r'), topicInfo('c')],
       }),
     );
     expect(
@@ -92,7 +97,7 @@ describe('configureTopology() in profile kafka', () => {
     const one = topology(
       subtopology('0', {
         sourceTopics: ['in'],
-        stateChangelogTopics: [info('c', { replicationFactor: -1 })],
+        stateChangelogTopics: [topicInfo('c', { replicationFactor: -1 })],
       }),
     );
     const configured = configureTopology(one, topicsOf({ in: 2 }), kafka);
@@ -100,7 +105,7 @@ describe('configureTopology() in profile kafka', () => {
       { name: 'c', partitions: 2, replicationFactor: -1, configs: [] },
     ]);
     expect(configured.subtopologies[0]?.stateChangelogTopics).to.deep.equal([
-      info('c', { partitions: 2, replicationFactor: -1 }),
+      topicInfo('c', { partitions: 2, replicationFactor: -1 }),
     ]);
   });
 });

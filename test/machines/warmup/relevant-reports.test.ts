@@ -52,14 +52,14 @@ describe('the cached refinement', () => {
     fixture.settle('A');
     fixture.join('B');
     fixture.settle('A', 'B');
-    const cached = () => coordinator.slot.transient.cachedRefinement;
+    const cached = () => coordinator.entry.transient.cachedRefinement;
     const isCachedAfter = (memberId: string, fields: Partial<HeartbeatRequest>) => {
-      fixture.beat('A');
+      fixture.heartbeat('A');
       const before = cached();
-      fixture.beat(memberId, 'silent', { with: fields });
+      fixture.heartbeat(memberId, 'silent', { with: fields });
       return cached() === before;
     };
-    expect(fixture.member('B').told.warmup).to.deep.equal([
+    expect(fixture.member('B').assigned.warmup).to.deep.equal([
       { subtopologyId: '0', partitions: [2, 3] },
     ]);
     const offsetOnly = (partition: number) => ({ taskOffsets: zeroOffset(partition) });

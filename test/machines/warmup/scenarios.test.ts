@@ -27,11 +27,11 @@ function report(
   return { with: { taskOffsets: list(offset), taskEndOffsets: list(end) } };
 }
 
-const groupOf = (fixture: GroupFixture) => fixture.coordinator.slot.group;
+const groupOf = (fixture: GroupFixture) => fixture.coordinator.entry.group;
 const warmupsOf = (fixture: GroupFixture, name: string) =>
-  writeTasks(fixture.member(name).told.warmup);
+  writeTasks(fixture.member(name).assigned.warmup);
 const activeOf = (fixture: GroupFixture, name: string) =>
-  writeTasks(fixture.member(name).told.active);
+  writeTasks(fixture.member(name).assigned.active);
 
 /** Counts the target records written so far. Advancing warm-ups must not add any. */
 const targetsWritten = (fixture: GroupFixture) =>
@@ -45,9 +45,9 @@ describe('warm-up scenarios', () => {
     fixture.join('B');
     fixture.settle('A', 'B');
     const started = warmupsOf(fixture, 'B');
-    expect(fixture.member('B').told.warmup.length).to.equal(1);
-    const partition = fixture.member('B').told.warmup[0]?.partitions[0] ?? -1;
-    fixture.beat('B', 'silent', report(partition, 10_000n, 20_001n));
+    expect(fixture.member('B').assigned.warmup.length).to.equal(1);
+    const partition = fixture.member('B').assigned.warmup[0]?.partitions[0] ?? -1;
+    fixture.heartbeat('B', 'silent', report(partition, 10_000n, 20_001n));
     fixture.join('C');
     fixture.settle('A', 'B', 'C');
     expect(groupOf(fixture)?.targets.get('B')?.active).to.deep.equal(readTasks(started));
@@ -66,8 +66,8 @@ describe('warm-up scenarios', () => {
     expect(warmupsOf(fixture, 'B')).to.equal('0:[2]');
     const staged = groupOf(fixture)?.groupEpoch ?? 0;
     const epochAfterReport = (offset: bigint, end: bigint) => {
-      fixture.beat('B', 'silent', report(2, offset, end));
-      const { members } = describeGroup(coordinator.slot, {
+      fixture.heartbeat('B', 'silent', report(2, offset, end));
+      const { members } = describeGroup(coordinator.entry, {
         behaviour: coordinator.behaviour,
         settings: { assignorName: 'sticky', assignorSelected: true },
       });
@@ -102,10 +102,10 @@ describe('warm-up scenarios', () => {
       {},
       { taskOffsets: [] },
     ];
-    for (const fields of reports) fixture.beat('B', 'silent', { with: fields });
+    for (const fields of reports) fixture.heartbeat('B', 'silent', { with: fields });
     expect(groupOf(fixture)?.groupEpoch).to.equal(epoch);
     // The lists are updated independently, so the previous end offset still applies.
-    fixture.beat('B', 'silent', {
+    fixture.heartbeat('B', 'silent', {
       with: { taskOffsets: report(2, 10_000n, 0n).with.taskOffsets ?? null },
     });
     expect(groupOf(fixture)?.groupEpoch).to.equal(epoch + 1);
@@ -126,20 +126,20 @@ describe('warm-up scenarios', () => {
     expect(warmupsOf(fixture, 'B')).to.equal('0:[2]');
     const epoch = groupOf(fixture)?.groupEpoch ?? 0;
     const [runsBefore, targetsBefore] = [runs, targetsWritten(fixture)];
-    for (let i = 0; i < 6; i++) fixture.beat('B', 'silent', report(2, 20_000n, 20_000n));
+    for (let i = 0; i < 6; i++) fixture.heartbeat('B', 'silent', report(2, 20_000n, 20_000n));
     expect(fixture.describe()).to.deep.equal([
       `Reconciling ${epoch + 1}/${epoch + 1}`,
       `A ${epoch} 0:[0-3]|[]`,
       `B ${epoch + 1} []|[]`,
     ]);
     // A revokes the task and confirms. B's warm-up is promoted, and the next one starts.
-    fixture.beat('A');
-    fixture.beat('A', 'told');
-    fixture.beat('B', 'silent', report(2, 20_000n, 20_000n));
+    fixture.heartbeat('A');
+    fixture.heartbeat('A', 'told');
+    fixture.heartbeat('B', 'silent', report(2, 20_000n, 20_000n));
     expect([activeOf(fixture, 'B'), warmupsOf(fixture, 'B')]).to.deep.equal(['0:[2]', '[]']);
     fixture.settle('A', 'B');
     expect([activeOf(fixture, 'B'), warmupsOf(fixture, 'B')]).to.deep.equal(['0:[2]', '0:[3]']);
-    fixture.beat('B', 'silent', report(3, 20_000n, 20_000n));
+    fixture.heartbeat('B', 'silent', report(3, 20_000n, 20_000n));
     fixture.settle('A', 'B');
     expect(fixture.describe().slice(1)).to.deep.equal([
       `A ${epoch + 3} 0:[0-1]|[]`,
@@ -154,11 +154,11 @@ describe('warm-up scenarios', () => {
     fixture.join('B');
     fixture.settle('B');
     warmups.push(fixture.join('A', { version: 0 })?.warmupTasks);
-    const { intermediate } = fixture.coordinator.slot.transient;
+    const { intermediate } = fixture.coordinator.entry.transient;
     expect([...(intermediate?.refinement.slices ?? ['none'])]).to.deep.equal([]);
-    fixture.beat('B');
-    fixture.beat('B', 'told');
-    warmups.push(fixture.beat('A', 'told', { version: 0 })?.warmupTasks);
+    fixture.heartbeat('B');
+    fixture.heartbeat('B', 'told');
+    warmups.push(fixture.heartbeat('A', 'told', { version: 0 })?.warmupTasks);
     expect(warmups).to.deep.equal([[], []]);
     expect([activeOf(fixture, 'A'), activeOf(fixture, 'B')]).to.deep.equal(['0:[2-3]', '0:[0-1]']);
   });
@@ -185,7 +185,7 @@ describe('warm-up scenarios', () => {
     fixture.join('B', endpoint('b'));
     fixture.settle('A', 'B', 'C');
     const endpointPartitions = () => {
-      const response = fixture.beat('C', 'silent', { with: { endpointInformationEpoch: -1 } });
+      const response = fixture.heartbeat('C', 'silent', { with: { endpointInformationEpoch: -1 } });
       const map = response?.partitionsByUserEndpoint ?? [];
       const text = (list: (typeof map)[number]['activePartitions']) =>
         list.map(({ topic, partitions }) => `${topic}:${partitions}`).join(' ');
@@ -195,15 +195,15 @@ describe('warm-up scenarios', () => {
       );
     };
     const promote = (partition: number) => {
-      fixture.beat('B', 'silent', report(partition, 9n, 9n));
+      fixture.heartbeat('B', 'silent', report(partition, 9n, 9n));
       fixture.settle('A', 'B', 'C');
     };
     promote(0);
     expect(warmupsOf(fixture, 'B')).to.equal('0:[1]');
     expect(endpointPartitions()).to.deep.equal(['a in:1,2,3|', 'b in:0|in:1', 'c |in:1']);
-    const before = coordinator.slot.transient.endpointEpoch;
+    const before = coordinator.entry.transient.endpointEpoch;
     promote(1);
     expect(endpointPartitions()).to.deep.equal(['a in:2,3|', 'b in:0,1|in:2', 'c |in:1']);
-    expect(coordinator.slot.transient.endpointEpoch).to.be.above(before);
+    expect(coordinator.entry.transient.endpointEpoch).to.be.above(before);
   });
 });

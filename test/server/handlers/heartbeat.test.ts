@@ -287,7 +287,7 @@ describe('handleHeartbeat()', () => {
           errorMessage: null,
         });
       }
-      expect(log.told.map(({ text }) => text)).to.deep.equal([
+      expect(log.nonDebugLines.map(({ text }) => text)).to.deep.equal([
         'Heartbeat failed',
         'Heartbeat failed',
       ]);

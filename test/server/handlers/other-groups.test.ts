@@ -185,13 +185,13 @@ describe('other group types in standalone mode (S42)', () => {
     };
     state = 'Stable';
     await send();
-    expect(dependencies.log.told).to.deep.equal([]);
+    expect(dependencies.log.nonDebugLines).to.deep.equal([]);
     state = undefined;
     await send();
     await send();
     const fields = { clientId: 'client-A', groupId: 'g' };
     const text = 'Rejected a member: classic, consumer and share groups require --upstream';
     const line = { level: 'info', fields, text };
-    expect(dependencies.log.told).to.deep.equal([line, line]);
+    expect(dependencies.log.nonDebugLines).to.deep.equal([line, line]);
   });
 });

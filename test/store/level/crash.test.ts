@@ -7,7 +7,7 @@ import { expect } from 'chai';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { LevelKeyValues } from '../../../src/store/level/level-key-values.ts';
 import { LevelLog } from '../../../src/store/level/level-log.ts';
-import { promptly } from '../../support/promptly.ts';
+import { immediateClock } from '../../support/immediate-clock.ts';
 import { BATCH_GROUPS } from '../../support/store/store-process.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
 
@@ -37,7 +37,7 @@ async function killWriter(folder: string, lineCount: number): Promise<ReadonlyMa
 async function loadRecords(folder: string, shard: number): Promise<GroupRecord[]> {
   const keyValues = await LevelKeyValues.open({ folder, shardCount: 50 });
   const records: GroupRecord[] = [];
-  await new LevelLog(keyValues, promptly).load(
+  await new LevelLog(keyValues, immediateClock).load(
     shard,
     (record) => records.push(record),
     () => expect.fail('unexpected record type'),

@@ -81,10 +81,10 @@ describe('LevelJournal', () => {
     const keyValues = new ScriptedKeyValues();
     const { clock, journal } = await setUp({ keyValues });
     journal.write(entry('g', 1));
-    await clock.pass(99);
+    await clock.advance(99);
     journal.write(entry('g', 2));
     expect(keyValues.writes).to.have.length(0);
-    await clock.pass(1);
+    await clock.advance(1);
     expect(keyValues.writes.map(({ sync }) => sync)).to.deep.equal([false]);
     expect((await contents(keyValues)).entries).to.equal(2);
   });
@@ -94,11 +94,11 @@ describe('LevelJournal', () => {
     const { clock, journal } = await setUp({ keyValues });
     keyValues.hold();
     journal.write(entry('g', 1));
-    await clock.pass(100);
+    await clock.advance(100);
     journal.write(entry('g', 2));
     keyValues.release();
     await clock.settle();
-    await clock.pass(100);
+    await clock.advance(100);
     expect((await contents(keyValues)).entries).to.equal(2);
   });
 
@@ -187,9 +187,9 @@ describe('LevelJournal', () => {
       bounds: { ...LARGE_BOUNDS, retentionMs: 1_000 },
     });
     journal.write(entry('g', 1, clock.nowMs()));
-    await clock.pass(600);
+    await clock.advance(600);
     journal.write(entry('g', 2, clock.nowMs()));
-    await clock.pass(600);
+    await clock.advance(600);
     journal.write(entry('g', 3, clock.nowMs()));
     expect(await epochs('g')).to.deep.equal([2, 3]);
   });

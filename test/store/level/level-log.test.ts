@@ -8,7 +8,7 @@ import {
   LevelLog,
   type LevelLogBounds,
 } from '../../../src/store/level/level-log.ts';
-import { promptly } from '../../support/promptly.ts';
+import { immediateClock } from '../../support/immediate-clock.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { batchOf, epochRecord } from '../../support/store/group-records.ts';
 import { ScriptedKeyValues } from '../../support/store/scripted-key-values.ts';
@@ -27,7 +27,7 @@ function targetOf(partitions: readonly number[]): TasksByRole {
   return { active: [{ subtopologyId: '0', partitions }], standby: [], warmup: [] };
 }
 
-function setUp(bounds: Partial<LevelLogBounds> = {}, clock: Pick<Clock, 'soon'> = promptly) {
+function setUp(bounds: Partial<LevelLogBounds> = {}, clock: Pick<Clock, 'soon'> = immediateClock) {
   const keyValues = new ScriptedKeyValues();
   const log = new LevelLog(keyValues, clock, { ...defaultLevelLogBounds, ...bounds });
   /** Appends one record and returns `stored` or the error name. */

@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { LevelKeyValues } from '../../../src/store/level/level-key-values.ts';
-import { promptly } from '../../support/promptly.ts';
+import { immediateClock } from '../../support/immediate-clock.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
 
@@ -43,7 +43,7 @@ describe('LevelKeyValues.open() with an unusable folder', () => {
       const opening = LevelKeyValues.open({
         folder: file,
         shardCount: 50,
-        clock: { after, ...promptly },
+        clock: { after, ...immediateClock },
       });
       const message = `Cannot open the store in ${file}: timed out after 30000 ms`;
       expect(await rejectionOf(opening)).to.include({ fault: 'unreadable', message });

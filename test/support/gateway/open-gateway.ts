@@ -153,7 +153,7 @@ export class RunningGateway {
     for (const client of this.clients) client.destroy();
     this.gateway.close();
     const stopped = [...this.listeners.values()].map((listener) => listener.stop(0));
-    await this.clock.pass(0);
+    await this.clock.advance(0);
     await Promise.all(stopped);
   }
 }

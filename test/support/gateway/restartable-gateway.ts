@@ -24,7 +24,7 @@ export class RestartableGateway {
   async start(): Promise<BrokerAddress> {
     const port = this.#address?.port ?? (await findStablePort());
     const flags = [...this.#flags, '--port', String(port)];
-    this.#process = HeadgateProcess.servePlainly(this.#folder, ...flags);
+    this.#process = HeadgateProcess.serveWithDefaults(this.#folder, ...flags);
     this.#address = await this.#process.ready();
     return this.#address;
   }
@@ -43,7 +43,7 @@ export class RestartableGateway {
   }
 
   async #restart(): Promise<void> {
-    await this.#process?.end('SIGTERM');
+    await this.#process?.kill('SIGTERM');
     await this.start();
   }
 }

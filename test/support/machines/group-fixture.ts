@@ -8,14 +8,14 @@ import { keepingAssignor } from '../assignors/keeping-assignor.ts';
 import type { Outcome } from './in-memory-coordinator.ts';
 import { InMemoryCoordinator } from './in-memory-coordinator.ts';
 import { OwnershipChecker } from './ownership-checker.ts';
-import type { Said } from './simulated-member.ts';
+import type { TaskReport } from './simulated-member.ts';
 import { SimulatedMember } from './simulated-member.ts';
 import { writeTasks } from './task-notation.ts';
-import { info, subtopology, topology } from './topology-samples.ts';
+import { subtopology, topicInfo, topology } from './topology-samples.ts';
 
 /** TOPO-S of the scenarios: subtopology `0` reads `in`, no state; TOPO-T with a changelog. */
 export function topologyOf(kind: 'S' | 'T'): Topology {
-  const stateChangelogTopics = kind === 'T' ? [info('app-store-changelog')] : [];
+  const stateChangelogTopics = kind === 'T' ? [topicInfo('app-store-changelog')] : [];
   return topology(subtopology('0', { sourceTopics: ['in'], stateChangelogTopics }));
 }
 
@@ -65,9 +65,9 @@ export class GroupFixture {
   }
 
   /** A heartbeat with the last epoch it was given; `lost`: it never reads the answer. */
-  beat(
+  heartbeat(
     name: string,
-    report: Said = 'silent',
+    report: TaskReport = 'silent',
     options: {
       readonly lost?: boolean;
       readonly with?: Partial<HeartbeatRequest>;
@@ -88,14 +88,14 @@ export class GroupFixture {
     for (let idleRounds = 0, round = 0; idleRounds < 3; round++) {
       if (round > 100) throw new Error('The group does not settle');
       const { length } = this.coordinator.log;
-      for (const name of names) this.beat(name, 'told');
+      for (const name of names) this.heartbeat(name, 'told');
       idleRounds = this.coordinator.log.length === length ? idleRounds + 1 : 0;
     }
   }
 
   /** Group state and epochs, then each member with its epoch and assigned tasks: `A 3 0:[0]|[]`. */
   describe(): readonly string[] {
-    const { group } = this.coordinator.slot;
+    const { group } = this.coordinator.entry;
     if (group === undefined) return ['no group'];
     const members = [...group.members.values()].sort((a, b) => (a.memberId < b.memberId ? -1 : 1));
     return [
@@ -108,25 +108,25 @@ export class GroupFixture {
   }
 
   /** Lets time pass in small steps, while the named members keep beating with what `said` says. */
-  pass(ms: number, report: Said, ...names: readonly string[]): void {
+  advance(ms: number, report: TaskReport, ...names: readonly string[]): void {
     for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 1000) {
       this.deliver(this.coordinator.advance(Math.min(1000, ms - elapsedMs)));
-      for (const name of names) this.beat(name, report);
+      for (const name of names) this.heartbeat(name, report);
     }
   }
 
   /** Deletes the group, as DeleteGroups would. */
   deleteGroup(): void {
-    this.coordinator.execute(decideDelete(this.coordinator.slotOrNone));
+    this.coordinator.execute(decideDelete(this.coordinator.existingEntry));
   }
 
   /** The answer of a step that was nobody's request reaches the member it is for. */
   deliver(outcome: Outcome): void {
-    const { answer: response } = outcome;
+    const { response } = outcome;
     if (response === undefined) return;
-    this.#ownership.told(response);
-    this.#ownership.hold(this.coordinator.slot.group);
-    this.#members.get(response.memberId)?.read(response);
+    this.#ownership.recordResponse(response);
+    this.#ownership.assertValid(this.coordinator.entry.group);
+    this.#members.get(response.memberId)?.receive(response);
   }
 
   #send(
@@ -139,11 +139,11 @@ export class GroupFixture {
       clientHost: '/127.0.0.1',
       apiVersion: version,
     };
-    const { answer: response } = this.coordinator.heartbeat(request, client);
-    if ((response?.error ?? 'NONE') === 'NONE') this.#ownership.heard(request);
-    if (response !== undefined) this.#ownership.told(response);
-    this.#ownership.hold(this.coordinator.slot.group);
-    if (response !== undefined && !lost) member.read(response);
+    const { response } = this.coordinator.heartbeat(request, client);
+    if ((response?.error ?? 'NONE') === 'NONE') this.#ownership.recordRequest(request);
+    if (response !== undefined) this.#ownership.recordResponse(response);
+    this.#ownership.assertValid(this.coordinator.entry.group);
+    if (response !== undefined && !lost) member.receive(response);
     return response;
   }
 }

@@ -73,7 +73,7 @@ export const COORDINATOR_SETTINGS: CoordinatorSettings = {
 /** What one step of a {@link InMemoryCoordinator} did. */
 export type Outcome = {
   /** Undefined: nobody was answered, or the answer still waits. */
-  readonly answer: HeartbeatResponse | undefined;
+  readonly response: HeartbeatResponse | undefined;
   readonly records: readonly GroupRecord[];
   readonly because: readonly string[];
 };
@@ -83,10 +83,10 @@ export type Outcome = {
  * disk and threads. Time stands still until {@link advance}. A run of the assignor ends at once unless it is held.
  */
 export class InMemoryCoordinator {
-  slot: GroupEntry = emptyGroupEntry(GROUP_ID);
+  entry: GroupEntry = emptyGroupEntry(GROUP_ID);
   nowMs = 10_000;
   settings: GroupSettings = GROUP_SETTINGS;
-  coordinator: CoordinatorSettings = COORDINATOR_SETTINGS;
+  coordinatorSettings: CoordinatorSettings = COORDINATOR_SETTINGS;
   behaviour: Behaviour = resolveBehaviour('kip');
   assignor: TestAssignor;
   /** Runs started from now on do not end by themselves. */
@@ -103,11 +103,12 @@ export class InMemoryCoordinator {
   readonly #deferred = new Map<number, DeferredHeartbeat>();
   #incarnation = 0;
   #topicsVersion = 0;
-  #outcome: { answer: HeartbeatResponse | undefined; records: GroupRecord[]; because: string[] } = {
-    answer: undefined,
-    records: [],
-    because: [],
-  };
+  #outcome: { response: HeartbeatResponse | undefined; records: GroupRecord[]; because: string[] } =
+    {
+      response: undefined,
+      records: [],
+      because: [],
+    };
 
   constructor(assignor: TestAssignor) {
     this.assignor = assignor;
@@ -121,11 +122,16 @@ export class InMemoryCoordinator {
     return this.#step(() => {
       try {
         const resolvedRequest = this.#withSearch(request);
-        const decision = decideHeartbeat(this.slotOrNone, resolvedRequest, client, this.context());
+        const decision = decideHeartbeat(
+          this.existingEntry,
+          resolvedRequest,
+          client,
+          this.context(),
+        );
         this.#execute(decision);
       } catch (thrown) {
         if (!(thrown instanceof ApiError)) throw thrown;
-        this.#outcome.answer = heartbeatErrorResponse(thrown.error, thrown.text);
+        this.#outcome.response = heartbeatErrorResponse(thrown.error, thrown.text);
       }
       this.#expireOrphanedDeferrals();
     });
@@ -154,10 +160,10 @@ export class InMemoryCoordinator {
       this.#topics.set(name, { name, topicId, partitionCount, racks });
     }
     this.#topicsVersion++;
-    const transient = topicsChanged(this.slot, new Set([name]));
+    const transient = topicsChanged(this.entry, new Set([name]));
     if (transient === undefined) return;
-    this.slot = { ...this.slot, transient };
-    const decision = transient.patterns.due ? decideSearch(this.slot, this.context()) : undefined;
+    this.entry = { ...this.entry, transient };
+    const decision = transient.patterns.due ? decideSearch(this.entry, this.context()) : undefined;
     if (decision !== undefined) this.#execute(decision);
   }
 
@@ -204,7 +210,7 @@ export class InMemoryCoordinator {
   }
 
   /** Every answer that waits has waited long enough. */
-  endWaits(): Outcome {
+  expireDeferrals(): Outcome {
     return this.#step(() => {
       for (const deferred of [...this.#deferred.values()]) this.#expireDeferral(deferred);
     });
@@ -217,20 +223,20 @@ export class InMemoryCoordinator {
       this.#deferred.clear();
       this.#incarnation++;
       const loaded = this.log.reduce(apply, emptyGroupEntry(GROUP_ID));
-      this.slot = { ...loaded, transient: newTransientState(this.#incarnation) };
-      for (const effect of decideLoaded(this.slot, this.context())) this.#perform(effect);
+      this.entry = { ...loaded, transient: newTransientState(this.#incarnation) };
+      for (const effect of decideLoaded(this.entry, this.context())) this.#perform(effect);
     });
   }
 
   /** Remembers everything as it is now. @returns what brings it back, as often as wanted. */
-  keep(): () => void {
-    const { slot: entry, nowMs } = this;
+  snapshot(): () => void {
+    const { entry, nowMs } = this;
     const log = [...this.log];
     const heldRuns = [...this.heldRuns];
     const timers = [...this.#timers];
     const deferredByRun = [...this.#deferred];
     return () => {
-      this.slot = entry;
+      this.entry = entry;
       this.nowMs = nowMs;
       this.log.splice(0, this.log.length, ...log);
       this.heldRuns.splice(0, this.heldRuns.length, ...heldRuns);
@@ -251,7 +257,7 @@ export class InMemoryCoordinator {
     return {
       nowMs: this.nowMs,
       settings: this.settings,
-      coordinator: this.coordinator,
+      coordinator: this.coordinatorSettings,
       behaviour: this.behaviour,
       topics,
       freshIncarnation: this.#incarnation + 1,
@@ -260,32 +266,32 @@ export class InMemoryCoordinator {
     };
   }
 
-  get slotOrNone(): GroupEntry | undefined {
-    const { group, offsets } = this.slot;
-    return group === undefined && offsets.size === 0 ? undefined : this.slot;
+  get existingEntry(): GroupEntry | undefined {
+    const { group, offsets } = this.entry;
+    return group === undefined && offsets.size === 0 ? undefined : this.entry;
   }
 
   #step(work: () => void): Outcome {
-    this.#outcome = { answer: undefined, records: [], because: [] };
+    this.#outcome = { response: undefined, records: [], because: [] };
     work();
     return this.#outcome;
   }
 
   #execute(decision: GroupDecision<HeartbeatResponse | undefined>): void {
     const { records, nextEntry, transient, reply, effects, because } = decision;
-    const after = records.reduce(apply, this.slot);
+    const after = records.reduce(apply, this.entry);
     // What a decision folded itself is what its records give to whoever replays them.
     if (nextEntry !== undefined && records.length > 0) {
       expect(plainGroup(nextEntry.group)).to.deep.equal(plainGroup(after.group));
       expect([...nextEntry.offsets]).to.deep.equal([...after.offsets]);
     }
-    this.slot = { ...after, transient };
+    this.entry = { ...after, transient };
     this.#incarnation = Math.max(this.#incarnation, transient.incarnation);
     this.log.push(...records);
     this.#outcome.records.push(...records);
     this.#outcome.because.push(...because);
     if (reply.kind === 'held') this.#deferred.set(reply.deferred.run, reply.deferred);
-    else if (reply.value !== undefined) this.#outcome.answer = reply.value;
+    else if (reply.value !== undefined) this.#outcome.response = reply.value;
     for (const effect of effects) this.#perform(effect);
   }
 
@@ -293,13 +299,13 @@ export class InMemoryCoordinator {
     switch (effect.type) {
       case 'armSession':
         this.#arm(`session ${effect.memberId}`, effect.delayMs, () =>
-          decideSessionExpired(this.slotOrNone, effect.memberId, this.context()),
+          decideSessionExpired(this.existingEntry, effect.memberId, this.context()),
         );
         return;
       case 'armRebalance':
         this.#arm(`rebalance ${effect.memberId}`, effect.delayMs, () =>
           decideRebalanceExpired(
-            this.slotOrNone,
+            this.existingEntry,
             effect.memberId,
             effect.memberEpoch,
             this.context(),
@@ -308,7 +314,7 @@ export class InMemoryCoordinator {
         return;
       case 'armInitialDelay':
         this.#arm('initial delay', effect.delayMs, () =>
-          decideInitialDelayExpired(this.slotOrNone, this.context()),
+          decideInitialDelayExpired(this.existingEntry, this.context()),
         );
         return;
       case 'cancelRebalance':
@@ -330,7 +336,7 @@ export class InMemoryCoordinator {
         this.#arm('search', SEARCH_MS, () => {
           const { incarnation, topologyEpoch, patterns } = effect.query;
           const outcome = { incarnation, topologyEpoch, search: this.search(patterns) };
-          return decideSearchFinished(this.slotOrNone, outcome, this.context());
+          return decideSearchFinished(this.existingEntry, outcome, this.context());
         });
         return;
       case 'startRun':
@@ -355,24 +361,24 @@ export class InMemoryCoordinator {
   }
 
   #onRunFinished(outcome: Parameters<typeof decideRunFinished>[1]): void {
-    const isCurrent = outcome.incarnation === this.slot.transient.incarnation;
+    const isCurrent = outcome.incarnation === this.entry.transient.incarnation;
     const deferred = isCurrent ? this.#deferred.get(outcome.run) : undefined;
     if (deferred !== undefined) this.#deferred.delete(outcome.run);
-    this.#execute(decideRunFinished(this.slotOrNone, outcome, deferred, this.context()));
+    this.#execute(decideRunFinished(this.existingEntry, outcome, deferred, this.context()));
   }
 
   #expireDeferral(deferred: DeferredHeartbeat): void {
     this.#deferred.delete(deferred.run);
-    this.#execute(decideDeferralExpired(this.slotOrNone, deferred, this.context()));
+    this.#execute(decideDeferralExpired(this.existingEntry, deferred, this.context()));
   }
 
   /** A member that is gone waits for nothing. Its answer is lost here: the step's own answer is the one to show. */
   #expireOrphanedDeferrals(): void {
     for (const deferred of [...this.#deferred.values()]) {
-      if (this.slot.group?.members.has(deferred.request.memberId) === true) continue;
-      const { answer: response } = this.#outcome;
+      if (this.entry.group?.members.has(deferred.request.memberId) === true) continue;
+      const { response } = this.#outcome;
       this.#expireDeferral(deferred);
-      this.#outcome.answer = response;
+      this.#outcome.response = response;
     }
   }
 }

@@ -25,7 +25,13 @@ export class OwnershipChecker {
   readonly #granted = new Map<string, TasksByRole>();
 
   /** A request that was accepted: what it says it owns is all it still runs; a join starts with nothing. */
-  heard({ memberId, memberEpoch, activeTasks, standbyTasks, warmupTasks }: HeartbeatRequest): void {
+  recordRequest({
+    memberId,
+    memberEpoch,
+    activeTasks,
+    standbyTasks,
+    warmupTasks,
+  }: HeartbeatRequest): void {
     if (memberEpoch < 0) {
       this.#granted.delete(memberId);
       return;
@@ -36,7 +42,7 @@ export class OwnershipChecker {
   }
 
   /** An answer was sent, whether or not it arrives. Without lists it tells nothing new. */
-  told({ memberId, activeTasks, standbyTasks, warmupTasks }: HeartbeatResponse): void {
+  recordResponse({ memberId, activeTasks, standbyTasks, warmupTasks }: HeartbeatResponse): void {
     if (activeTasks === null || standbyTasks === null || warmupTasks === null) return;
     const lists = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
     this.#change(memberId, (role, granted) => unionTasks(granted, lists[role]));
@@ -80,7 +86,7 @@ export class OwnershipChecker {
   }
 
   /** Throws what {@link violations} finds. */
-  hold(group: Group | undefined): void {
+  assertValid(group: Group | undefined): void {
     const violations = this.violations(group);
     if (violations.length > 0) throw new Error(violations.join('; '));
   }

@@ -34,7 +34,7 @@ function plain(value: unknown): unknown {
 }
 
 /** The state by looking at every member (coordination, section 5). */
-export function slowState(group: Group): GroupState {
+export function referenceState(group: Group): GroupState {
   const members = [...group.members.values()];
   if (members.length === 0) return 'Empty';
   if (group.topology?.epoch !== group.validatedTopologyEpoch) return 'NotReady';
@@ -46,9 +46,9 @@ export function slowState(group: Group): GroupState {
 }
 
 /** Per task and role the processes of every member that has it, assigned or pending revocation. */
-export function slowHolders(group: Group): {
+export function referenceHolders(group: Group): {
   readonly active: ReadonlyMap<string, readonly string[]>;
-  readonly copies: ReadonlyMap<string, ReadonlyMap<string, readonly string[]>>;
+  readonly replicas: ReadonlyMap<string, ReadonlyMap<string, readonly string[]>>;
 } {
   const active = new Map<string, string[]>();
   const replicas = new Map<string, Map<string, string[]>>();
@@ -70,5 +70,5 @@ export function slowHolders(group: Group): {
       }
     }
   }
-  return { active, copies: replicas };
+  return { active, replicas };
 }

@@ -7,7 +7,7 @@ import { idleHeartbeat } from './idle-heartbeat.ts';
 import { GROUP_ID } from './in-memory-coordinator.ts';
 
 /** What a member says it owns in a heartbeat: nothing, what it was last told, or also what it has not closed yet. */
-export type Said = 'silent' | 'told' | 'all';
+export type TaskReport = 'silent' | 'told' | 'all';
 
 /** A client of the protocol in a test, honest and slow: it runs what it was told, and what it has not closed yet. */
 export class SimulatedMember {
@@ -17,9 +17,9 @@ export class SimulatedMember {
   /** 0: it is to join. */
   epoch = 0;
   /** The lists of the last answer it read. */
-  told: TasksByRole = NO_TASKS_BY_ROLE;
+  assigned: TasksByRole = NO_TASKS_BY_ROLE;
   /** What it really runs. */
-  runs: TasksByRole = NO_TASKS_BY_ROLE;
+  running: TasksByRole = NO_TASKS_BY_ROLE;
 
   constructor(memberId: string, processId: string, topology: Topology) {
     this.memberId = memberId;
@@ -28,10 +28,10 @@ export class SimulatedMember {
   }
 
   /** Its next request; a join when it has no epoch, having dropped everything first. */
-  request(report: Said): HeartbeatRequest {
+  request(report: TaskReport): HeartbeatRequest {
     if (this.epoch === 0) return this.join();
-    if (report === 'told') this.runs = this.told;
-    const owned = report === 'silent' ? undefined : this.runs;
+    if (report === 'told') this.running = this.assigned;
+    const owned = report === 'silent' ? undefined : this.running;
     return {
       ...idleHeartbeat(GROUP_ID, this.memberId, this.epoch),
       activeTasks: owned?.active ?? null,
@@ -41,8 +41,8 @@ export class SimulatedMember {
   }
 
   join(): HeartbeatRequest {
-    this.told = NO_TASKS_BY_ROLE;
-    this.runs = NO_TASKS_BY_ROLE;
+    this.assigned = NO_TASKS_BY_ROLE;
+    this.running = NO_TASKS_BY_ROLE;
     return {
       ...idleHeartbeat(GROUP_ID, this.memberId, 0),
       rebalanceTimeoutMs: 60_000,
@@ -60,18 +60,21 @@ export class SimulatedMember {
   }
 
   /** What it says of the copies it was told to have: all are this far behind; nothing without a lag. */
-  reports(lag: number | undefined): Partial<HeartbeatRequest> {
+  offsetReport(lag: number | undefined): Partial<HeartbeatRequest> {
     if (lag === undefined) return {};
     const ends: TaskOffset[] = [];
-    forEachTask(unionTasks(this.told.standby, this.told.warmup), (subtopologyId, partition) => {
-      ends.push({ subtopologyId, partition, offset: 20_000n });
-    });
+    forEachTask(
+      unionTasks(this.assigned.standby, this.assigned.warmup),
+      (subtopologyId, partition) => {
+        ends.push({ subtopologyId, partition, offset: 20_000n });
+      },
+    );
     const behind = ends.map((end) => ({ ...end, offset: end.offset - BigInt(lag) }));
     return { taskOffsets: behind, taskEndOffsets: ends };
   }
 
   /** Reads an answer to one of its requests. */
-  read(response: HeartbeatResponse): void {
+  receive(response: HeartbeatResponse): void {
     if (response.error !== 'NONE') {
       this.#reset();
       return;
@@ -80,16 +83,16 @@ export class SimulatedMember {
     this.epoch = response.memberEpoch;
     const { activeTasks, standbyTasks, warmupTasks } = response;
     if (activeTasks === null || standbyTasks === null || warmupTasks === null) return;
-    this.told = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
+    this.assigned = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
     // What is not in the lists any more takes time to close; until then it is what it was.
-    const active = unionTasks(activeTasks, this.runs.active);
-    const standby = subtractTasks(unionTasks(standbyTasks, this.runs.standby), active);
-    this.runs = { active, standby, warmup: warmupTasks };
+    const active = unionTasks(activeTasks, this.running.active);
+    const standby = subtractTasks(unionTasks(standbyTasks, this.running.standby), active);
+    this.running = { active, standby, warmup: warmupTasks };
   }
 
   #reset(): void {
     this.epoch = 0;
-    this.told = NO_TASKS_BY_ROLE;
-    this.runs = NO_TASKS_BY_ROLE;
+    this.assigned = NO_TASKS_BY_ROLE;
+    this.running = NO_TASKS_BY_ROLE;
   }
 }

@@ -11,7 +11,7 @@ import type {
 } from '../../../machines/model/topology.ts';
 
 /** A topic of the application's own, with what is said otherwise. */
-export function info(name: string, overrides: Partial<TopicInfo> = {}): TopicInfo {
+export function topicInfo(name: string, overrides: Partial<TopicInfo> = {}): TopicInfo {
   return { name, partitions: 0, replicationFactor: 0, topicConfigs: [], ...overrides };
 }
 
@@ -38,7 +38,7 @@ export function subtopology(
 }
 
 /** A subtopology that reads `in` and whatever is said. */
-export function reading(id: string, overrides: Partial<Subtopology> = {}): Subtopology {
+export function sourceSubtopology(id: string, overrides: Partial<Subtopology> = {}): Subtopology {
   return subtopology(id, { sourceTopics: ['in'], ...overrides });
 }
 
@@ -72,7 +72,7 @@ export const STATELESS: Topology = topology(subtopology('0', { sourceTopics: ['i
 export const STATEFUL: Topology = topology(
   subtopology('0', {
     sourceTopics: ['in'],
-    stateChangelogTopics: [info('app-store-changelog')],
+    stateChangelogTopics: [topicInfo('app-store-changelog')],
   }),
 );
 
@@ -80,7 +80,7 @@ export const STATEFUL: Topology = topology(
 export const REPARTITIONED: Topology = topology(
   subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['app-r-repartition'] }),
   subtopology('1', {
-    repartitionSourceTopics: [info('app-r-repartition')],
-    stateChangelogTopics: [info('app-agg-changelog')],
+    repartitionSourceTopics: [topicInfo('app-r-repartition')],
+    stateChangelogTopics: [topicInfo('app-agg-changelog')],
   }),
 );

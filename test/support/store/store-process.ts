@@ -2,7 +2,7 @@ import { writeSync } from 'node:fs';
 import { LevelKeyValues } from '../../../src/store/level/level-key-values.ts';
 import { LevelLog } from '../../../src/store/level/level-log.ts';
 import { StoreError } from '../../../src/store/store-error.ts';
-import { promptly } from '../promptly.ts';
+import { immediateClock } from '../immediate-clock.ts';
 import { batchOf, epochRecord } from './group-records.ts';
 
 /**
@@ -33,7 +33,7 @@ async function open(folder: string): Promise<void> {
 }
 
 async function appendUntilKilled(folder: string, shards: number): Promise<void> {
-  const log = new LevelLog(await LevelKeyValues.open({ folder, shardCount }), promptly);
+  const log = new LevelLog(await LevelKeyValues.open({ folder, shardCount }), immediateClock);
   const appendForever = async (shard: number): Promise<void> => {
     let epoch = 0;
     await log.load(
@@ -54,7 +54,7 @@ async function appendUntilKilled(folder: string, shards: number): Promise<void> 
 }
 
 async function appendPastFailure(folder: string): Promise<void> {
-  const log = new LevelLog(await LevelKeyValues.open({ folder, shardCount }), promptly);
+  const log = new LevelLog(await LevelKeyValues.open({ folder, shardCount }), immediateClock);
   const metadata = 'x'.repeat(3_000);
   const append = (epoch: number) =>
     log

@@ -193,7 +193,7 @@ class RecordedTracePlayer {
     const body = this.#body(kind, member, step);
     const clientId = String(member.fields['clientId'] ?? `client-${member.alias}`);
     const client = { clientId, clientHost: '/127.0.0.1', apiVersion: version };
-    const { answer: response } = this.#coordinator.heartbeat(body, client);
+    const { response } = this.#coordinator.heartbeat(body, client);
     if (response === undefined) throw new Error('The answer waits');
     const full = this.#helpers.normalise(toWireResponse(response, version), this.#names);
     if (step['lose'] !== true) this.#applyResponse(member, kind, full);
@@ -284,7 +284,7 @@ class RecordedTracePlayer {
 
   #describe(step: Step): { readonly short: Body; readonly full: Body } {
     const version = Number(step['version'] ?? 1);
-    const { slotOrNone: existingEntry, behaviour, settings } = this.#coordinator;
+    const { existingEntry, behaviour, settings } = this.#coordinator;
     const { error, ...described } =
       existingEntry?.group === undefined
         ? describeMissing(GROUP_ID)
@@ -315,7 +315,10 @@ class RecordedTracePlayer {
       if (!name.startsWith(prefix)) continue;
       const short = name.slice(prefix.length);
       if (short === 'max.size') {
-        coordinator.coordinator = { ...coordinator.coordinator, maxGroupSize: Number(value) };
+        coordinator.coordinatorSettings = {
+          ...coordinator.coordinatorSettings,
+          maxGroupSize: Number(value),
+        };
       }
       const change = SETTINGS[short]?.(String(value));
       if (change !== undefined) coordinator.settings = { ...coordinator.settings, ...change };

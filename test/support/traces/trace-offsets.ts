@@ -36,7 +36,7 @@ export function commitOffsets(
       })),
     })),
   };
-  const decision = decideCommit(coordinator.slotOrNone, request, coordinator.context());
+  const decision = decideCommit(coordinator.existingEntry, request, coordinator.context());
   coordinator.execute(withoutReply(decision));
   if (decision.reply.kind !== 'answer') return [];
   return [`${name} committed: ${showErrors(decision.reply.value.topics)}`];
@@ -44,7 +44,7 @@ export function commitOffsets(
 
 /** `A fetches in-0 epoch=3`: the offsets, `-` where there is none. */
 export function fetchCommitted(
-  { slotOrNone: existingEntry }: InMemoryCoordinator,
+  { existingEntry }: InMemoryCoordinator,
   { positional, named }: CommandArgs,
 ): readonly string[] {
   const name = positional[0] ?? '';
@@ -67,7 +67,7 @@ export function deleteOffsets(
   { positional }: CommandArgs,
 ): readonly string[] {
   const request = { groupId: GROUP_ID, topics: readPartitions(positional[1]) };
-  const decision = decideOffsetDelete(coordinator.slotOrNone, request, coordinator.context());
+  const decision = decideOffsetDelete(coordinator.existingEntry, request, coordinator.context());
   coordinator.execute(withoutReply(decision));
   if (decision.reply.kind !== 'answer') return [];
   const { error, topics } = decision.reply.value;

@@ -4,7 +4,7 @@ import type { KeyValue, Subtopology, Topology } from '../../../machines/model/to
 import type { Client, HeartbeatRequest } from '../../../machines/state/commands.ts';
 import { GROUP_ID } from '../machines/in-memory-coordinator.ts';
 import { readTasks } from '../machines/task-notation.ts';
-import { copartition, info, subtopology } from '../machines/topology-samples.ts';
+import { copartition, subtopology, topicInfo } from '../machines/topology-samples.ts';
 
 /** The words of a command: those without `=` in order, the others by name, and all of them as they were written. */
 export type CommandArgs = {
@@ -100,7 +100,7 @@ function readSubtopology(subtopologyId: string, { positional, named }: CommandAr
   const infos = (word: string) =>
     list(word).map((item) => {
       const [name = '', partitions = '0'] = item.split(':');
-      return info(name, { partitions: Number(partitions) });
+      return topicInfo(name, { partitions: Number(partitions) });
     });
   const sourceTopics = positional.filter((word) => word !== '');
   const repartitionSourceTopics = infos('repartition');

@@ -16,7 +16,7 @@ import { STATUS_CODES } from './recorded-wire.ts';
 /** What a step did: the answer, if `name` is to get one, the records, and the group as it is now. */
 export function showOutcome(
   name: string,
-  { answer: response, records }: Outcome,
+  { response, records }: Outcome,
   group: Group | undefined,
 ): readonly string[] {
   const lines: string[] = [];

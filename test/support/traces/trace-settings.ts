@@ -19,22 +19,34 @@ export const TRACE_SETTINGS: Readonly<
     coordinator.settings = { ...coordinator.settings, numWarmupReplicas: Number(value) };
   },
   'warmup-wait': (coordinator, value) => {
-    coordinator.coordinator = { ...coordinator.coordinator, warmupWaitMaxMs: Number(value) };
+    coordinator.coordinatorSettings = {
+      ...coordinator.coordinatorSettings,
+      warmupWaitMaxMs: Number(value),
+    };
   },
   wait: (coordinator, value) => {
-    coordinator.coordinator = { ...coordinator.coordinator, assignorResponseWaitMs: Number(value) };
+    coordinator.coordinatorSettings = {
+      ...coordinator.coordinatorSettings,
+      assignorResponseWaitMs: Number(value),
+    };
   },
   handover: (coordinator, value) => {
-    coordinator.coordinator = {
-      ...coordinator.coordinator,
+    coordinator.coordinatorSettings = {
+      ...coordinator.coordinatorSettings,
       handoverHeartbeatIntervalMs: Number(value),
     };
   },
   size: (coordinator, value) => {
-    coordinator.coordinator = { ...coordinator.coordinator, maxGroupSize: Number(value) };
+    coordinator.coordinatorSettings = {
+      ...coordinator.coordinatorSettings,
+      maxGroupSize: Number(value),
+    };
   },
   retention: (coordinator, value) => {
-    coordinator.coordinator = { ...coordinator.coordinator, offsetsRetentionMs: Number(value) };
+    coordinator.coordinatorSettings = {
+      ...coordinator.coordinatorSettings,
+      offsetsRetentionMs: Number(value),
+    };
   },
   /** Puts back every sub-switch as well. */
   profile: (coordinator, value) => {

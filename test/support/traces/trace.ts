@@ -63,7 +63,7 @@ class Player {
   readonly endpointEpochs = new Map<string, number>();
   topologyEpoch = 0;
   restore: () => void = () => {};
-  last: Outcome = { answer: undefined, records: [], because: [] };
+  last: Outcome = { response: undefined, records: [], because: [] };
   explanation: readonly string[] = [];
 
   assign(problem: AssignmentProblem): AssignmentResult {
@@ -100,23 +100,23 @@ class Player {
     const endpointEpoch = this.endpointEpochs.get(name) ?? 0;
     const request = readHeartbeat(name, all, { topologies, endpointEpoch });
     const outcome = this.coordinator.heartbeat(request, readClient(name, all));
-    if ((outcome.answer?.error ?? 'NONE') === 'NONE') this.ownership.heard(request);
+    if ((outcome.response?.error ?? 'NONE') === 'NONE') this.ownership.recordRequest(request);
     return this.show(name, outcome);
   }
 
   show(name: string, outcome: Outcome): readonly string[] {
-    const { answer: response, because } = outcome;
+    const { response, because } = outcome;
     this.last = outcome;
     if (because.length > 0) this.explanation = because;
     if (response?.error === 'NONE') {
       this.endpointEpochs.set(name, response.endpointInformationEpoch);
-      this.ownership.told(response);
+      this.ownership.recordResponse(response);
     }
-    return showOutcome(name, outcome, this.coordinator.slot.group);
+    return showOutcome(name, outcome, this.coordinator.entry.group);
   }
 
   checkInvariants(line: string): void {
-    const { slot: entry, log, behaviour } = this.coordinator;
+    const { entry, log, behaviour } = this.coordinator;
     const violations = [...this.ownership.violations(entry.group)];
     const { group } = log.reduce(apply, emptyGroupEntry(GROUP_ID));
     if (
@@ -125,7 +125,7 @@ class Player {
     ) {
       violations.push('The group is not what its log folds to');
     }
-    if (this.last.answer?.error === 'UNKNOWN_SERVER_ERROR' && behaviour.profile === 'kip') {
+    if (this.last.response?.error === 'UNKNOWN_SERVER_ERROR' && behaviour.profile === 'kip') {
       violations.push('UNKNOWN_SERVER_ERROR ends the client');
     }
     if (violations.length > 0) throw new Error(`After "${line}": ${violations.join('; ')}`);
@@ -197,10 +197,10 @@ const COMMANDS: Readonly<Record<string, (player: Player, args: CommandArgs) => r
       player.show(memberName(positional), player.coordinator.fail('it broke', runIndex(named))),
     /** `A waited`: the answer of A waited long enough. */
     waited: (player, { positional }) =>
-      player.show(memberName(positional), player.coordinator.endWaits()),
+      player.show(memberName(positional), player.coordinator.expireDeferrals()),
     /** What follows `back` starts from what was when `keep` was said. */
     keep: (player) => {
-      const restorers = [player.coordinator.keep(), player.ownership.snapshot()];
+      const restorers = [player.coordinator.snapshot(), player.ownership.snapshot()];
       player.restore = () => {
         for (const restore of restorers) restore();
       };
@@ -218,21 +218,21 @@ const COMMANDS: Readonly<Record<string, (player: Player, args: CommandArgs) => r
     /** The words of the last decision that had any. */
     why: (player) => player.explanation.map((line) => `  ${line}`),
     /** The words of the last answer: its error's, or those of its statuses. */
-    words: ({ last: { answer: response } }) => [
+    words: ({ last: { response } }) => [
       ...(response?.errorMessage == null ? [] : [`  ${response.errorMessage}`]),
       ...(response?.statuses ?? []).map(({ detail }) => `  ${detail}`),
     ],
     /** Every member as it is stored. */
-    members: ({ coordinator }) => showMembers(coordinator.slot.group),
+    members: ({ coordinator }) => showMembers(coordinator.entry.group),
     /** The group as StreamsGroupDescribe shows it. */
-    describe: ({ coordinator: { slotOrNone: existingEntry, behaviour, settings } }) =>
+    describe: ({ coordinator: { existingEntry, behaviour, settings } }) =>
       showDescribed(
         existingEntry?.group === undefined
           ? describeMissing(GROUP_ID)
           : describeGroup(existingEntry, { behaviour, settings }),
       ),
     /** `list states=stable,empty types=streams`: the group as ListGroups shows it, if it passes the filters. */
-    list: ({ coordinator: { slotOrNone: existingEntry, behaviour } }, { named }) => {
+    list: ({ coordinator: { existingEntry, behaviour } }, { named }) => {
       const filter = {
         states: (named.get('states') ?? '').split(',').filter((word) => word !== ''),
         types: (named.get('types') ?? '').split(',').filter((word) => word !== ''),
@@ -252,7 +252,7 @@ const COMMANDS: Readonly<Record<string, (player: Player, args: CommandArgs) => r
     /** The sweep for offsets that expired. */
     sweep: (player) => {
       const { coordinator } = player;
-      const decision = decideExpiry(coordinator.slot, coordinator.context());
+      const decision = decideExpiry(coordinator.entry, coordinator.context());
       if (decision === undefined) return ['swept: nothing'];
       return player.show('', coordinator.execute(withoutReply(decision)));
     },
@@ -277,7 +277,7 @@ function memberName(positional: readonly string[]): string {
 function deleteGroup(player: Player): readonly string[] {
   const { coordinator } = player;
   try {
-    return player.show('', coordinator.execute(decideDelete(coordinator.slotOrNone)));
+    return player.show('', coordinator.execute(decideDelete(coordinator.existingEntry)));
   } catch (thrown) {
     if (!(thrown instanceof ApiError)) throw thrown;
     return [`deletion: ${thrown.error}`];

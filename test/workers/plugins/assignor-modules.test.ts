@@ -10,9 +10,9 @@ import {
   CustomAssignorFixture,
   customAssignorProblem,
 } from '../../support/assignors/custom-assignor-fixture.ts';
-import { found, gone } from '../../support/found.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
+import { waitFor, waitForExit } from '../../support/wait-for.ts';
 
 const GOOD_AND_HANGING = `
 export default ({ groupId, tasks, members: [first, second] }) => {
@@ -231,7 +231,7 @@ describe('custom assignors', function () {
       const assignAndAwaitExit = async (groupId: string) => {
         const { length } = fixture.idleEnds;
         expect((await assign(groupId)).fallback, groupId).to.equal(undefined);
-        await found('the idle exit', async () =>
+        await waitFor('the idle exit', async () =>
           fixture.idleEnds.length > length ? true : undefined,
         );
       };
@@ -263,7 +263,7 @@ describe('custom assignors', function () {
         ['orphans a child, and exhausts memory', 'memory', withLongTimeout],
       ] as const) {
         expect((await assign(groupId)).fallback?.fault, groupId).to.equal(fault);
-        await gone(Number(await readFile(join(folder, groupId), 'utf8')));
+        await waitForExit(Number(await readFile(join(folder, groupId), 'utf8')));
       }
     }));
 
@@ -293,13 +293,13 @@ describe('custom assignors', function () {
       const { signal } = stopping;
       const files = { slow: join(folder, 'slow.mjs') };
       const rejection = rejectionOf(fixture.open(files, { timeoutMs: 400, signal }));
-      const pid = await found('the module to be loading', async () => {
+      const pid = await waitFor('the module to be loading', async () => {
         const text = await readFile(join(folder, 'pid'), 'utf8').catch(() => '');
         return text === '' ? undefined : Number(text);
       });
       stopping.abort();
       expect(await rejection).to.equal(signal.reason);
-      await gone(pid);
+      await waitForExit(pid);
       expect(await rejectionOf(fixture.open(files, { timeoutMs: 400, signal }))).to.equal(
         signal.reason,
       );

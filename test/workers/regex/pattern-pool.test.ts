@@ -5,13 +5,13 @@ import {
   PATTERNS_MAX,
   PatternPool,
 } from '../../../workers/regex/pattern-pool.ts';
-import { needRe2 } from '../../support/re2.ts';
+import { skipWithoutRe2 } from '../../support/re2.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 
 describe('PatternPool', () => {
   let pool: PatternPool;
   before(async function () {
-    await needRe2(this);
+    await skipWithoutRe2(this);
     pool = new PatternPool({ matchesMax: 3 });
   });
   after(() => pool?.close());

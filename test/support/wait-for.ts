@@ -5,7 +5,7 @@ const POLL_INTERVAL_MS = 20;
 const TIMEOUT_MS = 15_000;
 
 /** Looks again and again until it finds something; fails when it takes longer than 15 s. */
-export async function found<T>(
+export async function waitFor<T>(
   description: string,
   poll: () => Promise<T | undefined>,
 ): Promise<T> {
@@ -18,8 +18,8 @@ export async function found<T>(
 }
 
 /** Resolves when there is no such process any more; fails when that takes longer than 15 s. */
-export function gone(pid: number): Promise<true> {
-  return found(`process ${pid} to be gone`, async () =>
+export function waitForExit(pid: number): Promise<true> {
+  return waitFor(`process ${pid} to be gone`, async () =>
     (await hasExited(pid)) ? true : undefined,
   );
 }
