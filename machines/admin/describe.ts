@@ -1,3 +1,5 @@
+/** Builds the entries of StreamsGroupDescribe and ListGroups responses. */
+
 import { type AssignorChoice, assignorInUse } from '../assignment/assignor-in-use.ts';
 import { invariant } from '../model/errors.ts';
 import type { Group, GroupEntry } from '../model/group.ts';
@@ -19,21 +21,19 @@ import type {
 import { effectiveTopology } from '../topology/resolve-topology.ts';
 
 /**
- * A group as StreamsGroupDescribe shows it. Topology and subtopologies are never null: an admin client takes null
- * for an error. A ready topology shows the partition counts that were decided, any other is shown as it was sent; topics
- * that patterns match are among the sources (R-8).
+ * Describes a streams group. The topology and its subtopologies are never null, because the admin
+ * client treats null as an error. A ready topology shows the computed partition counts; otherwise
+ * the counts are those that the client sent. Topics matched by patterns are listed as sources.
  *
- * @param entry as of the last commit; must hold a streams group.
- * @param options.settings the group's, which say what assignor the next run would use.
- *
- * Source: topology-and-admin 12.4 to 12.6.
+ * @param entry The group's committed state. It must contain a streams group.
+ * @param options.settings The group's settings, which select the assignor for the next run.
  */
 export function describeGroup(
   entry: GroupEntry,
   options: { readonly behaviour: Behaviour; readonly settings: AssignorChoice },
 ): DescribedGroup {
   const { group, transient } = entry;
-  invariant(group !== undefined, '12.2.5: only a streams group is described');
+  invariant(group !== undefined, 'only a streams group can be described');
   return {
     error: 'NONE',
     errorMessage: null,
@@ -53,7 +53,7 @@ export function describeGroup(
   };
 }
 
-/** The entry for an id that no streams group has; the empty id names nothing, and its error says all (12.2). */
+/** Returns the error entry for an id that is not a streams group. */
 export function describeMissing(groupId: string): DescribedGroup {
   const nameless = groupId === '';
   return {
@@ -70,10 +70,8 @@ export function describeMissing(groupId: string): DescribedGroup {
 }
 
 /**
- * A slot as ListGroups shows it, unfiltered. Offsets without a streams group are a simple group, which Kafka lists
- * as an empty classic one; a slot with neither is no group.
- *
- * Source: topology-and-admin 13.
+ * Returns the group's ListGroups entry, or undefined if it does not exist. Like Kafka, this lists a
+ * simple group (one that has only offsets) as an empty classic group.
  */
 export function listGroup(entry: GroupEntry): ListedGroup | undefined {
   const { groupId, group, offsets } = entry;
@@ -85,11 +83,9 @@ export function listGroup(entry: GroupEntry): ListedGroup | undefined {
 }
 
 /**
- * Whether a listed group passes both filters; an empty filter lets everything pass, an unknown word nothing. Letter
- * case and blanks around a word do not count. NotReady is asked for as `not_ready`, and with `bothStateSpellings`
- * also as it is printed.
- *
- * Source: topology-and-admin 13.1; GS-3.
+ * Applies the ListGroups state and type filters, ignoring case and surrounding whitespace. An empty
+ * filter matches every group. The NotReady state matches `not_ready`, and also `NotReady` if
+ * `bothStateSpellings` is set.
  */
 export function matchesFilter(
   listed: ListedGroup,
@@ -143,7 +139,7 @@ function describeSubtopology(
   decided: ReadonlyMap<string, number> | undefined,
   behaviour: Behaviour,
 ): DescribedSubtopology {
-  // Where lists are sets, a topic named twice is one topic.
+  // Drop duplicates if the profile treats topic lists as sets.
   const sorted = (names: readonly string[]) =>
     (behaviour.ignoreTopologyListOrder ? [...new Set(names)] : names).toSorted(byCodeUnits);
   const infos = (topics: readonly TopicInfo[]): readonly DescribedTopicInfo[] =>
@@ -185,7 +181,7 @@ function describeMember(
   };
 }
 
-/** Tasks alone: since when they are held is not shown. */
+/** Omits the assignment epochs, which are not part of the response. */
 function describeAssignment(tasks: TasksByRole): DescribedAssignment {
   return {
     activeTasks: tasks.active.map(({ subtopologyId, partitions }) => ({

@@ -3,14 +3,13 @@ import type { GroupEntry } from '../model/group.ts';
 import type { GroupDecision } from '../state/decision.ts';
 import { groupTombstones } from '../state/tombstones.ts';
 
-/** The incarnation of no group. */
+/** The incarnation of an entry that has no group. */
 const NO_INCARNATION = 0;
 
 /**
- * What takes an empty streams group out of the world: its tombstones, transient state as if it had never been, and the
- * end of the one timer a group without members can have. Nothing but fresh transient state where there is no group.
- *
- * Source: RP-1, GS-4; coordination 10.
+ * Removes an empty streams group: returns its tombstones, resets its transient state and cancels
+ * the initial rebalance delay, the only timer that an empty group can have. If the entry has no
+ * streams group, only the transient state is reset.
  */
 export function endGroup(
   entry: GroupEntry,

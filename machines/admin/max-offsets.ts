@@ -1,7 +1,7 @@
 import type { GroupEntry } from '../model/group.ts';
 import type { MaxOffsets, RequestedPartitions } from '../state/commands.ts';
 
-/** The furthest offset committed to each partition asked for, over all these groups; -1 where none has committed. */
+/** Returns the highest offset that any group committed for each requested partition, or -1. */
 export function maxOffsets(
   slots: Iterable<GroupEntry>,
   asked: readonly RequestedPartitions[],
@@ -21,7 +21,7 @@ export function maxOffsets(
   return furthest;
 }
 
-/** The furthest of both, at each partition; both were asked the same. */
+/** Returns the per-partition maximum of two results for the same request. */
 export function mergeMaxOffsets(one: MaxOffsets, other: MaxOffsets): MaxOffsets {
   return one.map((partitions, topicAt) =>
     partitions.map((offset, at) => {

@@ -1,3 +1,5 @@
+/** Commits, fetches, deletes and expires a group's offsets. */
+
 import { emptyGroupEntry } from '../model/empty.ts';
 import type { ErrorName } from '../model/errors.ts';
 import type { CommittedOffset, Group, GroupEntry } from '../model/group.ts';
@@ -19,16 +21,15 @@ import type { OffsetCommitRecord } from '../state/records.ts';
 import { effectiveTopology, isUnresolved } from '../topology/resolve-topology.ts';
 import { endGroup } from './end-group.ts';
 
-/** From here on a commit is told of epochs, and a member may commit with its epoch. */
+/** The first OffsetCommit version that supports member epochs. */
 const MEMBER_EPOCH_COMMIT_VERSION = 9;
-/** From here on a transactional commit is told of epochs instead of generations. */
+/** The first TxnOffsetCommit version whose errors refer to epochs instead of generations. */
 const MEMBER_EPOCH_TRANSACTION_VERSION = 6;
 
 /**
- * What a commit would be answered, one error per partition. Partitions that do not exist come first and stand apart
- * (3); then member and epoch are judged, one error for all the rest; then each partition's metadata (12).
- *
- * Source: topology-and-admin 13.2, 13.3; OFF-C1 to OFF-C6.
+ * Computes the response to a commit without storing anything. Each partition gets the first error
+ * that applies: UNKNOWN_TOPIC_OR_PARTITION, a member or epoch error (the same for all partitions),
+ * or OFFSET_METADATA_TOO_LARGE.
  */
 export function validateCommit(
   entry: GroupEntry | undefined,
@@ -46,7 +47,7 @@ export function validateCommit(
   const judge = (topic: string, partition: number, metadata: string): ErrorName => {
     if (!exists(topic, partition)) return 'UNKNOWN_TOPIC_OR_PARTITION';
     if (committer !== 'NONE') return committer;
-    // Counted as Kafka counts it: in UTF-16 units, whatever the setting's name says.
+    // Kafka counts UTF-16 code units here, although the setting is named in bytes.
     return metadata.length > coordinator.offsetMetadataMaxBytes
       ? 'OFFSET_METADATA_TOO_LARGE'
       : 'NONE';
@@ -63,8 +64,8 @@ export function validateCommit(
 }
 
 /**
- * A commit of offsets, answered as {@link validateCommit} says; what is accepted is stored as it came, negative offsets
- * too. A commit without a member to an id that holds nothing makes it a simple group.
+ * Stores the offsets that {@link validateCommit} accepts, including negative ones. A commit with a
+ * negative epoch to an unknown group id creates a simple group.
  */
 export function decideCommit(
   entry: GroupEntry | undefined,
@@ -82,7 +83,7 @@ export function decideCommit(
       if (answer.topics[topicAt]?.partitions[at]?.error !== 'NONE') return [];
       const value = {
         offset,
-        // The one version of the record that has a time of expiry has neither of these.
+        // The only record version with an expiry timestamp has no leader epoch or topic id.
         leaderEpoch: expires ? -1 : leaderEpoch,
         topicId: expires ? UNKNOWN_TOPIC_ID : topicId,
         metadata,
@@ -102,10 +103,8 @@ export function decideCommit(
 }
 
 /**
- * Whether a fetch may see the group's offsets: without a member (a null id and an epoch below 0) always, as a member
- * only with its epoch. An id that no streams group has checks nobody.
- *
- * Source: topology-and-admin 13.4; OFF-C7.
+ * Checks the member id and epoch in an OffsetFetch request. The check is skipped if there is no
+ * streams group, or if the request is not from a member (a null id and a negative epoch).
  */
 export function validateFetch(
   entry: GroupEntry | undefined,
@@ -118,7 +117,10 @@ export function validateFetch(
   return member.memberEpoch === request.memberEpoch ? 'NONE' : 'STALE_MEMBER_EPOCH';
 }
 
-/** The committed offsets asked for, or all of them, sorted; -1 where there is none. A refused fetch names no topic. */
+/**
+ * Returns the requested offsets, or all offsets in sorted order if `request.topics` is null. A
+ * partition without a committed offset gets -1.
+ */
 export function fetchOffsets(
   entry: GroupEntry | undefined,
   request: OffsetFetchRequest,
@@ -148,10 +150,8 @@ export function fetchOffsets(
 }
 
 /**
- * What a deletion of offsets would be answered. Partitions that do not exist are 3; a topic that the topology of a
- * group with members reads is GROUP_SUBSCRIBED_TO_TOPIC in each of its partitions; having no offset is no error.
- *
- * Source: topology-and-admin 13; OFF-C8.
+ * Computes the response to OffsetDelete without deleting anything. Offsets cannot be deleted while
+ * the group has members and reads the topic. Deleting an offset that was never committed succeeds.
  */
 export function validateOffsetDelete(
   entry: GroupEntry | undefined,
@@ -176,7 +176,7 @@ export function validateOffsetDelete(
   };
 }
 
-/** A deletion of offsets, answered as {@link validateOffsetDelete} says. */
+/** Deletes the offsets that {@link validateOffsetDelete} accepts. */
 export function decideOffsetDelete(
   entry: GroupEntry | undefined,
   request: OffsetDeleteRequest,
@@ -200,13 +200,12 @@ export function decideOffsetDelete(
 }
 
 /**
- * The sweep over one group: offsets past their retention go, unless members still read their topic; an empty group
- * without offsets goes with them, or at once when it never had any. Where offsets are kept elsewhere an empty group
- * stays until it is deleted: whether it has any is not known here.
+ * Deletes a group's expired offsets, except for topics that its members still read. An empty group
+ * with no offsets left is deleted too, unless offsets are stored upstream, in which case the
+ * coordinator cannot tell whether any remain.
  *
- * @returns undefined when nothing is to be done; else the answer is how many offsets expired.
- *
- * Source: records-and-configs EX-1 to EX-5.
+ * @returns A decision whose response is the number of expired offsets, or undefined if nothing
+ *   changes.
  */
 export function decideExpiry(
   entry: GroupEntry,
@@ -239,12 +238,11 @@ export function decideExpiry(
 }
 
 /**
- * Drops the offsets of topics that were deleted, unless they were committed to a topic of the same name that had
- * another id.
+ * Deletes the offsets of deleted topics. An offset committed with a different topic id is kept,
+ * because it belongs to another topic with the same name.
  *
- * @returns undefined when the group has none of them; else the answer is how many offsets went.
- *
- * Source: records-and-configs EX-7.
+ * @returns A decision whose response is the number of deleted offsets, or undefined if there are
+ *   none.
  */
 export function decideTopicsDeleted(
   entry: GroupEntry,
@@ -267,14 +265,14 @@ export function decideTopicsDeleted(
   };
 }
 
-/** Tombstones of all of a slot's offsets, by topic and partition (EX-8). */
+/** Returns tombstones for all of a group's offsets, sorted by topic and partition. */
 export function offsetTombstones(entry: GroupEntry): readonly OffsetCommitRecord[] {
   return offsetsInOrder(entry).map(({ topic, partition }) =>
     tombstone(entry.groupId, topic, partition),
   );
 }
 
-/** One error for everything a commit brings (13.2, 13.3), or NONE. */
+/** Checks the member id and epoch of a commit. An error applies to all existing partitions. */
 function judgeCommitter(
   entry: GroupEntry | undefined,
   request: CommitRequest,
@@ -284,7 +282,7 @@ function judgeCommitter(
   const group = entry?.group;
   if (group === undefined) {
     if (memberEpoch < 0) return 'NONE';
-    // A simple group exists, but nobody is a member of it.
+    // The id belongs to a simple group, which has no members.
     if (entry !== undefined && entry.offsets.size > 0) return 'UNKNOWN_MEMBER_ID';
     return knowsEpochs(request) ? 'GROUP_ID_NOT_FOUND' : 'ILLEGAL_GENERATION';
   }
@@ -312,8 +310,8 @@ function knowsEpochs({ transactional, apiVersion }: CommitRequest): boolean {
 }
 
 /**
- * A commit built just before a rebalance: it counts while the member has, or has yet to give up, the task that reads
- * the partition, and had it at the epoch claimed (OFF-C5).
+ * Checks whether the member has owned the task that reads the partition since `epoch` or earlier. A
+ * task pending revocation still counts. This lets a commit sent just before a rebalance succeed.
  */
 function hasOwnedSince(
   member: Member,
@@ -336,8 +334,8 @@ function hasOwnedSince(
 }
 
 /**
- * Says of a topic whether its offsets are in use: what the topology of a group with members reads (EX-3, OFF-C8). While
- * it is not known what patterns stand for, it may be any topic.
+ * Returns a predicate that tests whether the group's members read a topic. While source topic
+ * patterns are unresolved, every topic is assumed to be read.
  */
 function subscriptionOf(entry: GroupEntry): (topic: string) => boolean {
   const group: Group | undefined = entry.group;

@@ -8,10 +8,9 @@ import {
 } from './group-config.ts';
 
 /**
- * Configs of other group types that live on the same resource. They are stored and shown, and mean nothing to a
- * streams group; their bounds are those of a broker with Kafka's own defaults.
- *
- * Source: records-and-configs GC-6.
+ * Consumer and share group configs, which use the same GROUP resource. They are stored and
+ * described but do not affect streams groups. The bounds are those of a Kafka broker with default
+ * settings.
  */
 export const foreignGroupConfigs: readonly GroupConfig[] = [
   int('consumer.assignment.interval.ms', 1_000, { min: 0, max: 15_000 }),
@@ -33,7 +32,7 @@ export const foreignGroupConfigs: readonly GroupConfig[] = [
   int('share.session.timeout.ms', 45_000, { min: 45_000, max: 60_000 }),
 ];
 
-/** ISO 8601, as days and smaller; at least one number. */
+/** An ISO 8601 duration with at least one component and no unit larger than days. */
 const DURATION = /^P(?=.)(\d+D)?(T(?=.)(\d+H)?(\d+M)?(\d+(\.\d{1,9})?S)?)?$/i;
 const BY_DURATION = 'by_duration:';
 
@@ -42,7 +41,9 @@ function wantedStart(value: string): string | undefined {
   const isFine = text.startsWith(BY_DURATION)
     ? DURATION.test(text.slice(BY_DURATION.length))
     : text === 'earliest' || text === 'latest';
-  return isFine ? undefined : `earliest, latest or ${BY_DURATION} and a duration as PT1H`;
+  return isFine
+    ? undefined
+    : `earliest, latest or ${BY_DURATION} followed by a duration such as PT1H`;
 }
 
 function int(name: string, fallback: number, bounds: Bounds): GroupConfig {

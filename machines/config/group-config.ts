@@ -1,6 +1,11 @@
+/**
+ * Types, parsers and value checks for group configs. Each `check` function returns undefined for a
+ * valid value, and otherwise a description of the expected value.
+ */
+
 import { unreachable } from '../model/errors.ts';
 
-/** The broker's own values of what a group may override, with their bounds. All times in ms. */
+/** The broker-level defaults and bounds for the settings that a group can override. */
 export type BrokerGroupSettings = {
   readonly sessionTimeoutMs: number;
   readonly sessionTimeoutMsMin: number;
@@ -21,39 +26,37 @@ export type BrokerGroupSettings = {
   readonly numWarmupReplicasMax: number;
   readonly acceptableRecoveryLag: bigint;
   readonly rackAwareAssignmentTags: readonly string[];
-  /** Names of the registered assignors, at least one; the first is the default. */
+  /** The names of the registered assignors. There is at least one, and the first is the default. */
   readonly assignors: readonly string[];
-  /** `group.streams.assignors` was set by somebody, so its first entry counts as selected (SC-2). */
+  /** `group.streams.assignors` was set explicitly, so its first entry counts as selected. */
   readonly assignorsExplicit: boolean;
 };
 
-/** Kafka's types of config values. */
 export type GroupConfigType = 'boolean' | 'int' | 'long' | 'string' | 'list';
 
-/** One setting of a group: a row of the tables of configs. */
+/** The definition of one group config. */
 export type GroupConfig = {
   readonly name: string;
   readonly type: GroupConfigType;
-  /** The broker config it overrides; its own name where there is none, as Kafka names the default's synonym. */
+  /** The broker config that this overrides. If there is none, its own name, as in Kafka. */
   readonly brokerConfig: string;
-  /** The broker's value as text. */
+  /** Returns the broker-level value as a string. */
   readonly brokerValue: (broker: BrokerGroupSettings) => string;
-  /** What would be accepted in place of `value`, in words; undefined when it is accepted. */
+  /** Returns undefined if `value` is valid, and otherwise describes the expected value. */
   readonly wantedInstead: (value: string, broker: BrokerGroupSettings) => string | undefined;
-  /** Apache Kafka 4.4.0 lists it only where a group or the broker has a value for it. */
+  /** Kafka 4.4.0 lists this config only if it is set on the group or the broker. */
   readonly listedOnlyWhenSet: boolean;
 };
 
 const INT32 = { min: -(2n ** 31n), max: 2n ** 31n - 1n };
 const INT64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n };
 
-/** Inclusive; open ends reach as far as the type. */
+/** An inclusive range. An omitted bound defaults to the limit of the config's type. */
 export type Bounds = {
   readonly min?: number | bigint | undefined;
   readonly max?: number | bigint | undefined;
 };
 
-/** Says what is wanted when `value` is no whole number of the type, or out of bounds. */
 export function wantedNumber(
   value: string,
   type: 'int' | 'long',
@@ -67,24 +70,21 @@ export function wantedNumber(
   return `a whole number from ${min} to ${max}`;
 }
 
-/** Says what is wanted when `value` is not a boolean; letter case does not count. */
 export function wantedBoolean(value: string): string | undefined {
   return ['true', 'false'].includes(value.trim().toLowerCase()) ? undefined : 'true or false';
 }
 
-/** Says what is wanted when a list has an empty entry or one entry twice. */
 export function wantedDistinct(value: string): string | undefined {
   const entries = listEntries(value);
   const isFine = !entries.includes('') && new Set(entries).size === entries.length;
-  return isFine ? undefined : 'names, none of them empty and none twice, separated by commas';
+  return isFine ? undefined : 'a comma-separated list of unique, non-empty names';
 }
 
-/** Says what is wanted when `value` is none of the words, exactly but for blanks around it. */
 export function wantedOneOf(value: string, words: readonly string[]): string | undefined {
   return words.includes(value.trim()) ? undefined : `one of ${words.join(', ')}`;
 }
 
-/** A value that can be taken, as it is understood and shown: without blanks, a number without needless signs. */
+/** Returns the canonical form of a valid value. For example, " +05" becomes "5". */
 export function plainValue(value: string, type: GroupConfigType): string {
   switch (type) {
     case 'int':
@@ -101,12 +101,12 @@ export function plainValue(value: string, type: GroupConfigType): string {
   }
 }
 
-/** The entries of a list as Kafka writes it: split on commas, blanks trimmed; no text is no entry. */
+/** Splits a comma-separated list and trims each entry. A blank string is an empty list. */
 export function listEntries(text: string): readonly string[] {
   return text.trim() === '' ? [] : text.split(',').map((entry) => entry.trim());
 }
 
-/** Reads a whole number, blanks trimmed; undefined when it is none. */
+/** Parses a decimal integer, ignoring surrounding whitespace. Returns undefined if invalid. */
 export function wholeNumber(text: string): bigint | undefined {
   return /^[+-]?[0-9]+$/.test(text.trim()) ? BigInt(text.trim()) : undefined;
 }

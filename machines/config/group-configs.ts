@@ -1,3 +1,5 @@
+/** Validates and describes the configs of a GROUP resource. */
+
 import { byCodeUnits } from '../model/ids.ts';
 import type { Behaviour } from '../model/profile.ts';
 import { foreignGroupConfigs } from './foreign-group-configs.ts';
@@ -14,31 +16,24 @@ import {
   streamsGroupConfigs,
 } from './streams-group-configs.ts';
 
-/**
- * Every config a GROUP resource knows, by name, those of other group types included (GC-6).
- *
- * Source: records-and-configs 8.
- */
+/** All group configs by name, including those of consumer and share groups. */
 export const groupConfigs: ReadonlyMap<string, GroupConfig> = new Map(
   [...streamsGroupConfigs, ...foreignGroupConfigs].map((row) => [row.name, row]),
 );
 
-/** A value that cannot be taken, and what could be. */
+/** An invalid config value, with a description of what was expected. */
 export type ConfigFault = { readonly key: string; readonly seen: string; readonly wanted: string };
 
 /**
- * Judges a change of a group's overrides: unknown names, wrong types, values out of bounds, tags named twice or empty, an
- * assignor that is not registered, and a session timeout that is not above the heartbeat interval.
+ * Validates a change to a group's overrides, including the rule that the session timeout must
+ * exceed the heartbeat interval. That rule compares the effective values.
  *
- * What is kept and not changed is not judged. It was right when it was set, and a restart with other bounds or without an
- * assignor must not lock the group's other configs; it counts as it is in force, and so does the broker's value where
- * nothing is set.
+ * Unchanged overrides are not validated. A restart with different bounds or assignors can make one
+ * invalid, and that must not block changes to the group's other configs.
  *
- * @param overrides the complete set, as it would be after the change.
- * @param changed the configs that are set or taken away.
- * @returns every fault; nothing when the change can be made.
- *
- * Source: records-and-configs GC-2, GC-5, GC-6.
+ * @param overrides The complete set of overrides after the change.
+ * @param changed The names of the configs being set or deleted.
+ * @returns The violations, or an empty list if the change is valid.
  */
 export function validateGroupConfigs(
   overrides: ReadonlyMap<string, string>,
@@ -49,7 +44,7 @@ export function validateGroupConfigs(
     if (!changed.has(key)) return [];
     const config = groupConfigs.get(key);
     const wanted =
-      config === undefined ? 'a config that groups have' : config.wantedInstead(seen, broker);
+      config === undefined ? 'a known group config' : config.wantedInstead(seen, broker);
     return wanted === undefined ? [] : [{ key, seen, wanted }];
   });
   if (faults.length > 0) return faults;
@@ -60,7 +55,7 @@ export function validateGroupConfigs(
   return [{ key: SESSION_TIMEOUT, seen: String(inForce.sessionTimeoutMs), wanted }];
 }
 
-/** Where a value comes from, in Kafka's words. */
+/** The origin of a value, as reported by DescribeConfigs. */
 export type ConfigSource =
   | 'GROUP_CONFIG'
   | 'DYNAMIC_BROKER_CONFIG'
@@ -74,25 +69,22 @@ export type ConfigSynonym = {
   readonly source: ConfigSource;
 };
 
-/** One row of DescribeConfigs; never read-only, never sensitive. */
+/** One DescribeConfigs entry. Group configs are never read-only or sensitive. */
 export type DescribedConfig = {
   readonly name: string;
   readonly value: string;
   readonly type: GroupConfigType;
   readonly source: ConfigSource;
-  /** The value in force first. */
+  /** In order of precedence, starting with the effective value. */
   readonly synonyms: readonly ConfigSynonym[];
 };
 
 /**
- * The configs of a group, whether or not it exists, by name.
+ * Describes a group's configs, sorted by name. The group does not have to exist.
  *
- * @param input.names those asked for; null or none asks for all. Unknown names are left out.
- * @param input.brokerChain values the broker has for one of its configs, the one in force first; none for a config
- *   that it does not know, which is then shown with its default.
- *
- * Source: records-and-configs GC-7; without `listAllConfigs` four configs are listed only where the group or
- * the broker has a value for them, as Apache Kafka 4.4.0 does.
+ * @param input.names The configs to describe, or all if null or empty. Unknown names are ignored.
+ * @param input.brokerSynonyms Returns the values of a broker config in order of precedence. If it
+ *   returns none, the config is reported with its default.
  */
 export function describeGroupConfigs(input: {
   readonly overrides: ReadonlyMap<string, string>;
@@ -127,7 +119,7 @@ export function describeGroupConfigs(input: {
   }
 }
 
-/** As it is understood; Apache Kafka 4.4.0 shows those as they were written that it does not list otherwise. */
+/** Normalizes an override, except for the configs that Kafka 4.4.0 returns verbatim. */
 function shownOverride(
   { type, listedOnlyWhenSet }: GroupConfig,
   override: string | undefined,

@@ -22,13 +22,12 @@ import {
 } from './streams-group-configs.ts';
 
 /**
- * The settings of a group in force: its own override, else the broker's value. A stored override may no longer fit
- * a broker that was started with other bounds: it is brought back to the bound, or dropped if it cannot be read,
- * with a warning. So is an assignor that is not registered any more, for which the default one is used.
+ * Computes a group's effective settings from its overrides and the broker's defaults.
  *
- * @param warn is told what was changed, in words for the operator.
+ * A stored override can be invalid after a restart with different broker settings. A number out of
+ * bounds is clamped. An unparsable value or an unregistered assignor is replaced by the default.
  *
- * Source: records-and-configs GC-1, GC-5, BC-4, RT-6; SC-2.
+ * @param warn Receives a message for the operator about each invalid value.
  */
 export function resolveGroupSettings(
   broker: BrokerGroupSettings,
@@ -40,7 +39,7 @@ export function resolveGroupSettings(
     const read = override === undefined ? undefined : wholeNumber(override);
     if (override !== undefined && read === undefined) {
       warn(
-        `${name} of a group is "${override}", not a number: the broker's ${brokerValue} is used`,
+        `${name} is "${override}", which is not a number: using the broker default ${brokerValue}`,
       );
     }
     const value = read ?? BigInt(brokerValue);
@@ -81,7 +80,9 @@ function tagsInForce(
   const override = overrides.get(RACK_AWARE_TAGS);
   if (override === undefined) return broker.rackAwareAssignmentTags;
   if (wantedDistinct(override) === undefined) return listEntries(override);
-  warn(`${RACK_AWARE_TAGS} of a group is "${override}": the broker's tags are used`);
+  warn(
+    `${RACK_AWARE_TAGS} is "${override}", which has an empty or duplicate tag: using the broker default`,
+  );
   return broker.rackAwareAssignmentTags;
 }
 
@@ -97,9 +98,7 @@ function assignorInForce(
   const assignorName = broker.assignors[0] ?? '';
   const byDefault = { assignorName, assignorSelected: broker.assignorsExplicit };
   if (wanted === undefined) return byDefault;
-  warn(
-    `${ASSIGNOR_NAME} is "${wanted}", which is not registered: the default one stands in for it`,
-  );
+  warn(`${ASSIGNOR_NAME} is "${wanted}", which is not registered: using the default assignor`);
   return { ...byDefault, assignorMissing: wanted };
 }
 

@@ -20,7 +20,6 @@ export const RACK_AWARE_TAGS = 'streams.rack.aware.assignment.tags';
 export const ACCEPTABLE_RECOVERY_LAG = 'streams.acceptable.recovery.lag';
 export const ASSIGNOR_NAME = 'streams.assignor.name';
 
-/** The configs whose value is a number. */
 export type NumericGroupConfig =
   | typeof SESSION_TIMEOUT
   | typeof HEARTBEAT_INTERVAL
@@ -31,7 +30,7 @@ export type NumericGroupConfig =
   | typeof NUM_WARMUP_REPLICAS
   | typeof ACCEPTABLE_RECOVERY_LAG;
 
-/** The range of a number: what an admin may set, and what a stored value is brought back to (GC-5). */
+/** The bounds of each numeric config, used to validate new values and to clamp stored ones. */
 export const boundsOf: Readonly<
   Record<NumericGroupConfig, (broker: BrokerGroupSettings) => Bounds>
 > = {
@@ -54,11 +53,7 @@ export const boundsOf: Readonly<
   [ACCEPTABLE_RECOVERY_LAG]: () => ({ min: 0 }),
 };
 
-/**
- * Every group-level config of streams groups.
- *
- * Source: records-and-configs 8.
- */
+/** The definitions of the configs that a streams group can override. */
 export const streamsGroupConfigs: readonly GroupConfig[] = [
   int(SESSION_TIMEOUT, (broker) => broker.sessionTimeoutMs),
   int(HEARTBEAT_INTERVAL, (broker) => broker.heartbeatIntervalMs),

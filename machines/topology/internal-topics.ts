@@ -1,3 +1,5 @@
+/** Computes a topology's task counts and internal topic sizes from topic metadata. */
+
 import { truncateList } from '../lib/truncate-list.ts';
 import { ApiError } from '../model/errors.ts';
 import { byCodeUnits } from '../model/ids.ts';
@@ -17,10 +19,8 @@ import type {
 import { copartitionedTopics, readersOf, requiredTopics } from './topology.ts';
 
 /**
- * Hash of what is known of the topics a topology requires; topics that do not exist contribute nothing. 0 when
- * none exists. A changed value means: configure again.
- *
- * Source: topology-and-admin H-1, H-3; TOP-11.
+ * Hashes the metadata of the required topics that exist, or returns 0 if none do. The topology must
+ * be configured again whenever the hash changes.
  */
 export function topicsHash(topology: Topology, topics: TopicsView): bigint {
   const existing = requiredTopics(topology).map((name) => topics.topic(name));
@@ -28,19 +28,16 @@ export function topicsHash(topology: Topology, topics: TopicsView): bigint {
 }
 
 /**
- * Holds a topology against the topics that exist: decides how many partitions every internal topic has and how many
- * tasks every subtopology, or names the one problem that keeps the group from being ready. The first of missing
- * sources, wrongly partitioned topics and missing internal topics is the one (TOP-9).
+ * Computes the partition count of each internal topic and the task count of each subtopology.
  *
- * A source topic pattern that is still there matched nothing (6.1).
+ * If the group is not ready, the result reports the first problem in this order: missing source
+ * topics, incorrectly partitioned topics, missing internal topics.
  *
- * Refuses with STREAMS_INVALID_TOPOLOGY what cannot be sized whatever exists (V-7, V-8); with
- * `validateWholeTopology` that was refused before and does not happen here.
- *
- * @param topology with its patterns resolved.
- * @param patterns what is wrong with its patterns, if anything is.
- *
- * Source: topology-and-admin 6.
+ * @param topology The topology after pattern resolution. Any remaining pattern matched no topic and
+ *   counts as a missing source.
+ * @param patterns Any problems found while resolving the patterns.
+ * @throws ApiError STREAMS_INVALID_TOPOLOGY if the counts cannot be derived, whichever topics
+ *   exist. With `validateWholeTopology`, such a topology has already been rejected.
  */
 export function configureTopology(
   topology: Topology,
@@ -85,7 +82,7 @@ export function configureTopology(
   };
 }
 
-/** 6.1; `fault`: why patterns are among them, if it is not that they match nothing. */
+/** Reports missing source topics and unmatched patterns, with any pattern resolution error. */
 function findMissingSources(
   subtopologies: readonly Subtopology[],
   topics: TopicsView,
@@ -104,7 +101,6 @@ function findMissingSources(
   };
 }
 
-/** 6.8 */
 function missingInternalTopics(missing: readonly CreatableTopic[]): TopologyProblem {
   const names = truncateList(missing.map((topic) => topic.name));
   return { status: 'MISSING_INTERNAL_TOPICS', detail: `Internal topics are missing: ${names}` };
@@ -114,16 +110,19 @@ function incorrectlyPartitioned(detail: string): TopologyProblem {
   return { status: 'INCORRECTLY_PARTITIONED_TOPICS', detail };
 }
 
-/** The partition counts of one topology while they are being decided; lives for one call of configureTopology. */
+/**
+ * The working state of one {@link configureTopology} call. The width of a subtopology is the
+ * largest partition count among its input topics.
+ */
 class SizePlan {
-  /** Ascending by id. */
+  /** Sorted by id. */
   readonly #subtopologies: readonly Subtopology[];
   readonly #topics: TopicsView;
   readonly #behaviour: Behaviour;
-  /** Counts that the topology itself fixes, of repartition topics (6.3); all readers of one name the same (V-13). */
+  /** Repartition topic counts set by the topology. Validation ensures that all readers agree. */
   readonly #fixed = new Map<string, number>();
   #fixedOfAll: { readonly count: number | TopologyProblem | undefined } | undefined;
-  /** Counts of repartition topics, then of changelogs too. */
+  /** The partition counts computed so far: repartition topics first, then changelogs. */
   readonly #decided: Map<string, number>;
   readonly #repartitionTopics = new Map<string, TopicInfo>();
   readonly #changelogTopics = new Map<string, TopicInfo>();
@@ -143,8 +142,8 @@ class SizePlan {
   }
 
   /**
-   * A repartition topic without a count of its own is as wide as the widest thing its writer reads; of several writers the
-   * widest (6.4). What is wide goes first down all that it feeds, so nothing that comes after can raise it again.
+   * Gives each repartition topic without a fixed count the width of its widest writer. Widths are
+   * propagated downstream in descending order, so the first count that a topic receives is final.
    */
   inferRepartitionCounts(): void {
     const readers = readersOf(this.#subtopologies);
@@ -169,12 +168,12 @@ class SizePlan {
     if (unsized.length === 0) return;
     throw new ApiError(
       'STREAMS_INVALID_TOPOLOGY',
-      `Cannot size repartition topics: nothing says how many partitions they have: ` +
+      'Cannot determine the partition count of these repartition topics: ' +
         truncateList(unsized.sort(byCodeUnits)),
     );
   }
 
-  /** Gives all topics of a copartition group one count, or tells which do not agree (6.5). */
+  /** Gives the topics in each copartition group the same count, or returns the first mismatch. */
   alignCopartitioned(): TopologyProblem | undefined {
     for (const one of this.#subtopologies) {
       for (const group of one.copartitionGroups) {
@@ -185,17 +184,17 @@ class SizePlan {
     return undefined;
   }
 
-  /** How many tasks a subtopology has: as many as its widest input has partitions (6.6, 6.10). */
+  /** Returns the subtopology's width, which is also its task count. */
   widthOf(subtopology: Subtopology): number {
     const width = widest(inputsOf(subtopology), (name) => this.#countOf(name));
     if (width > 0) return width;
     throw new ApiError(
       'STREAMS_INVALID_TOPOLOGY',
-      `Cannot count tasks of subtopology "${subtopology.subtopologyId}": it reads nothing`,
+      `Cannot count tasks of subtopology "${subtopology.subtopologyId}": it has no input topics`,
     );
   }
 
-  /** A changelog has a partition per task; of two subtopologies that share it, the wider one's (6.6). */
+  /** Gives each changelog one partition per task. A shared changelog gets the largest count. */
   decideChangelogCounts(widths: readonly number[]): void {
     const counts = new Map<string, number>();
     this.#subtopologies.forEach((one, at) => {
@@ -206,7 +205,10 @@ class SizePlan {
     for (const [name, count] of counts) this.#decided.set(name, count);
   }
 
-  /** An internal topic that exists and is not as wide as decided (6.7). Repartition topics first: changelogs follow them. */
+  /**
+   * Finds an existing internal topic with the wrong partition count. Repartition topics are checked
+   * first, because changelog counts are derived from them.
+   */
   findMisfit(): TopologyProblem | undefined {
     const repartitions = [...this.#repartitionTopics.keys()].sort(byCodeUnits);
     const changelogs = [...this.#changelogTopics.keys()].sort(byCodeUnits);
@@ -215,14 +217,14 @@ class SizePlan {
       const expected = this.#decided.get(name);
       if (found !== undefined && found !== expected) {
         return incorrectlyPartitioned(
-          `Internal topic ${name} does not fit: it has ${found} partitions, expected ${expected}`,
+          `Internal topic ${name} has ${found} partitions, expected ${expected}`,
         );
       }
     }
     return undefined;
   }
 
-  /** What is to be created, by name (6.8, 6.9). */
+  /** Returns the internal topics to create, sorted by name. */
   missingTopics(): readonly CreatableTopic[] {
     const internal = new Map([...this.#changelogTopics, ...this.#repartitionTopics]);
     return [...internal.values()]
@@ -248,7 +250,7 @@ class SizePlan {
     };
   }
 
-  /** Each topic with the count that was decided, by name. */
+  /** Returns the topics with their computed partition counts, sorted by name. */
   #sized(topics: readonly TopicInfo[]): readonly TopicInfo[] {
     return topics
       .map((topic) => ({
@@ -258,12 +260,12 @@ class SizePlan {
       .sort((a, b) => byCodeUnits(a.name, b.name));
   }
 
-  /** The real count of a topic that exists, else the decided one (6.2). */
+  /** Returns the actual partition count if the topic exists, and otherwise the computed one. */
   #countOf(name: string): number | undefined {
     return this.#topics.topic(name)?.partitionCount ?? this.#decided.get(name);
   }
 
-  /** Width of a subtopology by what is decided so far; 0 when nothing is (6.4). */
+  /** Returns the subtopology's width from the counts known so far, or 0 if none is known. */
   #knownWidth({ sourceTopics, repartitionSourceTopics }: Subtopology): number {
     const ofSources = widest(sourceTopics, (name) => this.#topics.topic(name)?.partitionCount);
     const ofOthers = widest(repartitionSourceTopics, ({ name }) => this.#decided.get(name));
@@ -278,8 +280,8 @@ class SizePlan {
       const fixed = this.#fixed.get(name);
       if (fixed !== undefined && fixed !== agreed) {
         return incorrectlyPartitioned(
-          `Repartition topic ${name} does not fit the topics it is joined with: ` +
-            `it is to have ${fixed} partitions, expected ${agreed}`,
+          `Repartition topic ${name} is configured with ${fixed} partitions, ` +
+            `but its copartition group requires ${agreed}`,
         );
       }
       this.#decided.set(name, agreed);
@@ -287,7 +289,10 @@ class SizePlan {
     return undefined;
   }
 
-  /** The count all of a group must have: that of the topics not ours to size, else the fixed one, else the widest. */
+  /**
+   * Returns the partition count that a copartition group requires: that of its external topics if
+   * it has any, otherwise the fixed count if there is one, otherwise its largest count.
+   */
   #agreedCount(names: readonly string[], internal: readonly string[]): number | TopologyProblem {
     const external = names.filter((name) => !this.#repartitionTopics.has(name));
     if (external.length > 0) return this.#commonCount(external, (name) => this.#countOf(name));
@@ -298,14 +303,14 @@ class SizePlan {
     return widest(internal, (name) => this.#countOf(name));
   }
 
-  /** The count that the topology itself gives to these topics; undefined if it gives none. */
+  /** Returns the common fixed count of the topics, or undefined if none has a fixed count. */
   #fixedCount(names: Iterable<string>): number | TopologyProblem | undefined {
     const fixed = [...names].filter((name) => this.#fixed.has(name)).sort(byCodeUnits);
     if (fixed.length === 0) return undefined;
     return this.#commonCount(fixed, (name) => this.#fixed.get(name));
   }
 
-  /** As {@link #fixedCount}, of all topics: the same for every group, so it is found once. */
+  /** Applies {@link #fixedCount} to the whole topology and caches the result. */
   #fixedCountOfAll(): number | TopologyProblem | undefined {
     this.#fixedOfAll ??= { count: this.#fixedCount(this.#fixed.keys()) };
     return this.#fixedOfAll.count;
@@ -320,12 +325,15 @@ class SizePlan {
     if (counts.every((count) => count === first)) return first;
     const pairs = names.map((name, at) => `${name}=${counts[at]}`);
     return incorrectlyPartitioned(
-      `Topics that are joined differ in their partitions: ${pairs.join(', ')}`,
+      `Copartitioned topics have different partition counts: ${pairs.join(', ')}`,
     );
   }
 }
 
-/** The largest of the counts that are known; 0 if none is. A topology may name more topics than a call takes arguments. */
+/**
+ * Returns the largest known count, or 0. Spreading the counts into `Math.max` could exceed the
+ * engine's argument limit.
+ */
 function widest<T>(topics: readonly T[], countOf: (topic: T) => number | undefined): number {
   let most = 0;
   for (const topic of topics) most = Math.max(most, countOf(topic) ?? 0);

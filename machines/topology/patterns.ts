@@ -1,3 +1,8 @@
+/**
+ * Decides when to search for the topics that match a group's source topic patterns, and applies the
+ * results. Searches run asynchronously, and a join with patterns arrives with its own result.
+ */
+
 import { truncateList } from '../lib/truncate-list.ts';
 import { ApiError } from '../model/errors.ts';
 import type { GroupEntry } from '../model/group.ts';
@@ -17,15 +22,15 @@ import type { DecisionContext, GroupDecision, HeartbeatDecision } from '../state
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { hasPatterns, isUnresolved, patternsOf, resolveTopology } from './resolve-topology.ts';
 
-/** Searches of a group begin at least so far apart (R-6). */
+/** The minimum time between the starts of two searches for one group. */
 const SEARCH_INTERVAL_MS = 10_000;
-/** After one that failed while nothing is held, so far. */
+/** The shorter interval that applies after a failed search while patterns are unresolved. */
 const RETRY_MS = 1_000;
-/** Topics are searched anew after this time, whether any are known to have changed or not (R-6). */
+/** A search is repeated after this time even if no topic change was reported. */
 const REFRESH_MS = 600_000;
 
 /**
- * Refuses a join with patterns where patterns are not resolved (REQ-12, R-9).
+ * Rejects a join that has source topic patterns if pattern resolution is disabled.
  *
  * @throws ApiError INVALID_REQUEST.
  */
@@ -35,14 +40,15 @@ export function rejectPatterns({ topology }: HeartbeatRequest, behaviour: Behavi
   if (one === undefined) return;
   throw new ApiError(
     'INVALID_REQUEST',
-    `Cannot use topology: subtopology "${one.subtopologyId}" has a source topic pattern, which is not taken here`,
+    `Cannot use topology: subtopology "${one.subtopologyId}" has a source topic pattern, but patterns are disabled`,
   );
 }
 
 /**
- * Refuses a join whose patterns are none, by the search that came with it (R-1).
+ * Rejects a join if its search found the patterns invalid.
  *
- * @throws ApiError INVALID_REGULAR_EXPRESSION; INVALID_REQUEST where patterns cannot be matched at all.
+ * @throws ApiError INVALID_REGULAR_EXPRESSION, or INVALID_REQUEST if pattern matching is
+ *   unavailable.
  */
 export function rejectInvalidPatterns({ patternSearch }: HeartbeatRequest): void {
   if (patternSearch?.kind !== 'refused') return;
@@ -50,15 +56,15 @@ export function rejectInvalidPatterns({ patternSearch }: HeartbeatRequest): void
 }
 
 /**
- * Has a heartbeat come again when nobody knows yet what the patterns of a topology it is about stand for: those of the
- * join's, or after a load those of the group's. The group is as good as not loaded until then: a topology with patterns
- * taken for missing sources would cost it all its tasks. For the same reason the session of a member that asks goes on:
- * however long the search takes, nobody who speaks is taken for gone.
+ * Makes the client retry while the patterns of its join, or those of a newly loaded group, are
+ * unresolved. Treating them as missing source topics would revoke all of the group's tasks. The
+ * member's session is extended so that it cannot expire during a slow search.
  *
- * @param builder nothing was written to it so far; who speaks is a member, unless it joins.
- * @returns the answer COORDINATOR_LOAD_IN_PROGRESS, which clients try again, and a search that sees to the group's own
- *   patterns.
- * @throws ApiError the same error, when it is the join that comes without a search of its patterns.
+ * @param builder Must have no records yet. Unless the request is a join, the sender must be a
+ *   member.
+ * @returns A COORDINATOR_LOAD_IN_PROGRESS decision that also starts a search if one is due, or
+ *   undefined if the heartbeat can proceed.
+ * @throws ApiError COORDINATOR_LOAD_IN_PROGRESS if only the patterns of the join are unresolved.
  */
 export function awaitPatterns(
   builder: DecisionBuilder,
@@ -90,8 +96,8 @@ export function awaitPatterns(
 }
 
 /**
- * Sees to the patterns of the group's topology: takes what the search of a join found if it is newer than what is held,
- * and asks for another search when one is due (R-6).
+ * Applies the search result attached to a join if it is newer than the group's, and starts another
+ * search if one is due.
  */
 export function settlePatterns(builder: DecisionBuilder, request: HeartbeatRequest): void {
   const { group, transient, context } = builder;
@@ -114,7 +120,10 @@ export function settlePatterns(builder: DecisionBuilder, request: HeartbeatReque
   searchIfDue(builder);
 }
 
-/** A search for a group whose topics changed, unless there was one a moment ago; the next heartbeat makes up for it. */
+/**
+ * Starts a search after a topic change. If the last search was too recent, a later heartbeat starts
+ * it instead.
+ */
 export function decideSearch(
   entry: GroupEntry,
   context: DecisionContext,
@@ -127,8 +136,8 @@ export function decideSearch(
 }
 
 /**
- * A search is over: what it found counts from the next heartbeat on. One for a group or a topology that is no more is
- * dropped; one that came to nothing leaves what is held as it is (R-6, R-7).
+ * Stores the result of a search, which takes effect on the next heartbeat. A result for a deleted
+ * group or a replaced topology is dropped. A failed search leaves the previous matches in place.
  */
 export function decideSearchFinished(
   entry: GroupEntry | undefined,
@@ -142,22 +151,25 @@ export function decideSearchFinished(
   const { search } = outcome;
   const failed = !isTold(search);
   changePatterns(builder, { searching: false, failed });
-  if (failed) builder.explain(`Source topic patterns could not be searched for: ${search.reason}`);
+  if (failed)
+    builder.explain(
+      `The search for topics matching the source topic patterns failed: ${search.reason}`,
+    );
   if (failed || outcome.topologyEpoch !== topology.epoch) changePatterns(builder, { due: true });
   else if (isNewer(search, topology, entry.transient.patterns))
     takeSearch(builder, topology, search);
   return builder.build({ kind: 'answer', value: undefined });
 }
 
-/** A search that says what patterns stand for, or that it can be nothing. */
+/** A search result that does not need a retry. */
 type Told = Extract<PatternSearch, { kind: 'found' | 'unusable' }>;
 
-/** A pattern that a join was let in with is no bad one: that it is refused now is taken for a failure. */
+/** A rejection counts as a temporary failure here, because the patterns were valid at the join. */
 function isTold(search: PatternSearch | undefined): search is Told {
   return search?.kind === 'found' || search?.kind === 'unusable';
 }
 
-/** Whether a search tells more than is held: of later names; or anything at all, where nothing is held. */
+/** Checks whether a search result should be applied, given the group's current result. */
 function isNewer(search: Told, topology: Topology, { resolved }: GroupPatterns): boolean {
   if (resolved?.topologyEpoch !== topology.epoch) return true;
   return search.kind === 'unusable' || search.topicsVersion > resolved.topicsVersion;
@@ -168,7 +180,7 @@ function takeSearch(builder: DecisionBuilder, topology: Topology, search: Told):
   const held = patterns.resolved?.topologyEpoch === topology.epoch ? patterns.resolved : undefined;
   if (search.kind === 'unusable') {
     builder.explain(`Source topic patterns cannot be resolved: ${search.reason}`);
-    // A refresh that comes to nothing leaves the group what it has.
+    // Keep the previous result, if there is one.
     if (held === undefined)
       keep(builder, topology, { topicsVersion: -1, matches: [], fault: search.reason });
     return;
@@ -194,7 +206,8 @@ function keep(
     topologyEpoch: topology.epoch,
     ...resolveTopology(topology, found.matches, context.topics),
   };
-  // A fault that comes or goes changes a text that no topic tells of.
+  // The fault appears in the status detail but not in the metadata hash, so a change to it must
+  // discard the configured topology.
   const isAsTold = transient.patterns.resolved?.fault === found.fault;
   builder.updateTransient({
     refreshDue: true,
@@ -226,7 +239,7 @@ function changePatterns(builder: DecisionBuilder, patterns: Partial<GroupPattern
   builder.updateTransient({ patterns: { ...builder.transient.patterns, ...patterns } });
 }
 
-/** What patterns match now and did not, and the other way round; undefined when it is the same. */
+/** Describes the added and removed matches, or returns undefined if there are none. */
 function describeChange(
   before: readonly PatternMatch[],
   after: readonly PatternMatch[],
@@ -236,8 +249,8 @@ function describeChange(
   const more = [...are].filter((name) => !were.has(name));
   const less = [...were].filter((name) => !are.has(name));
   const words = [
-    ...(more.length === 0 ? [] : [`match ${truncateList(more)} as well`]),
-    ...(less.length === 0 ? [] : [`match ${truncateList(less)} no more`]),
+    ...(more.length === 0 ? [] : [`now also match ${truncateList(more)}`]),
+    ...(less.length === 0 ? [] : [`no longer match ${truncateList(less)}`]),
   ];
   return words.length === 0 ? undefined : `Source topic patterns ${words.join(', ')}`;
 }

@@ -1,3 +1,5 @@
+/** Expands a topology's source topic patterns into the topics that they match. */
+
 import type { Group } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { PatternMatch, ResolvedPatterns } from '../model/patterns.ts';
@@ -6,7 +8,7 @@ import type { CopartitionGroup, Subtopology, Topology } from '../model/topology.
 import type { GroupTransientState } from '../model/transient-state.ts';
 import { isKafkaTopic, mentionedTopics } from './topology.ts';
 
-/** The source topic patterns of a topology, each once, in the order they come in. */
+/** Returns the distinct source topic patterns in order of appearance. */
 export function patternsOf(topology: Topology): readonly string[] {
   return [...new Set(topology.subtopologies.flatMap((one) => one.sourceTopicRegex))];
 }
@@ -16,8 +18,8 @@ export function hasPatterns(topology: Topology): boolean {
 }
 
 /**
- * The group's topology as everything is to see it: with the topics that its patterns match among the sources (R-8). A
- * pattern that matches nothing, or of which nothing is known yet, is still there as a pattern.
+ * Returns the group's topology with the matched topics added as sources. Patterns that are
+ * unresolved or match nothing remain as patterns.
  */
 export function effectiveTopology(
   group: Group,
@@ -30,7 +32,7 @@ export function effectiveTopology(
     : topology;
 }
 
-/** Whether the topics that a topology in force reads are not all known: one of its patterns was never searched for. */
+/** Checks whether the group's current topology has patterns but no search result yet. */
 export function isUnresolved(group: Group, transient: GroupTransientState): boolean {
   const { topology } = group;
   if (topology === undefined || !hasPatterns(topology)) return false;
@@ -38,9 +40,9 @@ export function isUnresolved(group: Group, transient: GroupTransientState): bool
 }
 
 /**
- * Puts what patterns match in their place. Topics of Kafka's own, and those that the topology names in any role, are no
- * match (R-3); neither are topics that are there no more. Indexes of copartition groups follow; a pattern that nothing
- * is left of stays.
+ * Replaces each pattern with its matches and updates the copartition group indexes. Kafka's
+ * internal topics, topics that the topology already names, and deleted topics are excluded. A
+ * pattern with no remaining matches stays in the topology.
  */
 export function resolveTopology(
   topology: Topology,
@@ -84,7 +86,7 @@ function resolveSubtopology(
   };
 }
 
-/** The first topic, by name, that two subtopologies would read through patterns (R-5). */
+/** Returns the first topic, in name order, that the patterns of two subtopologies match. */
 function findClash(
   { subtopologies }: Topology,
   found: ReadonlyMap<string, readonly string[]>,

@@ -4,11 +4,10 @@ import { effectiveTopology, hasPatterns } from './resolve-topology.ts';
 import { requiredTopics } from './topology.ts';
 
 /**
- * Marks a group to look at its topics again when one of them changed; they count by name, also before they exist
- * (TOP-12, H-4). A group with patterns is to search anew when any other topic changed: it may be one that was made or
- * deleted (R-6).
+ * Marks a group for a metadata refresh if one of its required topics changed or was created. If the
+ * group has patterns, a change to any other topic marks it for a new search.
  *
- * @returns the transient state with the marks; undefined when there is nothing to mark.
+ * @returns The updated transient state, or undefined if nothing changes.
  */
 export function topicsChanged(
   entry: GroupEntry,

@@ -1,3 +1,5 @@
+/** Keeps a group's topology up to date with joining members and with topic metadata. */
+
 import { truncateList } from '../lib/truncate-list.ts';
 import { ApiError } from '../model/errors.ts';
 import { JOIN_EPOCH, NOT_VALIDATED } from '../model/ids.ts';
@@ -12,14 +14,17 @@ import { resolveTopology } from './resolve-topology.ts';
 import { sameTopology } from './topology.ts';
 
 /**
- * Gives a group without topology the one of the join (TOP-1); holds any other join against the group's, empty or not
- * (TOP-6). An older epoch is fenced, or with `acceptStaleTopologyJoin` let in without a look at what it says (TOP-3);
- * the same epoch must say the same (TOP-2); the next one replaces the group's topology (TOP-4), any later one is too far
- * (TOP-5). Without `topologyUpdates` a topology never changes.
+ * Stores the topology of a join if the group has none. Otherwise compares the topology epochs, even
+ * if the group is empty:
  *
- * @returns the reason to raise the group epoch, if there is one (GE-3).
- * @throws ApiError STREAMS_TOPOLOGY_FENCED, STREAMS_INVALID_TOPOLOGY_EPOCH, STREAMS_INVALID_TOPOLOGY; INVALID_REQUEST
- *   without `topologyUpdates`.
+ * - An older epoch is fenced, or accepted without comparison with `acceptStaleTopologyJoin`.
+ * - The same epoch must have the same topology.
+ * - The next epoch replaces the group's topology if `topologyUpdates` is set.
+ * - Any other epoch is rejected.
+ *
+ * @returns The reason to bump the group epoch, if any.
+ * @throws ApiError STREAMS_TOPOLOGY_FENCED for an older epoch. Other mismatches get
+ *   STREAMS_INVALID_TOPOLOGY_EPOCH, or INVALID_REQUEST without `topologyUpdates`.
  */
 export function adoptTopology(
   builder: DecisionBuilder,
@@ -31,32 +36,32 @@ export function adoptTopology(
   const present = group.topology;
   if (present === undefined) {
     writeTopology(builder, topology);
-    return `Topology ${topology.epoch} set by ${request.memberId}`;
+    return `Member ${request.memberId} initialized the topology at epoch ${topology.epoch}`;
   }
   const { behaviour } = builder.context;
   if (topology.epoch < present.epoch) {
     if (behaviour.acceptStaleTopologyJoin) return undefined;
     throw new ApiError(
       'STREAMS_TOPOLOGY_FENCED',
-      `Cannot join with topology epoch ${topology.epoch}: the group's is ${present.epoch}`,
+      `Cannot join with topology epoch ${topology.epoch}: the group is already at topology epoch ${present.epoch}`,
     );
   }
   if (topology.epoch === present.epoch) {
     if (sameTopology(topology, present, behaviour)) return undefined;
     throw otherTopology(
       behaviour,
-      `Cannot join with topology epoch ${topology.epoch}: the group's topology of that epoch is another one`,
+      `Cannot join with topology epoch ${topology.epoch}: the group has a different topology with the same epoch`,
     );
   }
   if (!behaviour.topologyUpdates || topology.epoch > present.epoch + 1) {
     const wanted = behaviour.topologyUpdates ? ` or ${present.epoch + 1}` : '';
     throw otherTopology(
       behaviour,
-      `Cannot join with topology epoch ${topology.epoch}: wanted the group's, ${present.epoch}${wanted}`,
+      `Cannot join with topology epoch ${topology.epoch}: expected ${present.epoch}${wanted}`,
     );
   }
   writeTopology(builder, topology);
-  return `Topology ${present.epoch} replaced by ${topology.epoch} of ${request.memberId}`;
+  return `Member ${request.memberId} updated the topology from epoch ${present.epoch} to ${topology.epoch}`;
 }
 
 function otherTopology(behaviour: Behaviour, text: string): ApiError {
@@ -69,11 +74,10 @@ function writeTopology(builder: DecisionBuilder, topology: Topology): void {
 }
 
 /**
- * Holds the group's topology against the topics when they may have changed since it was last done, or nothing is
- * held in memory (TOP-8, TOP-11, H-5).
+ * Configures the group's topology if it or its topics have changed, or if no result is cached.
  *
- * @returns the metadata hash that is right now, and the reason to raise the group epoch, if there is one (GE-4).
- * @throws ApiError STREAMS_INVALID_TOPOLOGY when the topology can be sized in no way.
+ * @returns The current metadata hash and the reason to bump the group epoch, if any.
+ * @throws ApiError STREAMS_INVALID_TOPOLOGY if partition counts cannot be derived.
  */
 export function refreshTopology(builder: DecisionBuilder): {
   readonly metadataHash: bigint;
@@ -99,7 +103,7 @@ export function refreshTopology(builder: DecisionBuilder): {
   return { metadataHash, reason };
 }
 
-/** The topology with what its patterns match of the topics that are there now (R-8). */
+/** Applies the cached pattern matches to the topics that currently exist. */
 function resolveAgain(
   builder: DecisionBuilder,
   topology: Topology,
@@ -113,13 +117,16 @@ function resolveAgain(
   return { inForce: patterns.topology, patterns };
 }
 
-/** The topology epoch that stands validated: that of the configured topology, if it is ready (TOP-10). */
+/** Returns the topology epoch if the topology is ready, and otherwise NOT_VALIDATED. */
 export function validatedEpoch(configured: ConfiguredTopology | undefined): number {
   if (configured === undefined || configured.problem !== undefined) return NOT_VALIDATED;
   return configured.topologyEpoch;
 }
 
-/** What became of the topics, in words; `wasReady` also when nothing is held in memory of the time before. */
+/**
+ * Describes a metadata change for the journal. `wasReady` comes from the stored group, so it is
+ * known even after a load, when `before` is undefined.
+ */
 function describeTopicChange(
   before: ConfiguredTopology | undefined,
   after: ConfiguredTopology,
@@ -127,7 +134,7 @@ function describeTopicChange(
   topics: TopicsView,
 ): string {
   if (after.problem !== undefined) return `Topology is not ready: ${after.problem.detail}`;
-  if (!wasReady) return 'All topics of the topology are there';
+  if (!wasReady) return 'All topics required by the topology exist';
   const resized = after.subtopologies.flatMap(({ subtopologyId, taskCount, ...subtopology }) => {
     const was = before?.subtopologies.find((each) => each.subtopologyId === subtopologyId);
     if (was === undefined || was.taskCount === taskCount) return [];
@@ -143,7 +150,7 @@ function describeTopicChange(
   return describeSources(before, after) ?? 'Topics changed';
 }
 
-/** Sources that patterns match now and did not, and the other way round. */
+/** Describes the source topics that were added or removed through pattern matches. */
 function describeSources(
   before: ConfiguredTopology | undefined,
   after: ConfiguredTopology,
@@ -154,7 +161,7 @@ function describeSources(
   const gone = [...were].filter((name) => !are.has(name));
   if (were.size === 0 || come.length + gone.length === 0) return undefined;
   return [
-    ...(come.length === 0 ? [] : [`${truncateList(come)} read from now on`]),
-    ...(gone.length === 0 ? [] : [`${truncateList(gone)} read no more`]),
+    ...(come.length === 0 ? [] : [`Source topics added: ${truncateList(come)}`]),
+    ...(gone.length === 0 ? [] : [`Source topics removed: ${truncateList(gone)}`]),
   ].join('; ');
 }

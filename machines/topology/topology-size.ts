@@ -1,40 +1,40 @@
 import { ApiError } from '../model/errors.ts';
 import type { TopicInfo, Topology } from '../model/topology.ts';
 
-/** The largest record that a log of Kafka takes with its default settings, so that the log stays readable there. */
+/** Kafka's default `message.max.bytes`. Records must fit in a Kafka topic with default settings. */
 export const RECORD_BYTES_MAX = 1_048_588;
 
-/** Far more than an application has; what is decided over subtopologies costs more than their number. */
+/** Far above the size of real applications. It bounds work that is superlinear in this count. */
 export const SUBTOPOLOGIES_MAX = 2_000;
 
-/** Lengths and tags of a string, a list or a struct. */
+/** The estimated size of the length prefix or tagged fields of a string, list or struct. */
 const OVERHEAD_BYTES = 3;
 const NUMBERS_OF_A_TOPIC_BYTES = 6;
 const BYTES_OF_AN_INDEX = 2;
 
 /**
- * Refuses a topology that has too many subtopologies, or whose record would be too large, which no repetition mends
- * (records-and-configs 5.2). Belongs before everything that looks at what the topology says.
+ * Rejects a topology that has too many subtopologies or would not fit in a record. Call this before
+ * other topology checks, to bound their cost.
  *
- * @throws ApiError STREAMS_INVALID_TOPOLOGY, naming the size seen and the size allowed.
+ * @throws ApiError STREAMS_INVALID_TOPOLOGY.
  */
 export function validateTopologySize(topology: Topology): void {
   const { length } = topology.subtopologies;
   if (length > SUBTOPOLOGIES_MAX) {
     throw new ApiError(
       'STREAMS_INVALID_TOPOLOGY',
-      `Cannot use topology: it has ${length} subtopologies, at most ${SUBTOPOLOGIES_MAX} are taken`,
+      `Cannot use topology: it has ${length} subtopologies, but the limit is ${SUBTOPOLOGIES_MAX}`,
     );
   }
   const bytes = topologyBytes(topology);
   if (bytes <= RECORD_BYTES_MAX) return;
   throw new ApiError(
     'STREAMS_INVALID_TOPOLOGY',
-    `Cannot use topology: its record has about ${bytes} bytes, at most ${RECORD_BYTES_MAX} are taken`,
+    `Cannot use topology: its record has about ${bytes} bytes, but the limit is ${RECORD_BYTES_MAX}`,
   );
 }
 
-/** About the bytes of a topology's record; letters beyond ASCII count as one. */
+/** Estimates the size of the topology record, counting one byte per UTF-16 code unit. */
 function topologyBytes(topology: Topology): number {
   let bytes = 0;
   for (const one of topology.subtopologies) {

@@ -1,10 +1,12 @@
+/** Validates and compares topologies, and lists their topics. None of this needs topic metadata. */
+
 import { truncateList } from '../lib/truncate-list.ts';
 import { ApiError } from '../model/errors.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { CopartitionGroup, Subtopology, TopicInfo, Topology } from '../model/topology.ts';
 
-/** Kafka's own topics; other names with two underscores are ordinary (A-3). */
+/** Kafka's internal topics. Other names that start with two underscores are ordinary topics. */
 const KAFKA_TOPICS: ReadonlySet<string> = new Set([
   '__consumer_offsets',
   '__transaction_state',
@@ -19,35 +21,35 @@ const TOPIC_NAME_MAX = 249;
 const TOPIC_NAME = /^[A-Za-z0-9._-]+$/;
 
 /**
- * Refuses a topology that names one of Kafka's own topics, or something no topic can be called, in any role, with
- * STREAMS_INVALID_TOPOLOGY. Belongs at the edge, before an authoriser is asked about the names.
+ * Rejects a topology that uses a Kafka internal topic or an illegal topic name. Call this before
+ * passing the names to the authorizer.
  *
- * Source: topology-and-admin A-3, A-4; REQ-3.
+ * @throws ApiError STREAMS_INVALID_TOPOLOGY.
  */
 export function validateTopicNames(topology: Topology): void {
   const names = mentionedTopics(topology);
   const internal = names.filter(isKafkaTopic);
   if (internal.length > 0) {
-    throw invalid(`Cannot use topology: it names topics of Kafka's own: ${truncateList(internal)}`);
+    throw invalid(`Cannot use topology: it uses Kafka internal topics: ${truncateList(internal)}`);
   }
   const illegal = names.filter((name) => !isLegalTopicName(name));
   if (illegal.length > 0) {
     const shown = truncateList(illegal.map((name) => JSON.stringify(name)));
     throw invalid(
-      `Cannot use topology: no topic can have these names: ${shown}; ` +
-        `wanted 1 to ${TOPIC_NAME_MAX} letters, digits, ".", "_" or "-"`,
+      `Cannot use topology: invalid topic names: ${shown}; ` +
+        `expected 1 to ${TOPIC_NAME_MAX} letters, digits, ".", "_" or "-"`,
     );
   }
 }
 
-/** Every topic a topology mentions in any role, sinks included; each once, sorted (topology-and-admin 2). */
+/** Returns every topic in the topology, including repartition sinks, sorted and deduplicated. */
 export function mentionedTopics(topology: Topology): readonly string[] {
   return sortedOnce([...requiredTopics(topology), ...sinks(topology)]);
 }
 
 /**
- * The topics that must exist before the topology is ready: sources, repartition sources and changelogs of all
- * subtopologies; each once, sorted. Topics that are only written are not among them (H-1).
+ * Returns the topics that must exist for the topology to be ready, sorted and deduplicated:
+ * sources, repartition sources and changelogs.
  */
 export function requiredTopics(topology: Topology): readonly string[] {
   const known = requiredTopicsOf.get(topology);
@@ -61,17 +63,14 @@ export function requiredTopics(topology: Topology): readonly string[] {
   return required;
 }
 
-/** Asked for every group whenever any topic changes; a topology never does. */
+/** Every topic change looks up the required topics of every group. Topologies are immutable. */
 const requiredTopicsOf = new WeakMap<Topology, readonly string[]>();
 
 /**
- * Refuses a topology that contradicts itself, before anything is stored, with STREAMS_INVALID_TOPOLOGY.
+ * Rejects an inconsistent topology before anything is stored. Without `validateWholeTopology`, only
+ * the essential checks run, and some other errors surface when the topology is configured.
  *
- * With `validateWholeTopology` every rule is checked, in their order (V-9 follows from V-8: what can be derived comes
- * from a topic that exists). Otherwise only what Kafka 4.4.0 notices up front (V-1), and what it fails over or decides
- * by the order of lists (V-5, V-10, V-11, V-13); of the rest some shows when the topology is configured.
- *
- * Source: topology-and-admin 3, V-1 to V-13; REQ-11.
+ * @throws ApiError STREAMS_INVALID_TOPOLOGY for the first check that fails.
  */
 export function validateTopology(topology: Topology, behaviour: Behaviour): void {
   for (const findFault of behaviour.validateWholeTopology ? FAULTS : FEWEST_FAULTS) {
@@ -81,10 +80,9 @@ export function validateTopology(topology: Topology, behaviour: Behaviour): void
 }
 
 /**
- * Whether two topologies say the same thing. With `topologyListOrderIsFree` no list order counts, names are sets
- * and copartition groups are sets of resolved names; otherwise only the subtopologies may come in another order.
- *
- * Source: topology-and-admin E-2; TOP-2.
+ * Checks whether two topologies are equivalent. The order of subtopologies never matters. With
+ * `ignoreTopologyListOrder`, the other lists are compared as sets, and copartition groups by topic
+ * name instead of by index.
  */
 export function sameTopology(a: Topology, b: Topology, behaviour: Behaviour): boolean {
   if (a === b) return true;
@@ -93,13 +91,13 @@ export function sameTopology(a: Topology, b: Topology, behaviour: Behaviour): bo
   return a.subtopologies.every((one) => {
     const other = others.get(one.subtopologyId);
     if (other === undefined) return false;
-    // Members of one application send the same bytes, nearly always: the costly form is for the rest.
+    // Members of one application almost always send identical lists, so try the cheap test first.
     if (JSON.stringify(asSent(one)) === JSON.stringify(asSent(other))) return true;
     return behaviour.ignoreTopologyListOrder && canonical(one) === canonical(other);
   });
 }
 
-/** The names a copartition group means. An index outside its list means nothing, nor does an unresolved pattern. */
+/** Returns the topics of a copartition group, ignoring patterns and out-of-range indexes. */
 export function copartitionedTopics(
   subtopology: Subtopology,
   group: CopartitionGroup,
@@ -111,46 +109,41 @@ export function copartitionedTopics(
   return sortedOnce([...sources, ...repartitions].filter((name) => name !== undefined));
 }
 
-/** In the order in which they are judged; each says what is wrong, or nothing. */
+/** The checks, in the order in which they run. Each returns an error description or undefined. */
 const FAULTS: readonly ((topology: Topology) => string | undefined)[] = [
   sizedChangelog,
-  // V-2
   (topology) => overlap(topology, 'a repartition source', repartitions, 'a source', sources),
-  // V-3; and V-4 against repartition sources, which is the same fact
   (topology) => overlap(topology, 'a repartition source', repartitions, 'a changelog', changelogs),
-  // V-4; a source may double as a changelog, as real clients have it
+  // A source topic may also be a changelog: Kafka Streams reuses source topics in this way.
   (topology) => overlap(topology, 'a changelog', changelogs, 'a repartition sink', sinks),
-  // V-5
   (topology) => indexOutside(topology, ALL_INDEXES),
   unwrittenRepartition,
-  // V-7
   (topology) => firstOf(topology.subtopologies, withoutInput),
   underivableRepartition,
-  // V-10
   (topology) => emptyId(topology) ?? repeatedId(topology),
   negativeEpoch,
   negativeNumber,
-  // V-13
   (topology) => clashOfSizes(repartitionInfos(topology)),
 ];
 
-/** Those that are found whatever the profile. */
+/**
+ * The checks that run in every profile. Kafka 4.4.0 performs only the first. The others catch
+ * topologies on which it fails unexpectedly or gives a result that depends on list order.
+ */
 const FEWEST_FAULTS: typeof FAULTS = [
   sizedChangelog,
-  // V-5, but for the indexes of patterns
   (topology) => indexOutside(topology, TOPIC_INDEXES),
   repeatedId,
   negativeEpoch,
-  // V-13, but for a reader that leaves the size to others
+  // A reader that leaves the partition count unspecified (0) does not conflict with the others.
   (topology) => clashOfSizes(repartitionInfos(topology).filter(({ partitions }) => partitions > 0)),
 ];
 
-/** V-1 */
 function sizedChangelog(topology: Topology): string | undefined {
   return firstOf(changelogInfos(topology), (topic) =>
     topic.partitions === 0
       ? undefined
-      : `changelog topic "${topic.name}" brings a partition count of ${topic.partitions}, wanted 0`,
+      : `changelog topic "${topic.name}" specifies a partition count of ${topic.partitions}, expected 0`,
   );
 }
 
@@ -188,8 +181,8 @@ function indexOutside(
         const index = group[list].find((one) => one < 0 || one >= length);
         if (index !== undefined) {
           return (
-            `a copartition group of subtopology "${subtopology.subtopologyId}" points at ${index} ` +
-            `in its ${words}, of which there are ${length}`
+            `a copartition group of subtopology "${subtopology.subtopologyId}" has index ${index}, ` +
+            `which is out of range for its ${words} (length ${length})`
           );
         }
       }
@@ -198,7 +191,6 @@ function indexOutside(
   });
 }
 
-/** V-6 */
 function unwrittenRepartition(topology: Topology): string | undefined {
   const written = new Set(sinks(topology));
   const unwritten = sortedOnce(repartitions(topology).filter((name) => !written.has(name)));
@@ -206,16 +198,20 @@ function unwrittenRepartition(topology: Topology): string | undefined {
   return `no subtopology writes these repartition topics: ${truncateList(unwritten)}`;
 }
 
-/** V-7 */
 function withoutInput(subtopology: Subtopology): string | undefined {
   const inputs =
     subtopology.sourceTopics.length +
     subtopology.sourceTopicRegex.length +
     subtopology.repartitionSourceTopics.length;
-  return inputs === 0 ? `subtopology "${subtopology.subtopologyId}" reads nothing` : undefined;
+  return inputs === 0
+    ? `subtopology "${subtopology.subtopologyId}" has no input topics`
+    : undefined;
 }
 
-/** V-8: follows what is known from what is read to what is written. */
+/**
+ * Checks that every repartition topic has a fixed partition count, or is downstream of a source
+ * topic or of a topic with a fixed count.
+ */
 function underivableRepartition(topology: Topology): string | undefined {
   const known = new Set<string>();
   for (const { name, partitions } of repartitionInfos(topology)) {
@@ -238,10 +234,10 @@ function underivableRepartition(topology: Topology): string | undefined {
   }
   const underivable = sortedOnce(repartitions(topology).filter((name) => !known.has(name)));
   if (underivable.length === 0) return undefined;
-  return `nothing says how many partitions these repartition topics have: ${truncateList(underivable)}`;
+  return `the partition count of these repartition topics cannot be determined: ${truncateList(underivable)}`;
 }
 
-/** Who reads each repartition topic, each reader once. */
+/** Maps each repartition topic to the distinct subtopologies that read it. */
 export function readersOf(
   subtopologies: readonly Subtopology[],
 ): ReadonlyMap<string, readonly Subtopology[]> {
@@ -256,14 +252,12 @@ export function readersOf(
   return readers;
 }
 
-/** V-10 */
 function emptyId(topology: Topology): string | undefined {
   return topology.subtopologies.some((one) => one.subtopologyId === '')
     ? 'a subtopology has an empty id'
     : undefined;
 }
 
-/** V-10 */
 function repeatedId(topology: Topology): string | undefined {
   const seen = new Set<string>();
   return firstOf(topology.subtopologies, ({ subtopologyId }) => {
@@ -273,18 +267,17 @@ function repeatedId(topology: Topology): string | undefined {
   });
 }
 
-/** V-11 */
 function negativeEpoch({ epoch }: Topology): string | undefined {
-  return epoch < 0 ? `its epoch is ${epoch}, wanted 0 or more` : undefined;
+  return epoch < 0 ? `its epoch is ${epoch}, expected 0 or more` : undefined;
 }
 
-/** V-12. Clients that leave the replication to the broker send -1 for it as well as 0: released ones do. */
+/** Released clients send either 0 or -1 to request the broker's default replication factor. */
 function negativeNumber(topology: Topology): string | undefined {
   return firstOf([...changelogInfos(topology), ...repartitionInfos(topology)], (topic) =>
     topic.partitions >= 0 && topic.replicationFactor >= -1
       ? undefined
-      : `topic "${topic.name}" wants ${topic.partitions} partitions and ` +
-        `${topic.replicationFactor} replicas, wanted 0 or more, or -1 replicas for the default`,
+      : `topic "${topic.name}" specifies ${topic.partitions} partitions and ` +
+        `${topic.replicationFactor} replicas, expected 0 or more (or -1 replicas for the default)`,
   );
 }
 
@@ -295,7 +288,7 @@ function clashOfSizes(repartitionTopics: readonly TopicInfo[]): string | undefin
     sizes.set(name, other);
     return other === partitions
       ? undefined
-      : `repartition topic "${name}" is read with ${other} partitions and with ${partitions}`;
+      : `repartition topic "${name}" has conflicting partition counts: ${other} and ${partitions}`;
   });
 }
 
@@ -331,7 +324,7 @@ function invalid(text: string): ApiError {
   return new ApiError('STREAMS_INVALID_TOPOLOGY', text);
 }
 
-/** What a subtopology says, each list in the order it came in. */
+/** Returns a comparable form of a subtopology that preserves list order. */
 function asSent(one: Subtopology): unknown {
   return [
     one.sourceTopics,
@@ -352,7 +345,7 @@ function infoAsSent(topic: TopicInfo): unknown {
   return [topic.name, topic.partitions, topic.replicationFactor, configs];
 }
 
-/** One text for all orders in which a subtopology can be written down. */
+/** Returns a comparable form of a subtopology that is independent of list order. */
 function canonical(one: Subtopology): string {
   const regexes = (group: CopartitionGroup) =>
     group.sourceTopicRegex.map((index) => one.sourceTopicRegex[index] ?? '');
