@@ -55,10 +55,10 @@ export function describeGroup(
 
 /** Returns the error entry for an id that is not a streams group. */
 export function describeMissing(groupId: string): DescribedGroup {
-  const nameless = groupId === '';
+  const isEmptyId = groupId === '';
   return {
-    error: nameless ? 'INVALID_GROUP_ID' : 'GROUP_ID_NOT_FOUND',
-    errorMessage: nameless ? null : `Cannot find streams group "${groupId}"`,
+    error: isEmptyId ? 'INVALID_GROUP_ID' : 'GROUP_ID_NOT_FOUND',
+    errorMessage: isEmptyId ? null : `Cannot find streams group "${groupId}"`,
     groupId,
     groupState: '',
     groupEpoch: 0,
@@ -92,15 +92,17 @@ export function matchesFilter(
   filter: { readonly states: readonly string[]; readonly types: readonly string[] },
   behaviour: Behaviour,
 ): boolean {
-  const printed = listed.groupState.toLowerCase();
-  const states = printed === 'notready' ? ['not_ready'] : [printed];
-  if (behaviour.bothStateSpellings) states.push(printed);
-  return isAmong(states, filter.states) && isAmong([listed.groupType.toLowerCase()], filter.types);
+  const stateName = listed.groupState.toLowerCase();
+  const states = stateName === 'notready' ? ['not_ready'] : [stateName];
+  if (behaviour.bothStateSpellings) states.push(stateName);
+  return (
+    matchesAny(states, filter.states) && matchesAny([listed.groupType.toLowerCase()], filter.types)
+  );
 }
 
-function isAmong(spellings: readonly string[], wanted: readonly string[]): boolean {
-  if (wanted.length === 0) return true;
-  return wanted.some((word) => spellings.includes(word.trim().toLowerCase()));
+function matchesAny(spellings: readonly string[], filter: readonly string[]): boolean {
+  if (filter.length === 0) return true;
+  return filter.some((value) => spellings.includes(value.trim().toLowerCase()));
 }
 
 function describeTopology(
@@ -115,43 +117,47 @@ function describeTopology(
     configured !== undefined &&
     configured.problem === undefined &&
     configured.topologyEpoch === topology.epoch;
-  const decided = new Map(
-    (isReady ? configured.subtopologies : []).map((one) => [
-      one.subtopologyId,
+  const partitionCounts = new Map(
+    (isReady ? configured.subtopologies : []).map((subtopology) => [
+      subtopology.subtopologyId,
       new Map(
-        [...one.stateChangelogTopics, ...one.repartitionSourceTopics].map((topic) => [
-          topic.name,
-          topic.partitions,
-        ]),
+        [...subtopology.stateChangelogTopics, ...subtopology.repartitionSourceTopics].map(
+          (topic) => [topic.name, topic.partitions],
+        ),
       ),
     ]),
   );
   return {
     epoch: topology.epoch,
     subtopologies: topology.subtopologies
-      .map((one) => describeSubtopology(one, decided.get(one.subtopologyId), behaviour))
+      .map((subtopology) =>
+        describeSubtopology(subtopology, partitionCounts.get(subtopology.subtopologyId), behaviour),
+      )
       .sort((a, b) => byCodeUnits(a.subtopologyId, b.subtopologyId)),
   };
 }
 
 function describeSubtopology(
   subtopology: Subtopology,
-  decided: ReadonlyMap<string, number> | undefined,
+  partitionCounts: ReadonlyMap<string, number> | undefined,
   behaviour: Behaviour,
 ): DescribedSubtopology {
   // Drop duplicates if the profile treats topic lists as sets.
-  const sorted = (names: readonly string[]) =>
+  const sortNames = (names: readonly string[]) =>
     (behaviour.ignoreTopologyListOrder ? [...new Set(names)] : names).toSorted(byCodeUnits);
-  const infos = (topics: readonly TopicInfo[]): readonly DescribedTopicInfo[] =>
+  const describeTopics = (topics: readonly TopicInfo[]): readonly DescribedTopicInfo[] =>
     topics
-      .map((topic) => ({ ...topic, partitions: decided?.get(topic.name) ?? topic.partitions }))
+      .map((topic) => ({
+        ...topic,
+        partitions: partitionCounts?.get(topic.name) ?? topic.partitions,
+      }))
       .sort((a, b) => byCodeUnits(a.name, b.name));
   return {
     subtopologyId: subtopology.subtopologyId,
-    sourceTopics: sorted(subtopology.sourceTopics),
-    repartitionSinkTopics: sorted(subtopology.repartitionSinkTopics),
-    stateChangelogTopics: infos(subtopology.stateChangelogTopics),
-    repartitionSourceTopics: infos(subtopology.repartitionSourceTopics),
+    sourceTopics: sortNames(subtopology.sourceTopics),
+    repartitionSinkTopics: sortNames(subtopology.repartitionSinkTopics),
+    stateChangelogTopics: describeTopics(subtopology.stateChangelogTopics),
+    repartitionSourceTopics: describeTopics(subtopology.repartitionSourceTopics),
   };
 }
 

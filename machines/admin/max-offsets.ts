@@ -3,30 +3,30 @@ import type { MaxOffsets, RequestedPartitions } from '../state/commands.ts';
 
 /** Returns the highest offset that any group committed for each requested partition, or -1. */
 export function maxOffsets(
-  slots: Iterable<GroupEntry>,
-  asked: readonly RequestedPartitions[],
+  entries: Iterable<GroupEntry>,
+  requested: readonly RequestedPartitions[],
 ): MaxOffsets {
-  const furthest = asked.map(({ partitions }) => partitions.map(() => -1n));
-  for (const { offsets } of slots) {
-    for (const [topicAt, { name, partitions }] of asked.entries()) {
+  const result = requested.map(({ partitions }) => partitions.map(() => -1n));
+  for (const { offsets } of entries) {
+    for (const [topicIndex, { name, partitions }] of requested.entries()) {
       const committed = offsets.get(name);
-      const ends = furthest[topicAt];
-      if (committed === undefined || ends === undefined) continue;
-      for (const [at, partition] of partitions.entries()) {
+      const maxima = result[topicIndex];
+      if (committed === undefined || maxima === undefined) continue;
+      for (const [index, partition] of partitions.entries()) {
         const offset = committed.get(partition)?.offset ?? -1n;
-        if (offset > (ends[at] ?? -1n)) ends[at] = offset;
+        if (offset > (maxima[index] ?? -1n)) maxima[index] = offset;
       }
     }
   }
-  return furthest;
+  return result;
 }
 
 /** Returns the per-partition maximum of two results for the same request. */
-export function mergeMaxOffsets(one: MaxOffsets, other: MaxOffsets): MaxOffsets {
-  return one.map((partitions, topicAt) =>
-    partitions.map((offset, at) => {
-      const second = other[topicAt]?.[at] ?? -1n;
-      return second > offset ? second : offset;
+export function mergeMaxOffsets(left: MaxOffsets, right: MaxOffsets): MaxOffsets {
+  return left.map((partitions, topicIndex) =>
+    partitions.map((offset, index) => {
+      const rightOffset = right[topicIndex]?.[index] ?? -1n;
+      return rightOffset > offset ? rightOffset : offset;
     }),
   );
 }

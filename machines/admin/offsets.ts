@@ -43,10 +43,10 @@ export function validateCommit(
       .filter(({ partition }) => exists(name, partition))
       .map(({ partition }) => ({ topic: name, partition })),
   );
-  const committer = existing.length === 0 ? 'NONE' : judgeCommitter(entry, request, existing);
-  const judge = (topic: string, partition: number, metadata: string): ErrorName => {
+  const memberError = existing.length === 0 ? 'NONE' : validateCommitter(entry, request, existing);
+  const partitionError = (topic: string, partition: number, metadata: string): ErrorName => {
     if (!exists(topic, partition)) return 'UNKNOWN_TOPIC_OR_PARTITION';
-    if (committer !== 'NONE') return committer;
+    if (memberError !== 'NONE') return memberError;
     // Kafka counts UTF-16 code units here, although the setting is named in bytes.
     return metadata.length > coordinator.offsetMetadataMaxBytes
       ? 'OFFSET_METADATA_TOO_LARGE'
@@ -57,7 +57,7 @@ export function validateCommit(
       name,
       partitions: partitions.map(({ partition, metadata }) => ({
         partition,
-        error: judge(name, partition, metadata),
+        error: partitionError(name, partition, metadata),
       })),
     })),
   };
@@ -72,31 +72,33 @@ export function decideCommit(
   request: CommitRequest,
   context: Pick<DecisionContext, 'nowMs' | 'topics' | 'coordinator'>,
 ): GroupDecision<CommitResponse> {
-  const answer = validateCommit(entry, request, context.topics, context.coordinator);
+  const response = validateCommit(entry, request, context.topics, context.coordinator);
   const { retentionMs } = request;
   const expires = retentionMs !== undefined;
   const expireTimestampMs = expires
     ? Math.min(context.nowMs + retentionMs, Number.MAX_SAFE_INTEGER)
     : -1;
-  const records = request.topics.flatMap(({ name, topicId, partitions }, topicAt) =>
-    partitions.flatMap(({ partition, offset, leaderEpoch, metadata }, at): OffsetCommitRecord[] => {
-      if (answer.topics[topicAt]?.partitions[at]?.error !== 'NONE') return [];
-      const value = {
-        offset,
-        // The only record version with an expiry timestamp has no leader epoch or topic id.
-        leaderEpoch: expires ? -1 : leaderEpoch,
-        topicId: expires ? UNKNOWN_TOPIC_ID : topicId,
-        metadata,
-        commitTimestampMs: context.nowMs,
-        expireTimestampMs,
-      };
-      return [{ type: 'offsetCommit', groupId: request.groupId, topic: name, partition, value }];
-    }),
+  const records = request.topics.flatMap(({ name, topicId, partitions }, topicIndex) =>
+    partitions.flatMap(
+      ({ partition, offset, leaderEpoch, metadata }, index): OffsetCommitRecord[] => {
+        if (response.topics[topicIndex]?.partitions[index]?.error !== 'NONE') return [];
+        const value = {
+          offset,
+          // The only record version with an expiry timestamp has no leader epoch or topic id.
+          leaderEpoch: expires ? -1 : leaderEpoch,
+          topicId: expires ? UNKNOWN_TOPIC_ID : topicId,
+          metadata,
+          commitTimestampMs: context.nowMs,
+          expireTimestampMs,
+        };
+        return [{ type: 'offsetCommit', groupId: request.groupId, topic: name, partition, value }];
+      },
+    ),
   );
   return {
     records,
     transient: (entry ?? emptyGroupEntry(request.groupId)).transient,
-    reply: { kind: 'answer', value: answer },
+    reply: { kind: 'answer', value: response },
     effects: [],
     because: [],
   };
@@ -127,20 +129,20 @@ export function fetchOffsets(
 ): OffsetFetchResponse {
   const error = validateFetch(entry, request);
   if (error !== 'NONE') return { error, topics: [] };
-  const wanted = request.topics ?? (entry === undefined ? [] : committedPartitions(entry));
+  const requested = request.topics ?? (entry === undefined ? [] : committedPartitions(entry));
   return {
     error,
-    topics: wanted.map(({ name, partitions }) => {
+    topics: requested.map(({ name, partitions }) => {
       const committed = entry?.offsets.get(name);
       return {
         name,
         partitions: partitions.map((partition) => {
-          const found = committed?.get(partition);
+          const stored = committed?.get(partition);
           return {
             partition,
-            offset: found?.offset ?? -1n,
-            leaderEpoch: found?.leaderEpoch ?? -1,
-            metadata: found?.metadata ?? '',
+            offset: stored?.offset ?? -1n,
+            leaderEpoch: stored?.leaderEpoch ?? -1,
+            metadata: stored?.metadata ?? '',
             error: 'NONE',
           };
         }),
@@ -182,8 +184,8 @@ export function decideOffsetDelete(
   request: OffsetDeleteRequest,
   context: Pick<DecisionContext, 'topics'>,
 ): GroupDecision<OffsetDeleteResponse> {
-  const answer = validateOffsetDelete(entry, request, context.topics);
-  const records = answer.topics.flatMap(({ name, partitions }) =>
+  const response = validateOffsetDelete(entry, request, context.topics);
+  const records = response.topics.flatMap(({ name, partitions }) =>
     partitions
       .filter(
         ({ partition, error }) => error === 'NONE' && entry?.offsets.get(name)?.has(partition),
@@ -193,7 +195,7 @@ export function decideOffsetDelete(
   return {
     records,
     transient: (entry ?? emptyGroupEntry(request.groupId)).transient,
-    reply: { kind: 'answer', value: answer },
+    reply: { kind: 'answer', value: response },
     effects: [],
     because: records.length === 0 ? [] : [`Offsets deleted on request: ${records.length}`],
   };
@@ -216,23 +218,25 @@ export function decideExpiry(
   const hasExpired = (topic: string, { expireTimestampMs, commitTimestampMs }: CommittedOffset) =>
     !isSubscribed(topic) &&
     context.nowMs >= (expireTimestampMs >= 0 ? expireTimestampMs : commitTimestampMs + retentionMs);
-  const all = offsetsInOrder(entry);
-  const expired = all.filter(({ topic, committed }) => hasExpired(topic, committed));
+  const offsets = sortedOffsets(entry);
+  const expired = offsets.filter(({ topic, committed }) => hasExpired(topic, committed));
   const records = expired.map(({ topic, partition }) => tombstone(entry.groupId, topic, partition));
-  const isOver =
+  const shouldDeleteGroup =
     entry.group?.state === 'Empty' &&
-    expired.length === all.length &&
+    expired.length === offsets.length &&
     context.coordinator.offsetsStoredUpstream !== true;
-  if (records.length === 0 && !isOver) return undefined;
-  const end = isOver ? endGroup(entry) : { records: [], transient: entry.transient, effects: [] };
+  if (records.length === 0 && !shouldDeleteGroup) return undefined;
+  const removal = shouldDeleteGroup
+    ? endGroup(entry)
+    : { records: [], transient: entry.transient, effects: [] };
   return {
-    records: [...records, ...end.records],
-    transient: end.transient,
+    records: [...records, ...removal.records],
+    transient: removal.transient,
     reply: { kind: 'answer', value: records.length },
-    effects: end.effects,
+    effects: removal.effects,
     because: [
       ...(records.length === 0 ? [] : [`Offsets expired: ${records.length}`]),
-      ...(isOver ? ['The group was deleted: it is empty and no offsets are left'] : []),
+      ...(shouldDeleteGroup ? ['The group was deleted: it is empty and no offsets are left'] : []),
     ],
   };
 }
@@ -249,7 +253,7 @@ export function decideTopicsDeleted(
   topics: readonly { readonly name: string; readonly topicId: string }[],
 ): GroupDecision<number> | undefined {
   const deleted = new Map(topics.map(({ name, topicId }) => [name, topicId]));
-  const records = offsetsInOrder(entry)
+  const records = sortedOffsets(entry)
     .filter(({ topic, committed }) => {
       if (!deleted.has(topic)) return false;
       return committed.topicId === UNKNOWN_TOPIC_ID || committed.topicId === deleted.get(topic);
@@ -267,13 +271,13 @@ export function decideTopicsDeleted(
 
 /** Returns tombstones for all of a group's offsets, sorted by topic and partition. */
 export function offsetTombstones(entry: GroupEntry): readonly OffsetCommitRecord[] {
-  return offsetsInOrder(entry).map(({ topic, partition }) =>
+  return sortedOffsets(entry).map(({ topic, partition }) =>
     tombstone(entry.groupId, topic, partition),
   );
 }
 
 /** Checks the member id and epoch of a commit. An error applies to all existing partitions. */
-function judgeCommitter(
+function validateCommitter(
   entry: GroupEntry | undefined,
   request: CommitRequest,
   existing: readonly { readonly topic: string; readonly partition: number }[],
@@ -284,26 +288,26 @@ function judgeCommitter(
     if (memberEpoch < 0) return 'NONE';
     // The id belongs to a simple group, which has no members.
     if (entry !== undefined && entry.offsets.size > 0) return 'UNKNOWN_MEMBER_ID';
-    return knowsEpochs(request) ? 'GROUP_ID_NOT_FOUND' : 'ILLEGAL_GENERATION';
+    return supportsMemberEpochs(request) ? 'GROUP_ID_NOT_FOUND' : 'ILLEGAL_GENERATION';
   }
   if (memberEpoch < 0 && group.members.size === 0) return 'NONE';
-  const isNobody = memberEpoch === -1 && memberId === '' && request.instanceId === null;
-  if (transactional && isNobody) return 'NONE';
+  const isAnonymous = memberEpoch === -1 && memberId === '' && request.instanceId === null;
+  if (transactional && isAnonymous) return 'NONE';
   const member = group.members.get(memberId);
   if (member === undefined) return 'UNKNOWN_MEMBER_ID';
   if (!transactional && apiVersion < MEMBER_EPOCH_COMMIT_VERSION) return 'UNSUPPORTED_VERSION';
   if (memberEpoch === member.memberEpoch) return 'NONE';
   const topology = entry && effectiveTopology(group, entry.transient);
-  const isCurrent =
+  const ownsAllPartitions =
     memberEpoch < member.memberEpoch &&
     existing.every(({ topic, partition }) =>
       hasOwnedSince(member, topology, topic, partition, memberEpoch),
     );
-  if (isCurrent) return 'NONE';
-  return knowsEpochs(request) ? 'STALE_MEMBER_EPOCH' : 'ILLEGAL_GENERATION';
+  if (ownsAllPartitions) return 'NONE';
+  return supportsMemberEpochs(request) ? 'STALE_MEMBER_EPOCH' : 'ILLEGAL_GENERATION';
 }
 
-function knowsEpochs({ transactional, apiVersion }: CommitRequest): boolean {
+function supportsMemberEpochs({ transactional, apiVersion }: CommitRequest): boolean {
   return transactional
     ? apiVersion >= MEMBER_EPOCH_TRANSACTION_VERSION
     : apiVersion >= MEMBER_EPOCH_COMMIT_VERSION;
@@ -322,13 +326,13 @@ function hasOwnedSince(
 ): boolean {
   const readers = new Set(
     (topology?.subtopologies ?? [])
-      .filter((one) => readsOf(one).includes(topic))
-      .map((one) => one.subtopologyId),
+      .filter((subtopology) => inputTopics(subtopology).includes(topic))
+      .map((subtopology) => subtopology.subtopologyId),
   );
   return [member.assigned.active, member.pendingRevocation.active].some((tasks) =>
     tasks.some(({ subtopologyId, partitions, assignmentEpochs }) => {
-      const at = readers.has(subtopologyId) ? partitions.indexOf(partition) : -1;
-      return at >= 0 && epoch >= (assignmentEpochs[at] ?? Number.POSITIVE_INFINITY);
+      const index = readers.has(subtopologyId) ? partitions.indexOf(partition) : -1;
+      return index >= 0 && epoch >= (assignmentEpochs[index] ?? Number.POSITIVE_INFINITY);
     }),
   );
 }
@@ -341,11 +345,13 @@ function subscriptionOf(entry: GroupEntry): (topic: string) => boolean {
   const group: Group | undefined = entry.group;
   if (group === undefined || group.state === 'Empty' || group.state === 'Dead') return () => false;
   if (isUnresolved(group, entry.transient)) return () => true;
-  const topics = new Set(effectiveTopology(group, entry.transient)?.subtopologies.flatMap(readsOf));
+  const topics = new Set(
+    effectiveTopology(group, entry.transient)?.subtopologies.flatMap(inputTopics),
+  );
   return (topic) => topics.has(topic);
 }
 
-function readsOf(subtopology: Topology['subtopologies'][number]): readonly string[] {
+function inputTopics(subtopology: Topology['subtopologies'][number]): readonly string[] {
   return [
     ...subtopology.sourceTopics,
     ...subtopology.repartitionSourceTopics.map((topic) => topic.name),
@@ -368,7 +374,7 @@ function committedPartitions(
     }));
 }
 
-function offsetsInOrder(entry: GroupEntry): readonly {
+function sortedOffsets(entry: GroupEntry): readonly {
   readonly topic: string;
   readonly partition: number;
   readonly committed: CommittedOffset;

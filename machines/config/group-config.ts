@@ -57,43 +57,43 @@ export type Bounds = {
   readonly max?: number | bigint | undefined;
 };
 
-export function wantedNumber(
+export function checkInteger(
   value: string,
   type: 'int' | 'long',
   bounds: Bounds,
 ): string | undefined {
-  const widest = type === 'int' ? INT32 : INT64;
-  const min = BigInt(bounds.min ?? widest.min);
-  const max = BigInt(bounds.max ?? widest.max);
-  const number = wholeNumber(value);
+  const typeBounds = type === 'int' ? INT32 : INT64;
+  const min = BigInt(bounds.min ?? typeBounds.min);
+  const max = BigInt(bounds.max ?? typeBounds.max);
+  const number = parseInteger(value);
   if (number !== undefined && number >= min && number <= max) return undefined;
   return `a whole number from ${min} to ${max}`;
 }
 
-export function wantedBoolean(value: string): string | undefined {
+export function checkBoolean(value: string): string | undefined {
   return ['true', 'false'].includes(value.trim().toLowerCase()) ? undefined : 'true or false';
 }
 
-export function wantedDistinct(value: string): string | undefined {
-  const entries = listEntries(value);
-  const isFine = !entries.includes('') && new Set(entries).size === entries.length;
-  return isFine ? undefined : 'a comma-separated list of unique, non-empty names';
+export function checkDistinctList(value: string): string | undefined {
+  const entries = parseList(value);
+  const isValid = !entries.includes('') && new Set(entries).size === entries.length;
+  return isValid ? undefined : 'a comma-separated list of unique, non-empty names';
 }
 
-export function wantedOneOf(value: string, words: readonly string[]): string | undefined {
-  return words.includes(value.trim()) ? undefined : `one of ${words.join(', ')}`;
+export function checkOneOf(value: string, allowed: readonly string[]): string | undefined {
+  return allowed.includes(value.trim()) ? undefined : `one of ${allowed.join(', ')}`;
 }
 
 /** Returns the canonical form of a valid value. For example, " +05" becomes "5". */
-export function plainValue(value: string, type: GroupConfigType): string {
+export function normalizeValue(value: string, type: GroupConfigType): string {
   switch (type) {
     case 'int':
     case 'long':
-      return String(wholeNumber(value) ?? value);
+      return String(parseInteger(value) ?? value);
     case 'boolean':
       return value.trim().toLowerCase();
     case 'list':
-      return listEntries(value).join(',');
+      return parseList(value).join(',');
     case 'string':
       return value.trim();
     default:
@@ -102,11 +102,11 @@ export function plainValue(value: string, type: GroupConfigType): string {
 }
 
 /** Splits a comma-separated list and trims each entry. A blank string is an empty list. */
-export function listEntries(text: string): readonly string[] {
+export function parseList(text: string): readonly string[] {
   return text.trim() === '' ? [] : text.split(',').map((entry) => entry.trim());
 }
 
 /** Parses a decimal integer, ignoring surrounding whitespace. Returns undefined if invalid. */
-export function wholeNumber(text: string): bigint | undefined {
+export function parseInteger(text: string): bigint | undefined {
   return /^[+-]?[0-9]+$/.test(text.trim()) ? BigInt(text.trim()) : undefined;
 }

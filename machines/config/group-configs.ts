@@ -7,7 +7,7 @@ import {
   type BrokerGroupSettings,
   type GroupConfig,
   type GroupConfigType,
-  plainValue,
+  normalizeValue,
 } from './group-config.ts';
 import { resolveGroupSettings } from './resolve-group-settings.ts';
 import {
@@ -18,11 +18,15 @@ import {
 
 /** All group configs by name, including those of consumer and share groups. */
 export const groupConfigs: ReadonlyMap<string, GroupConfig> = new Map(
-  [...streamsGroupConfigs, ...foreignGroupConfigs].map((row) => [row.name, row]),
+  [...streamsGroupConfigs, ...foreignGroupConfigs].map((config) => [config.name, config]),
 );
 
 /** An invalid config value, with a description of what was expected. */
-export type ConfigFault = { readonly key: string; readonly seen: string; readonly wanted: string };
+export type ConfigViolation = {
+  readonly key: string;
+  readonly seen: string;
+  readonly wanted: string;
+};
 
 /**
  * Validates a change to a group's overrides, including the rule that the session timeout must
@@ -39,20 +43,20 @@ export function validateGroupConfigs(
   overrides: ReadonlyMap<string, string>,
   broker: BrokerGroupSettings,
   changed: Pick<ReadonlySet<string>, 'has'>,
-): readonly ConfigFault[] {
-  const faults = [...overrides].flatMap(([key, seen]): ConfigFault[] => {
+): readonly ConfigViolation[] {
+  const violations = [...overrides].flatMap(([key, actual]): ConfigViolation[] => {
     if (!changed.has(key)) return [];
     const config = groupConfigs.get(key);
-    const wanted =
-      config === undefined ? 'a known group config' : config.wantedInstead(seen, broker);
-    return wanted === undefined ? [] : [{ key, seen, wanted }];
+    const expected =
+      config === undefined ? 'a known group config' : config.wantedInstead(actual, broker);
+    return expected === undefined ? [] : [{ key, seen: actual, wanted: expected }];
   });
-  if (faults.length > 0) return faults;
+  if (violations.length > 0) return violations;
   if (!changed.has(SESSION_TIMEOUT) && !changed.has(HEARTBEAT_INTERVAL)) return [];
-  const inForce = resolveGroupSettings(broker, overrides, () => {});
-  if (inForce.sessionTimeoutMs > inForce.heartbeatIntervalMs) return [];
-  const wanted = `more than ${HEARTBEAT_INTERVAL}, which is ${inForce.heartbeatIntervalMs}`;
-  return [{ key: SESSION_TIMEOUT, seen: String(inForce.sessionTimeoutMs), wanted }];
+  const effective = resolveGroupSettings(broker, overrides, () => {});
+  if (effective.sessionTimeoutMs > effective.heartbeatIntervalMs) return [];
+  const expected = `more than ${HEARTBEAT_INTERVAL}, which is ${effective.heartbeatIntervalMs}`;
+  return [{ key: SESSION_TIMEOUT, seen: String(effective.sessionTimeoutMs), wanted: expected }];
 }
 
 /** The origin of a value, as reported by DescribeConfigs. */
@@ -93,37 +97,37 @@ export function describeGroupConfigs(input: {
   readonly names: readonly string[] | null;
   readonly behaviour: Behaviour;
 }): readonly DescribedConfig[] {
-  const { overrides, broker, brokerChain, names, behaviour } = input;
-  const asked = names === null || names.length === 0 ? undefined : new Set(names);
+  const { overrides, broker, brokerChain: brokerSynonyms, names, behaviour } = input;
+  const requested = names === null || names.length === 0 ? undefined : new Set(names);
   return [...groupConfigs.values()]
-    .filter(({ name }) => asked === undefined || asked.has(name))
+    .filter(({ name }) => requested === undefined || requested.has(name))
     .sort((a, b) => byCodeUnits(a.name, b.name))
     .flatMap((config) => {
       const { name, type, brokerConfig } = config;
-      const fallback = config.brokerValue(broker);
-      const chain = brokerSynonyms(brokerConfig, fallback);
-      const override = shownOverride(config, overrides.get(name));
-      const own: readonly ConfigSynonym[] =
+      const brokerValue = config.brokerValue(broker);
+      const inherited = synonymsOrDefault(brokerConfig, brokerValue);
+      const override = formatOverride(config, overrides.get(name));
+      const groupSynonyms: readonly ConfigSynonym[] =
         override === undefined ? [] : [{ name, value: override, source: 'GROUP_CONFIG' }];
-      const synonyms = [...own, ...chain];
+      const synonyms = [...groupSynonyms, ...inherited];
       const source = synonyms[0]?.source ?? 'DEFAULT_CONFIG';
       const isListed =
         behaviour.listAllConfigs || !config.listedOnlyWhenSet || source !== 'DEFAULT_CONFIG';
-      return isListed ? [{ name, value: override ?? fallback, type, source, synonyms }] : [];
+      return isListed ? [{ name, value: override ?? brokerValue, type, source, synonyms }] : [];
     });
 
-  function brokerSynonyms(brokerConfig: string, fallback: string): readonly ConfigSynonym[] {
-    const chain = brokerChain(brokerConfig);
-    if (chain.length > 0) return chain;
-    return [{ name: brokerConfig, value: fallback, source: 'DEFAULT_CONFIG' }];
+  function synonymsOrDefault(brokerConfig: string, brokerValue: string): readonly ConfigSynonym[] {
+    const inherited = brokerSynonyms(brokerConfig);
+    if (inherited.length > 0) return inherited;
+    return [{ name: brokerConfig, value: brokerValue, source: 'DEFAULT_CONFIG' }];
   }
 }
 
 /** Normalizes an override, except for the configs that Kafka 4.4.0 returns verbatim. */
-function shownOverride(
+function formatOverride(
   { type, listedOnlyWhenSet }: GroupConfig,
   override: string | undefined,
 ): string | undefined {
   if (override === undefined || listedOnlyWhenSet) return override;
-  return plainValue(override, type);
+  return normalizeValue(override, type);
 }

@@ -2,15 +2,15 @@ import type { GroupSettings } from '../model/settings.ts';
 import {
   type Bounds,
   type BrokerGroupSettings,
-  listEntries,
-  wantedDistinct,
-  wholeNumber,
+  checkDistinctList,
+  parseInteger,
+  parseList,
 } from './group-config.ts';
 import {
   ACCEPTABLE_RECOVERY_LAG,
   ASSIGNMENT_INTERVAL,
   ASSIGNOR_NAME,
-  boundsOf,
+  configBounds,
   HEARTBEAT_INTERVAL,
   INITIAL_REBALANCE_DELAY,
   NUM_STANDBY_REPLICAS,
@@ -34,22 +34,22 @@ export function resolveGroupSettings(
   overrides: ReadonlyMap<string, string>,
   warn: (text: string) => void,
 ): GroupSettings {
-  const number = (name: NumericGroupConfig, brokerValue: number | bigint): bigint => {
+  const resolveNumber = (name: NumericGroupConfig, brokerValue: number | bigint): bigint => {
     const override = overrides.get(name);
-    const read = override === undefined ? undefined : wholeNumber(override);
-    if (override !== undefined && read === undefined) {
+    const parsed = override === undefined ? undefined : parseInteger(override);
+    if (override !== undefined && parsed === undefined) {
       warn(
         `${name} is "${override}", which is not a number: using the broker default ${brokerValue}`,
       );
     }
-    const value = read ?? BigInt(brokerValue);
-    const clamped = clamp(value, boundsOf[name](broker));
+    const value = parsed ?? BigInt(brokerValue);
+    const clamped = clamp(value, configBounds[name](broker));
     if (clamped !== value) warn(`${name} is ${value}, out of bounds: ${clamped} is used`);
     return clamped;
   };
 
-  const sessionTimeoutMs = Number(number(SESSION_TIMEOUT, broker.sessionTimeoutMs));
-  const heartbeatIntervalMs = Number(number(HEARTBEAT_INTERVAL, broker.heartbeatIntervalMs));
+  const sessionTimeoutMs = Number(resolveNumber(SESSION_TIMEOUT, broker.sessionTimeoutMs));
+  const heartbeatIntervalMs = Number(resolveNumber(HEARTBEAT_INTERVAL, broker.heartbeatIntervalMs));
   if (sessionTimeoutMs <= heartbeatIntervalMs) {
     warn(
       `${SESSION_TIMEOUT} is ${sessionTimeoutMs}, not above ${HEARTBEAT_INTERVAL}, ` +
@@ -59,47 +59,47 @@ export function resolveGroupSettings(
   return {
     sessionTimeoutMs,
     heartbeatIntervalMs,
-    numStandbyReplicas: Number(number(NUM_STANDBY_REPLICAS, broker.numStandbyReplicas)),
-    numWarmupReplicas: Number(number(NUM_WARMUP_REPLICAS, broker.numWarmupReplicas)),
-    acceptableRecoveryLag: number(ACCEPTABLE_RECOVERY_LAG, broker.acceptableRecoveryLag),
-    taskOffsetIntervalMs: Number(number(TASK_OFFSET_INTERVAL, broker.taskOffsetIntervalMs)),
+    numStandbyReplicas: Number(resolveNumber(NUM_STANDBY_REPLICAS, broker.numStandbyReplicas)),
+    numWarmupReplicas: Number(resolveNumber(NUM_WARMUP_REPLICAS, broker.numWarmupReplicas)),
+    acceptableRecoveryLag: resolveNumber(ACCEPTABLE_RECOVERY_LAG, broker.acceptableRecoveryLag),
+    taskOffsetIntervalMs: Number(resolveNumber(TASK_OFFSET_INTERVAL, broker.taskOffsetIntervalMs)),
     initialRebalanceDelayMs: Number(
-      number(INITIAL_REBALANCE_DELAY, broker.initialRebalanceDelayMs),
+      resolveNumber(INITIAL_REBALANCE_DELAY, broker.initialRebalanceDelayMs),
     ),
-    assignmentIntervalMs: Number(number(ASSIGNMENT_INTERVAL, broker.assignmentIntervalMs)),
-    rackAwareAssignmentTags: tagsInForce(broker, overrides, warn),
-    ...assignorInForce(broker, overrides, warn),
+    assignmentIntervalMs: Number(resolveNumber(ASSIGNMENT_INTERVAL, broker.assignmentIntervalMs)),
+    rackAwareAssignmentTags: resolveTags(broker, overrides, warn),
+    ...resolveAssignor(broker, overrides, warn),
   };
 }
 
-function tagsInForce(
+function resolveTags(
   broker: BrokerGroupSettings,
   overrides: ReadonlyMap<string, string>,
   warn: (text: string) => void,
 ): readonly string[] {
   const override = overrides.get(RACK_AWARE_TAGS);
   if (override === undefined) return broker.rackAwareAssignmentTags;
-  if (wantedDistinct(override) === undefined) return listEntries(override);
+  if (checkDistinctList(override) === undefined) return parseList(override);
   warn(
     `${RACK_AWARE_TAGS} is "${override}", which has an empty or duplicate tag: using the broker default`,
   );
   return broker.rackAwareAssignmentTags;
 }
 
-function assignorInForce(
+function resolveAssignor(
   broker: BrokerGroupSettings,
   overrides: ReadonlyMap<string, string>,
   warn: (text: string) => void,
 ): Pick<GroupSettings, 'assignorName' | 'assignorSelected' | 'assignorMissing'> {
-  const wanted = overrides.get(ASSIGNOR_NAME)?.trim();
-  if (wanted !== undefined && broker.assignors.includes(wanted)) {
-    return { assignorName: wanted, assignorSelected: true };
+  const requested = overrides.get(ASSIGNOR_NAME)?.trim();
+  if (requested !== undefined && broker.assignors.includes(requested)) {
+    return { assignorName: requested, assignorSelected: true };
   }
   const assignorName = broker.assignors[0] ?? '';
-  const byDefault = { assignorName, assignorSelected: broker.assignorsExplicit };
-  if (wanted === undefined) return byDefault;
-  warn(`${ASSIGNOR_NAME} is "${wanted}", which is not registered: using the default assignor`);
-  return { ...byDefault, assignorMissing: wanted };
+  const defaults = { assignorName, assignorSelected: broker.assignorsExplicit };
+  if (requested === undefined) return defaults;
+  warn(`${ASSIGNOR_NAME} is "${requested}", which is not registered: using the default assignor`);
+  return { ...defaults, assignorMissing: requested };
 }
 
 function clamp(value: bigint, { min, max }: Bounds): bigint {

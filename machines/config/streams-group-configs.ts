@@ -1,11 +1,11 @@
 import {
   type Bounds,
   type BrokerGroupSettings,
+  checkBoolean,
+  checkDistinctList,
+  checkInteger,
+  checkOneOf,
   type GroupConfig,
-  wantedBoolean,
-  wantedDistinct,
-  wantedNumber,
-  wantedOneOf,
 } from './group-config.ts';
 
 export const SESSION_TIMEOUT = 'streams.session.timeout.ms';
@@ -31,7 +31,7 @@ export type NumericGroupConfig =
   | typeof ACCEPTABLE_RECOVERY_LAG;
 
 /** The bounds of each numeric config, used to validate new values and to clamp stored ones. */
-export const boundsOf: Readonly<
+export const configBounds: Readonly<
   Record<NumericGroupConfig, (broker: BrokerGroupSettings) => Bounds>
 > = {
   [SESSION_TIMEOUT]: (broker) => ({
@@ -55,30 +55,33 @@ export const boundsOf: Readonly<
 
 /** The definitions of the configs that a streams group can override. */
 export const streamsGroupConfigs: readonly GroupConfig[] = [
-  int(SESSION_TIMEOUT, (broker) => broker.sessionTimeoutMs),
-  int(HEARTBEAT_INTERVAL, (broker) => broker.heartbeatIntervalMs),
-  int(NUM_STANDBY_REPLICAS, (broker) => broker.numStandbyReplicas),
-  int(INITIAL_REBALANCE_DELAY, (broker) => broker.initialRebalanceDelayMs),
-  int(ASSIGNMENT_INTERVAL, (broker) => broker.assignmentIntervalMs),
+  intConfig(SESSION_TIMEOUT, (broker) => broker.sessionTimeoutMs),
+  intConfig(HEARTBEAT_INTERVAL, (broker) => broker.heartbeatIntervalMs),
+  intConfig(NUM_STANDBY_REPLICAS, (broker) => broker.numStandbyReplicas),
+  intConfig(INITIAL_REBALANCE_DELAY, (broker) => broker.initialRebalanceDelayMs),
+  intConfig(ASSIGNMENT_INTERVAL, (broker) => broker.assignmentIntervalMs),
   {
     name: ASSIGNOR_OFFLOAD,
     type: 'boolean',
     brokerConfig: `group.${ASSIGNOR_OFFLOAD}`,
     brokerValue: (broker) => String(broker.assignorOffload),
-    wantedInstead: wantedBoolean,
+    wantedInstead: checkBoolean,
     listedOnlyWhenSet: true,
   },
   {
-    ...int(TASK_OFFSET_INTERVAL, (broker) => broker.taskOffsetIntervalMs),
+    ...intConfig(TASK_OFFSET_INTERVAL, (broker) => broker.taskOffsetIntervalMs),
     listedOnlyWhenSet: true,
   },
-  { ...int(NUM_WARMUP_REPLICAS, (broker) => broker.numWarmupReplicas), listedOnlyWhenSet: true },
+  {
+    ...intConfig(NUM_WARMUP_REPLICAS, (broker) => broker.numWarmupReplicas),
+    listedOnlyWhenSet: true,
+  },
   {
     name: RACK_AWARE_TAGS,
     type: 'list',
     brokerConfig: `group.${RACK_AWARE_TAGS}`,
     brokerValue: (broker) => broker.rackAwareAssignmentTags.join(','),
-    wantedInstead: wantedDistinct,
+    wantedInstead: checkDistinctList,
     listedOnlyWhenSet: false,
   },
   {
@@ -87,7 +90,7 @@ export const streamsGroupConfigs: readonly GroupConfig[] = [
     brokerConfig: `group.${ACCEPTABLE_RECOVERY_LAG}`,
     brokerValue: (broker) => String(broker.acceptableRecoveryLag),
     wantedInstead: (value, broker) =>
-      wantedNumber(value, 'long', boundsOf[ACCEPTABLE_RECOVERY_LAG](broker)),
+      checkInteger(value, 'long', configBounds[ACCEPTABLE_RECOVERY_LAG](broker)),
     listedOnlyWhenSet: true,
   },
   {
@@ -95,12 +98,12 @@ export const streamsGroupConfigs: readonly GroupConfig[] = [
     type: 'string',
     brokerConfig: 'group.streams.assignors',
     brokerValue: (broker) => broker.assignors[0] ?? '',
-    wantedInstead: (value, broker) => wantedOneOf(value, broker.assignors),
+    wantedInstead: (value, broker) => checkOneOf(value, broker.assignors),
     listedOnlyWhenSet: false,
   },
 ];
 
-function int(
+function intConfig(
   name: NumericGroupConfig,
   brokerValue: (broker: BrokerGroupSettings) => number,
 ): GroupConfig {
@@ -109,7 +112,7 @@ function int(
     type: 'int',
     brokerConfig: `group.${name}`,
     brokerValue: (broker) => String(brokerValue(broker)),
-    wantedInstead: (value, broker) => wantedNumber(value, 'int', boundsOf[name](broker)),
+    wantedInstead: (value, broker) => checkInteger(value, 'int', configBounds[name](broker)),
     listedOnlyWhenSet: false,
   };
 }

@@ -63,21 +63,23 @@ export function configureTopology(
     return notReady(incorrectlyPartitioned(detail));
   }
 
-  const plan = new SizePlan(ordered, topics, behaviour);
+  const plan = new PartitionPlan(ordered, topics, behaviour);
   plan.inferRepartitionCounts();
   const mismatch = plan.alignCopartitioned();
   if (mismatch !== undefined) return notReady(mismatch);
 
-  const widths = ordered.map((one) => plan.widthOf(one));
-  plan.decideChangelogCounts(widths);
-  const misfit = plan.findMisfit();
-  if (misfit !== undefined) return notReady(misfit);
+  const widths = ordered.map((subtopology) => plan.widthOf(subtopology));
+  plan.inferChangelogCounts(widths);
+  const wrongCount = plan.findWrongPartitionCount();
+  if (wrongCount !== undefined) return notReady(wrongCount);
 
   const missing = plan.missingTopics();
   return {
     ...base,
     problem: missing.length === 0 ? undefined : missingInternalTopics(missing),
-    subtopologies: ordered.map((one, at) => plan.configured(one, widths[at] ?? 0)),
+    subtopologies: ordered.map((subtopology, index) =>
+      plan.configureSubtopology(subtopology, widths[index] ?? 0),
+    ),
     missingInternalTopics: missing,
   };
 }
@@ -86,18 +88,19 @@ export function configureTopology(
 function findMissingSources(
   subtopologies: readonly Subtopology[],
   topics: TopicsView,
-  fault: string | undefined,
+  patternError: string | undefined,
 ): TopologyProblem | undefined {
   const missing = new Set<string>();
-  for (const one of subtopologies) {
-    for (const name of one.sourceTopics) if (topics.topic(name) === undefined) missing.add(name);
-    for (const pattern of one.sourceTopicRegex) missing.add(`pattern ${pattern}`);
+  for (const subtopology of subtopologies) {
+    for (const name of subtopology.sourceTopics)
+      if (topics.topic(name) === undefined) missing.add(name);
+    for (const pattern of subtopology.sourceTopicRegex) missing.add(`pattern ${pattern}`);
   }
   if (missing.size === 0) return undefined;
   const names = [...missing].sort(byCodeUnits);
   return {
     status: 'MISSING_SOURCE_TOPICS',
-    detail: `Source topics are missing: ${truncateList(names)}${fault === undefined ? '' : `: ${fault}`}`,
+    detail: `Source topics are missing: ${truncateList(names)}${patternError === undefined ? '' : `: ${patternError}`}`,
   };
 }
 
@@ -114,16 +117,16 @@ function incorrectlyPartitioned(detail: string): TopologyProblem {
  * The working state of one {@link configureTopology} call. The width of a subtopology is the
  * largest partition count among its input topics.
  */
-class SizePlan {
+class PartitionPlan {
   /** Sorted by id. */
   readonly #subtopologies: readonly Subtopology[];
   readonly #topics: TopicsView;
   readonly #behaviour: Behaviour;
   /** Repartition topic counts set by the topology. Validation ensures that all readers agree. */
-  readonly #fixed = new Map<string, number>();
-  #fixedOfAll: { readonly count: number | TopologyProblem | undefined } | undefined;
+  readonly #fixedCounts = new Map<string, number>();
+  #globalFixedCountCache: { readonly count: number | TopologyProblem | undefined } | undefined;
   /** The partition counts computed so far: repartition topics first, then changelogs. */
-  readonly #decided: Map<string, number>;
+  readonly #counts: Map<string, number>;
   readonly #repartitionTopics = new Map<string, TopicInfo>();
   readonly #changelogTopics = new Map<string, TopicInfo>();
 
@@ -131,14 +134,15 @@ class SizePlan {
     this.#subtopologies = subtopologies;
     this.#topics = topics;
     this.#behaviour = behaviour;
-    for (const one of subtopologies) {
-      for (const topic of one.repartitionSourceTopics) {
+    for (const subtopology of subtopologies) {
+      for (const topic of subtopology.repartitionSourceTopics) {
         this.#repartitionTopics.set(topic.name, topic);
-        if (topic.partitions > 0) this.#fixed.set(topic.name, topic.partitions);
+        if (topic.partitions > 0) this.#fixedCounts.set(topic.name, topic.partitions);
       }
-      for (const topic of one.stateChangelogTopics) this.#changelogTopics.set(topic.name, topic);
+      for (const topic of subtopology.stateChangelogTopics)
+        this.#changelogTopics.set(topic.name, topic);
     }
-    this.#decided = new Map(this.#fixed);
+    this.#counts = new Map(this.#fixedCounts);
   }
 
   /**
@@ -147,24 +151,24 @@ class SizePlan {
    */
   inferRepartitionCounts(): void {
     const readers = readersOf(this.#subtopologies);
-    const wide = this.#subtopologies
-      .map((one) => ({ one, width: this.#knownWidth(one) }))
+    const widestFirst = this.#subtopologies
+      .map((subtopology) => ({ subtopology, width: this.#knownWidth(subtopology) }))
       .filter(({ width }) => width > 0)
       .sort((a, b) => b.width - a.width);
-    const followed = new Set<Subtopology>();
-    for (const { one: source, width } of wide) {
-      const fed = [source];
-      for (let one = fed.pop(); one !== undefined; one = fed.pop()) {
-        if (followed.has(one)) continue;
-        followed.add(one);
-        for (const name of one.repartitionSinkTopics) {
-          if (this.#decided.has(name)) continue;
-          this.#decided.set(name, width);
-          fed.push(...(readers.get(name) ?? []));
+    const visited = new Set<Subtopology>();
+    for (const { subtopology: source, width } of widestFirst) {
+      const stack = [source];
+      for (let subtopology = stack.pop(); subtopology !== undefined; subtopology = stack.pop()) {
+        if (visited.has(subtopology)) continue;
+        visited.add(subtopology);
+        for (const name of subtopology.repartitionSinkTopics) {
+          if (this.#counts.has(name)) continue;
+          this.#counts.set(name, width);
+          stack.push(...(readers.get(name) ?? []));
         }
       }
     }
-    const unsized = [...this.#repartitionTopics.keys()].filter((name) => !this.#decided.has(name));
+    const unsized = [...this.#repartitionTopics.keys()].filter((name) => !this.#counts.has(name));
     if (unsized.length === 0) return;
     throw new ApiError(
       'STREAMS_INVALID_TOPOLOGY',
@@ -175,9 +179,9 @@ class SizePlan {
 
   /** Gives the topics in each copartition group the same count, or returns the first mismatch. */
   alignCopartitioned(): TopologyProblem | undefined {
-    for (const one of this.#subtopologies) {
-      for (const group of one.copartitionGroups) {
-        const problem = this.#align(copartitionedTopics(one, group));
+    for (const subtopology of this.#subtopologies) {
+      for (const group of subtopology.copartitionGroups) {
+        const problem = this.#align(copartitionedTopics(subtopology, group));
         if (problem !== undefined) return problem;
       }
     }
@@ -186,7 +190,7 @@ class SizePlan {
 
   /** Returns the subtopology's width, which is also its task count. */
   widthOf(subtopology: Subtopology): number {
-    const width = widest(inputsOf(subtopology), (name) => this.#countOf(name));
+    const width = maxCount(inputTopics(subtopology), (name) => this.#countOf(name));
     if (width > 0) return width;
     throw new ApiError(
       'STREAMS_INVALID_TOPOLOGY',
@@ -195,29 +199,29 @@ class SizePlan {
   }
 
   /** Gives each changelog one partition per task. A shared changelog gets the largest count. */
-  decideChangelogCounts(widths: readonly number[]): void {
+  inferChangelogCounts(widths: readonly number[]): void {
     const counts = new Map<string, number>();
-    this.#subtopologies.forEach((one, at) => {
-      for (const { name } of one.stateChangelogTopics) {
-        counts.set(name, Math.max(counts.get(name) ?? 0, widths[at] ?? 0));
+    this.#subtopologies.forEach((subtopology, index) => {
+      for (const { name } of subtopology.stateChangelogTopics) {
+        counts.set(name, Math.max(counts.get(name) ?? 0, widths[index] ?? 0));
       }
     });
-    for (const [name, count] of counts) this.#decided.set(name, count);
+    for (const [name, count] of counts) this.#counts.set(name, count);
   }
 
   /**
    * Finds an existing internal topic with the wrong partition count. Repartition topics are checked
    * first, because changelog counts are derived from them.
    */
-  findMisfit(): TopologyProblem | undefined {
+  findWrongPartitionCount(): TopologyProblem | undefined {
     const repartitions = [...this.#repartitionTopics.keys()].sort(byCodeUnits);
     const changelogs = [...this.#changelogTopics.keys()].sort(byCodeUnits);
     for (const name of [...repartitions, ...changelogs]) {
-      const found = this.#topics.topic(name)?.partitionCount;
-      const expected = this.#decided.get(name);
-      if (found !== undefined && found !== expected) {
+      const actual = this.#topics.topic(name)?.partitionCount;
+      const expected = this.#counts.get(name);
+      if (actual !== undefined && actual !== expected) {
         return incorrectlyPartitioned(
-          `Internal topic ${name} has ${found} partitions, expected ${expected}`,
+          `Internal topic ${name} has ${actual} partitions, expected ${expected}`,
         );
       }
     }
@@ -232,59 +236,61 @@ class SizePlan {
       .sort((a, b) => byCodeUnits(a.name, b.name))
       .map((topic) => ({
         name: topic.name,
-        partitions: this.#decided.get(topic.name) ?? 0,
+        partitions: this.#counts.get(topic.name) ?? 0,
         replicationFactor: topic.replicationFactor === 0 ? -1 : topic.replicationFactor,
         configs: topic.topicConfigs,
       }));
   }
 
-  configured(subtopology: Subtopology, taskCount: number): ConfiguredSubtopology {
+  configureSubtopology(subtopology: Subtopology, taskCount: number): ConfiguredSubtopology {
     return {
       subtopologyId: subtopology.subtopologyId,
       taskCount,
       stateful: subtopology.stateChangelogTopics.length > 0,
       sourceTopics: [...new Set(subtopology.sourceTopics)].sort(byCodeUnits),
       repartitionSinkTopics: [...new Set(subtopology.repartitionSinkTopics)].sort(byCodeUnits),
-      stateChangelogTopics: this.#sized(subtopology.stateChangelogTopics),
-      repartitionSourceTopics: this.#sized(subtopology.repartitionSourceTopics),
+      stateChangelogTopics: this.#withCounts(subtopology.stateChangelogTopics),
+      repartitionSourceTopics: this.#withCounts(subtopology.repartitionSourceTopics),
     };
   }
 
   /** Returns the topics with their computed partition counts, sorted by name. */
-  #sized(topics: readonly TopicInfo[]): readonly TopicInfo[] {
+  #withCounts(topics: readonly TopicInfo[]): readonly TopicInfo[] {
     return topics
       .map((topic) => ({
         ...topic,
-        partitions: this.#decided.get(topic.name) ?? 0,
+        partitions: this.#counts.get(topic.name) ?? 0,
       }))
       .sort((a, b) => byCodeUnits(a.name, b.name));
   }
 
   /** Returns the actual partition count if the topic exists, and otherwise the computed one. */
   #countOf(name: string): number | undefined {
-    return this.#topics.topic(name)?.partitionCount ?? this.#decided.get(name);
+    return this.#topics.topic(name)?.partitionCount ?? this.#counts.get(name);
   }
 
   /** Returns the subtopology's width from the counts known so far, or 0 if none is known. */
   #knownWidth({ sourceTopics, repartitionSourceTopics }: Subtopology): number {
-    const ofSources = widest(sourceTopics, (name) => this.#topics.topic(name)?.partitionCount);
-    const ofOthers = widest(repartitionSourceTopics, ({ name }) => this.#decided.get(name));
-    return Math.max(ofSources, ofOthers);
+    const sourceWidth = maxCount(sourceTopics, (name) => this.#topics.topic(name)?.partitionCount);
+    const repartitionWidth = maxCount(repartitionSourceTopics, ({ name }) =>
+      this.#counts.get(name),
+    );
+    return Math.max(sourceWidth, repartitionWidth);
   }
 
   #align(names: readonly string[]): TopologyProblem | undefined {
     const internal = names.filter((name) => this.#repartitionTopics.has(name));
-    const agreed = this.#agreedCount(names, internal);
-    if (typeof agreed !== 'number') return agreed;
+    const required = this.#requiredCount(names, internal);
+    if (typeof required !== 'number') return required;
     for (const name of internal) {
-      const fixed = this.#fixed.get(name);
-      if (fixed !== undefined && fixed !== agreed) {
+      const fixed = this.#fixedCounts.get(name);
+      if (fixed !== undefined && fixed !== required) {
         return incorrectlyPartitioned(
           `Repartition topic ${name} is configured with ${fixed} partitions, ` +
-            `but its copartition group requires ${agreed}`,
+            `but its copartition group requires ${required}`,
         );
       }
-      this.#decided.set(name, agreed);
+      this.#counts.set(name, required);
     }
     return undefined;
   }
@@ -293,27 +299,27 @@ class SizePlan {
    * Returns the partition count that a copartition group requires: that of its external topics if
    * it has any, otherwise the fixed count if there is one, otherwise its largest count.
    */
-  #agreedCount(names: readonly string[], internal: readonly string[]): number | TopologyProblem {
+  #requiredCount(names: readonly string[], internal: readonly string[]): number | TopologyProblem {
     const external = names.filter((name) => !this.#repartitionTopics.has(name));
     if (external.length > 0) return this.#commonCount(external, (name) => this.#countOf(name));
     const fixed = this.#behaviour.fixedCountsPerCopartitionGroup
       ? this.#fixedCount(internal)
-      : this.#fixedCountOfAll();
+      : this.#globalFixedCount();
     if (fixed !== undefined) return fixed;
-    return widest(internal, (name) => this.#countOf(name));
+    return maxCount(internal, (name) => this.#countOf(name));
   }
 
   /** Returns the common fixed count of the topics, or undefined if none has a fixed count. */
   #fixedCount(names: Iterable<string>): number | TopologyProblem | undefined {
-    const fixed = [...names].filter((name) => this.#fixed.has(name)).sort(byCodeUnits);
+    const fixed = [...names].filter((name) => this.#fixedCounts.has(name)).sort(byCodeUnits);
     if (fixed.length === 0) return undefined;
-    return this.#commonCount(fixed, (name) => this.#fixed.get(name));
+    return this.#commonCount(fixed, (name) => this.#fixedCounts.get(name));
   }
 
   /** Applies {@link #fixedCount} to the whole topology and caches the result. */
-  #fixedCountOfAll(): number | TopologyProblem | undefined {
-    this.#fixedOfAll ??= { count: this.#fixedCount(this.#fixed.keys()) };
-    return this.#fixedOfAll.count;
+  #globalFixedCount(): number | TopologyProblem | undefined {
+    this.#globalFixedCountCache ??= { count: this.#fixedCount(this.#fixedCounts.keys()) };
+    return this.#globalFixedCountCache.count;
   }
 
   #commonCount(
@@ -323,7 +329,7 @@ class SizePlan {
     const counts = names.map((name) => countOf(name) ?? 0);
     const first = counts[0] ?? 0;
     if (counts.every((count) => count === first)) return first;
-    const pairs = names.map((name, at) => `${name}=${counts[at]}`);
+    const pairs = names.map((name, index) => `${name}=${counts[index]}`);
     return incorrectlyPartitioned(
       `Copartitioned topics have different partition counts: ${pairs.join(', ')}`,
     );
@@ -334,13 +340,13 @@ class SizePlan {
  * Returns the largest known count, or 0. Spreading the counts into `Math.max` could exceed the
  * engine's argument limit.
  */
-function widest<T>(topics: readonly T[], countOf: (topic: T) => number | undefined): number {
-  let most = 0;
-  for (const topic of topics) most = Math.max(most, countOf(topic) ?? 0);
-  return most;
+function maxCount<T>(topics: readonly T[], countOf: (topic: T) => number | undefined): number {
+  let max = 0;
+  for (const topic of topics) max = Math.max(max, countOf(topic) ?? 0);
+  return max;
 }
 
-function inputsOf(subtopology: Subtopology): readonly string[] {
+function inputTopics(subtopology: Subtopology): readonly string[] {
   return [
     ...subtopology.sourceTopics,
     ...subtopology.repartitionSourceTopics.map((topic) => topic.name),

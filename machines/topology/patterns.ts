@@ -36,11 +36,13 @@ const REFRESH_MS = 600_000;
  */
 export function rejectPatterns({ topology }: HeartbeatRequest, behaviour: Behaviour): void {
   if (behaviour.resolveSourceTopicRegex) return;
-  const one = topology?.subtopologies.find((each) => each.sourceTopicRegex.length > 0);
-  if (one === undefined) return;
+  const withPattern = topology?.subtopologies.find(
+    (subtopology) => subtopology.sourceTopicRegex.length > 0,
+  );
+  if (withPattern === undefined) return;
   throw new ApiError(
     'INVALID_REQUEST',
-    `Cannot use topology: subtopology "${one.subtopologyId}" has a source topic pattern, but patterns are disabled`,
+    `Cannot use topology: subtopology "${withPattern.subtopologyId}" has a source topic pattern, but patterns are disabled`,
   );
 }
 
@@ -73,17 +75,21 @@ export function awaitPatterns(
   if (!builder.context.behaviour.resolveSourceTopicRegex) return undefined;
   const { group, transient } = builder;
   const { topology, patternSearch } = request;
-  const brings = request.memberEpoch === JOIN_EPOCH && topology !== null ? topology : undefined;
-  const isFound = isTold(patternSearch);
-  const heldEpoch = transient.patterns.resolved?.topologyEpoch;
-  const bringsUnknown =
-    brings !== undefined && hasPatterns(brings) && !isFound && heldEpoch !== brings.epoch;
-  const lacksOwn =
-    isUnresolved(group, transient) && !(isFound && brings?.epoch === group.topology?.epoch);
-  if (!bringsUnknown && !lacksOwn) return undefined;
+  const joinTopology =
+    request.memberEpoch === JOIN_EPOCH && topology !== null ? topology : undefined;
+  const hasResult = isConclusive(patternSearch);
+  const resolvedEpoch = transient.patterns.resolved?.topologyEpoch;
+  const isJoinUnresolved =
+    joinTopology !== undefined &&
+    hasPatterns(joinTopology) &&
+    !hasResult &&
+    resolvedEpoch !== joinTopology.epoch;
+  const isGroupUnresolved =
+    isUnresolved(group, transient) && !(hasResult && joinTopology?.epoch === group.topology?.epoch);
+  if (!isJoinUnresolved && !isGroupUnresolved) return undefined;
   const reason = patternSearch?.kind === 'failed' ? `: ${patternSearch.reason}` : '';
-  const text = `Source topic patterns are not resolved yet${reason}`;
-  if (!lacksOwn) throw new ApiError('COORDINATOR_LOAD_IN_PROGRESS', text);
+  const message = `Source topic patterns are not resolved yet${reason}`;
+  if (!isGroupUnresolved) throw new ApiError('COORDINATOR_LOAD_IN_PROGRESS', message);
   searchIfDue(builder);
   if (request.memberEpoch > JOIN_EPOCH) {
     const delayMs = builder.context.settings.sessionTimeoutMs;
@@ -91,7 +97,7 @@ export function awaitPatterns(
   }
   return builder.build({
     kind: 'answer',
-    value: heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', text),
+    value: heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', message),
   });
 }
 
@@ -108,14 +114,14 @@ export function settlePatterns(builder: DecisionBuilder, request: HeartbeatReque
   }
   if (!context.behaviour.resolveSourceTopicRegex) return;
   const { patternSearch } = request;
-  const isAboutOurs = request.topology?.epoch === topology.epoch;
+  const isSameEpoch = request.topology?.epoch === topology.epoch;
   if (
-    isAboutOurs &&
-    isTold(patternSearch) &&
+    isSameEpoch &&
+    isConclusive(patternSearch) &&
     isNewer(patternSearch, topology, transient.patterns)
   ) {
-    changePatterns(builder, { due: false, failed: false, searchedAtMs: context.nowMs });
-    takeSearch(builder, topology, patternSearch);
+    updatePatterns(builder, { due: false, failed: false, searchedAtMs: context.nowMs });
+    applySearch(builder, topology, patternSearch);
   }
   searchIfDue(builder);
 }
@@ -149,71 +155,76 @@ export function decideSearchFinished(
   if (outcome.incarnation !== entry.transient.incarnation) return undefined;
   const builder = new DecisionBuilder(entry, context);
   const { search } = outcome;
-  const failed = !isTold(search);
-  changePatterns(builder, { searching: false, failed });
+  const failed = !isConclusive(search);
+  updatePatterns(builder, { searching: false, failed });
   if (failed)
     builder.explain(
       `The search for topics matching the source topic patterns failed: ${search.reason}`,
     );
-  if (failed || outcome.topologyEpoch !== topology.epoch) changePatterns(builder, { due: true });
+  if (failed || outcome.topologyEpoch !== topology.epoch) updatePatterns(builder, { due: true });
   else if (isNewer(search, topology, entry.transient.patterns))
-    takeSearch(builder, topology, search);
+    applySearch(builder, topology, search);
   return builder.build({ kind: 'answer', value: undefined });
 }
 
 /** A search result that does not need a retry. */
-type Told = Extract<PatternSearch, { kind: 'found' | 'unusable' }>;
+type ConclusiveSearch = Extract<PatternSearch, { kind: 'found' | 'unusable' }>;
 
 /** A rejection counts as a temporary failure here, because the patterns were valid at the join. */
-function isTold(search: PatternSearch | undefined): search is Told {
+function isConclusive(search: PatternSearch | undefined): search is ConclusiveSearch {
   return search?.kind === 'found' || search?.kind === 'unusable';
 }
 
 /** Checks whether a search result should be applied, given the group's current result. */
-function isNewer(search: Told, topology: Topology, { resolved }: GroupPatterns): boolean {
+function isNewer(
+  search: ConclusiveSearch,
+  topology: Topology,
+  { resolved }: GroupPatterns,
+): boolean {
   if (resolved?.topologyEpoch !== topology.epoch) return true;
   return search.kind === 'unusable' || search.topicsVersion > resolved.topicsVersion;
 }
 
-function takeSearch(builder: DecisionBuilder, topology: Topology, search: Told): void {
+function applySearch(builder: DecisionBuilder, topology: Topology, search: ConclusiveSearch): void {
   const { patterns } = builder.transient;
-  const held = patterns.resolved?.topologyEpoch === topology.epoch ? patterns.resolved : undefined;
+  const previous =
+    patterns.resolved?.topologyEpoch === topology.epoch ? patterns.resolved : undefined;
   if (search.kind === 'unusable') {
     builder.explain(`Source topic patterns cannot be resolved: ${search.reason}`);
     // Keep the previous result, if there is one.
-    if (held === undefined)
-      keep(builder, topology, { topicsVersion: -1, matches: [], fault: search.reason });
+    if (previous === undefined)
+      storeResult(builder, topology, { topicsVersion: -1, matches: [], fault: search.reason });
     return;
   }
   const { topicsVersion, matches } = search;
-  const words = held === undefined ? undefined : describeChange(held.matches, matches);
-  if (held !== undefined && held.fault === undefined && words === undefined) {
-    changePatterns(builder, { resolved: { ...held, topicsVersion } });
+  const change = previous === undefined ? undefined : describeChange(previous.matches, matches);
+  if (previous !== undefined && previous.fault === undefined && change === undefined) {
+    updatePatterns(builder, { resolved: { ...previous, topicsVersion } });
     return;
   }
-  if (words !== undefined) builder.explain(words);
-  keep(builder, topology, { topicsVersion, matches, fault: undefined });
+  if (change !== undefined) builder.explain(change);
+  storeResult(builder, topology, { topicsVersion, matches, fault: undefined });
 }
 
-function keep(
+function storeResult(
   builder: DecisionBuilder,
   topology: Topology,
-  found: Pick<NonNullable<GroupPatterns['resolved']>, 'topicsVersion' | 'matches' | 'fault'>,
+  result: Pick<NonNullable<GroupPatterns['resolved']>, 'topicsVersion' | 'matches' | 'fault'>,
 ): void {
   const { context, transient } = builder;
   const resolved = {
-    ...found,
+    ...result,
     topologyEpoch: topology.epoch,
-    ...resolveTopology(topology, found.matches, context.topics),
+    ...resolveTopology(topology, result.matches, context.topics),
   };
   // The fault appears in the status detail but not in the metadata hash, so a change to it must
   // discard the configured topology.
-  const isAsTold = transient.patterns.resolved?.fault === found.fault;
+  const isFaultUnchanged = transient.patterns.resolved?.fault === result.fault;
   builder.updateTransient({
     refreshDue: true,
-    configured: isAsTold ? transient.configured : undefined,
+    configured: isFaultUnchanged ? transient.configured : undefined,
   });
-  changePatterns(builder, { resolved });
+  updatePatterns(builder, { resolved });
 }
 
 function searchIfDue(builder: DecisionBuilder): void {
@@ -222,20 +233,20 @@ function searchIfDue(builder: DecisionBuilder): void {
   const { due, searching, searchedAtMs, failed } = transient.patterns;
   if (topology === undefined || !hasPatterns(topology) || searching) return;
   if (!context.behaviour.resolveSourceTopicRegex) return;
-  const isPast = (periodMs: number): boolean =>
+  const hasElapsed = (periodMs: number): boolean =>
     searchedAtMs === undefined ||
     context.nowMs < searchedAtMs ||
     context.nowMs - searchedAtMs >= periodMs;
-  const isHeld = !isUnresolved(group, transient);
-  const isWanted = due || !isHeld || isPast(REFRESH_MS);
-  if (!isWanted || !isPast(failed && !isHeld ? RETRY_MS : SEARCH_INTERVAL_MS)) return;
-  changePatterns(builder, { due: false, searching: true, searchedAtMs: context.nowMs });
+  const isResolved = !isUnresolved(group, transient);
+  const isNeeded = due || !isResolved || hasElapsed(REFRESH_MS);
+  if (!isNeeded || !hasElapsed(failed && !isResolved ? RETRY_MS : SEARCH_INTERVAL_MS)) return;
+  updatePatterns(builder, { due: false, searching: true, searchedAtMs: context.nowMs });
   const { incarnation } = transient;
   const query = { incarnation, topologyEpoch: topology.epoch, patterns: patternsOf(topology) };
   builder.addEffect({ type: 'searchTopics', query });
 }
 
-function changePatterns(builder: DecisionBuilder, patterns: Partial<GroupPatterns>): void {
+function updatePatterns(builder: DecisionBuilder, patterns: Partial<GroupPatterns>): void {
   builder.updateTransient({ patterns: { ...builder.transient.patterns, ...patterns } });
 }
 
@@ -244,13 +255,13 @@ function describeChange(
   before: readonly PatternMatch[],
   after: readonly PatternMatch[],
 ): string | undefined {
-  const were = new Set(before.flatMap(({ topics }) => topics));
-  const are = new Set(after.flatMap(({ topics }) => topics));
-  const more = [...are].filter((name) => !were.has(name));
-  const less = [...were].filter((name) => !are.has(name));
-  const words = [
-    ...(more.length === 0 ? [] : [`now also match ${truncateList(more)}`]),
-    ...(less.length === 0 ? [] : [`no longer match ${truncateList(less)}`]),
+  const oldTopics = new Set(before.flatMap(({ topics }) => topics));
+  const newTopics = new Set(after.flatMap(({ topics }) => topics));
+  const added = [...newTopics].filter((name) => !oldTopics.has(name));
+  const removed = [...oldTopics].filter((name) => !newTopics.has(name));
+  const changes = [
+    ...(added.length === 0 ? [] : [`now also match ${truncateList(added)}`]),
+    ...(removed.length === 0 ? [] : [`no longer match ${truncateList(removed)}`]),
   ];
-  return words.length === 0 ? undefined : `Source topic patterns ${words.join(', ')}`;
+  return changes.length === 0 ? undefined : `Source topic patterns ${changes.join(', ')}`;
 }

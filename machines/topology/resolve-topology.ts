@@ -10,11 +10,13 @@ import { isKafkaTopic, mentionedTopics } from './topology.ts';
 
 /** Returns the distinct source topic patterns in order of appearance. */
 export function patternsOf(topology: Topology): readonly string[] {
-  return [...new Set(topology.subtopologies.flatMap((one) => one.sourceTopicRegex))];
+  return [
+    ...new Set(topology.subtopologies.flatMap((subtopology) => subtopology.sourceTopicRegex)),
+  ];
 }
 
 export function hasPatterns(topology: Topology): boolean {
-  return topology.subtopologies.some((one) => one.sourceTopicRegex.length > 0);
+  return topology.subtopologies.some((subtopology) => subtopology.sourceTopicRegex.length > 0);
 }
 
 /**
@@ -49,56 +51,65 @@ export function resolveTopology(
   matches: readonly PatternMatch[],
   topics: TopicsView,
 ): Pick<ResolvedPatterns, 'topology' | 'conflict'> {
-  const named = new Set(mentionedTopics(topology));
+  const explicitTopics = new Set(mentionedTopics(topology));
   const isMatch = (name: string) =>
-    !named.has(name) && !isKafkaTopic(name) && topics.topic(name) !== undefined;
-  const found = new Map(
+    !explicitTopics.has(name) && !isKafkaTopic(name) && topics.topic(name) !== undefined;
+  const topicsByPattern = new Map(
     matches.map(({ pattern, topics: names }) => [pattern, names.filter(isMatch)]),
   );
-  const subtopologies = topology.subtopologies.map((one) => resolveSubtopology(one, found));
-  return { topology: { ...topology, subtopologies }, conflict: findClash(topology, found) };
+  const subtopologies = topology.subtopologies.map((subtopology) =>
+    resolveSubtopology(subtopology, topicsByPattern),
+  );
+  return {
+    topology: { ...topology, subtopologies },
+    conflict: findConflict(topology, topicsByPattern),
+  };
 }
 
 function resolveSubtopology(
-  one: Subtopology,
-  found: ReadonlyMap<string, readonly string[]>,
+  subtopology: Subtopology,
+  topicsByPattern: ReadonlyMap<string, readonly string[]>,
 ): Subtopology {
-  if (one.sourceTopicRegex.length === 0) return one;
-  const matchesOf = (pattern: string) => found.get(pattern) ?? [];
-  const matched = [...new Set(one.sourceTopicRegex.flatMap(matchesOf))].sort(byCodeUnits);
-  const sourceTopics = [...one.sourceTopics, ...matched];
-  const places = new Map(sourceTopics.map((name, at) => [name, at]));
+  if (subtopology.sourceTopicRegex.length === 0) return subtopology;
+  const matchesOf = (pattern: string) => topicsByPattern.get(pattern) ?? [];
+  const matched = [...new Set(subtopology.sourceTopicRegex.flatMap(matchesOf))].sort(byCodeUnits);
+  const sourceTopics = [...subtopology.sourceTopics, ...matched];
+  const indexByName = new Map(sourceTopics.map((name, index) => [name, index]));
   const resolveGroup = (group: CopartitionGroup): CopartitionGroup => ({
     ...group,
     sourceTopics: [
       ...group.sourceTopics,
       ...group.sourceTopicRegex.flatMap((index) =>
-        matchesOf(one.sourceTopicRegex[index] ?? '').flatMap((name) => places.get(name) ?? []),
+        matchesOf(subtopology.sourceTopicRegex[index] ?? '').flatMap(
+          (name) => indexByName.get(name) ?? [],
+        ),
       ),
     ],
     sourceTopicRegex: [],
   });
   return {
-    ...one,
+    ...subtopology,
     sourceTopics,
-    sourceTopicRegex: one.sourceTopicRegex.filter((pattern) => matchesOf(pattern).length === 0),
-    copartitionGroups: one.copartitionGroups.map(resolveGroup),
+    sourceTopicRegex: subtopology.sourceTopicRegex.filter(
+      (pattern) => matchesOf(pattern).length === 0,
+    ),
+    copartitionGroups: subtopology.copartitionGroups.map(resolveGroup),
   };
 }
 
 /** Returns the first topic, in name order, that the patterns of two subtopologies match. */
-function findClash(
+function findConflict(
   { subtopologies }: Topology,
-  found: ReadonlyMap<string, readonly string[]>,
+  topicsByPattern: ReadonlyMap<string, readonly string[]>,
 ): string | undefined {
   const readers = new Map<string, string>();
-  const clashes = new Set<string>();
+  const conflicts = new Set<string>();
   for (const { subtopologyId, sourceTopicRegex } of subtopologies) {
-    for (const name of sourceTopicRegex.flatMap((pattern) => found.get(pattern) ?? [])) {
+    for (const name of sourceTopicRegex.flatMap((pattern) => topicsByPattern.get(pattern) ?? [])) {
       const reader = readers.get(name) ?? subtopologyId;
       readers.set(name, reader);
-      if (reader !== subtopologyId) clashes.add(name);
+      if (reader !== subtopologyId) conflicts.add(name);
     }
   }
-  return [...clashes].sort(byCodeUnits)[0];
+  return [...conflicts].sort(byCodeUnits)[0];
 }

@@ -19,12 +19,12 @@ export function topicsChanged(
   const required = requiredTopics(topology);
   const refreshDue = transient.refreshDue || required.some((name) => names.has(name));
   const { patterns } = transient;
-  const searchDue = patterns.due || (hasPatterns(group.topology) && hasOther(names, required));
+  const searchDue = patterns.due || (hasPatterns(group.topology) && hasOtherTopic(names, required));
   if (refreshDue === transient.refreshDue && searchDue === patterns.due) return undefined;
   return { ...transient, refreshDue, patterns: { ...patterns, due: searchDue } };
 }
 
-function hasOther(names: ReadonlySet<string>, required: readonly string[]): boolean {
+function hasOtherTopic(names: ReadonlySet<string>, required: readonly string[]): boolean {
   const known = new Set(required);
   return [...names].some((name) => !known.has(name));
 }

@@ -33,40 +33,40 @@ export function adoptTopology(
   const { group } = builder;
   const { topology } = request;
   if (request.memberEpoch !== JOIN_EPOCH || topology === null) return undefined;
-  const present = group.topology;
-  if (present === undefined) {
+  const current = group.topology;
+  if (current === undefined) {
     writeTopology(builder, topology);
     return `Member ${request.memberId} initialized the topology at epoch ${topology.epoch}`;
   }
   const { behaviour } = builder.context;
-  if (topology.epoch < present.epoch) {
+  if (topology.epoch < current.epoch) {
     if (behaviour.acceptStaleTopologyJoin) return undefined;
     throw new ApiError(
       'STREAMS_TOPOLOGY_FENCED',
-      `Cannot join with topology epoch ${topology.epoch}: the group is already at topology epoch ${present.epoch}`,
+      `Cannot join with topology epoch ${topology.epoch}: the group is already at topology epoch ${current.epoch}`,
     );
   }
-  if (topology.epoch === present.epoch) {
-    if (sameTopology(topology, present, behaviour)) return undefined;
-    throw otherTopology(
+  if (topology.epoch === current.epoch) {
+    if (sameTopology(topology, current, behaviour)) return undefined;
+    throw topologyMismatch(
       behaviour,
       `Cannot join with topology epoch ${topology.epoch}: the group has a different topology with the same epoch`,
     );
   }
-  if (!behaviour.topologyUpdates || topology.epoch > present.epoch + 1) {
-    const wanted = behaviour.topologyUpdates ? ` or ${present.epoch + 1}` : '';
-    throw otherTopology(
+  if (!behaviour.topologyUpdates || topology.epoch > current.epoch + 1) {
+    const orNextEpoch = behaviour.topologyUpdates ? ` or ${current.epoch + 1}` : '';
+    throw topologyMismatch(
       behaviour,
-      `Cannot join with topology epoch ${topology.epoch}: expected ${present.epoch}${wanted}`,
+      `Cannot join with topology epoch ${topology.epoch}: expected ${current.epoch}${orNextEpoch}`,
     );
   }
   writeTopology(builder, topology);
-  return `Member ${request.memberId} updated the topology from epoch ${present.epoch} to ${topology.epoch}`;
+  return `Member ${request.memberId} updated the topology from epoch ${current.epoch} to ${topology.epoch}`;
 }
 
-function otherTopology(behaviour: Behaviour, text: string): ApiError {
+function topologyMismatch(behaviour: Behaviour, message: string): ApiError {
   const error = behaviour.topologyUpdates ? 'STREAMS_INVALID_TOPOLOGY_EPOCH' : 'INVALID_REQUEST';
-  return new ApiError(error, text);
+  return new ApiError(error, message);
 }
 
 function writeTopology(builder: DecisionBuilder, topology: Topology): void {
@@ -86,16 +86,16 @@ export function refreshTopology(builder: DecisionBuilder): {
   const { group, transient, context } = builder;
   const { topology } = group;
   const before = transient.configured;
-  const isFresh = before !== undefined && !transient.refreshDue;
-  if (topology === undefined || (isFresh && before.topologyEpoch === topology.epoch)) {
+  const isCacheValid = before !== undefined && !transient.refreshDue;
+  if (topology === undefined || (isCacheValid && before.topologyEpoch === topology.epoch)) {
     return { metadataHash: group.metadataHash, reason: undefined };
   }
-  const { inForce, patterns } = resolveAgain(builder, topology);
-  const metadataHash = topicsHash(inForce, context.topics);
+  const { effective, patterns } = reapplyMatches(builder, topology);
+  const metadataHash = topicsHash(effective, context.topics);
   const isSame = before?.topologyEpoch === topology.epoch && before.metadataHash === metadataHash;
   const configured = isSame
     ? before
-    : configureTopology(inForce, context.topics, context.behaviour, patterns);
+    : configureTopology(effective, context.topics, context.behaviour, patterns);
   builder.updateTransient({ configured, refreshDue: false });
   if (metadataHash === group.metadataHash) return { metadataHash, reason: undefined };
   const wasReady = group.validatedTopologyEpoch === topology.epoch;
@@ -104,17 +104,18 @@ export function refreshTopology(builder: DecisionBuilder): {
 }
 
 /** Applies the cached pattern matches to the topics that currently exist. */
-function resolveAgain(
+function reapplyMatches(
   builder: DecisionBuilder,
   topology: Topology,
-): { readonly inForce: Topology; readonly patterns: ResolvedPatterns | undefined } {
+): { readonly effective: Topology; readonly patterns: ResolvedPatterns | undefined } {
   const { transient, context } = builder;
   const { resolved } = transient.patterns;
-  if (resolved?.topologyEpoch !== topology.epoch) return { inForce: topology, patterns: undefined };
-  const again = resolveTopology(topology, resolved.matches, context.topics);
-  const patterns = { ...resolved, ...again };
+  if (resolved?.topologyEpoch !== topology.epoch)
+    return { effective: topology, patterns: undefined };
+  const updated = resolveTopology(topology, resolved.matches, context.topics);
+  const patterns = { ...resolved, ...updated };
   builder.updateTransient({ patterns: { ...transient.patterns, resolved: patterns } });
-  return { inForce: patterns.topology, patterns };
+  return { effective: patterns.topology, patterns };
 }
 
 /** Returns the topology epoch if the topology is ready, and otherwise NOT_VALIDATED. */
@@ -136,32 +137,37 @@ function describeTopicChange(
   if (after.problem !== undefined) return `Topology is not ready: ${after.problem.detail}`;
   if (!wasReady) return 'All topics required by the topology exist';
   const resized = after.subtopologies.flatMap(({ subtopologyId, taskCount, ...subtopology }) => {
-    const was = before?.subtopologies.find((each) => each.subtopologyId === subtopologyId);
-    if (was === undefined || was.taskCount === taskCount) return [];
-    const widest = subtopology.sourceTopics.find(
+    const previous = before?.subtopologies.find(
+      (candidate) => candidate.subtopologyId === subtopologyId,
+    );
+    if (previous === undefined || previous.taskCount === taskCount) return [];
+    const largestSource = subtopology.sourceTopics.find(
       (name) => topics.topic(name)?.partitionCount === taskCount,
     );
-    const why = widest === undefined ? '' : `Topic ${widest} now has ${taskCount} partitions: `;
+    const cause =
+      largestSource === undefined ? '' : `Topic ${largestSource} now has ${taskCount} partitions: `;
     return [
-      `${why}subtopology ${subtopologyId} has ${taskCount} tasks instead of ${was.taskCount}`,
+      `${cause}subtopology ${subtopologyId} has ${taskCount} tasks instead of ${previous.taskCount}`,
     ];
   });
   if (resized.length > 0) return resized.join('; ');
-  return describeSources(before, after) ?? 'Topics changed';
+  return describeSourceChange(before, after) ?? 'Topics changed';
 }
 
 /** Describes the source topics that were added or removed through pattern matches. */
-function describeSources(
+function describeSourceChange(
   before: ConfiguredTopology | undefined,
   after: ConfiguredTopology,
 ): string | undefined {
-  const were = new Set(before?.subtopologies.flatMap((one) => one.sourceTopics));
-  const are = new Set(after.subtopologies.flatMap((one) => one.sourceTopics));
-  const come = [...are].filter((name) => !were.has(name));
-  const gone = [...were].filter((name) => !are.has(name));
-  if (were.size === 0 || come.length + gone.length === 0) return undefined;
+  const oldTopics = new Set(
+    before?.subtopologies.flatMap((subtopology) => subtopology.sourceTopics),
+  );
+  const newTopics = new Set(after.subtopologies.flatMap((subtopology) => subtopology.sourceTopics));
+  const added = [...newTopics].filter((name) => !oldTopics.has(name));
+  const removed = [...oldTopics].filter((name) => !newTopics.has(name));
+  if (oldTopics.size === 0 || added.length + removed.length === 0) return undefined;
   return [
-    ...(come.length === 0 ? [] : [`Source topics added: ${truncateList(come)}`]),
-    ...(gone.length === 0 ? [] : [`Source topics removed: ${truncateList(gone)}`]),
+    ...(added.length === 0 ? [] : [`Source topics added: ${truncateList(added)}`]),
+    ...(removed.length === 0 ? [] : [`Source topics removed: ${truncateList(removed)}`]),
   ].join('; ');
 }

@@ -9,8 +9,8 @@ export const SUBTOPOLOGIES_MAX = 2_000;
 
 /** The estimated size of the length prefix or tagged fields of a string, list or struct. */
 const OVERHEAD_BYTES = 3;
-const NUMBERS_OF_A_TOPIC_BYTES = 6;
-const BYTES_OF_AN_INDEX = 2;
+const TOPIC_NUMERIC_FIELDS_BYTES = 6;
+const INDEX_BYTES = 2;
 
 /**
  * Rejects a topology that has too many subtopologies or would not fit in a record. Call this before
@@ -37,29 +37,33 @@ export function validateTopologySize(topology: Topology): void {
 /** Estimates the size of the topology record, counting one byte per UTF-16 code unit. */
 function topologyBytes(topology: Topology): number {
   let bytes = 0;
-  for (const one of topology.subtopologies) {
-    const names = [...one.sourceTopics, ...one.sourceTopicRegex, ...one.repartitionSinkTopics];
-    for (const name of names) bytes += textBytes(name);
-    const infos = [...one.stateChangelogTopics, ...one.repartitionSourceTopics];
+  for (const subtopology of topology.subtopologies) {
+    const names = [
+      ...subtopology.sourceTopics,
+      ...subtopology.sourceTopicRegex,
+      ...subtopology.repartitionSinkTopics,
+    ];
+    for (const name of names) bytes += stringBytes(name);
+    const infos = [...subtopology.stateChangelogTopics, ...subtopology.repartitionSourceTopics];
     for (const info of infos) bytes += infoBytes(info);
-    for (const group of one.copartitionGroups) {
+    for (const group of subtopology.copartitionGroups) {
       const { sourceTopics, sourceTopicRegex, repartitionSourceTopics } = group;
       const indexes =
         sourceTopics.length + sourceTopicRegex.length + repartitionSourceTopics.length;
-      bytes += 4 * OVERHEAD_BYTES + BYTES_OF_AN_INDEX * indexes;
+      bytes += 4 * OVERHEAD_BYTES + INDEX_BYTES * indexes;
     }
-    bytes += textBytes(one.subtopologyId) + 6 * OVERHEAD_BYTES;
+    bytes += stringBytes(subtopology.subtopologyId) + 6 * OVERHEAD_BYTES;
   }
   return bytes;
 }
 
 function infoBytes({ name, topicConfigs }: TopicInfo): number {
   return topicConfigs.reduce(
-    (sum, { key, value }) => sum + textBytes(key) + textBytes(value) + OVERHEAD_BYTES,
-    textBytes(name) + NUMBERS_OF_A_TOPIC_BYTES + 2 * OVERHEAD_BYTES,
+    (sum, { key, value }) => sum + stringBytes(key) + stringBytes(value) + OVERHEAD_BYTES,
+    stringBytes(name) + TOPIC_NUMERIC_FIELDS_BYTES + 2 * OVERHEAD_BYTES,
   );
 }
 
-function textBytes(text: string): number {
+function stringBytes(text: string): number {
   return text.length + OVERHEAD_BYTES;
 }

@@ -30,13 +30,15 @@ export function validateTopicNames(topology: Topology): void {
   const names = mentionedTopics(topology);
   const internal = names.filter(isKafkaTopic);
   if (internal.length > 0) {
-    throw invalid(`Cannot use topology: it uses Kafka internal topics: ${truncateList(internal)}`);
+    throw invalidTopology(
+      `Cannot use topology: it uses Kafka internal topics: ${truncateList(internal)}`,
+    );
   }
   const illegal = names.filter((name) => !isLegalTopicName(name));
   if (illegal.length > 0) {
-    const shown = truncateList(illegal.map((name) => JSON.stringify(name)));
-    throw invalid(
-      `Cannot use topology: invalid topic names: ${shown}; ` +
+    const quoted = truncateList(illegal.map((name) => JSON.stringify(name)));
+    throw invalidTopology(
+      `Cannot use topology: invalid topic names: ${quoted}; ` +
         `expected 1 to ${TOPIC_NAME_MAX} letters, digits, ".", "_" or "-"`,
     );
   }
@@ -44,7 +46,7 @@ export function validateTopicNames(topology: Topology): void {
 
 /** Returns every topic in the topology, including repartition sinks, sorted and deduplicated. */
 export function mentionedTopics(topology: Topology): readonly string[] {
-  return sortedOnce([...requiredTopics(topology), ...sinks(topology)]);
+  return sortedUnique([...requiredTopics(topology), ...sinks(topology)]);
 }
 
 /**
@@ -52,19 +54,19 @@ export function mentionedTopics(topology: Topology): readonly string[] {
  * sources, repartition sources and changelogs.
  */
 export function requiredTopics(topology: Topology): readonly string[] {
-  const known = requiredTopicsOf.get(topology);
-  if (known !== undefined) return known;
-  const required = sortedOnce([
+  const cached = requiredTopicsCache.get(topology);
+  if (cached !== undefined) return cached;
+  const required = sortedUnique([
     ...sources(topology),
     ...repartitions(topology),
     ...changelogs(topology),
   ]);
-  requiredTopicsOf.set(topology, required);
+  requiredTopicsCache.set(topology, required);
   return required;
 }
 
 /** Every topic change looks up the required topics of every group. Topologies are immutable. */
-const requiredTopicsOf = new WeakMap<Topology, readonly string[]>();
+const requiredTopicsCache = new WeakMap<Topology, readonly string[]>();
 
 /**
  * Rejects an inconsistent topology before anything is stored. Without `validateWholeTopology`, only
@@ -73,9 +75,9 @@ const requiredTopicsOf = new WeakMap<Topology, readonly string[]>();
  * @throws ApiError STREAMS_INVALID_TOPOLOGY for the first check that fails.
  */
 export function validateTopology(topology: Topology, behaviour: Behaviour): void {
-  for (const findFault of behaviour.validateWholeTopology ? FAULTS : FEWEST_FAULTS) {
-    const fault = findFault(topology);
-    if (fault !== undefined) throw invalid(`Cannot use topology: ${fault}`);
+  for (const check of behaviour.validateWholeTopology ? ALL_CHECKS : ESSENTIAL_CHECKS) {
+    const error = check(topology);
+    if (error !== undefined) throw invalidTopology(`Cannot use topology: ${error}`);
   }
 }
 
@@ -87,13 +89,16 @@ export function validateTopology(topology: Topology, behaviour: Behaviour): void
 export function sameTopology(a: Topology, b: Topology, behaviour: Behaviour): boolean {
   if (a === b) return true;
   if (a.epoch !== b.epoch || a.subtopologies.length !== b.subtopologies.length) return false;
-  const others = new Map(b.subtopologies.map((one) => [one.subtopologyId, one]));
-  return a.subtopologies.every((one) => {
-    const other = others.get(one.subtopologyId);
+  const others = new Map(
+    b.subtopologies.map((subtopology) => [subtopology.subtopologyId, subtopology]),
+  );
+  return a.subtopologies.every((subtopology) => {
+    const other = others.get(subtopology.subtopologyId);
     if (other === undefined) return false;
     // Members of one application almost always send identical lists, so try the cheap test first.
-    if (JSON.stringify(asSent(one)) === JSON.stringify(asSent(other))) return true;
-    return behaviour.ignoreTopologyListOrder && canonical(one) === canonical(other);
+    if (JSON.stringify(orderedForm(subtopology)) === JSON.stringify(orderedForm(other)))
+      return true;
+    return behaviour.ignoreTopologyListOrder && canonicalForm(subtopology) === canonicalForm(other);
   });
 }
 
@@ -106,83 +111,85 @@ export function copartitionedTopics(
   const repartitions = group.repartitionSourceTopics.map(
     (index) => subtopology.repartitionSourceTopics[index]?.name,
   );
-  return sortedOnce([...sources, ...repartitions].filter((name) => name !== undefined));
+  return sortedUnique([...sources, ...repartitions].filter((name) => name !== undefined));
 }
 
 /** The checks, in the order in which they run. Each returns an error description or undefined. */
-const FAULTS: readonly ((topology: Topology) => string | undefined)[] = [
-  sizedChangelog,
-  (topology) => overlap(topology, 'a repartition source', repartitions, 'a source', sources),
-  (topology) => overlap(topology, 'a repartition source', repartitions, 'a changelog', changelogs),
+const ALL_CHECKS: readonly ((topology: Topology) => string | undefined)[] = [
+  checkChangelogsUnsized,
+  (topology) => checkDisjoint(topology, 'a repartition source', repartitions, 'a source', sources),
+  (topology) =>
+    checkDisjoint(topology, 'a repartition source', repartitions, 'a changelog', changelogs),
   // A source topic may also be a changelog: Kafka Streams reuses source topics in this way.
-  (topology) => overlap(topology, 'a changelog', changelogs, 'a repartition sink', sinks),
-  (topology) => indexOutside(topology, ALL_INDEXES),
-  unwrittenRepartition,
-  (topology) => firstOf(topology.subtopologies, withoutInput),
-  underivableRepartition,
-  (topology) => emptyId(topology) ?? repeatedId(topology),
-  negativeEpoch,
-  negativeNumber,
-  (topology) => clashOfSizes(repartitionInfos(topology)),
+  (topology) => checkDisjoint(topology, 'a changelog', changelogs, 'a repartition sink', sinks),
+  (topology) => checkIndexes(topology, ALL_INDEXES),
+  checkRepartitionsWritten,
+  (topology) => firstError(topology.subtopologies, checkHasInput),
+  checkCountsDerivable,
+  (topology) => checkIdsNonEmpty(topology) ?? checkIdsUnique(topology),
+  checkEpoch,
+  checkCountRanges,
+  (topology) => checkCountsAgree(repartitionInfos(topology)),
 ];
 
 /**
  * The checks that run in every profile. Kafka 4.4.0 performs only the first. The others catch
  * topologies on which it fails unexpectedly or gives a result that depends on list order.
  */
-const FEWEST_FAULTS: typeof FAULTS = [
-  sizedChangelog,
-  (topology) => indexOutside(topology, TOPIC_INDEXES),
-  repeatedId,
-  negativeEpoch,
+const ESSENTIAL_CHECKS: typeof ALL_CHECKS = [
+  checkChangelogsUnsized,
+  (topology) => checkIndexes(topology, TOPIC_INDEXES),
+  checkIdsUnique,
+  checkEpoch,
   // A reader that leaves the partition count unspecified (0) does not conflict with the others.
-  (topology) => clashOfSizes(repartitionInfos(topology).filter(({ partitions }) => partitions > 0)),
+  (topology) =>
+    checkCountsAgree(repartitionInfos(topology).filter(({ partitions }) => partitions > 0)),
 ];
 
-function sizedChangelog(topology: Topology): string | undefined {
-  return firstOf(changelogInfos(topology), (topic) =>
+function checkChangelogsUnsized(topology: Topology): string | undefined {
+  return firstError(changelogInfos(topology), (topic) =>
     topic.partitions === 0
       ? undefined
       : `changelog topic "${topic.name}" specifies a partition count of ${topic.partitions}, expected 0`,
   );
 }
 
-function overlap(
+function checkDisjoint(
   topology: Topology,
-  oneRole: string,
-  ones: (topology: Topology) => readonly string[],
-  otherRole: string,
-  others: (topology: Topology) => readonly string[],
+  firstRole: string,
+  firstTopics: (topology: Topology) => readonly string[],
+  secondRole: string,
+  secondTopics: (topology: Topology) => readonly string[],
 ): string | undefined {
-  const taken = new Set(others(topology));
-  const both = sortedOnce(ones(topology).filter((name) => taken.has(name)));
+  const secondNames = new Set(secondTopics(topology));
+  const both = sortedUnique(firstTopics(topology).filter((name) => secondNames.has(name)));
   if (both.length === 0) return undefined;
-  return `a topic cannot be ${oneRole} and ${otherRole}: ${truncateList(both)}`;
+  return `a topic cannot be ${firstRole} and ${secondRole}: ${truncateList(both)}`;
 }
 
 const TOPIC_INDEXES = [
-  { words: 'source topics', list: 'sourceTopics' },
-  { words: 'repartition source topics', list: 'repartitionSourceTopics' },
+  { label: 'source topics', list: 'sourceTopics' },
+  { label: 'repartition source topics', list: 'repartitionSourceTopics' },
 ] as const;
 
 const ALL_INDEXES = [
   ...TOPIC_INDEXES,
-  { words: 'source topic patterns', list: 'sourceTopicRegex' },
+  { label: 'source topic patterns', list: 'sourceTopicRegex' },
 ] as const;
 
-function indexOutside(
+function checkIndexes(
   topology: Topology,
   indexes: readonly (typeof ALL_INDEXES)[number][],
 ): string | undefined {
-  return firstOf(topology.subtopologies, (subtopology) => {
+  return firstError(topology.subtopologies, (subtopology) => {
     for (const group of subtopology.copartitionGroups) {
-      for (const { words, list } of indexes) {
+      for (const { label, list } of indexes) {
         const length = subtopology[list].length;
-        const index = group[list].find((one) => one < 0 || one >= length);
+        const index = group[list].find((value) => value < 0 || value >= length);
         if (index !== undefined) {
           return (
             `a copartition group of subtopology "${subtopology.subtopologyId}" has index ${index}, ` +
-            `which is out of range for its ${words} (length ${length})`
+            `which is out of range for its ${label} (length ${length})`
           );
         }
       }
@@ -191,14 +198,14 @@ function indexOutside(
   });
 }
 
-function unwrittenRepartition(topology: Topology): string | undefined {
+function checkRepartitionsWritten(topology: Topology): string | undefined {
   const written = new Set(sinks(topology));
-  const unwritten = sortedOnce(repartitions(topology).filter((name) => !written.has(name)));
+  const unwritten = sortedUnique(repartitions(topology).filter((name) => !written.has(name)));
   if (unwritten.length === 0) return undefined;
   return `no subtopology writes these repartition topics: ${truncateList(unwritten)}`;
 }
 
-function withoutInput(subtopology: Subtopology): string | undefined {
+function checkHasInput(subtopology: Subtopology): string | undefined {
   const inputs =
     subtopology.sourceTopics.length +
     subtopology.sourceTopicRegex.length +
@@ -212,27 +219,27 @@ function withoutInput(subtopology: Subtopology): string | undefined {
  * Checks that every repartition topic has a fixed partition count, or is downstream of a source
  * topic or of a topic with a fixed count.
  */
-function underivableRepartition(topology: Topology): string | undefined {
+function checkCountsDerivable(topology: Topology): string | undefined {
   const known = new Set<string>();
   for (const { name, partitions } of repartitionInfos(topology)) {
     if (partitions > 0) known.add(name);
   }
   const readers = readersOf(topology.subtopologies);
-  const fed = topology.subtopologies.filter(
-    (one) => one.sourceTopics.length + one.sourceTopicRegex.length > 0,
+  const stack = topology.subtopologies.filter(
+    (subtopology) => subtopology.sourceTopics.length + subtopology.sourceTopicRegex.length > 0,
   );
-  for (const name of known) fed.push(...(readers.get(name) ?? []));
-  const followed = new Set<Subtopology>();
-  for (let one = fed.pop(); one !== undefined; one = fed.pop()) {
-    if (followed.has(one)) continue;
-    followed.add(one);
-    for (const name of one.repartitionSinkTopics) {
+  for (const name of known) stack.push(...(readers.get(name) ?? []));
+  const visited = new Set<Subtopology>();
+  for (let subtopology = stack.pop(); subtopology !== undefined; subtopology = stack.pop()) {
+    if (visited.has(subtopology)) continue;
+    visited.add(subtopology);
+    for (const name of subtopology.repartitionSinkTopics) {
       if (known.has(name)) continue;
       known.add(name);
-      fed.push(...(readers.get(name) ?? []));
+      stack.push(...(readers.get(name) ?? []));
     }
   }
-  const underivable = sortedOnce(repartitions(topology).filter((name) => !known.has(name)));
+  const underivable = sortedUnique(repartitions(topology).filter((name) => !known.has(name)));
   if (underivable.length === 0) return undefined;
   return `the partition count of these repartition topics cannot be determined: ${truncateList(underivable)}`;
 }
@@ -242,38 +249,38 @@ export function readersOf(
   subtopologies: readonly Subtopology[],
 ): ReadonlyMap<string, readonly Subtopology[]> {
   const readers = new Map<string, Subtopology[]>();
-  for (const one of subtopologies) {
-    for (const { name } of one.repartitionSourceTopics) {
-      const known = readers.get(name);
-      if (known === undefined) readers.set(name, [one]);
-      else if (known.at(-1) !== one) known.push(one);
+  for (const subtopology of subtopologies) {
+    for (const { name } of subtopology.repartitionSourceTopics) {
+      const topicReaders = readers.get(name);
+      if (topicReaders === undefined) readers.set(name, [subtopology]);
+      else if (topicReaders.at(-1) !== subtopology) topicReaders.push(subtopology);
     }
   }
   return readers;
 }
 
-function emptyId(topology: Topology): string | undefined {
-  return topology.subtopologies.some((one) => one.subtopologyId === '')
+function checkIdsNonEmpty(topology: Topology): string | undefined {
+  return topology.subtopologies.some((subtopology) => subtopology.subtopologyId === '')
     ? 'a subtopology has an empty id'
     : undefined;
 }
 
-function repeatedId(topology: Topology): string | undefined {
+function checkIdsUnique(topology: Topology): string | undefined {
   const seen = new Set<string>();
-  return firstOf(topology.subtopologies, ({ subtopologyId }) => {
+  return firstError(topology.subtopologies, ({ subtopologyId }) => {
     if (seen.has(subtopologyId)) return `two subtopologies have the id "${subtopologyId}"`;
     seen.add(subtopologyId);
     return undefined;
   });
 }
 
-function negativeEpoch({ epoch }: Topology): string | undefined {
+function checkEpoch({ epoch }: Topology): string | undefined {
   return epoch < 0 ? `its epoch is ${epoch}, expected 0 or more` : undefined;
 }
 
 /** Released clients send either 0 or -1 to request the broker's default replication factor. */
-function negativeNumber(topology: Topology): string | undefined {
-  return firstOf([...changelogInfos(topology), ...repartitionInfos(topology)], (topic) =>
+function checkCountRanges(topology: Topology): string | undefined {
+  return firstError([...changelogInfos(topology), ...repartitionInfos(topology)], (topic) =>
     topic.partitions >= 0 && topic.replicationFactor >= -1
       ? undefined
       : `topic "${topic.name}" specifies ${topic.partitions} partitions and ` +
@@ -281,9 +288,9 @@ function negativeNumber(topology: Topology): string | undefined {
   );
 }
 
-function clashOfSizes(repartitionTopics: readonly TopicInfo[]): string | undefined {
+function checkCountsAgree(repartitionTopics: readonly TopicInfo[]): string | undefined {
   const sizes = new Map<string, number>();
-  return firstOf(repartitionTopics, ({ name, partitions }) => {
+  return firstError(repartitionTopics, ({ name, partitions }) => {
     const other = sizes.get(name) ?? partitions;
     sizes.set(name, other);
     return other === partitions
@@ -293,15 +300,15 @@ function clashOfSizes(repartitionTopics: readonly TopicInfo[]): string | undefin
 }
 
 function sources(topology: Topology): readonly string[] {
-  return topology.subtopologies.flatMap((one) => one.sourceTopics);
+  return topology.subtopologies.flatMap((subtopology) => subtopology.sourceTopics);
 }
 
 function sinks(topology: Topology): readonly string[] {
-  return topology.subtopologies.flatMap((one) => one.repartitionSinkTopics);
+  return topology.subtopologies.flatMap((subtopology) => subtopology.repartitionSinkTopics);
 }
 
 function repartitionInfos(topology: Topology): readonly TopicInfo[] {
-  return topology.subtopologies.flatMap((one) => one.repartitionSourceTopics);
+  return topology.subtopologies.flatMap((subtopology) => subtopology.repartitionSourceTopics);
 }
 
 function repartitions(topology: Topology): readonly string[] {
@@ -309,7 +316,7 @@ function repartitions(topology: Topology): readonly string[] {
 }
 
 function changelogInfos(topology: Topology): readonly TopicInfo[] {
-  return topology.subtopologies.flatMap((one) => one.stateChangelogTopics);
+  return topology.subtopologies.flatMap((subtopology) => subtopology.stateChangelogTopics);
 }
 
 function changelogs(topology: Topology): readonly string[] {
@@ -320,19 +327,19 @@ function isLegalTopicName(name: string): boolean {
   return name.length <= TOPIC_NAME_MAX && name !== '.' && name !== '..' && TOPIC_NAME.test(name);
 }
 
-function invalid(text: string): ApiError {
-  return new ApiError('STREAMS_INVALID_TOPOLOGY', text);
+function invalidTopology(message: string): ApiError {
+  return new ApiError('STREAMS_INVALID_TOPOLOGY', message);
 }
 
 /** Returns a comparable form of a subtopology that preserves list order. */
-function asSent(one: Subtopology): unknown {
+function orderedForm(subtopology: Subtopology): unknown {
   return [
-    one.sourceTopics,
-    one.sourceTopicRegex,
-    one.stateChangelogTopics.map(infoAsSent),
-    one.repartitionSinkTopics,
-    one.repartitionSourceTopics.map(infoAsSent),
-    one.copartitionGroups.map((group) => [
+    subtopology.sourceTopics,
+    subtopology.sourceTopicRegex,
+    subtopology.stateChangelogTopics.map(orderedInfo),
+    subtopology.repartitionSinkTopics,
+    subtopology.repartitionSourceTopics.map(orderedInfo),
+    subtopology.copartitionGroups.map((group) => [
       group.sourceTopics,
       group.sourceTopicRegex,
       group.repartitionSourceTopics,
@@ -340,46 +347,49 @@ function asSent(one: Subtopology): unknown {
   ];
 }
 
-function infoAsSent(topic: TopicInfo): unknown {
+function orderedInfo(topic: TopicInfo): unknown {
   const configs = topic.topicConfigs.map(({ key, value }) => [key, value]);
   return [topic.name, topic.partitions, topic.replicationFactor, configs];
 }
 
 /** Returns a comparable form of a subtopology that is independent of list order. */
-function canonical(one: Subtopology): string {
+function canonicalForm(subtopology: Subtopology): string {
   const regexes = (group: CopartitionGroup) =>
-    group.sourceTopicRegex.map((index) => one.sourceTopicRegex[index] ?? '');
+    group.sourceTopicRegex.map((index) => subtopology.sourceTopicRegex[index] ?? '');
   return JSON.stringify([
-    sortedOnce(one.sourceTopics),
-    sortedOnce(one.sourceTopicRegex),
-    canonicalInfos(one.stateChangelogTopics),
-    sortedOnce(one.repartitionSinkTopics),
-    canonicalInfos(one.repartitionSourceTopics),
-    sortedOnce(
-      one.copartitionGroups.map((group) =>
-        JSON.stringify([copartitionedTopics(one, group), sortedOnce(regexes(group))]),
+    sortedUnique(subtopology.sourceTopics),
+    sortedUnique(subtopology.sourceTopicRegex),
+    canonicalInfos(subtopology.stateChangelogTopics),
+    sortedUnique(subtopology.repartitionSinkTopics),
+    canonicalInfos(subtopology.repartitionSourceTopics),
+    sortedUnique(
+      subtopology.copartitionGroups.map((group) =>
+        JSON.stringify([copartitionedTopics(subtopology, group), sortedUnique(regexes(group))]),
       ),
     ),
   ]);
 }
 
 function canonicalInfos(topics: readonly TopicInfo[]): readonly string[] {
-  return sortedOnce(
+  return sortedUnique(
     topics.map(({ topicConfigs, ...topic }) => {
       const configs = topicConfigs.toSorted((a, b) => byCodeUnits(a.key, b.key));
-      return JSON.stringify(infoAsSent({ ...topic, topicConfigs: configs }));
+      return JSON.stringify(orderedInfo({ ...topic, topicConfigs: configs }));
     }),
   );
 }
 
-function sortedOnce(names: readonly string[]): readonly string[] {
+function sortedUnique(names: readonly string[]): readonly string[] {
   return [...new Set(names)].sort(byCodeUnits);
 }
 
-function firstOf<T>(items: readonly T[], say: (item: T) => string | undefined): string | undefined {
+function firstError<T>(
+  items: readonly T[],
+  check: (item: T) => string | undefined,
+): string | undefined {
   for (const item of items) {
-    const said = say(item);
-    if (said !== undefined) return said;
+    const error = check(item);
+    if (error !== undefined) return error;
   }
   return undefined;
 }
