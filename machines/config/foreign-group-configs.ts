@@ -19,12 +19,12 @@ export const foreignGroupConfigs: readonly GroupConfig[] = [
   booleanConfig('errors.deadletterqueue.copy.record.enable', 'false'),
   stringConfig('errors.deadletterqueue.topic.name', ''),
   intConfig('share.assignment.interval.ms', 1_000, { min: 0, max: 15_000 }),
-  { ...stringConfig('share.auto.offset.reset', 'latest'), wantedInstead: checkOffsetReset },
+  { ...stringConfig('share.auto.offset.reset', 'latest'), check: checkOffsetReset },
   intConfig('share.delivery.count.limit', 5, { min: 2, max: 10 }),
   intConfig('share.heartbeat.interval.ms', 5_000, { min: 5_000, max: 15_000 }),
   {
     ...stringConfig('share.isolation.level', 'read_uncommitted'),
-    wantedInstead: (value) => checkOneOf(value, ['read_committed', 'read_uncommitted']),
+    check: (value) => checkOneOf(value, ['read_committed', 'read_uncommitted']),
   },
   intConfig('share.partition.max.record.locks', 2_000, { min: 100, max: 4_000 }),
   intConfig('share.record.lock.duration.ms', 30_000, { min: 15_000, max: 60_000 }),
@@ -72,7 +72,7 @@ function defineConfig(
     type,
     brokerConfig,
     brokerValue: () => defaultValue,
-    wantedInstead: check,
+    check,
     listedOnlyWhenSet: false,
   };
 }

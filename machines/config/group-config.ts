@@ -43,7 +43,7 @@ export type GroupConfig = {
   /** Returns the broker-level value as a string. */
   readonly brokerValue: (broker: BrokerGroupSettings) => string;
   /** Returns undefined if `value` is valid, and otherwise describes the expected value. */
-  readonly wantedInstead: (value: string, broker: BrokerGroupSettings) => string | undefined;
+  readonly check: (value: string, broker: BrokerGroupSettings) => string | undefined;
   /** Kafka 4.4.0 lists this config only if it is set on the group or the broker. */
   readonly listedOnlyWhenSet: boolean;
 };

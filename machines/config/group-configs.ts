@@ -24,8 +24,8 @@ export const groupConfigs: ReadonlyMap<string, GroupConfig> = new Map(
 /** An invalid config value, with a description of what was expected. */
 export type ConfigViolation = {
   readonly key: string;
-  readonly seen: string;
-  readonly wanted: string;
+  readonly actual: string;
+  readonly expected: string;
 };
 
 /**
@@ -47,16 +47,15 @@ export function validateGroupConfigs(
   const violations = [...overrides].flatMap(([key, actual]): ConfigViolation[] => {
     if (!changed.has(key)) return [];
     const config = groupConfigs.get(key);
-    const expected =
-      config === undefined ? 'a known group config' : config.wantedInstead(actual, broker);
-    return expected === undefined ? [] : [{ key, seen: actual, wanted: expected }];
+    const expected = config === undefined ? 'a known group config' : config.check(actual, broker);
+    return expected === undefined ? [] : [{ key, actual, expected }];
   });
   if (violations.length > 0) return violations;
   if (!changed.has(SESSION_TIMEOUT) && !changed.has(HEARTBEAT_INTERVAL)) return [];
   const effective = resolveGroupSettings(broker, overrides, () => {});
   if (effective.sessionTimeoutMs > effective.heartbeatIntervalMs) return [];
   const expected = `more than ${HEARTBEAT_INTERVAL}, which is ${effective.heartbeatIntervalMs}`;
-  return [{ key: SESSION_TIMEOUT, seen: String(effective.sessionTimeoutMs), wanted: expected }];
+  return [{ key: SESSION_TIMEOUT, actual: String(effective.sessionTimeoutMs), expected }];
 }
 
 /** The origin of a value, as reported by DescribeConfigs. */
@@ -93,11 +92,11 @@ export type DescribedConfig = {
 export function describeGroupConfigs(input: {
   readonly overrides: ReadonlyMap<string, string>;
   readonly broker: BrokerGroupSettings;
-  readonly brokerChain: (brokerConfig: string) => readonly ConfigSynonym[];
+  readonly brokerSynonyms: (brokerConfig: string) => readonly ConfigSynonym[];
   readonly names: readonly string[] | null;
   readonly behaviour: Behaviour;
 }): readonly DescribedConfig[] {
-  const { overrides, broker, brokerChain: brokerSynonyms, names, behaviour } = input;
+  const { overrides, broker, brokerSynonyms, names, behaviour } = input;
   const requested = names === null || names.length === 0 ? undefined : new Set(names);
   return [...groupConfigs.values()]
     .filter(({ name }) => requested === undefined || requested.has(name))

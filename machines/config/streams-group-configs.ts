@@ -65,7 +65,7 @@ export const streamsGroupConfigs: readonly GroupConfig[] = [
     type: 'boolean',
     brokerConfig: `group.${ASSIGNOR_OFFLOAD}`,
     brokerValue: (broker) => String(broker.assignorOffload),
-    wantedInstead: checkBoolean,
+    check: checkBoolean,
     listedOnlyWhenSet: true,
   },
   {
@@ -81,7 +81,7 @@ export const streamsGroupConfigs: readonly GroupConfig[] = [
     type: 'list',
     brokerConfig: `group.${RACK_AWARE_TAGS}`,
     brokerValue: (broker) => broker.rackAwareAssignmentTags.join(','),
-    wantedInstead: checkDistinctList,
+    check: checkDistinctList,
     listedOnlyWhenSet: false,
   },
   {
@@ -89,7 +89,7 @@ export const streamsGroupConfigs: readonly GroupConfig[] = [
     type: 'long',
     brokerConfig: `group.${ACCEPTABLE_RECOVERY_LAG}`,
     brokerValue: (broker) => String(broker.acceptableRecoveryLag),
-    wantedInstead: (value, broker) =>
+    check: (value, broker) =>
       checkInteger(value, 'long', configBounds[ACCEPTABLE_RECOVERY_LAG](broker)),
     listedOnlyWhenSet: true,
   },
@@ -98,7 +98,7 @@ export const streamsGroupConfigs: readonly GroupConfig[] = [
     type: 'string',
     brokerConfig: 'group.streams.assignors',
     brokerValue: (broker) => broker.assignors[0] ?? '',
-    wantedInstead: (value, broker) => checkOneOf(value, broker.assignors),
+    check: (value, broker) => checkOneOf(value, broker.assignors),
     listedOnlyWhenSet: false,
   },
 ];
@@ -112,7 +112,7 @@ function intConfig(
     type: 'int',
     brokerConfig: `group.${name}`,
     brokerValue: (broker) => String(brokerValue(broker)),
-    wantedInstead: (value, broker) => checkInteger(value, 'int', configBounds[name](broker)),
+    check: (value, broker) => checkInteger(value, 'int', configBounds[name](broker)),
     listedOnlyWhenSet: false,
   };
 }

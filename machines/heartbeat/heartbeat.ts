@@ -33,7 +33,7 @@ import {
   sameEndpoint,
   updateMetadata,
 } from '../state/member-fields.ts';
-import { awaitPatterns, settlePatterns } from '../topology/patterns.ts';
+import { awaitPatterns, refreshPatterns } from '../topology/patterns.ts';
 import { adoptTopology, refreshTopology, validatedEpoch } from '../topology/topology-refresh.ts';
 import { maybeAdvanceWarmups, recordReport } from '../warmup/intermediate.ts';
 import { concludeHeartbeat } from './conclude.ts';
@@ -213,7 +213,7 @@ function updateTopology(
 ): bigint {
   const adopted = adoptTopology(builder, request);
   if (adopted !== undefined) reasons.push(adopted);
-  settlePatterns(builder, request);
+  refreshPatterns(builder, request);
   const { metadataHash, reason } = refreshTopology(builder);
   if (reason !== undefined) reasons.push(reason);
   return metadataHash;

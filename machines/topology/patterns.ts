@@ -105,7 +105,7 @@ export function awaitPatterns(
  * Applies the search result attached to a join if it is newer than the group's, and starts another
  * search if one is due.
  */
-export function settlePatterns(builder: DecisionBuilder, request: HeartbeatRequest): void {
+export function refreshPatterns(builder: DecisionBuilder, request: HeartbeatRequest): void {
   const { group, transient, context } = builder;
   const { topology } = group;
   if (topology === undefined || !hasPatterns(topology)) {

@@ -64,7 +64,7 @@ const VALID_VALUE_NOTES: Readonly<Record<string, string>> = {
 
 function renderGroupSettings(): string {
   const { group } = resolveConfig({}).config;
-  const lines = streamsGroupConfigs.map(({ name, brokerConfig, wantedInstead }) => {
+  const lines = streamsGroupConfigs.map(({ name, brokerConfig, check: wantedInstead }) => {
     const allowed = (wantedInstead(INVALID_VALUE, group) ?? '') + (VALID_VALUE_NOTES[name] ?? '');
     return `| \`${name}\` | \`${brokerConfig}\` | ${allowed} |`;
   });

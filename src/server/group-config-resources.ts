@@ -38,7 +38,7 @@ export function groupConfigResources(dependencies: GroupConfigDependencies): Con
   ): Outcome | undefined {
     const violations = validateGroupConfigs(proposed, broker(), changes);
     if (violations.length === 0) return undefined;
-    const messages = violations.map(({ key, seen, wanted: expected }) =>
+    const messages = violations.map(({ key, actual: seen, expected }) =>
       groupConfigs.has(key)
         ? `${key} is "${seen}", expected ${expected}`
         : unknownConfigMessage(key),
@@ -51,7 +51,7 @@ export function groupConfigResources(dependencies: GroupConfigDependencies): Con
       describeGroupConfigs({
         overrides: overrides.of('group', name),
         broker: broker(),
-        brokerChain: brokerSynonyms,
+        brokerSynonyms,
         names: null,
         behaviour,
       }).map((row) => ({ ...row, readOnly: false, sensitive: false, documentation: null })),

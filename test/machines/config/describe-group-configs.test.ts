@@ -26,7 +26,7 @@ describe('describeGroupConfigs()', () => {
     return describeGroupConfigs({
       overrides: new Map(Object.entries(overrides)),
       broker: BROKER,
-      brokerChain: (name) => chain.filter((one) => one.name === name),
+      brokerSynonyms: (name) => chain.filter((one) => one.name === name),
       names,
       behaviour,
     });

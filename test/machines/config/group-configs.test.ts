@@ -53,7 +53,7 @@ describe('validateGroupConfigs()', () => {
   ];
   for (const [key, seen, wanted] of bad) {
     it(`refuses ${key} = "${seen}" (GC-2)`, () => {
-      expect(faultsOf({ [key]: seen })).to.deep.equal([{ key, seen, wanted }]);
+      expect(faultsOf({ [key]: seen })).to.deep.equal([{ key, actual: seen, expected: wanted }]);
     });
   }
 
@@ -111,8 +111,8 @@ describe('validateGroupConfigs()', () => {
       ).to.deep.equal([
         {
           key: 'streams.acceptable.recovery.lag',
-          seen: '-1',
-          wanted: 'a whole number from 0 to 9223372036854775807',
+          actual: '-1',
+          expected: 'a whole number from 0 to 9223372036854775807',
         },
       ]);
     });
@@ -143,10 +143,10 @@ describe('validateGroupConfigs()', () => {
     const session = 'streams.session.timeout.ms';
     const heartbeat = 'streams.heartbeat.interval.ms';
     expect(faultsOf({ [session]: '5000' }, wide)).to.deep.equal([
-      { key: session, seen: '5000', wanted: `more than ${heartbeat}, which is 5000` },
+      { key: session, actual: '5000', expected: `more than ${heartbeat}, which is 5000` },
     ]);
     expect(faultsOf({ [heartbeat]: '45000' }, wide)).to.deep.equal([
-      { key: session, seen: '45000', wanted: `more than ${heartbeat}, which is 45000` },
+      { key: session, actual: '45000', expected: `more than ${heartbeat}, which is 45000` },
     ]);
     expect(faultsOf({ [heartbeat]: '44999' }, wide)).to.deep.equal([]);
     expect(faultsOf({ [session]: '6000', [heartbeat]: '5500' }, wide)).to.deep.equal([]);
