@@ -142,7 +142,7 @@ export class Router implements GroupCoordinator {
           cost: 'long',
           decide: (entry) => ({
             ...decideDelete(entry),
-            reply: { kind: 'answer', value: { groupId, error: 'NONE', message: null } },
+            reply: { kind: 'response', value: { groupId, error: 'NONE', message: null } },
           }),
           errorResponse: (error, message) => ({ groupId, error, message }),
         }),
@@ -157,7 +157,7 @@ export class Router implements GroupCoordinator {
       cost: 'long',
       decide: (entry) => ({
         ...decideConvertToClassic(entry),
-        reply: { kind: 'answer', value: 'NONE' },
+        reply: { kind: 'response', value: 'NONE' },
       }),
       errorResponse: (error) => error,
     });

@@ -44,7 +44,7 @@ export function measureHeartbeatDecision(
     const request = requests[index % requests.length];
     if (request === undefined) break;
     const decision = decideHeartbeat(entry, request, CLIENT, context);
-    if (decision.reply.kind === 'answer') check += decision.reply.value.memberEpoch;
+    if (decision.reply.kind === 'response') check += decision.reply.value.memberEpoch;
     check += decision.records.length;
   }
   const nanoseconds = Number(process.hrtime.bigint() - startNs) / heartbeats;

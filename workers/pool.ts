@@ -195,8 +195,8 @@ export class AssignorPool implements AssignorPort {
       groupId: problem.groupId,
       buildCall: async () => {
         const encoded = await encode();
-        const { tasks, standbysPerTask: slots } = encoded.workspace.size;
-        return { payload: encodeModuleRequest(problem, encoded), tasks, standbysPerTask: slots };
+        const { tasks, standbysPerTask } = encoded.workspace.size;
+        return { payload: encodeModuleRequest(problem, encoded), tasks, standbysPerTask };
       },
       validate: async (placement) => {
         const { buffer } = (await encode()).workspace;

@@ -108,7 +108,7 @@ export class DecisionExecutor {
       const { quality } = analysisResult;
       const { incarnation, group } = pendingExplanation;
       this.#env.metrics.targetInstalled(quality);
-      this.#recordQuality(summary.groupId, { incarnation, group, figures: quality });
+      this.#recordQuality(summary.groupId, { incarnation, group, quality });
     }
     const { because, report } = await runCooperatively(
       explainTarget(pendingExplanation, analysisResult),

@@ -109,7 +109,8 @@ export class DeferredHeartbeats {
     this.#executor.execute({ groupId, cause: 'target ready', memberId }, decision, analysis);
     const { reply } = decision;
     if (deferral === undefined) return;
-    if (reply.kind === 'answer' && reply.value !== undefined) this.#respond(deferral, reply.value);
+    if (reply.kind === 'response' && reply.value !== undefined)
+      this.#respond(deferral, reply.value);
     else this.#respondWithoutTarget(deferral);
   }
 
@@ -181,7 +182,7 @@ export class DeferredHeartbeats {
       );
       const { memberId } = heartbeat.request;
       this.#executor.execute({ groupId, cause: 'heartbeat', memberId }, decision);
-      if (decision.reply.kind === 'answer') this.#respond(deferral, decision.reply.value);
+      if (decision.reply.kind === 'response') this.#respond(deferral, decision.reply.value);
     } catch (cause) {
       if (cause instanceof ApiError) {
         this.#respond(deferral, heartbeatErrorResponse(cause.error, cause.text));

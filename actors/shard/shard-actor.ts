@@ -286,7 +286,7 @@ export class ShardActor implements Schedulable {
       if (decision === undefined) return;
       const entry = this.#executor.execute(command, decision);
       const { reply } = decision;
-      if (reply.kind === 'held') this.#deferred.defer(groupId, reply.deferred, command.reply);
+      if (reply.kind === 'deferred') this.#deferred.defer(groupId, reply.deferred, command.reply);
       else this.#executor.respond(groupId, command, reply.value);
       this.#deferred.respondIfMemberLeft(groupId, entry);
     } catch (cause) {
@@ -389,7 +389,7 @@ export class ShardActor implements Schedulable {
     for (const entry of this.#log.entries.values()) {
       this.#decideInternally(entry.groupId, 'expired', null, (current, context) => {
         const decision = current && decideExpiry(current, context);
-        if (decision?.reply.kind === 'answer')
+        if (decision?.reply.kind === 'response')
           this.#env.metrics.offsetsExpired(decision.reply.value);
         return decision;
       });

@@ -99,7 +99,7 @@ export function installTarget(
     prepared,
     hasPendingAnalysis: true,
   });
-  return builder.build({ kind: 'answer', value: undefined });
+  return builder.build({ kind: 'response', value: undefined });
 }
 
 const NO_TASKS = newMember('').assigned;

@@ -22,7 +22,7 @@ export function decideDelete(entry: GroupEntry | undefined): GroupDecision<undef
   return {
     records: [...offsets, ...end.records],
     transient: end.transient,
-    reply: { kind: 'answer', value: undefined },
+    reply: { kind: 'response', value: undefined },
     effects: end.effects,
     because: [
       offsets.length === 0

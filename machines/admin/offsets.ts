@@ -98,7 +98,7 @@ export function decideCommit(
   return {
     records,
     transient: (entry ?? emptyGroupEntry(request.groupId)).transient,
-    reply: { kind: 'answer', value: response },
+    reply: { kind: 'response', value: response },
     effects: [],
     because: [],
   };
@@ -195,7 +195,7 @@ export function decideOffsetDelete(
   return {
     records,
     transient: (entry ?? emptyGroupEntry(request.groupId)).transient,
-    reply: { kind: 'answer', value: response },
+    reply: { kind: 'response', value: response },
     effects: [],
     because: records.length === 0 ? [] : [`Offsets deleted on request: ${records.length}`],
   };
@@ -232,7 +232,7 @@ export function decideExpiry(
   return {
     records: [...records, ...removal.records],
     transient: removal.transient,
-    reply: { kind: 'answer', value: records.length },
+    reply: { kind: 'response', value: records.length },
     effects: removal.effects,
     because: [
       ...(records.length === 0 ? [] : [`Offsets expired: ${records.length}`]),
@@ -263,7 +263,7 @@ export function decideTopicsDeleted(
   return {
     records,
     transient: entry.transient,
-    reply: { kind: 'answer', value: records.length },
+    reply: { kind: 'response', value: records.length },
     effects: [],
     because: [`Offsets dropped with their topics: ${records.length}`],
   };

@@ -133,7 +133,7 @@ function diffTasks({ member, target, holders, assignmentEpoch }: ReconcileInput)
   // In a large group, a rebalance leaves most members unchanged.
   if (sameTasksByRole(target, member.assigned)) return emptyDiff(member.assigned);
   const targetReplicas = unionTasks(target.standby, target.warmup);
-  const targetTasks = unionTasks(target.active, targetReplicas);
+  const targetTaskCount = unionTasks(target.active, targetReplicas);
 
   const missingActive = subtractTasks(target.active, active);
   const missingStandby = subtractTasks(target.standby, standby);
@@ -160,13 +160,13 @@ function diffTasks({ member, target, holders, assignmentEpoch }: ReconcileInput)
   };
   const retainedActive = intersectTasks(active, target.active);
   const retainReplicas = (held: TaskList, swapped: TaskList, promoted: TaskList): TaskList =>
-    subtractTasks(subtractTasks(intersectTasks(held, targetTasks), swapped), promoted);
+    subtractTasks(subtractTasks(intersectTasks(held, targetTaskCount), swapped), promoted);
 
   return {
     revoke: {
       active: subtractTasks(active, target.active),
-      standby: subtractTasks(standby, targetTasks),
-      warmup: subtractTasks(warmup, targetTasks),
+      standby: subtractTasks(standby, targetTaskCount),
+      warmup: subtractTasks(warmup, targetTaskCount),
     },
     blocked: {
       active: subtractTasks(missingActive, free.active),

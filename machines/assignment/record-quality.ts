@@ -4,7 +4,7 @@ import type { GroupTransientState } from '../model/transient-state.ts';
 
 /** The quality metrics of a target, which arrive shortly after it is installed. */
 export type QualityUpdate = Pick<PendingExplanation, 'incarnation' | 'group'> & {
-  readonly figures: QualityMetrics;
+  readonly quality: QualityMetrics;
 };
 
 /**
@@ -15,9 +15,9 @@ export type QualityUpdate = Pick<PendingExplanation, 'incarnation' | 'group'> & 
  */
 export function recordQuality(
   entry: GroupEntry | undefined,
-  { incarnation, group, figures }: QualityUpdate,
+  { incarnation, group, quality }: QualityUpdate,
 ): GroupTransientState | undefined {
   if (entry?.group === undefined || entry.transient.incarnation !== incarnation) return undefined;
   if (entry.group.assignmentTimestampMs !== group.assignmentTimestampMs) return undefined;
-  return { ...entry.transient, targetQuality: figures };
+  return { ...entry.transient, targetQuality: quality };
 }

@@ -60,8 +60,3 @@ export function stepShard(
 ): Transition<ShardState, ShardAction> | undefined {
   return stepWithActions(shardMachine, current, event);
 }
-
-/** Returns the state after an event. An unhandled event leaves the state unchanged. */
-export function nextShardState(current: ShardState, event: ShardEvent): ShardState {
-  return stepShard(current, event)?.to ?? current;
-}

@@ -18,5 +18,5 @@ export function decideExtendSession(
   if (entry === undefined || member === undefined || hasTemporarilyLeft(member)) return undefined;
   const builder = new DecisionBuilder(entry, context);
   builder.addEffect({ type: 'armSession', memberId, delayMs: context.settings.sessionTimeoutMs });
-  return builder.build({ kind: 'answer', value: undefined });
+  return builder.build({ kind: 'response', value: undefined });
 }

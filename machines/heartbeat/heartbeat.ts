@@ -139,7 +139,7 @@ function fenceIfEpochInvalid(
   const reason = `${memberId} was fenced and removed (it sent epoch ${memberEpoch}, expected ${member.memberEpoch})`;
   handleRemovalEvent(builder, memberId, { type: 'FENCED' }, reason);
   return builder.build({
-    kind: 'answer',
+    kind: 'response',
     value: heartbeatErrorResponse('FENCED_MEMBER_EPOCH', text),
   });
 }
@@ -191,13 +191,13 @@ function processHeartbeat(
     if (resumed) writeResumedMember(builder, memberId);
     builder.addEffect({ type: 'armSession', memberId, delayMs: context.settings.sessionTimeoutMs });
     const deferred = { run: target.run, request, client, joined, created, endpointEpochRaised };
-    return builder.build({ kind: 'held', deferred });
+    return builder.build({ kind: 'deferred', deferred });
   }
   // The fields are listed because extending a spread gives each object a new shape in V8, which
   // deoptimizes the code that reads it.
   const heartbeat = { request, client, joined, created, endpointEpochRaised, resumed };
   return builder.build({
-    kind: 'answer',
+    kind: 'response',
     value: concludeHeartbeat(builder, heartbeat, target.delay),
   });
 }

@@ -33,7 +33,7 @@ export function decideLeave(
     const shutdownRecorded = builder.transient !== entry?.transient;
     if (!(error instanceof ApiError) || !shutdownRecorded) throw error;
     return builder.build({
-      kind: 'answer',
+      kind: 'response',
       value: heartbeatErrorResponse(error.error, error.text),
     });
   }
@@ -44,7 +44,7 @@ export function decideLeave(
   } else {
     handleRemovalEvent(builder, member.memberId, { type: 'LEAVE' }, `${member.memberId} left`);
   }
-  return builder.build({ kind: 'answer', value: leaveResponse(request) });
+  return builder.build({ kind: 'response', value: leaveResponse(request) });
 }
 
 /** Remembers the first member to request an application shutdown, until the group is empty. */

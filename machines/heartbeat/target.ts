@@ -73,7 +73,7 @@ export function decideRunFinished(
   );
   const delay = entry?.group === undefined ? undefined : endRun(builder, outcome);
   return builder.build({
-    kind: 'answer',
+    kind: 'response',
     value: deferred === undefined ? undefined : completeDeferred(builder, deferred, delay),
   });
 }
@@ -92,7 +92,7 @@ export function decideDeferralExpired(
   const isWaiting = run?.run === deferred.run && run.waitingMemberId === deferred.request.memberId;
   if (isWaiting) builder.updateTransient({ run: { ...run, waitingMemberId: undefined } });
   return builder.build({
-    kind: 'answer',
+    kind: 'response',
     value: completeDeferred(builder, deferred, currentDelay(builder)),
   });
 }

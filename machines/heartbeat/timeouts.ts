@@ -8,7 +8,7 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { withStoredConfigs } from '../state/group-epoch.ts';
 
-const NO_RESPONSE = { kind: 'answer', value: undefined } as const;
+const NO_RESPONSE = { kind: 'response', value: undefined } as const;
 
 /** Removes a member whose session has expired. Returns undefined if it is already gone. */
 export function decideSessionExpired(

@@ -19,7 +19,7 @@ export function decideConvertToClassic(entry: GroupEntry | undefined): GroupDeci
   return {
     records,
     transient,
-    reply: { kind: 'answer', value: undefined },
+    reply: { kind: 'response', value: undefined },
     effects,
     because: ['Converted to a classic group: the topology was deleted and the offsets were kept'],
   };

@@ -53,12 +53,12 @@ export function foldTargets(
 
 /** Installs the result of {@link foldTargets}. Equivalent to applying each of its records. */
 export function applyTargets(entry: GroupEntry, targetState: TargetState): GroupEntry {
-  const { targets, offTarget, targetTaskCount: targetTasks } = targetState;
+  const { targets, offTarget, targetTaskCount } = targetState;
   const group = entry.group ?? newGroup(entry.groupId);
   if (targets === group.targets) return entry;
   return {
     ...entry,
-    group: deriveState({ ...group, targets, offTarget, targetTaskCount: targetTasks }),
+    group: deriveState({ ...group, targets, offTarget, targetTaskCount }),
   };
 }
 
@@ -123,8 +123,8 @@ function applyTarget(group: Group, record: TargetMemberRecord): Group {
   const targets =
     value === null ? group.targets.delete(memberId) : group.targets.set(memberId, value);
   if (targets === group.targets) return group;
-  const { offTarget, targetTaskCount: targetTasks } = trackTargetChanges(group, [record]);
-  return { ...group, targets, offTarget, targetTaskCount: targetTasks };
+  const { offTarget, targetTaskCount } = trackTargetChanges(group, [record]);
+  return { ...group, targets, offTarget, targetTaskCount };
 }
 
 function applyTargetMetadata(group: Group, { value }: TargetMetadataRecord): Group {
@@ -136,7 +136,7 @@ function applyTargetMetadata(group: Group, { value }: TargetMetadataRecord): Gro
 function withMember(group: Group, member: Member): Group {
   const { memberId, assigned } = member;
   const before = group.members.get(memberId);
-  const { offTarget, targetTaskCount: targetTasks } = trackAssignmentChange(
+  const { offTarget, targetTaskCount } = trackAssignmentChange(
     group,
     memberId,
     before?.assigned,
@@ -149,7 +149,7 @@ function withMember(group: Group, member: Member): Group {
     holders: updateHolders(group.holders, before, member),
     endpointCount: group.endpointCount - countEndpoints(before) + countEndpoints(member),
     offTarget,
-    targetTaskCount: targetTasks,
+    targetTaskCount,
     stableMembersByEpoch: adjustStableCount(
       adjustStableCount(group.stableMembersByEpoch, before, -1),
       member,
@@ -160,7 +160,7 @@ function withMember(group: Group, member: Member): Group {
 
 function withoutMember(group: Group, member: Member): Group {
   const { memberId, assigned } = member;
-  const { offTarget, targetTaskCount: targetTasks } = trackAssignmentChange(
+  const { offTarget, targetTaskCount } = trackAssignmentChange(
     group,
     memberId,
     assigned,
@@ -173,7 +173,7 @@ function withoutMember(group: Group, member: Member): Group {
     holders: updateHolders(group.holders, member, undefined),
     endpointCount: group.endpointCount - countEndpoints(member),
     offTarget,
-    targetTaskCount: targetTasks,
+    targetTaskCount,
     stableMembersByEpoch: adjustStableCount(group.stableMembersByEpoch, member, -1),
   };
 }

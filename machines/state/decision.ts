@@ -32,8 +32,8 @@ export type Decision<TRecord, TTransient, TReply, TEffect> = {
 
 /** Either a response, or a heartbeat that is deferred until its assignor run finishes. */
 export type Reply<T> =
-  | { readonly kind: 'answer'; readonly value: T }
-  | { readonly kind: 'held'; readonly deferred: DeferredHeartbeat };
+  | { readonly kind: 'response'; readonly value: T }
+  | { readonly kind: 'deferred'; readonly deferred: DeferredHeartbeat };
 
 /** The data needed to complete a heartbeat after waiting for an assignor run. */
 export type DeferredHeartbeat = {

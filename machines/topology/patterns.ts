@@ -96,7 +96,7 @@ export function awaitPatterns(
     builder.addEffect({ type: 'armSession', memberId: request.memberId, delayMs });
   }
   return builder.build({
-    kind: 'answer',
+    kind: 'response',
     value: heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', message),
   });
 }
@@ -138,7 +138,7 @@ export function decideSearch(
   const builder = new DecisionBuilder(entry, context);
   searchIfDue(builder);
   if (builder.transient === entry.transient) return undefined;
-  return builder.build({ kind: 'answer', value: undefined });
+  return builder.build({ kind: 'response', value: undefined });
 }
 
 /**
@@ -164,7 +164,7 @@ export function decideSearchFinished(
   if (failed || outcome.topologyEpoch !== topology.epoch) updatePatterns(builder, { due: true });
   else if (isNewer(search, topology, entry.transient.patterns))
     applySearch(builder, topology, search);
-  return builder.build({ kind: 'answer', value: undefined });
+  return builder.build({ kind: 'response', value: undefined });
 }
 
 /** A search result that does not need a retry. */

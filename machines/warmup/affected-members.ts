@@ -26,12 +26,12 @@ export function findAffectedMembers(
   group: Group,
   { subtopologies }: ConfiguredTopology,
 ): AffectedMembers {
-  const { offTarget, targetTaskCount: targetTasks, holders } = group;
+  const { offTarget, targetTaskCount, holders } = group;
   // If no member holds a task, as in a new group, every task goes directly to its target owner.
   if (holders.active.size + holders.standby.size + holders.warmup.size === 0) return NO_MEMBERS;
   const taskCount = subtopologies.reduce((sum, subtopology) => sum + subtopology.taskCount, 0);
   const allMembers = () => ({ members: filterMembers(group, () => true), isSubset: false });
-  if (targetTasks !== taskCount || 2 * offTarget.size > group.members.size) return allMembers();
+  if (targetTaskCount !== taskCount || 2 * offTarget.size > group.members.size) return allMembers();
   if (offTarget.size === 0) return NO_MEMBERS;
   const processes = findAffectedProcesses(group);
   if (processes === undefined) return allMembers();

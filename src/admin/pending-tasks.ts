@@ -88,9 +88,9 @@ export class PendingTasks {
 /** Prefers the latest refinement, whose lags are newer than the intermediate assignment's. */
 function currentRefinement(
   { targets, assignmentEpoch }: Group,
-  { cachedRefinement: derived, intermediate }: GroupTransientState,
+  { cachedRefinement, intermediate }: GroupTransientState,
 ): Pick<Refinement, 'slices' | 'moves'> {
-  if (derived?.targets === targets) return derived.refinement;
+  if (cachedRefinement?.targets === targets) return cachedRefinement.refinement;
   return intermediate?.assignmentEpoch === assignmentEpoch ? intermediate.refinement : UNREFINED;
 }
 

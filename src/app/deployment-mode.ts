@@ -52,9 +52,9 @@ export function createStandaloneMode(dependencies: {
     nodeId,
     handlers: ({ handlers }) => handlers,
     versions:
-      ({ capabilities: abilities }) =>
+      ({ capabilities }) =>
       () =>
-        abilities.versions,
+        capabilities.versions,
     ready: () => Promise.resolve(),
     isReachable: () => true,
     registerMetrics() {},

@@ -84,7 +84,7 @@ export class Play {
       const decision = heartbeat(this.#slotOrNone, request, asker, this.#context());
       this.#execute(decision);
       const { reply } = decision;
-      if (reply.kind === 'answer') this.#send(memberId, reply.value, 'asker');
+      if (reply.kind === 'response') this.#send(memberId, reply.value, 'asker');
       else this.#park(reply.deferred);
       this.#endWaitOfTheGone();
     } catch (cause) {
@@ -131,7 +131,7 @@ export class Play {
     const { runOver } = this.#setup.decisions;
     const decision = runOver(this.#slotOrNone, outcome, waiter, this.#context());
     this.#execute(decision);
-    if (waiter !== undefined && decision.reply.kind === 'answer') {
+    if (waiter !== undefined && decision.reply.kind === 'response') {
       this.#answer(waiter, decision.reply.value);
     }
     return this.done();
@@ -295,7 +295,7 @@ export class Play {
     const { waitOver } = this.#setup.decisions;
     const decision = waitOver(this.#slotOrNone, held, this.#context());
     this.#execute(decision);
-    if (decision.reply.kind === 'answer') this.#answer(held, decision.reply.value);
+    if (decision.reply.kind === 'response') this.#answer(held, decision.reply.value);
   }
 
   #endWaitOfTheGone(): void {

@@ -77,7 +77,7 @@ function explainStandbys(workspace: InputAndResult, shareReasons: ShareReasons):
         (shareReasons.standbyPlacement[m] as number) ||
         (coverage.isComplete(task) ? PLACEMENT.noOtherProcess : PLACEMENT.assignor);
       standbyReason[i] =
-        standbyDepartureReason(workspace, task, m, { standing: shareReasons, tags }) + placement;
+        standbyDepartureReason(workspace, task, m, { shareReasons, tags }) + placement;
     }
   }
 }
@@ -119,7 +119,7 @@ function standbyDepartureReason(
   workspace: InputAndResult,
   task: number,
   member: number,
-  { standing: shareReasons, tags }: { readonly standing: ShareReasons; readonly tags: ReplicaTags },
+  { shareReasons, tags }: { readonly shareReasons: ShareReasons; readonly tags: ReplicaTags },
 ): number {
   const { active, procOf, candStart, candDisk, candMember, candRole } = workspace;
   const owner = at(active, task);

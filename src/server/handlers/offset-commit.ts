@@ -30,19 +30,14 @@ export function handleOffsetCommit(
       };
     }
     const lookups = request.topics
-      .map((requested) => ({ asked: requested, found: resolveTopic(requested) }))
-      .filter(
-        ({ asked: requested, found: resolved }) =>
-          requested.partitions.length > 0 || isUnknown(resolved),
-      );
-    const topics = lookups.flatMap(({ found: resolved }) =>
+      .map((requested) => ({ requested, resolved: resolveTopic(requested) }))
+      .filter(({ requested, resolved }) => requested.partitions.length > 0 || isUnknown(resolved));
+    const topics = lookups.flatMap(({ resolved }) =>
       typeof resolved === 'string' ? [] : [resolved],
     );
     if (topics.length === 0) {
       return {
-        topics: lookups.map(({ asked: requested, found: resolved }) =>
-          errorEntry(requested, asError(resolved)),
-        ),
+        topics: lookups.map(({ requested, resolved }) => errorEntry(requested, asError(resolved))),
       };
     }
     const result = await coordinator.commit({
@@ -57,7 +52,7 @@ export function handleOffsetCommit(
     });
     // The result contains only the submitted topics, in submission order.
     let next = 0;
-    const responseTopics = lookups.map(({ asked: requested, found: resolved }): ResponseTopic => {
+    const responseTopics = lookups.map(({ requested, resolved }): ResponseTopic => {
       if (typeof resolved === 'string') return errorEntry(requested, resolved);
       const partitions = result.topics[next]?.partitions ?? [];
       next += 1;

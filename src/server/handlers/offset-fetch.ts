@@ -71,9 +71,10 @@ async function fetchGroup(
     return { groupId, errorCode: errorCode('GROUP_AUTHORIZATION_FAILED') };
   }
   const isById = apiVersion >= FIRST_BY_ID;
-  const lookups = requested.topics?.map((topic) => ({ topic, found: resolveTopic(topic) })) ?? null;
+  const lookups =
+    requested.topics?.map((topic) => ({ topic, resolved: resolveTopic(topic) })) ?? null;
   const topics =
-    lookups?.flatMap(({ topic, found: resolved }) =>
+    lookups?.flatMap(({ topic, resolved }) =>
       resolved.error === 'NONE'
         ? [{ name: resolved.name, partitions: topic.partitionIndexes }]
         : [],
@@ -87,7 +88,7 @@ async function fetchGroup(
   const byName = new Map(result.topics.map((topic) => [topic.name, topic]));
   return {
     groupId,
-    topics: lookups.map(({ topic, found: resolved }) => {
+    topics: lookups.map(({ topic, resolved }) => {
       const fetched = byName.get(resolved.name);
       const partitions =
         resolved.error === 'NONE' && fetched !== undefined

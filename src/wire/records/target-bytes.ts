@@ -14,7 +14,7 @@ const RECORD_BYTES_MAX = 2 + 2 + 2 * 5 + 3 * 5 + 2;
 export function targetBytesMax({ groupId, memberId, value }: TargetMemberRecord): number {
   const idBytes = CHARACTER_BYTES_MAX * (groupId.length + memberId.length);
   if (value === null) return RECORD_BYTES_MAX + idBytes;
-  const { tasks, entries, maxIdLength: idLength } = measureTasks(value);
-  const entryBytes = ENTRY_BYTES_MAX + CHARACTER_BYTES_MAX * idLength;
+  const { tasks, entries, maxIdLength } = measureTasks(value);
+  const entryBytes = ENTRY_BYTES_MAX + CHARACTER_BYTES_MAX * maxIdLength;
   return RECORD_BYTES_MAX + idBytes + entries * entryBytes + tasks * TASK_BYTES;
 }

@@ -47,7 +47,7 @@ describe('decideDelete()', () => {
         { type: 'topology', groupId: GROUP, value: null },
       ],
       transient: emptyGroupEntry(GROUP).transient,
-      reply: { kind: 'answer', value: undefined },
+      reply: { kind: 'response', value: undefined },
       effects: [{ type: 'cancelInitialDelay' }],
       because: ['The group was deleted on request; offsets deleted with it: 3'],
     });

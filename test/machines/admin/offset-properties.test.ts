@@ -24,7 +24,7 @@ describe('offsets of any group', () => {
       fc.property(slots, requests, (slot, request) => {
         const decision = decideCommit(slot, request, CONTEXT);
         const answer = validateCommit(slot, request, TOPICS, COORDINATOR);
-        expect(decision.reply).to.deep.equal({ kind: 'answer', value: answer });
+        expect(decision.reply).to.deep.equal({ kind: 'response', value: answer });
         const after = decision.records.reduce(apply, slot ?? entryOf([]));
         const accepted = answer.topics.flatMap(({ name, partitions }) =>
           partitions.flatMap(({ partition, error }) =>

@@ -47,7 +47,7 @@ describe('validateOffsetDelete() and decideOffsetDelete()', () => {
     expect(decideOffsetDelete(live, request, CONTEXT)).to.deep.equal({
       records: [offsetTombstone('app-agg-changelog', 0), offsetTombstone('other', 0)],
       transient: live.transient,
-      reply: { kind: 'answer', value: validateOffsetDelete(live, request, TOPICS) },
+      reply: { kind: 'response', value: validateOffsetDelete(live, request, TOPICS) },
       effects: [],
       because: ['Offsets deleted on request: 2'],
     });
@@ -90,7 +90,7 @@ describe('decideExpiry()', () => {
     expect(first).to.deep.equal({
       records: [offsetTombstone('in', 0)],
       transient: empty.transient,
-      reply: { kind: 'answer', value: 1 },
+      reply: { kind: 'response', value: 1 },
       effects: [],
       because: ['Offsets expired: 1'],
     });
@@ -141,14 +141,14 @@ describe('decideExpiry()', () => {
     ]);
     expect(decideExpiry(slot, at(399))).to.equal(undefined);
     expect(decideExpiry(slot, at(3_999))?.records).to.deep.equal([offsetTombstone('in', 0)]);
-    expect(decideExpiry(slot, at(4_000))?.reply).to.deep.equal({ kind: 'answer', value: 2 });
+    expect(decideExpiry(slot, at(4_000))?.reply).to.deep.equal({ kind: 'response', value: 2 });
   });
 
   it('ends an empty group that never had offsets at once, and its delay (EX-5)', () => {
     const delaying = { ...EMPTY, transient: { ...EMPTY.transient, inInitialDelay: true } };
     const decision = decideExpiry(delaying, at(0));
     expect(decision?.effects).to.deep.equal([{ type: 'cancelInitialDelay' }]);
-    expect(decision?.reply).to.deep.equal({ kind: 'answer', value: 0 });
+    expect(decision?.reply).to.deep.equal({ kind: 'response', value: 0 });
     expect(decision?.transient.inInitialDelay).to.equal(false);
     expect((decision?.records ?? []).reduce(apply, delaying).group).to.equal(undefined);
     expect(decideExpiry(entryOf([]), at(0))).to.equal(undefined);
@@ -166,7 +166,7 @@ describe('decideTopicsDeleted()', () => {
     expect(decideTopicsDeleted(slot, [{ name: 'in', topicId: topicIdOf('in') }])).to.deep.equal({
       records: [offsetTombstone('in', 0), offsetTombstone('in', 1)],
       transient: slot.transient,
-      reply: { kind: 'answer', value: 2 },
+      reply: { kind: 'response', value: 2 },
       effects: [],
       because: ['Offsets dropped with their topics: 2'],
     });

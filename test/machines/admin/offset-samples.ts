@@ -46,7 +46,7 @@ export function errorsOf(
 ): readonly ErrorName[] {
   const judged = validateCommit(slot, request, TOPICS, COORDINATOR);
   expect(decideCommit(slot, request, CONTEXT).reply).to.deep.equal({
-    kind: 'answer',
+    kind: 'response',
     value: judged,
   });
   return judged.topics.flatMap((topic) => topic.partitions.map((one) => one.error));

@@ -102,7 +102,7 @@ function installIn(
     result,
     ...(isPrepared && { prepared: runCountingYields(prepareTarget(original, result)).result }),
   });
-  return builder.build({ kind: 'answer', value: undefined });
+  return builder.build({ kind: 'response', value: undefined });
 }
 
 /** A naive reference implementation of each member's expected target. */

@@ -19,7 +19,7 @@ import {
   memberMachine,
 } from '../../../machines/charts/member-machine.ts';
 import type { ShardEvent, ShardState } from '../../../machines/charts/shard-machine.ts';
-import { nextShardState } from '../../../machines/charts/shard-machine.ts';
+import { stepShard } from '../../../machines/charts/shard-machine.ts';
 import { step, stepWithActions } from '../../../machines/charts/step.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import { times } from '../../support/times.ts';
@@ -195,7 +195,7 @@ describe('the member machine', () => {
 
 describe('the shard machine', () => {
   const reach = (...events: readonly ShardEvent['type'][]): string =>
-    events.reduce<ShardState>((state, type) => nextShardState(state, { type }), 'initial');
+    events.reduce<ShardState>((state, type) => stepShard(state, { type })?.to ?? state, 'initial');
 
   it('is active from a completed load until it is closed (BA-11)', () => {
     expect(reach('LOAD')).to.equal('loading');

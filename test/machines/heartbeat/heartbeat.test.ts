@@ -176,7 +176,7 @@ describe('decideDeferralExpired()', () => {
   const errorFor = (fixture: GroupFixture, memberEpoch: number) => {
     const { slotOrNone, context } = bound(fixture);
     const { reply } = decideDeferralExpired(slotOrNone, deferred(fixture, memberEpoch), context);
-    return reply.kind === 'answer' ? reply.value.error : reply.kind;
+    return reply.kind === 'response' ? reply.value.error : reply.kind;
   };
   const bound = ({ coordinator }: GroupFixture) => ({
     slotOrNone: coordinator.existingEntry,

@@ -32,7 +32,7 @@ describe('decideConvertToClassic()', () => {
         { type: 'topology', groupId: GROUP, value: null },
       ],
       transient: emptyGroupEntry(GROUP).transient,
-      reply: { kind: 'answer', value: undefined },
+      reply: { kind: 'response', value: undefined },
       effects: [{ type: 'cancelInitialDelay' }],
       because: ['Converted to a classic group: the topology was deleted and the offsets were kept'],
     });

@@ -290,7 +290,7 @@ export class InMemoryCoordinator {
     this.log.push(...records);
     this.#outcome.records.push(...records);
     this.#outcome.because.push(...because);
-    if (reply.kind === 'held') this.#deferred.set(reply.deferred.run, reply.deferred);
+    if (reply.kind === 'deferred') this.#deferred.set(reply.deferred.run, reply.deferred);
     else if (reply.value !== undefined) this.#outcome.response = reply.value;
     for (const effect of effects) this.#perform(effect);
   }

@@ -38,7 +38,7 @@ export function commitOffsets(
   };
   const decision = decideCommit(coordinator.existingEntry, request, coordinator.context());
   coordinator.execute(withoutReply(decision));
-  if (decision.reply.kind !== 'answer') return [];
+  if (decision.reply.kind !== 'response') return [];
   return [`${name} committed: ${showErrors(decision.reply.value.topics)}`];
 }
 
@@ -69,7 +69,7 @@ export function deleteOffsets(
   const request = { groupId: GROUP_ID, topics: readPartitions(positional[1]) };
   const decision = decideOffsetDelete(coordinator.existingEntry, request, coordinator.context());
   coordinator.execute(withoutReply(decision));
-  if (decision.reply.kind !== 'answer') return [];
+  if (decision.reply.kind !== 'response') return [];
   const { error, topics } = decision.reply.value;
   return [
     `forgotten: ${error === 'NONE' ? showErrors(topics) : error}`,
@@ -81,7 +81,7 @@ export function deleteOffsets(
 export function withoutReply<R, S, T, E>(
   decision: Decision<R, S, T, E>,
 ): Decision<R, S, undefined, E> {
-  return { ...decision, reply: { kind: 'answer', value: undefined } };
+  return { ...decision, reply: { kind: 'response', value: undefined } };
 }
 
 function readPartitions(text = ''): readonly RequestedPartitions[] {

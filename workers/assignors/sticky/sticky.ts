@@ -67,7 +67,7 @@ function placeOnLeastLoaded(run: RunContext, kind: TaskKind, unplacedCount: numb
   const processes = leastLoadedProcesses(run, kind);
   // There is no round if all members are stale.
   for (let next = 0; next < unplacedCount && processes.nextRound(0); ) {
-    next = placeRound(run, kind, processes, { next, restLength: unplacedCount });
+    next = placeRound(run, kind, processes, { next, unplacedCount });
   }
 }
 
@@ -76,7 +76,7 @@ function placeRound(
   run: RunContext,
   kind: TaskKind,
   processes: LeastLoaded,
-  { next, restLength: unplacedCount }: { readonly next: number; readonly restLength: number },
+  { next, unplacedCount }: { readonly next: number; readonly unplacedCount: number },
 ): number {
   const { workspace, members } = run;
   const { unplaced, active, count, procCount, procStateless } = workspace;
