@@ -5,7 +5,7 @@ import { listOf } from '../support/assignors/keeping-assignor.ts';
 import type { TestAssignor } from '../support/machines/in-memory-coordinator.ts';
 import { taskBits } from './fingerprint.ts';
 
-/** An assignor that works each problem out once; problems of one world differ in who is there and what they have. */
+/** Caches an assignor's results. The key covers only the inputs that vary in the model. */
 function remembering(assignor: TestAssignor): TestAssignor {
   const known = new Map<string, AssignmentResult>();
   return (problem) => {
@@ -25,10 +25,10 @@ function remembering(assignor: TestAssignor): TestAssignor {
   };
 }
 
-/** An assignor of the product, with its checker. */
+/** The production `sticky` assignor, including result validation. */
 export const sticky = remembering((problem) => assignDirectly({ ...problem, assignor: 'sticky' }));
 
-/** Every task goes to the member after the one that has it, so that nothing ever stays where it is. */
+/** Moves every task to the member after its current owner, which maximizes task movement. */
 export const restless = remembering((problem: AssignmentProblem): AssignmentResult => {
   const { members, subtopologies, numStandbyReplicas } = problem;
   const active = members.map(() => [] as { subtopologyId: string; partition: number }[]);

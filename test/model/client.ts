@@ -1,3 +1,5 @@
+/** The state transitions of a modelled client. */
+
 import { LEAVE_EPOCH, type STATIC_LEAVE_EPOCH } from '../../machines/model/ids.ts';
 import {
   isSubset,
@@ -12,7 +14,7 @@ import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import { MEMBERS, type Setup, topologyOf } from './setup.ts';
 import { AWAY_CLIENT, type Client } from './world.ts';
 
-/** The request that a client sends now: a join when it has no epoch. */
+/** Builds the client's next heartbeat, or a join if it has no member epoch. */
 export function requestOf(setup: Setup, client: Client, who: number): HeartbeatRequest {
   const memberId = MEMBERS[who] ?? '';
   const instanceId = setup.instances[who] ?? null;
@@ -41,7 +43,7 @@ export function requestOf(setup: Setup, client: Client, who: number): HeartbeatR
 /** Far more than any acceptable lag. */
 const END_OFFSET = 1_000_000n;
 
-/** Standbys and warm-ups as clients report them; what runs as active is left out. */
+/** Reports offsets for standby and warm-up tasks only, as real clients do. */
 function reportOf({
   runs,
   isCaughtUp,
@@ -60,7 +62,7 @@ export function copiesOf({ standby, warmup }: TasksByRole): TaskList {
   return unionTasks(standby, warmup);
 }
 
-/** A member's last request: for good, or for a while. */
+/** Builds a permanent or temporary leave request. */
 export function leaveOf(
   setup: Setup,
   who: number,
@@ -70,12 +72,12 @@ export function leaveOf(
   return { ...beat, instanceId: setup.instances[who] ?? null };
 }
 
-/** It dropped all it had and is to join (EPO-7). */
+/** Returns the client after it has dropped all its tasks in order to rejoin. */
 export function toJoin({ topologyEpoch }: Client): Client {
   return { ...AWAY_CLIENT, topologyEpoch, epoch: 0 };
 }
 
-/** The client after an answer. What it is told to close it still runs: see {@link settled}. */
+/** Applies a response. Revoked tasks keep running until {@link reconcile}. */
 export function afterAnswer(setup: Setup, client: Client, answer: HeartbeatResponse): Client {
   switch (answer.error) {
     case 'NONE':
@@ -84,7 +86,7 @@ export function afterAnswer(setup: Setup, client: Client, answer: HeartbeatRespo
     case 'FENCED_MEMBER_EPOCH':
       return toJoin(client);
     default:
-      // Its thread dies (wire 6.2).
+      // Any other error is fatal to the stream thread.
       return AWAY_CLIENT;
   }
   const heard = { ...client, epoch: answer.memberEpoch, saysAll: false, awaits: false };
@@ -97,7 +99,7 @@ export function afterAnswer(setup: Setup, client: Client, answer: HeartbeatRespo
   return { ...heard, told, runs, isCaughtUp, saysAll: !sameTasksByRole(runs, client.runs) };
 }
 
-/** Everything it is told to run, and what it has not closed; a task it runs as active is no copy as well. */
+/** Opens the assigned tasks without closing any. An active task replaces its own replica. */
 function opened(runs: TasksByRole, told: TasksByRole): TasksByRole {
   const active = unionTasks(told.active, runs.active);
   const standby = subtractTasks(unionTasks(told.standby, runs.standby), active);
@@ -109,7 +111,7 @@ function opened(runs: TasksByRole, told: TasksByRole): TasksByRole {
   };
 }
 
-/** Its request came to nothing, as far as it can see: the next one says all. */
+/** Returns the client after a failed request. Its next heartbeat resends the task lists. */
 export function afterLoss(client: Client): Client {
   return { ...client, saysAll: true, awaits: false };
 }
@@ -118,7 +120,7 @@ export function isSettled(client: Client): boolean {
   return sameTasksByRole(client.told, client.runs);
 }
 
-/** It has closed and opened what it was told to. */
+/** Returns the client after it has opened and closed tasks to match its assignment. */
 export function settled(client: Client): Client {
   const isCaughtUp = client.isCaughtUp && isSubset(copiesOf(client.told), copiesOf(client.runs));
   return { ...client, runs: client.told, isCaughtUp, saysAll: true };

@@ -29,30 +29,30 @@ import { recordKey } from '../support/store/group-records.ts';
 import { partitionCounts, type Setup } from './setup.ts';
 import type { Coordinator, RunOut } from './world.ts';
 
-/** How far the clock jumps when it moves: past every assignment interval. */
+/** The assignment interval, and the amount by which one clock step advances time. */
 export const INTERVAL_MS = 1000;
-/** Runs that are out at the same time: the one in flight, and one of an earlier life or one given up. */
+/** Allows the current run plus one that was abandoned or belongs to an earlier incarnation. */
 export const RUNS_OUT_MAX = 2;
 
-/** An answer on its way: to whoever asked in this step, or to the one whose answer waited. */
+/** A response to the request of this step or to an earlier, deferred request. */
 export type Sent = {
   readonly memberId: string;
   readonly answer: HeartbeatResponse;
   readonly to: 'asker' | 'waiter';
 };
 
-/** What one step of the coordinator came to. */
+/** The result of one coordinator step. */
 export type Outcome = {
   readonly coordinator: Coordinator;
   readonly sent: readonly Sent[];
   readonly records: readonly GroupRecord[];
-  /** Runs of the assignor that ended, in whatever way. */
+  /** The assignor runs that completed or failed. */
   readonly ended: readonly RunOut[];
-  /** The asker's answer waits. */
+  /** Whether the response to this step's request was deferred. */
   readonly held: boolean;
 };
 
-/** Carries out decisions about one group, as its shard does; one step, one outcome. */
+/** Executes one step for the group, as its shard would. Create a new instance for each step. */
 export class Play {
   #now: Coordinator;
   readonly #setup: Setup;
@@ -113,7 +113,7 @@ export class Play {
     return this.#quietly(initialDelayOver(this.#slotOrNone, this.#context()));
   }
 
-  /** A run that is out ends, with its result or in failure. */
+  /** Completes or fails a pending assignor run. */
   runOver(at: number, kind: RunOutcome['kind']): Outcome {
     const out = this.#now.runs[at];
     if (out === undefined) return this.done();
@@ -148,7 +148,7 @@ export class Play {
     return this.done();
   }
 
-  /** Another coordinator loads the log; what was in memory is gone, what is out stays out. */
+  /** Discards the in-memory state and replays the log. Pending assignor runs can still finish. */
   restart(): Outcome {
     const incarnation = this.#now.incarnation + 1;
     const loaded = slotOf(this.#now.log);
@@ -167,7 +167,7 @@ export class Play {
     return this.done();
   }
 
-  /** The source topic goes, or is there again. */
+  /** Deletes or recreates the source topic. */
   turnSource(): Outcome {
     this.#change({ sourceExists: !this.#now.sourceExists });
     const { slot } = this.#now;
@@ -305,12 +305,12 @@ export class Play {
   }
 }
 
-/** What a load finds in a compacted log. */
+/** Rebuilds the group from a compacted log. */
 export function slotOf(log: Coordinator['log']): GroupEntry {
   return inKeyOrder(log).reduce(apply, emptyGroupEntry(GROUP_ID));
 }
 
-/** The records of a compacted log as a store of keys gives them. */
+/** Returns the records in the order in which a key-value store would load them. */
 export function inKeyOrder(log: Coordinator['log']): readonly GroupRecord[] {
   return [...log].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, record]) => record);
 }
@@ -318,7 +318,7 @@ export function inKeyOrder(log: Coordinator['log']): readonly GroupRecord[] {
 type FixedContext = Omit<DecisionContext, 'nowMs' | 'freshIncarnation'>;
 const contexts = new WeakMap<Setup, Map<boolean, FixedContext>>();
 
-/** Made once per setup: settings are compared by identity on the way of every heartbeat. */
+/** The context is cached per setup because heartbeat handling compares settings by identity. */
 function fixedContext(setup: Setup, sourceExists: boolean): FixedContext {
   const known = contexts.get(setup)?.get(sourceExists);
   if (known !== undefined) return known;

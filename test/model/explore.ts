@@ -8,30 +8,32 @@ import { startOf } from './start.ts';
 import type { World } from './world.ts';
 
 export type Bounds = {
-  /** Moves from the first world. */
+  /** The maximum number of moves from the initial state. */
   readonly depthMax: number;
-  /** Distinct worlds; at this many nothing further is opened. */
+  /** The search starts no new level after finding this many distinct states. */
   readonly worldsMax: number;
 };
 
 export type Explored = {
-  /** Distinct worlds. */
+  /** The number of distinct states. */
   readonly worlds: number;
-  /** Moves played. */
+  /** The number of moves applied. */
   readonly moves: number;
   readonly movesByKind: ReadonlyMap<MoveKind, number>;
-  /** Worlds first met after so many moves. */
+  /** The number of new states found at each depth. */
   readonly worldsByDepth: readonly number[];
-  /** Every reachable world was opened. */
+  /** Whether every reachable state was expanded. */
   readonly isWhole: boolean;
-  /** The most moves that a fair schedule took to come to rest. */
+  /** The largest number of moves that the fair schedule needed to reach quiescence. */
   readonly fairMovesMax: number;
   readonly violation: Violation | undefined;
 };
 
 /**
- * Opens the worlds of a setup, those with the shortest ways first, and holds every law to each. From every world a fair
- * schedule has to come to rest, with everybody where it should be. Stops at the first violation.
+ * Model-checks a setup by breadth-first search and stops at the first violation.
+ *
+ * - Safety: every state and transition must satisfy the invariants.
+ * - Liveness: from every state, the fair schedule must bring all members to their targets.
  */
 export function explore(setup: Setup, bounds: Bounds): Explored {
   return new Explorer(setup, bounds).run();
@@ -41,10 +43,10 @@ class Explorer {
   readonly #setup: Setup;
   readonly #bounds: Bounds;
   readonly #indexes = new Map<string, number>();
-  /** By index: the world it was first reached from, and how. */
+  /** For each state, its predecessor in the search. `#moves` holds the move between the two. */
   readonly #parents: number[] = [];
   readonly #moves: (Move | undefined)[] = [];
-  /** By index: where the fair schedule goes next; itself when at rest; -1 when not opened. */
+  /** For each state, its successor in the fair schedule: itself if quiescent, -1 if unexpanded. */
   readonly #fairNext: number[] = [];
   readonly #movesByKind = new Map<MoveKind, number>();
   readonly #worldsByDepth: number[] = [];
@@ -58,7 +60,7 @@ class Explorer {
 
   run(): Explored {
     const { stackTraceLimit } = Error;
-    // Refusals are thrown by the thousand, and nobody asks where.
+    // The search throws thousands of ApiErrors, and their stack traces are never used.
     Error.stackTraceLimit = 0;
     try {
       return this.#explore();
@@ -153,7 +155,7 @@ class Explorer {
     return path.reverse();
   }
 
-  /** Follows the fair schedule from every world. @returns the most moves it took. */
+  /** Follows the fair schedule from every state and returns the length of the longest path. */
   #comeToRest(frontier: readonly [number, World][]): number {
     const lengths = new Int32Array(this.#indexes.size).fill(-1);
     const schedule = new FairSchedule(this.#setup);
@@ -173,7 +175,10 @@ class Explorer {
         way.push(at);
         at = this.#fairNext[at] ?? at;
         if (way.length > FAIR_MOVES_MAX) {
-          this.#violation = { broken: 'The fair schedule does not end', path: this.#pathTo(index) };
+          this.#violation = {
+            broken: 'The fair schedule does not terminate',
+            path: this.#pathTo(index),
+          };
           return 0;
         }
       }

@@ -4,13 +4,13 @@ import { isFair, type Move, movesOf, play } from './moves.ts';
 import { MEMBERS, type Setup } from './setup.ts';
 import { AWAY, type World } from './world.ts';
 
-/** What does not hold, with a shortest way to it from the setup's start. */
+/** A violated property and the moves that lead to it. */
 export type Violation = { readonly broken: string; readonly path: readonly Move[] };
 
-/** More moves than any fair schedule needs. */
+/** A fair schedule that exceeds this many moves is treated as a livelock. */
 export const FAIR_MOVES_MAX = 200;
 
-/** The next move of the fair schedule: the first one that changes anything; undefined at rest. */
+/** Returns the first fair move that changes the state, or undefined if the state is quiescent. */
 export function fairMove(
   setup: Setup,
   world: World,
@@ -25,17 +25,20 @@ export function fairMove(
   return undefined;
 }
 
-/** Follows the fair schedule: everything is delivered, everybody does as told. Remembers the worlds it came through. */
+/**
+ * Checks liveness by running the model without further faults: every message is delivered and every
+ * client follows its assignment. Results are cached for the states visited.
+ */
 export class FairSchedule {
   readonly #setup: Setup;
-  /** Moves to rest, by fingerprint. */
+  /** The number of moves to quiescence, by fingerprint. */
   readonly #known = new Map<string, number>();
 
   constructor(setup: Setup) {
     this.#setup = setup;
   }
 
-  /** @returns the moves it takes from a world to rest; a path from there to what is wrong instead. */
+  /** Returns the number of moves from `start` to quiescence, or a violation found on the way. */
   follow(start: World): number | Violation {
     const passed: string[] = [];
     const path: Move[] = [];
@@ -53,7 +56,8 @@ export class FairSchedule {
       }
       passed.push(text);
       path.push(next.move);
-      if (path.length > FAIR_MOVES_MAX) return { broken: 'The fair schedule does not end', path };
+      if (path.length > FAIR_MOVES_MAX)
+        return { broken: 'The fair schedule does not terminate', path };
       ({ world, text } = next);
       left = this.#known.get(text);
     }
@@ -63,18 +67,18 @@ export class FairSchedule {
   }
 }
 
-/** What is wrong with a world in which nothing is left to do. */
+/** Checks that a quiescent state has converged and that its heartbeats write no records. */
 export function brokenRest(setup: Setup, world: World): string | undefined {
   const broken = unreached(setup, world);
-  if (broken !== undefined) return `At rest, but ${broken}`;
+  if (broken !== undefined) return `Quiescent, but ${broken}`;
   for (const move of movesOf(setup, world)) {
     const writes = move.kind === 'beat' && play(setup, world, move).records.length > 0;
-    if (writes) return `At rest, but a heartbeat of ${MEMBERS[move.at]} writes`;
+    if (writes) return `Quiescent, but a heartbeat from ${MEMBERS[move.at]} writes records`;
   }
   return undefined;
 }
 
-/** Where the fair schedule is to end: everybody has what it should, and nothing is left to do. */
+/** Checks that the group is Empty, or Stable with every client running its target assignment. */
 function unreached(setup: Setup, { clients, coordinator }: World): string | undefined {
   const { group } = coordinator.slot;
   const present = clients.flatMap((client, at) => (client.epoch === AWAY ? [] : [{ client, at }]));
@@ -83,21 +87,21 @@ function unreached(setup: Setup, { clients, coordinator }: World): string | unde
       ? undefined
       : `the group is ${group.state}`;
   }
-  if (group?.state !== 'Stable') return `the group is ${group?.state ?? 'not there'}`;
+  if (group?.state !== 'Stable') return `the group is ${group?.state ?? 'missing'}`;
   let owned = 0;
   for (const { client, at } of present) {
     const name = MEMBERS[at] ?? '';
     const target = group.targets.get(name);
-    if (client.epoch !== group.assignmentEpoch) return `${name} is at ${client.epoch}`;
+    if (client.epoch !== group.assignmentEpoch) return `${name} is at epoch ${client.epoch}`;
     if (target === undefined || !sameTasksByRole(client.runs, target)) {
-      return `${name} does not run what it is to run`;
+      return `${name} is not running its target assignment`;
     }
     owned |= taskBits(client.runs.active);
   }
-  // Members of an older topology get nothing new (X6): with nobody else there, some tasks are with nobody.
+  // Members with a stale topology get no new tasks, so if all are stale, tasks may be unassigned.
   const { epoch = 0 } = group.topology ?? {};
   if (present.every(({ client }) => client.topologyEpoch < epoch)) return undefined;
-  if (owned !== allTaskBits(setup, epoch)) return 'a task is with nobody';
+  if (owned !== allTaskBits(setup, epoch)) return 'a task has no owner';
   return undefined;
 }
 

@@ -13,23 +13,26 @@ import { MEMBERS, type Setup } from './setup.ts';
 import { AWAY, type Coordinator, type RunOut, type World } from './world.ts';
 
 /**
- * A world as a short text, equal for worlds that nothing can ever tell apart. Epochs, run numbers and the clock grow
- * for ever, so they go in as what decisions ask of them:
+ * Encodes a state as a short string that is equal for states with the same future behaviour.
  *
- * - Group, target and member epochs are only compared with each other, raised past all others (group), or moved up to
- *   the target's (member); a member that owes tasks may first go up by one, always staying below the target's. So of
- *   target and group epoch it matters whether they are equal, of a member epoch whether it is none, below or at the
- *   target's.
- * - What a client claims is compared with its own member's epoch and the one before, both of which only rise. A claim
- *   below both is never right again, whatever its value; so is the epoch before when nobody claims it.
- * - A rebalance timer counts if it is for the member's epoch, and can never do so again once it is not.
- * - A run counts if it is the one in flight; the result it will bring is part of the world, its number is not. One
- *   that does not count brings nothing.
- * - Epochs since which tasks are held matter to commits of offsets alone, which do not happen here.
- * - Only where the group can be deleted, and starts over while clients remember, are epochs themselves kept.
+ * Epochs, run numbers and the clock grow without bound, so the fingerprint keeps only the
+ * comparisons that decisions make on them:
  *
- * The explorer keeps real worlds and uses this text only to know them again: were it too coarse, worlds would be
- * missed but none made up. That it is not too coarse is tested: worlds of one text have the same next texts.
+ * - The group epoch either equals the assignment epoch or exceeds it.
+ * - A member epoch is unset, below the assignment epoch or equal to it. A member with pending
+ *   revocations may advance by one, but stays below the assignment epoch.
+ * - The epoch that a client sends (its claim) is compared with the member's current and previous
+ *   epochs, which only increase. All claims below both are equivalent, and so are all previous
+ *   epochs that no client claims.
+ * - A rebalance timer matters only while it was armed for the member's current epoch.
+ * - Only the current assignor run matters. Its result is included, but its number is not.
+ * - Per-task assignment epochs affect only offset commits, which are not modelled.
+ * - Absolute epochs are included if the group can be deleted, because its epochs then restart while
+ *   clients remember the old ones.
+ *
+ * The explorer uses fingerprints only to deduplicate real states, so one that is too coarse could
+ * hide states but never cause a false violation. The random walks check that states with equal
+ * fingerprints have equivalent successors.
  */
 export function fingerprint(setup: Setup, world: World): string {
   const out: number[] = [];
@@ -150,7 +153,7 @@ function putMember(
   if (target !== undefined) putTasks(out, target);
 }
 
-/** What the refiner goes by: how far the member's copies are, its slice of the intermediate assignment. */
+/** Encodes the member's warm-up progress and its slice of the intermediate assignment. */
 function putWarming(
   out: number[],
   transient: GroupTransientState,
@@ -179,7 +182,7 @@ function offsetBits(offsets: readonly TaskOffset[]): number {
 const UNRELATED = 14;
 const ABOVE = 100;
 
-/** What an epoch that a client holds is to the coordinator. */
+/** Encodes how a client's epoch compares with the coordinator's epochs. */
 function putClaim(
   out: number[],
   setup: Setup,
@@ -188,7 +191,7 @@ function putClaim(
   claim: number,
 ): void {
   out.push(claimCode(group, member, claim));
-  // The next life of the group starts from the first epoch again.
+  // A recreated group restarts its epochs, so the absolute value matters.
   if (setup.may.deletion) out.push(Math.max(0, claim));
 }
 
@@ -230,10 +233,13 @@ function putTasks(out: number[], { active, standby, warmup }: TasksByRole): void
   out.push(taskBits(active), taskBits(standby), taskBits(warmup));
 }
 
-/** Room for partitions of one subtopology. */
+/** The number of bits reserved for the partitions of each subtopology. */
 const SUBTOPOLOGY_BITS = 4;
 
-/** One bit per task; subtopology ids are single digits, partitions below {@link SUBTOPOLOGY_BITS}. */
+/**
+ * Encodes tasks as a bit set. Subtopology ids must be small integers, and partitions must be below
+ * {@link SUBTOPOLOGY_BITS}.
+ */
 export function taskBits(tasks: TaskList): number {
   let bits = 0;
   for (const { subtopologyId, partitions } of tasks) {
@@ -247,7 +253,7 @@ function flags(...set: readonly boolean[]): number {
   return set.reduce((bits, is, at) => (is ? bits | (1 << at) : bits), 0);
 }
 
-/** 0: none. */
+/** Returns the member's 1-based index, or 0 for no member. */
 function memberCode(memberId: string | undefined): number {
   return memberId === undefined ? 0 : 1 + MEMBERS.indexOf(memberId);
 }

@@ -10,11 +10,14 @@ import { MEMBERS, partitionCounts, type Setup } from './setup.ts';
 import { startOf } from './start.ts';
 import { AWAY_CLIENT, emptyWorld, type RunOut, type World } from './world.ts';
 
-/** A way through worlds, from before the setup's start, as a trace, with what everybody was answered: to be read, and kept as a file of `test/traces`. */
+/**
+ * Renders a path, preceded by the setup's initial moves, as a trace with responses. This makes a
+ * counterexample readable and lets it be saved in `test/traces`.
+ */
 export function historyOf(setup: Setup, path: readonly Move[], title: string): string {
   const blocks = [[`# ${title}`, ...headOf(setup)].join('\n')];
   let world = emptyWorld(setup);
-  // As the trace's coordinator has them, oldest first.
+  // The runs pending in the trace player's coordinator, oldest first.
   let runs: AssignmentRun[] = [];
   for (const move of [...startOf(setup).path, ...path]) {
     const played = playOrStay(setup, world, move);
@@ -29,7 +32,7 @@ export function historyOf(setup: Setup, path: readonly Move[], title: string): s
   return playTrace(blocks.join('\n\n'));
 }
 
-/** A move that breaks a broken decision is told all the same. */
+/** Leaves the state unchanged if the move throws, so that the move still appears in the trace. */
 function playOrStay(setup: Setup, world: World, move: Move): Played {
   try {
     return play(setup, world, move);
@@ -76,9 +79,9 @@ function linesOf(setup: Setup, world: World, { kind, at }: Move, runAt: number):
   const first = isWaitedFor && waiter !== undefined ? `${waiter} ` : '';
   switch (kind) {
     case 'settle':
-      return [`# ${name} has closed and opened what it was told to.`];
+      return [`# ${name} opens and closes tasks to match its assignment.`];
     case 'catchUp':
-      return [`# The copies of ${name} catch up.`];
+      return [`# The replicas on ${name} catch up.`];
     case 'join':
       return [beat(requestOf(setup, toJoin(AWAY_CLIENT), at))];
     case 'joinUpgraded':
@@ -86,25 +89,27 @@ function linesOf(setup: Setup, world: World, { kind, at }: Move, runAt: number):
     case 'beat':
       return [beat(requestOf(setup, client, at))];
     case 'beatUnread':
-      return ['# The answer is lost.', beat(requestOf(setup, client, at))];
+      return ['# The response is lost.', beat(requestOf(setup, client, at))];
     case 'beatLost':
-      return [`# A heartbeat of ${name} is lost.`];
+      return [`# A heartbeat from ${name} is lost.`];
     case 'beatLate':
-      return [`# ${name} gives up a request that is under way.`];
+      return [`# ${name} times out a request that is still in flight.`];
     case 'giveUp':
-      return [`# ${name} gives up on its answer.`];
+      return [`# ${name} stops waiting for its response.`];
     case 'forget':
-      return [`# ${name} drops all it has, to join anew.`];
+      return [`# ${name} drops all its tasks in order to rejoin.`];
     case 'die':
-      return [`# ${name} dies in silence.`];
+      return [`# ${name} crashes.`];
     case 'leave':
       return [beat(leaveOf(setup, at))];
     case 'pause':
       return [beat(leaveOf(setup, at, STATIC_LEAVE_EPOCH))];
     case 'leaveLate':
-      return [`# ${name} leaves, and its request is under way.`];
+      return [`# ${name} sends a leave request, which is delayed.`];
     case 'lateArrives':
-      return world.late === undefined ? [] : ['# Comes late:', beat(world.late.request)];
+      return world.late === undefined
+        ? []
+        : ['# The delayed request arrives.', beat(world.late.request)];
     case 'sessionExpires':
     case 'sessionOfGone':
       return [`fire session ${name}`];

@@ -2,7 +2,10 @@ import { intersectTasks, unionTasks } from '../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE, type TasksByRole } from '../../machines/model/tasks.ts';
 import type { HeartbeatRequest, HeartbeatResponse } from '../../machines/state/commands.ts';
 
-/** What a member keeps after a request of it was taken: what it does not list is dropped; a leave drops all. */
+/**
+ * Updates the granted tasks for an accepted request. Unlisted tasks, or all on a leave, are
+ * released.
+ */
 export function afterReport(keeps: TasksByRole, request: HeartbeatRequest): TasksByRole {
   const { memberEpoch, activeTasks, standbyTasks, warmupTasks } = request;
   if (memberEpoch < 0) return NO_TASKS_BY_ROLE;
@@ -14,7 +17,7 @@ export function afterReport(keeps: TasksByRole, request: HeartbeatRequest): Task
   };
 }
 
-/** What a member keeps after an answer was sent to it, whether or not it arrives. */
+/** Updates the granted tasks for a response that was sent, even if it is then lost. */
 export function afterTold(keeps: TasksByRole, answer: HeartbeatResponse): TasksByRole {
   const { activeTasks, standbyTasks, warmupTasks } = answer;
   if (activeTasks === null || standbyTasks === null || warmupTasks === null) return keeps;

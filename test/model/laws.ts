@@ -17,7 +17,7 @@ import type { Played } from './moves.ts';
 import { MEMBERS, type Setup } from './setup.ts';
 import type { World } from './world.ts';
 
-/** What is wrong with a world, in words; undefined when every law holds. */
+/** Describes the first invariant that a state violates, or returns undefined if all hold. */
 export function brokenLaw(setup: Setup, world: World): string | undefined {
   const { group } = world.coordinator.slot;
   for (const law of WORLD_LAWS) {
@@ -35,31 +35,31 @@ export function brokenLaw(setup: Setup, world: World): string | undefined {
 type WorldLaw = (setup: Setup, world: World) => string | undefined;
 type GroupLaw = (group: Group, setup: Setup) => string | undefined;
 
-/** S08: no active task is with two members, by what they were told and have not reported dropped. */
+/** No active task is granted to two members. */
 const oneOwnerAsToldLaw: WorldLaw = (_, { keeps }) => {
   let taken = 0;
   for (const [at, { active }] of keeps.entries()) {
     const mine = taskBits(active);
-    if ((taken & mine) !== 0) return `${MEMBERS[at]} has an active task that another one has`;
+    if ((taken & mine) !== 0) return `${MEMBERS[at]} was granted another member's active task`;
     taken |= mine;
   }
   return undefined;
 };
 
-/** No active task runs twice, as far as members report what they run (`opensAtOnce`). */
+/** No two clients run the same active task. This requires clients that open tasks immediately. */
 const oneOwnerAsRunLaw: WorldLaw = (setup, { clients }) => {
   if (!setup.opensAtOnce) return undefined;
   let taken = 0;
   for (const [at, { epoch, disowned, told, runs }] of clients.entries()) {
     if (epoch <= 0 || disowned) continue;
     const mine = taskBits(told.active) | taskBits(runs.active);
-    if ((taken & mine) !== 0) return `${MEMBERS[at]} runs an active task that another one runs`;
+    if ((taken & mine) !== 0) return `${MEMBERS[at]} runs another member's active task`;
     taken |= mine;
   }
   return undefined;
 };
 
-/** S10: a stateful task is with one member of a process, by the same measure. */
+/** No stateful task is granted to two members of the same process. */
 const oneCopyAsToldLaw: WorldLaw = (setup, { keeps }) => {
   const taken = new Map<string, number>();
   for (const [at, kept] of keeps.entries()) {
@@ -78,58 +78,62 @@ function statefulBits({ active, standby, warmup }: TasksByRole): number {
   return stateful(active) | stateful(standby) | stateful(warmup);
 }
 
-/** Timers run for members that are there, and for them alone (section 10, LOAD-1). */
+/** Exactly the timers that the current members and the initial delay need are armed. */
 const timersLaw: WorldLaw = (_, { coordinator }) => {
   const { sessions, rebalances, delayRuns, slot } = coordinator;
   const { group, transient } = slot;
   const members = [...(group?.members.values() ?? [])];
   const names = members.map(({ memberId }) => memberId).sort();
   if (names.join() !== [...sessions].sort().join()) {
-    return `session timers run for ${sessions}, members are ${names}`;
+    return `session timers are armed for ${sessions}, but the members are ${names}`;
   }
   for (const memberId of rebalances.keys()) {
-    if (!names.includes(memberId)) return `a rebalance timer runs for ${memberId}, which is gone`;
+    if (!names.includes(memberId))
+      return `a rebalance timer is armed for removed member ${memberId}`;
   }
   for (const { memberId, state, memberEpoch } of members) {
-    // On a break, and until it is served after one, a member is in the state it left in but owes nothing (LEAVE-4).
+    // A static member that has temporarily left keeps its state but has no pending revocations.
     const owes = state === 'unrevokedTasks' && memberEpoch > 0;
     if (memberEpoch > 0 && owes !== (rebalances.get(memberId) === memberEpoch)) {
-      return `${memberId} is ${state}, its rebalance timer is for ${rebalances.get(memberId)}`;
+      return `${memberId} is ${state}, but its rebalance timer is for epoch ${rebalances.get(memberId)}`;
     }
   }
-  if (delayRuns !== transient.inInitialDelay) return 'the initial delay and its timer differ';
+  if (delayRuns !== transient.inInitialDelay)
+    return 'the initial delay flag disagrees with its timer';
   return undefined;
 };
 
-/** What is beside the log speaks of members that are there, and counts right (OFS-2, RSP-8). */
+/** Transient state covers only current members, and its counter and deferral are consistent. */
 const softLaw: WorldLaw = (_, { coordinator, clients }) => {
   const { group, transient } = coordinator.slot;
   let hurried = 0;
   for (const [memberId, heard] of transient.members) {
-    if (group?.members.has(memberId) !== true) return `${memberId} left something behind`;
+    if (group?.members.has(memberId) !== true)
+      return `removed member ${memberId} still has transient state`;
     if (heard.onShortInterval) hurried++;
   }
   if (hurried !== transient.shortIntervalMembers) {
-    return `${transient.shortIntervalMembers} members count as hurried, ${hurried} are`;
+    return `shortIntervalMembers is ${transient.shortIntervalMembers}, expected ${hurried}`;
   }
   const waiting = coordinator.parked?.request.memberId;
   for (const [at, { awaits }] of clients.entries()) {
-    if (awaits && waiting !== MEMBERS[at]) return `${MEMBERS[at]} waits for nothing`;
+    if (awaits && waiting !== MEMBERS[at])
+      return `${MEMBERS[at]} awaits a response, but none is deferred`;
   }
   return undefined;
 };
 
-/** A compacted log gives back what was lived (RP-6, LOG-1 to LOG-7). */
+/** Replaying the compacted log reproduces the live group. */
 const replayLaw: WorldLaw = (_, { coordinator: { log, slot } }) => {
   const loaded = slotOf(log);
   if (isSame(slot.group, loaded.group)) return undefined;
   const [lived, read] = [slot.group, loaded.group].map((group) => inspect(plainGroup(group), DEEP));
-  return `the log gives back ${read}, lived was ${lived}`;
+  return `the replayed group is ${read}, but the live group is ${lived}`;
 };
 
 const DEEP = { depth: 9, breakLength: Number.POSITIVE_INFINITY };
 
-/** Whether two values are the same in depth; most parts are the very same objects, since records hand them on. */
+/** Deep equality. It is fast because the live and replayed groups share most of their objects. */
 function isSame(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;
@@ -155,48 +159,51 @@ const WORLD_LAWS: readonly WorldLaw[] = [
   replayLaw,
 ];
 
-/** Section 5, by looking at every member. */
+/** The incrementally maintained group state matches a scan of all members. */
 const stateLaw: GroupLaw = (group) => {
   const state = referenceState(group);
-  return state === group.state ? undefined : `the group is ${group.state}, by its members ${state}`;
+  return state === group.state ? undefined : `the group is ${group.state}, expected ${state}`;
 };
 
 /**
- * PE <= ME <= AE <= GE; who owes tasks is below the target's epoch (REC-3, REC-9), as long as what there is to have
- * changes with that epoch alone, which warm-ups and loads can undo (WU-4).
+ * Previous member epoch <= member epoch <= assignment epoch <= group epoch.
+ *
+ * A member with pending revocations is strictly below the assignment epoch, unless warm-ups are
+ * enabled: a reload can then change the intermediate assignment within an epoch.
  */
 const epochsLaw: GroupLaw = ({ groupEpoch, assignmentEpoch, members, targets }, { warmups }) => {
-  if (assignmentEpoch > groupEpoch) return `target ${assignmentEpoch} is above ${groupEpoch}`;
+  if (assignmentEpoch > groupEpoch)
+    return `assignment epoch ${assignmentEpoch} exceeds group epoch ${groupEpoch}`;
   for (const { memberId, memberEpoch, previousMemberEpoch, state, assigned } of members.values()) {
     const isBelow = state === 'unrevokedTasks' && warmups === 0;
     const most = isBelow ? assignmentEpoch - 1 : assignmentEpoch;
     if (memberEpoch > most)
-      return `${memberId} is ${state} at ${memberEpoch} of ${assignmentEpoch}`;
+      return `${memberId} is ${state} at epoch ${memberEpoch}, with assignment epoch ${assignmentEpoch}`;
     if (previousMemberEpoch > memberEpoch && memberEpoch >= 0) {
-      return `${memberId} was at ${previousMemberEpoch} before ${memberEpoch}`;
+      return `the epoch of ${memberId} decreased from ${previousMemberEpoch} to ${memberEpoch}`;
     }
     if (state === 'unreleasedTasks' && memberEpoch !== assignmentEpoch) continue;
     for (const { assignmentEpochs } of assigned.active) {
       if (assignmentEpochs.some((epoch) => epoch > assignmentEpoch)) {
-        return `${memberId} holds a task since ${assignmentEpochs} of ${assignmentEpoch}`;
+        return `the task epochs of ${memberId} (${assignmentEpochs}) exceed ${assignmentEpoch}`;
       }
     }
   }
   for (const memberId of targets.keys()) {
-    if (!members.has(memberId)) return `${memberId} is gone and has a target`;
+    if (!members.has(memberId)) return `removed member ${memberId} still has a target`;
   }
   return undefined;
 };
 
-/** One active owner per task; holders are what all members have (section 7). */
+/** The holder index matches the members, with one owner per task and one replica per process. */
 const holdersLaw: GroupLaw = (group) => {
   const { active, replicas: copies } = referenceHolders(group);
   for (const [task, members] of active) {
-    if (members.length !== 1) return `${task} is active with ${members}`;
+    if (members.length !== 1) return `${task} has several active owners: ${members}`;
     const owner = group.members.get(members[0] ?? '')?.processId;
     if (group.holders.active.get(task) !== owner) return `holders of ${task} are wrong`;
   }
-  if (group.holders.active.size !== active.size) return 'holders name a task that nobody holds';
+  if (group.holders.active.size !== active.size) return 'the holder index contains an unowned task';
   for (const role of ['standby', 'warmup'] as const) {
     const counted = countHolders(group, role);
     const kept = [...group.holders[role]].map(([task, by]) => `${task} ${[...by].sort()}`).sort();
@@ -225,15 +232,15 @@ function countHolders(group: Group, role: 'standby' | 'warmup'): readonly string
   return [...found].map(([task, by]) => `${task} ${[...by].sort()}`).sort();
 }
 
-/** A task is not assigned and pending in one role; only who owes tasks has pending ones (REC-4). */
+/** A member's task sets are disjoint, and only a revoking member has pending revocations. */
 const rolesLaw: GroupLaw = ({ members }) => {
   for (const member of members.values()) {
     const { memberId, memberEpoch, state, assigned, pendingRevocation } = member;
     const owes = countAll(pendingRevocation) > 0;
     const isToOwe = state === 'unrevokedTasks' && memberEpoch > 0;
-    if (owes !== isToOwe) return `${memberId} is ${state}, owes: ${owes}`;
+    if (owes !== isToOwe) return `${memberId} is ${state}, has pending revocations: ${owes}`;
     if (!areDisjoint(assigned.active, pendingRevocation.active)) {
-      return `${memberId} has and owes an active task`;
+      return `${memberId} has an active task that is both assigned and pending revocation`;
     }
     if (!areDisjoint(assigned.active, assigned.standby)) return `${memberId} has a task twice`;
   }
@@ -246,7 +253,7 @@ function countAll({ active, standby, warmup }: Member['assigned']): number {
 
 const GROUP_LAWS: readonly GroupLaw[] = [stateLaw, epochsLaw, holdersLaw, rolesLaw];
 
-/** What is wrong with a step, in words. */
+/** Describes the first invariant that a transition violates, or returns undefined if all hold. */
 export function brokenStepLaw(before: World, { world, sent }: Played): string | undefined {
   for (const { answer, memberId } of sent) {
     const broken = brokenAnswerLaw(answer, world.coordinator.slot.group?.members.get(memberId));
@@ -270,25 +277,28 @@ function brokenAnswerLaw(
   member: Member | undefined,
 ): string | undefined {
   const { error, memberEpoch, activeTasks, standbyTasks, warmupTasks } = answer;
-  if (!ERRORS.has(error)) return `an answer says ${error}: ${answer.errorMessage}`;
+  if (!ERRORS.has(error)) return `unexpected error ${error}: ${answer.errorMessage}`;
   if (error !== 'NONE' || memberEpoch < 0) return undefined;
-  // S03: 0 would mean "join".
-  if (memberEpoch === 0) return 'a member is told epoch 0';
-  if (memberEpoch !== member?.memberEpoch) return `a member is told another epoch: ${memberEpoch}`;
+  // The member's next heartbeat would be taken for a join.
+  if (memberEpoch === 0) return 'a response has member epoch 0';
+  if (memberEpoch !== member?.memberEpoch)
+    return `a response has the wrong member epoch ${memberEpoch}`;
   const lists = [activeTasks, standbyTasks, warmupTasks];
   if (lists.every((list) => list === null)) return undefined;
   if (activeTasks === null || standbyTasks === null || warmupTasks === null) {
-    return 'some lists are null, some are not (RSP-4)';
+    return 'a response has only some of the three task lists';
   }
   const told = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
-  return sameTasksByRole(told, member.assigned) ? undefined : 'a member is told what it has not';
+  return sameTasksByRole(told, member.assigned)
+    ? undefined
+    : 'a response differs from the stored assignment';
 }
 
-/** Within a life of the group its epochs never fall, nor do those of a member that stays. */
+/** Group and assignment epochs never decrease, and one step bumps the group epoch at most once. */
 function risingLaw(before: Group | undefined, after: Group | undefined): string | undefined {
   if (before === undefined || after === undefined || before === after) return undefined;
-  if (after.groupEpoch < before.groupEpoch) return 'the group epoch fell';
-  if (after.assignmentEpoch < before.assignmentEpoch) return 'the target epoch fell';
-  if (after.groupEpoch > before.groupEpoch + 1) return 'the group epoch rose by more than one';
+  if (after.groupEpoch < before.groupEpoch) return 'the group epoch decreased';
+  if (after.assignmentEpoch < before.assignmentEpoch) return 'the assignment epoch decreased';
+  if (after.groupEpoch > before.groupEpoch + 1) return 'the group epoch increased by more than one';
   return undefined;
 }

@@ -8,10 +8,10 @@ import { LATE_REPORT, PLANS } from './worlds.ts';
 
 const UNBOUNDED = Number.POSITIVE_INFINITY;
 
-describe('the model', () => {
-  describe('keeps every law in the worlds that are near', () => {
+describe('model check', () => {
+  describe('invariants hold in a shallow search', () => {
     for (const { setup, quick } of PLANS) {
-      it(`${setup.name}: ${quick.worlds} worlds within ${quick.depthMax} moves`, () => {
+      it(`${setup.name}: ${quick.worlds} states within ${quick.depthMax} moves`, () => {
         const { worlds, violation } = explore(setup, { ...quick, worldsMax: UNBOUNDED });
         if (violation !== undefined) {
           throw new Error(historyOf(setup, violation.path, violation.broken));
@@ -21,7 +21,7 @@ describe('the model', () => {
     }
   });
 
-  describe('keeps them far away too, and no fingerprint takes two worlds for one', () => {
+  describe('invariants hold on random walks, and equal fingerprints behave alike', () => {
     for (const { setup } of PLANS) {
       it(setup.name, () => {
         const walked = walk(setup, { random: new SeededRandom(1), walks: 5, steps: 60 });
@@ -33,7 +33,7 @@ describe('the model', () => {
     }
   });
 
-  describe('notices', () => {
+  describe('detects', () => {
     for (const { fault, decisions, setup, noticed } of MUTANTS) {
       it(fault, () => {
         const { violation } = explore({ ...setup, decisions }, { depthMax: 14, worldsMax: 30_000 });
@@ -41,14 +41,14 @@ describe('the model', () => {
       });
     }
 
-    it('what no coordinator can: a request that comes late may release what its member runs', () => {
+    it('a limit of the protocol: a delayed request can release a task that is still running', () => {
       const { violation } = explore(LATE_REPORT, { depthMax: 14, worldsMax: 30_000 });
-      expect(violation?.broken).to.match(/runs an active task that another one runs/);
+      expect(violation?.broken).to.match(/runs another member's active task/);
       expect(violation?.path.map(({ kind }) => kind)).to.include('lateArrives');
     });
   });
 
-  describe('tells its histories as traces, which end where it does', () => {
+  describe('a path rendered as a trace ends in the same group state', () => {
     for (const { setup } of PLANS) {
       it(setup.name, () => {
         const { path, world } = walk(setup, { random: new SeededRandom(2), walks: 1, steps: 40 });

@@ -18,11 +18,11 @@ import { afterReport, afterTold } from './keeps.ts';
 import { MEMBERS, type Setup } from './setup.ts';
 import { AWAY, AWAY_CLIENT, type Client, type RunOut, type World } from './world.ts';
 
-/** What can happen. `at` is the member, or the run, it happens to; 0 where there is only one. */
+/** The transitions of the model. The moves of the fair schedule come first, in priority order. */
 export const MOVE_KINDS = [
-  /** A client closes and opens what it was told to. */
+  /** A client opens and closes tasks to match its assignment. */
   'settle',
-  /** The copies of a client catch up with what they copy. */
+  /** A client's standby and warm-up tasks catch up. */
   'catchUp',
   'runOver',
   'waitOver',
@@ -30,12 +30,12 @@ export const MOVE_KINDS = [
   'sourceBack',
   'timePasses',
   'sessionOfGone',
-  /** A heartbeat, a join if it has no epoch; the answer is read. */
+  /** A client sends a heartbeat, or a join if it has no epoch, and receives the response. */
   'beat',
   'rebalanceExpires',
-  /** A client that missed its tasks drops all and joins anew. */
+  /** A client that missed its assignment drops its tasks in order to rejoin. */
   'forget',
-  /** Up to here is what happens when nothing goes wrong any more, in this order. */
+  /** The remaining moves are faults and membership changes, which the fair schedule excludes. */
   'join',
   'joinUpgraded',
   'beatUnread',
@@ -54,23 +54,24 @@ export const MOVE_KINDS = [
   'sourceGoes',
 ] as const;
 export type MoveKind = (typeof MOVE_KINDS)[number];
+/** `index` selects the member or pending run, and is 0 for moves that need neither. */
 export type Move = { readonly kind: MoveKind; readonly at: number };
 
-/** Moves of the fair schedule: nothing is lost any more, nobody comes or goes. */
+/** Whether a move belongs to the fair schedule, which has no faults or membership changes. */
 export function isFair({ kind }: Move): boolean {
   return MOVE_KINDS.indexOf(kind) <= MOVE_KINDS.indexOf('forget');
 }
 
-/** What a move did beside changing the world. */
+/** The state after a move, and the move's outputs. */
 export type Played = {
   readonly world: World;
   readonly sent: readonly Sent[];
   readonly records: readonly GroupRecord[];
-  /** Runs of the assignor that ended. */
+  /** The assignor runs that completed or failed. */
   readonly ended: readonly RunOut[];
 };
 
-/** Every move that a world allows, those of the fair schedule first, in its order. */
+/** Returns the moves enabled in a state, starting with the fair moves in priority order. */
 export function movesOf(setup: Setup, world: World): readonly Move[] {
   const moves: Move[] = [];
   const add = (kind: MoveKind, at = 0): void => {
@@ -95,7 +96,7 @@ export function movesOf(setup: Setup, world: World): readonly Move[] {
   each(({ epoch }, at) => epoch === AWAY && hasSession(at), 'sessionOfGone');
   each(isFree, 'beat');
   each((_, at) => coordinator.rebalances.has(MEMBERS[at] ?? ''), 'rebalanceExpires');
-  // Kafka tells a member its tasks once; who missed that learns of them by joining (X11).
+  // Kafka sends an assignment only once, so a member that missed it must rejoin to get it.
   if (setup.profile === 'kafka') each((_, at) => hasMissedTasks(world, at), 'forget');
   each(({ epoch }) => epoch === AWAY, 'join');
   if (may.upgrades) each(({ epoch }) => epoch === AWAY, 'joinUpgraded');
@@ -146,14 +147,14 @@ function hasMissedTasks({ clients, coordinator }: World, at: number): boolean {
 
 const table = new Map<MoveKind, Move[]>(MOVE_KINDS.map((kind) => [kind, []]));
 
-/** The one value of each move. */
+/** Returns a shared instance of the move, because the explorer stores one for every state. */
 function moveOf(kind: MoveKind, at: number): Move {
   const known = table.get(kind) ?? [];
   known[at] ??= { kind, at };
   return known[at];
 }
 
-/** Plays a move. Pure: the same world and move give the same. */
+/** Applies a move. This is a pure function. */
 export function play(setup: Setup, world: World, { kind, at }: Move): Played {
   const client = world.clients[at] ?? AWAY_CLIENT;
   const memberId = MEMBERS[at] ?? '';
@@ -248,7 +249,7 @@ function send(
   return take(setup, withClient(world, at, asked), at, request, isRead);
 }
 
-/** The coordinator takes a request. @param isHeard somebody listens for its very answer. */
+/** Delivers a request. `receivesResponse` says whether the client gets an immediate response. */
 function take(
   setup: Setup,
   world: World,
@@ -265,7 +266,7 @@ function take(
   return over(setup, { ...world, keeps: world.keeps.with(at, kept) }, outcome, isHeard);
 }
 
-/** The world after a step of the coordinator: answers are read, whoever was removed is disowned. */
+/** Delivers the responses of a coordinator step and marks the clients that it removed. */
 function over(setup: Setup, world: World, outcome: Outcome, isHeard = false): Played {
   const sent = [...outcome.sent];
   const records = [...outcome.records];

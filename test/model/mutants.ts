@@ -4,17 +4,17 @@ import { forEachTask, taskKey } from '../../machines/model/task-list.ts';
 import { DECISIONS, type Decisions, type Setup } from './setup.ts';
 import { MUTATED, MUTATED_AT_REST, MUTATED_LIVES } from './worlds.ts';
 
-/** A decision with one fault that somebody could make, and the law that has to notice. */
+/** A deliberately injected bug that the model check must detect. */
 export type Mutant = {
   readonly fault: string;
   readonly decisions: Decisions;
-  /** Where the fault shows: enough goes wrong there. */
+  /** A setup with enough faults to expose the bug. */
   readonly setup: Setup;
-  /** What the explorer says of it. */
+  /** Matches the violation that the explorer reports. */
   readonly noticed: RegExp;
 };
 
-/** Decides as if the group's holders were others than they are. */
+/** Returns a heartbeat decision that sees a falsified holder index. */
 function withHolders(holdersOf: (group: Group) => Group['holders']): Decisions['heartbeat'] {
   return (slot, ...rest) => {
     if (slot?.group === undefined) return DECISIONS.heartbeat(slot, ...rest);
@@ -29,7 +29,7 @@ const NOBODY: Group['holders'] = {
   warmup: PersistentMap.empty(),
 };
 
-/** Without what members still owe. */
+/** Returns the holder index without the active tasks that are pending revocation. */
 function assignedOnly({ holders, members }: Group): Group['holders'] {
   let { active } = holders;
   for (const { pendingRevocation } of members.values()) {
@@ -40,22 +40,22 @@ function assignedOnly({ holders, members }: Group): Group['holders'] {
   return { ...holders, active };
 }
 
-/** One fault each; every one was, or could have been, a line of the real decisions. */
+/** Each mutant simulates a plausible one-line mistake in the production decisions. */
 export const MUTANTS: readonly Mutant[] = [
   {
-    fault: 'a task is given although somebody holds it',
+    fault: 'a task is assigned while another member holds it',
     decisions: { ...DECISIONS, heartbeat: withHolders(() => NOBODY) },
     setup: MUTATED,
-    noticed: /active with|active task that another one has/,
+    noticed: /several active owners|granted another member's active task/,
   },
   {
-    fault: 'a task is given although it is still owed',
+    fault: 'a task is assigned while it is pending revocation',
     decisions: { ...DECISIONS, heartbeat: withHolders(assignedOnly) },
     setup: MUTATED,
-    noticed: /active with|active task that another one has/,
+    noticed: /several active owners|granted another member's active task/,
   },
   {
-    fault: 'owned lists that were not sent count as empty',
+    fault: 'null task lists are treated as empty',
     decisions: {
       ...DECISIONS,
       heartbeat: (slot, request, ...rest) => {
@@ -69,7 +69,7 @@ export const MUTANTS: readonly Mutant[] = [
       },
     },
     setup: MUTATED,
-    noticed: /active task that another one has/,
+    noticed: /granted another member's active task/,
   },
   {
     fault: 'a member is removed without a new group epoch',
@@ -86,10 +86,10 @@ export const MUTANTS: readonly Mutant[] = [
       },
     },
     setup: MUTATED_AT_REST,
-    noticed: /At rest, but a task is with nobody/,
+    noticed: /Quiescent, but a task has no owner/,
   },
   {
-    fault: 'the timers of a removed member run on',
+    fault: 'the timers of a removed member are not cancelled',
     decisions: {
       ...DECISIONS,
       heartbeat: (...given) => {
@@ -101,7 +101,7 @@ export const MUTANTS: readonly Mutant[] = [
       },
     },
     setup: MUTATED,
-    noticed: /session timers run for/,
+    noticed: /session timers are armed for/,
   },
   {
     fault: 'a load arms no rebalance timers',
@@ -114,7 +114,7 @@ export const MUTANTS: readonly Mutant[] = [
     noticed: /its rebalance timer is for/,
   },
   {
-    fault: 'the result of any run counts as that of the one in flight',
+    fault: 'a stale assignor result is accepted as current',
     decisions: {
       ...DECISIONS,
       runOver: (slot, outcome, ...rest) => {
@@ -125,10 +125,10 @@ export const MUTANTS: readonly Mutant[] = [
       },
     },
     setup: MUTATED_LIVES,
-    noticed: /At rest, but a task is with nobody/,
+    noticed: /Quiescent, but a task has no owner/,
   },
   {
-    fault: 'a failed run is never tried again',
+    fault: 'a failed run is never retried',
     decisions: {
       ...DECISIONS,
       runOver: (slot, outcome, ...rest) => {
@@ -139,6 +139,6 @@ export const MUTANTS: readonly Mutant[] = [
       },
     },
     setup: MUTATED,
-    noticed: /At rest, but the group is Assigning/,
+    noticed: /Quiescent, but the group is Assigning/,
   },
 ];

@@ -13,7 +13,7 @@ import { topicsChanged } from '../../machines/topology/topics-changed.ts';
 import type { TestAssignor } from '../support/machines/in-memory-coordinator.ts';
 import { subtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
 
-/** The real decisions, as one value: a mutation check puts a broken one in the place of one of them. */
+/** The production decision functions, bundled so that a mutant can replace one. */
 export const DECISIONS = {
   heartbeat: decideHeartbeat,
   runOver: decideRunFinished,
@@ -27,56 +27,56 @@ export const DECISIONS = {
 };
 export type Decisions = typeof DECISIONS;
 
-/** What may happen in a world beside honest members that beat, and are heard. */
+/** The events that a setup allows in addition to joins and successful heartbeats. */
 export type Freedoms = {
-  /** Members leave, in good order or by dying in silence. */
+  /** Members leave or crash. */
   readonly leaves: boolean;
-  /** Answers, and requests, are lost. */
+  /** Requests and responses are lost. */
   readonly losses: boolean;
-  /** A request that its member has given up is taken after all, at any later time; one at a time. */
+  /** A request that the client timed out arrives later. At most one is in flight. */
   readonly lateRequests: boolean;
-  /** Sessions and rebalance timeouts run out. */
+  /** Sessions of live members expire. */
   readonly timers: boolean;
-  /** The coordinator dies and loads its log. */
+  /** The coordinator restarts and replays its log. */
   readonly restarts: boolean;
-  /** Runs of the assignor take their time, fail, or come to an end when nobody wants them any more. */
+  /** Assignor runs are asynchronous, so they can fail or finish after they have become stale. */
   readonly slowRuns: boolean;
   /** The empty group is deleted. */
   readonly deletion: boolean;
-  /** A source topic goes and comes back. */
+  /** A source topic is deleted and recreated. */
   readonly topics: boolean;
-  /** Static members leave for a while. */
+  /** Static members leave temporarily. */
   readonly breaks: boolean;
   /** Members join with the next topology. */
   readonly upgrades: boolean;
 };
 
-/** One finite world to explore. */
+/** The parameters of one model to check. */
 export type Setup = {
   readonly name: string;
   readonly profile: Profile;
-  /** The process of each member; their ids are A, B, C. */
+  /** The process ids of the members A, B and C. */
   readonly processes: readonly string[];
-  /** The instance id of each member, null if it is dynamic; of two with the same id one takes the other's place. */
+  /** Each member's instance id, or null if dynamic. Members that share one replace each other. */
   readonly instances: readonly (string | null)[];
-  /** Tasks of subtopology 0, without state, and of subtopology 1, with state. */
+  /** The task counts of stateless subtopology 0 and stateful subtopology 1. */
   readonly tasks: readonly [number, number];
   readonly standbys: number;
-  /** Warm-ups at a time; with any, members report how far their copies are. */
+  /** The limit on concurrent warm-ups. If it is positive, members report task offsets. */
   readonly warmups: number;
-  /** Answers wait for the run that their heartbeat started (OFF-8). */
+  /** Whether a response waits for the assignor run that its heartbeat started. */
   readonly answersWait: boolean;
-  /** The first assignment of a group waits for more members (ASG-3). */
+  /** Whether the initial rebalance delay is enabled. */
   readonly initialDelay: boolean;
-  /** Targets keep a distance in time (ASG-6). */
+  /** Whether the minimum interval between assignments is enabled. */
   readonly assignmentInterval: boolean;
   /**
-   * What a member is told to run it runs from then on, and reports; only closing takes it time. Else, as released
-   * clients have it, it reports its former tasks until all that it was told is done.
+   * If true, a client runs and reports new tasks immediately, and only closing takes time. If
+   * false, it reports its old tasks until it is fully reconciled, as Kafka Streams does.
    */
   readonly opensAtOnce: boolean;
   readonly assignor: TestAssignor;
-  /** Everybody is there and at rest in the first world; else nobody is. */
+  /** Whether the initial state is a stable group of all members instead of no group. */
   readonly startsSettled: boolean;
   readonly may: Freedoms;
   readonly decisions: Decisions;
@@ -90,7 +90,7 @@ const TOPOLOGY = topology(
 );
 const STATELESS = topology(subtopology('0', { sourceTopics: ['in'] }));
 
-/** One subtopology is gone, the other reads the topic of the former. */
+/** Drops the stateless subtopology, so that the stateful one takes over id 0. */
 const NEXT_TOPOLOGY = {
   ...topology(
     subtopology('0', { sourceTopics: ['in2'], stateChangelogTopics: [topicInfo('log')] }),
@@ -98,13 +98,12 @@ const NEXT_TOPOLOGY = {
   epoch: 1,
 };
 
-/** What members join with: the topology of this epoch, 0 or 1. */
+/** Returns the topology for topology epoch 0 or 1. */
 export function topologyOf({ tasks }: Setup, epoch: number): Topology {
   if (epoch === 1) return NEXT_TOPOLOGY;
   return tasks[1] === 0 ? STATELESS : TOPOLOGY;
 }
 
-/** The partitions of every topic of the world. */
 export function partitionCounts({ tasks: [stateless, stateful] }: Setup): Record<string, number> {
   return { in: stateless, in2: stateful, log: stateful };
 }

@@ -3,12 +3,12 @@ import { type Move, play } from './moves.ts';
 import type { Setup } from './setup.ts';
 import { emptyWorld, type World } from './world.ts';
 
-/** A world, and how it came about from an empty one. */
+/** An initial state and the moves that produce it from the empty state. */
 export type Start = { readonly world: World; readonly path: readonly Move[] };
 
 const starts = new WeakMap<Setup, Start>();
 
-/** Where a setup begins: with nothing, or after everybody has joined and come to rest. */
+/** Returns the initial state of a setup: either no group or a stable group of all members. */
 export function startOf(setup: Setup): Start {
   const known = starts.get(setup) ?? begin(setup);
   starts.set(setup, known);

@@ -8,19 +8,19 @@ import { startOf } from './start.ts';
 import type { World } from './world.ts';
 
 export type Walked = {
-  /** Times that a world was met with the fingerprint of another one, and compared with it. */
+  /** How many times two states with the same fingerprint were compared. */
   readonly compared: number;
-  /** Two worlds of one fingerprint part ways, or a law does not hold. */
+  /** Describes a violated invariant or an unsound fingerprint. */
   readonly broken: string | undefined;
-  /** The way of the last walk, and where it ended. */
+  /** The moves of the last walk, which ended in `state`. */
   readonly path: readonly Move[];
   readonly world: World;
 };
 
 /**
- * Wanders through worlds at random, far beyond what is explored. Holds every law to them; and the fingerprint to its
- * promise: of two worlds that it takes for one, the same moves lead to worlds that it takes for one. At the end of each
- * way the fair schedule has to come to rest.
+ * Takes random walks far deeper than the exhaustive search can go. It checks the invariants at each
+ * step and liveness at the end of each walk. It also checks that states with equal fingerprints
+ * have successors with equal fingerprints.
  */
 export function walk(
   setup: Setup,
@@ -53,7 +53,7 @@ export function walk(
   return { ...walked, broken: undefined };
 }
 
-/** One way through worlds, chosen at random among all moves. */
+/** Yields the steps of one walk, choosing uniformly among the enabled moves. */
 export function* wander(
   setup: Setup,
   random: SeededRandom,
@@ -84,5 +84,5 @@ function firstDifference(one: string, other: string): string {
   const others = other.split('\n');
   const lines = one.split('\n');
   const at = lines.findIndex((line, index) => line !== others[index]);
-  return `One fingerprint, two ways: ${lines[at]} or ${others[at]}`;
+  return `States with the same fingerprint diverge: ${lines[at]} versus ${others[at]}`;
 }

@@ -4,10 +4,10 @@ import { historyOf } from './history.ts';
 import { MOVE_KINDS, type MoveKind } from './moves.ts';
 import { PLANS } from './worlds.ts';
 
-/** The least that is to be explored in all. */
+/** The minimum number of states across all setups. */
 const WORLDS_MIN = 200_000;
 
-describe('the whole model', () => {
+describe('full model check', () => {
   const met = new Map<MoveKind, number>();
   const report: string[] = [];
   let worldsInAll = 0;
@@ -18,7 +18,7 @@ describe('the whole model', () => {
   });
 
   for (const { setup, whole } of PLANS) {
-    it(`${setup.name}: ${whole.worlds} worlds within ${whole.depthMax} moves`, () => {
+    it(`${setup.name}: ${whole.worlds} states within ${whole.depthMax} moves`, () => {
       const explored = explore(setup, { ...whole, worldsMax: Number.POSITIVE_INFINITY });
       const { worlds, moves, movesByKind, fairMovesMax, isWhole, violation } = explored;
       if (violation !== undefined) {
@@ -26,13 +26,13 @@ describe('the whole model', () => {
       }
       for (const [kind, count] of movesByKind) met.set(kind, (met.get(kind) ?? 0) + count);
       worldsInAll += worlds;
-      const depth = isWhole ? 'all of it' : `${whole.depthMax} moves deep`;
-      report.push(`${setup.name}: ${depth}, ${moves} moves, at rest after ${fairMovesMax} at most`);
+      const depth = isWhole ? 'exhaustive' : `${whole.depthMax} moves deep`;
+      report.push(`${setup.name}: ${depth}, ${moves} moves, quiescent within ${fairMovesMax}`);
       expect(worlds).to.equal(whole.worlds);
     });
   }
 
-  it(`is of ${WORLDS_MIN} worlds at least, and meets every kind of move`, () => {
+  it(`covers at least ${WORLDS_MIN} states and every kind of move`, () => {
     expect(worldsInAll).to.be.at.least(WORLDS_MIN);
     expect([...met.keys()].sort()).to.deep.equal([...MOVE_KINDS].sort());
   });

@@ -9,66 +9,66 @@ import type { GroupRecord } from '../../machines/state/records.ts';
 import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import type { Setup } from './setup.ts';
 
-/** Epoch of a client that takes no part. */
+/** The epoch of a client that is not running. */
 export const AWAY = -1;
 
 /**
- * A member as its process sees it, after released clients: one request at a time; what it runs follows what it is
- * told with a delay; task lists are sent when they changed, and all anew after a request that came to nothing.
+ * A member's client-side state, modelled on Kafka Streams. The client has one request in flight at
+ * a time and applies assignments with a delay. It sends its task lists when they change and after a
+ * failed request.
  */
 export type Client = {
-  /** 0: it is to join; {@link AWAY}: it takes no part. */
+  /** The member epoch: 0 before joining, or {@link OFFLINE}. */
   readonly epoch: number;
-  /** The lists it was last told. */
+  /** The latest assignment received. */
   readonly told: TasksByRole;
-  /** What it runs, and reports. */
+  /** The tasks that the client runs and reports as owned. */
   readonly runs: TasksByRole;
-  /** Its copies are caught up with what they copy; else they are far behind. */
+  /** Whether its standby and warm-up tasks have no lag. Otherwise they are far behind. */
   readonly isCaughtUp: boolean;
-  /** Epoch of the topology it joins with. */
   readonly topologyEpoch: number;
-  /** Its next heartbeat carries its lists. */
+  /** Whether the next heartbeat includes the task lists. */
   readonly saysAll: boolean;
-  /** Its request is with the coordinator, which has parked the answer. */
+  /** Whether the client is waiting for a deferred response. */
   readonly awaits: boolean;
-  /** The coordinator has removed it, and it does not know yet: what it runs does not count any more. */
+  /** The member was removed but does not know yet. Ownership checks ignore its tasks. */
   readonly disowned: boolean;
 };
 
-/** A run that is out, and what it will come to. */
+/** An unfinished assignor run and its precomputed result. */
 export type RunOut = { readonly run: AssignmentRun; readonly result: GroupResult };
 
-/** The coordinator of the one group, with what its shard keeps for it. */
+/** The group and the state that its shard keeps for it. */
 export type Coordinator = {
   readonly slot: GroupEntry;
-  /** The last record of each key, by key: what a load finds. */
+  /** The compacted log: the latest record for each key. */
   readonly log: ReadonlyMap<string, GroupRecord>;
   /** Oldest first. */
   readonly runs: readonly RunOut[];
-  /** The heartbeat whose answer waits; read by its member if that still listens. */
+  /** The deferred heartbeat. Its client receives the response only if it is still waiting. */
   readonly parked: DeferredHeartbeat | undefined;
-  /** Members whose session timer runs. */
+  /** The members whose session timer is armed. */
   readonly sessions: readonly string[];
-  /** Rebalance timers by member: the epoch for which each one runs. */
+  /** The member epoch for which each member's rebalance timer is armed. */
   readonly rebalances: ReadonlyMap<string, number>;
   readonly delayRuns: boolean;
-  /** The highest incarnation there was. */
+  /** The highest group incarnation so far. */
   readonly incarnation: number;
   readonly nowMs: number;
   /** The topic `in` exists. */
   readonly sourceExists: boolean;
 };
 
-/** A request that was given up and may still be taken. */
+/** A request that the client no longer waits for but that may still arrive. */
 export type LateRequest = { readonly who: number; readonly request: HeartbeatRequest };
 
-/** Everything there is at one moment; never changed, only replaced. */
+/** An immutable state of the whole system: coordinator, clients and network. */
 export type World = {
   readonly coordinator: Coordinator;
   readonly clients: readonly Client[];
   /**
-   * By member: what answers told it, read or unread, and no request that was taken has reported dropped; nothing for
-   * who is not in the group. The measure of S08 and S10.
+   * For each member, the tasks sent in any response (even a lost one) and not since released by an
+   * accepted request. It is empty for a removed member. The ownership invariants use it.
    */
   readonly keeps: readonly TasksByRole[];
   readonly late: LateRequest | undefined;
@@ -85,7 +85,7 @@ export const AWAY_CLIENT: Client = {
   disowned: false,
 };
 
-/** No group, nobody there. */
+/** Returns the state with no group and all clients offline. */
 export function emptyWorld(setup: Setup): World {
   return {
     coordinator: {

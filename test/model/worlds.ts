@@ -39,7 +39,7 @@ function setup({ may, ...given }: Given): Setup {
   };
 }
 
-/** A setup with how far it is explored: with the unit suite, and on its own; and what is found there. */
+/** A setup with its search bounds for `npm test` (quick) and `npm run test:model` (full). */
 export type Plan = {
   readonly setup: Setup;
   readonly quick: Expected;
@@ -47,8 +47,8 @@ export type Plan = {
 };
 
 /**
- * `worlds` within `depthMax` moves of the first one. A change of what is decided may make more or fewer of them: the
- * laws say whether it is right, the number that it was noticed.
+ * The number of states within `depthMax` moves. A change in coordinator behaviour may alter the
+ * count. If the change is intended and the invariants hold, update the number.
  */
 export type Expected = { readonly depthMax: number; readonly worlds: number };
 
@@ -56,8 +56,8 @@ const TWO = ['pA', 'pB'];
 const ANYTHING = { leaves: true, losses: true, timers: true, restarts: true } as const;
 
 /**
- * What is explored. Each setup is finite but, with all that may go wrong, far too large for one; so each turns on what
- * goes together, and goes as deep as time allows.
+ * The setups to check. Enabling every fault at once makes the state space too large, so each setup
+ * combines faults that interact and searches as deep as time allows.
  */
 export const PLANS: readonly Plan[] = [
   {
@@ -66,13 +66,13 @@ export const PLANS: readonly Plan[] = [
     whole: { depthMax: 60, worlds: 89698 },
   },
   {
-    setup: setup({ name: 'anything goes wrong for three members', may: ANYTHING }),
+    setup: setup({ name: 'three members with common faults', may: ANYTHING }),
     quick: { depthMax: 4, worlds: 625 },
     whole: { depthMax: 7, worlds: 52113 },
   },
   {
     setup: setup({
-      name: 'anything goes wrong for three members at rest',
+      name: 'three stable members with common faults',
       startsSettled: true,
       may: ANYTHING,
     }),
@@ -86,7 +86,7 @@ export const PLANS: readonly Plan[] = [
   },
   {
     setup: setup({
-      name: 'members come and go, tasks never stay',
+      name: 'members join and leave, and every assignment moves all tasks',
       assignor: restless,
       may: { leaves: true, timers: true },
     }),
@@ -95,7 +95,7 @@ export const PLANS: readonly Plan[] = [
   },
   {
     setup: setup({
-      name: 'answers wait for slow runs',
+      name: 'responses are deferred for slow runs',
       answersWait: true,
       may: { slowRuns: true, leaves: true, losses: true, restarts: true },
     }),
@@ -104,7 +104,7 @@ export const PLANS: readonly Plan[] = [
   },
   {
     setup: setup({
-      name: 'requests of two members come late',
+      name: 'requests from two members are delayed',
       processes: TWO,
       answersWait: true,
       may: { ...ANYTHING, slowRuns: true, lateRequests: true },
@@ -137,7 +137,7 @@ export const PLANS: readonly Plan[] = [
   },
   {
     setup: setup({
-      name: 'a source topic goes and comes back',
+      name: 'a source topic is deleted and recreated',
       processes: TWO,
       tasks: [2, 2],
       may: { leaves: true, restarts: true, slowRuns: true, topics: true },
@@ -147,7 +147,7 @@ export const PLANS: readonly Plan[] = [
   },
   {
     setup: setup({
-      name: 'the group is deleted and made anew',
+      name: 'the group is deleted and recreated',
       processes: TWO,
       answersWait: true,
       may: { leaves: true, lateRequests: true, slowRuns: true, deletion: true },
@@ -157,7 +157,7 @@ export const PLANS: readonly Plan[] = [
   },
   {
     setup: setup({
-      name: "static members take a break and take each other's place",
+      name: 'static members leave temporarily and replace each other',
       instances: ['i', 'i', null],
       processes: ['pA', 'pA', 'pC'],
       answersWait: true,
@@ -168,7 +168,7 @@ export const PLANS: readonly Plan[] = [
   },
   {
     setup: setup({
-      name: 'tasks with state move by warm-ups',
+      name: 'stateful tasks move through warm-ups',
       processes: TWO,
       tasks: [1, 2],
       warmups: 1,
@@ -179,7 +179,7 @@ export const PLANS: readonly Plan[] = [
   },
   {
     setup: setup({
-      name: 'loads while tasks warm up',
+      name: 'the coordinator restarts during warm-ups',
       processes: TWO,
       tasks: [1, 2],
       warmups: 1,
@@ -190,7 +190,7 @@ export const PLANS: readonly Plan[] = [
   },
   {
     setup: setup({
-      name: 'warm-ups beside standbys, two members in one process',
+      name: 'warm-ups and standbys, two members in one process',
       processes: ['pA', 'pA', 'pB'],
       tasks: [1, 2],
       standbys: 1,
@@ -210,7 +210,7 @@ export const PLANS: readonly Plan[] = [
   },
   {
     setup: setup({
-      name: "kafka, static members take a break and take each other's place",
+      name: 'kafka profile, static members leave temporarily and replace each other',
       profile: 'kafka',
       instances: ['i', 'i', null],
       processes: ['pA', 'pB', 'pC'],
@@ -220,13 +220,17 @@ export const PLANS: readonly Plan[] = [
     whole: { depthMax: 7, worlds: 20064 },
   },
   {
-    setup: setup({ name: 'kafka, anything goes wrong', profile: 'kafka', may: ANYTHING }),
+    setup: setup({
+      name: 'kafka profile, three members with common faults',
+      profile: 'kafka',
+      may: ANYTHING,
+    }),
     quick: { depthMax: 4, worlds: 610 },
     whole: { depthMax: 7, worlds: 55211 },
   },
   {
     setup: setup({
-      name: 'kafka, anything goes wrong for three members at rest',
+      name: 'kafka profile, three stable members with common faults',
       profile: 'kafka',
       startsSettled: true,
       may: ANYTHING,
@@ -236,7 +240,7 @@ export const PLANS: readonly Plan[] = [
   },
   {
     setup: setup({
-      name: 'kafka, one process twice, standbys, slow runs',
+      name: 'kafka profile, two members in one process, standbys, slow runs',
       profile: 'kafka',
       processes: ['pA', 'pA', 'pB'],
       tasks: [1, 2],
@@ -250,7 +254,7 @@ export const PLANS: readonly Plan[] = [
   },
 ];
 
-/** Where a fault is put to see it noticed. */
+/** The default setup for mutants. */
 export const MUTATED: Setup = setup({
   name: 'a fault in a decision',
   processes: TWO,
@@ -260,12 +264,12 @@ export const MUTATED: Setup = setup({
 export const MUTATED_AT_REST: Setup = { ...MUTATED, startsSettled: true };
 
 export const MUTATED_LIVES: Setup = setup({
-  name: 'a fault between two lives of a group',
+  name: 'a fault across two incarnations of a group',
   processes: TWO,
   may: { leaves: true, slowRuns: true, deletion: true },
 });
 
-/** What members report is what they run, and one of their requests may come late. */
+/** Clients report exactly what they run, and one request may be delayed. */
 export const LATE_REPORT: Setup = setup({
   name: 'a late report',
   processes: TWO,

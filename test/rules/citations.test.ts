@@ -18,7 +18,7 @@ describe('idsIn()', () => {
     });
   }
 
-  it('leaves bare numbers alone where they are those of another file', () => {
+  it('ignores numeric ids when they are disabled', () => {
     expect([...idsIn('counts that do not fit (1.3), (V-5)', false)]).to.deep.equal(['V-5']);
   });
 });

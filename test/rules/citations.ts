@@ -1,20 +1,21 @@
+/** Finds the tests that cite each protocol rule listed in this folder. */
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { projectRoot } from '../support/oracle.ts';
 
-/** A rule, an example or a scenario of the specification, by the id that tests cite. */
+/** A protocol rule, worked example or scenario, with the id that tests cite. */
 export type Rule = { readonly id: string; readonly title: string };
 
-/** What is listed in this folder, one `ID Title` a line. */
+/** The `.txt` files in this folder. Each line has the form `ID Title`. */
 export const LISTS = ['coordination', 'topology-and-admin', 'scenarios'] as const;
 export type ListName = (typeof LISTS)[number];
 
-/** Where a test says what it is about: a title, the comments of a trace, the `rules` of a recorded trace. */
+/** Text that may cite rules: a test title, a trace's comments or a recorded trace's `rules`. */
 type Saying = { readonly place: string; readonly text: string };
 
 const RULES_FOLDER = join(projectRoot, 'test', 'rules');
 
-/** The rules of one list, in the order of the specification. */
 export function readRules(list: ListName): readonly Rule[] {
   return readFileSync(join(RULES_FOLDER, `${list}.txt`), 'utf8')
     .trim()
@@ -25,15 +26,15 @@ export function readRules(list: ListName): readonly Rule[] {
     });
 }
 
-/** Why no test cites a rule, by the rule's id. */
+/** Returns the reason why each uncited rule has no test, by rule id. */
 export function readExplanations(): ReadonlyMap<string, string> {
   const text = readFileSync(join(RULES_FOLDER, 'uncited.json'), 'utf8');
   return new Map(Object.entries(JSON.parse(text) as Record<string, string>));
 }
 
 /**
- * Where each id is cited in the tests as they are written now. A scenario wants a test of its own: a title that names
- * it, or a trace that begins with it.
+ * Returns the files that cite each id. A scenario (S01, S02, ...) needs a dedicated test, so it
+ * counts only in a test title or at the very start of a trace.
  */
 export function readCitations(): ReadonlyMap<string, readonly string[]> {
   const places = new Map<string, string[]>();
@@ -49,10 +50,12 @@ export function readCitations(): ReadonlyMap<string, readonly string[]> {
 }
 
 /**
- * The ids that a text names, each once. `REQ-6 to REQ-8`, `REQ-6..8` and `6.3 to 6.5` name what lies between as well;
- * `WU-9.2` and `RSP-6c` name their rule. E1 and E-1 are two ids: an example and a rule.
+ * Extracts the rule ids from a text. Ranges such as `REQ-6 to REQ-8`, `REQ-6..8` and `6.3 to 6.5`
+ * are expanded. `WU-9.2` and `RSP-6c` count as their parent rule. E1 (an example) and E-1 (a rule)
+ * are different ids.
  *
- * @param withSections whether a bare `6.4` is a section of topology-and-admin; another file's name before it never is.
+ * @param includeNumeric Whether a bare number such as `6.4` is an id in `topology-and-admin.txt`. A
+ *   number that follows `wire`, `records` or `assignors` never is.
  */
 export function idsIn(text: string, withSections = true): ReadonlySet<string> {
   const own = text.replaceAll(
@@ -69,7 +72,7 @@ export function idsIn(text: string, withSections = true): ReadonlySet<string> {
 const ID = /(?<![\w.-])(?:[A-Z]+-(?:C?\d+|[A-Z]\b)|[A-Z]\d+|\d+\.\d+)/g;
 const RANGE = /(?<![\w.-])([A-Z]+-C?|[A-Z]|\d+\.)(\d+)(?: to |\.\.)(?:\1)?(\d+)/g;
 
-/** `REQ-6 to REQ-8` as `REQ-6 REQ-7 REQ-8`; numbers keep their leading zeros. */
+/** Expands `REQ-6 to REQ-8` to `REQ-6 REQ-7 REQ-8`, preserving leading zeros. */
 function spellRanges(text: string): string {
   return text.replaceAll(RANGE, (_, prefix: string, from: string, to: string) => {
     const count = Math.max(0, Number(to) - Number(from) + 1);
@@ -78,12 +81,12 @@ function spellRanges(text: string): string {
   });
 }
 
-/** In other rooms a bare section number is one of the wire's or of the records' specification. */
+/** Outside these folders, a bare number in a title is not a rule id. */
 function numbersMeanTopology(place: string): boolean {
   return /^test\/(machines|actors|scenarios|server|traces|recorded)\//.test(place);
 }
 
-/** Titles given to `it` and `describe`, and those in tables, which begin with their rule: `'OUT-4 nothing to do'`. */
+/** Returns `it` and `describe` titles, and table entries that start with a rule id. */
 function titles(): readonly Saying[] {
   const given = /\b(?:it|describe)\(\s*(['"`])((?:\\.|(?!\1)[\s\S])*)\1/g;
   const inTables = /(['"`])((?:[A-Z]+-(?:C?\d+|[A-Z]) )(?:\\.|(?!\1).)+)\1/g;
@@ -95,7 +98,7 @@ function titles(): readonly Saying[] {
   );
 }
 
-/** Recorded traces that show a defect and that no test names, in a title's beginning or in a table of titles. */
+/** Returns the recorded Kafka defects whose trace name appears in no test title or table. */
 export function readUntoldDefects(): readonly string[] {
   const tests = filesBelow('test', '.test.ts').map(({ text }) => text);
   return recordedTraces()
@@ -117,7 +120,7 @@ function traceComments(): readonly Saying[] {
   }));
 }
 
-/** Traces that show a defect are not played. */
+/** Excludes traces of Kafka defects, because they are not replayed. */
 function recordedRules(): readonly Saying[] {
   return recordedTraces().flatMap(({ place, rules = [], defect }) =>
     defect === undefined ? [{ place, text: rules.join(', ') }] : [],

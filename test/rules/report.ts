@@ -1,6 +1,6 @@
 import { LISTS, readCitations, readExplanations, readRules } from './citations.ts';
 
-/** Prints, list by list, the rules that no test cites, each with the reason if one is known (`npm run rules`). */
+/** `npm run rules`: prints the rules that no test cites, with their explanations. */
 const citations = readCitations();
 const explanations = readExplanations();
 for (const list of LISTS) {

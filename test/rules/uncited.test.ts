@@ -7,7 +7,7 @@ import {
   readUntoldDefects,
 } from './citations.ts';
 
-describe('rules of the specification', () => {
+describe('protocol rule coverage', () => {
   const citations = readCitations();
   const explanations = readExplanations();
 
@@ -22,10 +22,10 @@ describe('rules of the specification', () => {
     });
   }
 
-  it('explains nothing that a test cites by now, and nothing that is no rule', () => {
+  it('has no explanations for cited or unknown ids', () => {
     const ids = new Set(LISTS.flatMap(readRules).map(({ id }) => id));
     const stale = [...explanations.keys()].filter((id) => citations.has(id) || !ids.has(id));
-    expect(stale, 'take it out of test/rules/uncited.json').to.deep.equal([]);
+    expect(stale, 'remove it from test/rules/uncited.json').to.deep.equal([]);
   });
 
   it('lists each id once', () => {
@@ -34,8 +34,8 @@ describe('rules of the specification', () => {
   });
 });
 
-describe('recorded traces that show a defect', () => {
-  it('are each named by a test that says what is right there', () => {
+describe('recorded Kafka defects', () => {
+  it('each have a test of the correct behaviour', () => {
     expect(readUntoldDefects()).to.deep.equal([]);
   });
 });

@@ -1,6 +1,9 @@
 import type { ManualClock } from './manual-clock.ts';
 
-/** Lets time pass in steps until the condition holds, for work that waits for sockets and timers in turn. */
+/**
+ * Advances the clock in steps until the condition holds. Use it when the code under test alternates
+ * between real sockets and fake timers.
+ */
 export async function advanceUntil(
   clock: ManualClock,
   condition: () => boolean,

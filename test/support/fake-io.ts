@@ -5,9 +5,9 @@ import type { Config } from '../../src/config/config.ts';
 import { ManualClock } from './manual-clock.ts';
 import { RecordingLogger } from './recording-logger.ts';
 
-/** A world for commands that only remembers: what was written, started and asked. */
+/** A `CommandIo` that records output, coordinator starts and exits instead of performing them. */
 export class FakeIo implements CommandIo {
-  /** What comes on standard input, part by part. */
+  /** The contents of standard input. */
   inputChunks: readonly Uint8Array[] = [];
   output = '';
   errors = '';
@@ -19,7 +19,7 @@ export class FakeIo implements CommandIo {
   readonly exits: number[] = [];
   stops = 0;
   flushes = 0;
-  /** What starting a coordinator gives. */
+  /** Stubs coordinator startup. Tests replace it to make startup fail or hang. */
   start: (config: Config, signal?: AbortSignal) => Promise<Omit<CoordinatorHandle, 'stop'>> =
     async ({ listen, admin }) => ({
       address: listen,
@@ -59,12 +59,12 @@ export class FakeIo implements CommandIo {
     this.exits.push(code);
   };
 
-  /** As a signal would. */
+  /** Simulates a termination signal. */
   requestStop(): void {
     for (const listener of this.stopListeners) listener();
   }
 
-  /** Carries out a command line; what it wrote replaces what was written before. */
+  /** Clears the captured output, runs a command line and returns its exit code. */
   async run(...args: readonly string[]): Promise<number> {
     this.output = '';
     this.errors = '';

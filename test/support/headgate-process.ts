@@ -3,24 +3,24 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { BrokerAddress } from '../../src/client/connection.ts';
 
-/** The compiled program beside the compiled tests. */
+/** The compiled entry point of the CLI. */
 export const mainFile = fileURLToPath(new URL('../../src/main.js', import.meta.url));
 const LINES_MAX = 10_000;
 const OUTPUT_TIMEOUT_MS = 30_000;
 const EXIT_TIMEOUT_MS = 20_000;
-/** What the caller of the tests has set for Headgate is no setting of what they start. */
+/** The environment without `HEADGATE_*`, so that a developer's settings cannot affect tests. */
 export const ambientEnvironment: NodeJS.ProcessEnv = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !name.startsWith('HEADGATE_')),
 );
 
-/** The program as a process of its own, with everything it says kept line by line. */
+/** Runs Headgate as a child process and captures its output line by line. */
 export class HeadgateProcess {
   static readonly #running = new Set<HeadgateProcess>();
 
   readonly pid: number;
   readonly out: string[] = [];
   readonly err: string[] = [];
-  /** Exit code, or the signal that ended it; both streams are read to their ends by then. */
+  /** Resolves to the exit code or terminating signal once both output streams have closed. */
   readonly exited: Promise<number | NodeJS.Signals | null>;
   readonly #child: ChildProcess;
   readonly #watchers = new Set<() => void>();
@@ -50,7 +50,10 @@ export class HeadgateProcess {
     });
   }
 
-  /** `serve` with its store in `folder`, on a free port and quick to hand out tasks; more flags win over these. */
+  /**
+   * Like {@link serveWithDefaults}, but with one assignor thread and no assignment delays. `flags`
+   * take precedence.
+   */
   static serve(folder: string, ...flags: readonly string[]): HeadgateProcess {
     return HeadgateProcess.serveWithDefaults(
       folder,
@@ -61,26 +64,32 @@ export class HeadgateProcess {
     );
   }
 
-  /** `serve` with its store in `folder`, on a free port unless one is given, otherwise as it is for everybody. */
+  /**
+   * Runs `serve` with its store in `folder`, a free port, no admin listener and otherwise default
+   * settings. `flags` take precedence.
+   */
   static serveWithDefaults(folder: string, ...flags: readonly string[]): HeadgateProcess {
     const defaults = { '--data-dir': folder, '--port': '0', '--admin-port': 'off' };
     const defaultFlags = Object.entries(defaults).filter(([flag]) => !flags.includes(flag));
     return new HeadgateProcess(['serve', ...defaultFlags.flat(), ...flags]);
   }
 
-  /** Ends what a test left running. */
+  /** Kills every process that this class started and that is still running. */
   static async killAll(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
     await Promise.all([...HeadgateProcess.#running].map((child) => child.kill(signal)));
   }
 
-  /** Where clients connect, once it says so. Rejects when it ends before, or takes too long. */
+  /** Waits for the ready line and returns the listener address. Rejects on exit or timeout. */
   async ready(): Promise<BrokerAddress> {
     const line = await this.waitForLine(this.out, /^Headgate ready on .+:\d+$/);
     const [, host = '', port] = /on (.+):(\d+)$/.exec(line) ?? [];
     return { host, port: Number(port) };
   }
 
-  /** The first line of {@link out} or {@link err} that matches, said already or to come; not among the first `after`. */
+  /**
+   * Waits for a matching line in `lines` ({@link out} or {@link err}). Lines that were already
+   * captured count, starting at `fromIndex`.
+   */
   async waitForLine(lines: readonly string[], pattern: RegExp, fromIndex = 0): Promise<string> {
     let check = () => {};
     let timer: NodeJS.Timeout | undefined;
@@ -93,12 +102,12 @@ export class HeadgateProcess {
         if (line !== undefined) resolve(line);
       };
       timer = setTimeout(
-        () => reject(new Error(`Waited for ${pattern}: ${recentOutput()}`)),
+        () => reject(new Error(`Timed out waiting for ${pattern}: ${recentOutput()}`)),
         OUTPUT_TIMEOUT_MS,
       );
       void this.exited.then((status) => {
         check();
-        reject(new Error(`Ended with ${status}, waited for ${pattern}: ${recentOutput()}`));
+        reject(new Error(`Exited with ${status} before printing ${pattern}: ${recentOutput()}`));
       });
       this.#watchers.add(check);
       check();
@@ -111,7 +120,7 @@ export class HeadgateProcess {
     }
   }
 
-  /** Sends a signal and waits for the end; what takes too long about it is ended with SIGKILL. */
+  /** Sends a signal and waits for the exit, escalating to SIGKILL after a timeout. */
   async kill(signal: NodeJS.Signals): Promise<number | NodeJS.Signals | null> {
     this.#child.kill(signal);
     const killTimer = setTimeout(() => this.#child.kill('SIGKILL'), EXIT_TIMEOUT_MS);

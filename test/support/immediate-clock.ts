@@ -1,6 +1,6 @@
 import type { Clock } from '../../actors/ports.ts';
 
-/** Ends of turns as the process has them; for tests in which no time passes. */
+/** Runs `soon` callbacks on the real event loop, for tests that need no timers. */
 export const immediateClock: Pick<Clock, 'soon'> = {
   soon: (callback) => {
     setImmediate(callback);

@@ -2,7 +2,7 @@ import type { Clock } from '../../actors/ports.ts';
 
 type Timer = { readonly atMs: number; readonly order: number; readonly callback: () => void };
 
-/** A clock that moves when told. What is due runs in order of time, then of arming. */
+/** A clock that the test advances. Timers fire by deadline, then in the order they were set. */
 export class ManualClock implements Clock {
   #nowMs: number;
   #order = 0;
@@ -33,7 +33,7 @@ export class ManualClock implements Clock {
     this.#soon.push(callback);
   }
 
-  /** Ends the turn, and the turns that this starts, until nothing is at hand and no promise is pending. */
+  /** Runs `soon` callbacks and pending promises until three consecutive ticks are idle. */
   async settle(): Promise<void> {
     for (let idleTicks = 0; idleTicks < 3; ) {
       const callbacks = this.#soon.splice(0);
@@ -43,7 +43,7 @@ export class ManualClock implements Clock {
     }
   }
 
-  /** Lets time pass, stopping at everything that falls due on the way. */
+  /** Advances time, firing each due timer at its deadline and settling after it. */
   async advance(ms: number): Promise<void> {
     const endMs = this.#nowMs + ms;
     await this.settle();

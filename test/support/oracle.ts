@@ -1,3 +1,5 @@
+/** Runs real Kafka brokers and tools, the test oracle, through `test/oracle/oracle.sh`. */
+
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -7,7 +9,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { ambientEnvironment } from './headgate-process.ts';
 
-/** The project's folder: tests run from a folder of compiled files somewhere below it. */
+/** The repository root. Tests run from a build directory below it. */
 export const projectRoot = findRoot(fileURLToPath(new URL('.', import.meta.url)));
 export const oracleScript = join(projectRoot, 'test/oracle/oracle.sh');
 
@@ -16,22 +18,21 @@ function findRoot(from: string): string {
   return index < 0 ? join(from, '../..') : from.slice(0, index);
 }
 
-/** Where Kafka's jars are kept; the scripts take it from ORACLE_HOME. */
+/** The cache directory for Kafka's jars. */
 export const oracleHome =
   process.env['ORACLE_HOME'] ??
   join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'kafka-oracle');
 
-/** What the scripts are started with. */
 export const oracleEnvironment = { ...ambientEnvironment, ORACLE_HOME: oracleHome };
 
-/** Why tests with the real Kafka cannot run here; undefined if they can. */
+/** Returns why tests against real Kafka cannot run on this machine, or undefined if they can. */
 export function oracleSkipReason(): string | undefined {
   for (const [command, argument] of [
     ['java', '-version'],
     ['mvn', '-v'],
   ] as const) {
     if (spawnSync(command, [argument], { stdio: 'ignore' }).status !== 0) {
-      return `no ${command} here: tests with the real Kafka need Java 17 and Maven`;
+      return `${command} was not found: tests against real Kafka need Java 17 and Maven`;
     }
   }
   return undefined;
@@ -39,7 +40,7 @@ export function oracleSkipReason(): string | undefined {
 
 export type CommandResult = { readonly code: number | null; readonly output: string };
 
-/** Runs a command to its end; kills it past the deadline. Output is what it wrote on both streams. */
+/** Runs a command and collects stdout and stderr together. Kills it after `timeoutMs`. */
 export function run(
   command: string,
   args: readonly string[],
@@ -77,11 +78,11 @@ function killGroup(child: ChildProcess, signal: NodeJS.Signals): void {
   try {
     process.kill(-child.pid, signal);
   } catch {
-    // It has ended already.
+    // The process group has already exited.
   }
 }
 
-/** A stock tool of Kafka, or a Java file of ours with Kafka's classes at hand. */
+/** Runs a Kafka tool class or a Java source file with Kafka's jars on the class path. */
 export function kafkaTool(
   main: string,
   args: readonly string[],
@@ -91,14 +92,14 @@ export function kafkaTool(
   return run('bash', [oracleScript, 'tool', main, ...args], options);
 }
 
-/** Ports that were free a moment ago, in a row. */
+/** Returns the first of `count` consecutive free ports. The ports are not reserved. */
 export async function freePorts(count: number): Promise<number> {
   for (let attempt = 0; attempt < 50; attempt++) {
     const base = 20_000 + Math.floor(Math.random() * 12_000);
     const free = await Promise.all(Array.from({ length: count }, (_, i) => isFree(base + i)));
     if (free.every(Boolean)) return base;
   }
-  throw new Error(`No ${count} free ports in a row were found`);
+  throw new Error(`Cannot find ${count} consecutive free ports`);
 }
 
 function isFree(port: number): Promise<boolean> {
@@ -111,7 +112,7 @@ function isFree(port: number): Promise<boolean> {
 
 export type RealBroker = { readonly address: string; readonly pid: number; stop(): Promise<void> };
 
-/** Boots a real Kafka broker on loopback with its data in a folder of its own. */
+/** Starts a Kafka broker on loopback with a temporary data directory. */
 export async function startKafka(
   version: string,
   settings: Record<string, string | number> = {},
@@ -133,7 +134,9 @@ export async function startKafka(
   };
 }
 
-/** The script leaves a broker behind that keeps its output open: only the exit counts, not the end of the streams. */
+/**
+ * Waits for the script's exit only, because the broker inherits its streams and keeps them open.
+ */
 function runDetached(args: readonly string[], env: Record<string, string>): Promise<CommandResult> {
   return new Promise((resolve) => {
     const child = spawn('bash', [oracleScript, ...args], {

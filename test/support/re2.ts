@@ -1,7 +1,7 @@
 import type { Context } from 'mocha';
 import { loadRe2 } from '../../workers/regex/re2.ts';
 
-/** Skips a test, with a word, where the optional package re2 could not be installed. */
+/** Skips the test, with a notice, if the optional re2 package is not installed. */
 export async function skipWithoutRe2(test: Context): Promise<void> {
   try {
     await loadRe2();
@@ -11,10 +11,10 @@ export async function skipWithoutRe2(test: Context): Promise<void> {
   }
 }
 
-/** What a coordinator warns of, at its start, where the package is not installed. */
-const WARNING = 'Source topic patterns will be refused: the package re2 is not installed';
+/** The startup warning that the coordinator logs when re2 is missing. */
+const WARNING = 'Source topic patterns will be rejected: the re2 package is not installed';
 
-/** What was said, as lines or as lines of a log, but for the word about the package: with it or without, the same is left. */
+/** Removes the re2 warning from output or log lines, so that a test passes with or without re2. */
 export function withoutRe2Warning<T extends string | { readonly text: string }>(
   lines: readonly T[],
 ): readonly T[] {

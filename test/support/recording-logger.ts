@@ -6,7 +6,7 @@ export type LogLine = {
   readonly text: string;
 };
 
-/** A log that keeps its lines for a test to look at. */
+/** A logger that records its lines for assertions. */
 export class RecordingLogger implements Log {
   readonly lines: LogLine[] = [];
 
@@ -26,12 +26,11 @@ export class RecordingLogger implements Log {
     this.lines.push({ level: 'error', fields, text });
   }
 
-  /** The texts of one level, in order. */
+  /** Returns the messages logged at `level`, in order. */
   texts(level: LogLine['level']): readonly string[] {
     return this.lines.filter((line) => line.level === level).map(({ text }) => text);
   }
 
-  /** Lines that are not for debugging. */
   get nonDebugLines(): readonly LogLine[] {
     return this.lines.filter(({ level }) => level !== 'debug');
   }

@@ -1,4 +1,4 @@
-/** What a promise rejected with; fails when it did not. */
+/** Returns the reason a promise rejects with. Throws if the promise resolves. */
 export async function rejectionOf(work: Promise<unknown>): Promise<unknown> {
   const outcome = await work.then(
     (value) => ({ value }),

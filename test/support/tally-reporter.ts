@@ -1,7 +1,7 @@
 import { appendFileSync } from 'node:fs';
 import Mocha from 'mocha';
 
-/** The usual report on the screen; beside it one line of counts into the file that TEST_TALLY names. */
+/** Mocha's spec reporter, extended to append the test counts to the file named by `TEST_TALLY`. */
 export class TallyReporter extends Mocha.reporters.Spec {
   constructor(runner: Mocha.Runner, options: Mocha.MochaOptions) {
     super(runner, options);
@@ -17,6 +17,5 @@ export class TallyReporter extends Mocha.reporters.Spec {
   }
 }
 
-// Mocha asks a reporter's module for its default.
-// biome-ignore lint/style/noDefaultExport: as said.
+// biome-ignore lint/style/noDefaultExport: Mocha loads a reporter from the default export.
 export default TallyReporter;

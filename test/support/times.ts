@@ -1,7 +1,7 @@
-/** `TEST_TIMES=3` plays so many times as many random scenarios as the quick suite does. */
+/** `TEST_TIMES=3` runs three times as many random scenarios as the default. */
 const TIMES = Number(process.env['TEST_TIMES'] ?? 1);
 
-/** How often something random is played: as often as here, as long as nobody asks for more. */
+/** Scales the iteration count of a randomized test by `TEST_TIMES`. */
 export function times(count: number): number {
   return count * TIMES;
 }

@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises';
 const POLL_INTERVAL_MS = 20;
 const TIMEOUT_MS = 15_000;
 
-/** Looks again and again until it finds something; fails when it takes longer than 15 s. */
+/** Calls `poll` until it returns a value other than undefined. Rejects after 15 s. */
 export async function waitFor<T>(
   description: string,
   poll: () => Promise<T | undefined>,
@@ -14,17 +14,15 @@ export async function waitFor<T>(
     if (value !== undefined) return value;
     await setTimeout(POLL_INTERVAL_MS);
   }
-  throw new Error(`Waited ${TIMEOUT_MS} ms for ${description}`);
+  throw new Error(`Timed out after ${TIMEOUT_MS} ms waiting for ${description}`);
 }
 
-/** Resolves when there is no such process any more; fails when that takes longer than 15 s. */
+/** Resolves when the process has exited. Rejects after 15 s. */
 export function waitForExit(pid: number): Promise<true> {
-  return waitFor(`process ${pid} to be gone`, async () =>
-    (await hasExited(pid)) ? true : undefined,
-  );
+  return waitFor(`process ${pid} to exit`, async () => ((await hasExited(pid)) ? true : undefined));
 }
 
-/** One that has ended keeps its number until its parent asks: with the system's first process that can take seconds. */
+/** A zombie counts as exited, because init can take seconds to reap an orphan. */
 async function hasExited(pid: number): Promise<boolean> {
   try {
     process.kill(pid, 0);

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { type CommandResult, oracleEnvironment, oracleScript } from '../oracle.ts';
 
-/** A command that answers nothing for this long fails; the driver gives up on it sooner. */
+/** A backstop: the Java driver has its own, shorter timeout. */
 const COMMAND_TIMEOUT_MS = 90_000;
 
 /** Main classes of Kafka's tools. */
@@ -15,7 +15,7 @@ export const toolClasses = {
 
 export type ToolName = keyof typeof toolClasses;
 
-/** Kafka's tools in one JVM that stays: a command costs what it does, not a start. Commands run one after the other. */
+/** Runs Kafka's command-line tools one at a time in a shared JVM, to avoid its startup cost. */
 export class KafkaTools {
   readonly #child: ChildProcess;
   readonly #waiting: ((line: string) => void)[] = [];
@@ -28,11 +28,11 @@ export class KafkaTools {
       detached: true,
     });
     this.#child = child;
-    if (child.stdout === null) throw new Error('A pipe has no end');
+    if (child.stdout === null) throw new Error('The tools process has no stdout');
     createInterface({ input: child.stdout }).on('line', (line) => this.#waiting.shift()?.(line));
   }
 
-  /** Runs one command to its end. Output is what it wrote on both streams. */
+  /** Runs one command and collects stdout and stderr together. */
   run(tool: ToolName, args: readonly string[]): Promise<CommandResult> {
     const result = this.#last.then(() => this.#send({ main: toolClasses[tool], args }));
     this.#last = result.catch(() => undefined);
@@ -45,7 +45,7 @@ export class KafkaTools {
   }): Promise<CommandResult> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(
-        () => reject(new Error(`No answer to ${command.args.join(' ')}`)),
+        () => reject(new Error(`The command timed out: ${command.args.join(' ')}`)),
         COMMAND_TIMEOUT_MS,
       );
       this.#waiting.push((line) => {
@@ -56,7 +56,7 @@ export class KafkaTools {
     });
   }
 
-  /** Ends the JVM. */
+  /** Closes standard input, which makes the JVM exit. */
   close(): void {
     this.#child.stdin?.end();
   }

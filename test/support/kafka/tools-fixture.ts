@@ -4,20 +4,23 @@ import { type MemberTopology, ScriptedMember } from '../../../src/client/member.
 import type { HostPort } from '../../../src/config/host-port.ts';
 import { encodeRecordBatches } from '../../../src/wire/record-batch.ts';
 
-/** Records in every partition of an input, and so the last offset. */
+/** The number of records in each input partition, and therefore its end offset. */
 export const RECORD_COUNT = 10;
 const CREATE_TIMEOUT_MS = 10_000;
 const ROUNDS_MAX = 200;
-/** A broker that has just started is not ready at once: for about ten seconds. */
+/** Gives a newly started broker about ten seconds to become ready. */
 const TRIES_MAX = 100;
 const PAUSE_MS = 100;
-/** Unknown partition, no leader, another leader, coordinator loading, not there, elsewhere. */
+/**
+ * UNKNOWN_TOPIC_OR_PARTITION, LEADER_NOT_AVAILABLE, NOT_LEADER_OR_FOLLOWER,
+ * COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE and NOT_COORDINATOR.
+ */
 const RETRIABLE_ERRORS: readonly number[] = [3, 5, 6, 14, 15, 16];
-/** From 10 on topics go by id. */
+/** The last API versions that identify topics by name instead of by id. */
 const COMMIT_BY_NAME_MAX = 9;
 const PRODUCE_BY_NAME_MAX = 12;
 
-/** `orders` is grouped anew, and counted in a store with a changelog. */
+/** Repartitions `orders` and counts it in a state store. */
 const COUNT_TOPOLOGY: MemberTopology = {
   epoch: 0,
   subtopologies: [
@@ -44,8 +47,9 @@ const COUNT_TOPOLOGY: MemberTopology = {
 };
 
 /**
- * What tools are shown, the same whoever coordinates: topics with records, a running group of two members, a group that
- * waits for its source topic, one that is empty and has committed offsets, and offsets of a simple group.
+ * Builds the same state on Kafka or Headgate, so that the output of Kafka's tools can be compared:
+ * topics with records, the two-member group `shop`, the group `waiting` whose source topic is
+ * missing, and the simple group `offline`, which has only committed offsets.
  */
 export class ToolsFixture {
   readonly #connection: ClientConnection;
@@ -53,7 +57,10 @@ export class ToolsFixture {
   readonly #members: ScriptedMember[];
   readonly #waiting: ScriptedMember;
 
-  /** @param storesRecords the server keeps records; else offsets end where somebody has committed. */
+  /**
+   * @param storesRecords Whether the server accepts Produce requests. If it does not, it derives
+   *   end offsets from committed offsets.
+   */
   static async open(address: HostPort, storesRecords: boolean): Promise<ToolsFixture> {
     const connection = await ClientConnection.open(address, { clientId: 'scripted' });
     return new ToolsFixture(connection, storesRecords);
@@ -79,7 +86,7 @@ export class ToolsFixture {
     });
   }
 
-  /** Creates topics and fills them, and commits offsets of groups that have no members. */
+  /** Creates and fills the topics, and commits the offsets of the group `offline`. */
   async createTopics(): Promise<void> {
     const partitionCounts = { orders: 2, refunds: 1 };
     const { topics } = await this.#connection.request('CreateTopics', {
@@ -93,7 +100,7 @@ export class ToolsFixture {
     const failed = topics.filter(({ errorCode }) => errorCode !== 0);
     if (failed.length > 0) throw new Error(`Cannot create topics: ${JSON.stringify(failed)}`);
     if (this.#storesRecords) await this.#produce(partitionCounts);
-    // A broker makes its topic of offsets when somebody first asks who keeps them.
+    // A broker creates `__consumer_offsets` on the first FindCoordinator request.
     await this.#connection.request('FindCoordinator', { coordinatorKeys: ['offline'], keyType: 0 });
     const offline = { groupId: 'offline', memberId: '', memberEpoch: -1 };
     await this.#commit(offline, { orders: [0, 1], refunds: [0] });
@@ -129,10 +136,10 @@ export class ToolsFixture {
     }
   }
 
-  /** Lets the members join and beat until everybody runs what it should; commits what they have read. */
+  /** Joins the members, waits until they are reconciled and commits their offsets. */
   async start(): Promise<void> {
     await withRetries('join', async () => [(await this.#waiting.join()).errorCode]);
-    // One after the other: how often the group's epoch rises must not depend on how long topics take to appear.
+    // Join one at a time, so that the group epoch does not depend on how fast topics are created.
     for (const [index, member] of this.#members.entries()) {
       await withRetries('join', async () => [(await member.join()).errorCode]);
       await this.#settle(this.#members.slice(0, index + 1));
@@ -146,7 +153,7 @@ export class ToolsFixture {
     }
   }
 
-  /** Heartbeats until the group is stable and everybody runs what it was given. */
+  /** Sends heartbeats until the group is Stable and every member owns its assignment. */
   async #settle(members: readonly ScriptedMember[]): Promise<void> {
     for (let round = 0; round < ROUNDS_MAX; round++) {
       for (const member of members) await member.acknowledge();
@@ -159,12 +166,12 @@ export class ToolsFixture {
     throw new Error(`The group did not settle in ${ROUNDS_MAX} rounds`);
   }
 
-  /** All members leave. */
+  /** Makes all members leave. */
   async stop(): Promise<void> {
     for (const member of [...this.#members, this.#waiting]) await member.leave();
   }
 
-  /** Topics as the server lists them, by name, with the number of their partitions. */
+  /** Returns the partition count of each topic, excluding Kafka's internal topics. */
   async topics(): Promise<Readonly<Record<string, number>>> {
     const { topics } = await this.#connection.request('Metadata', { topics: null });
     const userTopics = topics.filter(({ isInternal }) => !isInternal);
@@ -217,7 +224,7 @@ export class ToolsFixture {
   }
 }
 
-/** Asks again while all that stands in the way passes by itself. */
+/** Repeats a request for as long as it returns only retriable errors, up to `TRIES_MAX` times. */
 async function withRetries(action: string, send: () => Promise<readonly number[]>): Promise<void> {
   for (let tries = 1; ; tries++) {
     const codes = (await send()).filter((code) => code !== 0);

@@ -1,6 +1,8 @@
 import { ApiError, type ErrorName } from '../../../machines/model/errors.ts';
 
-/** Error and text of the refusal that was thrown; undefined when nothing was. Anything else that is thrown passes. */
+/**
+ * Returns the `ApiError` that `run` throws, or undefined if it succeeds. Other errors propagate.
+ */
 export function apiErrorOf(
   run: () => unknown,
 ): { readonly error: ErrorName; readonly text: string | null } | undefined {

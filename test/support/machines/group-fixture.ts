@@ -1,27 +1,24 @@
 import { decideDelete } from '../../../machines/admin/delete.ts';
 import type { ErrorName } from '../../../machines/model/errors.ts';
-import type { Profile } from '../../../machines/model/profile.ts';
-import { resolveBehaviour } from '../../../machines/model/profile.ts';
+import { type Profile, resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { keepingAssignor } from '../assignors/keeping-assignor.ts';
-import type { Outcome } from './in-memory-coordinator.ts';
-import { InMemoryCoordinator } from './in-memory-coordinator.ts';
+import { type Outcome, InMemoryCoordinator } from './in-memory-coordinator.ts';
 import { OwnershipChecker } from './ownership-checker.ts';
-import type { TaskReport } from './simulated-member.ts';
-import { SimulatedMember } from './simulated-member.ts';
+import { type TaskReport, SimulatedMember } from './simulated-member.ts';
 import { writeTasks } from './task-notation.ts';
 import { subtopology, topicInfo, topology } from './topology-samples.ts';
 
-/** TOPO-S of the scenarios: subtopology `0` reads `in`, no state; TOPO-T with a changelog. */
+/** Returns a topology whose only subtopology reads `in`. Kind `S` is stateless, `T` is stateful. */
 export function topologyOf(kind: 'S' | 'T'): Topology {
   const stateChangelogTopics = kind === 'T' ? [topicInfo('app-store-changelog')] : [];
   return topology(subtopology('0', { sourceTopics: ['in'], stateChangelogTopics }));
 }
 
 /**
- * The fixtures of the scenarios: a lone coordinator, topics, and members by name in processes. Whatever a scenario is
- * about, S08 and S10 are held to in it.
+ * An in-memory coordinator with topics and named simulated members. The invariants of
+ * {@link OwnershipChecker} are asserted after every heartbeat.
  */
 export class GroupFixture {
   readonly coordinator = new InMemoryCoordinator(keepingAssignor);
@@ -51,7 +48,7 @@ export class GroupFixture {
     return member;
   }
 
-  /** A full join; the member starts with nothing. */
+  /** Sends a join heartbeat. The member first drops all its tasks. */
   join(
     name: string,
     options: {
@@ -64,7 +61,7 @@ export class GroupFixture {
     return this.#send(member, { ...member.join(), ...options.with }, options);
   }
 
-  /** A heartbeat with the last epoch it was given; `lost`: it never reads the answer. */
+  /** Sends a heartbeat with the member's latest epoch. With `lost`, the response is dropped. */
   heartbeat(
     name: string,
     report: TaskReport = 'silent',
@@ -83,10 +80,10 @@ export class GroupFixture {
     return this.#send(member, { ...member.leave(), ...fields }, { lost: true });
   }
 
-  /** Everybody beats and reports what it was told, until three rounds change nothing. */
+  /** Has the members acknowledge their assignments until three rounds in a row write no records. */
   settle(...names: readonly string[]): void {
     for (let idleRounds = 0, round = 0; idleRounds < 3; round++) {
-      if (round > 100) throw new Error('The group does not settle');
+      if (round > 100) throw new Error('The group did not converge in 100 rounds');
       const { length } = this.coordinator.log;
       for (const name of names) this.heartbeat(name, 'told');
       idleRounds = this.coordinator.log.length === length ? idleRounds + 1 : 0;
@@ -107,7 +104,7 @@ export class GroupFixture {
     ];
   }
 
-  /** Lets time pass in small steps, while the named members keep beating with what `said` says. */
+  /** Advances time in steps of one second. The named members heartbeat after each step. */
   advance(ms: number, report: TaskReport, ...names: readonly string[]): void {
     for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 1000) {
       this.deliver(this.coordinator.advance(Math.min(1000, ms - elapsedMs)));
@@ -120,7 +117,7 @@ export class GroupFixture {
     this.coordinator.execute(decideDelete(this.coordinator.existingEntry));
   }
 
-  /** The answer of a step that was nobody's request reaches the member it is for. */
+  /** Delivers the deferred response in `outcome`, if there is one, to its member. */
   deliver(outcome: Outcome): void {
     const { response } = outcome;
     if (response === undefined) return;
@@ -148,18 +145,16 @@ export class GroupFixture {
   }
 }
 
-/** The error of an answer. */
 export function errorOf(response: HeartbeatResponse | undefined): ErrorName | undefined {
   return response?.error;
 }
 
-/** The active tasks of an answer as text; undefined where it carries no lists. */
+/** Formats the active tasks of a response. Returns undefined if it has no task lists. */
 export function activeOf(response: HeartbeatResponse | undefined): string | undefined {
   const tasks = response?.activeTasks ?? null;
   return tasks === null ? undefined : writeTasks(tasks);
 }
 
-/** The names of an answer's statuses. */
 export function statusesOf(response: HeartbeatResponse | undefined): readonly string[] {
   return response?.statuses.map(({ status }) => status) ?? [];
 }

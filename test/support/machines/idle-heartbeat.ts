@@ -1,6 +1,6 @@
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
 
-/** A heartbeat that says nothing new. */
+/** Returns a heartbeat that reports no changes. */
 export function idleHeartbeat(
   groupId: string,
   memberId: string,

@@ -12,17 +12,16 @@ import { emptyGroupEntry, newTransientState } from '../../../machines/model/empt
 import { ApiError } from '../../../machines/model/errors.ts';
 import type { GroupEntry } from '../../../machines/model/group.ts';
 import type { PatternSearch } from '../../../machines/model/patterns.ts';
-import type { Behaviour } from '../../../machines/model/profile.ts';
-import { resolveBehaviour } from '../../../machines/model/profile.ts';
+import { type Behaviour, resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { CoordinatorSettings, GroupSettings } from '../../../machines/model/settings.ts';
 import type { TopicMetadata, TopicsView } from '../../../machines/model/topics.ts';
 import { apply } from '../../../machines/state/apply.ts';
-import type {
-  Client,
-  HeartbeatRequest,
-  HeartbeatResponse,
+import {
+  type Client,
+  type HeartbeatRequest,
+  type HeartbeatResponse,
+  heartbeatErrorResponse,
 } from '../../../machines/state/commands.ts';
-import { heartbeatErrorResponse } from '../../../machines/state/commands.ts';
 import type {
   AssignmentRun,
   DecisionContext,
@@ -40,13 +39,13 @@ import { searchNames } from './search-names.ts';
 
 export const GROUP_ID = 'g';
 
-/** How long a search for patterns takes. */
+/** The simulated duration of a topic pattern search. */
 const SEARCH_MS = 1;
 
-/** Computes an assignment at once, in a test. */
+/** A synchronous assignor. */
 export type TestAssignor = (problem: AssignmentProblem) => AssignmentResult;
 
-/** The settings of the worked examples: no delay, no interval, no standbys. */
+/** Baseline test settings: no initial delay, assignment interval, standbys or warm-ups. */
 export const GROUP_SETTINGS: GroupSettings = {
   sessionTimeoutMs: 45_000,
   heartbeatIntervalMs: 5_000,
@@ -70,17 +69,18 @@ export const COORDINATOR_SETTINGS: CoordinatorSettings = {
   offsetsRetentionMs: 7 * 24 * 3600 * 1000,
 };
 
-/** What one step of a {@link InMemoryCoordinator} did. */
+/** The result of one step of an {@link InMemoryCoordinator}. */
 export type Outcome = {
-  /** Undefined: nobody was answered, or the answer still waits. */
+  /** Undefined if the step produced no response or deferred it. */
   readonly response: HeartbeatResponse | undefined;
   readonly records: readonly GroupRecord[];
   readonly because: readonly string[];
 };
 
 /**
- * Decisions about one group, carried out at once and one after the other: what a shard does without its mailbox,
- * disk and threads. Time stands still until {@link advance}. A run of the assignor ends at once unless it is held.
+ * Executes the decisions for one group synchronously, like a shard without a mailbox, store or
+ * threads. Time moves only in {@link advance}. Assignor runs finish immediately unless
+ * {@link holdRuns} is set.
  */
 export class InMemoryCoordinator {
   entry: GroupEntry = emptyGroupEntry(GROUP_ID);
@@ -89,11 +89,11 @@ export class InMemoryCoordinator {
   coordinatorSettings: CoordinatorSettings = COORDINATOR_SETTINGS;
   behaviour: Behaviour = resolveBehaviour('kip');
   assignor: TestAssignor;
-  /** Runs started from now on do not end by themselves. */
+  /** If true, new assignor runs stay pending until {@link release} or {@link fail} is called. */
   holdRuns = false;
   creationFailures: string | undefined;
   mayShortenInterval = true;
-  /** Searches for patterns fail with this reason. */
+  /** If set, pattern searches fail with this reason. */
   searchFailure: string | undefined;
   readonly log: GroupRecord[] = [];
   readonly createdTopics: string[] = [];
@@ -137,7 +137,7 @@ export class InMemoryCoordinator {
     });
   }
 
-  /** Lets time pass; timers that are due fire in order, each at its own time. */
+  /** Advances time, firing each due timer at its deadline. */
   advance(ms: number): Outcome {
     return this.#step(() => {
       const untilMs = this.nowMs + ms;
@@ -167,13 +167,13 @@ export class InMemoryCoordinator {
     if (decision !== undefined) this.#execute(decision);
   }
 
-  /** What a search for patterns finds now, with the patterns of JavaScript. */
+  /** Matches the patterns against the current topics, using JavaScript regular expressions. */
   search(patterns: readonly string[]): PatternSearch {
     if (this.searchFailure !== undefined) return { kind: 'failed', reason: this.searchFailure };
     return searchNames(patterns, this.#topics.keys(), this.#topicsVersion);
   }
 
-  /** The request as the edge hands it over: with what its patterns stand for. */
+  /** Attaches the pattern search result to the request, as the heartbeat handler does. */
   #withSearch(request: HeartbeatRequest): HeartbeatRequest {
     const { topology } = request;
     const isSearched = request.patternSearch !== undefined;
@@ -182,7 +182,7 @@ export class InMemoryCoordinator {
     return { ...request, patternSearch: this.search(patternsOf(topology)) };
   }
 
-  /** A timer fires now, whenever it is due. */
+  /** Fires a timer immediately, regardless of its deadline. */
   fire(key: string): Outcome {
     return this.#step(() => {
       const timer = this.#timers.get(key);
@@ -191,7 +191,7 @@ export class InMemoryCoordinator {
     });
   }
 
-  /** A held run, the oldest unless said otherwise, ends as the assignor has it. */
+  /** Completes a held run, by default the oldest, with the assignor's result. */
   release(index = 0): Outcome {
     return this.#step(() => {
       const [run] = this.heldRuns.splice(index, 1);
@@ -199,7 +199,7 @@ export class InMemoryCoordinator {
     });
   }
 
-  /** A held run, the oldest unless said otherwise, fails. */
+  /** Fails a held run, by default the oldest. */
   fail(reason: string, index = 0): Outcome {
     return this.#step(() => {
       const [run] = this.heldRuns.splice(index, 1);
@@ -209,14 +209,14 @@ export class InMemoryCoordinator {
     });
   }
 
-  /** Every answer that waits has waited long enough. */
+  /** Times out all deferred heartbeats. */
   expireDeferrals(): Outcome {
     return this.#step(() => {
       for (const deferred of [...this.#deferred.values()]) this.#expireDeferral(deferred);
     });
   }
 
-  /** A new coordinator reads the log; runs of the old one are still out. */
+  /** Simulates a new coordinator that replays the log. Held runs of the old one stay pending. */
   failOver(): Outcome {
     return this.#step(() => {
       this.#timers.clear();
@@ -228,7 +228,7 @@ export class InMemoryCoordinator {
     });
   }
 
-  /** Remembers everything as it is now. @returns what brings it back, as often as wanted. */
+  /** Captures the group, log, clock, timers and runs. Returns a reusable restore function. */
   snapshot(): () => void {
     const { entry, nowMs } = this;
     const log = [...this.log];
@@ -247,7 +247,7 @@ export class InMemoryCoordinator {
     };
   }
 
-  /** Carries out the decision of some other command, as a shard would. */
+  /** Executes a decision that the test computed itself, such as an offset commit. */
   execute<T>(decision: GroupDecision<T>): Outcome {
     return this.#step(() => this.#execute(decision as GroupDecision<never>));
   }
@@ -280,7 +280,7 @@ export class InMemoryCoordinator {
   #execute(decision: GroupDecision<HeartbeatResponse | undefined>): void {
     const { records, nextEntry, transient, reply, effects, because } = decision;
     const after = records.reduce(apply, this.entry);
-    // What a decision folded itself is what its records give to whoever replays them.
+    // The state that the decision precomputed must equal the result of replaying its records.
     if (nextEntry !== undefined && records.length > 0) {
       expect(plainGroup(nextEntry.group)).to.deep.equal(plainGroup(after.group));
       expect([...nextEntry.offsets]).to.deep.equal([...after.offsets]);
@@ -372,7 +372,10 @@ export class InMemoryCoordinator {
     this.#execute(decideDeferralExpired(this.existingEntry, deferred, this.context()));
   }
 
-  /** A member that is gone waits for nothing. Its answer is lost here: the step's own answer is the one to show. */
+  /**
+   * Expires the deferred heartbeats of removed members. Their responses are discarded so that they
+   * do not overwrite the response of the current step.
+   */
   #expireOrphanedDeferrals(): void {
     for (const deferred of [...this.#deferred.values()]) {
       if (this.entry.group?.members.has(deferred.request.memberId) === true) continue;

@@ -16,15 +16,14 @@ import {
 import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
 
 /**
- * What the clients of one group were told to run and have not reported as dropped: the most that they can be running,
- * whatever became of the answers. Two laws hold over it at every instant, in every test that plays a history.
- *
- * Source: scenarios S08 and S10.
+ * Checks task ownership from the clients' point of view. It tracks the tasks that each member was
+ * sent and has not reported as revoked. That is an upper bound on what the member is running,
+ * whether or not the responses arrived.
  */
 export class OwnershipChecker {
   readonly #granted = new Map<string, TasksByRole>();
 
-  /** A request that was accepted: what it says it owns is all it still runs; a join starts with nothing. */
+  /** Records an accepted request. Omitting a task from the owned lists, or leaving, releases it. */
   recordRequest({
     memberId,
     memberEpoch,
@@ -41,7 +40,7 @@ export class OwnershipChecker {
     this.#change(memberId, (role, granted) => intersectTasks(granted, toTaskList(owned[role])));
   }
 
-  /** An answer was sent, whether or not it arrives. Without lists it tells nothing new. */
+  /** Records a response that was sent, even if it is then lost. */
   recordResponse({ memberId, activeTasks, standbyTasks, warmupTasks }: HeartbeatResponse): void {
     if (activeTasks === null || standbyTasks === null || warmupTasks === null) return;
     const lists = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
@@ -49,11 +48,12 @@ export class OwnershipChecker {
   }
 
   /**
-   * One owner: no active task with two members. One copy per process: no stateful task with two members of a process,
-   * in whatever roles; one member that changes its own role has one copy. Members that the group does not have any
-   * more have lost what they had.
+   * Describes each violation of two invariants:
    *
-   * @returns what breaks a law, in words.
+   * - An active task has at most one owner.
+   * - At most one member per process holds a stateful task, in any role.
+   *
+   * Members that are no longer in the group own nothing.
    */
   violations(group: Group | undefined): readonly string[] {
     const owners = new Map<string, Set<string>>();
@@ -81,17 +81,17 @@ export class OwnershipChecker {
     }
     return [
       ...describeConflicts(owners).map((conflict) => `Two owners: ${conflict}`),
-      ...describeConflicts(replicas).map((conflict) => `Two copies: ${conflict}`),
+      ...describeConflicts(replicas).map((conflict) => `Two replicas: ${conflict}`),
     ];
   }
 
-  /** Throws what {@link violations} finds. */
+  /** Throws if there are any {@link violations}. */
   assertValid(group: Group | undefined): void {
     const violations = this.violations(group);
     if (violations.length > 0) throw new Error(violations.join('; '));
   }
 
-  /** As it is now. @returns what brings it back, as often as wanted. */
+  /** Captures the current state and returns a reusable restore function. */
   snapshot(): () => void {
     const granted = [...this.#granted];
     return () => {

@@ -2,7 +2,7 @@ import type { PersistentMap } from '../../../machines/lib/persistent-map.ts';
 import type { Group, GroupState } from '../../../machines/model/group.ts';
 import { forEachTask, taskKey } from '../../../machines/model/task-list.ts';
 
-/** A group as nothing but objects, arrays and values, in a fixed order: what two groups are compared by. */
+/** Converts a group to plain objects and sorted arrays, for deep comparison. */
 export function plainGroup(group: Group | undefined): unknown {
   if (group === undefined) return undefined;
   return {
@@ -16,7 +16,7 @@ export function plainGroup(group: Group | undefined): unknown {
   };
 }
 
-/** Entries by key, maps inside too. */
+/** Returns the entries sorted by key. Nested maps are converted too. */
 export function plainMap(map: PersistentMap<unknown>): unknown {
   return [...map].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, value]) => [key, plain(value)]);
 }
@@ -33,7 +33,7 @@ function plain(value: unknown): unknown {
   return value instanceof Map ? [...value].sort() : value;
 }
 
-/** The state by looking at every member (coordination, section 5). */
+/** Computes the group state by scanning all members, to check the incremental computation. */
 export function referenceState(group: Group): GroupState {
   const members = [...group.members.values()];
   if (members.length === 0) return 'Empty';
@@ -45,7 +45,10 @@ export function referenceState(group: Group): GroupState {
   return isReconciled ? 'Stable' : 'Reconciling';
 }
 
-/** Per task and role the processes of every member that has it, assigned or pending revocation. */
+/**
+ * Scans all members for the holders of each task, counting tasks pending revocation. Returns the
+ * active owners by task, and the holders in any role by task and process.
+ */
 export function referenceHolders(group: Group): {
   readonly active: ReadonlyMap<string, readonly string[]>;
   readonly replicas: ReadonlyMap<string, ReadonlyMap<string, readonly string[]>>;

@@ -1,4 +1,4 @@
-/** What a piece of work that stops now and then comes to, and how often it stopped. */
+/** Runs a generator to completion and returns its result and the number of times it yielded. */
 export function runCountingYields<T>(work: Generator<void, T>): {
   readonly result: T;
   readonly yields: number;

@@ -1,6 +1,6 @@
 import type { PatternSearch } from '../../../machines/model/patterns.ts';
 
-/** What a search finds among these names, with JavaScript's patterns: good enough for plain ones. */
+/** Matches topic names with JavaScript regular expressions, which equal RE2 on simple patterns. */
 export function searchNames(
   patterns: readonly string[],
   names: Iterable<string>,

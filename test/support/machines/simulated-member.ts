@@ -1,24 +1,30 @@
 import { forEachTask, subtractTasks, unionTasks } from '../../../machines/model/task-list.ts';
-import type { TaskOffset, TasksByRole } from '../../../machines/model/tasks.ts';
-import { NO_TASKS_BY_ROLE } from '../../../machines/model/tasks.ts';
+import {
+  type TaskOffset,
+  type TasksByRole,
+  NO_TASKS_BY_ROLE,
+} from '../../../machines/model/tasks.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { idleHeartbeat } from './idle-heartbeat.ts';
 import { GROUP_ID } from './in-memory-coordinator.ts';
 
-/** What a member says it owns in a heartbeat: nothing, what it was last told, or also what it has not closed yet. */
+/**
+ * Selects the owned tasks that a heartbeat reports: no lists, the latest assignment (which
+ * completes any revocation), or all running tasks, including those not yet revoked.
+ */
 export type TaskReport = 'silent' | 'told' | 'all';
 
-/** A client of the protocol in a test, honest and slow: it runs what it was told, and what it has not closed yet. */
+/** A well-behaved client that keeps running revoked tasks until the test has it acknowledge. */
 export class SimulatedMember {
   readonly memberId: string;
   readonly processId: string;
   readonly topology: Topology;
-  /** 0: it is to join. */
+  /** The member epoch. At 0, the next request is a join. */
   epoch = 0;
-  /** The lists of the last answer it read. */
+  /** The latest assignment received. */
   assigned: TasksByRole = NO_TASKS_BY_ROLE;
-  /** What it really runs. */
+  /** The assigned tasks, plus those that the member has not yet closed. */
   running: TasksByRole = NO_TASKS_BY_ROLE;
 
   constructor(memberId: string, processId: string, topology: Topology) {
@@ -27,7 +33,7 @@ export class SimulatedMember {
     this.topology = topology;
   }
 
-  /** Its next request; a join when it has no epoch, having dropped everything first. */
+  /** Builds the next heartbeat, or a join if the member epoch is 0. */
   request(report: TaskReport): HeartbeatRequest {
     if (this.epoch === 0) return this.join();
     if (report === 'told') this.running = this.assigned;
@@ -59,7 +65,7 @@ export class SimulatedMember {
     return idleHeartbeat(GROUP_ID, this.memberId, -1);
   }
 
-  /** What it says of the copies it was told to have: all are this far behind; nothing without a lag. */
+  /** Builds offsets that put every standby and warm-up task `lag` behind, if a lag is given. */
   offsetReport(lag: number | undefined): Partial<HeartbeatRequest> {
     if (lag === undefined) return {};
     const ends: TaskOffset[] = [];
@@ -73,7 +79,7 @@ export class SimulatedMember {
     return { taskOffsets: behind, taskEndOffsets: ends };
   }
 
-  /** Reads an answer to one of its requests. */
+  /** Applies a response. After any error the member drops its tasks and must rejoin. */
   receive(response: HeartbeatResponse): void {
     if (response.error !== 'NONE') {
       this.#reset();
@@ -84,7 +90,7 @@ export class SimulatedMember {
     const { activeTasks, standbyTasks, warmupTasks } = response;
     if (activeTasks === null || standbyTasks === null || warmupTasks === null) return;
     this.assigned = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
-    // What is not in the lists any more takes time to close; until then it is what it was.
+    // Revoked tasks take time to close and keep their role until then.
     const active = unionTasks(activeTasks, this.running.active);
     const standby = subtractTasks(unionTasks(standbyTasks, this.running.standby), active);
     this.running = { active, standby, warmup: warmupTasks };

@@ -1,6 +1,6 @@
 import type { TaskIds, TaskList } from '../../../machines/model/tasks.ts';
 
-/** `0:[0-2,5];1:[3]` or `[]`. */
+/** Parses a task list such as `0:[0-2,5];1:[3]` (subtopology id and partitions) or `[]`. */
 export function readTasks(text: string): TaskList {
   if (text === '[]' || text === '') return [];
   return text.split(';').map((part): TaskIds => {

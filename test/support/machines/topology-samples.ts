@@ -10,17 +10,17 @@ import type {
   Topology,
 } from '../../../machines/model/topology.ts';
 
-/** A topic of the application's own, with what is said otherwise. */
+/** Builds an internal topic whose partition count and replication factor default to unspecified. */
 export function topicInfo(name: string, overrides: Partial<TopicInfo> = {}): TopicInfo {
   return { name, partitions: 0, replicationFactor: 0, topicConfigs: [], ...overrides };
 }
 
-/** A copartition group with what is said. */
+/** Builds a copartition group. Omitted lists are empty. */
 export function copartition(group: Partial<CopartitionGroup>): CopartitionGroup {
   return { sourceTopics: [], sourceTopicRegex: [], repartitionSourceTopics: [], ...group };
 }
 
-/** A subtopology that reads and writes nothing but what is said. */
+/** Builds a subtopology. Omitted lists are empty. */
 export function subtopology(
   subtopologyId: string,
   overrides: Partial<Omit<Subtopology, 'subtopologyId'>> = {},
@@ -37,17 +37,17 @@ export function subtopology(
   };
 }
 
-/** A subtopology that reads `in` and whatever is said. */
+/** Builds a subtopology that reads the topic `in` by default. */
 export function sourceSubtopology(id: string, overrides: Partial<Subtopology> = {}): Subtopology {
   return subtopology(id, { sourceTopics: ['in'], ...overrides });
 }
 
-/** A topology of epoch 0. */
+/** Builds a topology with epoch 0. */
 export function topology(...subtopologies: readonly Subtopology[]): Topology {
   return { epoch: 0, subtopologies };
 }
 
-/** Topics by name and number of partitions; ids are made from the names. */
+/** Builds topic metadata from partition counts. Topic ids are derived from the names. */
 export function topicsOf(counts: Readonly<Record<string, number>>): TopicsView {
   const topics = new Map(
     Object.entries(counts).map(([name, partitionCount]): [string, TopicMetadata] => [
@@ -65,10 +65,10 @@ export function topicIdOf(name: string): string {
   );
 }
 
-/** One subtopology reads `in`, no state. */
+/** One stateless subtopology that reads `in`. */
 export const STATELESS: Topology = topology(subtopology('0', { sourceTopics: ['in'] }));
 
-/** As STATELESS, with a store. */
+/** One subtopology that reads `in` and has a state store. */
 export const STATEFUL: Topology = topology(
   subtopology('0', {
     sourceTopics: ['in'],

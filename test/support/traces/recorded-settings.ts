@@ -1,6 +1,6 @@
 import type { GroupSettings } from '../../../machines/model/settings.ts';
 
-/** A group's settings by their Kafka names, without prefix, where neither trace nor broker says another value. */
+/** Kafka's default group settings, keyed by name without the `streams.` prefix. */
 export const DEFAULTS: Readonly<Record<string, string>> = {
   'session.timeout.ms': '45000',
   'heartbeat.interval.ms': '5000',
@@ -12,7 +12,7 @@ export const DEFAULTS: Readonly<Record<string, string>> = {
   'task.offset.interval.ms': '60000',
 };
 
-/** What a value of a setting, by its Kafka name without prefix, changes. */
+/** Parses the value of each setting, keyed as in {@link DEFAULTS}, into `GroupSettings` fields. */
 export const SETTINGS: Readonly<Record<string, (value: string) => Partial<GroupSettings>>> = {
   'session.timeout.ms': (value) => ({ sessionTimeoutMs: Number(value) }),
   'heartbeat.interval.ms': (value) => ({ heartbeatIntervalMs: Number(value) }),

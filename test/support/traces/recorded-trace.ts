@@ -14,7 +14,7 @@ import {
 import { DEFAULTS, SETTINGS } from './recorded-settings.ts';
 import { ERROR_CODES, parseOffsets, toJsonValue, toWireResponse } from './recorded-wire.ts';
 
-/** A trace recorded from a real coordinator; `test/recorded/README.md` says what its fields mean. */
+/** A trace recorded from Apache Kafka. `test/recorded/README.md` describes the format. */
 export type RecordedTrace = {
   readonly name: string;
   readonly title: string;
@@ -32,7 +32,7 @@ type Fields = Readonly<Record<string, unknown>>;
 type Step = Fields & { readonly do: string; readonly answer?: unknown };
 type Body = Record<string, unknown>;
 
-/** The words that answers are compared in; shared with the check over the wire. */
+/** The exports of `test/recorded/runner/answers.mjs`, which normalize and compare responses. */
 type ResponseHelpers = {
   shortHeartbeat(body: Body, memberId: unknown, version: number): Body;
   shortDescribed(group: Body, version: number): Body;
@@ -47,26 +47,30 @@ const PLAYABLE = new Set([
   ...['createTopics', 'createPartitions', 'deleteTopics', 'alterConfig'],
 ]);
 
-/** What is judged before a request becomes a command. */
+/** Traces that depend on validation outside `machines/`. */
 const SKIP_REASONS: Readonly<Record<string, string>> = {
-  'topology-illegal-names': 'names are judged at the edge (A-3, A-4)',
-  'topology-internal-names': 'names are judged at the edge (A-3, A-4)',
+  'topology-illegal-names': 'topic names are validated by the request handler',
+  'topology-internal-names': 'topic names are validated by the request handler',
 };
 
-/** Why decisions alone cannot play a trace yet; undefined if they can. */
+/** Returns why the in-memory coordinator cannot replay a trace, or undefined if it can. */
 export function reasonToSkip(trace: RecordedTrace): string | undefined {
-  if (trace.defect !== undefined) return 'shows a defect';
+  if (trace.defect !== undefined) return 'records a Kafka defect';
   if (trace.upstream === true) return 'needs an upstream cluster';
   if (SKIP_REASONS[trace.name] !== undefined) return SKIP_REASONS[trace.name];
   const other = trace.steps.find((step) => !PLAYABLE.has(step.do));
-  if (other !== undefined) return `has a step ${other.do}`;
+  if (other !== undefined) return `has the unsupported step ${other.do}`;
   if (trace.steps.some(({ group, groups }) => group !== undefined || groups !== undefined)) {
-    return 'is about several groups';
+    return 'uses several groups';
   }
   return undefined;
 }
 
-/** Plays a trace on decisions alone, in profile kafka. @returns every difference, named by its step; none is right. */
+/**
+ * Replays a trace against the in-memory coordinator with the `kafka` profile.
+ *
+ * @returns The differences from the recorded responses, each labelled with its step.
+ */
 export async function playRecorded(trace: RecordedTrace): Promise<readonly string[]> {
   const path = join(process.cwd(), 'test', 'recorded', 'runner', 'answers.mjs');
   const helpers = (await import(pathToFileURL(path).href)) as ResponseHelpers;
@@ -159,7 +163,7 @@ class RecordedTracePlayer {
     }
   }
 
-  /** Plays a step again, as time goes by, until the condition it waits for holds. */
+  /** Repeats a step while advancing time, until its `until` condition holds or 8 s have passed. */
   #repeat(step: Step, attempt: () => { readonly short: Body; readonly full: Body }): Body {
     const until = step['until'] as Fields | undefined;
     for (let elapsedMs = 0; ; elapsedMs += 100) {
@@ -194,7 +198,7 @@ class RecordedTracePlayer {
     const clientId = String(member.fields['clientId'] ?? `client-${member.alias}`);
     const client = { clientId, clientHost: '/127.0.0.1', apiVersion: version };
     const { response } = this.#coordinator.heartbeat(body, client);
-    if (response === undefined) throw new Error('The answer waits');
+    if (response === undefined) throw new Error('The response was unexpectedly deferred');
     const full = this.#helpers.normalise(toWireResponse(response, version), this.#names);
     if (step['lose'] !== true) this.#applyResponse(member, kind, full);
     return { short: this.#helpers.shortHeartbeat(full, body.memberId, version), full };
@@ -331,7 +335,7 @@ class RecordedTracePlayer {
     }
   }
 
-  /** Topics that the coordinator asked for are there by the next step. */
+  /** Creates the internal topics that the coordinator requested, in time for the next step. */
   #createRequestedTopics(): void {
     for (const topic of this.#coordinator.createdTopics.splice(0)) {
       const index = topic.lastIndexOf(':');

@@ -4,7 +4,7 @@ import type { HeartbeatResponse, StatusName } from '../../../machines/state/comm
 type Fields = Readonly<Record<string, unknown>>;
 type Body = Record<string, unknown>;
 
-/** The numbers of the errors that these traces hold. */
+/** The error codes that occur in recorded traces. */
 export const ERROR_CODES: Partial<Record<ErrorName, number>> = {
   UNKNOWN_SERVER_ERROR: -1,
   NONE: 0,
@@ -18,7 +18,7 @@ export const ERROR_CODES: Partial<Record<ErrorName, number>> = {
   UNRELEASED_INSTANCE_ID: 111,
   STREAMS_INVALID_TOPOLOGY: 130,
 };
-/** Numbers of the statuses; written down once more, so that a wrong one in the program is found. */
+/** Deliberately duplicates the production table, so that a wrong code there fails a test. */
 export const STATUS_CODES: Readonly<Record<StatusName, number>> = {
   STALE_TOPOLOGY: 0,
   MISSING_SOURCE_TOPICS: 1,
@@ -29,7 +29,7 @@ export const STATUS_CODES: Readonly<Record<StatusName, number>> = {
   MISSING_CLIENT_TAGS: 6,
 };
 
-/** Offsets of a trace as the exact numbers they stand for; null where none are sent. */
+/** Converts the offsets in a recorded list to bigints. Returns null if the list is absent. */
 export function parseOffsets(list: unknown): unknown {
   if (!Array.isArray(list)) return list ?? null;
   return list.map((entry: Fields) => ({
@@ -38,7 +38,7 @@ export function parseOffsets(list: unknown): unknown {
   }));
 }
 
-/** The answer as its wire form names things, for a version. */
+/** Converts a response to the wire field names of the given API version. */
 export function toWireResponse(response: HeartbeatResponse, version: number): Body {
   const { error, statuses, acceptableRecoveryLag, topologyDescriptionRequired, ...rest } = response;
   const errorCode = ERROR_CODES[error];
@@ -54,7 +54,7 @@ export function toWireResponse(response: HeartbeatResponse, version: number): Bo
   return toJsonValue({ ...rest, ...byVersion, errorCode, status }) as Body;
 }
 
-/** The value as JSON has it; large numbers as the traces write them. */
+/** Converts a value to JSON data. A bigint outside the safe integer range becomes `long:<n>`. */
 export function toJsonValue(value: unknown): unknown {
   return JSON.parse(
     JSON.stringify(value, (_, field) => {

@@ -5,11 +5,14 @@ import { GROUP_ID, type InMemoryCoordinator } from '../machines/in-memory-coordi
 import type { CommandArgs } from './trace-request.ts';
 import { showRecords } from './trace-response.ts';
 
-/** Commands about committed offsets. `in-0,in-1` names partitions; the name `admin` stands for no member at all. */
+/**
+ * Trace commands for committed offsets. `in-0,in-1` lists partitions. The name `admin` sends the
+ * request without a member id.
+ */
 
 /**
- * `A commits in-0,in-1 epoch=3 offset=5 version=9`; `transaction=yes` commits in a transaction. The answer has one
- * error for each partition, and the records where there are any.
+ * Runs `A commits in-0,in-1 epoch=3 offset=5 version=9` and prints each partition's error code.
+ * `transaction=yes` makes the commit transactional.
  */
 export function commitOffsets(
   coordinator: InMemoryCoordinator,
@@ -42,7 +45,7 @@ export function commitOffsets(
   return [`${name} committed: ${showErrors(decision.reply.value.topics)}`];
 }
 
-/** `A fetches in-0 epoch=3`: the offsets, `-` where there is none. */
+/** Runs `A fetches in-0 epoch=3` and prints the offsets, with `-` for a missing one. */
 export function fetchCommitted(
   { existingEntry }: InMemoryCoordinator,
   { positional, named }: CommandArgs,
@@ -61,7 +64,7 @@ export function fetchCommitted(
   return [`${name} fetched: ${offsets.join(' ')}`];
 }
 
-/** `forget in-0,in-1`: OffsetDelete. */
+/** Runs `delete-offsets in-0,in-1` as an OffsetDelete request. */
 export function deleteOffsets(
   coordinator: InMemoryCoordinator,
   { positional }: CommandArgs,
@@ -77,7 +80,7 @@ export function deleteOffsets(
   ];
 }
 
-/** The decision without its reply: a trace shows that itself. */
+/** Strips the reply, which the in-memory coordinator would mistake for a heartbeat response. */
 export function withoutReply<R, S, T, E>(
   decision: Decision<R, S, T, E>,
 ): Decision<R, S, undefined, E> {

@@ -6,7 +6,7 @@ import { GROUP_ID } from '../machines/in-memory-coordinator.ts';
 import { readTasks } from '../machines/task-notation.ts';
 import { copartition, subtopology, topicInfo } from '../machines/topology-samples.ts';
 
-/** The words of a command: those without `=` in order, the others by name, and all of them as they were written. */
+/** The tokens of a trace command, split into positional and `name=value` arguments. */
 export type CommandArgs = {
   readonly all: readonly string[];
   readonly positional: readonly string[];
@@ -27,10 +27,12 @@ export function parseCommand(line: string): CommandArgs {
 }
 
 /**
- * The heartbeat that a line speaks of. What is not named is what a client sends that has nothing to say: `-` and null
- * are the same. A join (`epoch=0`) brings its rebalance timeout and the process `pNAME`.
+ * Builds a heartbeat from the arguments `epoch`, `own`, `topology`, `timeout`, `process`,
+ * `instance`, `rack`, `endpoint`, `tags`, `offsets`, `ends`, `iq` (the endpoint information epoch),
+ * `shutdown`, `member` and `group`.
  *
- * Words: `epoch own topology timeout process instance rack endpoint tags offsets ends iq shutdown member group`.
+ * An omitted argument means "unchanged", and `-` means null. A join (`epoch=0`) defaults to a 60 s
+ * rebalance timeout and the process id `p<name>`.
  */
 export function readHeartbeat(
   name: string,
@@ -67,7 +69,7 @@ export function readHeartbeat(
   };
 }
 
-/** Who asks: `client` (client-NAME) and `host` (127.0.0.1); `version` (1) is the request's. */
+/** Reads the client id, host and API version from `client`, `host` and `version`. */
 export function readClient(name: string, named: CommandArgs['named']): Client {
   return {
     clientId: named.get('client') ?? `client-${name}`,
@@ -77,8 +79,11 @@ export function readClient(name: string, named: CommandArgs['named']): Client {
 }
 
 /**
- * `topology 1: in | in2 changelog=c sink=r | repartition=r:8`: the words of each subtopology, whose ids are 0, 1, ..., or `id`.
- * Plain words are source topics; `regex`, `changelog`, `sink` and `repartition` take several names, `with=a+b` copartitions.
+ * Parses `topology 1: in | in2 changelog=c sink=r | repartition=r:8`, where 1 is the epoch.
+ *
+ * `|` separates subtopologies, which are numbered from 0 unless `id` is given. Positional arguments
+ * are source topics. `regex`, `changelog`, `sink` and `repartition` take comma-separated lists, and
+ * `with=a+b` declares a copartition group.
  */
 export function readTopology({ all }: CommandArgs): Topology {
   const parts = all
@@ -125,7 +130,10 @@ function readSubtopology(subtopologyId: string, { positional, named }: CommandAr
   });
 }
 
-/** `-` not sent; `0:[0]|[]|[]` by role; a role left out is empty, a role written `-` is null. */
+/**
+ * Parses `active|standby|warmup`. An omitted role is empty and a role written as `-` is null. A
+ * lone `-` makes all three null.
+ */
 function readOwned(text: string) {
   const roles = text.split('|');
   const readRole = (role: number) => {
@@ -141,7 +149,7 @@ function readEndpoint(text: string | null): Endpoint | null {
   return { host, port: Number(port) };
 }
 
-/** `zone:a,cluster:c`. */
+/** Parses `zone:a,cluster:c`. */
 function readTags(text: string | null): readonly KeyValue[] | null {
   if (text === null) return null;
   return text
@@ -153,7 +161,7 @@ function readTags(text: string | null): readonly KeyValue[] | null {
     });
 }
 
-/** `0_0:50,0_1:max`; nothing between the commas is an empty list. */
+/** Parses `0_0:50,0_1:max`. An empty string is an empty list. */
 function readOffsets(text: string | null): readonly TaskOffset[] | null {
   if (text === null) return null;
   return text

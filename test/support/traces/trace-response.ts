@@ -1,3 +1,5 @@
+/** Formats the output of trace commands. `test/traces/README.md` describes the notation. */
+
 import type { AssignmentProblem } from '../../../machines/model/assignment.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import type { CurrentAssignment, Member } from '../../../machines/model/member.ts';
@@ -13,7 +15,7 @@ import type { Outcome } from '../machines/in-memory-coordinator.ts';
 import { writeTasks } from '../machines/task-notation.ts';
 import { STATUS_CODES } from './recorded-wire.ts';
 
-/** What a step did: the answer, if `name` is to get one, the records, and the group as it is now. */
+/** Formats a step's response, records and resulting group. `name` is empty if no member waits. */
 export function showOutcome(
   name: string,
   { response, records }: Outcome,
@@ -34,7 +36,7 @@ export function showGroup(group: Group | undefined): string {
   return `group: ${group.state.toLowerCase()} ${group.groupEpoch}/${group.assignmentEpoch}`;
 }
 
-/** Every member as stored: state, epochs, assigned and pending tasks, active ones with the epoch since when. */
+/** Formats each member's stored state, epochs, assigned tasks and tasks pending revocation. */
 export function showMembers(group: Group | undefined): readonly string[] {
   return sortedMembers(group).map((member) => {
     const { memberId, memberEpoch, previousMemberEpoch, assigned, pendingRevocation } = member;
@@ -50,7 +52,7 @@ export function showMembers(group: Group | undefined): readonly string[] {
   });
 }
 
-/** What an assignor was shown: tasks, options, and of each member what it has and says. */
+/** Formats the input of an assignor run. */
 export function showProblem(problem: AssignmentProblem): readonly string[] {
   const tasks = problem.subtopologies.map(
     ({ subtopologyId, taskCount, stateful }) =>
@@ -77,7 +79,7 @@ export function showProblem(problem: AssignmentProblem): readonly string[] {
   ];
 }
 
-/** The group as StreamsGroupDescribe shows it, one line for each member; fields at their usual value are left out. */
+/** Formats a StreamsGroupDescribe result with one line per member, omitting default values. */
 export function showDescribed(described: DescribedGroup): readonly string[] {
   if (described.error !== 'NONE') return [`described: ${described.error}`];
   const { groupState, groupEpoch, assignmentEpoch, topology } = described;
@@ -195,7 +197,7 @@ function showPendingRevocation({
   return roles.map(writeTasks).join('|');
 }
 
-/** `0:[0-1]@2`: tasks and since which epoch they are held, runs of one epoch together. */
+/** Formats active tasks grouped by assignment epoch, as in `0:[0-1]@2`. */
 function showTasksWithEpochs(tasks: ActiveTaskList): string {
   return tasks
     .map(({ subtopologyId, partitions, assignmentEpochs }) => {
@@ -215,7 +217,7 @@ function showTasksOrBlank(tasks: Parameters<typeof writeTasks>[0]): string {
   return tasks.length === 0 ? '' : writeTasks(tasks);
 }
 
-/** Those that have a value, as ` name=value`. */
+/** Formats each non-null field as ` name=value`. */
 function showFields(fields: readonly (readonly [name: string, value: string | null])[]): string {
   return fields.map(([name, value]) => (value === null ? '' : ` ${name}=${value}`)).join('');
 }

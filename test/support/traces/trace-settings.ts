@@ -2,7 +2,7 @@ import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { InMemoryCoordinator } from '../machines/in-memory-coordinator.ts';
 import { SETTINGS } from './recorded-settings.ts';
 
-/** What the words of `set` in a trace change. */
+/** The arguments of the trace command `set`. */
 export const TRACE_SETTINGS: Readonly<
   Record<string, (coordinator: InMemoryCoordinator, value: string) => void>
 > = {
@@ -48,7 +48,7 @@ export const TRACE_SETTINGS: Readonly<
       offsetsRetentionMs: Number(value),
     };
   },
-  /** Puts back every sub-switch as well. */
+  /** Also resets `fencing`, `stale-joins` and `regex` to the profile's defaults. */
   profile: (coordinator, value) => {
     coordinator.behaviour = resolveBehaviour(value === 'kafka' ? 'kafka' : 'kip');
   },
@@ -67,17 +67,17 @@ export const TRACE_SETTINGS: Readonly<
       resolveSourceTopicRegex: value === 'resolve',
     };
   },
-  /** Why searches for patterns fail; nothing after `=`: they do not. */
+  /** Makes pattern searches fail with this reason. An empty value clears it. */
   searches: (coordinator, value) => {
     coordinator.searchFailure = value === '' ? undefined : value;
   },
-  /** What went wrong when topics were created; nothing after `=`: nothing went wrong. */
+  /** Sets the reported topic creation failure. An empty value clears it. */
   failures: (coordinator, value) => {
     coordinator.creationFailures = value === '' ? undefined : value;
   },
 };
 
-/** A setting of the group, by its Kafka name without prefix. */
+/** Returns a setter for a group setting, given its name without the `streams.` prefix. */
 function groupSetting(
   kafkaName: string,
 ): (coordinator: InMemoryCoordinator, value: string) => void {

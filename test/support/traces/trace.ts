@@ -12,8 +12,8 @@ import { ApiError } from '../../../machines/model/errors.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { keepingAssignor } from '../assignors/keeping-assignor.ts';
-import type { Outcome } from '../machines/in-memory-coordinator.ts';
 import {
+  type Outcome,
   GROUP_ID,
   InMemoryCoordinator,
   type TestAssignor,
@@ -33,14 +33,11 @@ import { showDescribed, showMembers, showOutcome, showProblem } from './trace-re
 import { TRACE_SETTINGS } from './trace-settings.ts';
 
 /**
- * Plays a trace and writes it again with the answers that came: equal texts, and the trace holds.
+ * Runs a trace and returns its text with the actual output in place of the expected output. The
+ * trace passes if the text is unchanged. `test/traces/README.md` describes the notation.
  *
- * A trace is blocks with blank lines between them; comments start with `#`. A block is commands, and after `----`
- * what they answered. Tasks are `0:[0-2,5];1:[3]`, roles `active|standby|warmup`; `[]` is an empty list, `-` is
- * "not sent". Verbs are the functions of {@link COMMANDS}.
- *
- * Three laws are held to after every command, whatever the trace is about: one owner, one copy per process
- * ({@link OwnershipChecker}), and a group that is what its log folds to. Every answer's error is one that a client can act upon.
+ * @throws If a command violates an invariant of {@link OwnershipChecker}, leaves the group
+ *   different from its replayed log, or returns UNKNOWN_SERVER_ERROR under the `kip` profile.
  */
 export function playTrace(text: string): string {
   const player = new Player();
@@ -53,13 +50,12 @@ export function playTrace(text: string): string {
 
 class Player {
   readonly coordinator = new InMemoryCoordinator((problem) => this.assign(problem));
-  /** What every run of the assignor gives. */
   assignor: TestAssignor = keepingAssignor;
-  /** What the last run was shown. */
+  /** The input of the latest assignor run. */
   problem: AssignmentProblem | undefined;
   readonly topologies = new Map<number, Topology>();
   readonly ownership = new OwnershipChecker();
-  /** The endpoint epoch each member was last told. */
+  /** The latest endpoint information epoch sent to each member. */
   readonly endpointEpochs = new Map<string, number>();
   topologyEpoch = 0;
   restore: () => void = () => {};
@@ -89,7 +85,7 @@ class Player {
     return command(this, args);
   }
 
-  /** Sends a heartbeat of the member that the line starts with. */
+  /** Sends a heartbeat from the member named at the start of the line. */
   send(
     { positional, named }: CommandArgs,
     fields: Readonly<Record<string, string>> = {},
@@ -123,10 +119,10 @@ class Player {
       JSON.stringify(plainGroup(group), bigintReplacer) !==
       JSON.stringify(plainGroup(entry.group), bigintReplacer)
     ) {
-      violations.push('The group is not what its log folds to');
+      violations.push('The group differs from its replayed log');
     }
     if (this.last.response?.error === 'UNKNOWN_SERVER_ERROR' && behaviour.profile === 'kip') {
-      violations.push('UNKNOWN_SERVER_ERROR ends the client');
+      violations.push('The response is UNKNOWN_SERVER_ERROR, which is fatal to the client');
     }
     if (violations.length > 0) throw new Error(`After "${line}": ${violations.join('; ')}`);
   }
@@ -136,10 +132,10 @@ function bigintReplacer(_: string, value: unknown): unknown {
   return typeof value === 'bigint' ? `${value}` : value;
 }
 
-/** One function per verb; the word may stand first, or second after a member's name. */
+/** The trace commands. A command name starts the line or follows a member name. */
 const COMMANDS: Readonly<Record<string, (player: Player, args: CommandArgs) => readonly string[]>> =
   {
-    /** `topics in:4 other:2`; 0 deletes. */
+    /** `topics in:4 other:2` sets partition counts. A count of 0 deletes the topic. */
     topics: ({ coordinator }, { positional }) => {
       for (const word of positional.slice(1)) {
         const [name = '', count] = word.split(':');
@@ -147,14 +143,14 @@ const COMMANDS: Readonly<Record<string, (player: Player, args: CommandArgs) => r
       }
       return [];
     },
-    /** `topology 0: in | in2 changelog=app-changelog`: what joins bring from now on, unless they name another epoch. */
+    /** `topology 0: in | in2 changelog=log` declares the default topology for later joins. */
     topology: (player, args) => {
       const topology = readTopology(args);
       player.topologyEpoch = topology.epoch;
       player.topologies.set(topology.epoch, topology);
       return [];
     },
-    /** `set delay=3000 interval=1000 standbys=1 wait=0 handover=300 profile=kafka`. */
+    /** `set delay=3000 profile=kafka` changes {@link TRACE_SETTINGS}. */
     set: ({ coordinator }, { named }) => {
       for (const [name, value] of named) {
         const setting = TRACE_SETTINGS[name];
@@ -163,42 +159,42 @@ const COMMANDS: Readonly<Record<string, (player: Player, args: CommandArgs) => r
       }
       return [];
     },
-    /** `A heartbeat epoch=3 own=0:[0-1] ..`; the words are those of {@link readHeartbeat}. */
+    /** `A heartbeat epoch=3 own=0:[0-1]` takes the arguments of {@link readHeartbeat}. */
     heartbeat: (player, args) => player.send(args),
-    /** `A joins`: epoch 0 with the topology declared last and three empty lists. */
+    /** `A joins` sends epoch 0, the latest declared topology and three empty task lists. */
     joins: (player, args) =>
       player.send(args, { epoch: '0', own: '[]', topology: `${player.topologyEpoch}` }),
-    /** `A leaves`. */
+    /** `A leaves` sends epoch -1. */
     leaves: (player, args) => player.send(args, { epoch: '-1' }),
-    /** `S1 pauses instance=i1`: a static member's leave for a while. */
+    /** `S1 leaves-temporarily instance=i1` sends epoch -2. */
     pauses: (player, args) => player.send(args, { epoch: '-2' }),
-    /** `clock +1000`: ms pass, timers fire. */
+    /** `clock +1000` advances time by 1000 ms and fires the timers that are due. */
     clock: (player, { positional }) => {
       const outcome = player.coordinator.advance(Number((positional[1] ?? '').replace('+', '')));
       return outcome.records.length === 0 ? [] : player.show('', outcome);
     },
-    /** `target A=0:[0]|0:[1] B=..`: every run from now on gives this; without members, what it finds best. */
+    /** `target A=0:[0]|0:[1] B=..` fixes the result of later runs. A bare `target` undoes that. */
     target: (player, { named }) => {
       player.assignor = named.size === 0 ? keepingAssignor : fixedAssignor(named);
       return [];
     },
-    /** What the last run was shown: what there is to share out, and each member. */
+    /** Prints the input of the latest assignor run. */
     problem: ({ problem }) => (problem === undefined ? ['shown: nothing'] : showProblem(problem)),
-    /** Runs of the assignor stay out until they are released. */
+    /** Keeps later assignor runs pending until `release` or `fails`. */
     hold: ({ coordinator }) => {
       coordinator.holdRuns = true;
       return [];
     },
-    /** `A release run=2`: the oldest run out ends, or the one named; the answer that waited for it is A's. */
+    /** `A release run=2` completes a pending run (default: the oldest) for which A is waiting. */
     release: (player, { positional, named }) =>
       player.show(memberName(positional), player.coordinator.release(runIndex(named))),
-    /** `A fails run=2`: the oldest run out, or the one named, fails. */
+    /** `A fails run=2` is like `release`, but the run fails. */
     fails: (player, { positional, named }) =>
       player.show(memberName(positional), player.coordinator.fail('it broke', runIndex(named))),
-    /** `A waited`: the answer of A waited long enough. */
+    /** `A deferral-expires` times out A's deferred heartbeat. */
     waited: (player, { positional }) =>
       player.show(memberName(positional), player.coordinator.expireDeferrals()),
-    /** What follows `back` starts from what was when `keep` was said. */
+    /** Saves the state for any number of later `restore` commands. */
     keep: (player) => {
       const restorers = [player.coordinator.snapshot(), player.ownership.snapshot()];
       player.restore = () => {
@@ -210,28 +206,28 @@ const COMMANDS: Readonly<Record<string, (player: Player, args: CommandArgs) => r
       player.restore();
       return [];
     },
-    /** The timers that run. */
+    /** Prints the names of the armed timers. */
     timers: ({ coordinator }) => [`timers: ${coordinator.timers.join(', ')}`],
-    /** `fire session A`: a timer, by the name that `timers` gives it, fires now. */
+    /** `fire session A` fires the named timer immediately. */
     fire: (player, { positional }) =>
       player.show('', player.coordinator.fire(positional.slice(1).join(' '))),
-    /** The words of the last decision that had any. */
+    /** Prints the most recent journal explanation. */
     why: (player) => player.explanation.map((line) => `  ${line}`),
-    /** The words of the last answer: its error's, or those of its statuses. */
+    /** Prints the error message and status details of the latest response. */
     words: ({ last: { response } }) => [
       ...(response?.errorMessage == null ? [] : [`  ${response.errorMessage}`]),
       ...(response?.statuses ?? []).map(({ detail }) => `  ${detail}`),
     ],
-    /** Every member as it is stored. */
+    /** Prints the stored state of each member. */
     members: ({ coordinator }) => showMembers(coordinator.entry.group),
-    /** The group as StreamsGroupDescribe shows it. */
+    /** Prints the StreamsGroupDescribe result. */
     describe: ({ coordinator: { existingEntry, behaviour, settings } }) =>
       showDescribed(
         existingEntry?.group === undefined
           ? describeMissing(GROUP_ID)
           : describeGroup(existingEntry, { behaviour, settings }),
       ),
-    /** `list states=stable,empty types=streams`: the group as ListGroups shows it, if it passes the filters. */
+    /** `list states=stable,empty types=streams` prints the ListGroups result. */
     list: ({ coordinator: { existingEntry, behaviour } }, { named }) => {
       const filter = {
         states: (named.get('states') ?? '').split(',').filter((word) => word !== ''),
@@ -241,35 +237,35 @@ const COMMANDS: Readonly<Record<string, (player: Player, args: CommandArgs) => r
       if (listed === undefined || !matchesFilter(listed, filter, behaviour)) return ['listed: no'];
       return [`listed: ${listed.groupState}, ${listed.groupType}`];
     },
-    /** DeleteGroups. */
+    /** Runs DeleteGroups. */
     delete: (player) => deleteGroup(player),
     /** `A commits in-0,in-1 epoch=3`; `admin commits in-0 epoch=-1` commits without a member. */
     commits: ({ coordinator }, args) => commitOffsets(coordinator, args),
     /** `A fetches in-0 epoch=3`; `admin fetches in-0 epoch=-1` without a member. */
     fetches: ({ coordinator }, args) => fetchCommitted(coordinator, args),
-    /** `forget in-0,in-1`: OffsetDelete. */
+    /** `delete-offsets in-0,in-1` runs OffsetDelete. */
     forget: ({ coordinator }, args) => deleteOffsets(coordinator, args),
-    /** The sweep for offsets that expired. */
+    /** Runs the periodic sweep for expired offsets. */
     sweep: (player) => {
       const { coordinator } = player;
       const decision = decideExpiry(coordinator.entry, coordinator.context());
       if (decision === undefined) return ['swept: nothing'];
       return player.show('', coordinator.execute(withoutReply(decision)));
     },
-    /** Another coordinator takes over, with nothing but the log. */
+    /** Discards the in-memory state and replays the log, as a new coordinator would. */
     failover: (player) => player.show('', player.coordinator.failOver()),
-    /** Topics the coordinator asked for since the last look. */
+    /** Prints the topic creations requested since the previous `created`. */
     created: ({ coordinator }) => [
       `asked for: ${[...new Set(coordinator.createdTopics.splice(0))].join(', ')}`,
     ],
   };
 
-/** The place of a run among those that are out, the oldest first. */
+/** Converts the 1-based `run` argument to an index into the pending runs. */
 function runIndex(named: CommandArgs['named']): number {
   return Number(named.get('run') ?? '1') - 1;
 }
 
-/** The member named before the verb, if one is. */
+/** Returns the member name before the command, or an empty string. */
 function memberName(positional: readonly string[]): string {
   return positional.length > 1 ? (positional[0] ?? '') : '';
 }
