@@ -16,10 +16,10 @@ const STATES = [
 ];
 const TYPES = ['streams', 'Streams', 'classic', 'consumer', 'x'];
 
-/** A kind that sends a request of this API, so that a server without the API is spared it. */
+/** A step kind that is generated only if the server under test supports `api`. */
 export type AdminKind = StepKind & { readonly api: string };
 
-/** Looks at the group, offsets, settings, topics, and requests meant for groups of other types. */
+/** Steps for groups, offsets, topics and configs, and requests of other group protocols. */
 export const ADMIN_KINDS: readonly AdminKind[] = [
   kind('describe', 'STREAMS_GROUP_DESCRIBE', 8, (chance) => ({
     do: 'describe',
@@ -118,7 +118,7 @@ function drawCommit(chance: Chance, picture: Picture): Step {
   };
 }
 
-/** A commit of version 10, which names topics by their ids. */
+/** Builds an OffsetCommit v10 request, which identifies topics by id. */
 function commitById(topic: string, who: { memberId: unknown; epoch: number }): Step {
   const partitions = [{ partitionIndex: 0, committedOffset: 3 }];
   return {
@@ -169,7 +169,7 @@ const CONFIGS: readonly (readonly [name: string, values: readonly (string | numb
   ['streams.nonsense', ['x']],
 ];
 
-/** Requests of other kinds of groups to a streams group that has members: they must not touch it. */
+/** Requests of other protocols, which must leave a non-empty streams group unchanged. */
 function foreignKinds(): readonly AdminKind[] {
   const requests: readonly (readonly [api: string, version: number, body: Fields])[] = [
     ['DESCRIBE_GROUPS', 6, { groups: ['{group}', '{group-none}'] }],

@@ -2,17 +2,18 @@ import type { Chance } from './chance.ts';
 import { drawTopology, drawVariants } from './draw-topology.ts';
 import type { Fields, HistoryHead } from './history.ts';
 
-/** Members that a history may speak for, each with the id that its instance has in a later life. */
+/** Maps each member alias to the alias that it uses after restarting as a static member. */
 const ALIASES = { A: 'F', B: 'G', C: 'H', D: 'I', E: 'J' } as const;
 
-/** Everything that stands above the steps: topics, topologies, who the members are, settings of the group. */
+/** Generates the topics, topologies, members and group configs of a history. */
 export function drawHead(chance: Chance): HistoryHead {
   const main = drawTopology(chance);
-  // Where a source is missing nearly every answer to a member with an endpoint is a failure, so some do without.
+  // While a source topic is missing, Kafka fails most heartbeats of members with an endpoint. Half
+  // of the histories therefore start without endpoints.
   const endpoints = chance.percent(50);
   return {
     name: `seed-${chance.seed}`,
-    title: `a history drawn from seed ${chance.seed}`,
+    title: `random history from seed ${chance.seed}`,
     rules: [],
     seed: chance.seed,
     awaitInternalTopics: true,
@@ -27,7 +28,7 @@ export function drawHead(chance: Chance): HistoryHead {
   };
 }
 
-/** Sources, and now and then an internal topic that is there already, as wide as it happens to be. */
+/** Generates the source topics, and sometimes existing internal topics of arbitrary size. */
 function drawTopics(chance: Chance): Readonly<Record<string, number>> {
   const internal = chance.percent(25) ? chance.some(['r1', 'store0a', 'store1a'], 50) : [];
   const names = ['in1', 'in2', ...internal];
@@ -36,7 +37,10 @@ function drawTopics(chance: Chance): Readonly<Record<string, number>> {
   return Object.fromEntries(names.map((name) => [name, isEven ? width : chance.between(1, 4)]));
 }
 
-/** Times are either over at once or far beyond the end of a history; for the assignment interval see NOT_ASKED. */
+/**
+ * Timeouts are longer than any history, so that results do not depend on timing. The assignment
+ * interval is never set (see `EXCLUDED_CASES`).
+ */
 function drawConfigs(chance: Chance): Fields {
   return chance.pick<Fields>([
     { 'streams.task.offset.interval.ms': 50000 },
@@ -53,7 +57,7 @@ function drawConfigs(chance: Chance): Fields {
   ]);
 }
 
-/** A member; a static one also as it comes back, most often with the same fields. */
+/** Generates a member and, if it is static, its replacement, which usually has the same fields. */
 function drawLives(
   chance: Chance,
   { alias, later, endpoints }: { alias: string; later: string; endpoints: boolean },

@@ -3,7 +3,7 @@ import { drawEndpoint, drawTags } from './draw-head.ts';
 import { type Fields, NO_TASKS, type OwnedTasks, type ShortTasks, type Step } from './history.ts';
 import type { Picture, PicturedMember } from './picture.ts';
 
-/** A kind of step: how often it is tried, and what it is now; undefined when it makes no sense at the moment. */
+/** A weighted step generator. It returns undefined if it does not apply in the current state. */
 export type StepKind = {
   readonly name: string;
   readonly weight: number;
@@ -12,7 +12,7 @@ export type StepKind = {
 
 const NO_LISTS = { activeTasks: null, standbyTasks: null, warmupTasks: null };
 
-/** Joins, regular heartbeats, leaves: what clients do, and what none should do. */
+/** Valid and invalid joins, heartbeats and leaves. */
 export const HEARTBEAT_KINDS: readonly StepKind[] = [
   kind('join', 10, (chance, picture) => {
     const waiting = picture.rightful.filter(({ joined, mustJoin }) => !joined || mustJoin);
@@ -23,18 +23,18 @@ export const HEARTBEAT_KINDS: readonly StepKind[] = [
     return join(member, drawJoinFields(chance, picture, member));
   }),
   kind('join again', 2, (chance, picture) => ofJoined(chance, picture, (one) => join(one))),
-  kind('join that cannot be', 3, (chance, picture) =>
+  kind('invalid join', 3, (chance, picture) =>
     join(anyone(chance, picture), drawJoinFault(chance)),
   ),
-  kind('beat', 12, (chance, picture) => ofJoined(chance, picture, ({ alias }) => beat(alias))),
+  kind('heartbeat', 12, (chance, picture) => ofJoined(chance, picture, ({ alias }) => beat(alias))),
   kind('ack', 12, (chance, picture) => {
     const told = picture.joined.filter(({ unacknowledged }) => unacknowledged);
     return told.length === 0 ? undefined : { do: 'ack', as: chance.pick(told).alias };
   }),
-  kind('ack of tasks known', 3, (chance, picture) =>
+  kind('repeated ack', 3, (chance, picture) =>
     ofJoined(chance, picture, ({ alias }) => ({ do: 'ack', as: alias })),
   ),
-  kind('answer lost', 3, (chance, picture) =>
+  kind('lost response', 3, (chance, picture) =>
     ofJoined(chance, picture, ({ alias }) => ({
       do: chance.pick(['beat', 'ack']),
       as: alias,
@@ -47,13 +47,13 @@ export const HEARTBEAT_KINDS: readonly StepKind[] = [
   kind('other epoch', 5, (chance, picture) =>
     ofJoined(chance, picture, (member) => beat(member.alias, drawEpoch(chance, member))),
   ),
-  kind('other fields in a beat', 3, (chance, picture) =>
+  kind('heartbeat with other fields', 3, (chance, picture) =>
     ofJoined(chance, picture, ({ alias }) => beat(alias, drawBeatFields(chance))),
   ),
-  kind('beat that cannot be', 3, (chance, picture) =>
+  kind('invalid heartbeat', 3, (chance, picture) =>
     beat(anyone(chance, picture).alias, drawBeatFault(chance)),
   ),
-  kind('beat of a stranger', 1, (chance, picture) =>
+  kind('unknown member or group', 1, (chance, picture) =>
     beat(anyone(chance, picture).alias, {
       memberEpoch: chance.between(1, 3),
       ...chance.pick<Fields>([{ memberId: 'Z' }, { groupId: '{group-none}' }]),
@@ -68,17 +68,17 @@ export const HEARTBEAT_KINDS: readonly StepKind[] = [
   kind('leave', 4, (chance, picture) =>
     ofJoined(chance, picture, ({ alias }) => ({ do: 'leave', as: alias })),
   ),
-  kind('break', 4, (chance, picture) => {
+  kind('temporary leave', 4, (chance, picture) => {
     const fixed = picture.joined.filter(({ fields }) => fields['instanceId'] !== undefined);
     if (fixed.length === 0) return undefined;
     return { do: 'leave', as: chance.pick(fixed).alias, send: { memberEpoch: -2 } };
   }),
-  kind('return from a break', 25, (chance, picture) => {
+  kind('static rejoin', 25, (chance, picture) => {
     const away = picture.members.filter(({ onBreak }) => onBreak);
     if (away.length === 0) return undefined;
     return join(chance.pick(picture.livesOf(chance.pick(away))));
   }),
-  kind('odd leave', 2, (chance, picture) => ({
+  kind('unusual leave', 2, (chance, picture) => ({
     do: 'leave',
     as: anyone(chance, picture).alias,
     send: drawLeave(chance),
@@ -92,7 +92,7 @@ export const HEARTBEAT_KINDS: readonly StepKind[] = [
   })),
 ];
 
-/** A group that waits for its assignment never settles: a few rounds are enough to see that. */
+/** A group in its initial delay never converges, so a few rounds are enough. */
 function settleMs({ head }: Picture): number {
   return 'streams.initial.rebalance.delay.ms' in head.groupConfigs ? 300 : 10_000;
 }
@@ -109,7 +109,7 @@ function ofJoined(
   return picture.joined.length === 0 ? undefined : draw(chance.pick(picture.joined));
 }
 
-/** Mostly one that may well speak; the rest is refused for its instance id, and little can follow. */
+/** Prefers eligible members, because an instance id conflict usually ends the history. */
 function anyone(chance: Chance, picture: Picture): PicturedMember {
   return chance.pick(chance.percent(95) ? picture.rightful : picture.members);
 }
@@ -122,7 +122,10 @@ function beat(alias: string, send?: Fields): Step {
   return { do: 'beat', as: alias, ...(send === undefined ? {} : { send }) };
 }
 
-/** A member that has a place takes nobody else's, and the first of all says no more than it must: see NOT_ASKED. */
+/**
+ * Avoids two `EXCLUDED_CASES`: an existing member replacing a static member, and offsets or a
+ * shutdown request in the join that creates the group.
+ */
 function drawJoinFields(chance: Chance, picture: Picture, { fields }: PicturedMember): Fields {
   const variants = Object.keys(picture.head.topologies);
   const away = picture.members
@@ -200,7 +203,7 @@ function drawBeatFields(chance: Chance): Fields {
   ])();
 }
 
-/** An epoch that is not the one told, with or without lists that show what the member has. */
+/** Generates a member epoch near the current one, with or without owned tasks. */
 function drawEpoch(chance: Chance, { epoch, owned }: PicturedMember): Fields {
   const memberEpoch = Math.max(1, epoch + chance.pick([-1, -1, -1, -2, 1, 2]));
   return { memberEpoch, ...chance.pick<Fields>([{}, owned, NO_TASKS]) };

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { HistoryDrawer } from './draw-history.ts';
 import type { Step } from './history.ts';
 
-/** Steps as they follow when each heartbeat is granted the next epoch. */
+/** Generates steps against a fake server that grants every heartbeat a new epoch. */
 function draw(seed: number, count: number, serves = (_: string) => true) {
   const drawer = new HistoryDrawer(seed, serves);
   const drawn = Array.from({ length: count }, (_, at) => {
@@ -23,8 +23,8 @@ function answerTo(step: Step, at: number): unknown {
   return {};
 }
 
-describe('HistoryDrawer', () => {
-  it('draws the same history from the same seed and the same answers', () => {
+describe('HistoryGenerator', () => {
+  it('generates the same history from the same seed and responses', () => {
     fc.assert(
       fc.property(fc.nat(), (seed) => {
         expect(draw(seed, 30)).to.deep.equal(draw(seed, 30));
@@ -33,12 +33,12 @@ describe('HistoryDrawer', () => {
     );
   });
 
-  it('draws other histories from other seeds', () => {
+  it('generates different histories from different seeds', () => {
     const texts = Array.from({ length: 50 }, (_, seed) => JSON.stringify(draw(seed, 10)));
     expect(new Set(texts).size).to.equal(50);
   });
 
-  it('draws every kind of step within a hundred histories', () => {
+  it('generates every kind of step within 100 histories', () => {
     const kinds = new Set<string>();
     for (let seed = 0; seed < 100; seed++)
       for (const { kind } of draw(seed, 30).drawn) kinds.add(kind);
@@ -46,7 +46,7 @@ describe('HistoryDrawer', () => {
     expect(missing).to.deep.equal([]);
   });
 
-  it('asks nothing of an API that is not served', () => {
+  it('generates no steps for unsupported APIs', () => {
     const { drawn } = draw(7, 200, (api) => api === 'OFFSET_COMMIT');
     const dos = new Set(drawn.map(({ step }) => step.do));
     expect(dos).to.include('offsetCommit');
@@ -54,12 +54,10 @@ describe('HistoryDrawer', () => {
       expect(dos).to.not.include(kind);
   });
 
-  it('lets a member come back from the break it took', () => {
+  it('generates a static rejoin only after a temporary leave', () => {
     const returns = Array.from({ length: 100 }, (_, seed) => draw(seed, 40).drawn).flatMap(
       (drawn) =>
-        drawn.flatMap(({ kind }, at) =>
-          kind === 'return from a break' ? [drawn.slice(0, at)] : [],
-        ),
+        drawn.flatMap(({ kind }, at) => (kind === 'static rejoin' ? [drawn.slice(0, at)] : [])),
     );
     expect(returns.length).to.be.above(10);
     for (const before of returns) {

@@ -5,17 +5,17 @@ import { HEARTBEAT_KINDS, type StepKind } from './draw-heartbeats.ts';
 import type { HistoryHead, Step } from './history.ts';
 import { Picture } from './picture.ts';
 
-/** How often a kind that makes no sense is drawn again before the rest of the kinds is given up on. */
+/** The maximum number of attempts to pick a step kind that applies in the current state. */
 const TRIES_MAX = 200;
 
 const JOINS = HEARTBEAT_KINDS.filter(({ name }) => name === 'join');
 
 /**
- * A history of requests, drawn step by step from a seed and from what was answered so far: the same seed, the same
- * answers and the same APIs give the same history.
+ * Generates a random history one step at a time. The result depends only on the seed, the responses
+ * so far and the supported APIs.
  */
 export class HistoryDrawer {
-  /** The names of all kinds of steps there are. */
+  /** The names of all step kinds. */
   static readonly kinds: readonly string[] = [...HEARTBEAT_KINDS, ...ADMIN_KINDS].map(
     ({ name }) => name,
   );
@@ -25,7 +25,7 @@ export class HistoryDrawer {
   readonly #picture: Picture;
   readonly #kinds: readonly StepKind[];
 
-  /** @param serves whether the server under test has an API, by Kafka's name of it (`OFFSET_COMMIT`). */
+  /** @param supportsApi Takes a name from Kafka's `ApiKeys`, such as `OFFSET_COMMIT`. */
   constructor(seed: number, serves: (api: string) => boolean) {
     this.#chance = new Chance(seed);
     this.head = drawHead(this.#chance);
@@ -33,19 +33,18 @@ export class HistoryDrawer {
     this.#kinds = [...HEARTBEAT_KINDS, ...ADMIN_KINDS.filter(({ api }) => serves(api))];
   }
 
-  /** The next step, and the name of its kind. */
   next(): { readonly kind: string; readonly step: Step } {
     for (let tries = 0; tries < TRIES_MAX; tries++) {
-      // A group without members has little to tell.
+      // Favour joins while the group is too small to exercise rebalancing.
       const isLonely = this.#picture.joined.length < 2 && this.#chance.percent(40);
       const kind = this.#chance.weighted(isLonely ? JOINS : this.#kinds);
       const step = kind.draw(this.#chance, this.#picture);
       if (step !== undefined) return { kind: kind.name, step };
     }
-    throw new Error(`Cannot draw a step: none of ${TRIES_MAX} kinds fits`);
+    throw new Error(`No applicable step was found in ${TRIES_MAX} attempts`);
   }
 
-  /** Takes in what the last step was answered. */
+  /** Records the response to the latest step. */
   learn(step: Step, answer: unknown): void {
     this.#picture.learn(step, answer);
   }

@@ -24,12 +24,12 @@ export type DrawnTopology = {
   readonly subtopologies: readonly DrawnSubtopology[];
 };
 
-/** Topics that applications read; `late` is not there when a history begins. */
+/** The topic `late` does not exist at the start of a history. */
 export const SOURCE_TOPICS = ['in1', 'in2', 'late'] as const;
 
 /**
- * A topology as an application would have it, more or less: one to three subtopologies that read plain topics or what
- * an earlier one writes, some with state, some with joined inputs. Most are sound; some can be sized in no way.
+ * Generates one to three subtopologies that read source or repartition topics, some with state or
+ * copartitioned inputs. Most results are valid, but some have conflicting partition counts.
  */
 export function drawTopology(chance: Chance): DrawnTopology {
   const count = chance.pick([1, 1, 2, 2, 3]);
@@ -52,7 +52,10 @@ export function drawTopology(chance: Chance): DrawnTopology {
 
 type Link = { readonly from: number; readonly to: number; readonly topic: TopicInfo };
 
-/** Repartition topics between subtopologies, from an earlier to a later one or to itself; each has one writer, see NOT_ASKED. */
+/**
+ * Generates repartition topics that lead to a later subtopology or back to their writer. Each has a
+ * single writer (see `EXCLUDED_CASES`).
+ */
 function drawLinks(chance: Chance, count: number): readonly Link[] {
   const links: Link[] = [];
   for (let to = 1; to < count; to++) {
@@ -61,7 +64,7 @@ function drawLinks(chance: Chance, count: number): readonly Link[] {
     const from = chance.between(0, to - 1);
     links.push({ from, to, topic });
     if (chance.percent(10)) links.push({ from: to, to, topic: { name: `{loop${to}}` } });
-    // The writer reads it too; from an earlier one that would be a ring.
+    // The writer may read the topic too. An earlier reader could create a cycle.
     if (chance.percent(10)) links.push({ from, to: from, topic });
   }
   return links;
@@ -74,7 +77,7 @@ function drawSize(chance: Chance): Partial<TopicInfo> {
 function drawSources(chance: Chance): readonly string[] {
   const topics = chance.some(SOURCE_TOPICS, 40).map((name) => `{${name}}`);
   const known = topics.length === 0 ? ['{in1}'] : topics;
-  // A missing source stops everything: seldom is interesting enough.
+  // A missing source topic blocks all assignment, so keep that case rare.
   const there = known.filter((name) => name !== '{late}' || chance.percent(20));
   return there.length === 0 ? ['{in1}'] : there;
 }
@@ -108,13 +111,13 @@ function drawCopartition(
   ];
 }
 
-/** Topologies that differ from the group's in one way: what a join with them is answered depends on the way. */
+/** Generates variants of the group's topology, each exercising a different check on join. */
 export function drawVariants(
   chance: Chance,
   main: DrawnTopology,
 ): Readonly<Record<string, DrawnTopology>> {
   const [first, ...others] = main.subtopologies;
-  if (first === undefined) throw new Error('A drawn topology has a subtopology');
+  if (first === undefined) throw new Error('The generated topology has no subtopologies');
   const withFirst = (change: Partial<DrawnSubtopology> & Fields): DrawnTopology => ({
     ...main,
     subtopologies: [{ ...first, ...change }, ...others],

@@ -15,14 +15,14 @@ const HEAD = {
   groupConfigs: {},
 } as const;
 
-/** What clients know after these steps with their answers. */
+/** Returns the clients' view after the given steps and responses. */
 function knowing(...steps: readonly (readonly [step: Step, answer: unknown])[]): Picture {
   const picture = new Picture(HEAD);
   for (const [step, answer] of steps) picture.learn(step, answer);
   return picture;
 }
 
-/** The verdict in words: explanations, paths of the faults, and whether it ends. */
+/** Returns the verdict as a tuple: explanations used, unexplained paths, end of history. */
 function judged(
   step: Step,
   answers: { readonly real: unknown; readonly ours: unknown },
@@ -39,8 +39,8 @@ const JOINED = { memberEpoch: 2 };
 const ERROR = { path: 'errorCode' };
 const TEXT = { path: 'errorMessage' };
 
-describe('judge()', () => {
-  it('finds a fault in every heartbeat of ours that fails inside, whatever Kafka answers (ORD-4)', () => {
+describe('classifyExchange()', () => {
+  it('fails on UNKNOWN_SERVER_ERROR from a Headgate heartbeat, even if Kafka agrees (ORD-4)', () => {
     const failure = { errorCode: -1 };
     for (const real of [failure, JOINED]) {
       const answers = { real, ours: failure };
@@ -53,7 +53,7 @@ describe('judge()', () => {
     expect(judged({ do: 'list' }, { real: failure, ours: failure })).to.deep.equal([[], [], false]);
   });
 
-  it('explains how a topology that contradicts itself is refused, and goes on', () => {
+  it('accepts a different error for an inconsistent topology and continues', () => {
     for (const topology of ['twice', 'negative', 'outside']) {
       const step = joinOf('A', { topology });
       const ours = { errorCode: 130 };
@@ -61,9 +61,9 @@ describe('judge()', () => {
         const [notes, faults] = judged(step, { real: { errorCode }, ours }, [ERROR, TEXT]);
         expect([notes, faults]).to.deep.equal([
           [
-            'topology that contradicts itself',
-            'topology that contradicts itself',
-            ...(errorCode === 111 ? ['refused under a foreign instance id'] : []),
+            'inconsistent topology',
+            'inconsistent topology',
+            ...(errorCode === 111 ? ['instance id conflict'] : []),
           ],
           [],
         ]);
@@ -79,7 +79,7 @@ describe('judge()', () => {
     ]);
   });
 
-  it('explains a report of a task that is gone, only after a topic came back smaller, and ends', () => {
+  it('accepts a report of a removed task only after a topic shrank, and stops', () => {
     const answers = { real: { errorCode: 42 }, ours: JOINED };
     const deleted: [Step, unknown] = [{ do: 'deleteTopics', topics: ['in1'] }, { in1: 0 }];
     const created = (in1: number): [Step, unknown] => [
@@ -88,13 +88,13 @@ describe('judge()', () => {
     ];
     const ack = { do: 'ack', as: 'A' };
     const shrunk = knowing(deleted, created(2));
-    expect(judged(ack, answers, [ERROR], shrunk)).to.deep.equal([['task that is gone'], [], true]);
+    expect(judged(ack, answers, [ERROR], shrunk)).to.deep.equal([['removed task'], [], true]);
     const settled = {
       real: { members: { A: { errorCode: 42 } } },
       ours: { members: { A: JOINED } },
     };
     expect(judged({ do: 'settle' }, settled, [{ path: 'members.A' }], shrunk)).to.deep.equal([
-      ['task that is gone'],
+      ['removed task'],
       [],
       true,
     ]);
@@ -104,11 +104,11 @@ describe('judge()', () => {
     expect(judged(ack, answers, [ERROR], asWide)[1]).to.deep.equal(['errorCode']);
   });
 
-  it('explains the endpoint epoch of a join that makes a group, and of no other, and ends', () => {
+  it('accepts a different endpoint epoch only for the join that creates the group, and stops', () => {
     const answers = { real: { ...JOINED, endpointInformationEpoch: 1 }, ours: JOINED };
     const difference = { path: 'endpointInformationEpoch', expected: 1, got: undefined };
     expect(judged(joinOf('A'), answers, [difference])).to.deep.equal([
-      ['endpoint epoch of the join that makes a group'],
+      ['endpoint epoch of the join that creates a group'],
       [],
       true,
     ]);
@@ -120,14 +120,14 @@ describe('judge()', () => {
     expect(judged(joinOf('A'), answers, [difference], again)[2]).to.equal(true);
   });
 
-  it('ends where a member that settles is refused under a foreign instance id, and compares nothing', () => {
+  it('stops without comparing on FENCED_INSTANCE_ID in a settle step', () => {
     const answersOf = (errorCode: number) => ({
       real: { members: { A: JOINED, B: { errorCode } } },
       ours: { members: { A: { memberEpoch: 3 }, B: { errorCode } } },
     });
     const differences = [{ path: 'members.A.memberEpoch' }];
     expect(judged({ do: 'settle' }, answersOf(82), differences)).to.deep.equal([
-      ['refused under a foreign instance id while a group settles'],
+      ['instance id conflict in a settle step'],
       [],
       true,
     ]);
@@ -138,7 +138,7 @@ describe('judge()', () => {
     ]);
   });
 
-  it('ends when the only member returns to a group that is to shut down, not beside another', () => {
+  it('stops when a static member rejoins during shutdown, if it is the only member', () => {
     const answer = { ...JOINED, status: [{ statusCode: 4 }] };
     const answers = { real: answer, ours: answer };
     const away: [Step, unknown][] = [

@@ -1,48 +1,49 @@
+/** The known differences between Headgate and Apache Kafka 4.4.0, and how a test treats each. */
+
 import { type Fields, type Step, TASK_LISTS } from './history.ts';
 import type { Picture } from './picture.ts';
 
-/** What two answers to the same step differ in. */
+/** A field that differs between Kafka's response (`expected`) and Headgate's (`got`). */
 export type Difference = {
   readonly path: string;
   readonly expected: unknown;
   readonly got: unknown;
 };
 
-/** A step as both servers answered it. */
+/** A step with the responses of both servers. */
 export type Exchange = {
   readonly step: Step;
-  /** Kafka's answer. */
   readonly real: unknown;
   readonly ours: unknown;
-  /** What the clients knew when they asked. */
+  /** The clients' view before the step. */
   readonly before: Picture;
 };
 
 type Reason = {
   readonly name: string;
-  /** What Apache Kafka 4.4.0 does, and why it is not followed. */
+  /** What Kafka does, and what Headgate does instead. */
   readonly reason: string;
 };
 
-/** A way in which an answer of ours may differ. */
+/** An accepted difference between the responses. */
 export type Explanation = Reason & {
-  /** From here on the two remember different things, so that the history ends. */
+  /** The servers' states diverge after this difference, so the history ends. */
   readonly ends?: true;
   accountsFor(difference: Difference, exchange: Exchange): boolean;
 };
 
-/** An answer of Kafka's after which the two may not be compared any more. */
+/** A Kafka response after which the servers can no longer be compared. */
 export type Ending = Reason & {
-  /** Not even ours to the same step is compared. */
+  /** Skips the comparison of the current step too. */
   readonly atOnce?: true;
   ends(exchange: Exchange): boolean;
 };
 
-/** What becomes of a history after a step. */
+/** The result of comparing one step. */
 export type Verdict = {
-  /** Names of the explanations that were needed, once for each difference, and of the ending. */
+  /** The explanation name for each accepted difference, then that of any stop condition. */
   readonly notes: readonly string[];
-  /** What nothing explains: faults of ours. */
+  /** Differences without an explanation. They fail the test. */
   readonly faults: readonly Difference[];
   readonly isOver: boolean;
 };
@@ -54,25 +55,25 @@ const UNRELEASED_INSTANCE_ID = 111;
 const STREAMS_INVALID_TOPOLOGY = 130;
 const SHUTDOWN_APPLICATION = 4;
 
-/** Topologies of a history's head that contradict themselves; Kafka fails over them, or compares them first. */
+/** Inconsistent topology variants, which Kafka does not validate up front. */
 const CONTRADICTORY = new Set<unknown>(['twice', 'negative', 'outside']);
 
-/** Every difference that is left as it is; anything else counts as a fault of ours. */
+/** Any difference that is not listed here fails the test. */
 export const EXPLANATIONS: readonly Explanation[] = [
   {
-    name: 'described topology is late',
+    name: 'stale described topology',
     reason:
-      'Kafka shows a topology as it was configured, with the counts that were decided and each name once, only after a ' +
-      'later write to the same shard; here the counts are shown as soon as it is ready, and names as they were sent',
+      'Kafka describes resolved partition counts and deduplicated names only after a later write ' +
+      'to the shard. Headgate describes the counts immediately and the names as they were sent',
     accountsFor: ({ path, expected, got }, { step }) =>
       step.do === 'describe' &&
       (INTERNAL_COUNT.test(path) || (NAME_LIST.test(path) && sameNames(expected, got))),
   },
   {
-    name: 'topology that contradicts itself',
+    name: 'inconsistent topology',
     reason:
-      'Kafka fails inside (-1) over one id twice, a negative epoch or an index past its list, or finds another reason to ' +
-      'refuse first; here it is refused as invalid (130) before anything else. Neither changes anything',
+      'For a duplicate id, negative epoch or out-of-range index, Kafka returns UNKNOWN_SERVER_ERROR ' +
+      'or an unrelated error. Headgate returns STREAMS_INVALID_TOPOLOGY. Neither changes state',
     accountsFor: ({ path }, { step, real, ours }) =>
       speaksOf(step, CONTRADICTORY) &&
       errorOf(real) !== 0 &&
@@ -80,10 +81,10 @@ export const EXPLANATIONS: readonly Explanation[] = [
       (path === 'errorCode' || path === 'errorMessage'),
   },
   {
-    name: 'task that is gone',
+    name: 'removed task',
     reason:
-      'Kafka refuses a member, for ever, that reports a task it was given and that is gone since its topic came back ' +
-      'smaller; here it is heard, and told what is left',
+      'After a topic is recreated with fewer partitions, Kafka keeps rejecting a member that ' +
+      'reports a removed task. Headgate accepts the heartbeat and sends the remaining tasks',
     ends: true,
     accountsFor: (_, { step, real, ours, before }) =>
       before.hasShrunk &&
@@ -94,10 +95,10 @@ export const EXPLANATIONS: readonly Explanation[] = [
           (step.do === 'ack' || TASK_LISTS.every((list) => list in sentIn(step)))),
   },
   {
-    name: 'endpoint epoch of the join that makes a group',
+    name: 'endpoint epoch of the join that creates a group',
     reason:
-      'under an id that holds offsets Kafka tells this join the raised endpoint epoch, and forgets it; here it is told 0, ' +
-      'which is what it is from then on, as without offsets',
+      'If the group id already has offsets, Kafka returns an incremented endpoint epoch and then ' +
+      'discards it. Headgate returns 0, as it does without offsets',
     ends: true,
     accountsFor: ({ path, got }, { step, before }) =>
       step.do === 'join' &&
@@ -107,21 +108,21 @@ export const EXPLANATIONS: readonly Explanation[] = [
   },
 ];
 
-/** Answers of Kafka's that change its memory although they should not. What follows from that is nobody's promise. */
+/** Cases in which Kafka corrupts its in-memory state, so its later behaviour is undefined. */
 export const ENDINGS: readonly Ending[] = [
   {
-    name: 'failed inside',
+    name: 'internal error in Kafka',
     reason:
-      'a heartbeat that Kafka fails to answer (-1) because the endpoint map cannot be made leaves endpoint epoch, offsets ' +
-      'and shutdown as half changed; here it is answered',
+      'If Kafka cannot build the endpoint map, it returns UNKNOWN_SERVER_ERROR and leaves the ' +
+      'endpoint epoch, offsets and shutdown flag partly updated. Headgate responds normally',
     atOnce: true,
     ends: ({ step, real }) => failedInside(step, real) && !speaksOf(step, CONTRADICTORY),
   },
   {
-    name: 'refused under a foreign instance id',
+    name: 'instance id conflict',
     reason:
-      'Kafka moves the holder of the instance id out of its intermediate assignment before it refuses the heartbeat of ' +
-      'another member under that id: the holder then gives up its tasks, or the group bumps; here a refusal changes nothing',
+      'Kafka drops the owner of the instance id from the intermediate assignment before rejecting ' +
+      'the other member, causing a revocation or epoch bump. In Headgate a rejection changes nothing',
     ends: ({ step, real, before }) =>
       isHeartbeat(step) &&
       step.do !== 'leave' &&
@@ -129,8 +130,8 @@ export const ENDINGS: readonly Ending[] = [
         (errorOf(real) === UNRELEASED_INSTANCE_ID && !isOwnInstance(step, before))),
   },
   {
-    name: 'refused under a foreign instance id while a group settles',
-    reason: 'the same, seen at once in the tasks of those who settle',
+    name: 'instance id conflict in a settle step',
+    reason: 'An instance id conflict affects the tasks reported in the same settle step',
     atOnce: true,
     ends: ({ step, real }) =>
       step.do === 'settle' &&
@@ -139,8 +140,8 @@ export const ENDINGS: readonly Ending[] = [
   {
     name: 'shutdown and the only static member',
     reason:
-      'the return of the only member from a break makes Kafka forget that the application is to shut down, right after it ' +
-      'said so; here the wish lasts until the group is empty',
+      'Kafka clears the shutdown request when the only member rejoins after a temporary leave. ' +
+      'Headgate keeps it until the group is empty',
     ends: ({ step, real, before }) =>
       step.do === 'join' &&
       statusesOf(real).includes(SHUTDOWN_APPLICATION) &&
@@ -149,41 +150,40 @@ export const ENDINGS: readonly Ending[] = [
   },
 ];
 
-/** What is never asked, because the very answer to it depends on what Kafka forgot to forget, or on some order. */
+/** Cases that are never generated, because Kafka's response depends on stale state or ordering. */
 export const NOT_ASKED: readonly Reason[] = [
   {
-    name: 'a second place',
+    name: 'existing member replaces a static member',
     reason:
-      'a member that has a place and joins under the instance id of another on a break gets the tasks of the other, but for that ' +
-      'one answer Kafka goes on to count its own as held by somebody else',
+      'The member takes over the tasks of the static member, but for one response Kafka treats ' +
+      'its previous tasks as held by another member',
   },
   {
-    name: 'a second life within one assignment',
+    name: 'leave and rejoin within one assignment epoch',
     reason:
-      'a member that leaves and joins again while the next assignment is delayed by its interval gets its old tasks at once ' +
-      'from Kafka, which keeps the intermediate assignment of the epoch in memory; here it has none until it is given some',
+      'While the assignment interval delays the next target, Kafka returns the old tasks from its ' +
+      'cached intermediate assignment. Headgate assigns none until the next target',
   },
   {
-    name: 'offsets and shutdown in the join that makes a group',
-    reason: 'Kafka forgets both as soon as it has answered; here they are kept',
+    name: 'offsets or shutdown in the join that creates a group',
+    reason: 'Kafka discards both after responding. Headgate keeps them',
   },
   {
-    name: 'two writers of a repartition topic, a ring, a changelog that two subtopologies share',
-    reason:
-      'in Kafka the order of the subtopologies decides how wide such a topic is; here the widest does',
+    name: 'repartition topic with two writers, repartition cycle, or shared changelog',
+    reason: 'In Kafka the partition count depends on subtopology order. Headgate uses the maximum',
   },
 ];
 
 /**
- * Judges how both servers answered a step: our heartbeats never fail inside, whatever Kafka does (ORD-4), and what differs
- * is explained.
+ * Sorts the differences in one step into explained and unexplained. A Headgate heartbeat that
+ * returns UNKNOWN_SERVER_ERROR always fails, whatever Kafka returned.
  *
- * @param compare finds what differs; asked only where the two may be compared.
+ * @param compare Computes the differences. It is called only if the responses are comparable.
  */
 export function judge(exchange: Exchange, compare: () => readonly Difference[]): Verdict {
   const { step, ours } = exchange;
   if (failedInside(step, ours)) {
-    const fault = { path: 'errorCode', expected: 'never -1 (ORD-4)', got: ours };
+    const fault = { path: 'errorCode', expected: 'anything but UNKNOWN_SERVER_ERROR', got: ours };
     return { notes: [], faults: [fault], isOver: true };
   }
   const failure = ENDINGS.find(({ atOnce, ends }) => atOnce === true && ends(exchange));
@@ -201,7 +201,7 @@ export function judge(exchange: Exchange, compare: () => readonly Difference[]):
   };
 }
 
-/** Whether a heartbeat, or one of those by which a group settles, was answered with UNKNOWN_SERVER_ERROR. */
+/** Whether a heartbeat, including one in a `settle` step, returned UNKNOWN_SERVER_ERROR. */
 function failedInside(step: Step, answer: unknown): boolean {
   const answers = step.do === 'settle' ? membersOf(answer) : isHeartbeat(step) ? [answer] : [];
   return answers.some((each) => errorOf(each) === UNKNOWN_SERVER_ERROR);
@@ -211,7 +211,7 @@ function errorOf(answer: unknown): unknown {
   return fieldsOf(answer)['errorCode'] ?? 0;
 }
 
-/** What each member of a group that settled ended with. */
+/** Returns each member's result from a `settle` step. */
 function membersOf(answer: unknown): readonly unknown[] {
   return Object.values(fieldsOf(fieldsOf(answer)['members']));
 }
@@ -234,7 +234,7 @@ function speaksOf(step: Step, topologies: ReadonlySet<unknown>): boolean {
   return isHeartbeat(step) && topologies.has(sentIn(step)['topology']);
 }
 
-/** Whether a member joins again under the instance id that it has. */
+/** Whether a current member is rejoining with its own member id and instance id. */
 function isOwnInstance(step: Step, before: Picture): boolean {
   const { memberId, instanceId } = sentIn(step);
   const isAsItself = memberId === undefined && instanceId === undefined;

@@ -1,17 +1,16 @@
-/** Fields of a step, a request or an answer, by their names in a recorded trace. */
+/** The fields of a step, request or response, named as in a recorded trace. */
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** One step in the form that test/recorded/README.md describes, not answered yet. */
+/** A step in the format described in `test/recorded/README.md`. */
 export type Step = Fields & { readonly do: string; readonly as?: string };
 
-/** What stands above the steps of a recorded trace. */
+/** The fields of a recorded trace other than its steps. */
 export type HistoryHead = {
   readonly name: string;
   readonly title: string;
   readonly rules: readonly string[];
-  /** The seed all of it was drawn from. */
   readonly seed: number;
-  /** Heartbeats that find internal topics missing wait until they were made. */
+  /** After MISSING_INTERNAL_TOPICS, the runner waits until the topics exist. */
   readonly awaitInternalTopics: true;
   readonly topics: Readonly<Record<string, number>>;
   readonly topologies: Readonly<Record<string, Fields>>;
@@ -19,7 +18,7 @@ export type HistoryHead = {
   readonly groupConfigs: Fields;
 };
 
-/** Partitions by subtopology, as a recorded trace writes a task list. */
+/** A task list in trace format: partitions by subtopology id. */
 export type ShortTasks = Readonly<Record<string, readonly number[]>>;
 export type OwnedTasks = {
   readonly activeTasks: ShortTasks;

@@ -4,31 +4,32 @@ import { type Fields, type HistoryHead, NO_TASKS, type OwnedTasks, type Step } f
 export type PicturedMember = {
   readonly alias: string;
   readonly fields: Fields;
-  /** The epoch it was told last; 0 before its first join. */
+  /** The latest member epoch received, or 0 before the first join. */
   readonly epoch: number;
   readonly owned: OwnedTasks;
   readonly joined: boolean;
-  /** It was told tasks and has not confirmed them. */
+  /** The member has an assignment that it has not acknowledged. */
   readonly unacknowledged: boolean;
-  /** It was fenced or forgotten: a client would join again. */
+  /** The member was fenced or is unknown to the coordinator. */
   readonly mustJoin: boolean;
-  /** It left with epoch -2 and may come back. */
+  /** The member left with epoch -2. */
   readonly onBreak: boolean;
 };
 
 const HEARTBEATS = new Set(['join', 'beat', 'ack', 'leave']);
+/** UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID and FENCED_MEMBER_EPOCH. */
 const FENCING_ERRORS = new Set([25, 82, 110]);
 
 /**
- * What clients know of a group from the answers so far, so that the next step can follow from them. It is folded from
- * answers that two servers gave alike, so it is the same for both.
+ * The state of the group as inferred from the responses so far, used to generate plausible next
+ * steps. It applies to both servers, because a history ends when they diverge.
  */
 export class Picture {
   readonly head: HistoryHead;
   readonly topics: Map<string, number>;
-  /** Whether a topic was deleted and has come back with fewer partitions. */
+  /** Whether a topic was deleted and recreated with fewer partitions. */
   hasShrunk = false;
-  /** Whether there is a streams group, with members or without. */
+  /** Whether the streams group exists, even if it is empty. */
   hasGroup = false;
   readonly #deleted = new Map<string, number>();
   readonly #members = new Map<string, PicturedMember>();
@@ -58,12 +59,12 @@ export class Picture {
     return this.members.filter(({ joined }) => joined);
   }
 
-  /** How many places of the group are taken, by members that are there or on a break. */
+  /** The number of members, including those that have temporarily left. */
   get places(): number {
     return this.members.filter(({ joined, onBreak }) => joined || onBreak).length;
   }
 
-  /** Members that may well speak: not those whose instance id another life of theirs has. */
+  /** The members whose instance id, if any, is not held by another member. */
   get rightful(): readonly PicturedMember[] {
     return this.members.filter((one) => {
       const holder = this.#holderOf(one);
@@ -71,7 +72,7 @@ export class Picture {
     });
   }
 
-  /** Other lives of a member that is on a break, itself included. */
+  /** Returns the members that share a static member's instance id, including that member. */
   livesOf({ fields }: PicturedMember): readonly PicturedMember[] {
     return this.members.filter((one) => one.fields['instanceId'] === fields['instanceId']);
   }
@@ -83,7 +84,7 @@ export class Picture {
     );
   }
 
-  /** Takes in what a step was answered. */
+  /** Updates the view with the response to a step. */
   learn(step: Step, answer: unknown): void {
     if (HEARTBEATS.has(step.do)) this.#learnHeartbeat(step, (answer ?? {}) as Fields);
     if (step.do === 'settle') this.#learnSettled((answer ?? {}) as Fields);

@@ -15,7 +15,7 @@ const HEAD: HistoryHead = {
   groupConfigs: {},
 };
 
-/** A server that answers by a rule, and a note of what was done to it. */
+/** A fake server that computes each response with `respond` and records its calls in `log`. */
 function sceneOf(answer: (step: Step) => unknown, log: string[] = []): () => Scene {
   return () => ({
     setUp: async () => void log.push('set up'),
@@ -45,7 +45,7 @@ function serversOf(
 const steps = (...kinds: string[]): Step[] => kinds.map((kind) => ({ do: kind }));
 
 describe('playHistory()', () => {
-  it('plays all steps, keeps what was answered, and gives everything back', async () => {
+  it('runs all steps, records the responses and disposes of the sessions', async () => {
     const log: string[] = [];
     const answer = ({ do: kind }: Step) => (kind === 'close' ? undefined : { errorCode: 0 });
     const script = scriptOf(steps('join', 'close', 'list'));
@@ -61,7 +61,7 @@ describe('playHistory()', () => {
     expect(log).to.deep.equal(['set up', 'join', 'close', 'list', 'disposed']);
   });
 
-  it('stops at the first answer that differs', async () => {
+  it('stops at the first response that differs', async () => {
     const servers = serversOf(
       () => ({ errorCode: 0 }),
       ({ do: kind }) => ({ errorCode: kind === 'ack' ? 25 : 0 }),
@@ -81,7 +81,7 @@ describe('playHistory()', () => {
     });
   });
 
-  it('ends without a fault where a refusal has changed what Kafka remembers', async () => {
+  it('stops without failing when a rejection has changed the state of Kafka', async () => {
     const answer = ({ do: kind }: Step) => ({ errorCode: kind === 'beat' ? 82 : 0 });
     const outcome = await playHistory(
       serversOf(answer, answer),
@@ -90,10 +90,10 @@ describe('playHistory()', () => {
     );
     expect(outcome.steps.length).to.equal(2);
     expect(outcome.parting).to.equal(undefined);
-    expect([...outcome.explained]).to.deep.equal([['refused under a foreign instance id', 1]]);
+    expect([...outcome.explained]).to.deep.equal([['instance id conflict', 1]]);
   });
 
-  it('ends where Kafka failed inside, alone or while a group settled, and compares nothing', async () => {
+  it('stops without comparing when a Kafka heartbeat returns UNKNOWN_SERVER_ERROR', async () => {
     const lengthOf = async (step: Step, answer: unknown) => {
       const servers = serversOf(
         () => answer,
@@ -109,7 +109,7 @@ describe('playHistory()', () => {
     expect(await lengthOf({ do: 'list' }, failure), 'no heartbeat').to.deep.equal([1, 1]);
   });
 
-  it('goes on when a member is refused the instance id that it has itself', async () => {
+  it('continues when a member is rejected for its own instance id', async () => {
     const answers = [{ memberEpoch: 2 }, { errorCode: 111 }, {}];
     const answering = () => {
       let at = 0;
@@ -125,7 +125,7 @@ describe('playHistory()', () => {
     expect([ends.steps.length, ends.explained.size]).to.deep.equal([2, 1]);
   });
 
-  it('goes on past a difference that is explained, and counts it', async () => {
+  it('counts an explained difference and continues', async () => {
     const path = 'topology.subtopologies[0].stateChangelogTopics[0].partitions';
     const servers: Servers = {
       ...serversOf(
@@ -136,10 +136,10 @@ describe('playHistory()', () => {
     };
     const outcome = await playHistory(servers, HEAD, scriptOf(steps('describe', 'describe')));
     expect(outcome.parting).to.equal(undefined);
-    expect([...outcome.explained]).to.deep.equal([['described topology is late', 2]]);
+    expect([...outcome.explained]).to.deep.equal([['stale described topology', 2]]);
   });
 
-  it('gives everything back when a server fails', async () => {
+  it('disposes of the sessions when a server fails', async () => {
     const log: string[] = [];
     const fails = () => {
       throw new Error('The server is gone');
@@ -158,17 +158,17 @@ describe('shrinkHistory()', () => {
   const showsBoth = async (some: readonly Step[]) =>
     some.some((step) => step.do === 'join') && some.at(-1)?.do === 'ack';
 
-  it('leaves only what shows the difference', async () => {
+  it('keeps only the steps that reproduce the difference', async () => {
     const all = steps('list', 'close', 'list', 'join', 'list', 'close', 'list', 'ack');
     expect(await shrinkHistory(all, showsBoth, 100)).to.deep.equal(steps('join', 'ack'));
   });
 
-  it('keeps all steps when none can go', async () => {
+  it('keeps all steps when none can be removed', async () => {
     const all = steps('join', 'ack');
     expect(await shrinkHistory(all, showsBoth, 100)).to.deep.equal(all);
   });
 
-  it('asks no more often than it may', async () => {
+  it('respects the limit on attempts', async () => {
     let asked = 0;
     const all = steps(...Array.from({ length: 100 }, () => 'list'), 'ack');
     await shrinkHistory(all, async () => ++asked < 0, 17);

@@ -2,17 +2,17 @@ import { type Difference, judge } from './explained.ts';
 import type { HistoryHead, Step } from './history.ts';
 import { Picture } from './picture.ts';
 
-/** One server, seen through the steps of one history. */
+/** Runs the steps of one history against one server. */
 export type Scene = {
-  /** Makes topics and settings as the head wants them. */
+  /** Creates the topics and group configs listed in the header. */
   setUp(): Promise<void>;
-  /** The step's answer in the short form of a recorded trace; undefined for steps that have none. */
+  /** Returns the response in trace format, or undefined for a step that has none. */
   step(step: Step): Promise<unknown>;
-  /** Gives back what the history used. */
+  /** Releases the resources that the history used. */
   dispose(): Promise<void>;
 };
 
-/** Opens a fresh scene for a history; group, topics and connections are its own. */
+/** Opens a session with its own group, topics and connections. */
 export type OpenScene = (head: HistoryHead) => Scene;
 
 export type Servers = {
@@ -21,9 +21,9 @@ export type Servers = {
   readonly compare: (step: Step, real: unknown, ours: unknown) => readonly Difference[];
 };
 
-/** A step that two servers answered differently, with no explanation for it. */
+/** A step whose responses have an unexplained difference. */
 export type Parting = {
-  /** Its place among the steps, from 0. */
+  /** The zero-based index of the step. */
   readonly at: number;
   readonly step: Step;
   readonly real: unknown;
@@ -32,26 +32,26 @@ export type Parting = {
 };
 
 export type Outcome = {
-  /** The steps played, with the real server's answers. */
+  /** The executed steps, with Kafka's responses. */
   readonly steps: readonly Step[];
   readonly parting: Parting | undefined;
-  /** How often each explanation was needed, and the ending, by name. */
+  /** How often each explanation or stop condition applied, by name. */
   readonly explained: ReadonlyMap<string, number>;
 };
 
-/** Where the steps come from: drawn as the history goes, or given. */
+/** A source of steps, either generated or fixed. */
 export type Script = {
   next(): Step | undefined;
   learn(step: Step, answer: unknown): void;
 };
 
-/** Steps that are given. */
+/** Returns a script that replays fixed steps. */
 export function scriptOf(steps: readonly Step[]): Script {
   const left = [...steps];
   return { next: () => left.shift(), learn: () => {} };
 }
 
-/** Plays a history on both servers at a time, up to the first answer that differs and is not explained, or an ending. */
+/** Runs a history on both servers in lockstep, until a divergence or a stop condition. */
 export async function playHistory(
   servers: Servers,
   head: HistoryHead,

@@ -5,7 +5,7 @@ import type { Difference } from './explained.ts';
 import type { HistoryHead, Step } from './history.ts';
 import type { Scene, Servers } from './play-history.ts';
 
-/** What is used of the runner of recorded traces, which plays steps over the oracle's bridge to the wire protocol. */
+/** The exports of `test/recorded/runner`, which sends requests through the oracle's RPC bridge. */
 type Runner = {
   readonly Bridge: new (server: { host: string; port: number }) => Bridge;
   readonly Play: new (parts: { trace: HistoryHead; bridge: Bridge }) => RecordedPlay;
@@ -29,12 +29,12 @@ type RecordedPlay = {
 export type Address = { readonly host: string; readonly port: number };
 export type ServersUnderTest = {
   readonly servers: Servers;
-  /** Whether our server says that it serves an API. */
+  /** Whether Headgate advertises the API in ApiVersions. */
   readonly serves: (api: string) => boolean;
   close(): void;
 };
 
-/** Opens one bridge to each server; many histories go over it, one after the other. */
+/** Opens one RPC bridge to each server, to be reused by consecutive histories. */
 export async function openServers(real: Address, ours: Address): Promise<ServersUnderTest> {
   const runner = await loadRunner();
   await Promise.all([runner.awaitCoordinator(real), runner.awaitCoordinator(ours)]);
@@ -78,11 +78,11 @@ async function loadRunner(): Promise<Runner> {
 async function servedKeys(bridge: Bridge): Promise<ReadonlySet<number>> {
   const { body } = await bridge.call({ api: 'API_VERSIONS', version: 0, body: {} });
   const keys = body?.['apiKeys'] as readonly { apiKey: number }[] | undefined;
-  if (keys === undefined) throw new Error('Cannot read ApiVersions: there is no list of keys');
+  if (keys === undefined) throw new Error('The ApiVersions response has no apiKeys');
   return new Set(keys.map(({ apiKey }) => apiKey));
 }
 
-/** Numbers of the APIs that a history may use, by Kafka's name. */
+/** The keys of the APIs that a history may use. */
 const API_KEYS: Readonly<Record<string, number>> = {
   OFFSET_COMMIT: 8,
   OFFSET_FETCH: 9,

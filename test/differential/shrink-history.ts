@@ -1,12 +1,11 @@
 import type { Step } from './history.ts';
 
 /**
- * Leaves out as many steps as can be, first many at a time, then one by one, as long as the rest still shows what it
- * showed. The last step is what it shows, and stays.
+ * Minimizes a failing history by removing ever smaller runs of steps (delta debugging). The last
+ * step is the one that fails, so it is always kept.
  *
- * @param shows whether steps still show it.
- * @param triesMax how many times `shows` may be asked.
- * @returns the shortest steps found; `steps` themselves when nothing could go.
+ * @param reproduces Whether the given steps still fail.
+ * @param triesMax The maximum number of calls to `reproduces`.
  */
 export async function shrinkHistory(
   steps: readonly Step[],
@@ -25,7 +24,7 @@ export async function shrinkHistory(
       shortest = rest;
       dropped = true;
     }
-    // One by one is done again as long as it helps: a step may stand only for one that is gone by now.
+    // Repeat the single-step pass while it helps: one removal can make another step unnecessary.
     if (size > 1) size = Math.floor(size / 2);
     else if (!dropped) size = 0;
   }

@@ -13,7 +13,7 @@ import {
   startKafka,
 } from '../support/oracle.ts';
 
-/** Quick groups, as the battery needs them. */
+/** Lowers the limits so that the battery can configure short heartbeats and sessions. */
 const quickGroups = {
   'group.streams.min.heartbeat.interval.ms': 500,
   'group.streams.min.session.timeout.ms': 5000,
@@ -41,7 +41,7 @@ const everyCase = [
   ...['admin-describe', 'client-4.3', 'client-4.2', 'mixed-clients', 'classic-streams'],
   ...['transactions', 'fifty-partitions', 'session-timeout', 'upstream', 'coordinator-restart'],
 ];
-/** TEST_BATTERY names the cases to run, with commas between them; otherwise all are run. */
+/** `TEST_BATTERY` selects cases as a comma-separated list. */
 const cases = process.env['TEST_BATTERY']?.split(',') ?? everyCase;
 
 type BatteryResult = { name: string; passed: boolean; reason?: string };
@@ -102,7 +102,7 @@ for (const version of ['4.4.0', '3.9.2']) {
     for (const name of cases) {
       it(`${name} passes`, () => {
         const result = results.find((each) => each.name === name);
-        expect(result, `no result of ${name}: ${output.slice(-2000)}`).to.not.equal(undefined);
+        expect(result, `no result for ${name}: ${output.slice(-2000)}`).to.not.equal(undefined);
         expect(result?.reason).to.equal(undefined);
         expect(result?.passed).to.equal(true);
       });

@@ -6,7 +6,7 @@ import { oracleSkipReason, projectRoot, run } from '../support/oracle.ts';
 describe("the codec against Kafka's own classes", function () {
   this.timeout(900_000);
 
-  it('agrees on every vector, on made-up messages and on damaged ones', async function () {
+  it('agrees on all vectors, random messages and corrupted messages', async function () {
     const why = oracleSkipReason();
     if (why !== undefined) {
       console.log(`      skipped: ${why}`);

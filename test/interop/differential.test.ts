@@ -11,18 +11,18 @@ import { shrinkHistory } from '../differential/shrink-history.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { oracleSkipReason, type RealBroker, startKafka } from '../support/oracle.ts';
 
-/** How many histories are played; many by hand, a few each time. */
+/** The default suits CI. Set `TEST_DIFFERENTIAL` for a longer run. */
 const HISTORIES = Number(process.env['TEST_DIFFERENTIAL'] ?? 12);
 const FIRST_SEED = Number(process.env['TEST_SEED'] ?? 1);
 const STEPS = 30;
-/** The histories after an early end have seeds of their own, so far away. */
+/** Added to the seed to generate a follow-up history when one stops early. */
 const SEEDS_APART = 1_000_000;
-/** How often a history that parts is played again while it is being shortened. */
+/** The maximum number of replays while shrinking a divergent history. */
 const SHRINK_TRIES = 60;
-/** Faults are worth reading up to here; after that something is broken. */
+/** The run stops after this many divergences. */
 const PARTINGS_MAX = 20;
 
-/** No answer depends on how long a step takes: what waits is over at once, what runs out does not. */
+/** Disables the delays, so that no response depends on timing. */
 const SETTINGS = {
   'group.streams.initial.rebalance.delay.ms': 0,
   'group.streams.assignment.interval.ms': 0,
@@ -58,14 +58,14 @@ describe(`${HISTORIES} random histories from seed ${FIRST_SEED}: Headgate (profi
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it('are answered alike, but for what is explained', async () => {
+  it('get the same responses, apart from known differences', async () => {
     if (under === undefined) throw new Error('The servers are not open');
     const steps = new Map<string, number>();
     const explained = new Map<string, number>();
     const told = new Map<string, number>();
     const partings: string[] = [];
     for (let seed = FIRST_SEED; seed < FIRST_SEED + HISTORIES; seed++) {
-      // What ends early is followed by another history, so that every seed has its steps.
+      // If a history stops early, spend the seed's remaining steps on another.
       for (let left = STEPS, part = 0; left > 0 && partings.length < PARTINGS_MAX; part++) {
         const from = seed + part * SEEDS_APART;
         const { outcome, drawer } = await playSeed(under, from, { left, steps });
@@ -79,7 +79,7 @@ describe(`${HISTORIES} random histories from seed ${FIRST_SEED}: Headgate (profi
     }
     report(steps, told, explained);
     for (const parting of partings) console.log(parting);
-    expect(partings.length, 'histories that part').to.equal(0);
+    expect(partings.length, 'divergent histories').to.equal(0);
   });
 });
 
@@ -102,7 +102,7 @@ async function playSeed(
   return { outcome, drawer };
 }
 
-/** The shortest history found that parts in the same way, as a recorded trace that real Kafka would pass. */
+/** Shrinks a divergent history and formats it as a recorded trace with Kafka's responses. */
 async function tell(
   { servers }: ServersUnderTest,
   { head }: HistoryDrawer,
@@ -140,7 +140,7 @@ async function tell(
   ].join('\n');
 }
 
-/** What an answer says of the histories: how heartbeats end, and in which states groups are seen. */
+/** Returns the error code, statuses or group state of a response, for the coverage report. */
 function inShort({ do: kind, answer }: Step): readonly string[] {
   const { errorCode = 0, groupState, status } = (answer ?? {}) as Fields;
   if (kind === 'describe' && groupState !== undefined) return [`${groupState}`];
@@ -160,7 +160,7 @@ function report(
   for (const { name, reason } of [...EXPLANATIONS, ...ENDINGS]) {
     console.log(`      explained ${explained.get(name) ?? 0} times: ${name} (${reason})`);
   }
-  for (const { name, reason } of NOT_ASKED) console.log(`      never asked: ${name} (${reason})`);
+  for (const { name, reason } of NOT_ASKED) console.log(`      excluded: ${name} (${reason})`);
 }
 
 function listOf(counts: ReadonlyMap<string, number>): string {

@@ -17,7 +17,11 @@ import { inTemporaryFolder } from '../support/temporary-folder.ts';
 const TICK_MS = 20;
 const JOIN = { groupId: 'g', memberId: 'm', memberEpoch: 0 };
 const MEMBER = { groupId: 'g', memberId: 'm', generationIdOrMemberEpoch: 3 };
-/** What a client tries again: a cluster that was started a moment ago has to make its own topics first. */
+/**
+ * Errors from a new cluster that is still creating its topics: UNKNOWN_TOPIC_OR_PARTITION,
+ * COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR and
+ * CONCURRENT_TRANSACTIONS.
+ */
 const AGAIN: readonly number[] = [3, 14, 15, 16, 51];
 
 async function untilItWorks<T>(ask: () => Promise<T>, codeOf: (answer: T) => number): Promise<T> {
@@ -36,7 +40,7 @@ for (const version of ['4.4.0', '3.9.2']) {
     let port: number;
     let open: RunningGateway;
     let client: WireClient;
-    /** Straight to the broker. */
+    /** A connection to the broker that bypasses the gateway. */
     let upstream: WireClient;
     let ticking: NodeJS.Timeout | undefined;
 
@@ -51,7 +55,7 @@ for (const version of ['4.4.0', '3.9.2']) {
         'group.initial.rebalance.delay.ms': 0,
       });
       port = Number(broker.address.split(':')[1]);
-      // Time passes by itself, and faster when told to.
+      // The manual clock follows real time, and tests can also advance it.
       ticking = setInterval(() => void clock.advance(TICK_MS), TICK_MS);
       open = await openGateway({ brokers: [{ port }] }, clock);
       client = await open.client(1);
@@ -109,13 +113,13 @@ for (const version of ['4.4.0', '3.9.2']) {
       return `${partition?.errorCode} ${partition?.committedOffset}`;
     }
 
-    it('is joined, and commits carry its identity', async () => {
+    it('joins the upstream group and commits offsets under its own identity', async () => {
       expect(await described()).to.equal('Stable streams-gateway 1');
       expect(await committed(5n)).to.equal(0);
       expect(await fetched()).to.equal('0 5');
     });
 
-    it('keeps simple commits, consumers and deletion away', async () => {
+    it('blocks simple commits, consumer joins and group deletion upstream', async () => {
       const simple = await upstream.call('OffsetCommit', 8, {
         groupId: 'g',
         topics: [
@@ -138,7 +142,7 @@ for (const version of ['4.4.0', '3.9.2']) {
       expect(deleted.results[0]?.errorCode).to.equal(68);
     });
 
-    it('beats, and keeps its place', async () => {
+    it('stays in the group by sending heartbeats', async () => {
       for (let beats = 0; beats < 3; beats++) {
         await clock.advance(30_000);
         await new Promise((resolve) => setTimeout(resolve, 300));
@@ -147,12 +151,12 @@ for (const version of ['4.4.0', '3.9.2']) {
       expect(open.log.nonDebugLines.filter(({ level }) => level !== 'info')).to.deep.equal([]);
     });
 
-    it('keeps offsets from expiring, which those of a group without members do (S46)', async () => {
+    it('prevents offsets from expiring as those of an empty group do (S46)', async () => {
       const joined = open.log.lines.find(({ text }) => text === 'Placeholder has joined upstream');
       const identity = joined?.fields as
         | { readonly generationId: number; readonly memberId: string }
         | undefined;
-      // The last version in which a commit says when it may expire.
+      // Version 4 is the last OffsetCommit version with a retention time.
       const commitBriefly = async (groupId: string, member: object) => {
         const { topics } = await upstream.call('OffsetCommit', 4, {
           groupId,
@@ -182,8 +186,8 @@ for (const version of ['4.4.0', '3.9.2']) {
       expect(await offsetOf('g')).to.equal(6n);
     });
 
-    it('carries transactional commits, which a fetch waits for', async () => {
-      // Makes the cluster create the topic of its transactions.
+    it('forwards transactional commits, which are unstable until the transaction ends', async () => {
+      // This makes the broker create `__transaction_state`.
       await untilItWorks(
         () => client.call('FindCoordinator', 3, { key: 't', keyType: 1 }),
         ({ errorCode }) => errorCode,
@@ -219,7 +223,7 @@ for (const version of ['4.4.0', '3.9.2']) {
       expect(await fetched()).to.equal('0 20');
     });
 
-    it('takes over from a process before it at once, and commits go on', async () => {
+    it('replaces its predecessor immediately after a gateway restart', async () => {
       const { groups } = open;
       await open.stop();
       open = await openGateway({ brokers: [{ port }] }, clock, { groups });
@@ -229,7 +233,7 @@ for (const version of ['4.4.0', '3.9.2']) {
       expect(await fetched()).to.equal('0 21');
     });
 
-    it('steps aside for the deletion of offsets, and comes back', async () => {
+    it('leaves for an OffsetDelete and then rejoins', async () => {
       const deleted = await client.call('OffsetDelete', 0, {
         groupId: 'g',
         topics: [{ name: 'in', partitions: [{ partitionIndex: 0 }] }],
@@ -250,7 +254,7 @@ for (const version of ['4.4.0', '3.9.2']) {
       expect(await described()).to.match(/^Dead/);
     });
 
-    it('lets an id go from streams to the classic protocol and back, over restarts, with its offsets (O-1 to O-3)', () =>
+    it('keeps offsets when a group migrates to classic and back, across restarts (O-1 to O-3)', () =>
       inTemporaryFolder(async (folder) => {
         const settings = { 'upstream.bootstrap.servers': broker.address };
         const options = { groupId: 'h', memberId: 'A', topics: ['in'] };
@@ -287,7 +291,7 @@ for (const version of ['4.4.0', '3.9.2']) {
           const left = { groupId: 'h', memberId: 'A', memberEpoch: -1 };
           await coordinator.connection.request('StreamsGroupHeartbeat', left);
 
-          // The first try makes the placeholder step aside; upstream has its own words for a moment's wait.
+          // The first attempt makes the placeholder leave, and may get a retriable error.
           const taken = await untilItWorks(
             () =>
               coordinator.connection.request(
@@ -305,7 +309,7 @@ for (const version of ['4.4.0', '3.9.2']) {
           expect(taken.errorCode).to.equal(0);
           expect(await listed(coordinator)).to.deep.equal(['classic CompletingRebalance']);
           const streams = await new ScriptedMember(coordinator.connection, options).join();
-          expect(streams.errorCode, 'a streams member beside a classic one').to.equal(69);
+          expect(streams.errorCode, 'a streams join to a non-empty classic group').to.equal(69);
           await coordinator.close();
           coordinator = await openCoordinator(folder, settings);
           await coordinator.connection.request('LeaveGroup', {

@@ -9,8 +9,8 @@ import { KafkaTools, type ToolName } from '../support/kafka/kafka-tools.ts';
 import { ToolsFixture } from '../support/kafka/tools-fixture.ts';
 import { oracleSkipReason, type RealBroker, startKafka } from '../support/oracle.ts';
 
-/** A command of the script, as it would be typed without the server's address; only what matches `seen` is compared. */
-type Command = readonly [tool: ToolName, line: string, seen?: RegExp | undefined];
+/** A command without `--bootstrap-server`. Only output lines that match `filter` are compared. */
+type Command = readonly [tool: ToolName, line: string, filter?: RegExp | undefined];
 type Phase = {
   readonly title: string;
   readonly prepare: (world: ToolsFixture) => Promise<void>;
@@ -176,9 +176,8 @@ const script: readonly Phase[] = [
 ];
 
 /**
- * What differs by design: addresses, the texts that servers give with an error (and Java's stack traces), the order of
- * rows that no server promises, and with them the widths of columns. A cluster of Kafka's sets `min.insync.replicas` by
- * itself when it is formatted.
+ * Removes expected differences: addresses, error messages, stack traces, row order and column
+ * widths. Also removes `min.insync.replicas`, which Kafka sets when a cluster is formatted.
  */
 function normalised(output: string): readonly string[] {
   return output
@@ -196,7 +195,7 @@ function normalised(output: string): readonly string[] {
 
 type Printed = { readonly code: number | null; readonly lines: readonly string[] };
 
-describe('stock tools print the same as with Apache Kafka 4.4.0 (profile kafka)', function () {
+describe('Kafka tools print the same as with Apache Kafka 4.4.0 (profile kafka)', function () {
   this.timeout(300_000);
   const folder = mkdtempSync(join(tmpdir(), 'headgate-data-'));
   let tools: KafkaTools | undefined;
@@ -272,14 +271,14 @@ describe('stock tools print the same as with Apache Kafka 4.4.0 (profile kafka)'
   }
 });
 
-/** A broker of Kafka's takes a moment to show everywhere what it was told of its own settings. */
+/** Kafka applies dynamic broker configs asynchronously. */
 const SHOWN_AFTER_MS = 1_000;
 
 function isOfBrokers(line: string): boolean {
   return line.startsWith('--alter') && line.includes('--entity-type brokers');
 }
 
-/** Groups settle at once. */
+/** Disables the assignment delays. */
 const quick = {
   'group.streams.initial.rebalance.delay.ms': '0',
   'group.streams.assignment.interval.ms': '0',

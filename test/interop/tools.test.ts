@@ -12,7 +12,7 @@ const streamsGroups = 'org.apache.kafka.tools.streams.StreamsGroupCommand';
 const groups = 'org.apache.kafka.tools.GroupsCommand';
 const topics = 'org.apache.kafka.tools.TopicCommand';
 
-describe('stock tools against a standalone coordinator', function () {
+describe('Kafka tools against a standalone coordinator', function () {
   this.timeout(300_000);
   const folder = mkdtempSync(join(tmpdir(), 'headgate-data-'));
   let address: BrokerAddress = { host: '', port: 0 };

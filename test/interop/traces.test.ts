@@ -14,9 +14,9 @@ type TraceResult = {
 
 const recorded = join(projectRoot, 'test/recorded');
 const serve = `exec ${process.execPath} ${mainFile} serve --port $PORT --admin-port off --config $SETTINGS_FILE --set protocol.profile=kafka`;
-/** A coordinator on its own; the trace's settings come in a file. */
+/** Launches a standalone coordinator with the trace's settings. */
 const standalone = `${serve} --data-dir $DATA_DIR`;
-/** A cluster of its own and a gateway in front of it, both with the trace's settings; started again, on the same data. */
+/** Launches a broker and a gateway with the trace's settings. A relaunch reuses their data. */
 const gateway = `
   oracle=${join(projectRoot, 'test/oracle/oracle.sh')}
   cluster=$DATA_DIR/kafka port=$((PORT + 300))
@@ -31,7 +31,7 @@ const runs = [
 
 for (const { folder, upstream } of runs) {
   const where = upstream ? ' through a gateway' : '';
-  describe(`answers recorded from Apache Kafka 4.4.0 (${folder})${where}, profile kafka`, function () {
+  describe(`responses recorded from Apache Kafka 4.4.0 (${folder})${where}, profile kafka`, function () {
     this.timeout(900_000);
     const wanted = readdirSync(join(recorded, folder))
       .map((file): Trace => JSON.parse(readFileSync(join(recorded, folder, file), 'utf8')))
