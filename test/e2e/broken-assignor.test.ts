@@ -19,10 +19,10 @@ const NOWHERE = { host: '', port: 0 };
 const partitionsOf = ({ owned }: ScriptedMember) =>
   owned.activeTasks.flatMap(({ partitions }) => partitions);
 
-describe('a coordinator whose assignor gives a broken result', () => {
+describe('a coordinator whose assignor returns an invalid assignment', () => {
   afterEach(closeCoordinators);
 
-  it('keeps the target and the problem, says so in log and journal, and serves the others (ASG-11)', () =>
+  it('keeps the old target, saves a problem file, reports the failure and serves other groups (ASG-11)', () =>
     inTemporaryFolder(async (folder) => {
       const { connection, log, running } = await openCoordinator(folder, {}, { assignorThread });
       await createTopics(connection, { grows: 2, stays: 1 });

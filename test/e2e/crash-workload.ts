@@ -12,19 +12,19 @@ type Tasks = NonNullable<HeartbeatResponse['activeTasks']>;
 
 const TOPIC = 'in';
 const PARTITIONS = 48;
-/** One heartbeat in so many is a leave. */
+/** On average, one in this many heartbeats is a leave. */
 const BEATS_PER_LEAVE = 6;
 const CALM_ROUNDS_MAX = 30;
 
-/** A member of a storm, and what the coordinator has promised it. */
+/** A client that remembers the state that the coordinator last acknowledged. */
 class StormMember {
   readonly groupId: string;
   readonly memberId: string;
-  /** The last epoch it was answered; 0: it is not in the group, or does not know. */
+  /** The epoch in the last response, or 0 if the member has no acknowledged membership. */
   memberEpoch = 0;
-  /** The active tasks it was answered last. */
+  /** The active tasks that were last assigned. */
   given: Tasks = [];
-  /** A request of it was not answered: what it asked for may have happened. */
+  /** The last request got no response, so it may or may not have been applied. */
   inDoubt = false;
   #connection: ClientConnection | undefined;
 
@@ -41,7 +41,7 @@ class StormMember {
     this.#connection?.close();
   }
 
-  /** Joins if it is not in the group, else says what it owns, which is all it was given. */
+  /** Joins if necessary, and otherwise reports all assigned tasks as owned. */
   async beat(): Promise<HeartbeatResponse> {
     const owned = { activeTasks: this.given, standbyTasks: [], warmupTasks: [] };
     if (this.memberEpoch > 0) {
@@ -76,10 +76,12 @@ class StormMember {
     const error = errorName(answer.errorCode);
     if (error === 'NONE') this.#keep(answer);
     else {
-      // Only who does not know what became of its last request may be told that it is out.
+      // A member may be unknown or fenced only if its previous response was lost.
       const outOnes = ['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH'];
       expect(outOnes, `${this.memberId}: ${answer.errorMessage}`).to.include(error);
-      expect(wasInDoubt, `${this.memberId} was answered and then told ${error}`).to.equal(true);
+      expect(wasInDoubt, `${this.memberId} got ${error} although no response was lost`).to.equal(
+        true,
+      );
       this.memberEpoch = 0;
       this.given = [];
     }
@@ -99,12 +101,12 @@ class StormMember {
   }
 }
 
-/** Members of several groups that join, beat and leave as fast as they are answered, until their coordinator dies. */
+/** Members of several groups that join, heartbeat and leave until the coordinator is killed. */
 export class Storm {
   readonly #members: readonly StormMember[];
   readonly #groupIds: readonly string[];
   readonly #random: SeededRandom;
-  /** The highest epoch of each group that anybody was told of. */
+  /** The highest epoch of each group that a client has observed. */
   readonly #epochsTold = new Map<string, number>();
   /** Joins sent so far. */
   joins = 0;
@@ -133,8 +135,8 @@ export class Storm {
   }
 
   /**
-   * Lets everybody go on at once and calls `kill` in the middle: when `answers` heartbeats were answered. Resolves when
-   * the last member has lost its connection.
+   * Runs all members concurrently and calls `kill` after `killAfter` responses. Resolves when every
+   * member has lost its connection.
    */
   async rage(address: BrokerAddress, answers: number, kill: () => void): Promise<void> {
     let answered = 0;
@@ -151,9 +153,9 @@ export class Storm {
   }
 
   /**
-   * Looks at what a restarted coordinator knows: everything answered still holds (BA-1).
-   * - No group has an epoch below one that was told, or that a member of it has.
-   * - A member whose every request was answered is exactly where its last answer left it; one in doubt is there or later.
+   * Checks that a restarted coordinator has kept everything that it acknowledged:
+   * - No group epoch is lower than one that a client observed.
+   * - Each member matches its last response. A member whose response was lost may be ahead of it.
    * - No task has two owners.
    */
   async check(address: BrokerAddress): Promise<void> {
@@ -174,7 +176,7 @@ export class Storm {
     }
   }
 
-  /** Everybody joins, beats and stays, until every group is stable with all its tasks. */
+  /** Sends heartbeats until every group is stable, then checks that all tasks are assigned. */
   async calmDown(address: BrokerAddress): Promise<void> {
     for (const member of this.#members) await member.connect(address);
     const admin = await AdminClient.connect([address], { clientId: 'storm' });
@@ -200,7 +202,7 @@ export class Storm {
     if (epoch > (this.#epochsTold.get(groupId) ?? 0)) this.#epochsTold.set(groupId, epoch);
   }
 
-  /** Runs `work` until its connection is lost; whatever else goes wrong is told. */
+  /** Runs `work` for each member until it loses its connection. Rethrows any other error. */
   async #onEveryMember(work: (member: StormMember) => Promise<void>): Promise<void> {
     const outcomes = await Promise.allSettled(this.#members.map((member) => work(member)));
     for (const member of this.#members) member.close();
@@ -229,7 +231,9 @@ function checkOwners({ members, groupId }: DescribedGroup): void {
   for (const { memberId, assignment } of members) {
     for (const partition of assignment.activeTasks.flatMap(({ partitions }) => partitions)) {
       const other = owners.get(partition);
-      expect(other, `owner of ${partition} in ${groupId} beside ${memberId}`).to.equal(undefined);
+      expect(other, `second owner of ${partition} in ${groupId}, besides ${memberId}`).to.equal(
+        undefined,
+      );
       owners.set(partition, memberId);
     }
   }

@@ -5,16 +5,16 @@ import { inTemporaryFolder } from '../support/temporary-folder.ts';
 import { times } from '../support/times.ts';
 import { Storm } from './crash-workload.ts';
 
-/** `TEST_KILLS=50` kills more often, `TEST_SEED` draws other moments. */
+/** Set `TEST_KILLS` for more kills and `TEST_SEED` to vary their timing. */
 const KILLS = Number(process.env['TEST_KILLS'] ?? times(2));
 const SEED = Number(process.env['TEST_SEED'] ?? 1);
-/** Two hundred members are answered that often within the first second. */
+/** About one second's worth of responses for 200 members. */
 const ANSWERS_MAX = 900;
 
 describe('headgate serve and SIGKILL', () => {
   afterEach(() => HeadgateProcess.killAll());
 
-  it(`keeps every answer through ${KILLS} kills in a storm of joins, seed ${SEED} (BA-1, LOAD-1)`, () =>
+  it(`keeps all acknowledged state through ${KILLS} kills under load, seed ${SEED} (BA-1, LOAD-1)`, () =>
     inTemporaryFolder(async (folder) => {
       const random = new SeededRandom(SEED);
       const storm = new Storm({ members: 200, groups: 8, random });

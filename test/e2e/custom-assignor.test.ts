@@ -9,7 +9,7 @@ import { createTopics } from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 import { waitFor, waitForExit } from '../support/wait-for.ts';
 
-/** Leaves the ids of its process and of one that it starts, and never answers. */
+/** An assignor that starts a child process, writes both process ids to a file, and hangs. */
 const HANGS = `
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -26,16 +26,16 @@ for (;;);
 `;
 const ALL = [{ subtopologyId: '0', partitions: [0, 1, 2, 3] }];
 
-/** The process that the module ran in when it was asked about this group, and the one that it started. */
+/** Waits for the ids of the module's process and its child, which it writes for each group. */
 function moduleProcesses(folder: string, groupId: string): Promise<readonly [number, number]> {
-  return waitFor('the module to be asked', async () => {
+  return waitFor('the module to be called', async () => {
     const text = await readFile(join(folder, groupId), 'utf8').catch(() => '');
     const [own, started] = text.split(' ');
     return started === undefined ? undefined : ([Number(own), Number(started)] as const);
   });
 }
 
-/** A coordinator whose default assignor hangs, for so long. */
+/** Starts a coordinator whose default assignor hangs until `timeoutMs` expires. */
 async function serve(folder: string, timeoutMs: number) {
   await writeFile(join(folder, 'hangs.mjs'), HANGS);
   const headgate = HeadgateProcess.serve(
@@ -56,10 +56,10 @@ async function joined(address: BrokerAddress, groupId: string): Promise<Scripted
   return member;
 }
 
-describe("headgate serve with an assignor of one's own that hangs", () => {
+describe('headgate serve with a faulty custom assignor', () => {
   afterEach(() => HeadgateProcess.killAll());
 
-  it('gives its groups tasks all the same, and others at once', () =>
+  it('falls back after the timeout and does not delay groups that use another assignor', () =>
     inTemporaryFolder(async (folder) => {
       const { headgate, connection, memberOf } = await serve(folder, 2_000);
       await connection.request('IncrementalAlterConfigs', {
@@ -79,7 +79,7 @@ describe("headgate serve with an assignor of one's own that hangs", () => {
         if (quick.assigned.activeTasks.length === 0) await quick.heartbeat();
         return quick.assigned.activeTasks[0];
       });
-      // Still in its loop: nobody had to wait for its end.
+      // The module is still running, so the other group did not wait for it.
       expect([slow.assigned.activeTasks, quickTasks, process.kill(pid, 0)]).to.deep.equal([
         [],
         ALL[0],
@@ -116,7 +116,7 @@ describe("headgate serve with an assignor of one's own that hangs", () => {
       }));
   }
 
-  it('gives a start up at SIGTERM while a module hangs as it is loaded', () =>
+  it('aborts startup on SIGTERM while a module hangs during loading', () =>
     inTemporaryFolder(async (folder) => {
       const file = join(folder, 'loads.mjs');
       await writeFile(file, LOADS_FOR_EVER);
@@ -130,7 +130,7 @@ describe("headgate serve with an assignor of one's own that hangs", () => {
       await waitForExit(pid);
     }));
 
-  it('does not start with a module that is none, and says so in one line', () =>
+  it('exits with a one-line error if the module has no default export', () =>
     inTemporaryFolder(async (folder) => {
       const file = join(folder, 'none.mjs');
       await writeFile(file, 'export const answer = 42;');

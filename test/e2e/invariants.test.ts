@@ -4,11 +4,14 @@ import { times } from '../support/times.ts';
 import { LawHistory } from './random-history.ts';
 import type { Step } from './random-steps.ts';
 
-/** As a failure prints it: `TEST_REPLAY='{"seed":1,"path":"3:1"}'` plays it again. */
+/**
+ * To replay a failure, pass the seed and path that it printed, for example
+ * `TEST_REPLAY='{"seed":1,"path":"3:1"}'`.
+ */
 const REPLAY: { readonly seed?: number; readonly path?: string } = JSON.parse(
   process.env['TEST_REPLAY'] ?? '{}',
 );
-/** `TEST_HISTORIES=5000` looks for longer. */
+/** Set `TEST_HISTORIES` to run more histories. */
 const HISTORIES = Number(process.env['TEST_HISTORIES'] ?? times(15));
 
 const who = fc.nat({ max: 6 });
@@ -64,8 +67,8 @@ const history = fc.record({
 });
 
 for (const profile of ['kip', 'kafka'] as const) {
-  describe(`laws of the whole coordinator, profile ${profile}`, () => {
-    it('one owner, a log that tells all, errors that mean something, rising epochs, and rest in the end', () =>
+  describe(`coordinator invariants, profile ${profile}`, () => {
+    it('hold throughout random histories with faults, after which every group converges', () =>
       fc.assert(
         fc.asyncProperty(history, async ({ steps, ...options }) => {
           const played = await new LawHistory({ profile, ...options }).start();

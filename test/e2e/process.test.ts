@@ -19,13 +19,13 @@ async function createTopic(address: BrokerAddress): Promise<void> {
   connection.close();
 }
 
-/** A member that joined and said what it owns. */
 const ASSIGNMENT_DELAYED = 5;
 
+/** Joins a group, waits for an assignment and acknowledges it. */
 async function settledMember(address: BrokerAddress, groupId: string): Promise<ScriptedMember> {
   const member = await ScriptedMember.connect({ ...address, groupId, topics: ['in'] });
   let answer = await member.join();
-  // On a busy machine the first answer may go out before its run is over; a client asks again, and so does this one.
+  // On a busy machine, the join response can be sent before the assignor has finished.
   const isDelayed = () => answer.status?.some((each) => each.statusCode === ASSIGNMENT_DELAYED);
   for (let beats = 0; isDelayed() && beats < 100; beats++) {
     await new Promise((resolve) => setTimeout(resolve, answer.heartbeatIntervalMs));
@@ -35,15 +35,15 @@ async function settledMember(address: BrokerAddress, groupId: string): Promise<S
   return member;
 }
 
-/** What was said on standard error to people, which is not a line of the log. */
+/** Returns the lines on standard error that are not JSON log lines. */
 function saidPlainly({ err }: HeadgateProcess): readonly string[] {
   return err.filter((line) => !line.startsWith('{'));
 }
 
-describe('headgate serve, a process of its own', () => {
+describe('headgate serve as a child process', () => {
   afterEach(() => HeadgateProcess.killAll());
 
-  it('says one line on standard output; SIGTERM ends it with 0; groups are there again at the next start', () =>
+  it('prints one ready line, exits with 0 on SIGTERM, and restores its groups on restart', () =>
     inTemporaryFolder(async (folder) => {
       const first = HeadgateProcess.serve(folder);
       const address = await first.ready();
@@ -77,7 +77,7 @@ describe('headgate serve, a process of its own', () => {
       expect(await second.kill('SIGTERM')).to.equal(0);
     }));
 
-  it('answers what it took before SIGTERM, and ends (graceful stop)', () =>
+  it('completes in-flight requests before exiting on SIGTERM', () =>
     inTemporaryFolder(async (folder) => {
       const headgate = HeadgateProcess.serve(folder);
       const address = await headgate.ready();
@@ -104,7 +104,7 @@ describe('headgate serve, a process of its own', () => {
       expect(members.map(({ memberId }) => memberId)).to.deep.equal([...memberIds].sort());
     }));
 
-  it('a folder in use and a port in use are refused, each in one clear line, with exit code 1', () =>
+  it('exits with 1 and a one-line error if the data directory or port is in use', () =>
     inTemporaryFolder((folder) =>
       inTemporaryFolder(async (otherFolder) => {
         const first = HeadgateProcess.serve(folder);
@@ -125,7 +125,7 @@ describe('headgate serve, a process of its own', () => {
       }),
     ));
 
-  it('SIGTERM while upstream is silent ends it with 0, without a ready line', () =>
+  it('exits with 0 and no ready line on SIGTERM while waiting for the upstream cluster', () =>
     inTemporaryFolder(async (folder) => {
       const asked = { resolve: () => {} };
       const heard = new Promise<void>((resolve) => {
@@ -144,7 +144,7 @@ describe('headgate serve, a process of its own', () => {
       silent.close();
     }));
 
-  it('wrong settings: all faults at once, with exit code 2, and nothing is opened', () =>
+  it('reports all invalid settings together and exits with 2', () =>
     inTemporaryFolder(async (folder) => {
       const headgate = HeadgateProcess.serve(
         folder,
@@ -187,7 +187,7 @@ describe('headgate serve and its clients', () => {
     await gone;
   });
 
-  it('a hostile client is cut off with a line in the log, the others go on', async () => {
+  it('logs and disconnects a client that sends malformed frames, without affecting others', async () => {
     const member = await settledMember(address, 'calm');
     const oversized = Buffer.from([0x7f, 0xff, 0xff, 0xff]);
     const garbage = Buffer.from('GET / HTTP/1.1\r\nHost: here\r\n\r\n');
@@ -202,7 +202,7 @@ describe('headgate serve and its clients', () => {
       await headgate.waitForLine(headgate.err, /Connection closed: bad/, linesBefore);
       expect((await member.heartbeat()).errorCode).to.equal(0);
     }
-    // It went away in the middle of a frame.
+    // This client disconnects in the middle of a frame.
     const leaver = await WireClient.connect(address.port);
     leaver.write(Buffer.from([0, 0, 1, 0, 0, 88]));
     await leaver.flushed();
@@ -211,7 +211,7 @@ describe('headgate serve and its clients', () => {
     member.close();
   });
 
-  it('thirty pipelined requests of several kinds are answered in their order', async () => {
+  it('responds to pipelined requests for different APIs in order', async () => {
     const client = await WireClient.connect(address.port);
     const member = await settledMember(address, 'piped');
     const { memberId, memberEpoch } = member;
@@ -232,7 +232,7 @@ describe('headgate serve and its clients', () => {
     member.close();
   });
 
-  it('tells over HTTP how it is, what it counts, how a group stands and why', async () => {
+  it('serves readiness, metrics, group state and the journal over HTTP', async () => {
     const member = await settledMember(address, 'seen');
     const ready = JSON.parse(await headgate.waitForLine(headgate.err, /"msg":"Ready"/));
     const get = async (path: string) => {
@@ -240,7 +240,7 @@ describe('headgate serve and its clients', () => {
       return { status: answer.status, text: await answer.text() };
     };
     expect((await get('/health/ready')).status).to.equal(200);
-    // The journal tells a target when its reasons are there, which nobody waits for.
+    // A target appears in the journal only after its asynchronous analysis has finished.
     let because: string[] = [];
     while (!because.some((line) => line.startsWith('Target of epoch '))) {
       const { entries } = JSON.parse((await get('/groups/seen/journal')).text);

@@ -26,23 +26,23 @@ const GROUPS = ['g', 'h'] as const;
 const PARTITIONS_MAX = 5;
 const CALM_ROUNDS = 24;
 const ROUND_MS = 2000;
-/** What a client is told when it is to ask again, with all it has. */
+/** Errors after which a client retries and keeps its state. */
 const PASSING = ['COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_AVAILABLE', 'NOT_COORDINATOR'];
 const EXPECTED = ['NONE', 'UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'GROUP_ID_NOT_FOUND'];
 
-/** Two subtopologies, the second with state. */
+/** Two subtopologies, of which the second is stateful. */
 const TOPOLOGY = topology(
   subtopology('0', { sourceTopics: ['in'] }),
   subtopology('1', { sourceTopics: ['in2'], stateChangelogTopics: [topicInfo('changelog')] }),
 );
 
-/** The same, found by a pattern that may match a wider topic as well. */
+/** The same topology with a source pattern, which also matches the larger topic `extra`. */
 const PATTERN_TOPOLOGY = topology(
   subtopology('0', { sourceTopicRegex: ['in|ext.*'] }),
   subtopology('1', { sourceTopics: ['in2'], stateChangelogTopics: [topicInfo('changelog')] }),
 );
 
-/** A client of one of the groups; at most one request of it is under way. */
+/** A simulated member with at most one request in flight. */
 type Player = {
   readonly groupId: string;
   readonly client: SimulatedMember;
@@ -50,15 +50,15 @@ type Player = {
 };
 
 /**
- * Two groups of one shard and their seven members, played over the real actors, with everything that can go wrong on
- * the way. Holds the laws to what comes of it:
+ * Runs seven members in two groups against the real actors of one shard, injects faults, and checks
+ * these invariants:
  *
- * - no active task has two owners, as the coordinator sees it and as the clients do; and no process two copies of a
- *   task with state, as the clients see it;
- * - at each commit, a group is what the log so far folds to, with all that is derived;
- * - no answer carries an error but those a client can act upon, and nothing breaks inside;
- * - epochs only rise within a group's life;
- * - a load from bytes gives what a load from values gives.
+ * - No active task has two owners, in the view of either the coordinator or the clients.
+ * - No client process has two replicas of a stateful task.
+ * - At each commit, the group and its derived state equal a replay of the log.
+ * - Clients get only errors that they can handle, and no internal error is logged.
+ * - Epochs never decrease during a group's lifetime.
+ * - Loading encoded records gives the same state as loading in-memory records.
  */
 export class LawHistory {
   readonly #options: LawOptions;
@@ -66,13 +66,13 @@ export class LawHistory {
   #log = new AppendsLog([]);
   #faulty = new FaultyLog(this.#log);
   #harness: Harness;
-  /** The groups as committed, one after the other, since the last start; the first is what was loaded. */
+  /** The state of each group after the last load and after every commit since. */
   #lived = new Map<string, (Group | undefined)[]>();
   #partitions = 2;
   #offset = 0n;
-  /** What the clients of each group can be running. */
+  /** Tracks the tasks that each group's clients may be running. */
   readonly #told = new Map<string, OwnershipChecker>();
-  /** Answers that no client can act upon. */
+  /** Descriptions of responses that a client could not handle. */
   readonly #strange: string[] = [];
 
   constructor(options: LawOptions) {
@@ -101,7 +101,7 @@ export class LawHistory {
       case 'beat':
         this.#send(step.who, step.lost, (client) => ({
           ...client.request(step.said),
-          // Whoever says what it has also says that its copies are caught up.
+          // A member that reports its tasks also reports its replicas as caught up.
           ...client.offsetReport(step.said === 'silent' ? undefined : 0),
         }));
         return;
@@ -152,7 +152,7 @@ export class LawHistory {
         this.#releaseSearches();
         return;
       case 'failSearches':
-        harness.patterns.failure = 'nobody is there';
+        harness.patterns.failure = 'the search is unavailable';
         return;
       case 'vanish':
         harness.topics.set('in', 0);
@@ -170,7 +170,7 @@ export class LawHistory {
     }
   }
 
-  /** Nothing goes wrong any more and everybody does as told; in the end every task is with one owner and all is at rest. */
+  /** Stops injecting faults, then checks that every group becomes stable and fully assigned. */
   async calmDown(): Promise<void> {
     await this.#releaseLog();
     this.#harness.assignor.release();
@@ -178,7 +178,7 @@ export class LawHistory {
     this.#harness.topics.set('extra', 0);
     this.#setTopics();
     await this.play({ kind: 'pass', ms: 60_000 });
-    // Kafka tells a member its tasks once; whoever missed it learns them by joining (X11).
+    // The kafka profile sends an assignment only once, so rejoin in case a response was lost.
     for (let at = 0; at < this.#players.length; at++) {
       await this.play({ kind: 'join', who: at, lost: false });
     }
@@ -196,7 +196,7 @@ export class LawHistory {
       const unanswered = players.filter(({ pending }) => pending !== undefined);
       expect([group?.members.size, unanswered.length]).to.deep.equal([players.length, 0]);
       for (const { client } of players) {
-        expect(client.assigned.warmup, `${client.memberId} is done`).to.deep.equal([]);
+        expect(client.assigned.warmup, `warm-up tasks of ${client.memberId}`).to.deep.equal([]);
       }
       const owned = players.flatMap(({ client }) => keysOf(client.assigned.active));
       const all = ['0', '1'].flatMap((id) =>
@@ -208,7 +208,7 @@ export class LawHistory {
     this.#compareLived();
   }
 
-  /** What became of appends is heard of before the shard's next turn, as in a process. */
+  /** Releases pending appends. As in production, they complete before the shard's next tick. */
   async #releaseLog(): Promise<void> {
     this.#faulty.release();
     await new Promise((resolve) => setImmediate(resolve));
@@ -253,7 +253,7 @@ export class LawHistory {
     }
   }
 
-  /** The process dies with all that is under way, and another takes over its log. */
+  /** Simulates a crash: drops in-flight requests and loads the log into a new coordinator. */
   async #restart(): Promise<void> {
     this.#compareLived();
     await this.#log.close();
@@ -281,10 +281,10 @@ export class LawHistory {
     const patterns = said.topology === null ? [] : patternsOf(said.topology);
     const patternSearch = patterns.length === 0 ? undefined : this.#harness.patterns.find(patterns);
     const sent = { ...said, groupId, patternSearch };
-    // What an honest client does not report is not running any more, whatever becomes of the request.
+    // The client has stopped any task that it no longer reports, even if the request fails.
     this.#toldIn(groupId).recordRequest(sent);
     void this.#harness.router.heartbeat(sent, someClient).then((answer) => {
-      // The process it asked is dead.
+      // Ignore a response from a coordinator that has since crashed.
       if (player.pending !== mine) return;
       player.pending = undefined;
       this.#toldIn(groupId).recordResponse(answer);
@@ -306,12 +306,12 @@ export class LawHistory {
     }
     const lists = [answer.activeTasks, answer.standbyTasks, answer.warmupTasks];
     if (new Set(lists.map((list) => list === null)).size > 1) {
-      this.#strange.push(`${client.memberId}: some lists are null, some not (RSP-4)`);
+      this.#strange.push(`${client.memberId}: only some of the task lists are null`);
     }
     if (!lost) client.receive(answer);
   }
 
-  /** Commits an offset of a task it runs. */
+  /** Commits an offset for one of the member's running tasks. */
   #commit(who: number): void {
     const player = this.#players[who];
     const [task] = player?.client.running.active ?? [];
@@ -357,10 +357,10 @@ export class LawHistory {
     }
   }
 
-  /** What the log folds to, append by append, is what was lived, commit by commit. */
+  /** Checks that replaying each append reproduces the live state at the corresponding commit. */
   #compareLived(): void {
     for (const [groupId, groups] of foldAppends(GROUPS, this.#log)) {
-      // A dead process may not have noticed its last appends.
+      // The coordinator may have crashed before it saw its last appends complete.
       const lived = this.#lived.get(groupId) ?? [];
       expect(groups.length, `commits of ${groupId}`).to.be.at.least(lived.length);
       lived.forEach((group, at) => {
@@ -369,7 +369,7 @@ export class LawHistory {
     }
   }
 
-  /** A store of bytes gives back what a log of values does. */
+  /** Checks that the LevelDB encoding loads to the same state as the in-memory log. */
   async #compareStores(): Promise<void> {
     const levelLog = new LevelLog(new MemoryKeyValues(), immediateClock);
     for (const append of this.#log.batches) await levelLog.append([append]);

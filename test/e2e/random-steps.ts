@@ -2,7 +2,7 @@ import type { LogErrorName } from '../../actors/ports.ts';
 import type { Profile } from '../../machines/model/profile.ts';
 import type { TaskReport } from '../support/machines/simulated-member.ts';
 
-/** One step of a history. What is done to clients happens at once; `turn` lets everybody concerned get on with it. */
+/** One step of a random history. Client steps only send a request; `tick` lets the actors run. */
 export type Step =
   | {
       readonly kind: 'beat';
@@ -38,6 +38,6 @@ export type LawOptions = {
   readonly delayMs: number;
   readonly intervalMs: number;
   readonly warmups: number;
-  /** Every assignment moves every task, rather than as few as it can. */
+  /** Use an assignor that moves every task on each run. */
   readonly restless: boolean;
 };

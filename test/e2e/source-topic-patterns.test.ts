@@ -38,7 +38,7 @@ describe('source topic patterns, over sockets', () => {
   });
   afterEach(closeCoordinators);
 
-  it('standalone: a topic that is created later is read, and a restart changes nothing (R-6, R-10)', () =>
+  it('standalone: matches a topic created later, and keeps the result after a restart (R-6, R-10)', () =>
     inTemporaryFolder(async (folder) => {
       const first = await openCoordinator(folder);
       await createTopics(first.connection, { 'in-a': 2, 'xin-b': 8 });
@@ -46,7 +46,7 @@ describe('source topic patterns, over sockets', () => {
       expect(await one.join()).to.include({ errorCode: 0, memberEpoch: 2 });
       expect(tasks(one)).to.deep.equal([0, 1]);
       await createTopics(first.connection, { 'in-b': 4 });
-      // A join searches on its own: it need not wait for the next search of the group.
+      // A join runs its own search instead of waiting for the group's next one.
       expect(await one.join()).to.include({ errorCode: 0, memberEpoch: 3 });
       expect(tasks(one)).to.deep.equal([0, 1, 2, 3]);
       const reads = { state: 'Stable', epoch: 3, reads: ['in-a', 'in-b'] };
@@ -70,7 +70,7 @@ describe('source topic patterns, over sockets', () => {
       expect(await described(second.connection)).to.deep.equal(reads);
     }));
 
-  it('standalone: refuses what is no pattern with 128, and with profile kafka every pattern (R-1, R-9)', () =>
+  it('standalone: rejects an invalid pattern, and any pattern in the kafka profile (R-1, R-9)', () =>
     inTemporaryFolder(async (folder) => {
       const kip = await openCoordinator(folder);
       expect(await member(kip.connection, 'one', 'a)|(b').join()).to.include({
@@ -83,11 +83,11 @@ describe('source topic patterns, over sockets', () => {
       expect(await member(kafka.connection, '', 'a.*').join()).to.include({
         errorCode: errorCode('INVALID_REQUEST'),
         errorMessage:
-          'Cannot use topology: subtopology "0" has a source topic pattern, which is not taken here',
+          'Cannot use topology: subtopology "0" has a source topic pattern, but patterns are disabled',
       });
     }));
 
-  it('standalone: a pattern that matches too much is told, and reads nothing', () =>
+  it('standalone: reports a pattern that matches too many topics as a missing source', () =>
     inTemporaryFolder(async (folder) => {
       const open = await openCoordinator(folder, { 'source.topic.regex.topics.max': '2' });
       await createTopics(open.connection, { a: 1, b: 1, c: 1 });
@@ -104,7 +104,7 @@ describe('source topic patterns, over sockets', () => {
       ]);
     }));
 
-  it('gateway: reads what is there upstream, and what comes and goes there (R-6)', () =>
+  it('gateway: tracks matching topics as they are created and deleted upstream (R-6)', () =>
     inTemporaryFolder(async (folder) => {
       const cluster = await FakeCluster.open(systemClock);
       try {

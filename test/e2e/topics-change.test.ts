@@ -9,7 +9,7 @@ import {
 } from '../support/server/open-coordinator.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
-/** A coordinator, and the topics of its cluster. */
+/** A coordinator, with functions that change its cluster's topics. */
 type World = {
   readonly open: OpenCoordinator;
   readonly setTopic: (name: string, partitionCount: number) => Promise<unknown>;
@@ -38,7 +38,7 @@ async function standalone(folder: string, work: (world: World) => Promise<void>)
   });
 }
 
-/** Topics change behind the gateway's back. */
+/** Changes topics directly on the upstream cluster, so the gateway must detect it by polling. */
 async function gateway(folder: string, work: (world: World) => Promise<void>): Promise<void> {
   const cluster = await FakeCluster.open(systemClock);
   try {
@@ -66,10 +66,10 @@ for (const [front, inWorld] of [
   ['standalone', standalone],
   ['gateway', gateway],
 ] as const) {
-  describe(`topics that change, ${front}`, () => {
+  describe(`topic changes, ${front}`, () => {
     afterEach(closeCoordinators);
 
-    it('S26 one that appears, grows or vanishes changes the group with the next heartbeats (H-4 to H-6)', () =>
+    it('S26 rebalances when a source topic is created, expanded or deleted (H-4 to H-6)', () =>
       inTemporaryFolder((folder) =>
         inWorld(folder, async ({ open, setTopic, deleteTopic }) => {
           const member = new ScriptedMember(open.connection, {
@@ -91,11 +91,11 @@ for (const [front, inWorld] of [
           while (tasks(member).length > 0) await member.acknowledge();
           expect(await statuses()).to.deep.equal([1]);
           epochs.push(member.memberEpoch);
-          expect(epochs, 'one step each').to.deep.equal([2, 3, 4, 5]);
+          expect(epochs, 'one epoch bump per change').to.deep.equal([2, 3, 4, 5]);
         }),
       ));
 
-    it('S25 168 internal topics are made together, and the group is ready in one step (C-5)', () =>
+    it('S25 creates 168 internal topics in one batch and becomes ready with one epoch bump (C-5)', () =>
       inTemporaryFolder((folder) =>
         inWorld(folder, async ({ open, setTopic }) => {
           await setTopic('in', 3);
@@ -113,12 +113,12 @@ for (const [front, inWorld] of [
           });
           await member.join();
           while (tasks(member).length < 3) await member.acknowledge();
-          expect(member.memberEpoch, 'the join, and all topics there').to.equal(3);
+          expect(member.memberEpoch, 'one bump for the join and one for the topics').to.equal(3);
           const asked = open.log.lines.flatMap(({ text, fields }) =>
             text === 'Creating internal topics' ? [fields] : [],
           );
           const all = { topics: stateChangelogTopics.map(({ name }) => name).sort() };
-          // A beat between their creation and the next look at the cluster asks again, for all (C-9).
+          // A heartbeat before the next metadata poll may request the whole batch again.
           expect(asked).to.deep.equal(asked.map(() => all));
           expect(asked).not.to.have.length(0);
         }),

@@ -9,10 +9,10 @@ import { MemoryLog } from '../support/store/memory-log.ts';
 import { ClientGroup } from './client-group.ts';
 
 const ALL_FOUR = ['0_0', '0_1', '0_2', '0_3'];
-/** Longer than an answer waits for its run, in either profile. */
+/** Longer than either profile defers a response while the assignor runs. */
 const WAIT_MS = 10_100;
 
-/** Keeps nothing, so that what is left in memory is the coordinator's own. */
+/** Discards all records, so that heap growth can come only from the coordinator. */
 const forgetfulLog: RecordLog = {
   admit: (batch) => batch,
   append: async () => {},
@@ -21,7 +21,7 @@ const forgetfulLog: RecordLog = {
 };
 
 setFlagsFromString('--expose-gc');
-/** Made once: each new context would be a leftover of its own. */
+/** Created once, because each new context would itself grow the heap. */
 const collect: () => void = runInNewContext('gc');
 
 function heapBytes(): number {
@@ -32,7 +32,7 @@ function heapBytes(): number {
 
 for (const profile of ['kip', 'kafka'] as const) {
   describe(`asynchronous work, profile ${profile}`, () => {
-    it("S62 An assignor's result fits the group as it is now", async () => {
+    it('S62 drops a member that left while the assignor was running from its result', async () => {
       const memory = new MemoryLog();
       const troupe = await ClientGroup.open({ recordLog: memory, profile, partitions: 4 });
       const { harness } = troupe;
@@ -53,7 +53,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       ]);
       const written = memory.batches.flatMap(({ records }) => records);
       const ofB = written.filter((record) => 'memberId' in record && record.memberId === 'B');
-      expect(ofB.at(-1)?.value, 'the last word about B is a tombstone').to.equal(null);
+      expect(ofB.at(-1)?.value, "B's last record is a tombstone").to.equal(null);
 
       const again = await new Harness({
         recordLog: memory,
@@ -64,7 +64,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect((await again.settle(again.router.describe(['g'])))[0]).to.deep.equal(lived);
     });
 
-    it('S63 A result is for the group it was computed for, not for a namesake', async () => {
+    it('S63 does not apply an assignment to a recreated group with the same id', async () => {
       const recordLog = new MemoryLog();
       const troupe = await ClientGroup.open({ recordLog, profile, partitions: 4 });
       const { harness } = troupe;
@@ -77,7 +77,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(deleted?.error).to.equal('NONE');
       const again = troupe.joining('Z');
       await harness.clock.settle();
-      expect(harness.assignor.waiting, 'the old job keeps nothing from starting').to.equal(2);
+      expect(harness.assignor.waiting, 'the old job does not block the new one').to.equal(2);
       harness.assignor.release();
       expect((await harness.settle(again)).error).to.equal('NONE');
       await troupe.settle(['Z']);
@@ -85,7 +85,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect([...(harness.router.view('g')?.group.targets.keys() ?? [])]).to.deep.equal(['Z']);
     });
 
-    it('S63 A result is for the group it was computed for: a load in between, and a thread that dies', async () => {
+    it('S63 drops an assignment started before a reload, and retries after a thread failure', async () => {
       const memory = new MemoryLog();
       const troupe = await ClientGroup.open({ recordLog: memory, profile, partitions: 4 });
       const old = troupe.harness;
@@ -111,7 +111,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(troupe.activeOf('A')).to.deep.equal(ALL_FOUR);
     });
 
-    it('S65 A large group does not slow the small ones: nobody waits for its assignment', async () => {
+    it("S65 serves other heartbeats while a large group's assignment is running", async () => {
       const recordLog = new MemoryLog();
       const troupe = await ClientGroup.open({ recordLog, profile, partitions: 100, shardCount: 1 });
       const { harness } = troupe;
@@ -140,15 +140,15 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(beats.map(({ error }) => error)).to.deep.equal(small.map(() => 'NONE'));
       const other = idleHeartbeat('large', 'm7', joined[7]?.memberEpoch ?? 0);
       const others = await harness.heartbeat(other);
-      expect(others.error, 'nor do the others of the large group').to.equal('NONE');
+      expect(others.error, 'other members of the large group are served too').to.equal('NONE');
       harness.assignor.release();
       expect((await harness.settle(waiting)).error).to.equal('NONE');
     });
   });
 }
 
-describe('what members and groups leave behind', () => {
-  it('S64 What a member or group leaves behind is nothing', async () => {
+describe('memory use', () => {
+  it('S64 releases the memory of deleted groups and their members', async () => {
     const harness = await new Harness({
       recordLog: forgetfulLog,
       compute: assignDirectly,
@@ -177,12 +177,12 @@ describe('what members and groups leave behind', () => {
       harness.states.length = 0;
       harness.log.lines.length = 0;
     };
-    // Code that runs for the first time leaves its own traces.
+    // Warm up first, because compiling code also grows the heap.
     for (let at = 0; at < 8; at++) await round(`warm-${at}`, 300);
     const before = heapBytes();
     for (let at = 0; at < 6; at++) await round(`round-${at}`, 300);
     const leftPerGroup = (heapBytes() - before) / 1_800;
-    expect(leftPerGroup, 'bytes per group that is gone').to.be.below(400);
+    expect(leftPerGroup, 'bytes retained per deleted group').to.be.below(400);
     expect(router.groupIds()).to.deep.equal([]);
   });
 });

@@ -27,14 +27,14 @@ describe('authorization', () => {
   afterEach(closeCoordinators);
 
   for (const grant of ['CREATE CLUSTER kafka-cluster', 'CREATE TOPIC app-b-changelog']) {
-    it(`S67 A missing right to create topics is a status, not an error (C-3, ${grant})`, () =>
+    it(`S67 reports a missing CREATE permission as a status, not an error (C-3, ${grant})`, () =>
       inTemporaryFolder(async (folder) => {
         const withheld = new Set(['CREATE CLUSTER kafka-cluster', 'CREATE TOPIC app-b-changelog']);
         const allows = (_: string, operation: Operation, type: ResourceType, name: string) =>
           !withheld.has(`${operation} ${type} ${name}`);
         const coordinator = await openCoordinator(folder, {}, { authorizer: { allows } });
         const { connection, log } = coordinator;
-        // The topic of the test itself is made by whoever may.
+        // Grant the permission briefly to create the source topic.
         withheld.delete('CREATE CLUSTER kafka-cluster');
         await createTopics(connection, { in: 2 });
         withheld.add('CREATE CLUSTER kafka-cluster');

@@ -13,8 +13,9 @@ const ROUNDS_MAX = 30;
 type Extra = { readonly groupId?: string; readonly with?: Partial<HeartbeatRequest> };
 
 /**
- * The members of the scenarios by name, over the real actors; the group is `g` unless said otherwise. Whatever a
- * scenario is about, S08 and S10 are held to in it.
+ * Drives named simulated members against the real actors, in group `g` by default. After every
+ * response it checks that no active task has two owners and that no process has two replicas of a
+ * stateful task.
  */
 export class ClientGroup {
   harness: Harness;
@@ -27,7 +28,9 @@ export class ClientGroup {
     this.topology = topology;
   }
 
-  /** A troupe before shards that are loaded, with `in(partitions)` and the changelog of TOPO-T. */
+  /**
+   * Starts a coordinator and creates the topic `in`, plus a changelog for stateful topology `T`.
+   */
   static async open(
     options: Omit<HarnessOptions, 'compute'> & {
       readonly partitions?: number;
@@ -53,7 +56,7 @@ export class ClientGroup {
     return this.harness.settle(this.joining(name, extra));
   }
 
-  /** A join whose answer may wait; the member reads it when it comes. */
+  /** Sends a join without waiting for the actors to settle, so its response can stay deferred. */
   joining(
     name: string,
     extra: Extra & { readonly processId?: string } = {},
@@ -69,7 +72,10 @@ export class ClientGroup {
     return this.harness.settle(this.#send(name, this.member(name).leave(), extra));
   }
 
-  /** Everybody named beats and does as told, until three rounds change nothing. `each` sees every answer. */
+  /**
+   * Sends heartbeats that acknowledge each assignment until three rounds in a row change nothing.
+   * Calls `onResponse` after every heartbeat.
+   */
   async settle(
     names: readonly string[],
     each: (name: string) => void = () => {},
@@ -87,7 +93,7 @@ export class ClientGroup {
     }
   }
 
-  /** `subtopology_partition` of the active tasks it was told. */
+  /** Returns the member's assigned active tasks as `subtopology_partition` strings. */
   activeOf(name: string): readonly string[] {
     const keys: string[] = [];
     forEachTask(this.member(name).assigned.active, (id, at) => keys.push(taskKey(id, at)));

@@ -13,7 +13,7 @@ const GROUP = 32;
 const SET = 0;
 const DELETE = 1;
 
-/** TOPO-T: subtopology `0` reads `in` and has a changelog. */
+/** Builds a topology whose only subtopology reads `in` and has a changelog. */
 function stateful(replicationFactor = 0) {
   const changelog = { name: 'app-store-changelog', partitions: 0, replicationFactor };
   return {
@@ -58,9 +58,9 @@ async function rounds(members: readonly ScriptedMember[], count = 4): Promise<vo
 describe('configuration', () => {
   afterEach(closeCoordinators);
 
-  it('S53 A changed assignment config is noticed once, by the next beat', () =>
+  it('S53 bumps the group epoch once, on the next heartbeat, when an assignment config changes', () =>
     inTemporaryFolder(async (folder) => {
-      // Scripted members report no offsets, so a staged move would hold the group up.
+      // Scripted members report no offsets, so a warm-up would never finish.
       const off = { 'group.streams.num.warmup.replicas': '0' };
       const first = await openCoordinator(folder, off);
       const { connection } = first;
@@ -75,13 +75,13 @@ describe('configuration', () => {
       const standbys = 'streams.num.standby.replicas';
 
       expect(await alterGroup(connection, standbys, '1')).to.equal('NONE');
-      expect(await groupEpoch(connection), 'nobody has noticed yet').to.equal(settled);
+      expect(await groupEpoch(connection), 'before any heartbeat').to.equal(settled);
       await rounds(members);
       expect(await groupEpoch(connection), 'set').to.equal(settled + 1);
       expect(members.map(({ owned }) => owned.standbyTasks.length)).to.deep.equal([1, 1]);
       expect(await alterGroup(connection, standbys, '1')).to.equal('NONE');
       await rounds(members);
-      expect(await groupEpoch(connection), 'set to what it is').to.equal(settled + 1);
+      expect(await groupEpoch(connection), 'set to the same value').to.equal(settled + 1);
 
       for (const [name, value] of [
         [standbys, '99'],
@@ -98,12 +98,12 @@ describe('configuration', () => {
       expect(await groupEpoch(connection), 'refused').to.equal(settled + 1);
       await first.close();
 
-      // The interval of those who hand tasks over is another matter (RSP-8).
+      // Disable the short handover interval, which would hide the configured heartbeat interval.
       const second = await openCoordinator(folder, {
         ...off,
         'handover.heartbeat.interval.ms': '0',
       });
-      // Members go on where they were, on new connections.
+      // The members resume with their epochs on a new connection.
       for (const { memberId, memberEpoch } of members) {
         const answer = await second.connection.request('StreamsGroupHeartbeat', {
           groupId: 'g',
@@ -130,7 +130,7 @@ describe('configuration', () => {
       await second.close();
     }));
 
-  it('S25 A failed topic creation says why, is tried again at a measured pace, and is forgotten when the topic exists', () =>
+  it('S25 reports a failed topic creation, backs off, and clears the status once the topic exists', () =>
     inTemporaryFolder(async (folder) => {
       const coordinator = await openCoordinator(folder);
       const { connection, log } = coordinator;

@@ -10,7 +10,7 @@ import { inTemporaryFolder } from '../support/temporary-folder.ts';
 describe('numbers on the wire and on disk', () => {
   afterEach(closeCoordinators);
 
-  it('S17 Offsets are exact 64-bit numbers (step 4): committed, restarted, fetched', () =>
+  it('S17 preserves 64-bit offsets exactly across a commit, a restart and a fetch', () =>
     inTemporaryFolder(async (folder) => {
       const offsets = [9_007_199_254_740_993n, 9_223_372_036_854_775_806n];
       const first = await openCoordinator(folder);
@@ -56,7 +56,7 @@ describe('numbers on the wire and on disk', () => {
     ['kip', 2_147_483_647],
     ['kafka', 0],
   ] as const) {
-    it(`S20 The recovery lag has two widths (step 1, ${profile})`, () =>
+    it(`S20 sends the recovery lag as int32 in version 0 and int64 in version 1 (${profile})`, () =>
       inTemporaryFolder(async (folder) => {
         const { connection, close } = await openCoordinator(folder, {
           'protocol.profile': profile,

@@ -18,7 +18,7 @@ const GROUP = 32;
 
 let cluster: FakeCluster | undefined;
 
-/** A coordinator in front of a cluster that has `in(2)`, or one that stands alone. */
+/** Starts a standalone coordinator, or a gateway to a fake cluster that has the topic `in`. */
 async function openAs(mode: Mode, folder: string): Promise<OpenCoordinator> {
   if (mode === 'standalone') return openCoordinator(folder);
   if (cluster === undefined) {
@@ -62,7 +62,7 @@ async function listed(connection: ClientConnection): Promise<readonly string[]> 
   return groups.map((one) => `${one.groupId} ${one.groupType} ${one.groupState}`).sort();
 }
 
-/** The committed offset of `in` 0; -1 if there is none. */
+/** Returns the committed offset for partition 0 of `in`, or -1. */
 async function offsetOf(connection: ClientConnection, groupId: string): Promise<bigint> {
   const topics = [{ name: 'in', partitionIndexes: [0] }];
   const { groups } = await connection.request(
@@ -101,7 +101,7 @@ describe('groups of other types', () => {
   });
 
   for (const mode of MODES) {
-    it(`S42 A request for another type of group is told so and creates nothing (${mode}, steps 1 and 3)`, () =>
+    it(`S42 rejects other group protocols on a streams group and creates nothing (${mode})`, () =>
       inTemporaryFolder(async (folder) => {
         const { connection } = await openAs(mode, folder);
         if (mode === 'standalone') await createTopics(connection, { in: 2 });
@@ -145,13 +145,13 @@ describe('groups of other types', () => {
           beatOfNobody: 25,
           describeNoId: [24],
         });
-        expect((await member.heartbeat()).errorCode, 'the member goes on').to.equal(0);
+        expect((await member.heartbeat()).errorCode, 'the member is unaffected').to.equal(0);
         expect(await listed(connection)).to.deep.equal(['g streams Stable']);
       }));
   }
 
   for (const kind of ['classic', 'consumer', 'empty consumer'] as const) {
-    it(`S42 A streams request for a ${kind} group is told so and creates nothing (gateway, step 2)`, () =>
+    it(`S42 rejects streams requests for another group type and creates nothing (gateway, ${kind})`, () =>
       inTemporaryFolder(async (folder) => {
         const { connection } = await openAs('gateway', folder);
         const theirs = cluster?.group('c');
@@ -183,12 +183,12 @@ describe('groups of other types', () => {
       }));
   }
 
-  it('O-1, O-3 An id goes from classic to streams and back, again and again, and keeps its offsets', () =>
+  it('keeps offsets through repeated conversions between classic and streams (O-1, O-2, O-3)', () =>
     inTemporaryFolder(async (folder) => {
       let coordinator = await openAs('gateway', folder);
       const upstream = cluster?.group('g');
       if (upstream === undefined) throw new Error('No cluster');
-      // It begins as a group that holds offsets alone, which has no record of its own (O-2).
+      // Start with a simple group, which has offsets but no group record.
       expect(await commit(coordinator.connection, { groupId: 'g' }, 1n)).to.equal(0);
       for (let round = 1n; round <= 3n; round++) {
         const { connection } = coordinator;
@@ -200,13 +200,15 @@ describe('groups of other types', () => {
         expect([joined.errorCode, joined.memberEpoch]).to.deep.equal([0, 2]);
         expect(await listed(connection)).to.deep.equal(['g streams Stable']);
         expect(upstream.protocolType).to.equal('streams-gateway');
-        expect(await classicJoin(connection, 'g'), 'while it lives').to.equal(23);
+        expect(await classicJoin(connection, 'g'), 'while the streams group has members').to.equal(
+          23,
+        );
         const { memberEpoch } = member;
         const stale = { ...options, memberEpoch: memberEpoch + 1 };
         expect(await commit(connection, stale, 99n)).to.equal(113);
         expect(await commit(connection, { ...options, memberEpoch }, from + 4n)).to.equal(0);
 
-        // Right after the conversion a restart must find the streams group, and nothing of the classic one (O-2).
+        // A restart right after the conversion must load only the streams group.
         await coordinator.close();
         coordinator = await openAs('gateway', folder);
         const again = coordinator.connection;
@@ -219,7 +221,7 @@ describe('groups of other types', () => {
         expect(await classicJoin(again, 'g')).to.equal(0);
         expect(await listed(again)).to.deep.equal(['g classic Stable']);
         const streams = await new ScriptedMember(again, options).join();
-        expect(streams.errorCode, 'while the classic group lives').to.equal(69);
+        expect(streams.errorCode, 'while the classic group has members').to.equal(69);
         await coordinator.close();
         coordinator = await openAs('gateway', folder);
         expect(await listed(coordinator.connection)).to.deep.equal(['g classic Stable']);
@@ -229,9 +231,9 @@ describe('groups of other types', () => {
       await coordinator.close();
     }));
 
-  // Through a gateway the cluster looks at the member id; see test/upstream/splits.test.ts (O-3).
+  // Standalone only: behind a gateway, the upstream cluster validates the member id.
   for (const profile of ['kip', 'kafka']) {
-    it(`types-classic-join-with-member-id: a join refused for its member id leaves an empty streams group as it is (O-3, profile ${profile})`, () =>
+    it(`types-classic-join-with-member-id: a join with an unknown member id leaves an empty streams group unchanged (O-3, profile ${profile})`, () =>
       inTemporaryFolder(async (folder) => {
         const { connection, close } = await openCoordinator(folder, {
           'protocol.profile': profile,
@@ -247,13 +249,15 @@ describe('groups of other types', () => {
         expect(await classicJoin(connection, 'g', 'ghost')).to.equal(25);
         expect(await listed(connection)).to.deep.equal(['g streams Empty']);
         const again = await member.join();
-        expect([again.errorCode, again.memberEpoch], 'its life goes on').to.deep.equal([0, 4]);
+        expect([again.errorCode, again.memberEpoch], 'the group was not recreated').to.deep.equal([
+          0, 4,
+        ]);
         await close();
       }));
   }
 
   for (const mode of MODES) {
-    it(`S55 Group counts agree with the list (${mode})`, () =>
+    it(`S55 reports group count metrics that agree with ListGroups (${mode})`, () =>
       inTemporaryFolder(async (folder) => {
         let coordinator = await openAs(mode, folder);
         if (mode === 'standalone') await createTopics(coordinator.connection, { in: 2 });
@@ -270,7 +274,7 @@ describe('groups of other types', () => {
             ...none,
             ...wanted,
           });
-          // The classic groups behind a gateway are the cluster's own to count.
+          // A gateway does not count classic groups, which belong to the upstream cluster.
           const held = mode === 'standalone' ? (classic['Empty'] ?? 0) : 0;
           expect(await counted(coordinator, 'group_count')).to.deep.equal({
             ...Object.fromEntries(TYPES.map((type) => [type, 0])),
@@ -292,7 +296,8 @@ describe('groups of other types', () => {
         for (const member of members.slice(0, 5)) await member.leave();
         await compare({ Empty: 5, Stable: 3, NotReady: 2 });
 
-        // Two of the empty ones become classic: in a gateway by a member, alone by offsets that outlive the group.
+        // Convert two empty groups to classic: with a classic join in gateway mode, and with a
+        // deletion followed by an admin commit in standalone mode.
         const converted = ['group-0', 'group-1'];
         const { connection } = coordinator;
         if (mode === 'gateway') {
@@ -327,7 +332,7 @@ describe('groups of other types', () => {
 describe('request_error_count', () => {
   afterEach(closeCoordinators);
 
-  it('counts every kind of refusal once, by API and error, and nothing that succeeds', () =>
+  it('counts each error once, by API and error code, and does not count successes', () =>
     inTemporaryFolder(async (folder) => {
       const coordinator = await openCoordinator(folder);
       const { connection } = coordinator;
@@ -371,7 +376,7 @@ describe('request_error_count', () => {
     }));
 });
 
-/** How many groups of a type ListGroups shows in each state. */
+/** Counts the groups of one type in a ListGroups response, by state. */
 async function listedBy(
   connection: ClientConnection,
   type: string,
@@ -382,7 +387,7 @@ async function listedBy(
   return counts;
 }
 
-/** The values of a metric by its labels' values. */
+/** Returns a metric's samples, keyed by their space-separated label values. */
 async function counted(
   coordinator: OpenCoordinator,
   name: string,

@@ -17,7 +17,7 @@ type Committer = { readonly memberId: string; readonly epoch: number };
 const NOBODY: Committer = { memberId: '', epoch: -1 };
 const COMMIT_BY_EPOCH = 9;
 
-/** The offsets of `g` as clients see them, over a socket. */
+/** Sends offset requests for group `g` over a socket. */
 class Offsets {
   readonly #connection: ClientConnection;
 
@@ -25,7 +25,7 @@ class Offsets {
     this.#connection = connection;
   }
 
-  /** The error of a commit to one partition of `in`. */
+  /** Commits to one partition of `in` and returns the error code. */
   async commit(
     { memberId, epoch }: Committer,
     partitionIndex: number,
@@ -46,7 +46,7 @@ class Offsets {
     return topics[0]?.partitions[0]?.errorCode;
   }
 
-  /** The error of a fetch, and the offsets of both partitions if there is none. */
+  /** Returns the error code, followed on success by the offsets of both partitions. */
   async fetch(memberId: string | null, memberEpoch: number) {
     const topics = [{ name: 'in', partitionIndexes: [0, 1] }];
     const { groups } = await this.#connection.request(
@@ -58,7 +58,7 @@ class Offsets {
     return [groups[0]?.errorCode, ...found.map(({ committedOffset }) => committedOffset)];
   }
 
-  /** The error of a deletion of one partition's offset. */
+  /** Deletes one partition's offset and returns the error code. */
   async deleteOne(partitionIndex: number): Promise<number | undefined> {
     const answer = await this.#connection.request('OffsetDelete', {
       groupId: 'g',
@@ -93,7 +93,7 @@ for (const mode of ['standalone', 'gateway'] as const) {
       return openCoordinator(folder, { 'upstream.bootstrap.servers': bootstrap });
     }
 
-    /** What the cluster behind a gateway was asked to store, by partition. */
+    /** Returns the commits forwarded upstream as `partition=offset` strings. */
     const storedUpstream = () =>
       (cluster?.broker(1).requests('OffsetCommit') ?? []).flatMap(({ topics }) =>
         topics.flatMap(({ partitions }) =>
@@ -101,7 +101,7 @@ for (const mode of ['standalone', 'gateway'] as const) {
         ),
       );
 
-    it('S44 A commit built just before a rebalance is accepted, a later one of the former owner is not', () =>
+    it('S44 accepts a commit with an old epoch until the task has been revoked', () =>
       inTemporaryFolder(async (folder) => {
         const { connection } = await open(folder);
         if (mode === 'standalone') await createTopics(connection, { in: 2 });
@@ -116,7 +116,7 @@ for (const mode of ['standalone', 'gateway'] as const) {
         await a.heartbeat();
         expect(a.assigned.activeTasks).to.deep.equal([{ subtopologyId: '0', partitions: [0] }]);
 
-        expect(await offsets.commit(before, 1, 11n), 'still to be given up').to.equal(0);
+        expect(await offsets.commit(before, 1, 11n), 'pending revocation').to.equal(0);
         await a.acknowledge();
         const now = { memberId: 'A', epoch: a.memberEpoch };
         expect(now.epoch).to.be.greaterThan(before.epoch);
@@ -139,13 +139,13 @@ for (const mode of ['standalone', 'gateway'] as const) {
         });
         expect(await offsets.fetch(null, -1)).to.deep.equal([0, 12n, 11n]);
         if (mode === 'gateway') {
-          expect(storedUpstream(), 'nothing refused has reached the cluster').to.deep.equal([
+          expect(storedUpstream(), 'rejected commits are not forwarded').to.deep.equal([
             ...['1=11', '0=10', '0=12'],
           ]);
         }
       }));
 
-    it('S41, S45, S47 While a group lives its offsets may be read; once it is empty they may be written and deleted', () =>
+    it('S41, S45, S47 lets an admin read offsets at any time, but change them only in an empty group', () =>
       inTemporaryFolder(async (folder) => {
         let coordinator = await open(folder);
         const { connection } = coordinator;
@@ -179,7 +179,7 @@ for (const mode of ['standalone', 'gateway'] as const) {
           deleteOffset: 86,
           deleteGroup: 68,
         });
-        expect(await offsets.fetch(null, -1), 'nothing was touched').to.deep.equal([0, 10n, 11n]);
+        expect(await offsets.fetch(null, -1), 'offsets are unchanged').to.deep.equal([0, 10n, 11n]);
         expect((await member.heartbeat()).errorCode).to.equal(0);
 
         await member.leave();

@@ -10,7 +10,7 @@ import { ClientGroup } from './client-group.ts';
 const RETRIABLE = ['COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_AVAILABLE', 'NOT_COORDINATOR'];
 const noOffsets = { groupId: 'g', memberId: null, memberEpoch: -1, topics: null };
 
-/** Loads only once it is let. */
+/** A log whose loads block until `open` is called. */
 class GatedLog extends MemoryLog {
   #open = () => {};
   readonly #gate = new Promise<void>((resolve) => {
@@ -27,7 +27,7 @@ class GatedLog extends MemoryLog {
   }
 }
 
-/** The same log under a new process. */
+/** Simulates a restart by loading a copy of the log into a new coordinator. */
 async function restarted(memory: MemoryLog, profile: 'kip' | 'kafka'): Promise<Harness> {
   const recordLog = new MemoryLog(memory.batches);
   const again = await new Harness({ recordLog, compute: assignDirectly, profile }).start();
@@ -48,7 +48,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       return { troupe, log, memory, described };
     }
 
-    it('S35 A failed append leaves nothing behind: a join', async () => {
+    it('S35 rolls back a join if the append fails', async () => {
       const { troupe, log, memory, described } = await settledTroupe();
       const { harness } = troupe;
       const before = await described();
@@ -64,7 +64,7 @@ for (const profile of ['kip', 'kafka'] as const) {
         await harness.clock.advance(20_000);
         expect((await troupe.beat('A')).error).to.equal('NONE');
       }
-      expect(harness.journal.slice(journaled), 'nobody expired').to.deep.equal([]);
+      expect(harness.journal.slice(journaled), 'no session expired').to.deep.equal([]);
 
       expect((await troupe.join('B')).error).to.equal('NONE');
       const lived = await described();
@@ -75,8 +75,8 @@ for (const profile of ['kip', 'kafka'] as const) {
     });
 
     for (const shutdownApplication of [false, true]) {
-      const what = shutdownApplication ? 'a leave that asks for the shutdown' : 'a leave';
-      it(`S35 A failed append leaves nothing behind: ${what}`, async () => {
+      const what = shutdownApplication ? 'a leave with ShutdownApplication' : 'a leave';
+      it(`S35 rolls back ${what} if the append fails`, async () => {
         const { troupe, log, memory, described } = await settledTroupe();
         await troupe.join('B');
         await troupe.settle(['A', 'B']);
@@ -100,7 +100,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       });
     }
 
-    it('S36 A shard answers only when it is fully loaded (REQ-5)', async () => {
+    it('S36 serves requests only after the shard has loaded (REQ-5)', async () => {
       const { memory, described } = await settledTroupe();
       const log = new GatedLog(memory.batches);
       const harness = new Harness({ recordLog: log, compute: assignDirectly, profile });
@@ -121,7 +121,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect((await harness.settle(router.describe(['g'])))[0]).to.deep.equal(await described());
     });
 
-    it('S36 A shard answers only while it is ours: what waits is told, nothing of the old life acts or is written (REQ-5, LOAD-4)', async () => {
+    it('S36 returns NOT_COORDINATOR and writes nothing after the shard closes (REQ-5, LOAD-4)', async () => {
       const { troupe, log } = await settledTroupe();
       const { harness } = troupe;
       harness.assignor.hold();
@@ -136,7 +136,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(log.appendCount).to.equal(called);
     });
 
-    it('S55 A join that could not be written leaves no group to be counted (MT-1)', async () => {
+    it('S55 does not count a group whose first join could not be written (MT-1)', async () => {
       const { troupe, log } = await settledTroupe();
       const { router } = troupe.harness;
       const counts = () => {
@@ -162,7 +162,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       });
     });
 
-    it('S47 A stalled log asks the reader to look again (step 2)', async () => {
+    it('S47 fails a stable offset fetch with NOT_COORDINATOR if the log stalls', async () => {
       const { troupe, log } = await settledTroupe();
       const { harness } = troupe;
       log.hold();
@@ -180,7 +180,7 @@ for (const profile of ['kip', 'kafka'] as const) {
 }
 
 describe('COORDINATOR_LOAD_IN_PROGRESS', () => {
-  it('is what every shard says that waits behind another in the load (BA-11)', async () => {
+  it('is also returned by shards that are queued for loading (BA-11)', async () => {
     const log = new GatedLog();
     const harness = new Harness({ recordLog: log, compute: assignDirectly, shardCount: 12 });
     const loading = harness.start();

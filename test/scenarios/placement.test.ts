@@ -5,7 +5,7 @@ import { ClientGroup } from './client-group.ts';
 
 for (const profile of ['kip', 'kafka'] as const) {
   describe(`placement and statuses, profile ${profile}`, () => {
-    it('S10 A process never holds two copies of a stateful task, at no moment and in no role', async () => {
+    it('S10 never gives a process two replicas of a stateful task', async () => {
       const troupe = await ClientGroup.open({
         recordLog: new MemoryLog(),
         profile,
@@ -29,7 +29,9 @@ for (const profile of ['kip', 'kafka'] as const) {
             forEachTask(list, (id, at) => mine.add(`${processId} ${taskKey(id, at)}`));
           }
           for (const copy of mine) {
-            expect(copies.get(copy), `${copy} is on ${name} and another`).to.equal(undefined);
+            expect(copies.get(copy), `${copy} is on both ${name} and another member`).to.equal(
+              undefined,
+            );
             copies.set(copy, name);
           }
         }
@@ -52,7 +54,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(active.sort()).to.deep.equal(['0_0', '0_1', '0_2', '0_3']);
     });
 
-    it('S21 A status is repeated for as long as it is true', async () => {
+    it('S21 repeats a topology status for as long as it applies', async () => {
       const recordLog = new MemoryLog();
       const troupe = await ClientGroup.open({ recordLog, profile, topology: 'T', partitions: 0 });
       const { topics } = troupe.harness;
@@ -61,7 +63,7 @@ for (const profile of ['kip', 'kafka'] as const) {
         expect(error).to.equal('NONE');
         return statuses;
       };
-      /** A change is noticed by the first beat; from then on every one says the same. */
+      /** The first heartbeat detects the change. All later ones must report the status. */
       const expectEachBeat = async (status: string, named: string) => {
         await told();
         for (let beat = 0; beat < 3; beat++) {
@@ -84,7 +86,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(troupe.activeOf('A')).to.deep.equal(['0_0', '0_1']);
     });
 
-    it('S21 A status is repeated for as long as it is true: ASSIGNMENT_DELAYED', async () => {
+    it('S21 repeats ASSIGNMENT_DELAYED for as long as it applies', async () => {
       const troupe = await ClientGroup.open({
         recordLog: new MemoryLog(),
         profile,
@@ -100,7 +102,7 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(troupe.activeOf('A')).to.deep.equal(['0_0', '0_1']);
     });
 
-    it('S42 A request for another group, or by another member, is told so and creates nothing (step 3)', async () => {
+    it('S42 rejects a request for an unknown group or member and creates nothing', async () => {
       const troupe = await ClientGroup.open({ recordLog: new MemoryLog(), profile });
       const { harness } = troupe;
       await troupe.join('A');

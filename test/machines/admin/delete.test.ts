@@ -18,14 +18,14 @@ function apiErrorOf(slot: GroupEntry | undefined) {
 }
 
 describe('decideDelete()', () => {
-  it('S41 Deleting a live streams group is refused and touches nothing (13, GS-4)', () => {
+  it('S41 rejects the deletion of a group that has members (GS-4)', () => {
     const live = entryOf([...groupRecords({ A: {} }), offsetRecord('in', 0)]);
     expect(apiErrorOf(live)).to.deep.equal({ error: 'NON_EMPTY_GROUP', text: null });
     const notReady = entryOf(groupRecords({ A: {} }, { isReady: false }));
     expect(apiErrorOf(notReady)).to.deep.equal({ error: 'NON_EMPTY_GROUP', text: null });
   });
 
-  it('S41 An emptied group goes with its offsets, and is then not found (EX-8, RP-1)', () => {
+  it('S41 deletes an empty group together with its offsets (EX-8, RP-1)', () => {
     const slot = entryOf([
       ...groupRecords(),
       offsetRecord('in', 1),
@@ -57,19 +57,19 @@ describe('decideDelete()', () => {
     });
   });
 
-  it('deletes the offsets that a simple group consists of (EX-8)', () => {
+  it('deletes the offsets of a simple group (EX-8)', () => {
     const decision = decideDelete(entryOf([offsetRecord('in', 0)]));
     expect(decision.records).to.deep.equal([offsetTombstone('in', 0)]);
     expect(decision.effects).to.deep.equal([]);
   });
 
-  it('finds nothing where nothing is (13)', () => {
+  it('returns GROUP_ID_NOT_FOUND for an unknown group', () => {
     for (const slot of [undefined, entryOf([])]) {
       expect(apiErrorOf(slot)).to.deep.equal({ error: 'GROUP_ID_NOT_FOUND', text: null });
     }
   });
 
-  it('leaves a log whose replay is nothing, whatever offsets there were (RP-1, RP-4)', () => {
+  it('leaves a log that replays to an empty entry, for any offsets (RP-1, RP-4)', () => {
     const offsets = fc.uniqueArray(
       fc.record({ topic: fc.constantFrom('a', 'b', 'in'), partition: fc.nat({ max: 4 }) }),
       { selector: ({ topic, partition }) => `${topic} ${partition}` },
@@ -83,7 +83,7 @@ describe('decideDelete()', () => {
         ];
         const { records } = decideDelete(entryOf(before));
         expect(entryOf([...before, ...records])).to.deep.equal(emptyGroupEntry(GROUP));
-        // A compacted log may have lost the values and kept the tombstones (RP-5).
+        // Compaction can remove the values and keep only the tombstones.
         expect(entryOf(records)).to.deep.equal(emptyGroupEntry(GROUP));
       }),
     );

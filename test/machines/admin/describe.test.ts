@@ -70,7 +70,7 @@ const decided = {
 const ALL_TOPICS = topicsOf({ in: 4, 'app-r-repartition': 4, 'app-agg-changelog': 4 });
 
 describe('describeGroup()', () => {
-  it('S40 A described group always shows its topology (12.4)', () => {
+  it('S40 always includes the topology', () => {
     const members = { A: {} };
     const notReady = entryOf(groupRecords(members, { topology: REPARTITIONED, isReady: false }));
     const missing = configuredWith(notReady, REPARTITIONED, topicsOf({}));
@@ -94,7 +94,7 @@ describe('describeGroup()', () => {
     expect(describeAs(left, kip)).to.deep.include({ groupState: 'Empty', topology: asSent });
   });
 
-  it('shows decided counts at once in profile kafka too (12.4)', () => {
+  it('also shows computed partition counts in the kafka profile', () => {
     const slot = configuredWith(
       entryOf(groupRecords({ A: {} }, { topology: REPARTITIONED })),
       REPARTITIONED,
@@ -103,13 +103,13 @@ describe('describeGroup()', () => {
     expect(describeAs(slot, kafka).topology).to.deep.equal(decided);
   });
 
-  it('shows the stored topology while another one is configured (12.4)', () => {
+  it('shows the stored topology if the configured one has a different epoch', () => {
     const slot = entryOf(groupRecords({ A: {} }, { topology: { ...REPARTITIONED, epoch: 1 } }));
     const behind = configuredWith(slot, REPARTITIONED, ALL_TOPICS);
     expect(describeAs(behind, kip).topology).to.deep.equal({ ...asSent, epoch: 1 });
   });
 
-  it('answers a group without a topology with an empty one (12.6)', () => {
+  it('returns an empty topology for a group that has none', () => {
     const records = groupRecords().filter((record) => record.type !== 'topology');
     expect(describeAs(entryOf(records), kip).topology).to.deep.equal({
       epoch: 0,
@@ -117,7 +117,7 @@ describe('describeGroup()', () => {
     });
   });
 
-  it('sorts subtopologies and lists; a topic named twice is shown twice in profile kafka only', () => {
+  it('sorts subtopologies and topics, and keeps duplicates only in the kafka profile', () => {
     const one = topology(
       subtopology('9', {
         sourceTopics: ['in', 'b', 'in'],
@@ -155,7 +155,7 @@ describe('describeGroup()', () => {
     );
   });
 
-  it('shows members with what they have, are to have and have reported (12.4, 12.5)', () => {
+  it("includes each member's assignment, target assignment and task offsets", () => {
     const slot = entryOf(
       groupRecords({
         B: { memberEpoch: 2 },
@@ -239,7 +239,7 @@ describe('describeGroup()', () => {
 });
 
 describe('describeMissing()', () => {
-  it('is an error entry without state, topology or assignor (12.2.3, 12.2.5)', () => {
+  it('returns an error entry without state, topology or assignor', () => {
     const entry = {
       groupState: '',
       groupEpoch: 0,
@@ -264,7 +264,7 @@ describe('describeMissing()', () => {
 });
 
 describe('listGroup()', () => {
-  it('lists a streams group with its state (13)', () => {
+  it('lists a streams group with its state', () => {
     expect(listGroup(entryOf(groupRecords({ A: {} })))).to.deep.equal({
       groupId: 'g',
       protocolType: 'streams',
@@ -273,7 +273,7 @@ describe('listGroup()', () => {
     });
   });
 
-  it('lists offsets without a group as an empty classic group, and nothing as nothing (13)', () => {
+  it('lists a simple group as an empty classic group, and omits an empty entry', () => {
     expect(listGroup(entryOf([offsetRecord('in', 0)]))).to.deep.equal({
       groupId: 'g',
       protocolType: '',
@@ -297,7 +297,7 @@ describe('matchesFilter()', () => {
     all.filter((one) => matchesFilter(one, { states, types }, behaviour)).map((one) => one.groupId);
 
   for (const behaviour of [kip, kafka]) {
-    it(`S43 List filters do not care about letter case (${behaviour.profile}; 13.1)`, () => {
+    it(`S43 ignores case in filters (${behaviour.profile})`, () => {
       expect(found(behaviour, [])).to.deep.equal(['Stable', 'NotReady', 'Empty', 'simple']);
       for (const word of ['stable', 'STABLE', 'Stable', ' stable ']) {
         expect(found(behaviour, [word])).to.deep.equal(['Stable']);
@@ -318,7 +318,7 @@ describe('matchesFilter()', () => {
     });
   }
 
-  it('finds NotReady as it is printed; in profile kafka it does not (13.1, GS-3, vector 16)', () => {
+  it('accepts the spelling NotReady only in the kip profile (GS-3)', () => {
     for (const word of ['NotReady', 'notready']) {
       expect(found(kip, [word])).to.deep.equal(['NotReady']);
       expect(found(kafka, [word])).to.deep.equal([]);

@@ -9,7 +9,7 @@ import { entryOf, GROUP, groupRecords, offsetRecord } from '../group-samples.ts'
 import { byA, CONTEXT, commitOf, EMPTY, errorsOf, LIVE, SIMPLE } from './offset-samples.ts';
 
 describe('validateCommit() and decideCommit()', () => {
-  it('accepts anybody below epoch 0 in a group without members (13.2.1, OFF-C1)', () => {
+  it('accepts a negative epoch from any client if the group is empty (OFF-C1)', () => {
     expect(errorsOf(EMPTY, commitOf({ in: [0] }))).to.deep.equal(['NONE']);
     expect(errorsOf(EMPTY, commitOf({ in: [0] }, byA(-1)))).to.deep.equal(['NONE']);
     expect(errorsOf(EMPTY, commitOf({ in: [0] }, { apiVersion: 2 }))).to.deep.equal(['NONE']);
@@ -18,7 +18,7 @@ describe('validateCommit() and decideCommit()', () => {
     ]);
   });
 
-  it('S47 Admins may write only to an empty group (step 3; 13.2.2, vector 17)', () => {
+  it('S47 accepts an admin commit only if the group is empty', () => {
     expect(errorsOf(LIVE, commitOf({ in: [0] }))).to.deep.equal(['UNKNOWN_MEMBER_ID']);
     expect(errorsOf(LIVE, commitOf({ in: [0] }, { memberId: 'Z', memberEpoch: 5 }))).to.deep.equal([
       'UNKNOWN_MEMBER_ID',
@@ -26,7 +26,7 @@ describe('validateCommit() and decideCommit()', () => {
     expect(errorsOf(EMPTY, commitOf({ in: [0] }))).to.deep.equal(['NONE']);
   });
 
-  it('refuses a member below version 9, after knowing it (13.2.3, OFF-C3)', () => {
+  it('returns UNSUPPORTED_VERSION to a known member below version 9 (OFF-C3)', () => {
     for (const apiVersion of [2, 8]) {
       expect(errorsOf(LIVE, commitOf({ in: [0] }, byA(5, { apiVersion })))).to.deep.equal([
         'UNSUPPORTED_VERSION',
@@ -36,34 +36,34 @@ describe('validateCommit() and decideCommit()', () => {
     expect(errorsOf(LIVE, commitOf({ in: [0] }, unknown))).to.deep.equal(['UNKNOWN_MEMBER_ID']);
   });
 
-  it('accepts every partition at the epoch of the member, of its topology or not (13.2.4)', () => {
-    const request = commitOf({ in: [0, 3], other: [0] }, byA(5, { instanceId: 'not looked at' }));
+  it('accepts any partition at the current member epoch, even outside the topology', () => {
+    const request = commitOf({ in: [0, 3], other: [0] }, byA(5, { instanceId: 'ignored' }));
     expect(errorsOf(LIVE, request)).to.deep.equal(['NONE', 'NONE', 'NONE']);
   });
 
-  it('refuses an epoch ahead of the member (13.2.5, OFF-C4)', () => {
+  it('rejects an epoch higher than the member epoch (OFF-C4)', () => {
     expect(errorsOf(LIVE, commitOf({ in: [0, 1] }, byA(99)))).to.deep.equal([
       'STALE_MEMBER_EPOCH',
       'STALE_MEMBER_EPOCH',
     ]);
   });
 
-  it('S44 A commit built just before a rebalance is accepted (13.2.6, OFF-C5)', () => {
+  it('S44 accepts a commit sent just before a rebalance (OFF-C5)', () => {
     const at = (partitions: number[], epoch: number) =>
       errorsOf(LIVE, commitOf({ in: partitions }, byA(epoch)));
-    expect(at([2], 2), 'still to be revoked').to.deep.equal(['NONE']);
+    expect(at([2], 2), 'pending revocation').to.deep.equal(['NONE']);
     expect(at([0], 4), 'owned since 2').to.deep.equal(['NONE']);
     expect(at([0, 2], 2)).to.deep.equal(['NONE', 'NONE']);
     expect(at([1], 4)).to.deep.equal(['NONE']);
     expect(at([1], 3), 'owned since 4 only').to.deep.equal(['STALE_MEMBER_EPOCH']);
     expect(at([3], 4), 'a standby task').to.deep.equal(['STALE_MEMBER_EPOCH']);
     expect(at([0], -1), 'no epoch').to.deep.equal(['STALE_MEMBER_EPOCH']);
-    expect(at([0], 10), 'the future').to.deep.equal(['STALE_MEMBER_EPOCH']);
+    expect(at([0], 10), 'the future').to.deep.equal(['a future epoch']);
     const repartition = commitOf({ 'app-r-repartition': [3] }, byA(1));
     expect(errorsOf(LIVE, repartition)).to.deep.equal(['NONE']);
   });
 
-  it('refuses a whole old commit for one partition that does not fit (OFF-C5)', () => {
+  it('rejects a whole commit with an old epoch if one partition was not owned then (OFF-C5)', () => {
     expect(errorsOf(LIVE, commitOf({ in: [0, 1] }, byA(2)))).to.deep.equal([
       'STALE_MEMBER_EPOCH',
       'STALE_MEMBER_EPOCH',
@@ -77,7 +77,7 @@ describe('validateCommit() and decideCommit()', () => {
     expect(decideCommit(LIVE, commitOf({ in: [0, 1] }, byA(2)), CONTEXT).records).to.deep.equal([]);
   });
 
-  it('answers partitions that do not exist first, and does not count them (OFF-C5)', () => {
+  it('reports unknown partitions and excludes them from the epoch check (OFF-C5)', () => {
     expect(errorsOf(LIVE, commitOf({ in: [0, 9], nowhere: [0] }, byA(4)))).to.deep.equal([
       'NONE',
       'UNKNOWN_TOPIC_OR_PARTITION',
@@ -93,7 +93,7 @@ describe('validateCommit() and decideCommit()', () => {
     ]);
   });
 
-  it('lets late commits of any epoch pass after a static rejoin (OFF-C6)', () => {
+  it('accepts any earlier epoch after a static member rejoins (OFF-C6)', () => {
     const rejoined = entryOf(
       groupRecords({
         A: {
@@ -110,7 +110,7 @@ describe('validateCommit() and decideCommit()', () => {
     expect(errorsOf(rejoined, commitOf({ in: [0] }, byA(0)))).to.deep.equal(['NONE']);
   });
 
-  it('refuses metadata that is too long, for its partition alone (13.2)', () => {
+  it('rejects only the partition whose metadata is too long', () => {
     const metadatas = ['ö'.repeat(4096), 'm'.repeat(4097), ''];
     const request = {
       ...commitOf({}, byA(5)),
@@ -134,7 +134,7 @@ describe('validateCommit() and decideCommit()', () => {
     ]);
   });
 
-  it('judges a commit to an unknown group by its version (13.2)', () => {
+  it('chooses the error for an unknown group by API version', () => {
     for (const slot of [undefined, entryOf([])]) {
       expect(errorsOf(slot, commitOf({ in: [0] }, byA(4)))).to.deep.equal(['GROUP_ID_NOT_FOUND']);
       expect(errorsOf(slot, commitOf({ in: [0] }, byA(4, { apiVersion: 8 })))).to.deep.equal([
@@ -144,12 +144,12 @@ describe('validateCommit() and decideCommit()', () => {
     }
   });
 
-  it('knows no member of a simple group, and takes what nobody commits (13.2)', () => {
+  it('accepts only admin commits for a simple group', () => {
     expect(errorsOf(SIMPLE, commitOf({ in: [0] }, byA(4)))).to.deep.equal(['UNKNOWN_MEMBER_ID']);
     expect(errorsOf(SIMPLE, commitOf({ in: [0] }))).to.deep.equal(['NONE']);
   });
 
-  it('judges a transaction alike, with older codes in older versions (13.3, OFF-C2)', () => {
+  it('validates transactional commits, using ILLEGAL_GENERATION below version 6 (OFF-C2)', () => {
     const inTransaction = (overrides: Partial<CommitRequest>) =>
       commitOf({ in: [1] }, { transactional: true, apiVersion: 6, ...overrides });
     const error = (slot: GroupEntry | undefined, overrides: Partial<CommitRequest>) =>
@@ -170,7 +170,7 @@ describe('validateCommit() and decideCommit()', () => {
     expect(error(undefined, {})).to.equal('NONE');
   });
 
-  it('stores what is accepted as it came (LG-10), and nothing else', () => {
+  it('stores only the accepted offsets, unchanged (LG-10)', () => {
     const topicId = topicIdOf('in');
     const request: CommitRequest = {
       ...commitOf({}, byA(5)),
@@ -202,10 +202,10 @@ describe('validateCommit() and decideCommit()', () => {
   });
 });
 
-describe('decideCommit() of offsets with a retention of their own', () => {
+describe('decideCommit() with an explicit retention time', () => {
   const request: CommitRequest = commitOf({ in: [0] }, byA(5, { retentionMs: 400 }));
 
-  it('stores when they expire, and what the record of that version can hold (EX-2)', () => {
+  it('stores the expiry timestamp in a record that survives encoding (EX-2)', () => {
     const [record] = decideCommit(LIVE, request, CONTEXT).records;
     expect(record).to.deep.include({ type: 'offsetCommit', groupId: GROUP, topic: 'in' });
     expect(record).to.have.nested.property('value.expireTimestampMs', CONTEXT.nowMs + 400);
@@ -214,7 +214,7 @@ describe('decideCommit() of offsets with a retention of their own', () => {
     expect(decodeRecord(key, value)).to.deep.equal(record);
   });
 
-  it('keeps them for ever when no clock reaches their end', () => {
+  it('caps the expiry timestamp at the largest safe integer', () => {
     const forEver = { ...request, retentionMs: Number.MAX_SAFE_INTEGER };
     expect(decideCommit(LIVE, forEver, CONTEXT).records[0]).to.have.nested.property(
       'value.expireTimestampMs',

@@ -13,7 +13,7 @@ describe('validateFetch() and fetchOffsets()', () => {
     ...overrides,
   });
 
-  it('S47 Admins may read at any time (step 1; 13.4, OFF-C7)', () => {
+  it('S47 always accepts an admin fetch, and checks the epoch of a member (OFF-C7)', () => {
     expect(validateFetch(LIVE, fetchOf())).to.equal('NONE');
     expect(validateFetch(LIVE, fetchOf({ memberId: 'A', memberEpoch: 5 }))).to.equal('NONE');
     for (const memberEpoch of [-1, 4, 6]) {
@@ -32,13 +32,13 @@ describe('validateFetch() and fetchOffsets()', () => {
     }
   });
 
-  it('checks nobody where there is no streams group (13.4)', () => {
+  it('skips the member check if there is no streams group', () => {
     for (const slot of [undefined, SIMPLE]) {
       expect(validateFetch(slot, fetchOf({ memberId: 'A', memberEpoch: 2 }))).to.equal('NONE');
     }
   });
 
-  it('refuses with an error of the group and no partition', () => {
+  it('returns a group-level error and no topics when it rejects a fetch', () => {
     expect(fetchOffsets(LIVE, fetchOf({ memberId: 'Z', memberEpoch: 5 }))).to.deep.equal({
       error: 'UNKNOWN_MEMBER_ID',
       topics: [],
@@ -47,7 +47,7 @@ describe('validateFetch() and fetchOffsets()', () => {
 
   const none = { offset: -1n, leaderEpoch: -1, metadata: '', error: 'NONE' };
 
-  it('gives what is asked in its order, -1 where there is nothing', () => {
+  it('returns offsets in request order, with -1 for uncommitted partitions', () => {
     const slot = entryOf([
       offsetRecord('in', 1, { offset: 9n, leaderEpoch: 2, metadata: 'm' }),
       offsetRecord('a', 0),
@@ -75,7 +75,7 @@ describe('validateFetch() and fetchOffsets()', () => {
     });
   });
 
-  it('gives everything, sorted, when nothing is named', () => {
+  it('returns all offsets in sorted order if the topic list is null', () => {
     const slot = entryOf([offsetRecord('in', 10), offsetRecord('in', 2), offsetRecord('a', 0)]);
     const seven = { offset: 7n, leaderEpoch: -1, metadata: '', error: 'NONE' };
     expect(fetchOffsets(slot, fetchOf({ topics: null }))).to.deep.equal({

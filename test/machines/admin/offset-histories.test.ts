@@ -87,7 +87,7 @@ function decide(
   }
 }
 
-/** The same by the definitions alone: offsets as `topic-partition` to offset and time, and whether a group is there. */
+/** A simple reference model of a group. Offsets are keyed by `topic-partition`. */
 class SlowGroup {
   hasGroup = false;
   readonly offsets = new Map<string, { readonly offset: bigint; readonly atMs: number }>();
@@ -119,7 +119,7 @@ class SlowGroup {
   }
 }
 
-/** What can be seen of a slot, as plain data. */
+/** Returns the observable state of an entry as plain data. */
 function seen(slot: GroupEntry) {
   const offsets = [...slot.offsets].flatMap(([name, partitions]) =>
     [...partitions].map(([index, committed]) => [
@@ -134,8 +134,8 @@ function seen(slot: GroupEntry) {
   };
 }
 
-describe('offsets, deletion and expiry over any history of a group without members', () => {
-  it('agree with a slow model, and every prefix of the log, whole or compacted, replays to what was lived', () => {
+describe('random commits, deletions and expiry in an empty group', () => {
+  it('match the reference model, and replay to the live state with or without compaction', () => {
     fc.assert(
       fc.property(steps, (history) => {
         const model = new SlowGroup();

@@ -5,7 +5,7 @@ import { apply } from '../../../machines/state/apply.ts';
 import { COORDINATOR, entryOf, offsetRecord } from '../group-samples.ts';
 import { CONTEXT, commitOf, EMPTY, LIVE, SIMPLE, TOPICS, withOffsets } from './offset-samples.ts';
 
-describe('offsets of any group', () => {
+describe('offset properties', () => {
   const slots = fc.constantFrom(undefined, EMPTY, SIMPLE, LIVE, withOffsets(LIVE));
   const requests = fc
     .record({
@@ -19,7 +19,7 @@ describe('offsets of any group', () => {
     })
     .map(({ in: ins, other, ...rest }) => commitOf({ in: ins, other }, rest));
 
-  it('validateCommit() answers what decideCommit() answers, and what it accepts can be fetched', () => {
+  it('decideCommit() agrees with validateCommit() and stores every accepted offset', () => {
     fc.assert(
       fc.property(slots, requests, (slot, request) => {
         const decision = decideCommit(slot, request, CONTEXT);
@@ -40,7 +40,7 @@ describe('offsets of any group', () => {
     );
   });
 
-  it('errors of one request are one error, apart from partitions that do not exist', () => {
+  it('all existing partitions in a commit get the same member or epoch error', () => {
     fc.assert(
       fc.property(slots, requests, (slot, request) => {
         const errors = validateCommit(slot, request, TOPICS, COORDINATOR).topics.flatMap((topic) =>
@@ -62,7 +62,7 @@ describe('offsets of any group', () => {
     { maxLength: 8 },
   );
 
-  it('expiry leaves nothing to expire, and keeps what is young or read by members (EX-2 to EX-4)', () => {
+  it('expiry is idempotent and keeps recent offsets and those of subscribed topics (EX-2 to EX-4)', () => {
     fc.assert(
       fc.property(
         fc.constantFrom(EMPTY, LIVE, entryOf([])),

@@ -33,7 +33,7 @@ describe('validateOffsetDelete() and decideOffsetDelete()', () => {
       topic.partitions.map((one) => `${topic.name}-${one.partition} ${one.error}`),
     );
 
-  it('S45 A topic counts as subscribed only while the group has members (OFF-C8)', () => {
+  it('S45 treats a topic as subscribed only while the group has members (OFF-C8)', () => {
     const live = withOffsets(LIVE);
     expect(errors(live)).to.deep.equal([
       'in-0 GROUP_SUBSCRIBED_TO_TOPIC',
@@ -61,7 +61,7 @@ describe('validateOffsetDelete() and decideOffsetDelete()', () => {
     ]);
   });
 
-  it('tells an unknown group from an empty id (13)', () => {
+  it('distinguishes an unknown group from an empty group id', () => {
     expect(validateOffsetDelete(undefined, request, TOPICS)).to.deep.equal({
       error: 'GROUP_ID_NOT_FOUND',
       topics: [],
@@ -80,7 +80,7 @@ describe('validateOffsetDelete() and decideOffsetDelete()', () => {
 describe('decideExpiry()', () => {
   const at = (nowMs: number) => ({ nowMs, coordinator: COORDINATOR });
 
-  it('S45 After the retention the offsets of an empty group expire, then the group goes (EX-2, EX-4)', () => {
+  it('S45 expires the offsets of an empty group, then deletes the group (EX-2, EX-4)', () => {
     const empty = [
       offsetRecord('in', 0),
       offsetRecord('other', 0, { commitTimestampMs: 500 }),
@@ -107,7 +107,7 @@ describe('decideExpiry()', () => {
     });
   });
 
-  it('S46 While there are members, offsets of the topics they read do not expire, stable or not (EX-3)', () => {
+  it('S46 keeps the offsets of subscribed topics even if the group is not stable (EX-3)', () => {
     const members = { A: { memberEpoch: 2 } };
     const states = {
       Reconciling: withOffsets(entryOf(groupRecords(members, { topology: REPARTITIONED }))),
@@ -134,7 +134,7 @@ describe('decideExpiry()', () => {
     }
   });
 
-  it('goes by the time the record names, where it names one (EX-2)', () => {
+  it("uses an offset's own expiry timestamp if it has one (EX-2)", () => {
     const slot = entryOf([
       offsetRecord('in', 0, { expireTimestampMs: 400 }),
       offsetRecord('in', 1, { expireTimestampMs: 4_000 }),
@@ -144,7 +144,7 @@ describe('decideExpiry()', () => {
     expect(decideExpiry(slot, at(4_000))?.reply).to.deep.equal({ kind: 'response', value: 2 });
   });
 
-  it('ends an empty group that never had offsets at once, and its delay (EX-5)', () => {
+  it('deletes an empty group without offsets immediately and cancels its initial delay (EX-5)', () => {
     const delaying = { ...EMPTY, transient: { ...EMPTY.transient, inInitialDelay: true } };
     const decision = decideExpiry(delaying, at(0));
     expect(decision?.effects).to.deep.equal([{ type: 'cancelInitialDelay' }]);
@@ -156,7 +156,7 @@ describe('decideExpiry()', () => {
 });
 
 describe('decideTopicsDeleted()', () => {
-  it('drops offsets of the deleted topic, not of a namesake (EX-7)', () => {
+  it('deletes the offsets of a deleted topic unless their topic id differs (EX-7)', () => {
     const slot = entryOf([
       offsetRecord('in', 1, { topicId: topicIdOf('in') }),
       offsetRecord('in', 0, { topicId: UNKNOWN_TOPIC_ID }),

@@ -13,7 +13,7 @@ export const CONTEXT = { nowMs: 5_000, topics: TOPICS, coordinator: COORDINATOR 
 
 type Committed = { readonly [topic: string]: readonly number[] };
 
-/** A plain commit of version 9 by nobody, with what is said otherwise. */
+/** Builds a commit request. The default is a non-transactional version 9 admin commit. */
 export function commitOf(
   offsets: Committed,
   overrides: Partial<CommitRequest> = {},
@@ -39,7 +39,7 @@ export function commitOf(
   };
 }
 
-/** The errors of a commit in the order of its partitions; deciding must answer what judging says. */
+/** Returns the per-partition errors, asserting that decideCommit agrees with validateCommit. */
 export function errorsOf(
   slot: GroupEntry | undefined,
   request: CommitRequest,
@@ -52,7 +52,10 @@ export function errorsOf(
   return judged.topics.flatMap((topic) => topic.partitions.map((one) => one.error));
 }
 
-/** A has 0_0 since epoch 2, 0_1 since 4, is to give up 0_2, has repartition task 1_3 since 1; epoch 5. */
+/**
+ * A group whose member A is at epoch 5. A has owned 0_0 since epoch 2, 0_1 since epoch 4 and 1_3
+ * since epoch 1. Task 0_2 is pending revocation.
+ */
 export const LIVE = entryOf(
   groupRecords(
     {
@@ -84,7 +87,7 @@ export const byA = (memberEpoch: number, overrides: Partial<CommitRequest> = {})
   ...overrides,
 });
 
-/** With an offset of each topic that the group reads, keeps or has nothing to do with. */
+/** Adds offsets for a source, a repartition topic, a changelog and an unrelated topic. */
 export const withOffsets = (slot: GroupEntry) =>
   [
     offsetRecord('in', 0),

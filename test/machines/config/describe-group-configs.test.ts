@@ -32,7 +32,7 @@ describe('describeGroupConfigs()', () => {
     });
   }
 
-  it('lists every known name, sorted; in profile kafka four only where set (GC-7)', () => {
+  it('lists all configs by name, but omits four unset ones in the kafka profile (GC-7)', () => {
     const all = [...groupConfigs.keys()].sort();
     expect(all.filter((name) => name.startsWith('streams.'))).to.have.length(11);
     const namesOf = (...[overrides, names, behaviour]: Parameters<typeof describeConfigs>) =>
@@ -47,7 +47,7 @@ describe('describeGroupConfigs()', () => {
     expect(namesOf({}, ['no.such.key'])).to.deep.equal([]);
   });
 
-  it('lists the four in profile kafka also where the broker has a value for them (GC-7)', () => {
+  it('lists a normally omitted config in the kafka profile if the broker sets it (GC-7)', () => {
     const name = 'group.streams.num.warmup.replicas';
     const chain: ConfigSynonym[] = [
       { name, value: '3', source: 'STATIC_BROKER_CONFIG' },
@@ -76,7 +76,7 @@ describe('describeGroupConfigs()', () => {
     ]);
   });
 
-  it('shows the override first, then the chain of the broker (GC-7)', () => {
+  it('lists the override before the broker synonyms (GC-7)', () => {
     const overrides = { 'streams.acceptable.recovery.lag': '5000000000' };
     expect(describeConfigs(overrides, Object.keys(overrides))).to.deep.equal([
       {

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
 import { groupConfigs, validateGroupConfigs } from '../../../machines/config/group-configs.ts';
 import { resolveGroupSettings } from '../../../machines/config/resolve-group-settings.ts';
 import { BROKER } from './group-config-samples.ts';
+import fc from 'fast-check';
 
-const START = 'earliest, latest or by_duration: and a duration as PT1H';
+const START = 'earliest, latest or by_duration: followed by a duration such as PT1H';
 
 const faultsOf = (overrides: Record<string, string>, broker = BROKER) =>
   validateGroupConfigs(new Map(Object.entries(overrides)), broker, new Set(Object.keys(overrides)));
@@ -31,19 +31,19 @@ describe('validateGroupConfigs()', () => {
     [
       'streams.rack.aware.assignment.tags',
       'zone, zone',
-      'names, none of them empty and none twice, separated by commas',
+      'a comma-separated list of unique, non-empty names',
     ],
     [
       'streams.rack.aware.assignment.tags',
       'zone,,cluster',
-      'names, none of them empty and none twice, separated by commas',
+      'a comma-separated list of unique, non-empty names',
     ],
     ['streams.acceptable.recovery.lag', '-1', 'a whole number from 0 to 9223372036854775807'],
     ['streams.assignor.name', 'random', 'one of sticky, balanced'],
     ['streams.assignor.name', 'STICKY', 'one of sticky, balanced'],
     ['streams.assignor.name', '', 'one of sticky, balanced'],
-    ['streams.no.such.key', '1', 'a config that groups have'],
-    ['group.streams.num.standby.replicas', '1', 'a config that groups have'],
+    ['streams.no.such.key', '1', 'a known group config'],
+    ['group.streams.num.standby.replicas', '1', 'a known group config'],
     ['consumer.session.timeout.ms', '1', 'a whole number from 45000 to 60000'],
     ['share.isolation.level', 'none', 'one of read_committed, read_uncommitted'],
     ['share.auto.offset.reset', 'none', START],
@@ -52,17 +52,17 @@ describe('validateGroupConfigs()', () => {
     ['share.auto.offset.reset', 'by_duration:PT', START],
   ];
   for (const [key, seen, wanted] of bad) {
-    it(`refuses ${key} = "${seen}" (GC-2)`, () => {
+    it(`rejects ${key} = "${seen}" (GC-2)`, () => {
       expect(faultsOf({ [key]: seen })).to.deep.equal([{ key, actual: seen, expected: wanted }]);
     });
   }
 
-  it('names all faults at once (GC-2)', () => {
+  it('reports all violations together (GC-2)', () => {
     const keys = { 'streams.no.such.key': '1', 'streams.num.warmup.replicas': '99' };
     expect(faultsOf(keys).map((fault) => fault.key)).to.deep.equal(Object.keys(keys));
   });
 
-  it('takes values at their bounds, and exact 64-bit numbers (GC-2)', () => {
+  it('accepts boundary values and exact 64-bit integers (GC-2)', () => {
     expect(
       faultsOf({
         'streams.session.timeout.ms': '60000',
@@ -81,7 +81,7 @@ describe('validateGroupConfigs()', () => {
     expect(faultsOf({ 'streams.rack.aware.assignment.tags': '' })).to.deep.equal([]);
   });
 
-  it('lets configs of other group types lie on the same resource (GC-6)', () => {
+  it('accepts configs of other group types (GC-6)', () => {
     expect(
       faultsOf({
         'consumer.session.timeout.ms': '50000',
@@ -101,7 +101,7 @@ describe('validateGroupConfigs()', () => {
     ['streams.no.such.key', '1'],
   ];
   for (const [key, value] of kept) {
-    it(`lets ${key} = "${value}" be that was kept, whatever else is changed (GC-2, GC-5)`, () => {
+    it(`ignores the invalid stored override ${key} = "${value}" when other configs change (GC-2, GC-5)`, () => {
       const change = new Map([
         ['streams.num.warmup.replicas', '3'],
         ['streams.acceptable.recovery.lag', '-1'],
@@ -118,7 +118,7 @@ describe('validateGroupConfigs()', () => {
     });
   }
 
-  it('judges session timeout and heartbeat interval where one is changed, the kept one as it is in force (GC-2, GC-5)', () => {
+  it('compares the effective session timeout and heartbeat interval when either changes (GC-2, GC-5)', () => {
     const heartbeat = 'streams.heartbeat.interval.ms';
     const session = 'streams.session.timeout.ms';
     const contradictory = { ...BROKER, sessionTimeoutMsMin: 1_000 };
@@ -134,11 +134,11 @@ describe('validateGroupConfigs()', () => {
       judged(heartbeat),
       judged('streams.num.warmup.replicas'),
     ]).to.deep.equal([[fault], [fault], []]);
-    // Brought back to its bound of 45 000, the kept session timeout is long enough.
+    // The stored session timeout is clamped to 45,000 ms, which exceeds the interval.
     expect(judged(heartbeat, BROKER)).to.deep.equal([]);
   });
 
-  it("judges session timeout against heartbeat interval with the broker's for the missing one (GC-2)", () => {
+  it('uses the broker default for an unset session timeout or heartbeat interval (GC-2)', () => {
     const wide = { ...BROKER, sessionTimeoutMsMin: 1_000, heartbeatIntervalMsMax: 50_000 };
     const session = 'streams.session.timeout.ms';
     const heartbeat = 'streams.heartbeat.interval.ms';
@@ -176,11 +176,11 @@ describe('resolveGroupSettings()', () => {
     assignorSelected: false,
   };
 
-  it("is the broker's where the group overrides nothing (GC-1)", () => {
+  it('uses the broker defaults if the group has no overrides (GC-1)', () => {
     expect(resolve({})).to.deep.equal({ settings: defaults, warnings: [] });
   });
 
-  it('is the override of each (GC-1)', () => {
+  it('applies every override (GC-1)', () => {
     const overrides = {
       'streams.session.timeout.ms': '50000',
       'streams.heartbeat.interval.ms': '6000',
@@ -213,7 +213,7 @@ describe('resolveGroupSettings()', () => {
     });
   });
 
-  it('brings stored values back to the bounds of the broker, with a warning (GC-5, BC-4)', () => {
+  it("clamps stored values to the broker's bounds and warns (GC-5, BC-4)", () => {
     expect(
       resolve({
         'streams.session.timeout.ms': '99999',
@@ -237,7 +237,7 @@ describe('resolveGroupSettings()', () => {
     expect(dynamic.settings.assignmentIntervalMs).to.equal(15_000);
   });
 
-  it('only warns of a session timeout that is not above the heartbeat interval (GC-5)', () => {
+  it('warns about but keeps a session timeout that does not exceed the heartbeat interval (GC-5)', () => {
     const broker = { ...BROKER, heartbeatIntervalMsMax: 50_000 };
     expect(resolve({ 'streams.heartbeat.interval.ms': '45000' }, broker)).to.deep.equal({
       settings: { ...defaults, heartbeatIntervalMs: 45_000 },
@@ -252,12 +252,12 @@ describe('resolveGroupSettings()', () => {
     expect(resolve({ 'streams.assignor.name': 'gone' })).to.deep.equal({
       settings: { ...defaults, assignorMissing: 'gone' },
       warnings: [
-        'streams.assignor.name is "gone", which is not registered: the default one stands in for it',
+        'streams.assignor.name is "gone", which is not registered: using the default assignor',
       ],
     });
   });
 
-  it("counts the first of the broker's assignors as selected when they were set (SC-2)", () => {
+  it("treats the broker's first assignor as selected if the list was set explicitly (SC-2)", () => {
     const broker = { ...BROKER, assignors: ['balanced'], assignorsExplicit: true };
     expect(resolve({}, broker).settings).to.deep.include({
       assignorName: 'balanced',
@@ -265,7 +265,7 @@ describe('resolveGroupSettings()', () => {
     });
   });
 
-  it('stays within the bounds and agrees with what an admin may set, whatever is stored', () => {
+  it('stays within bounds for any stored values, and never warns about valid ones', () => {
     const texts = fc.oneof(
       fc.integer({ min: -100, max: 70_000 }).map(String),
       fc.constantFrom('', 'x', 'true', 'a,a', 'sticky', '9'.repeat(25)),

@@ -4,7 +4,7 @@ import type { GroupSettings } from '../../../machines/model/settings.ts';
 import { GroupFixture, statusesOf } from '../../support/machines/group-fixture.ts';
 import { writeTasks } from '../../support/machines/task-notation.ts';
 
-/** Two members at rest; one task each, with a changelog. */
+/** Creates a stable group of two members with one stateful task each. */
 function settled(profile: Profile = 'kip', settings: Partial<GroupSettings> = {}): GroupFixture {
   const stage = new GroupFixture({ topology: 'T', profile });
   change(stage, settings);
@@ -23,7 +23,7 @@ function groupEpoch({ coordinator }: GroupFixture): number {
   return coordinator.entry.group?.groupEpoch ?? -1;
 }
 
-/** What is stored of the assignment configs, as `key=value`. */
+/** Returns the stored assignment configs as `key=value` strings. */
 function storedConfigs({ coordinator }: GroupFixture): readonly string[] {
   const stored = coordinator.entry.group?.lastAssignmentConfigs ?? [];
   return stored.map(({ key, value }) => `${key}=${value}`);
@@ -31,13 +31,13 @@ function storedConfigs({ coordinator }: GroupFixture): readonly string[] {
 
 type Row = {
   readonly change: Partial<GroupSettings>;
-  /** How far the group's epoch goes by the change alone. */
+  /** The number of group epoch bumps that the change causes. */
   readonly raises: { readonly kip: number; readonly kafka: number };
 };
 
 const never = { kip: 0, kafka: 0 };
 
-/** Every setting of a group, by Kafka's name without its prefix (records-and-configs 9). */
+/** One case for each group setting, keyed by config name without the `streams.` prefix. */
 const rows: Readonly<Record<string, Row>> = {
   'num.standby.replicas': { change: { numStandbyReplicas: 1 }, raises: { kip: 1, kafka: 1 } },
   'rack.aware.assignment.tags': {
@@ -57,8 +57,8 @@ const rows: Readonly<Record<string, Row>> = {
   'initial.rebalance.delay.ms': { change: { initialRebalanceDelayMs: 9 }, raises: never },
 };
 
-describe('a changed setting of a living group', () => {
-  it('is looked at here whatever it is (records-and-configs 9)', () => {
+describe('changing a setting of a running group', () => {
+  it('has a test case for every setting', () => {
     const { settings } = settled().coordinator;
     const changed = Object.values(rows).flatMap((row) => Object.keys(row.change));
     expect(changed.sort()).to.deep.equal(Object.keys(settings).sort());
@@ -67,29 +67,31 @@ describe('a changed setting of a living group', () => {
   for (const profile of ['kip', 'kafka'] as const) {
     for (const [name, row] of Object.entries(rows)) {
       const raises = row.raises[profile];
-      it(`${name}: ${raises === 0 ? 'raises no epoch' : 'raises the epoch once'}, at a beat (GE-7, RT-1, RT-2, ${profile})`, () => {
+      it(`${name}: ${raises === 0 ? 'does not bump the epoch' : 'bumps the epoch once'} on the next heartbeat (GE-7, RT-1, RT-2, ${profile})`, () => {
         const stage = settled(profile);
         const before = groupEpoch(stage);
         const { settings } = stage.coordinator;
         change(stage, row.change);
-        expect(groupEpoch(stage), 'nobody has beaten yet').to.equal(before);
+        expect(groupEpoch(stage), 'before any heartbeat').to.equal(before);
         stage.heartbeat('A');
-        expect(groupEpoch(stage), 'the first beat').to.equal(before + raises);
+        expect(groupEpoch(stage), 'after the first heartbeat').to.equal(before + raises);
         stage.settle('A', 'B');
-        expect(groupEpoch(stage), 'all others').to.equal(before + raises);
+        expect(groupEpoch(stage), 'after later heartbeats').to.equal(before + raises);
         stage.coordinator.settings = { ...settings };
         stage.settle('A', 'B');
-        expect(groupEpoch(stage), 'as it was').to.equal(before + 2 * raises);
+        expect(groupEpoch(stage), 'after reverting').to.equal(before + 2 * raises);
         change(stage, row.change);
         stage.coordinator.settings = { ...settings };
         stage.settle('A', 'B');
-        expect(groupEpoch(stage), 'there and back between beats').to.equal(before + 2 * raises);
+        expect(groupEpoch(stage), 'changed and reverted between heartbeats').to.equal(
+          before + 2 * raises,
+        );
       });
     }
   }
 
   for (const profile of ['kip', 'kafka'] as const) {
-    it(`raises no epoch where the selected assignor goes missing or comes back (${profile})`, () => {
+    it(`does not bump the epoch when the selected assignor is removed or restored (${profile})`, () => {
       const own = { assignorName: 'own', assignorSelected: true };
       const stage = settled(profile, own);
       const { assignorMissing: _, ...settings } = stage.coordinator.settings;
@@ -104,7 +106,7 @@ describe('a changed setting of a living group', () => {
     });
   }
 
-  it('shares the step of another cause in the same beat (RT-3)', () => {
+  it('bumps the epoch only once if a member joins in the same heartbeat (RT-3)', () => {
     const stage = settled();
     const before = groupEpoch(stage);
     change(stage, { numStandbyReplicas: 1 });
@@ -115,7 +117,7 @@ describe('a changed setting of a living group', () => {
     expect(groupEpoch(stage)).to.equal(before + 1);
   });
 
-  it('raises the epoch at once and leaves the computation for later inside the assignment interval (RT-4)', () => {
+  it('bumps the epoch immediately but waits for the assignment interval to assign (RT-4)', () => {
     const stage = settled('kip', { assignmentIntervalMs: 10_000 });
     stage.advance(20_000, 'told', 'A', 'B');
     change(stage, { rackAwareAssignmentTags: ['zone'] });
@@ -128,7 +130,7 @@ describe('a changed setting of a living group', () => {
     expect(stage.describe()).to.deep.equal(['Stable 5/5', 'A 5 0:[0]|0:[1]', 'B 5 0:[1]|0:[0]']);
   });
 
-  it('raises the epoch at once inside the initial delay, with which the computation waits (RT-4)', () => {
+  it('bumps the epoch immediately but waits for the initial delay to assign (RT-4)', () => {
     const stage = new GroupFixture({ topology: 'T' });
     change(stage, { initialRebalanceDelayMs: 3_000 });
     stage.join('A');
@@ -141,8 +143,8 @@ describe('a changed setting of a living group', () => {
     expect(stage.describe()).to.deep.equal(['Stable 4/4', 'A 4 0:[0]|0:[1]', 'B 4 0:[1]|0:[0]']);
   });
 
-  for (const way of ['a leave', 'a session that ends'] as const) {
-    it(`is still noticed after ${way}, which stores what was (RT-5)`, () => {
+  for (const way of ['a leave', 'a session expiry'] as const) {
+    it(`is still detected after ${way}, which stores the old configs (RT-5)`, () => {
       const stage = settled();
       change(stage, { numStandbyReplicas: 1 });
       if (way === 'a leave') stage.leave('B');
@@ -150,22 +152,22 @@ describe('a changed setting of a living group', () => {
       expect(storedConfigs(stage)).to.deep.equal(['num.standby.replicas=0']);
       const before = groupEpoch(stage);
       stage.join('C');
-      expect(groupEpoch(stage), 'one step for both').to.equal(before + 1);
+      expect(groupEpoch(stage), 'one bump for the join and the change').to.equal(before + 1);
       expect(storedConfigs(stage)).to.deep.equal(['num.standby.replicas=1']);
     });
   }
 
-  it('gives standbys up in the ordinary way when their number falls to 0 (RT-8)', () => {
+  it('revokes standbys when the number of standby replicas drops to 0 (RT-8)', () => {
     const stage = settled('kip', { numStandbyReplicas: 1 });
     expect(stage.describe().slice(1)).to.deep.equal(['A 3 0:[0]|0:[1]', 'B 3 0:[1]|0:[0]']);
     change(stage, { numStandbyReplicas: 0 });
     stage.settle('A', 'B');
     expect(stage.describe()).to.deep.equal(['Stable 4/4', 'A 4 0:[0]|[]', 'B 4 0:[1]|[]']);
     const told = stage.heartbeat('A', 'silent');
-    expect(told?.standbyTasks ?? null, 'nothing more to tell').to.equal(null);
+    expect(told?.standbyTasks ?? null, 'no further assignment change').to.equal(null);
   });
 
-  it('lets a session timer that runs be, and starts the next with the new length', () => {
+  it('applies a new session timeout only when the timer is next restarted', () => {
     const stage = settled();
     const { coordinator } = stage;
     const isThere = () => coordinator.entry.group?.members.has('B') === true;
@@ -180,12 +182,12 @@ describe('a changed setting of a living group', () => {
     stage.settle('A', 'B');
     change(stage, { sessionTimeoutMs: 60_000 });
     stage.advance(49_000, 'told', 'A');
-    expect(isThere(), 'its own timer was armed with 50 s').to.equal(true);
+    expect(isThere(), 'the running timer still uses 50 s').to.equal(true);
     stage.advance(2_000, 'told', 'A');
     expect(isThere(), 'after 51 s').to.equal(false);
   });
 
-  it('tells intervals and lag with the next answer (RSP-1)', () => {
+  it('sends the new intervals and recovery lag in the next response (RSP-1)', () => {
     const stage = settled();
     change(stage, {
       heartbeatIntervalMs: 7_000,
@@ -200,7 +202,7 @@ describe('a changed setting of a living group', () => {
     ]).to.deep.equal([7_000, 15_000, 9_007_199_254_740_993n]);
   });
 
-  it('lets an initial delay that runs be, and takes the new one when the group is empty again', () => {
+  it('applies a new initial delay only after the group has become empty again', () => {
     const stage = new GroupFixture();
     change(stage, { initialRebalanceDelayMs: 3_000 });
     stage.join('A');
@@ -215,7 +217,7 @@ describe('a changed setting of a living group', () => {
     expect(stage.describe()[0]).to.equal('Stable 4/4');
   });
 
-  it('goes by an assignment interval from the next computation on', () => {
+  it('applies a new assignment interval to the next assignment', () => {
     const stage = settled();
     change(stage, { assignmentIntervalMs: 60_000 });
     stage.leave('B');
@@ -225,7 +227,7 @@ describe('a changed setting of a living group', () => {
     expect(writeTasks(answer?.activeTasks ?? [])).to.equal('0:[0-1]');
   });
 
-  it('tells members of version 1 which new tags they lack, and others nothing (S16, RSP-3)', () => {
+  it('reports newly required client tags until the requirement is removed (S16, RSP-3)', () => {
     const stage = settled();
     change(stage, { rackAwareAssignmentTags: ['zone', 'cluster'] });
     const beat = stage.heartbeat('A', 'silent', {

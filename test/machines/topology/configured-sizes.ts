@@ -1,6 +1,6 @@
 import type { ConfiguredTopology } from '../../../machines/model/topology.ts';
 
-/** What was decided, in few words: the problem, tasks by subtopology, partitions by topic that is to be created. */
+/** Summarizes a configured topology: its status, task counts and the sizes of topics to create. */
 export function sizesOf({ problem, subtopologies, missingInternalTopics }: ConfiguredTopology) {
   return {
     problem: problem?.status,

@@ -24,8 +24,8 @@ const JOINED = (fixed: number) =>
     }),
   );
 
-describe('configureTopology(): topics that are joined (6.5)', () => {
-  it('refuses copartitioned sources that differ (6.5.2, vector 2)', () => {
+describe('configureTopology() with copartition groups', () => {
+  it('reports copartitioned sources with different partition counts', () => {
     const one = topology(
       subtopology('0', {
         sourceTopics: ['b', 'a'],
@@ -34,11 +34,11 @@ describe('configureTopology(): topics that are joined (6.5)', () => {
     );
     expect(configureTopology(one, topicsOf({ a: 3, b: 5 }), kip).problem).to.deep.equal({
       status: 'INCORRECTLY_PARTITIONED_TOPICS',
-      detail: 'Topics that are joined differ in their partitions: a=3, b=5',
+      detail: 'Copartitioned topics have different partition counts: a=3, b=5',
     });
   });
 
-  it('makes a repartition topic as wide as what it is joined with (6.2, 6.5.4, vector 5)', () => {
+  it('gives a repartition topic the partition count of its copartitioned source', () => {
     for (const table of [6, 3]) {
       expect(sizesOf(configureTopology(JOINED(0), topicsOf({ in: 4, table }), kip))).to.deep.equal({
         problem: 'MISSING_INTERNAL_TOPICS',
@@ -48,13 +48,13 @@ describe('configureTopology(): topics that are joined (6.5)', () => {
     }
   });
 
-  it('refuses a fixed repartition topic that does not fit its partners (6.5.4, vector 6)', () => {
+  it('reports a fixed partition count that differs from the copartitioned source', () => {
     expect(configureTopology(JOINED(4), topicsOf({ in: 4, table: 6 }), kip)).to.deep.include({
       problem: {
         status: 'INCORRECTLY_PARTITIONED_TOPICS',
         detail:
-          'Repartition topic r does not fit the topics it is joined with: ' +
-          'it is to have 4 partitions, expected 6',
+          'Repartition topic r is configured with 4 partitions, ' +
+          'but its copartition group requires 6',
       },
       subtopologies: [],
       missingInternalTopics: [],
@@ -64,7 +64,7 @@ describe('configureTopology(): topics that are joined (6.5)', () => {
     ).to.deep.equal({ '0': 4, '1': 6 });
   });
 
-  it('gives joined repartition topics the widest of them (6.5.3)', () => {
+  it('gives copartitioned repartition topics their largest partition count', () => {
     const one = topology(
       subtopology('0', { sourceTopics: ['a'], repartitionSinkTopics: ['r1'] }),
       subtopology('1', { sourceTopics: ['b'], repartitionSinkTopics: ['r2'] }),
@@ -93,17 +93,17 @@ describe('configureTopology(): topics that are joined (6.5)', () => {
       subtopology('2', { repartitionSourceTopics: [topicInfo('x', { partitions: x })] }),
     );
 
-  it('lets the fixed one of joined repartition topics decide, and refuses two that clash (6.5.3)', () => {
+  it('applies a fixed count to its whole group, and reports conflicting fixed counts', () => {
     expect(
       sizesOf(configureTopology(apart(4, 0, 0), topicsOf({ a: 2 }), kip)).missing,
     ).to.deep.equal({ s1: 4, s2: 4, x: 2 });
     expect(configureTopology(apart(4, 6, 0), topicsOf({ a: 2 }), kip).problem).to.deep.equal({
       status: 'INCORRECTLY_PARTITIONED_TOPICS',
-      detail: 'Topics that are joined differ in their partitions: s1=4, s2=6',
+      detail: 'Copartitioned topics have different partition counts: s1=4, s2=6',
     });
   });
 
-  it('does not look at fixed topics outside the group; in profile kafka it does (6.5.3)', () => {
+  it('considers fixed counts outside the copartition group only in the kafka profile', () => {
     const topics = topicsOf({ a: 2 });
     expect(sizesOf(configureTopology(apart(0, 0, 7), topics, kip)).missing).to.deep.equal({
       s1: 2,

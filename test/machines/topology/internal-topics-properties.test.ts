@@ -22,7 +22,9 @@ import {
 const kip = resolveBehaviour('kip');
 const kafka = resolveBehaviour('kafka');
 
-/** Sources s0..s2, repartition topics r0..r2, changelogs c0..c1; subtopology i writes what it likes. */
+/**
+ * Partition counts of existing topics: sources (s), a repartition topic (r) and a changelog (c).
+ */
 const counts = fc.record({
   s0: fc.integer({ min: 1, max: 4 }),
   s1: fc.integer({ min: 1, max: 4 }),
@@ -73,7 +75,7 @@ const anyCounts = counts.map(
     >,
 );
 
-/** Another way to write the same subtopology down: every list turned round, indexes following. */
+/** Returns an equivalent subtopology with its lists reversed and its indexes adjusted. */
 function turned(one: Subtopology): Subtopology {
   const flip = (length: number) => (index: number) => length - 1 - index;
   const group = (given: CopartitionGroup): CopartitionGroup => ({
@@ -93,7 +95,7 @@ function turned(one: Subtopology): Subtopology {
   };
 }
 
-/** Says what is wrong with decided counts, by the definitions alone. */
+/** Checks the computed partition counts independently of the implementation. */
 function faultsOf(one: Topology, configured: ConfiguredTopology, real: Record<string, number>) {
   const faults: string[] = [];
   const decided = new Map<string, number>();
@@ -102,7 +104,8 @@ function faultsOf(one: Topology, configured: ConfiguredTopology, real: Record<st
     if (other !== topic.partitions) faults.push(`${topic.name} has two sizes`);
     decided.set(topic.name, topic.partitions);
     const found = real[topic.name];
-    if (found !== undefined && found !== topic.partitions) faults.push(`${topic.name} misfits`);
+    if (found !== undefined && found !== topic.partitions)
+      faults.push(`${topic.name} differs from the existing topic`);
   };
   for (const sub of configured.subtopologies) sub.repartitionSourceTopics.forEach(note);
   const countOf = (name: string) => real[name] ?? decided.get(name) ?? 0;
@@ -112,13 +115,15 @@ function faultsOf(one: Topology, configured: ConfiguredTopology, real: Record<st
       ...(sent?.sourceTopics ?? []),
       ...(sent?.repartitionSourceTopics ?? []).map((topic) => topic.name),
     ];
-    if (sub.taskCount !== Math.max(...inputs.map(countOf))) faults.push('tasks are not the widest');
+    if (sub.taskCount !== Math.max(...inputs.map(countOf)))
+      faults.push('the task count differs from the largest input');
     for (const topic of sub.stateChangelogTopics) {
-      if (topic.partitions < sub.taskCount) faults.push(`${topic.name} is too narrow`);
+      if (topic.partitions < sub.taskCount)
+        faults.push(`${topic.name} has fewer partitions than tasks`);
     }
     for (const topic of sent?.repartitionSourceTopics ?? []) {
       if (topic.partitions > 0 && countOf(topic.name) !== topic.partitions) {
-        faults.push(`${topic.name} is not as fixed`);
+        faults.push(`${topic.name} does not have its fixed count`);
       }
     }
     for (const group of sent?.copartitionGroups ?? []) {
@@ -134,7 +139,7 @@ function faultsOf(one: Topology, configured: ConfiguredTopology, real: Record<st
   const missing = configured.missingInternalTopics;
   for (const topic of missing) {
     if (real[topic.name] !== undefined) faults.push(`${topic.name} exists`);
-    if (topic.partitions < 1) faults.push(`${topic.name} is to have no partition`);
+    if (topic.partitions < 1) faults.push(`${topic.name} would be created without partitions`);
   }
   if (new Set(missing.map((topic) => topic.name)).size !== missing.length) {
     faults.push('a topic is created twice');
@@ -143,7 +148,7 @@ function faultsOf(one: Topology, configured: ConfiguredTopology, real: Record<st
 }
 
 describe('configureTopology() for any topology', () => {
-  it('does not depend on the order in which subtopologies and lists are written (6.4, E-2)', () => {
+  it('does not depend on the order of subtopologies or lists (E-2)', () => {
     fc.assert(
       fc.property(anyTopology, anyCounts, (one, real) => {
         const other = topology(...one.subtopologies.map(turned).toReversed());
@@ -156,10 +161,10 @@ describe('configureTopology() for any topology', () => {
     );
   });
 
-  it('decides counts that a slow checker finds no fault with (6.3 to 6.11)', () => {
+  it('computes counts that pass an independent check', () => {
     fc.assert(
       fc.property(anyTopology, anyCounts, (one, real) => {
-        // Only one group may move a topic: a second one is not fed back (6.5).
+        // Alignment is a single pass, so a second copartition group could undo the first.
         fc.pre(one.subtopologies.filter((sub) => sub.copartitionGroups.length > 0).length <= 1);
         const configured = configureTopology(one, topicsOf(real), kip);
         expect(faultsOf(one, configured, real)).to.deep.equal([]);
@@ -168,11 +173,11 @@ describe('configureTopology() for any topology', () => {
     );
   });
 
-  it('is ready once what it asks for is created as asked (6.8, 6.12)', () => {
+  it('is ready once the missing internal topics are created', () => {
     fc.assert(
       fc.property(anyTopology, anyCounts, (one, real) => {
         for (const behaviour of [kip, kafka]) {
-          // Only one group may move a topic: a second one is not fed back (6.5).
+          // Alignment is a single pass, so a second copartition group could undo the first.
           fc.pre(one.subtopologies.filter((sub) => sub.copartitionGroups.length > 0).length <= 1);
           const first = configureTopology(one, topicsOf(real), behaviour);
           if (first.problem?.status !== 'MISSING_INTERNAL_TOPICS') continue;

@@ -15,7 +15,7 @@ const kip = resolveBehaviour('kip');
 const kafka = resolveBehaviour('kafka');
 
 describe('configureTopology()', () => {
-  it('S22 A subtopology fed only by a repartition topic gets its partition count from it (6.4, 6.6, 6.10, vector 3)', () => {
+  it('S22 derives the task count from a repartition topic that is the only input', () => {
     const missing = configureTopology(REPARTITIONED, topicsOf({ in: 4 }), kip);
     expect(missing).to.deep.equal({
       topologyEpoch: 0,
@@ -58,7 +58,7 @@ describe('configureTopology()', () => {
     });
   });
 
-  it('S23 While a source is missing nothing is created and nothing is handed out (6.1, vector 8)', () => {
+  it('S23 returns no tasks and no topics to create while a source is missing', () => {
     expect(configureTopology(REPARTITIONED, topicsOf({}), kip)).to.deep.equal({
       topologyEpoch: 0,
       metadataHash: 0n,
@@ -74,7 +74,7 @@ describe('configureTopology()', () => {
     });
   });
 
-  it('names three missing sources and counts the rest; patterns count as missing (6.1)', () => {
+  it('lists at most three missing sources, and counts unmatched patterns as missing', () => {
     const one = topology(
       subtopology('0', { sourceTopics: ['e', 'd', 'c', 'b', 'a'], sourceTopicRegex: ['x.*'] }),
     );
@@ -84,7 +84,7 @@ describe('configureTopology()', () => {
     });
   });
 
-  it('takes the widest source for tasks and changelogs (6.6, 6.10, vector 1)', () => {
+  it('sizes tasks and changelogs by the largest source', () => {
     const one = topology(
       subtopology('0', { sourceTopics: ['a', 'b'], stateChangelogTopics: [topicInfo('c')] }),
     );
@@ -95,7 +95,7 @@ describe('configureTopology()', () => {
     });
   });
 
-  it('lets a fixed count of a repartition topic win over its writer (6.3, vector 4)', () => {
+  it("prefers a repartition topic's fixed count to the count of its writer", () => {
     const one = topology(
       subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
       subtopology('1', {
@@ -110,7 +110,7 @@ describe('configureTopology()', () => {
     });
   });
 
-  it('takes the widest writer of a repartition topic, in whatever order they come (6.4)', () => {
+  it('sizes a repartition topic by its largest writer, in any order', () => {
     const written = (first: string, second: string) =>
       topology(
         subtopology('0', { sourceTopics: [first], repartitionSinkTopics: ['r'] }),
@@ -127,7 +127,7 @@ describe('configureTopology()', () => {
     }
   });
 
-  it('sends what is wide down a chain, whatever the order of the ids (6.4)', () => {
+  it('propagates counts along a chain regardless of subtopology id order', () => {
     const one = topology(
       subtopology('2', { sourceTopics: ['a'], repartitionSinkTopics: ['r1'] }),
       subtopology('1', {
@@ -146,7 +146,7 @@ describe('configureTopology()', () => {
     }
   });
 
-  it('sizes a subtopology that reads what it writes, and a ring fed from outside (6.4)', () => {
+  it('sizes self-loops and cycles that have an external input', () => {
     const loop = topology(
       subtopology('0', {
         sourceTopics: ['in'],
@@ -178,15 +178,15 @@ describe('configureTopology()', () => {
     }
   });
 
-  it('names an internal topic that exists with another width (6.7, vector 7)', () => {
+  it('reports an existing internal topic with the wrong partition count', () => {
     const topics = topicsOf({ in: 4, 'app-r-repartition': 3 });
     expect(configureTopology(REPARTITIONED, topics, kip).problem).to.deep.equal({
       status: 'INCORRECTLY_PARTITIONED_TOPICS',
-      detail: 'Internal topic app-r-repartition does not fit: it has 3 partitions, expected 4',
+      detail: 'Internal topic app-r-repartition has 3 partitions, expected 4',
     });
   });
 
-  it('S26 Growth of a source is noticed without a join; a changelog that does not fit stops the group (6.7)', () => {
+  it('S26 changes the hash and reports an undersized changelog when a source grows', () => {
     const before = topicsOf({ in: 2, 'app-store-changelog': 2 });
     expect(sizesOf(configureTopology(STATEFUL, before, kip))).to.deep.equal({
       problem: undefined,
@@ -197,7 +197,7 @@ describe('configureTopology()', () => {
     expect(configureTopology(STATEFUL, grown, kip)).to.deep.include({
       problem: {
         status: 'INCORRECTLY_PARTITIONED_TOPICS',
-        detail: 'Internal topic app-store-changelog does not fit: it has 2 partitions, expected 4',
+        detail: 'Internal topic app-store-changelog has 2 partitions, expected 4',
       },
       subtopologies: [],
       missingInternalTopics: [],
@@ -205,7 +205,7 @@ describe('configureTopology()', () => {
     expect(topicsHash(STATEFUL, grown)).not.to.equal(topicsHash(STATEFUL, before));
   });
 
-  it('creates nothing for a source that doubles as changelog, but wants it wide enough (6.6, vector 11)', () => {
+  it('checks the size of a source that is also a changelog, and does not create it', () => {
     const one = topology(
       subtopology('0', { sourceTopics: ['in', 'wide'], stateChangelogTopics: [topicInfo('in')] }),
     );
@@ -216,11 +216,11 @@ describe('configureTopology()', () => {
     });
     expect(configureTopology(one, topicsOf({ in: 3, wide: 5 }), kip).problem).to.deep.equal({
       status: 'INCORRECTLY_PARTITIONED_TOPICS',
-      detail: 'Internal topic in does not fit: it has 3 partitions, expected 5',
+      detail: 'Internal topic in has 3 partitions, expected 5',
     });
   });
 
-  it('creates a topic once, with its replicas and configs, three named and the rest counted (6.8, 6.9)', () => {
+  it('lists each topic to create once, with its replication factor and configs', () => {
     const configs = [{ key: 'cleanup.policy', value: 'compact' }];
     const one = topology(
       subtopology('0', {
@@ -250,7 +250,7 @@ describe('configureTopology()', () => {
     });
   });
 
-  it('is ready at once without subtopologies (6.12)', () => {
+  it('treats a topology without subtopologies as ready', () => {
     expect(configureTopology(topology(), topicsOf({}), kip)).to.deep.equal({
       topologyEpoch: 0,
       metadataHash: 0n,

@@ -66,12 +66,12 @@ const found = (topicsVersion: number, ...topics: readonly string[]): PatternSear
   matches: [{ pattern: 'in-.*', topics }],
 });
 
-/** What the group is told it reads. */
+/** Returns the source topics of the configured topology. */
 const sources = ({ entry: slot }: InMemoryCoordinator) =>
   slot.transient.configured?.subtopologies[0]?.sourceTopics;
 
 describe('decideHeartbeat() with patterns', () => {
-  it('takes a newer search of a join, and leaves an older one (R-6)', () => {
+  it('applies the search result of a join only if it is newer (R-6)', () => {
     const coordinator = joined();
     coordinator.setTopic('in-b', 2);
     coordinator.heartbeat(join({ memberId: 'B', patternSearch: found(0) }), client);
@@ -80,7 +80,7 @@ describe('decideHeartbeat() with patterns', () => {
     expect(sources(coordinator)).to.deep.equal(['in-a', 'in-b']);
   });
 
-  it('has a new group come again while nobody can search, and makes no group (R-7)', () => {
+  it('asks the first member to retry, and creates no group, while searches fail (R-7)', () => {
     const coordinator = new InMemoryCoordinator(keepingAssignor);
     coordinator.searchFailure = 'away';
     const { response: answer, records } = coordinator.heartbeat(join(), client);
@@ -94,7 +94,7 @@ describe('decideHeartbeat() with patterns', () => {
     );
   });
 
-  it('lets a member into a group whose patterns are known, whatever its own search came to', () => {
+  it("accepts a join whose search failed if the group's patterns are resolved", () => {
     const coordinator = joined();
     const patternSearch = { kind: 'failed', reason: 'away' } as const;
     const { response: answer } = coordinator.heartbeat(
@@ -104,7 +104,7 @@ describe('decideHeartbeat() with patterns', () => {
     expect(answer?.error).to.equal('NONE');
   });
 
-  it('says why a pattern can stand for nothing, and mends when it can (6.1)', () => {
+  it('reports why a pattern is unusable, and recovers after a successful search', () => {
     const coordinator = new InMemoryCoordinator(keepingAssignor);
     coordinator.setTopic('in-a', 2);
     const patternSearch = { kind: 'unusable', reason: 'pattern in-.* matches 7 topics' } as const;
@@ -119,9 +119,9 @@ describe('decideHeartbeat() with patterns', () => {
     expect(sources(coordinator)).to.deep.equal(['in-a']);
   });
 
-  it('tells of a fault as long as it lasts, though no topic changed', () => {
+  it('clears a pattern error from the status even if no topic changed', () => {
     const coordinator = new InMemoryCoordinator(keepingAssignor);
-    const patternSearch = { kind: 'unusable', reason: 'it is too much' } as const;
+    const patternSearch = { kind: 'unusable', reason: 'too many matches' } as const;
     coordinator.heartbeat(join({ patternSearch }), client);
     const { response: answer } = coordinator.heartbeat(join({ patternSearch: found(1) }), client);
     expect(answer?.statuses.map(({ detail }) => detail)).to.deep.equal([
@@ -138,16 +138,16 @@ describe('decideSearchFinished()', () => {
     search,
   });
 
-  it('marks the group to look at its topics, and writes nothing (R-6, R-7)', () => {
+  it('marks the group for a metadata refresh and writes no records (R-6, R-7)', () => {
     const coordinator = joined();
     const { entry: slot } = coordinator;
     const decision = decideSearchFinished(slot, outcomeFor(coordinator), coordinator.context());
     expect(decision?.records).to.deep.equal([]);
     expect(decision?.transient.refreshDue).to.equal(true);
-    expect(decision?.because).to.deep.equal(['Source topic patterns match in-b as well']);
+    expect(decision?.because).to.deep.equal(['Source topic patterns now also match in-b']);
   });
 
-  it('changes nothing but the version when it finds what is known', () => {
+  it('updates only the version if the matches are unchanged', () => {
     const coordinator = joined();
     const { entry: slot } = coordinator;
     const outcome = { ...outcomeFor(coordinator), search: found(99, 'in-a') };
@@ -160,7 +160,7 @@ describe('decideSearchFinished()', () => {
     });
   });
 
-  it('is dropped when it is for another life of the group, or for none (OFF-2)', () => {
+  it('drops a result for a deleted or recreated group (OFF-2)', () => {
     const coordinator = joined();
     const outcome = { ...outcomeFor(coordinator), incarnation: 77 };
     const context = coordinator.context();
@@ -168,7 +168,7 @@ describe('decideSearchFinished()', () => {
     expect(decideSearchFinished(undefined, outcome, context)).to.equal(undefined);
   });
 
-  it('for another topology only makes another search due', () => {
+  it('drops a result for another topology epoch and marks a new search as due', () => {
     const coordinator = joined();
     const outcome = { ...outcomeFor(coordinator), topologyEpoch: 4 };
     const decision = decideSearchFinished(coordinator.entry, outcome, coordinator.context());
@@ -184,7 +184,7 @@ describe('decideSearchFinished()', () => {
     { kind: 'refused', error: 'INVALID_REGULAR_EXPRESSION', reason: 'odd' },
     { kind: 'unusable', reason: 'too many' },
   ] as const) {
-    it(`leaves the group what it has when the search is ${bad.kind} (R-7)`, () => {
+    it(`keeps the previous matches if the result is "${bad.kind}" (R-7)`, () => {
       const coordinator = joined();
       const outcome = { ...outcomeFor(coordinator), search: bad };
       const decision = decideSearchFinished(coordinator.entry, outcome, coordinator.context());
@@ -200,7 +200,7 @@ describe('decideSearch()', () => {
   const searches = (effects: readonly Effect[]) =>
     effects.flatMap((effect) => (effect.type === 'searchTopics' ? [effect.query] : []));
 
-  it('asks once, 10 s after the last search at the earliest (R-6)', () => {
+  it('runs one search at a time, at least 10 s after the previous one (R-6)', () => {
     const coordinator = joined();
     const due = () => ({
       ...coordinator.entry,
@@ -227,7 +227,7 @@ describe('decideSearch()', () => {
     expect(decideSearch(out, coordinator.context())).to.equal(undefined);
   });
 
-  it('does not wait for a wall clock that went back', () => {
+  it('searches immediately if the wall clock moved backwards', () => {
     const coordinator = joined();
     coordinator.nowMs -= 1;
     const { entry: slot } = coordinator;
@@ -236,7 +236,7 @@ describe('decideSearch()', () => {
     expect(searches(decision?.effects ?? [])).to.have.length(1);
   });
 
-  it('asks nothing for a group without members', () => {
+  it('does not search for an empty group', () => {
     const coordinator = joined();
     coordinator.heartbeat({ ...beat(-1) }, client);
     coordinator.nowMs += 600_000;
@@ -245,7 +245,7 @@ describe('decideSearch()', () => {
 });
 
 describe('resolveTopology()', () => {
-  it('leaves out topics of Kafka, topics that are named, and topics that are gone (R-3)', () => {
+  it('excludes Kafka internal topics, explicitly named topics and deleted topics (R-3)', () => {
     const { topology: resolved } = resolveTopology(
       topology(
         subtopology('0', { sourceTopicRegex: ['.*'] }),
@@ -260,13 +260,13 @@ describe('resolveTopology()', () => {
     ]);
   });
 
-  it('keeps a pattern that nothing is left of, and the topology as it is without any', () => {
+  it('leaves a topology unchanged if it has no patterns or no matches', () => {
     const plain = topology(subtopology('0', { sourceTopics: ['in'] }));
     expect(resolveTopology(plain, [], topicsOf({})).topology).to.deep.equal(plain);
     expect(resolveTopology(READS_PATTERN, [], topicsOf({})).topology).to.deep.equal(READS_PATTERN);
   });
 
-  it('names a topic for two subtopologies, not one for two patterns of the same (R-5)', () => {
+  it('reports a conflict only if different subtopologies match the same topic (R-5)', () => {
     const two = [
       { pattern: 'a.*', topics: ['ab'] },
       { pattern: '.*b', topics: ['ab'] },
@@ -285,7 +285,7 @@ describe('resolveTopology()', () => {
     expect(both.conflict).to.equal('ab');
   });
 
-  it('keeps copartition groups together: each means its topics and what its patterns match (V-5)', () => {
+  it('adds matched topics to the copartition group of their pattern (V-5)', () => {
     const names = ['a', 'b', 'c', 'd'];
     const patterns = ['p', 'q', 'r'];
     const indexes = (length: number) => fc.uniqueArray(fc.nat({ max: length - 1 }));
@@ -304,7 +304,8 @@ describe('resolveTopology()', () => {
           const view = topicsOf({ a: 1, b: 1, c: 1, d: 1 });
           const [resolved] = resolveTopology(topology(one), matches, view).topology.subtopologies;
           const [group] = resolved?.copartitionGroups ?? [];
-          if (resolved === undefined || group === undefined) throw new Error('Nothing came of it');
+          if (resolved === undefined || group === undefined)
+            throw new Error('The resolved topology has no copartition group');
           const wanted = new Set([
             ...sourceTopics.map((index) => ['x', 'y'][index] ?? ''),
             ...sourceTopicRegex.flatMap((index) => matched[index] ?? []),

@@ -56,11 +56,11 @@ describe('sameTopology()', () => {
     ],
   });
 
-  it('S24 A topology changes only through its epoch (step 4): no list order counts (E-2, vector 20)', () => {
+  it('S24 ignores the order of all lists in the kip profile (E-2)', () => {
     expect(sameTopology(one, topology(turned, sourceSubtopology('0')), kip)).to.equal(true);
   });
 
-  it('S24 in profile kafka: only the order of the subtopologies is free (E-2)', () => {
+  it('S24 ignores only the order of subtopologies in the kafka profile (E-2)', () => {
     expect(sameTopology(one, topology(joined, sourceSubtopology('0')), kafka)).to.equal(true);
     expect(sameTopology(one, topology(turned, sourceSubtopology('0')), kafka)).to.equal(false);
     const orders: Partial<Subtopology>[] = [
@@ -82,7 +82,7 @@ describe('sameTopology()', () => {
     }
   });
 
-  it('tells every difference in content, in both profiles (E-2, E-4)', () => {
+  it('detects every difference in content, in both profiles (E-2, E-4)', () => {
     const others: Topology[] = [
       { ...one, epoch: 1 },
       topology(sourceSubtopology('0')),
@@ -117,7 +117,7 @@ describe('sameTopology()', () => {
     }
   });
 
-  it('knows a copy, and two names in other groups apart, whatever the topology', () => {
+  it('accepts a clone, and distinguishes copartition groups with different topics', () => {
     const names = fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'd'), { minLength: 1 });
     fc.assert(
       fc.property(names, fc.nat({ max: 3 }), fc.nat({ max: 3 }), (sourceTopics, i, j) => {

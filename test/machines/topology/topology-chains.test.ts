@@ -23,12 +23,12 @@ const drawn = fc.array(
   }),
   { minLength: 1, maxLength: 6 },
 );
-/** Counts that the topology gives to repartition topics itself. */
+/** Fixed partition counts for repartition topics. */
 const fixed = fc.dictionary(fc.constantFrom(...REPARTITIONS), fc.constantFrom(3, 7), {
   maxKeys: 1,
 });
 
-/** The counts of repartition topics, raised until none rises any more. */
+/** Computes the expected repartition topic counts by fixed-point iteration. */
 function raised({ subtopologies }: Topology): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   const own = new Set<string>();
@@ -53,7 +53,7 @@ function raised({ subtopologies }: Topology): ReadonlyMap<string, number> {
   return counts;
 }
 
-/** A chain in which each subtopology feeds the one before it; tells how often what they write is looked at. */
+/** Builds a chain in which each subtopology feeds the previous one, and counts sink list reads. */
 function chain(length: number): { readonly topology: Topology; readonly looks: () => number } {
   let looks = 0;
   const subtopologies = Array.from({ length }, (_, at): Subtopology => {
@@ -74,10 +74,10 @@ function chain(length: number): { readonly topology: Topology; readonly looks: (
   return { topology: topology(...subtopologies), looks: () => looks };
 }
 
-describe('repartition topics in chains and rings', () => {
+describe('repartition topics in chains and cycles', () => {
   const kip = resolveBehaviour('kip');
 
-  it('are as wide as raising them until none rises makes them (V-8, 6.4)', () => {
+  it('get the same counts as with fixed-point iteration (V-8)', () => {
     let sized = 0;
     fc.assert(
       fc.property(drawn, fixed, (ones, sizes) => {
@@ -98,7 +98,7 @@ describe('repartition topics in chains and rings', () => {
         const reads = ones.every((one) => one.reads.length + one.follows.length > 0);
         const configure = () => configureTopology(given, topicsOf(SOURCES), kip);
         if (isUnsized) {
-          expect(configure).to.throw('nothing says how many partitions they have');
+          expect(configure).to.throw('Cannot determine the partition count');
           expect(() => validateTopology(given, kip)).to.throw();
         } else if (reads) {
           sized++;
@@ -114,7 +114,7 @@ describe('repartition topics in chains and rings', () => {
     expect(sized).to.be.greaterThan(200);
   });
 
-  it('are looked at a few times each, however long the chain (V-8, 6.4)', () => {
+  it('are validated and sized in a linear number of steps (V-8)', () => {
     const looksFor = (length: number): number => {
       const { topology: given, looks } = chain(length);
       validateTopology(given, kip);

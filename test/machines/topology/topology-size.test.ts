@@ -8,7 +8,7 @@ import {
 } from '../../../machines/topology/topology-size.ts';
 import { encodeRecord } from '../../../src/wire/records/group-record.ts';
 
-/** One subtopology that reads this many topics and keeps as many changelogs. */
+/** Builds one subtopology with the given number of source topics and a changelog for each. */
 function wide(topics: number): Topology {
   const names = Array.from({ length: topics }, (_, at) => `topic-with-a-rather-long-name-${at}`);
   return {
@@ -39,7 +39,7 @@ function wide(topics: number): Topology {
 }
 
 describe('validateTopologySize()', () => {
-  it('refuses more subtopologies than any application has, before it looks at them', () => {
+  it('rejects a topology with too many subtopologies', () => {
     const [one] = wide(1).subtopologies;
     if (one === undefined) throw new Error('no subtopology');
     const of = (count: number): Topology => ({
@@ -55,14 +55,14 @@ describe('validateTopologySize()', () => {
       .that.includes({ error: 'STREAMS_INVALID_TOPOLOGY' });
   });
 
-  it('refuses what no log would take, for good, and names both sizes (records 5.2, check 17)', () => {
+  it('rejects a topology that does not fit in a record, and reports the size and the limit', () => {
     expect(() => validateTopologySize(wide(1000))).to.not.throw();
     expect(() => validateTopologySize(wide(12_000)))
-      .to.throw(ApiError, new RegExp(`about \\d+ bytes, at most ${RECORD_BYTES_MAX}`))
+      .to.throw(ApiError, new RegExp(`about \\d+ bytes, but the limit is ${RECORD_BYTES_MAX}`))
       .with.property('error', 'STREAMS_INVALID_TOPOLOGY');
   });
 
-  it('judges by about what the record really has', () => {
+  it('agrees with the size of the encoded record', () => {
     for (const topics of [6000, 8000, 12_000]) {
       const value = wide(topics);
       const real = encodeRecord({ type: 'topology', groupId: 'g', value }).value?.length ?? 0;

@@ -31,7 +31,7 @@ const judgedAs = (behaviour: typeof kip, one: Topology) =>
 describe('validateTopicNames()', () => {
   const source = (name: string) => topology(sourceSubtopology('0', { sourceTopics: [name] }));
 
-  it("names Kafka's own topics in every role (A-3)", () => {
+  it('rejects Kafka internal topics in every role (A-3)', () => {
     const roles: Partial<Subtopology>[] = [
       { sourceTopics: ['__consumer_offsets'] },
       { repartitionSinkTopics: ['__consumer_offsets'] },
@@ -41,7 +41,7 @@ describe('validateTopicNames()', () => {
     for (const role of roles) {
       expect(
         apiErrorOf(() => validateTopicNames(topology(sourceSubtopology('0', role)))),
-      ).to.deep.equal(refused("it names topics of Kafka's own: __consumer_offsets"));
+      ).to.deep.equal(refused('it uses Kafka internal topics: __consumer_offsets'));
     }
     expect(apiErrorOf(() => validateTopicNames(source('__transaction_state')))?.error).to.equal(
       'STREAMS_INVALID_TOPOLOGY',
@@ -51,20 +51,20 @@ describe('validateTopicNames()', () => {
     );
   });
 
-  it('lets other names with two underscores pass (A-3)', () => {
+  it('accepts other names that start with two underscores (A-3)', () => {
     expect(apiErrorOf(() => validateTopicNames(source('__cluster_metadata')))).to.equal(undefined);
     expect(apiErrorOf(() => validateTopicNames(source('__my_topic')))).to.equal(undefined);
   });
 
-  it('refuses what no topic can be called (A-4)', () => {
+  it('rejects illegal topic names (A-4)', () => {
     for (const name of ['', '.', '..', 'a/b', 'a b', 'ä', 'n'.repeat(250)]) {
       expect(
         apiErrorOf(() => validateTopicNames(source(name))),
         JSON.stringify(name),
       ).to.deep.equal(
         refused(
-          `no topic can have these names: ${JSON.stringify(name)}; ` +
-            'wanted 1 to 249 letters, digits, ".", "_" or "-"',
+          `invalid topic names: ${JSON.stringify(name)}; ` +
+            'expected 1 to 249 letters, digits, ".", "_" or "-"',
         ),
       );
     }
@@ -72,7 +72,7 @@ describe('validateTopicNames()', () => {
     expect(apiErrorOf(() => validateTopicNames(source('a.B_0-')))).to.equal(undefined);
   });
 
-  it('S68 Every field that names a topic is checked (step 2)', () => {
+  it('S68 checks every field that contains a topic name', () => {
     const roles: Partial<Subtopology>[] = [
       { sourceTopics: ['a/b'] },
       { repartitionSinkTopics: ['a/b'] },
@@ -88,7 +88,7 @@ describe('validateTopicNames()', () => {
 });
 
 describe('requiredTopics() and mentionedTopics()', () => {
-  it('S66 A topic named twice is one topic: sorted, each once, sinks only mentioned (H-1)', () => {
+  it('S66 sort and deduplicate topics, and do not require a topic that is only a sink (H-1)', () => {
     const one = topology(
       sourceSubtopology('0', {
         sourceTopics: ['in', 'in'],
@@ -105,7 +105,7 @@ describe('requiredTopics() and mentionedTopics()', () => {
 });
 
 describe('validateTopology() in profile kip', () => {
-  it('takes -1 replicas, which released clients send for the default (V-12)', () => {
+  it('accepts replication factor -1, which released clients send for the default (V-12)', () => {
     const asked = topology(
       sourceSubtopology('0', { stateChangelogTopics: [topicInfo('c', { replicationFactor: -1 })] }),
     );
@@ -118,7 +118,7 @@ describe('validateTopology() in profile kip', () => {
       topology(
         sourceSubtopology('0', { stateChangelogTopics: [topicInfo('c', { partitions: 2 })] }),
       ),
-      'changelog topic "c" brings a partition count of 2, wanted 0',
+      'changelog topic "c" specifies a partition count of 2, expected 0',
     ],
     [
       'a repartition source that is a source (V-2)',
@@ -155,7 +155,7 @@ describe('validateTopology() in profile kip', () => {
       topology(
         sourceSubtopology('0', { copartitionGroups: [copartition({ sourceTopics: [0, 5] })] }),
       ),
-      'a copartition group of subtopology "0" points at 5 in its source topics, of which there are 1',
+      'a copartition group of subtopology "0" has index 5, which is out of range for its source topics (length 1)',
     ],
     [
       'a negative copartition index (V-5)',
@@ -164,19 +164,19 @@ describe('validateTopology() in profile kip', () => {
           copartitionGroups: [copartition({ repartitionSourceTopics: [-1] })],
         }),
       ),
-      'a copartition group of subtopology "0" points at -1 in its repartition source topics, ' +
-        'of which there are 0',
+      'a copartition group of subtopology "0" has index -1, ' +
+        'which is out of range for its repartition source topics (length 0)',
     ],
     [
-      'an index of a pattern that is not there (V-5)',
+      'an out-of-range pattern index (V-5)',
       topology(
         sourceSubtopology('0', { copartitionGroups: [copartition({ sourceTopicRegex: [0] })] }),
       ),
-      'a copartition group of subtopology "0" points at 0 in its source topic patterns, ' +
-        'of which there are 0',
+      'a copartition group of subtopology "0" has index 0, ' +
+        'which is out of range for its source topic patterns (length 0)',
     ],
     [
-      'a repartition source that nobody writes, fixed or not (V-6, vector 9)',
+      'a repartition source without a writer, even with a fixed count (V-6)',
       topology(
         sourceSubtopology('0'),
         sourceSubtopology('1', { repartitionSourceTopics: [topicInfo('r', { partitions: 3 })] }),
@@ -184,12 +184,12 @@ describe('validateTopology() in profile kip', () => {
       'no subtopology writes these repartition topics: r',
     ],
     [
-      'a subtopology that reads nothing, with state or without (V-7)',
+      'a subtopology without input topics (V-7)',
       topology(sourceSubtopology('0'), subtopology('1')),
-      'subtopology "1" reads nothing',
+      'subtopology "1" has no input topics',
     ],
     [
-      'a ring of repartition topics without a size (V-8, vector 10)',
+      'a cycle of repartition topics without a partition count (V-8)',
       topology(
         subtopology('0', {
           repartitionSourceTopics: [topicInfo('r1')],
@@ -200,7 +200,7 @@ describe('validateTopology() in profile kip', () => {
           repartitionSinkTopics: ['r1'],
         }),
       ),
-      'nothing says how many partitions these repartition topics have: r1, r2',
+      'the partition count of these repartition topics cannot be determined: r1, r2',
     ],
     [
       'an empty subtopology id (V-10)',
@@ -208,14 +208,14 @@ describe('validateTopology() in profile kip', () => {
       'a subtopology has an empty id',
     ],
     [
-      'one subtopology id twice (V-10)',
+      'a duplicate subtopology id (V-10)',
       topology(sourceSubtopology('0'), sourceSubtopology('0')),
       'two subtopologies have the id "0"',
     ],
     [
       'a negative epoch (V-11)',
       { epoch: -1, subtopologies: [sourceSubtopology('0')] },
-      'its epoch is -1, wanted 0 or more',
+      'its epoch is -1, expected 0 or more',
     ],
     [
       'a negative replication factor (V-12)',
@@ -224,7 +224,7 @@ describe('validateTopology() in profile kip', () => {
           stateChangelogTopics: [topicInfo('c', { replicationFactor: -2 })],
         }),
       ),
-      'topic "c" wants 0 partitions and -2 replicas, wanted 0 or more, or -1 replicas for the default',
+      'topic "c" specifies 0 partitions and -2 replicas, expected 0 or more (or -1 replicas for the default)',
     ],
     [
       'a negative partition count (V-12)',
@@ -234,42 +234,42 @@ describe('validateTopology() in profile kip', () => {
           repartitionSourceTopics: [topicInfo('r', { partitions: -3 })],
         }),
       ),
-      'topic "r" wants -3 partitions and 0 replicas, wanted 0 or more, or -1 replicas for the default',
+      'topic "r" specifies -3 partitions and 0 replicas, expected 0 or more (or -1 replicas for the default)',
     ],
     [
-      'two readers of a repartition topic that name two sizes (V-13)',
+      'conflicting partition counts for a repartition topic (V-13)',
       topology(
         sourceSubtopology('0', { repartitionSinkTopics: ['r'] }),
         sourceSubtopology('1', { repartitionSourceTopics: [topicInfo('r', { partitions: 3 })] }),
         sourceSubtopology('2', { repartitionSourceTopics: [topicInfo('r', { partitions: 5 })] }),
       ),
-      'repartition topic "r" is read with 3 partitions and with 5',
+      'repartition topic "r" has conflicting partition counts: 3 and 5',
     ],
   ];
 
   for (const [title, one, text] of faults) {
-    it(`refuses ${title}`, () => {
+    it(`rejects ${title}`, () => {
       expect(judgedAs(kip, one)).to.deep.equal(refused(text));
     });
   }
 
-  it('names the first fault in the order of the rules (3.2)', () => {
+  it('reports only the first check that fails', () => {
     const everything = topology(
       sourceSubtopology('0', { stateChangelogTopics: [topicInfo('c', { partitions: -1 })] }),
       subtopology('0'),
     );
     expect(judgedAs(kip, everything)?.text).to.equal(
-      'Cannot use topology: changelog topic "c" brings a partition count of -1, wanted 0',
+      'Cannot use topology: changelog topic "c" specifies a partition count of -1, expected 0',
     );
   });
 
-  it('lets a source double as a changelog (V-4, vector 11)', () => {
+  it('accepts a source that is also a changelog (V-4)', () => {
     expect(
       judgedAs(kip, topology(sourceSubtopology('0', { stateChangelogTopics: [topicInfo('in')] }))),
     ).to.equal(undefined);
   });
 
-  it('lets a ring of repartition topics pass that is fed or sized somewhere (V-8)', () => {
+  it('accepts a cycle that has an external input or a fixed count (V-8)', () => {
     const ring = (overrides: Partial<Subtopology>, partitions: number) =>
       topology(
         subtopology('0', {
@@ -294,18 +294,18 @@ describe('validateTopology() in profile kip', () => {
 });
 
 describe('validateTopology() in profile kafka', () => {
-  it('refuses a changelog with any partition count (V-1)', () => {
+  it('rejects a changelog with any partition count (V-1)', () => {
     for (const partitions of [2, -1]) {
       const one = topology(
         sourceSubtopology('0', { stateChangelogTopics: [topicInfo('c', { partitions })] }),
       );
       expect(judgedAs(kafka, one)).to.deep.equal(
-        refused(`changelog topic "c" brings a partition count of ${partitions}, wanted 0`),
+        refused(`changelog topic "c" specifies a partition count of ${partitions}, expected 0`),
       );
     }
   });
 
-  it('refuses what Kafka fails over, or would take the last of (V-5, V-10, V-11, V-13)', () => {
+  it('rejects topologies on which Kafka fails or depends on list order (V-5, V-10, V-11, V-13)', () => {
     const contradictions = [
       topology(sourceSubtopology('0', { copartitionGroups: [copartition({ sourceTopics: [7] })] })),
       topology(sourceSubtopology('0'), sourceSubtopology('0')),

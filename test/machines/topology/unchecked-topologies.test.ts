@@ -13,7 +13,7 @@ import { sizesOf } from './configured-sizes.ts';
 const kafka = resolveBehaviour('kafka');
 
 describe('configureTopology() in profile kafka', () => {
-  it('refuses what cannot be sized, once the sources are there (V-6, V-7, V-8)', () => {
+  it('rejects a topology that cannot be sized, once its sources exist (V-6, V-7, V-8)', () => {
     const unwritten = topology(
       subtopology('0', { sourceTopics: ['in'] }),
       subtopology('1', { repartitionSourceTopics: [topicInfo('r')] }),
@@ -35,7 +35,7 @@ describe('configureTopology() in profile kafka', () => {
     );
   });
 
-  it('creates a fixed repartition topic that nobody writes (V-6)', () => {
+  it('creates a fixed-size repartition topic that has no writer (V-6)', () => {
     const one = topology(
       subtopology('0', { sourceTopics: ['in'] }),
       subtopology('1', { repartitionSourceTopics: [topicInfo('r', { partitions: 3 })] }),
@@ -47,7 +47,7 @@ describe('configureTopology() in profile kafka', () => {
     });
   });
 
-  it('lets the one reader that names a size decide, and shows it to both (V-13)', () => {
+  it('applies a partition count set by one reader to all readers (V-13)', () => {
     const read = (one: number, other: number) =>
       topology(
         subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
@@ -69,7 +69,7 @@ describe('configureTopology() in profile kafka', () => {
     }
   });
 
-  it('uses topics in two roles as they are (V-2, V-3, V-4)', () => {
+  it('accepts a topic that has two roles (V-2, V-3, V-4)', () => {
     const alsoSource = topology(
       subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
       subtopology('1', { repartitionSourceTopics: [topicInfo('r')] }),
@@ -93,7 +93,7 @@ describe('configureTopology() in profile kafka', () => {
     ).to.deep.equal({ c: 2, r: 2 });
   });
 
-  it('creates with the default what asks for -1 replicas (V-12)', () => {
+  it('creates a topic with the default replication factor if it specifies -1 (V-12)', () => {
     const one = topology(
       subtopology('0', {
         sourceTopics: ['in'],
