@@ -1,0 +1,74 @@
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { freePorts, projectRoot, run } from '../oracle.ts';
+
+const CLUSTER_SCRIPT = join(projectRoot, 'test/oracle/cluster.sh');
+const BROKER_COUNT = 3;
+const PORTS_PER_BROKER = 10;
+const COMMAND_TIMEOUT_MS = 300_000;
+
+/** Three Kafka brokers with ids 1 to 3. They are also the controllers, so keep two running. */
+export type KafkaCluster = {
+  /** The `host:port` of each broker, in id order. */
+  readonly addresses: readonly string[];
+  /** All addresses, in the format of `bootstrap.servers`. */
+  readonly bootstrap: string;
+  /** Sends SIGKILL and waits until the broker has exited. */
+  kill(brokerId: number): Promise<void>;
+  /** Sends SIGSTOP, so that the broker keeps its connections open but does not respond. */
+  pause(brokerId: number): Promise<void>;
+  resume(brokerId: number): Promise<void>;
+  /** Starts the broker with its existing data, after a graceful stop if it is running. */
+  restart(brokerId: number): Promise<void>;
+  /** Kills all brokers, including paused ones, and deletes their data. Safe to call twice. */
+  stop(): Promise<void>;
+};
+
+/** Starts a KRaft cluster on loopback. A failed start leaves no processes or files behind. */
+export async function startKafkaCluster(
+  version: string,
+  settings: Record<string, string | number> = {},
+): Promise<KafkaCluster> {
+  const basePort = await freePorts(BROKER_COUNT * PORTS_PER_BROKER);
+  const directory = mkdtempSync(join(tmpdir(), 'headgate-kafka-cluster-'));
+
+  async function runScript(command: string, ...args: (string | number)[]): Promise<void> {
+    const { code, output } = await run(
+      'bash',
+      [CLUSTER_SCRIPT, command, directory, ...args.map(String)],
+      { timeoutMs: COMMAND_TIMEOUT_MS, env: { KAFKA_VERSION: version } },
+    );
+    if (code === 0) return;
+    const outcome = code === null ? 'timed out' : 'failed';
+    throw new Error(`cluster.sh ${command} ${outcome} on Kafka ${version}:\n${output}`);
+  }
+
+  async function stop(): Promise<void> {
+    // The script writes this file before it launches any broker.
+    if (existsSync(join(directory, 'cluster.env'))) await runScript('stop');
+    rmSync(directory, { recursive: true, force: true });
+  }
+
+  const pairs = Object.entries(settings).map(([key, value]) => `${key}=${value}`);
+  try {
+    await runScript('start', basePort, '--brokers', BROKER_COUNT, ...pairs);
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+
+  const addresses = Array.from(
+    { length: BROKER_COUNT },
+    (_, index) => `127.0.0.1:${basePort + index * PORTS_PER_BROKER}`,
+  );
+  return {
+    addresses,
+    bootstrap: addresses.join(','),
+    kill: (brokerId) => runScript('kill', brokerId),
+    pause: (brokerId) => runScript('pause', brokerId),
+    resume: (brokerId) => runScript('resume', brokerId),
+    restart: (brokerId) => runScript('restart', brokerId),
+    stop,
+  };
+}
