@@ -124,7 +124,7 @@ export class Play {
       kind === 'assigned'
         ? { kind, ...run, result }
         : { kind, incarnation: run.incarnation, run: run.run, reason: 'it broke' };
-    const { parked, slot } = this.#now;
+    const { parked, entry: slot } = this.#now;
     const isOurs = run.incarnation === slot.transient.incarnation;
     const waiter = isOurs && parked?.run === run.run ? parked : undefined;
     if (waiter !== undefined) this.#change({ parked: undefined });
@@ -154,14 +154,14 @@ export class Play {
     const loaded = slotOf(this.#now.log);
     const isThere = loaded.group !== undefined;
     this.#change({
-      slot: isThere ? { ...loaded, transient: newTransientState(incarnation) } : loaded,
+      entry: isThere ? { ...loaded, transient: newTransientState(incarnation) } : loaded,
       incarnation,
       parked: undefined,
       sessions: [],
       rebalances: new Map(),
       delayRuns: false,
     });
-    for (const effect of this.#setup.decisions.loaded(this.#now.slot, this.#context())) {
+    for (const effect of this.#setup.decisions.loaded(this.#now.entry, this.#context())) {
       this.#perform(effect);
     }
     return this.done();
@@ -170,9 +170,9 @@ export class Play {
   /** Deletes or recreates the source topic. */
   turnSource(): Outcome {
     this.#change({ sourceExists: !this.#now.sourceExists });
-    const { slot } = this.#now;
+    const { entry: slot } = this.#now;
     const transient = this.#setup.decisions.topicsChanged(slot, new Set(['in']));
-    if (transient !== undefined) this.#change({ slot: { ...slot, transient } });
+    if (transient !== undefined) this.#change({ entry: { ...slot, transient } });
     return this.done();
   }
 
@@ -182,7 +182,7 @@ export class Play {
   }
 
   get #slotOrNone(): GroupEntry | undefined {
-    const { slot } = this.#now;
+    const { entry: slot } = this.#now;
     return slot.group === undefined ? undefined : slot;
   }
 
@@ -224,7 +224,7 @@ export class Play {
       log = next;
     }
     this.#change({
-      slot: { ...records.reduce(apply, before.slot), transient },
+      entry: { ...records.reduce(apply, before.entry), transient },
       log,
       incarnation: Math.max(before.incarnation, transient.incarnation),
     });
@@ -299,7 +299,7 @@ export class Play {
   }
 
   #endWaitOfTheGone(): void {
-    const { parked, slot } = this.#now;
+    const { parked, entry: slot } = this.#now;
     if (parked === undefined || slot.group?.members.has(parked.request.memberId)) return;
     this.#endWait(parked);
   }

@@ -137,7 +137,7 @@ class Explorer {
     try {
       const played = play(this.#setup, world, move);
       const broken = brokenStepLaw(world, played);
-      if (broken === undefined) return played.world;
+      if (broken === undefined) return played.state;
       this.#violation = { broken, path: [...this.#pathTo(index), move] };
     } catch (cause) {
       const broken = errorMessage(cause);

@@ -18,7 +18,7 @@ export function fairMove(
   const before = fingerprint(setup, world);
   for (const move of movesOf(setup, world)) {
     if (!isFair(move)) break;
-    const next = play(setup, world, move).world;
+    const next = play(setup, world, move).state;
     const text = fingerprint(setup, next);
     if (text !== before) return { move, world: next, text };
   }
@@ -80,7 +80,7 @@ export function brokenRest(setup: Setup, world: World): string | undefined {
 
 /** Checks that the group is Empty, or Stable with every client running its target assignment. */
 function unreached(setup: Setup, { clients, coordinator }: World): string | undefined {
-  const { group } = coordinator.slot;
+  const { group } = coordinator.entry;
   const present = clients.flatMap((client, at) => (client.epoch === AWAY ? [] : [{ client, at }]));
   if (present.length === 0) {
     return group === undefined || group.state === 'Empty'

@@ -37,7 +37,7 @@ import { AWAY, type Coordinator, type RunOut, type World } from './world.ts';
 export function fingerprint(setup: Setup, world: World): string {
   const out: number[] = [];
   const { coordinator, clients, late } = world;
-  const { group } = coordinator.slot;
+  const { group } = coordinator.entry;
   putGroup(out, setup, coordinator);
   clients.forEach((client, at) => {
     const memberId = MEMBERS[at] ?? '';
@@ -46,8 +46,8 @@ export function fingerprint(setup: Setup, world: World): string {
     else {
       const lateClaim = late?.who === at ? late.request.memberEpoch : AWAY;
       putMember(out, coordinator, group, member, [client.epoch, lateClaim]);
-      if (setup.warmups > 0) putWarming(out, coordinator.slot.transient, group, memberId);
-      if (setup.may.deletion) out.push(Math.max(0, member.memberEpoch));
+      if (setup.warmups > 0) putWarming(out, coordinator.entry.transient, group, memberId);
+      if (setup.faults.deletion) out.push(Math.max(0, member.memberEpoch));
     }
     putClaim(out, setup, group, member, client.epoch);
     out.push(
@@ -74,14 +74,14 @@ export function fingerprint(setup: Setup, world: World): string {
 }
 
 function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
-  const { slot, parked, runs, nowMs } = coordinator;
+  const { entry: slot, parked, runs, nowMs } = coordinator;
   const { group, transient } = slot;
   const isWithin = (sinceMs: number | undefined) =>
     sinceMs !== undefined && setup.assignmentInterval && nowMs - sinceMs < INTERVAL_MS;
   out.push(flags(coordinator.sourceExists, coordinator.delayRuns, group === undefined));
   if (group !== undefined) {
     const { groupEpoch, assignmentEpoch } = group;
-    if (setup.may.deletion) out.push(groupEpoch, assignmentEpoch);
+    if (setup.faults.deletion) out.push(groupEpoch, assignmentEpoch);
     out.push(
       groupEpoch > assignmentEpoch ? 1 : 0,
       hashCode(group.metadataHash),
@@ -121,7 +121,7 @@ const STATE_CODES: Readonly<Record<MemberState, number>> = {
 
 function putMember(
   out: number[],
-  { slot, sessions, rebalances }: Coordinator,
+  { entry: slot, sessions, rebalances }: Coordinator,
   group: Group,
   member: Member,
   claims: readonly number[],
@@ -192,7 +192,7 @@ function putClaim(
 ): void {
   out.push(claimCode(group, member, claim));
   // A recreated group restarts its epochs, so the absolute value matters.
-  if (setup.may.deletion) out.push(Math.max(0, claim));
+  if (setup.faults.deletion) out.push(Math.max(0, claim));
 }
 
 function claimCode(group: Group | undefined, member: Member | undefined, claim: number): number {
@@ -207,7 +207,7 @@ function claimCode(group: Group | undefined, member: Member | undefined, claim: 
   return claim === next ? 13 : ABOVE + claim - assignmentEpoch;
 }
 
-function putRun(out: number[], { slot }: Coordinator, { run, result }: RunOut): void {
+function putRun(out: number[], { entry: slot }: Coordinator, { run, result }: RunOut): void {
   const { group, transient } = slot;
   const isOurs = run.incarnation === transient.incarnation && run.run === transient.run?.run;
   if (!isOurs || group === undefined) {

@@ -24,10 +24,10 @@ export function historyOf(setup: Setup, path: readonly Move[], title: string): s
     const runAt = 1 + runs.indexOf(world.coordinator.runs[move.at]?.run as AssignmentRun);
     const lines = [...targetsOf(played.ended), ...linesOf(setup, world, move, runAt)];
     blocks.push(lines.join('\n'));
-    const out = played.world.coordinator.runs.map(({ run }) => run);
+    const out = played.state.coordinator.runs.map(({ run }) => run);
     const over = new Set(played.ended.map(({ run }) => run));
     runs = [...runs, ...out.filter((run) => !runs.includes(run))].filter((run) => !over.has(run));
-    world = played.world;
+    world = played.state;
   }
   return playTrace(blocks.join('\n\n'));
 }
@@ -37,7 +37,7 @@ function playOrStay(setup: Setup, world: World, move: Move): Played {
   try {
     return play(setup, world, move);
   } catch {
-    return { world, sent: [], records: [], ended: [] };
+    return { state: world, sent: [], records: [], ended: [] };
   }
 }
 
@@ -54,10 +54,10 @@ function headOf(setup: Setup): readonly string[] {
   ];
   return [
     `topics ${counts.map(([name, count]) => `${name}:${count}`).join(' ')}`,
-    ...(setup.may.upgrades ? ['topology 1: in2 changelog=log'] : []),
+    ...(setup.faults.upgrades ? ['topology 1: in2 changelog=log'] : []),
     `topology 0: in${setup.tasks[1] > 0 ? ' | in2 changelog=log' : ''}`,
     `set ${settings.join(' ')}`,
-    ...(setup.may.slowRuns ? ['hold'] : []),
+    ...(setup.faults.slowRuns ? ['hold'] : []),
   ];
 }
 

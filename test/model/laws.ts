@@ -19,7 +19,7 @@ import type { World } from './world.ts';
 
 /** Describes the first invariant that a state violates, or returns undefined if all hold. */
 export function brokenLaw(setup: Setup, world: World): string | undefined {
-  const { group } = world.coordinator.slot;
+  const { group } = world.coordinator.entry;
   for (const law of WORLD_LAWS) {
     const broken = law(setup, world);
     if (broken !== undefined) return broken;
@@ -80,7 +80,7 @@ function statefulBits({ active, standby, warmup }: TasksByRole): number {
 
 /** Exactly the timers that the current members and the initial delay need are armed. */
 const timersLaw: WorldLaw = (_, { coordinator }) => {
-  const { sessions, rebalances, delayRuns, slot } = coordinator;
+  const { sessions, rebalances, delayRuns, entry: slot } = coordinator;
   const { group, transient } = slot;
   const members = [...(group?.members.values() ?? [])];
   const names = members.map(({ memberId }) => memberId).sort();
@@ -105,7 +105,7 @@ const timersLaw: WorldLaw = (_, { coordinator }) => {
 
 /** Transient state covers only current members, and its counter and deferral are consistent. */
 const softLaw: WorldLaw = (_, { coordinator, clients }) => {
-  const { group, transient } = coordinator.slot;
+  const { group, transient } = coordinator.entry;
   let hurried = 0;
   for (const [memberId, heard] of transient.members) {
     if (group?.members.has(memberId) !== true)
@@ -124,7 +124,7 @@ const softLaw: WorldLaw = (_, { coordinator, clients }) => {
 };
 
 /** Replaying the compacted log reproduces the live group. */
-const replayLaw: WorldLaw = (_, { coordinator: { log, slot } }) => {
+const replayLaw: WorldLaw = (_, { coordinator: { log, entry: slot } }) => {
   const loaded = slotOf(log);
   if (isSame(slot.group, loaded.group)) return undefined;
   const [lived, read] = [slot.group, loaded.group].map((group) => inspect(plainGroup(group), DEEP));
@@ -254,12 +254,12 @@ function countAll({ active, standby, warmup }: Member['assigned']): number {
 const GROUP_LAWS: readonly GroupLaw[] = [stateLaw, epochsLaw, holdersLaw, rolesLaw];
 
 /** Describes the first invariant that a transition violates, or returns undefined if all hold. */
-export function brokenStepLaw(before: World, { world, sent }: Played): string | undefined {
+export function brokenStepLaw(before: World, { state: world, sent }: Played): string | undefined {
   for (const { answer, memberId } of sent) {
-    const broken = brokenAnswerLaw(answer, world.coordinator.slot.group?.members.get(memberId));
+    const broken = brokenAnswerLaw(answer, world.coordinator.entry.group?.members.get(memberId));
     if (broken !== undefined) return broken;
   }
-  return risingLaw(before.coordinator.slot.group, world.coordinator.slot.group);
+  return risingLaw(before.coordinator.entry.group, world.coordinator.entry.group);
 }
 
 const ERRORS = new Set([

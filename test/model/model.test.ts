@@ -52,7 +52,7 @@ describe('model check', () => {
     for (const { setup } of PLANS) {
       it(setup.name, () => {
         const { path, world } = walk(setup, { random: new SeededRandom(2), walks: 1, steps: 40 });
-        const { group } = world.coordinator.slot;
+        const { group } = world.coordinator.entry;
         const told = historyOf(setup, path, 'a walk')
           .match(/^group: .*$/gm)
           ?.at(-1);

@@ -64,7 +64,7 @@ export function isFair({ kind }: Move): boolean {
 
 /** The state after a move, and the move's outputs. */
 export type Played = {
-  readonly world: World;
+  readonly state: World;
   readonly sent: readonly Sent[];
   readonly records: readonly GroupRecord[];
   /** The assignor runs that completed or failed. */
@@ -78,7 +78,7 @@ export function movesOf(setup: Setup, world: World): readonly Move[] {
     moves.push(moveOf(kind, at));
   };
   const { coordinator, clients, late } = world;
-  const { may } = setup;
+  const { faults: may } = setup;
   const each = (test: (client: Client, at: number) => boolean, kind: MoveKind) => {
     clients.forEach((client, at) => {
       if (test(client, at)) add(kind, at);
@@ -117,8 +117,8 @@ export function movesOf(setup: Setup, world: World): readonly Move[] {
   if (may.breaks) each(({ epoch }, at) => epoch > 0 && isStatic(setup, at), 'pause');
   if (may.timers) each(({ epoch }, at) => epoch !== AWAY && hasSession(at), 'sessionExpires');
   if (may.slowRuns) for (const at of coordinator.runs.keys()) add('runFails', at);
-  if (may.restarts && coordinator.slot.group !== undefined) add('restart');
-  const isEmpty = coordinator.slot.group?.state === 'Empty';
+  if (may.restarts && coordinator.entry.group !== undefined) add('restart');
+  const isEmpty = coordinator.entry.group?.state === 'Empty';
   if (may.deletion && isEmpty) add('delete');
   if (may.topics && coordinator.sourceExists && !isEmpty) add('sourceGoes');
   return moves;
@@ -134,7 +134,7 @@ function isStatic({ instances }: Setup, at: number): boolean {
 
 function hasMissedTasks({ clients, coordinator }: World, at: number): boolean {
   const client = clients[at];
-  const { group } = coordinator.slot;
+  const { group } = coordinator.entry;
   const member = group?.members.get(MEMBERS[at] ?? '');
   if (client === undefined || member === undefined) return false;
   const isAtRest = member.state === 'stable' && member.memberEpoch === group?.assignmentEpoch;
@@ -229,7 +229,7 @@ export function play(setup: Setup, world: World, { kind, at }: Move): Played {
 }
 
 function still(world: World): Played {
-  return { world, sent: [], records: [], ended: [] };
+  return { state: world, sent: [], records: [], ended: [] };
 }
 
 function withClient(world: World, at: number, client: Client): World {
@@ -272,7 +272,7 @@ function over(setup: Setup, world: World, outcome: Outcome, isHeard = false): Pl
   const records = [...outcome.records];
   const ended = [...outcome.ended];
   let { coordinator } = outcome;
-  while (!setup.may.slowRuns && coordinator.runs.length > 0) {
+  while (!setup.faults.slowRuns && coordinator.runs.length > 0) {
     const next = new Play(setup, coordinator).runOver(0, 'assigned');
     sent.push(...next.sent);
     records.push(...next.records);
@@ -288,11 +288,11 @@ function over(setup: Setup, world: World, outcome: Outcome, isHeard = false): Pl
     if (client.awaits && (isHeard || to === 'waiter'))
       clients[at] = afterAnswer(setup, client, answer);
   }
-  const members = coordinator.slot.group?.members;
+  const members = coordinator.entry.group?.members;
   for (const [at, client] of clients.entries()) {
     if (members?.has(MEMBERS[at] ?? '')) continue;
     keeps[at] = NO_TASKS_BY_ROLE;
     if (client.epoch > 0) clients[at] = { ...client, disowned: true };
   }
-  return { world: { ...world, coordinator, clients, keeps }, sent, records, ended };
+  return { state: { ...world, coordinator, clients, keeps }, sent, records, ended };
 }

@@ -78,7 +78,7 @@ export type Setup = {
   readonly assignor: TestAssignor;
   /** Whether the initial state is a stable group of all members instead of no group. */
   readonly startsSettled: boolean;
-  readonly may: Freedoms;
+  readonly faults: Freedoms;
   readonly decisions: Decisions;
 };
 

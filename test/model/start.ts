@@ -21,7 +21,7 @@ function begin(setup: Setup): Start {
   if (!setup.startsSettled) return { world, path };
   const go = (move: Move) => {
     path.push(move);
-    world = play(setup, world, move).world;
+    world = play(setup, world, move).state;
   };
   for (const at of setup.processes.keys()) go({ kind: 'join', at });
   for (;;) {

@@ -31,7 +31,7 @@ export function walk(
   const walked = { compared: 0, path: [] as Move[], world: startOf(setup).world };
   for (let each = 0; each < given.walks; each++) {
     walked.path = [];
-    for (const { before, move, played } of wander(setup, given.random, given.steps)) {
+    for (const { before, move, played } of randomSteps(setup, given.random, given.steps)) {
       const text = fingerprint(setup, before);
       const met = known.get(text);
       if (met?.world !== before) {
@@ -41,8 +41,8 @@ export function walk(
         else return { ...walked, broken: firstDifference(met.next, next) };
       }
       walked.path.push(move);
-      walked.world = played.world;
-      const broken = brokenStepLaw(before, played) ?? brokenLaw(setup, played.world);
+      walked.world = played.state;
+      const broken = brokenStepLaw(before, played) ?? brokenLaw(setup, played.state);
       if (broken !== undefined) return { ...walked, broken };
     }
     const rest = schedule.follow(walked.world);
@@ -54,7 +54,7 @@ export function walk(
 }
 
 /** Yields the steps of one walk, choosing uniformly among the enabled moves. */
-export function* wander(
+export function* randomSteps(
   setup: Setup,
   random: SeededRandom,
   steps: number,
@@ -66,13 +66,13 @@ export function* wander(
     if (move === undefined) return;
     const played = play(setup, before, move);
     yield { before, move, played };
-    before = played.world;
+    before = played.state;
   }
 }
 
 function nextOf(setup: Setup, world: World): string {
   return movesOf(setup, world)
-    .map((move) => `${move.kind} ${move.at} ${readable(setup, play(setup, world, move).world)}`)
+    .map((move) => `${move.kind} ${move.at} ${readable(setup, play(setup, world, move).state)}`)
     .join('\n');
 }
 

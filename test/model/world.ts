@@ -40,7 +40,7 @@ export type RunOut = { readonly run: AssignmentRun; readonly result: GroupResult
 
 /** The group and the state that its shard keeps for it. */
 export type Coordinator = {
-  readonly slot: GroupEntry;
+  readonly entry: GroupEntry;
   /** The compacted log: the latest record for each key. */
   readonly log: ReadonlyMap<string, GroupRecord>;
   /** Oldest first. */
@@ -89,7 +89,7 @@ export const AWAY_CLIENT: Client = {
 export function emptyWorld(setup: Setup): World {
   return {
     coordinator: {
-      slot: emptyGroupEntry(GROUP_ID),
+      entry: emptyGroupEntry(GROUP_ID),
       log: new Map(),
       runs: [],
       parked: undefined,

@@ -14,7 +14,7 @@ const NOTHING: Freedoms = {
   upgrades: false,
 };
 
-type Given = Partial<Omit<Setup, 'may'>> & {
+type Given = Partial<Omit<Setup, 'faults'>> & {
   readonly name: string;
   readonly may: Partial<Freedoms>;
 };
@@ -35,7 +35,7 @@ function setup({ may, ...given }: Given): Setup {
     assignor: sticky,
     decisions: DECISIONS,
     ...given,
-    may: { ...NOTHING, ...may },
+    faults: { ...NOTHING, ...may },
   };
 }
 

@@ -52,7 +52,7 @@ export class EncodedReasons implements MoveReasons {
   }
 
   #firstTaskOf(subtopologyId: string): number | undefined {
-    const { subtopologyIds, subtopologyStart } = this.#codes.numbering;
+    const { subtopologyIds, base: subtopologyStart } = this.#codes.numbering;
     this.#subtopologies ??= new Map(subtopologyIds.map((id, s) => [id, at(subtopologyStart, s)]));
     return this.#subtopologies.get(subtopologyId);
   }

@@ -12,7 +12,7 @@ import type { MemberState } from '../../../machines/model/member.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { arrangeChart } from '../../../src/charts/chart-drawing.ts';
 import { readChartModel } from '../../../src/charts/chart-model.ts';
-import { wander } from '../../model/walks.ts';
+import { randomSteps } from '../../model/walks.ts';
 import { PLANS } from '../../model/worlds.ts';
 import { Harness } from '../../support/actors/harness.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
@@ -102,11 +102,11 @@ function runRandomCommands(groupChanges: Set<string>): void {
   const random = new SeededRandom(1);
   for (const { setup } of PLANS) {
     // With slow runs, the end of an assignor run is a command of its own, as it is in a shard.
-    const slowSetup = { ...setup, may: { ...setup.may, slowRuns: true } };
+    const slowSetup = { ...setup, faults: { ...setup.faults, slowRuns: true } };
     for (let walk = 0; walk < 20; walk++) {
-      for (const { before, played } of wander(slowSetup, random, 60)) {
-        const from = before.coordinator.slot.group?.state;
-        const to = played.world.coordinator.slot.group?.state;
+      for (const { before, played } of randomSteps(slowSetup, random, 60)) {
+        const from = before.coordinator.entry.group?.state;
+        const to = played.state.coordinator.entry.group?.state;
         if (from !== to) groupChanges.add(`${from ?? 'Empty'} -> ${to ?? 'Dead'}`);
       }
     }
