@@ -14,7 +14,7 @@ import { until } from '../support/server/open-server.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const assignorThread = new URL('../support/assignors/faulty-thread.js', import.meta.url);
-const NOWHERE = { host: '', port: 0 };
+const NO_ADDRESS = { host: '', port: 0 };
 
 const partitionsOf = ({ owned }: ScriptedMember) =>
   owned.activeTasks.flatMap(({ partitions }) => partitions);
@@ -28,7 +28,7 @@ describe('a coordinator whose assignor returns an invalid assignment', () => {
       await createTopics(connection, { grows: 2, stays: 1 });
       const member = (groupId: string, topic: string) =>
         new ScriptedMember(connection, { groupId, memberId: 'A', topics: [topic] });
-      const a = member('spoilt', 'grows');
+      const a = member('faulty', 'grows');
       await a.join();
       await a.acknowledge();
       const topics = [{ name: 'grows', count: FAULT.break, assignments: null }];
@@ -38,9 +38,9 @@ describe('a coordinator whose assignor returns an invalid assignment', () => {
 
       const [line] = log.lines.filter(({ level }) => level === 'error');
       const { file = '', ...fields }: { readonly file?: string } = line?.fields ?? {};
-      const reason = 'Assignment of group "spoilt" refused: H1: on purpose';
+      const reason = 'Assignment of group "faulty" refused: H1: on purpose';
       expect(fields).to.deep.equal({
-        groupId: 'spoilt',
+        groupId: 'faulty',
         assignor: 'sticky',
         fault: 'broken',
         reason,
@@ -49,23 +49,23 @@ describe('a coordinator whose assignor returns an invalid assignment', () => {
       await until(() => existsSync(file));
 
       const io = new FakeIo();
-      const admin = ['--admin', formatHostPort(running.adminAddress ?? NOWHERE)];
-      await io.run('groups', 'why', 'spoilt', ...admin);
+      const admin = ['--admin', formatHostPort(running.adminAddress ?? NO_ADDRESS)];
+      await io.run('groups', 'why', 'faulty', ...admin);
       expect(io.output).to.contain(
         `Computing the target of epoch 3 failed: ${reason}; the problem is in ${file}\n`,
       );
       expect(await io.run('assign', '--problem', file, '--limit', '1')).to.equal(0);
-      const [head, kept, , ...moves] = io.output.split('\n');
+      const [head, savedLine, , ...moves] = io.output.split('\n');
       expect(head).to.equal(
-        `Group spoilt at epoch 3: ${FAULT.break} tasks, standbys 0, 1 member in 1 process`,
+        `Group faulty at epoch 3: ${FAULT.break} tasks, standbys 0, 1 member in 1 process`,
       );
-      expect(kept).to.match(/^Kept \S+, broken: Assignment of group "spoilt" refused: H1/);
+      expect(savedLine).to.match(/^Kept \S+, broken: Assignment of group "faulty" refused: H1/);
       expect(moves.slice(1, 3)).to.deep.equal([
         '0_2   active  -     A   no member was assigned it; A needs it for an even share',
         'and 102 more (--limit, --json)',
       ]);
 
-      const other = member('well', 'stays');
+      const other = member('healthy', 'stays');
       await other.join();
       await other.acknowledge();
       expect(partitionsOf(other)).to.deep.equal([0]);

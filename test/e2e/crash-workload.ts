@@ -13,17 +13,17 @@ type Tasks = NonNullable<HeartbeatResponse['activeTasks']>;
 const TOPIC = 'in';
 const PARTITIONS = 48;
 /** On average, one in this many heartbeats is a leave. */
-const BEATS_PER_LEAVE = 6;
-const CALM_ROUNDS_MAX = 30;
+const HEARTBEATS_PER_LEAVE = 6;
+const CONVERGENCE_ROUNDS_MAX = 30;
 
 /** A client that remembers the state that the coordinator last acknowledged. */
-class StormMember {
+class WorkloadMember {
   readonly groupId: string;
   readonly memberId: string;
   /** The epoch in the last response, or 0 if the member has no acknowledged membership. */
   memberEpoch = 0;
   /** The active tasks that were last assigned. */
-  given: Tasks = [];
+  assigned: Tasks = [];
   /** The last request got no response, so it may or may not have been applied. */
   inDoubt = false;
   #connection: ClientConnection | undefined;
@@ -42,8 +42,8 @@ class StormMember {
   }
 
   /** Joins if necessary, and otherwise reports all assigned tasks as owned. */
-  async beat(): Promise<HeartbeatResponse> {
-    const owned = { activeTasks: this.given, standbyTasks: [], warmupTasks: [] };
+  async heartbeat(): Promise<HeartbeatResponse> {
+    const owned = { activeTasks: this.assigned, standbyTasks: [], warmupTasks: [] };
     if (this.memberEpoch > 0) {
       return this.#send({ memberEpoch: this.memberEpoch, ...owned });
     }
@@ -67,47 +67,47 @@ class StormMember {
     if (this.#connection === undefined) throw new Error(`${this.memberId} is not connected`);
     const wasInDoubt = this.inDoubt;
     this.inDoubt = true;
-    const answer = await this.#connection.request('StreamsGroupHeartbeat', {
+    const response = await this.#connection.request('StreamsGroupHeartbeat', {
       groupId: this.groupId,
       memberId: this.memberId,
       endpointInformationEpoch: -1,
       ...fields,
     });
-    const error = errorName(answer.errorCode);
-    if (error === 'NONE') this.#keep(answer);
+    const error = errorName(response.errorCode);
+    if (error === 'NONE') this.#applyResponse(response);
     else {
       // A member may be unknown or fenced only if its previous response was lost.
-      const outOnes = ['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH'];
-      expect(outOnes, `${this.memberId}: ${answer.errorMessage}`).to.include(error);
+      const membershipErrors = ['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH'];
+      expect(membershipErrors, `${this.memberId}: ${response.errorMessage}`).to.include(error);
       expect(wasInDoubt, `${this.memberId} got ${error} although no response was lost`).to.equal(
         true,
       );
       this.memberEpoch = 0;
-      this.given = [];
+      this.assigned = [];
     }
     this.inDoubt = false;
-    return answer;
+    return response;
   }
 
-  #keep({ memberEpoch, activeTasks }: HeartbeatResponse): void {
+  #applyResponse({ memberEpoch, activeTasks }: HeartbeatResponse): void {
     if (memberEpoch < 0) {
       this.memberEpoch = 0;
-      this.given = [];
+      this.assigned = [];
       return;
     }
     expect(memberEpoch, this.memberId).to.be.at.least(this.memberEpoch);
     this.memberEpoch = memberEpoch;
-    if (activeTasks !== null) this.given = activeTasks;
+    if (activeTasks !== null) this.assigned = activeTasks;
   }
 }
 
 /** Members of several groups that join, heartbeat and leave until the coordinator is killed. */
-export class Storm {
-  readonly #members: readonly StormMember[];
+export class CrashWorkload {
+  readonly #members: readonly WorkloadMember[];
   readonly #groupIds: readonly string[];
   readonly #random: SeededRandom;
   /** The highest epoch of each group that a client has observed. */
-  readonly #epochsTold = new Map<string, number>();
+  readonly #observedEpochs = new Map<string, number>();
   /** Joins sent so far. */
   joins = 0;
 
@@ -117,15 +117,15 @@ export class Storm {
     readonly random: SeededRandom;
   }) {
     this.#random = options.random;
-    this.#groupIds = Array.from({ length: options.groups }, (_, at) => `storm-${at}`);
+    this.#groupIds = Array.from({ length: options.groups }, (_, index) => `crash-${index}`);
     this.#members = Array.from(
       { length: options.members },
-      (_, at) => new StormMember(`storm-${at % options.groups}`, `member-${at}`),
+      (_, index) => new WorkloadMember(`crash-${index % options.groups}`, `member-${index}`),
     );
   }
 
   static async createTopic(address: BrokerAddress): Promise<void> {
-    const connection = await ClientConnection.open(address, { clientId: 'storm' });
+    const connection = await ClientConnection.open(address, { clientId: 'crash' });
     const { topics } = await connection.request('CreateTopics', {
       topics: [{ name: TOPIC, numPartitions: PARTITIONS, replicationFactor: 1 }],
       timeoutMs: 5_000,
@@ -138,16 +138,16 @@ export class Storm {
    * Runs all members concurrently and calls `kill` after `killAfter` responses. Resolves when every
    * member has lost its connection.
    */
-  async rage(address: BrokerAddress, answers: number, kill: () => void): Promise<void> {
-    let answered = 0;
+  async runUntilKilled(address: BrokerAddress, killAfter: number, kill: () => void): Promise<void> {
+    let responseCount = 0;
     await this.#onEveryMember(async (member) => {
       await member.connect(address);
       for (;;) {
-        const isLeaving = member.memberEpoch > 0 && this.#random.below(BEATS_PER_LEAVE) === 0;
+        const isLeaving = member.memberEpoch > 0 && this.#random.below(HEARTBEATS_PER_LEAVE) === 0;
         if (member.memberEpoch === 0) this.joins++;
-        await (isLeaving ? member.leave() : member.beat());
-        answered++;
-        if (answered === answers) kill();
+        await (isLeaving ? member.leave() : member.heartbeat());
+        responseCount++;
+        if (responseCount === killAfter) kill();
       }
     });
   }
@@ -159,15 +159,15 @@ export class Storm {
    * - No task has two owners.
    */
   async check(address: BrokerAddress): Promise<void> {
-    const admin = await AdminClient.connect([address], { clientId: 'storm' });
+    const admin = await AdminClient.connect([address], { clientId: 'crash' });
     try {
       for (const groupId of this.#groupIds) {
         const members = this.#members.filter((member) => member.groupId === groupId);
-        for (const { memberEpoch } of members) this.#tell(groupId, memberEpoch);
-        if (!this.#epochsTold.has(groupId)) continue;
+        for (const { memberEpoch } of members) this.#observeEpoch(groupId, memberEpoch);
+        if (!this.#observedEpochs.has(groupId)) continue;
         const { group } = await admin.describe(groupId);
-        expect(group.groupEpoch, groupId).to.be.at.least(this.#epochsTold.get(groupId) ?? 0);
-        this.#tell(groupId, group.groupEpoch);
+        expect(group.groupEpoch, groupId).to.be.at.least(this.#observedEpochs.get(groupId) ?? 0);
+        this.#observeEpoch(groupId, group.groupEpoch);
         for (const member of members) checkMember(member, group);
         checkOwners(group);
       }
@@ -177,33 +177,33 @@ export class Storm {
   }
 
   /** Sends heartbeats until every group is stable, then checks that all tasks are assigned. */
-  async calmDown(address: BrokerAddress): Promise<void> {
+  async converge(address: BrokerAddress): Promise<void> {
     for (const member of this.#members) await member.connect(address);
-    const admin = await AdminClient.connect([address], { clientId: 'storm' });
+    const admin = await AdminClient.connect([address], { clientId: 'crash' });
     for (let round = 0; ; round++) {
-      await Promise.all(this.#members.map((member) => member.beat()));
+      await Promise.all(this.#members.map((member) => member.heartbeat()));
       const groups = await Promise.all(this.#groupIds.map((groupId) => admin.describe(groupId)));
       if (groups.every(({ group }) => group.groupState === 'Stable')) break;
-      expect(round, 'rounds until every group is stable').to.be.below(CALM_ROUNDS_MAX);
+      expect(round, 'rounds until every group is stable').to.be.below(CONVERGENCE_ROUNDS_MAX);
     }
     await this.check(address);
     for (const groupId of this.#groupIds) {
       const owned = this.#members
         .filter((member) => member.groupId === groupId)
-        .flatMap(({ given }) => given.flatMap(({ partitions }) => partitions))
+        .flatMap(({ assigned }) => assigned.flatMap(({ partitions }) => partitions))
         .sort((a, b) => a - b);
-      expect(owned, groupId).to.deep.equal(Array.from({ length: PARTITIONS }, (_, at) => at));
+      expect(owned, groupId).to.deep.equal(Array.from({ length: PARTITIONS }, (_, index) => index));
     }
     for (const member of this.#members) member.close();
     admin.close();
   }
 
-  #tell(groupId: string, epoch: number): void {
-    if (epoch > (this.#epochsTold.get(groupId) ?? 0)) this.#epochsTold.set(groupId, epoch);
+  #observeEpoch(groupId: string, epoch: number): void {
+    if (epoch > (this.#observedEpochs.get(groupId) ?? 0)) this.#observedEpochs.set(groupId, epoch);
   }
 
   /** Runs `work` for each member until it loses its connection. Rethrows any other error. */
-  async #onEveryMember(work: (member: StormMember) => Promise<void>): Promise<void> {
+  async #onEveryMember(work: (member: WorkloadMember) => Promise<void>): Promise<void> {
     const outcomes = await Promise.allSettled(this.#members.map((member) => work(member)));
     for (const member of this.#members) member.close();
     for (const outcome of outcomes) {
@@ -214,15 +214,15 @@ export class Storm {
   }
 }
 
-function checkMember(member: StormMember, { members }: DescribedGroup): void {
-  const seen = members.find(({ memberId }) => memberId === member.memberId);
+function checkMember(member: WorkloadMember, { members }: DescribedGroup): void {
+  const described = members.find(({ memberId }) => memberId === member.memberId);
   if (!member.inDoubt) {
-    const wanted = member.memberEpoch === 0 ? undefined : [member.memberEpoch, member.given];
-    expect(seen && [seen.memberEpoch, seen.assignment.activeTasks], member.memberId).to.deep.equal(
-      wanted,
+    const expected = member.memberEpoch === 0 ? undefined : [member.memberEpoch, member.assigned];
+    expect(described && [described.memberEpoch, described.assignment.activeTasks], member.memberId).to.deep.equal(
+      expected,
     );
-  } else if (seen !== undefined) {
-    expect(seen.memberEpoch, member.memberId).to.be.at.least(member.memberEpoch);
+  } else if (described !== undefined) {
+    expect(described.memberEpoch, member.memberId).to.be.at.least(member.memberEpoch);
   }
 }
 

@@ -19,7 +19,7 @@ export default ({ groupId }) => {
   for (;;);
 };
 `;
-const LOADS_FOR_EVER = `
+const HANGS_ON_LOAD = `
 import { writeFileSync } from 'node:fs';
 writeFileSync(new URL('loading', import.meta.url), process.pid + ' ' + process.pid);
 for (;;);
@@ -30,8 +30,8 @@ const ALL = [{ subtopologyId: '0', partitions: [0, 1, 2, 3] }];
 function moduleProcesses(folder: string, groupId: string): Promise<readonly [number, number]> {
   return waitFor('the module to be called', async () => {
     const text = await readFile(join(folder, groupId), 'utf8').catch(() => '');
-    const [own, started] = text.split(' ');
-    return started === undefined ? undefined : ([Number(own), Number(started)] as const);
+    const [modulePid, childPid] = text.split(' ');
+    return childPid === undefined ? undefined : ([Number(modulePid), Number(childPid)] as const);
   });
 }
 
@@ -47,10 +47,10 @@ async function serve(folder: string, timeoutMs: number) {
   const address = await headgate.ready();
   const connection = await ClientConnection.open(address, { clientId: 'test' });
   await createTopics(connection, { in: 4 });
-  return { headgate, connection, memberOf: (groupId: string) => joined(address, groupId) };
+  return { headgate, connection, memberOf: (groupId: string) => joinGroup(address, groupId) };
 }
 
-async function joined(address: BrokerAddress, groupId: string): Promise<ScriptedMember> {
+async function joinGroup(address: BrokerAddress, groupId: string): Promise<ScriptedMember> {
   const member = await ScriptedMember.connect({ ...address, groupId, topics: ['in'] });
   await member.join();
   return member;
@@ -73,7 +73,7 @@ describe('headgate serve with a faulty custom assignor', () => {
         validateOnly: false,
       });
       const slow = await memberOf('slow');
-      const [pid, started] = await moduleProcesses(folder, 'slow');
+      const [pid, childPid] = await moduleProcesses(folder, 'slow');
       const quick = await memberOf('quick');
       const quickTasks = await waitFor('tasks of the quick group', async () => {
         if (quick.assigned.activeTasks.length === 0) await quick.heartbeat();
@@ -96,12 +96,12 @@ describe('headgate serve with a faulty custom assignor', () => {
         fault: 'timeout',
         reason: 'It gave no answer within 2000 ms',
       });
-      await Promise.all([waitForExit(pid), waitForExit(started)]);
-      for (const each of [slow, quick, connection]) each.close();
+      await Promise.all([waitForExit(pid), waitForExit(childPid)]);
+      for (const client of [slow, quick, connection]) client.close();
       expect(await headgate.kill('SIGTERM')).to.equal(0);
     }));
 
-  for (const [signal, ended] of [
+  for (const [signal, exitStatus] of [
     ['SIGTERM', 0],
     ['SIGKILL', 'SIGKILL'],
   ] as const) {
@@ -110,16 +110,16 @@ describe('headgate serve with a faulty custom assignor', () => {
         const { headgate, connection, memberOf } = await serve(folder, 60_000);
         const member = await memberOf('g');
         const pids = await moduleProcesses(folder, 'g');
-        expect(await headgate.kill(signal)).to.equal(ended);
+        expect(await headgate.kill(signal)).to.equal(exitStatus);
         await Promise.all(pids.map(waitForExit));
-        for (const each of [member, connection]) each.close();
+        for (const client of [member, connection]) client.close();
       }));
   }
 
   it('aborts startup on SIGTERM while a module hangs during loading', () =>
     inTemporaryFolder(async (folder) => {
       const file = join(folder, 'loads.mjs');
-      await writeFile(file, LOADS_FOR_EVER);
+      await writeFile(file, HANGS_ON_LOAD);
       const headgate = HeadgateProcess.serve(folder, '--set', `assignors.modules=loads=${file}`);
       const [pid] = await moduleProcesses(folder, 'loading');
       const signalledMs = performance.now();

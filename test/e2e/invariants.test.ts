@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import type { TaskReport } from '../support/machines/simulated-member.ts';
 import { times } from '../support/times.ts';
-import { LawHistory } from './random-history.ts';
+import { RandomHistory } from './random-history.ts';
 import type { Step } from './random-steps.ts';
 
 /**
@@ -14,10 +14,10 @@ const REPLAY: { readonly seed?: number; readonly path?: string } = JSON.parse(
 /** Set `TEST_HISTORIES` to run more histories. */
 const HISTORIES = Number(process.env['TEST_HISTORIES'] ?? times(15));
 
-const who = fc.nat({ max: 6 });
+const memberIndex = fc.nat({ max: 6 });
 const lost = fc.boolean();
 
-function one<K extends Step['kind']>(...kinds: readonly K[]): fc.Arbitrary<{ kind: K }> {
+function stepOfKind<K extends Step['kind']>(...kinds: readonly K[]): fc.Arbitrary<{ kind: K }> {
   return fc.record({ kind: fc.constantFrom(...kinds) });
 }
 
@@ -25,18 +25,18 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 14,
     arbitrary: fc.record({
-      kind: fc.constant('beat' as const),
-      who,
-      said: fc.constantFrom<TaskReport>('silent', 'told', 'told', 'all'),
+      kind: fc.constant('heartbeat' as const),
+      memberIndex,
+      report: fc.constantFrom<TaskReport>('silent', 'told', 'told', 'all'),
       lost,
     }),
   },
-  { weight: 8, arbitrary: one('turn') },
-  { weight: 4, arbitrary: fc.record({ kind: fc.constant('join' as const), who, lost }) },
-  { weight: 3, arbitrary: fc.record({ kind: fc.constantFrom('leave', 'commit'), who }) },
+  { weight: 8, arbitrary: stepOfKind('tick') },
+  { weight: 4, arbitrary: fc.record({ kind: fc.constant('join' as const), memberIndex, lost }) },
+  { weight: 3, arbitrary: fc.record({ kind: fc.constantFrom('leave', 'commit'), memberIndex }) },
   {
     weight: 3,
-    arbitrary: fc.record({ kind: fc.constant('pass' as const), ms: fc.nat({ max: 30_000 }) }),
+    arbitrary: fc.record({ kind: fc.constant('advanceClock' as const), ms: fc.nat({ max: 30_000 }) }),
   },
   {
     weight: 2,
@@ -49,12 +49,12 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     weight: 1,
     arbitrary: fc.record({ kind: fc.constant('standbys' as const), count: fc.nat({ max: 1 }) }),
   },
-  { weight: 3, arbitrary: one('holdLog', 'releaseLog', 'releaseLog') },
-  { weight: 3, arbitrary: one('holdRuns', 'releaseRuns', 'releaseRuns', 'failRun') },
-  { weight: 2, arbitrary: one('grow', 'vanish', 'delete', 'restart') },
+  { weight: 3, arbitrary: stepOfKind('holdLog', 'releaseLog', 'releaseLog') },
+  { weight: 3, arbitrary: stepOfKind('holdRuns', 'releaseRuns', 'releaseRuns', 'failRun') },
+  { weight: 2, arbitrary: stepOfKind('addPartition', 'deleteSource', 'delete', 'restart') },
   {
     weight: 3,
-    arbitrary: one('extra', 'extra', 'holdSearches', 'releaseSearches', 'failSearches'),
+    arbitrary: stepOfKind('toggleExtraTopic', 'toggleExtraTopic', 'holdSearches', 'releaseSearches', 'failSearches'),
   },
 );
 
@@ -63,7 +63,7 @@ const history = fc.record({
   delayMs: fc.constantFrom(0, 0, 3000),
   intervalMs: fc.constantFrom(0, 0, 1000),
   warmups: fc.constantFrom(0, 2),
-  restless: fc.boolean(),
+  rotateTasks: fc.boolean(),
 });
 
 for (const profile of ['kip', 'kafka'] as const) {
@@ -71,9 +71,9 @@ for (const profile of ['kip', 'kafka'] as const) {
     it('hold throughout random histories with faults, after which every group converges', () =>
       fc.assert(
         fc.asyncProperty(history, async ({ steps, ...options }) => {
-          const played = await new LawHistory({ profile, ...options }).start();
-          for (const each of steps) await played.play(each);
-          await played.calmDown();
+          const run = await new RandomHistory({ profile, ...options }).start();
+          for (const nextStep of steps) await run.play(nextStep);
+          await run.converge();
         }),
         { numRuns: HISTORIES, ...REPLAY },
       )).timeout(60_000 + HISTORIES * 200);

@@ -22,21 +22,21 @@ async function createTopic(address: BrokerAddress): Promise<void> {
 const ASSIGNMENT_DELAYED = 5;
 
 /** Joins a group, waits for an assignment and acknowledges it. */
-async function settledMember(address: BrokerAddress, groupId: string): Promise<ScriptedMember> {
+async function joinAndReconcile(address: BrokerAddress, groupId: string): Promise<ScriptedMember> {
   const member = await ScriptedMember.connect({ ...address, groupId, topics: ['in'] });
-  let answer = await member.join();
+  let response = await member.join();
   // On a busy machine, the join response can be sent before the assignor has finished.
-  const isDelayed = () => answer.status?.some((each) => each.statusCode === ASSIGNMENT_DELAYED);
-  for (let beats = 0; isDelayed() && beats < 100; beats++) {
-    await new Promise((resolve) => setTimeout(resolve, answer.heartbeatIntervalMs));
-    answer = await member.heartbeat();
+  const isDelayed = () => response.status?.some((item) => item.statusCode === ASSIGNMENT_DELAYED);
+  for (let attempts = 0; isDelayed() && attempts < 100; attempts++) {
+    await new Promise((resolve) => setTimeout(resolve, response.heartbeatIntervalMs));
+    response = await member.heartbeat();
   }
   await member.acknowledge();
   return member;
 }
 
 /** Returns the lines on standard error that are not JSON log lines. */
-function saidPlainly({ err }: HeadgateProcess): readonly string[] {
+function plainStderr({ err }: HeadgateProcess): readonly string[] {
   return err.filter((line) => !line.startsWith('{'));
 }
 
@@ -48,32 +48,32 @@ describe('headgate serve as a child process', () => {
       const first = HeadgateProcess.serve(folder);
       const address = await first.ready();
       await createTopic(address);
-      const member = await settledMember(address, 'orders');
+      const member = await joinAndReconcile(address, 'orders');
       const { memberId, memberEpoch } = member;
       expect(member.owned.activeTasks).to.deep.equal([
         { subtopologyId: '0', partitions: [0, 1, 2, 3] },
       ]);
-      const before = await described(address, 'orders');
+      const before = await describeGroup(address, 'orders');
       expect(await first.kill('SIGTERM')).to.equal(0);
       expect(first.out).to.have.length(1);
       expect(first.out[0]).to.match(READY);
-      expect(saidPlainly(first)).to.deep.equal([]);
+      expect(plainStderr(first)).to.deep.equal([]);
 
       const second = HeadgateProcess.serve(folder);
-      const again = await second.ready();
-      expect(await described(again, 'orders')).to.deep.equal(before);
-      expect([before.groupState, before.members.map((each) => each.memberEpoch)]).to.deep.equal([
+      const restarted = await second.ready();
+      expect(await describeGroup(restarted, 'orders')).to.deep.equal(before);
+      expect([before.groupState, before.members.map((item) => item.memberEpoch)]).to.deep.equal([
         'Stable',
         [memberEpoch],
       ]);
-      const beat = await ClientConnection.open(again, { clientId: 'scripted' });
-      const answer = await beat.request('StreamsGroupHeartbeat', {
+      const connection = await ClientConnection.open(restarted, { clientId: 'scripted' });
+      const response = await connection.request('StreamsGroupHeartbeat', {
         groupId: 'orders',
         memberId,
         memberEpoch,
       });
-      expect([answer.errorCode, answer.memberEpoch]).to.deep.equal([0, memberEpoch]);
-      for (const each of [member, beat]) each.close();
+      expect([response.errorCode, response.memberEpoch]).to.deep.equal([0, memberEpoch]);
+      for (const item of [member, connection]) item.close();
       expect(await second.kill('SIGTERM')).to.equal(0);
     }));
 
@@ -83,24 +83,24 @@ describe('headgate serve as a child process', () => {
       const address = await headgate.ready();
       await createTopic(address);
       const client = await WireClient.connect(address.port);
-      const memberIds = Array.from({ length: 30 }, (_, at) => `m${at}`);
+      const memberIds = Array.from({ length: 30 }, (_, index) => `m${index}`);
       const joins = memberIds.map((memberId) =>
         client.request('StreamsGroupHeartbeat', 1, join(memberId)),
       );
       client.write(Buffer.concat(joins));
-      const [answer] = await client.take(1);
-      const ended = headgate.kill('SIGTERM');
-      const answers = [answer, ...(await client.take(29))].map(
+      const [response] = await client.take(1);
+      const exited = headgate.kill('SIGTERM');
+      const responses = [response, ...(await client.take(29))].map(
         (frame) => frame && decodeResponseFrame('StreamsGroupHeartbeat', 1, frame),
       );
-      expect(answers.map((each) => [each?.errorCode, each?.memberId])).to.deep.equal(
+      expect(responses.map((item) => [item?.errorCode, item?.memberId])).to.deep.equal(
         memberIds.map((memberId) => [0, memberId]),
       );
       await client.closed;
-      expect(await ended).to.equal(0);
+      expect(await exited).to.equal(0);
 
-      const again = HeadgateProcess.serve(folder);
-      const { members } = await described(await again.ready(), 'g');
+      const restarted = HeadgateProcess.serve(folder);
+      const { members } = await describeGroup(await restarted.ready(), 'g');
       expect(members.map(({ memberId }) => memberId)).to.deep.equal([...memberIds].sort());
     }));
 
@@ -119,7 +119,7 @@ describe('headgate serve as a child process', () => {
           [`Open the store in ${folder}: it is in use by another process (--data-dir)`],
           [`Cannot listen on 127.0.0.1:${port}: the port is in use (--port)`],
         ]);
-        const member = await settledMember({ host: '127.0.0.1', port }, 'g');
+        const member = await joinAndReconcile({ host: '127.0.0.1', port }, 'g');
         expect((await member.heartbeat()).errorCode).to.equal(0);
         member.close();
       }),
@@ -127,20 +127,20 @@ describe('headgate serve as a child process', () => {
 
   it('exits with 0 and no ready line on SIGTERM while waiting for the upstream cluster', () =>
     inTemporaryFolder(async (folder) => {
-      const asked = { resolve: () => {} };
-      const heard = new Promise<void>((resolve) => {
-        asked.resolve = resolve;
+      const firstRequest = { resolve: () => {} };
+      const requestReceived = new Promise<void>((resolve) => {
+        firstRequest.resolve = resolve;
       });
       const silent = createServer((socket) =>
-        socket.on('error', () => {}).on('data', asked.resolve),
+        socket.on('error', () => {}).on('data', firstRequest.resolve),
       );
       await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
       const { port } = silent.address() as AddressInfo;
       const headgate = HeadgateProcess.serve(folder, '--upstream', `127.0.0.1:${port}`);
-      await heard;
+      await requestReceived;
       expect(await headgate.kill('SIGTERM')).to.equal(0);
       expect(headgate.out).to.deep.equal([]);
-      expect(saidPlainly(headgate)).to.deep.equal([]);
+      expect(plainStderr(headgate)).to.deep.equal([]);
       silent.close();
     }));
 
@@ -152,10 +152,10 @@ describe('headgate serve as a child process', () => {
       );
       expect(await headgate.exited).to.equal(2);
       expect(headgate.out).to.deep.equal([]);
-      const [title, ...faults] = headgate.err;
+      const [title, ...errors] = headgate.err;
       expect(title).to.contain('3 faults');
-      for (const seen of ['mailbox.max = "none"', 'no.such.setting = "1"', 'port = "70000"']) {
-        expect(faults.filter((fault) => fault.includes(seen))).to.have.length(1);
+      for (const setting of ['mailbox.max = "none"', 'no.such.setting = "1"', 'port = "70000"']) {
+        expect(errors.filter((line) => line.includes(setting))).to.have.length(1);
       }
     }));
 });
@@ -165,12 +165,12 @@ describe('headgate serve and its clients', () => {
   let headgate: HeadgateProcess;
   let address: BrokerAddress;
   let done: () => void;
-  let gone: Promise<void>;
+  let cleanedUp: Promise<void>;
 
   before(async () => {
     await new Promise<void>((resolve) => {
-      gone = inTemporaryFolder(async (made) => {
-        folder = made;
+      cleanedUp = inTemporaryFolder(async (created) => {
+        folder = created;
         resolve();
         await new Promise<void>((end) => {
           done = end;
@@ -184,16 +184,16 @@ describe('headgate serve and its clients', () => {
   after(async () => {
     await HeadgateProcess.killAll();
     done();
-    await gone;
+    await cleanedUp;
   });
 
   it('logs and disconnects a client that sends malformed frames, without affecting others', async () => {
-    const member = await settledMember(address, 'calm');
+    const member = await joinAndReconcile(address, 'calm');
     const oversized = Buffer.from([0x7f, 0xff, 0xff, 0xff]);
     const garbage = Buffer.from('GET / HTTP/1.1\r\nHost: here\r\n\r\n');
     const unknownApi = Buffer.from([0, 0, 0, 10, 0x27, 0x0f, 0, 0, 0, 0, 0, 1, 0xff, 0xff]);
-    const cutShort = Buffer.from([0, 0, 0, 3, 0, 88, 0]);
-    for (const bytes of [oversized, garbage, unknownApi, cutShort]) {
+    const truncated = Buffer.from([0, 0, 0, 3, 0, 88, 0]);
+    for (const bytes of [oversized, garbage, unknownApi, truncated]) {
       const linesBefore = headgate.err.length;
       const hostile = await WireClient.connect(address.port);
       hostile.write(bytes);
@@ -213,12 +213,12 @@ describe('headgate serve and its clients', () => {
 
   it('responds to pipelined requests for different APIs in order', async () => {
     const client = await WireClient.connect(address.port);
-    const member = await settledMember(address, 'piped');
+    const member = await joinAndReconcile(address, 'piped');
     const { memberId, memberEpoch } = member;
-    const requests = Array.from({ length: 30 }, (_, at) =>
-      at % 3 === 0
+    const requests = Array.from({ length: 30 }, (_, index) =>
+      index % 3 === 0
         ? client.request('Metadata', 12, { topics: null })
-        : at % 3 === 1
+        : index % 3 === 1
           ? client.request('StreamsGroupHeartbeat', 1, { groupId: 'piped', memberId, memberEpoch })
           : client.request('ApiVersions', 3, {
               clientSoftwareName: 'c',
@@ -227,17 +227,17 @@ describe('headgate serve and its clients', () => {
     );
     client.write(Buffer.concat(requests));
     const frames = await client.take(30);
-    expect(frames.map((frame) => frame.readInt32BE(0))).to.deep.equal(requests.map((_, at) => at));
+    expect(frames.map((frame) => frame.readInt32BE(0))).to.deep.equal(requests.map((_, index) => index));
     client.destroy();
     member.close();
   });
 
   it('serves readiness, metrics, group state and the journal over HTTP', async () => {
-    const member = await settledMember(address, 'seen');
+    const member = await joinAndReconcile(address, 'seen');
     const ready = JSON.parse(await headgate.waitForLine(headgate.err, /"msg":"Ready"/));
     const get = async (path: string) => {
-      const answer = await fetch(`http://${ready.admin}${path}`);
-      return { status: answer.status, text: await answer.text() };
+      const response = await fetch(`http://${ready.admin}${path}`);
+      return { status: response.status, text: await response.text() };
     };
     expect((await get('/health/ready')).status).to.equal(200);
     // A target appears in the journal only after its asynchronous analysis has finished.
@@ -274,7 +274,7 @@ function join(memberId: string) {
   };
 }
 
-async function described(address: BrokerAddress, groupId: string) {
+async function describeGroup(address: BrokerAddress, groupId: string) {
   const admin = await AdminClient.connect([address], { clientId: 'test' });
   try {
     return (await admin.describe(groupId)).group;

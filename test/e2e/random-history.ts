@@ -20,14 +20,14 @@ import { AppendsLog } from '../support/store/appends-log.ts';
 import { FaultyLog } from '../support/store/faulty-log.ts';
 import { foldAppends } from '../support/store/fold-appends.ts';
 import { MemoryLog } from '../support/store/memory-log.ts';
-import type { LawOptions, Step } from './random-steps.ts';
+import type { HistoryOptions, Step } from './random-steps.ts';
 
 const GROUPS = ['g', 'h'] as const;
 const PARTITIONS_MAX = 5;
-const CALM_ROUNDS = 24;
+const CONVERGENCE_ROUNDS = 24;
 const ROUND_MS = 2000;
 /** Errors after which a client retries and keeps its state. */
-const PASSING = ['COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_AVAILABLE', 'NOT_COORDINATOR'];
+const RETRIABLE = ['COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_AVAILABLE', 'NOT_COORDINATOR'];
 const EXPECTED = ['NONE', 'UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'GROUP_ID_NOT_FOUND'];
 
 /** Two subtopologies, of which the second is stateful. */
@@ -43,7 +43,7 @@ const PATTERN_TOPOLOGY = topology(
 );
 
 /** A simulated member with at most one request in flight. */
-type Player = {
+type Participant = {
   readonly groupId: string;
   readonly client: SimulatedMember;
   pending: symbol | undefined;
@@ -60,30 +60,30 @@ type Player = {
  * - Epochs never decrease during a group's lifetime.
  * - Loading encoded records gives the same state as loading in-memory records.
  */
-export class LawHistory {
-  readonly #options: LawOptions;
-  readonly #players: readonly Player[];
+export class RandomHistory {
+  readonly #options: HistoryOptions;
+  readonly #participants: readonly Participant[];
   #log = new AppendsLog([]);
   #faulty = new FaultyLog(this.#log);
   #harness: Harness;
   /** The state of each group after the last load and after every commit since. */
-  #lived = new Map<string, (Group | undefined)[]>();
+  #snapshots = new Map<string, (Group | undefined)[]>();
   #partitions = 2;
   #offset = 0n;
   /** Tracks the tasks that each group's clients may be running. */
-  readonly #told = new Map<string, OwnershipChecker>();
+  readonly #checkers = new Map<string, OwnershipChecker>();
   /** Descriptions of responses that a client could not handle. */
-  readonly #strange: string[] = [];
+  readonly #unexpected: string[] = [];
 
-  constructor(options: LawOptions) {
+  constructor(options: HistoryOptions) {
     this.#options = options;
-    this.#players = ['pA', 'pA', 'pB', 'pB', 'pC', 'pA', 'pB'].map((processId, at) => {
-      const groupId = at < 5 ? 'g' : 'h';
+    this.#participants = ['pA', 'pA', 'pB', 'pB', 'pC', 'pA', 'pB'].map((processId, index) => {
+      const groupId = index < 5 ? 'g' : 'h';
       const hasPatterns = groupId === 'h' && options.profile === 'kip';
-      const read = hasPatterns ? PATTERN_TOPOLOGY : TOPOLOGY;
+      const memberTopology = hasPatterns ? PATTERN_TOPOLOGY : TOPOLOGY;
       return {
         groupId,
-        client: new SimulatedMember(`m${at}`, processId, read),
+        client: new SimulatedMember(`m${index}`, processId, memberTopology),
         pending: undefined,
       };
     });
@@ -98,21 +98,21 @@ export class LawHistory {
   async play(step: Step): Promise<void> {
     const harness = this.#harness;
     switch (step.kind) {
-      case 'beat':
-        this.#send(step.who, step.lost, (client) => ({
-          ...client.request(step.said),
+      case 'heartbeat':
+        this.#send(step.memberIndex, step.lost, (client) => ({
+          ...client.request(step.report),
           // A member that reports its tasks also reports its replicas as caught up.
-          ...client.offsetReport(step.said === 'silent' ? undefined : 0),
+          ...client.offsetReport(step.report === 'silent' ? undefined : 0),
         }));
         return;
       case 'join':
-        this.#send(step.who, step.lost, (client) => client.join());
+        this.#send(step.memberIndex, step.lost, (client) => client.join());
         return;
       case 'leave':
-        this.#send(step.who, false, (client) => client.leave());
+        this.#send(step.memberIndex, false, (client) => client.leave());
         return;
       case 'commit':
-        this.#commit(step.who);
+        this.#commit(step.memberIndex);
         return;
       case 'delete':
         void harness.router.delete([...GROUPS]);
@@ -138,11 +138,11 @@ export class LawHistory {
       case 'standbys':
         harness.settings = { ...harness.settings, numStandbyReplicas: step.count };
         return;
-      case 'grow':
+      case 'addPartition':
         this.#partitions = Math.min(PARTITIONS_MAX, this.#partitions + 1);
         this.#setTopics();
         return;
-      case 'extra':
+      case 'toggleExtraTopic':
         harness.topics.set('extra', harness.topics.view().topic('extra') ? 0 : PARTITIONS_MAX + 1);
         return;
       case 'holdSearches':
@@ -154,14 +154,14 @@ export class LawHistory {
       case 'failSearches':
         harness.patterns.failure = 'the search is unavailable';
         return;
-      case 'vanish':
+      case 'deleteSource':
         harness.topics.set('in', 0);
         return;
-      case 'turn':
+      case 'tick':
         await harness.clock.settle();
         this.#check();
         return;
-      case 'pass':
+      case 'advanceClock':
         await harness.clock.advance(step.ms);
         this.#check();
         return;
@@ -171,41 +171,41 @@ export class LawHistory {
   }
 
   /** Stops injecting faults, then checks that every group becomes stable and fully assigned. */
-  async calmDown(): Promise<void> {
+  async converge(): Promise<void> {
     await this.#releaseLog();
     this.#harness.assignor.release();
     this.#releaseSearches();
     this.#harness.topics.set('extra', 0);
     this.#setTopics();
-    await this.play({ kind: 'pass', ms: 60_000 });
+    await this.play({ kind: 'advanceClock', ms: 60_000 });
     // The kafka profile sends an assignment only once, so rejoin in case a response was lost.
-    for (let at = 0; at < this.#players.length; at++) {
-      await this.play({ kind: 'join', who: at, lost: false });
+    for (let index = 0; index < this.#participants.length; index++) {
+      await this.play({ kind: 'join', memberIndex: index, lost: false });
     }
-    for (let round = 0; round < CALM_ROUNDS; round++) {
-      await this.play({ kind: 'turn' });
-      for (let at = 0; at < this.#players.length; at++) {
-        await this.play({ kind: 'beat', who: at, said: 'told', lost: false });
+    for (let round = 0; round < CONVERGENCE_ROUNDS; round++) {
+      await this.play({ kind: 'tick' });
+      for (let index = 0; index < this.#participants.length; index++) {
+        await this.play({ kind: 'heartbeat', memberIndex: index, report: 'told', lost: false });
       }
-      await this.play({ kind: 'pass', ms: ROUND_MS });
+      await this.play({ kind: 'advanceClock', ms: ROUND_MS });
     }
     for (const groupId of GROUPS) {
       const group = this.#harness.router.view(groupId)?.group;
       expect(group?.state, groupId).to.equal('Stable');
-      const players = this.#players.filter((player) => player.groupId === groupId);
-      const unanswered = players.filter(({ pending }) => pending !== undefined);
-      expect([group?.members.size, unanswered.length]).to.deep.equal([players.length, 0]);
-      for (const { client } of players) {
+      const participants = this.#participants.filter((participant) => participant.groupId === groupId);
+      const unanswered = participants.filter(({ pending }) => pending !== undefined);
+      expect([group?.members.size, unanswered.length]).to.deep.equal([participants.length, 0]);
+      for (const { client } of participants) {
         expect(client.assigned.warmup, `warm-up tasks of ${client.memberId}`).to.deep.equal([]);
       }
-      const owned = players.flatMap(({ client }) => keysOf(client.assigned.active));
+      const owned = participants.flatMap(({ client }) => keysOf(client.assigned.active));
       const all = ['0', '1'].flatMap((id) =>
         Array.from({ length: this.#partitions }, (_, partition) => taskKey(id, partition)),
       );
       expect(owned.sort(), `tasks of ${groupId}`).to.deep.equal(all.sort());
     }
     await this.#compareStores();
-    this.#compareLived();
+    this.#compareWithReplay();
   }
 
   /** Releases pending appends. As in production, they complete before the shard's next tick. */
@@ -220,10 +220,10 @@ export class LawHistory {
   }
 
   #newHarness(clock: ManualClock): Harness {
-    const { profile, delayMs, intervalMs, warmups, restless } = this.#options;
-    const mine: Harness = new Harness({
+    const { profile, delayMs, intervalMs, warmups, rotateTasks } = this.#options;
+    const harness: Harness = new Harness({
       recordLog: this.#faulty,
-      compute: restless ? rotatingAssignor() : assignDirectly,
+      compute: rotateTasks ? rotatingAssignor() : assignDirectly,
       profile,
       clock,
       shardCount: 1,
@@ -233,14 +233,14 @@ export class LawHistory {
         numWarmupReplicas: warmups,
       },
       onCommit: (groupId) => {
-        if (mine !== this.#harness) return;
-        this.#lived.set(groupId, [
-          ...(this.#lived.get(groupId) ?? []),
-          mine.router.view(groupId)?.group,
+        if (harness !== this.#harness) return;
+        this.#snapshots.set(groupId, [
+          ...(this.#snapshots.get(groupId) ?? []),
+          harness.router.view(groupId)?.group,
         ]);
       },
     });
-    return mine;
+    return harness;
   }
 
   async #load(): Promise<void> {
@@ -248,17 +248,17 @@ export class LawHistory {
     this.#setTopics();
     await harness.start();
     for (const groupId of GROUPS) {
-      const lived = [harness.router.view(groupId)?.group];
-      this.#lived.set(groupId, lived);
+      const snapshots = [harness.router.view(groupId)?.group];
+      this.#snapshots.set(groupId, snapshots);
     }
   }
 
   /** Simulates a crash: drops in-flight requests and loads the log into a new coordinator. */
   async #restart(): Promise<void> {
-    this.#compareLived();
+    this.#compareWithReplay();
     await this.#log.close();
     const { clock, settings } = this.#harness;
-    for (const player of this.#players) player.pending = undefined;
+    for (const participant of this.#participants) participant.pending = undefined;
     this.#log = new AppendsLog(this.#log.batches);
     this.#faulty = new FaultyLog(this.#log);
     this.#harness = this.#newHarness(new ManualClock(clock.nowMs()));
@@ -271,55 +271,55 @@ export class LawHistory {
     for (const name of ['in', 'in2', 'changelog']) this.#harness.topics.set(name, this.#partitions);
   }
 
-  #send(who: number, lost: boolean, request: (client: SimulatedMember) => HeartbeatRequest): void {
-    const player = this.#players[who];
-    if (player === undefined || player.pending !== undefined) return;
-    const { client, groupId } = player;
-    const mine = Symbol(client.memberId);
-    player.pending = mine;
-    const said = request(client);
-    const patterns = said.topology === null ? [] : patternsOf(said.topology);
+  #send(memberIndex: number, lost: boolean, request: (client: SimulatedMember) => HeartbeatRequest): void {
+    const participant = this.#participants[memberIndex];
+    if (participant === undefined || participant.pending !== undefined) return;
+    const { client, groupId } = participant;
+    const token = Symbol(client.memberId);
+    participant.pending = token;
+    const heartbeat = request(client);
+    const patterns = heartbeat.topology === null ? [] : patternsOf(heartbeat.topology);
     const patternSearch = patterns.length === 0 ? undefined : this.#harness.patterns.find(patterns);
-    const sent = { ...said, groupId, patternSearch };
+    const sent = { ...heartbeat, groupId, patternSearch };
     // The client has stopped any task that it no longer reports, even if the request fails.
-    this.#toldIn(groupId).recordRequest(sent);
-    void this.#harness.router.heartbeat(sent, someClient).then((answer) => {
+    this.#checkerFor(groupId).recordRequest(sent);
+    void this.#harness.router.heartbeat(sent, someClient).then((response) => {
       // Ignore a response from a coordinator that has since crashed.
-      if (player.pending !== mine) return;
-      player.pending = undefined;
-      this.#toldIn(groupId).recordResponse(answer);
-      this.#read(client, answer, lost);
+      if (participant.pending !== token) return;
+      participant.pending = undefined;
+      this.#checkerFor(groupId).recordResponse(response);
+      this.#receive(client, response, lost);
     });
   }
 
-  #toldIn(groupId: string): OwnershipChecker {
-    const told = this.#told.get(groupId) ?? new OwnershipChecker();
-    this.#told.set(groupId, told);
-    return told;
+  #checkerFor(groupId: string): OwnershipChecker {
+    const checker = this.#checkers.get(groupId) ?? new OwnershipChecker();
+    this.#checkers.set(groupId, checker);
+    return checker;
   }
 
-  #read(client: SimulatedMember, answer: HeartbeatResponse, lost: boolean): void {
-    const { error } = answer;
-    if (PASSING.includes(error)) return;
+  #receive(client: SimulatedMember, response: HeartbeatResponse, lost: boolean): void {
+    const { error } = response;
+    if (RETRIABLE.includes(error)) return;
     if (!EXPECTED.includes(error)) {
-      this.#strange.push(`${client.memberId}: ${error}: ${answer.errorMessage}`);
+      this.#unexpected.push(`${client.memberId}: ${error}: ${response.errorMessage}`);
     }
-    const lists = [answer.activeTasks, answer.standbyTasks, answer.warmupTasks];
+    const lists = [response.activeTasks, response.standbyTasks, response.warmupTasks];
     if (new Set(lists.map((list) => list === null)).size > 1) {
-      this.#strange.push(`${client.memberId}: only some of the task lists are null`);
+      this.#unexpected.push(`${client.memberId}: only some of the task lists are null`);
     }
-    if (!lost) client.receive(answer);
+    if (!lost) client.receive(response);
   }
 
   /** Commits an offset for one of the member's running tasks. */
-  #commit(who: number): void {
-    const player = this.#players[who];
-    const [task] = player?.client.running.active ?? [];
-    if (player === undefined || task === undefined) return;
+  #commit(memberIndex: number): void {
+    const participant = this.#participants[memberIndex];
+    const [task] = participant?.client.running.active ?? [];
+    if (participant === undefined || task === undefined) return;
     void this.#harness.router.commit({
-      groupId: player.groupId,
-      memberId: player.client.memberId,
-      memberEpoch: player.client.epoch,
+      groupId: participant.groupId,
+      memberId: participant.client.memberId,
+      memberEpoch: participant.client.epoch,
       instanceId: null,
       transactional: false,
       apiVersion: 9,
@@ -341,14 +341,14 @@ export class LawHistory {
   }
 
   #check(): void {
-    expect(this.#strange).to.deep.equal([]);
-    const broken = this.#harness.log.lines.filter(
+    expect(this.#unexpected).to.deep.equal([]);
+    const internalErrors = this.#harness.log.lines.filter(
       ({ level, text }) => level === 'error' && !/^Records /.test(text),
     );
-    expect(broken).to.deep.equal([]);
+    expect(internalErrors).to.deep.equal([]);
     for (const groupId of GROUPS) {
       const group = this.#harness.router.view(groupId)?.group;
-      expect(this.#toldIn(groupId).violations(group), groupId).to.deep.equal([]);
+      expect(this.#checkerFor(groupId).violations(group), groupId).to.deep.equal([]);
       if (group === undefined) continue;
       expect(group.state).to.equal(referenceState(group));
       for (const [task, members] of referenceHolders(group).active) {
@@ -358,13 +358,13 @@ export class LawHistory {
   }
 
   /** Checks that replaying each append reproduces the live state at the corresponding commit. */
-  #compareLived(): void {
+  #compareWithReplay(): void {
     for (const [groupId, groups] of foldAppends(GROUPS, this.#log)) {
       // The coordinator may have crashed before it saw its last appends complete.
-      const lived = this.#lived.get(groupId) ?? [];
-      expect(groups.length, `commits of ${groupId}`).to.be.at.least(lived.length);
-      lived.forEach((group, at) => {
-        expect(plainGroup(group), `${groupId}, commit ${at}`).to.deep.equal(plainGroup(groups[at]));
+      const snapshots = this.#snapshots.get(groupId) ?? [];
+      expect(groups.length, `commits of ${groupId}`).to.be.at.least(snapshots.length);
+      snapshots.forEach((group, index) => {
+        expect(plainGroup(group), `${groupId}, commit ${index}`).to.deep.equal(plainGroup(groups[index]));
       });
     }
   }
@@ -377,8 +377,8 @@ export class LawHistory {
       [levelLog, new MemoryLog(this.#log.batches)].map(async (recordLog) => {
         let incarnations = 0;
         const { log } = this.#harness;
-        const slots = await loadShard(0, { recordLog, log, nextIncarnation: () => ++incarnations });
-        return [...slots.values()]
+        const entries = await loadShard(0, { recordLog, log, nextIncarnation: () => ++incarnations });
+        return [...entries.values()]
           .sort((a, b) => (a.groupId < b.groupId ? -1 : 1))
           .map(({ group, offsets }) => [plainGroup(group), [...offsets].sort()]);
       }),

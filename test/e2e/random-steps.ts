@@ -5,27 +5,27 @@ import type { TaskReport } from '../support/machines/simulated-member.ts';
 /** One step of a random history. Client steps only send a request; `tick` lets the actors run. */
 export type Step =
   | {
-      readonly kind: 'beat';
-      readonly who: number;
-      readonly said: TaskReport;
+      readonly kind: 'heartbeat';
+      readonly memberIndex: number;
+      readonly report: TaskReport;
       readonly lost: boolean;
     }
-  | { readonly kind: 'join'; readonly who: number; readonly lost: boolean }
-  | { readonly kind: 'leave' | 'commit'; readonly who: number }
-  | { readonly kind: 'pass'; readonly ms: number }
+  | { readonly kind: 'join'; readonly memberIndex: number; readonly lost: boolean }
+  | { readonly kind: 'leave' | 'commit'; readonly memberIndex: number }
+  | { readonly kind: 'advanceClock'; readonly ms: number }
   | { readonly kind: 'failAppend'; readonly error: LogErrorName }
   | { readonly kind: 'standbys'; readonly count: number }
   | {
       readonly kind:
-        | 'turn'
-        | 'grow'
-        | 'vanish'
+        | 'tick'
+        | 'addPartition'
+        | 'deleteSource'
         | 'holdLog'
         | 'releaseLog'
         | 'holdRuns'
         | 'releaseRuns'
         | 'failRun'
-        | 'extra'
+        | 'toggleExtraTopic'
         | 'holdSearches'
         | 'releaseSearches'
         | 'failSearches'
@@ -33,11 +33,11 @@ export type Step =
         | 'restart';
     };
 
-export type LawOptions = {
+export type HistoryOptions = {
   readonly profile: Profile;
   readonly delayMs: number;
   readonly intervalMs: number;
   readonly warmups: number;
   /** Use an assignor that moves every task on each run. */
-  readonly restless: boolean;
+  readonly rotateTasks: boolean;
 };

@@ -19,10 +19,10 @@ function member(connection: ClientConnection, memberId: string, ...sourceTopicRe
   return new ScriptedMember(connection, { groupId: GROUP, memberId, topology });
 }
 
-const tasks = (one: ScriptedMember) =>
-  one.assigned.activeTasks.flatMap(({ partitions }) => partitions).sort();
+const tasks = (client: ScriptedMember) =>
+  client.assigned.activeTasks.flatMap(({ partitions }) => partitions).sort();
 
-async function described(connection: ClientConnection) {
+async function describeGroup(connection: ClientConnection) {
   const { groups } = await connection.request('StreamsGroupDescribe', { groupIds: [GROUP] });
   const [group] = groups;
   return {
@@ -42,19 +42,19 @@ describe('source topic patterns, over sockets', () => {
     inTemporaryFolder(async (folder) => {
       const first = await openCoordinator(folder);
       await createTopics(first.connection, { 'in-a': 2, 'xin-b': 8 });
-      const one = member(first.connection, 'one', 'in-.*');
-      expect(await one.join()).to.include({ errorCode: 0, memberEpoch: 2 });
-      expect(tasks(one)).to.deep.equal([0, 1]);
+      const client = member(first.connection, 'one', 'in-.*');
+      expect(await client.join()).to.include({ errorCode: 0, memberEpoch: 2 });
+      expect(tasks(client)).to.deep.equal([0, 1]);
       await createTopics(first.connection, { 'in-b': 4 });
       // A join runs its own search instead of waiting for the group's next one.
-      expect(await one.join()).to.include({ errorCode: 0, memberEpoch: 3 });
-      expect(tasks(one)).to.deep.equal([0, 1, 2, 3]);
+      expect(await client.join()).to.include({ errorCode: 0, memberEpoch: 3 });
+      expect(tasks(client)).to.deep.equal([0, 1, 2, 3]);
       const reads = { state: 'Stable', epoch: 3, reads: ['in-a', 'in-b'] };
-      expect(await described(first.connection)).to.deep.equal(reads);
+      expect(await describeGroup(first.connection)).to.deep.equal(reads);
       await first.close();
 
       const second = await openCoordinator(folder);
-      const beat = () =>
+      const heartbeat = () =>
         second.connection.request('StreamsGroupHeartbeat', {
           groupId: GROUP,
           memberId: 'one',
@@ -62,12 +62,12 @@ describe('source topic patterns, over sockets', () => {
         });
       const errors = new Set<number>();
       for (;;) {
-        const answer = await beat();
-        errors.add(answer.errorCode);
-        if (answer.errorCode === 0) break;
+        const response = await heartbeat();
+        errors.add(response.errorCode);
+        if (response.errorCode === 0) break;
       }
       expect([...errors]).to.deep.equal([errorCode('COORDINATOR_LOAD_IN_PROGRESS'), 0]);
-      expect(await described(second.connection)).to.deep.equal(reads);
+      expect(await describeGroup(second.connection)).to.deep.equal(reads);
     }));
 
   it('standalone: rejects an invalid pattern, and any pattern in the kafka profile (R-1, R-9)', () =>
@@ -89,9 +89,9 @@ describe('source topic patterns, over sockets', () => {
 
   it('standalone: reports a pattern that matches too many topics as a missing source', () =>
     inTemporaryFolder(async (folder) => {
-      const open = await openCoordinator(folder, { 'source.topic.regex.topics.max': '2' });
-      await createTopics(open.connection, { a: 1, b: 1, c: 1 });
-      const { errorCode: error, status } = await member(open.connection, 'one', '.*').join();
+      const coordinator = await openCoordinator(folder, { 'source.topic.regex.topics.max': '2' });
+      await createTopics(coordinator.connection, { a: 1, b: 1, c: 1 });
+      const { errorCode: error, status } = await member(coordinator.connection, 'one', '.*').join();
       expect([error, status]).to.deep.equal([
         0,
         [
@@ -110,20 +110,20 @@ describe('source topic patterns, over sockets', () => {
       try {
         cluster.setTopic('in-a', 2);
         cluster.setTopic('out', 8);
-        const open = await openCoordinator(folder, {
+        const coordinator = await openCoordinator(folder, {
           'upstream.bootstrap.servers': `127.0.0.1:${cluster.broker(1).port}`,
           'upstream.metadata.poll.ms': '10',
           'upstream.topic.list.poll.ms': '10',
         });
-        const one = member(open.connection, 'one', 'in-.*');
-        expect(await one.join()).to.include({ errorCode: 0, memberEpoch: 2 });
-        expect(tasks(one)).to.deep.equal([0, 1]);
+        const client = member(coordinator.connection, 'one', 'in-.*');
+        expect(await client.join()).to.include({ errorCode: 0, memberEpoch: 2 });
+        expect(tasks(client)).to.deep.equal([0, 1]);
         cluster.setTopic('in-b', 3);
-        while (tasks(one).length < 3) await one.join();
-        expect((await described(open.connection)).reads).to.deep.equal(['in-a', 'in-b']);
+        while (tasks(client).length < 3) await client.join();
+        expect((await describeGroup(coordinator.connection)).reads).to.deep.equal(['in-a', 'in-b']);
         cluster.topics.delete('in-b');
-        while (tasks(one).length > 2) await one.acknowledge();
-        expect((await described(open.connection)).reads).to.deep.equal(['in-a']);
+        while (tasks(client).length > 2) await client.acknowledge();
+        expect((await describeGroup(coordinator.connection)).reads).to.deep.equal(['in-a']);
       } finally {
         await closeCoordinators();
         await cluster.stop();

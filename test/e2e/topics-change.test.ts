@@ -10,18 +10,18 @@ import {
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 /** A coordinator, with functions that change its cluster's topics. */
-type World = {
-  readonly open: OpenCoordinator;
+type Fixture = {
+  readonly coordinator: OpenCoordinator;
   readonly setTopic: (name: string, partitionCount: number) => Promise<unknown>;
   readonly deleteTopic: (name: string) => Promise<unknown>;
 };
 
-async function standalone(folder: string, work: (world: World) => Promise<void>): Promise<void> {
-  const open = await openCoordinator(folder);
-  const { connection } = open;
+async function standalone(folder: string, work: (fixture: Fixture) => Promise<void>): Promise<void> {
+  const coordinator = await openCoordinator(folder);
+  const { connection } = coordinator;
   const known = new Set<string>();
   await work({
-    open,
+    coordinator,
     setTopic: (name, count) => {
       if (known.has(name)) {
         const topics = [{ name, count, assignments: null }];
@@ -39,15 +39,15 @@ async function standalone(folder: string, work: (world: World) => Promise<void>)
 }
 
 /** Changes topics directly on the upstream cluster, so the gateway must detect it by polling. */
-async function gateway(folder: string, work: (world: World) => Promise<void>): Promise<void> {
+async function gateway(folder: string, work: (fixture: Fixture) => Promise<void>): Promise<void> {
   const cluster = await FakeCluster.open(systemClock);
   try {
-    const open = await openCoordinator(folder, {
+    const coordinator = await openCoordinator(folder, {
       'upstream.bootstrap.servers': `127.0.0.1:${cluster.broker(1).port}`,
       'upstream.metadata.poll.ms': '10',
     });
     await work({
-      open,
+      coordinator,
       setTopic: async (name, count) => cluster.setTopic(name, count),
       deleteTopic: async (name) => cluster.topics.delete(name),
     });
@@ -57,22 +57,22 @@ async function gateway(folder: string, work: (world: World) => Promise<void>): P
   }
 }
 
-const tasks = ({ assigned: given }: ScriptedMember) =>
-  given.activeTasks.flatMap(({ subtopologyId, partitions }) =>
+const tasks = ({ assigned }: ScriptedMember) =>
+  assigned.activeTasks.flatMap(({ subtopologyId, partitions }) =>
     partitions.map((partition) => `${subtopologyId}_${partition}`),
   );
 
-for (const [front, inWorld] of [
+for (const [mode, withFixture] of [
   ['standalone', standalone],
   ['gateway', gateway],
 ] as const) {
-  describe(`topic changes, ${front}`, () => {
+  describe(`topic changes, ${mode}`, () => {
     afterEach(closeCoordinators);
 
     it('S26 rebalances when a source topic is created, expanded or deleted (H-4 to H-6)', () =>
       inTemporaryFolder((folder) =>
-        inWorld(folder, async ({ open, setTopic, deleteTopic }) => {
-          const member = new ScriptedMember(open.connection, {
+        withFixture(folder, async ({ coordinator, setTopic, deleteTopic }) => {
+          const member = new ScriptedMember(coordinator.connection, {
             groupId: 'g',
             memberId: 'A',
             topics: ['in'],
@@ -97,16 +97,16 @@ for (const [front, inWorld] of [
 
     it('S25 creates 168 internal topics in one batch and becomes ready with one epoch bump (C-5)', () =>
       inTemporaryFolder((folder) =>
-        inWorld(folder, async ({ open, setTopic }) => {
+        withFixture(folder, async ({ coordinator, setTopic }) => {
           await setTopic('in', 3);
-          const stateChangelogTopics = Array.from({ length: 168 }, (_, at) => ({
-            name: `app-store-${at}-changelog`,
+          const stateChangelogTopics = Array.from({ length: 168 }, (_, index) => ({
+            name: `app-store-${index}-changelog`,
           }));
           const topology: MemberTopology = {
             epoch: 0,
             subtopologies: [{ subtopologyId: '0', sourceTopics: ['in'], stateChangelogTopics }],
           };
-          const member = new ScriptedMember(open.connection, {
+          const member = new ScriptedMember(coordinator.connection, {
             groupId: 'g',
             memberId: 'A',
             topology,
@@ -114,13 +114,13 @@ for (const [front, inWorld] of [
           await member.join();
           while (tasks(member).length < 3) await member.acknowledge();
           expect(member.memberEpoch, 'one bump for the join and one for the topics').to.equal(3);
-          const asked = open.log.lines.flatMap(({ text, fields }) =>
+          const requests = coordinator.log.lines.flatMap(({ text, fields }) =>
             text === 'Creating internal topics' ? [fields] : [],
           );
           const all = { topics: stateChangelogTopics.map(({ name }) => name).sort() };
           // A heartbeat before the next metadata poll may request the whole batch again.
-          expect(asked).to.deep.equal(asked.map(() => all));
-          expect(asked).not.to.have.length(0);
+          expect(requests).to.deep.equal(requests.map(() => all));
+          expect(requests).not.to.have.length(0);
         }),
       ));
   });

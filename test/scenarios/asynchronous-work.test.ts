@@ -13,7 +13,7 @@ const ALL_FOUR = ['0_0', '0_1', '0_2', '0_3'];
 const WAIT_MS = 10_100;
 
 /** Discards all records, so that heap growth can come only from the coordinator. */
-const forgetfulLog: RecordLog = {
+const discardingLog: RecordLog = {
   admit: (batch) => batch,
   append: async () => {},
   load: async () => {},
@@ -34,26 +34,26 @@ for (const profile of ['kip', 'kafka'] as const) {
   describe(`asynchronous work, profile ${profile}`, () => {
     it('S62 drops a member that left while the assignor was running from its result', async () => {
       const memory = new MemoryLog();
-      const troupe = await ClientGroup.open({ recordLog: memory, profile, partitions: 4 });
-      const { harness } = troupe;
-      await troupe.join('A');
-      await troupe.settle(['A']);
+      const clients = await ClientGroup.open({ recordLog: memory, profile, partitions: 4 });
+      const { harness } = clients;
+      await clients.join('A');
+      await clients.settle(['A']);
       harness.assignor.hold();
-      const joining = troupe.joining('B');
+      const joining = clients.startJoin('B');
       await harness.clock.settle();
-      expect((await troupe.leave('B')).error).to.equal('NONE');
+      expect((await clients.leave('B')).error).to.equal('NONE');
       harness.assignor.release();
       await harness.settle(joining);
-      await troupe.settle(['A']);
-      expect(troupe.activeOf('A')).to.deep.equal(ALL_FOUR);
-      const [lived] = await harness.settle(harness.router.describe(['g']));
-      expect([lived?.groupState, lived?.members.map(({ memberId }) => memberId)]).to.deep.equal([
+      await clients.settle(['A']);
+      expect(clients.activeOf('A')).to.deep.equal(ALL_FOUR);
+      const [live] = await harness.settle(harness.router.describe(['g']));
+      expect([live?.groupState, live?.members.map(({ memberId }) => memberId)]).to.deep.equal([
         'Stable',
         ['A'],
       ]);
       const written = memory.batches.flatMap(({ records }) => records);
-      const ofB = written.filter((record) => 'memberId' in record && record.memberId === 'B');
-      expect(ofB.at(-1)?.value, "B's last record is a tombstone").to.equal(null);
+      const recordsOfB = written.filter((record) => 'memberId' in record && record.memberId === 'B');
+      expect(recordsOfB.at(-1)?.value, "B's last record is a tombstone").to.equal(null);
 
       const again = await new Harness({
         recordLog: memory,
@@ -61,36 +61,36 @@ for (const profile of ['kip', 'kafka'] as const) {
         profile,
       }).start();
       again.topics.set('in', 4);
-      expect((await again.settle(again.router.describe(['g'])))[0]).to.deep.equal(lived);
+      expect((await again.settle(again.router.describe(['g'])))[0]).to.deep.equal(live);
     });
 
     it('S63 does not apply an assignment to a recreated group with the same id', async () => {
       const recordLog = new MemoryLog();
-      const troupe = await ClientGroup.open({ recordLog, profile, partitions: 4 });
-      const { harness } = troupe;
+      const clients = await ClientGroup.open({ recordLog, profile, partitions: 4 });
+      const { harness } = clients;
       harness.assignor.hold();
-      const joining = troupe.joining('A');
+      const joining = clients.startJoin('A');
       await harness.clock.advance(WAIT_MS);
       expect((await harness.settle(joining)).error).to.equal('NONE');
-      await troupe.leave('A');
+      await clients.leave('A');
       const [deleted] = await harness.settle(harness.router.delete(['g']));
       expect(deleted?.error).to.equal('NONE');
-      const again = troupe.joining('Z');
+      const again = clients.startJoin('Z');
       await harness.clock.settle();
       expect(harness.assignor.waiting, 'the old job does not block the new one').to.equal(2);
       harness.assignor.release();
       expect((await harness.settle(again)).error).to.equal('NONE');
-      await troupe.settle(['Z']);
-      expect(troupe.activeOf('Z')).to.deep.equal(ALL_FOUR);
+      await clients.settle(['Z']);
+      expect(clients.activeOf('Z')).to.deep.equal(ALL_FOUR);
       expect([...(harness.router.view('g')?.group.targets.keys() ?? [])]).to.deep.equal(['Z']);
     });
 
     it('S63 drops an assignment started before a reload, and retries after a thread failure', async () => {
       const memory = new MemoryLog();
-      const troupe = await ClientGroup.open({ recordLog: memory, profile, partitions: 4 });
-      const old = troupe.harness;
+      const clients = await ClientGroup.open({ recordLog: memory, profile, partitions: 4 });
+      const old = clients.harness;
       old.assignor.hold();
-      void troupe.joining('A');
+      void clients.startJoin('A');
       await old.clock.settle();
       for (const shard of old.shards.all) shard.close();
       const harness = await new Harness({
@@ -100,29 +100,29 @@ for (const profile of ['kip', 'kafka'] as const) {
       }).start();
       harness.topics.set('in', 4);
       harness.assignor.failNext(new Error('the thread ended'));
-      troupe.harness = harness;
-      const first = await troupe.join('A');
+      clients.harness = harness;
+      const first = await clients.join('A');
       expect([first.error, first.activeTasks]).to.deep.equal(['NONE', []]);
       const { length } = memory.batches;
       old.assignor.release();
       await old.clock.settle();
       expect(memory.batches.length, 'the old job writes nothing').to.equal(length);
-      await troupe.settle(['A']);
-      expect(troupe.activeOf('A')).to.deep.equal(ALL_FOUR);
+      await clients.settle(['A']);
+      expect(clients.activeOf('A')).to.deep.equal(ALL_FOUR);
     });
 
     it("S65 serves other heartbeats while a large group's assignment is running", async () => {
       const recordLog = new MemoryLog();
-      const troupe = await ClientGroup.open({ recordLog, profile, partitions: 100, shardCount: 1 });
-      const { harness } = troupe;
+      const clients = await ClientGroup.open({ recordLog, profile, partitions: 100, shardCount: 1 });
+      const { harness } = clients;
       const { router } = harness;
-      const small = Array.from({ length: 20 }, (_, at) => `small-${at}`);
+      const small = Array.from({ length: 20 }, (_, index) => `small-${index}`);
       const epochs = await harness.settle(
         Promise.all(
           small.map((groupId) => router.heartbeat(joinHeartbeat(groupId, 'A'), someClient)),
         ),
       );
-      const large = Array.from({ length: 300 }, (_, at) => joinHeartbeat('large', `m${at}`));
+      const large = Array.from({ length: 300 }, (_, index) => joinHeartbeat('large', `m${index}`));
       const joined = await harness.settle(
         Promise.all(large.map((join) => router.heartbeat(join, someClient))),
       );
@@ -130,14 +130,14 @@ for (const profile of ['kip', 'kafka'] as const) {
       const waiting = router.heartbeat(joinHeartbeat('large', 'one-more'), someClient);
       await harness.clock.settle();
       expect(harness.assignor.waiting).to.equal(1);
-      const beats = await harness.settle(
+      const heartbeats = await harness.settle(
         Promise.all(
-          small.map((groupId, at) =>
-            router.heartbeat(idleHeartbeat(groupId, 'A', epochs[at]?.memberEpoch ?? 0), someClient),
+          small.map((groupId, index) =>
+            router.heartbeat(idleHeartbeat(groupId, 'A', epochs[index]?.memberEpoch ?? 0), someClient),
           ),
         ),
       );
-      expect(beats.map(({ error }) => error)).to.deep.equal(small.map(() => 'NONE'));
+      expect(heartbeats.map(({ error }) => error)).to.deep.equal(small.map(() => 'NONE'));
       const other = idleHeartbeat('large', 'm7', joined[7]?.memberEpoch ?? 0);
       const others = await harness.heartbeat(other);
       expect(others.error, 'other members of the large group are served too').to.equal('NONE');
@@ -150,25 +150,25 @@ for (const profile of ['kip', 'kafka'] as const) {
 describe('memory use', () => {
   it('S64 releases the memory of deleted groups and their members', async () => {
     const harness = await new Harness({
-      recordLog: forgetfulLog,
+      recordLog: discardingLog,
       compute: assignDirectly,
       shardCount: 4,
     }).start();
     harness.topics.set('in', 2);
     const { router } = harness;
     const round = async (name: string, groups: number) => {
-      const ids = Array.from({ length: groups }, (_, at) => `${name}-${at}`);
-      const beat = (memberEpoch: number) =>
+      const ids = Array.from({ length: groups }, (_, index) => `${name}-${index}`);
+      const heartbeat = (memberEpoch: number) =>
         Promise.all(
           ids.map((id) => router.heartbeat(idleHeartbeat(id, 'A', memberEpoch), someClient)),
         );
       const joins = ids.map((id) => router.heartbeat(joinHeartbeat(id, 'A'), someClient));
       const [joined] = await harness.settle(Promise.all(joins));
-      for (let beats = 0; beats < 5; beats++) {
-        await harness.settle(beat(joined?.memberEpoch ?? 0));
+      for (let heartbeats = 0; heartbeats < 5; heartbeats++) {
+        await harness.settle(heartbeat(joined?.memberEpoch ?? 0));
         await harness.clock.advance(50);
       }
-      const left = await harness.settle(beat(-1));
+      const left = await harness.settle(heartbeat(-1));
       expect(new Set(left.map(({ error }) => error))).to.deep.equal(new Set(['NONE']));
       const deleted = await harness.settle(router.delete(ids));
       expect(new Set(deleted.map(({ error }) => error))).to.deep.equal(new Set(['NONE']));
@@ -178,11 +178,11 @@ describe('memory use', () => {
       harness.log.lines.length = 0;
     };
     // Warm up first, because compiling code also grows the heap.
-    for (let at = 0; at < 8; at++) await round(`warm-${at}`, 300);
+    for (let index = 0; index < 8; index++) await round(`warm-${index}`, 300);
     const before = heapBytes();
-    for (let at = 0; at < 6; at++) await round(`round-${at}`, 300);
-    const leftPerGroup = (heapBytes() - before) / 1_800;
-    expect(leftPerGroup, 'bytes retained per deleted group').to.be.below(400);
+    for (let index = 0; index < 6; index++) await round(`round-${index}`, 300);
+    const retainedPerGroup = (heapBytes() - before) / 1_800;
+    expect(retainedPerGroup, 'bytes retained per deleted group').to.be.below(400);
     expect(router.groupIds()).to.deep.equal([]);
   });
 });

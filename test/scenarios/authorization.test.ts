@@ -40,8 +40,8 @@ describe('authorization', () => {
         withheld.add('CREATE CLUSTER kafka-cluster');
 
         const member = new ScriptedMember(connection, { groupId: 'g', memberId: 'A', topology });
-        const answers = [await member.join(), await member.heartbeat(), await member.heartbeat()];
-        for (const { errorCode, status } of answers) {
+        const responses = [await member.join(), await member.heartbeat(), await member.heartbeat()];
+        for (const { errorCode, status } of responses) {
           expect(errorCode).to.equal(0);
           expect(status).to.deep.equal([
             {
@@ -52,12 +52,12 @@ describe('authorization', () => {
             },
           ]);
         }
-        const tries = () => log.lines.filter(({ text }) => text === 'Creating internal topics');
-        expect(tries()).to.deep.equal([]);
+        const attempts = () => log.lines.filter(({ text }) => text === 'Creating internal topics');
+        expect(attempts()).to.deep.equal([]);
 
         withheld.delete(grant);
         let statuses = (await member.acknowledge()).status;
-        for (let beats = 0; statuses?.length !== 0 && beats < 1_000; beats++) {
+        for (let heartbeats = 0; statuses?.length !== 0 && heartbeats < 1_000; heartbeats++) {
           statuses = (await member.acknowledge()).status;
         }
         expect(statuses).to.deep.equal([]);
@@ -65,7 +65,7 @@ describe('authorization', () => {
         expect(member.owned.activeTasks).to.deep.equal([
           { subtopologyId: '0', partitions: [0, 1] },
         ]);
-        expect(tries()).to.have.length(1);
+        expect(attempts()).to.have.length(1);
         await coordinator.close();
       }));
   }

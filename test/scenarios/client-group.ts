@@ -10,7 +10,7 @@ import { SimulatedMember, type TaskReport } from '../support/machines/simulated-
 const SETTLED_ROUNDS = 3;
 const ROUNDS_MAX = 30;
 
-type Extra = { readonly groupId?: string; readonly with?: Partial<HeartbeatRequest> };
+type RequestOptions = { readonly groupId?: string; readonly with?: Partial<HeartbeatRequest> };
 
 /**
  * Drives named simulated members against the real actors, in group `g` by default. After every
@@ -21,7 +21,7 @@ export class ClientGroup {
   harness: Harness;
   readonly topology: Topology;
   readonly #members = new Map<string, SimulatedMember>();
-  readonly #told = new Map<string, OwnershipChecker>();
+  readonly #checkers = new Map<string, OwnershipChecker>();
 
   constructor(harness: Harness, topology: Topology = topologyOf('S')) {
     this.harness = harness;
@@ -37,39 +37,39 @@ export class ClientGroup {
       readonly topology?: 'S' | 'T';
     },
   ): Promise<ClientGroup> {
-    const { partitions = 2, topology = 'S', ...given } = options;
-    const harness = await new Harness({ compute: assignDirectly, ...given }).start();
+    const { partitions = 2, topology = 'S', ...harnessOptions } = options;
+    const harness = await new Harness({ compute: assignDirectly, ...harnessOptions }).start();
     harness.topics.set('in', partitions);
     if (topology === 'T') harness.topics.set('app-store-changelog', partitions);
     return new ClientGroup(harness, topologyOf(topology));
   }
 
   member(name: string, processId = `p${name}`): SimulatedMember {
-    const known = this.#members.get(name);
-    if (known !== undefined) return known;
-    const made = new SimulatedMember(name, processId, this.topology);
-    this.#members.set(name, made);
-    return made;
+    const existing = this.#members.get(name);
+    if (existing !== undefined) return existing;
+    const created = new SimulatedMember(name, processId, this.topology);
+    this.#members.set(name, created);
+    return created;
   }
 
-  join(name: string, extra: Extra & { readonly processId?: string } = {}) {
-    return this.harness.settle(this.joining(name, extra));
+  join(name: string, options: RequestOptions & { readonly processId?: string } = {}) {
+    return this.harness.settle(this.startJoin(name, options));
   }
 
   /** Sends a join without waiting for the actors to settle, so its response can stay deferred. */
-  joining(
+  startJoin(
     name: string,
-    extra: Extra & { readonly processId?: string } = {},
+    options: RequestOptions & { readonly processId?: string } = {},
   ): Promise<HeartbeatResponse> {
-    return this.#send(name, this.member(name, extra.processId).join(), extra);
+    return this.#send(name, this.member(name, options.processId).join(), options);
   }
 
-  beat(name: string, said: TaskReport = 'silent', extra: Extra = {}): Promise<HeartbeatResponse> {
-    return this.harness.settle(this.#send(name, this.member(name).request(said), extra));
+  heartbeat(name: string, report: TaskReport = 'silent', options: RequestOptions = {}): Promise<HeartbeatResponse> {
+    return this.harness.settle(this.#send(name, this.member(name).request(report), options));
   }
 
-  leave(name: string, extra: Extra = {}): Promise<HeartbeatResponse> {
-    return this.harness.settle(this.#send(name, this.member(name).leave(), extra));
+  leave(name: string, options: RequestOptions = {}): Promise<HeartbeatResponse> {
+    return this.harness.settle(this.#send(name, this.member(name).leave(), options));
   }
 
   /**
@@ -78,46 +78,46 @@ export class ClientGroup {
    */
   async settle(
     names: readonly string[],
-    each: (name: string) => void = () => {},
-    extra: Extra = {},
+    onResponse: (name: string) => void = () => {},
+    options: RequestOptions = {},
   ): Promise<void> {
-    let calm = 0;
-    for (let round = 0; calm < SETTLED_ROUNDS; round++) {
+    let unchangedRounds = 0;
+    for (let round = 0; unchangedRounds < SETTLED_ROUNDS; round++) {
       if (round === ROUNDS_MAX) throw new Error(`Not settled after ${ROUNDS_MAX} rounds`);
-      const before = names.map((name) => this.#standing(name)).join();
+      const before = names.map((name) => this.#snapshot(name)).join();
       for (const name of names) {
-        await this.beat(name, 'told', extra);
-        each(name);
+        await this.heartbeat(name, 'told', options);
+        onResponse(name);
       }
-      calm = names.map((name) => this.#standing(name)).join() === before ? calm + 1 : 0;
+      unchangedRounds = names.map((name) => this.#snapshot(name)).join() === before ? unchangedRounds + 1 : 0;
     }
   }
 
   /** Returns the member's assigned active tasks as `subtopology_partition` strings. */
   activeOf(name: string): readonly string[] {
     const keys: string[] = [];
-    forEachTask(this.member(name).assigned.active, (id, at) => keys.push(taskKey(id, at)));
+    forEachTask(this.member(name).assigned.active, (id, partition) => keys.push(taskKey(id, partition)));
     return keys;
   }
 
-  #standing(name: string): string {
-    const { epoch, assigned: told } = this.member(name);
-    return `${epoch} ${JSON.stringify(told)}`;
+  #snapshot(name: string): string {
+    const { epoch, assigned } = this.member(name);
+    return `${epoch} ${JSON.stringify(assigned)}`;
   }
 
-  #send(name: string, request: HeartbeatRequest, extra: Extra): Promise<HeartbeatResponse> {
-    const { groupId = 'g' } = extra;
-    const sent = { ...request, groupId, ...extra.with };
-    const told = this.#told.get(groupId) ?? new OwnershipChecker();
-    this.#told.set(groupId, told);
-    return this.harness.router.heartbeat(sent, someClient).then((answer) => {
-      if (answer.error === 'NONE') {
-        told.recordRequest(sent);
-        told.recordResponse(answer);
+  #send(name: string, request: HeartbeatRequest, options: RequestOptions): Promise<HeartbeatResponse> {
+    const { groupId = 'g' } = options;
+    const sent = { ...request, groupId, ...options.with };
+    const checker = this.#checkers.get(groupId) ?? new OwnershipChecker();
+    this.#checkers.set(groupId, checker);
+    return this.harness.router.heartbeat(sent, someClient).then((response) => {
+      if (response.error === 'NONE') {
+        checker.recordRequest(sent);
+        checker.recordResponse(response);
       }
-      told.assertValid(this.harness.router.view(groupId)?.group);
-      this.member(name).receive(answer);
-      return answer;
+      checker.assertValid(this.harness.router.view(groupId)?.group);
+      this.member(name).receive(response);
+      return response;
     });
   }
 }

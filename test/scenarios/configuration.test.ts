@@ -46,7 +46,7 @@ async function alterGroup(
   return errorName(responses[0]?.errorCode ?? -1);
 }
 
-async function rounds(members: readonly ScriptedMember[], count = 4): Promise<void> {
+async function runRounds(members: readonly ScriptedMember[], count = 4): Promise<void> {
   for (let round = 0; round < count; round++) {
     for (const member of members) {
       const { errorCode, errorMessage } = await member.acknowledge();
@@ -61,27 +61,27 @@ describe('configuration', () => {
   it('S53 bumps the group epoch once, on the next heartbeat, when an assignment config changes', () =>
     inTemporaryFolder(async (folder) => {
       // Scripted members report no offsets, so a warm-up would never finish.
-      const off = { 'group.streams.num.warmup.replicas': '0' };
-      const first = await openCoordinator(folder, off);
+      const noWarmups = { 'group.streams.num.warmup.replicas': '0' };
+      const first = await openCoordinator(folder, noWarmups);
       const { connection } = first;
       await createTopics(connection, { in: 2, 'app-store-changelog': 2 });
       const topology = stateful();
-      const newMember = (on: ClientConnection, memberId: string) =>
-        new ScriptedMember(on, { groupId: 'g', memberId, processId: memberId, topology });
+      const newMember = (memberConnection: ClientConnection, memberId: string) =>
+        new ScriptedMember(memberConnection, { groupId: 'g', memberId, processId: memberId, topology });
       const members = ['A', 'B'].map((memberId) => newMember(connection, memberId));
       for (const member of members) await member.join();
-      await rounds(members);
-      const settled = await groupEpoch(connection);
+      await runRounds(members);
+      const stableEpoch = await groupEpoch(connection);
       const standbys = 'streams.num.standby.replicas';
 
       expect(await alterGroup(connection, standbys, '1')).to.equal('NONE');
-      expect(await groupEpoch(connection), 'before any heartbeat').to.equal(settled);
-      await rounds(members);
-      expect(await groupEpoch(connection), 'set').to.equal(settled + 1);
+      expect(await groupEpoch(connection), 'before any heartbeat').to.equal(stableEpoch);
+      await runRounds(members);
+      expect(await groupEpoch(connection), 'set').to.equal(stableEpoch + 1);
       expect(members.map(({ owned }) => owned.standbyTasks.length)).to.deep.equal([1, 1]);
       expect(await alterGroup(connection, standbys, '1')).to.equal('NONE');
-      await rounds(members);
-      expect(await groupEpoch(connection), 'set to the same value').to.equal(settled + 1);
+      await runRounds(members);
+      expect(await groupEpoch(connection), 'set to the same value').to.equal(stableEpoch + 1);
 
       for (const [name, value] of [
         [standbys, '99'],
@@ -94,39 +94,39 @@ describe('configuration', () => {
           'INVALID_CONFIG',
         );
       }
-      await rounds(members);
-      expect(await groupEpoch(connection), 'refused').to.equal(settled + 1);
+      await runRounds(members);
+      expect(await groupEpoch(connection), 'refused').to.equal(stableEpoch + 1);
       await first.close();
 
       // Disable the short handover interval, which would hide the configured heartbeat interval.
       const second = await openCoordinator(folder, {
-        ...off,
+        ...noWarmups,
         'handover.heartbeat.interval.ms': '0',
       });
       // The members resume with their epochs on a new connection.
       for (const { memberId, memberEpoch } of members) {
-        const answer = await second.connection.request('StreamsGroupHeartbeat', {
+        const response = await second.connection.request('StreamsGroupHeartbeat', {
           groupId: 'g',
           memberId,
           memberEpoch,
         });
-        expect([answer.errorCode, answer.memberEpoch]).to.deep.equal([0, memberEpoch]);
+        expect([response.errorCode, response.memberEpoch]).to.deep.equal([0, memberEpoch]);
       }
-      expect(await groupEpoch(second.connection), 'restarted').to.equal(settled + 1);
+      expect(await groupEpoch(second.connection), 'restarted').to.equal(stableEpoch + 1);
 
       expect(await alterGroup(second.connection, standbys, null)).to.equal('NONE');
       expect(await alterGroup(second.connection, 'streams.heartbeat.interval.ms', '6000')).to.equal(
         'NONE',
       );
       const [member] = members;
-      const answer = await second.connection.request('StreamsGroupHeartbeat', {
+      const response = await second.connection.request('StreamsGroupHeartbeat', {
         groupId: 'g',
         memberId: member?.memberId ?? '',
         memberEpoch: member?.memberEpoch ?? 0,
       });
-      expect(await groupEpoch(second.connection), 'deleted').to.equal(settled + 2);
-      expect(answer.errorCode).to.equal(0);
-      expect(answer.heartbeatIntervalMs).to.equal(6000);
+      expect(await groupEpoch(second.connection), 'deleted').to.equal(stableEpoch + 2);
+      expect(response.errorCode).to.equal(0);
+      expect(response.heartbeatIntervalMs).to.equal(6000);
       await second.close();
     }));
 
@@ -141,7 +141,7 @@ describe('configuration', () => {
       );
       const first = await Promise.all(members.map((member) => member.join()));
       expect(first.map(({ errorCode }) => errorCode)).to.deep.equal([0, 0]);
-      for (let beats = 0; beats < 20; beats++) {
+      for (let heartbeats = 0; heartbeats < 20; heartbeats++) {
         for (const member of members) {
           const { status } = await member.heartbeat();
           expect(status?.map(({ statusCode }) => statusCode)).to.deep.equal([3]);
@@ -149,11 +149,11 @@ describe('configuration', () => {
           expect(status?.[0]?.statusDetail).to.contain('replication factor 5, wanted 1');
         }
       }
-      const tries = log.lines.filter(({ text }) => text === 'Creating internal topics');
-      expect(tries, 'within two heartbeat intervals').to.have.length(1);
+      const attempts = log.lines.filter(({ text }) => text === 'Creating internal topics');
+      expect(attempts, 'within two heartbeat intervals').to.have.length(1);
 
       await createTopics(connection, { 'app-store-changelog': 2 });
-      await rounds(members);
+      await runRounds(members);
       expect((await members[0]?.heartbeat())?.status ?? []).to.deep.equal([]);
       expect(members.map(({ owned }) => owned.activeTasks.length)).to.deep.equal([1, 1]);
       await coordinator.close();

@@ -94,11 +94,11 @@ describe('numbers on the wire and on disk', () => {
             },
             { version },
           );
-        const [old, young] = [await join('A', 0), await join('B', 1)];
-        expect([old.errorCode, old.acceptableRecoveryLagLegacy]).to.deep.equal([0, inVersion0]);
-        expect([young.errorCode, young.acceptableRecoveryLag]).to.deep.equal([0, 5_000_000_000n]);
-        expect(old.taskOffsetIntervalMs).to.equal(young.taskOffsetIntervalMs);
-        expect(old.heartbeatIntervalMs).to.be.above(0);
+        const [v0, v1] = [await join('A', 0), await join('B', 1)];
+        expect([v0.errorCode, v0.acceptableRecoveryLagLegacy]).to.deep.equal([0, inVersion0]);
+        expect([v1.errorCode, v1.acceptableRecoveryLag]).to.deep.equal([0, 5_000_000_000n]);
+        expect(v0.taskOffsetIntervalMs).to.equal(v1.taskOffsetIntervalMs);
+        expect(v0.heartbeatIntervalMs).to.be.above(0);
         await close();
       }));
   }

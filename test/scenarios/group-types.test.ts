@@ -57,9 +57,9 @@ async function classicLeave(connection: ClientConnection, groupId: string): Prom
   expect(left.map(({ errorCode }) => errorCode)).to.deep.equal([0]);
 }
 
-async function listed(connection: ClientConnection): Promise<readonly string[]> {
+async function listGroups(connection: ClientConnection): Promise<readonly string[]> {
   const { groups } = await connection.request('ListGroups', {});
-  return groups.map((one) => `${one.groupId} ${one.groupType} ${one.groupState}`).sort();
+  return groups.map((group) => `${group.groupId} ${group.groupType} ${group.groupState}`).sort();
 }
 
 /** Returns the committed offset for partition 0 of `in`, or -1. */
@@ -110,29 +110,29 @@ describe('groups of other types', () => {
           memberId: 'A',
           topics: ['in'],
         });
-        const beat = (groupId: string, memberId: string) =>
+        const heartbeat = (groupId: string, memberId: string) =>
           connection.request('StreamsGroupHeartbeat', { groupId, memberId, memberEpoch: 5 });
         expect((await member.join()).errorCode).to.equal(0);
-        const stranger = { groupId: 'g', memberId: 'c', memberEpoch: 0 };
-        const describedIn = async (version: number) => {
+        const otherJoin = { groupId: 'g', memberId: 'c', memberEpoch: 0 };
+        const describeWithVersion = async (version: number) => {
           const { groups } = await connection.request(
             'DescribeGroups',
             { groups: ['g'] },
             { version },
           );
-          return groups.map((one) => [one.groupState, one.errorCode]);
+          return groups.map((group) => [group.groupState, group.errorCode]);
         };
         const consumers = await connection.request('ConsumerGroupDescribe', { groupIds: ['g'] });
         const noId = await connection.request('StreamsGroupDescribe', { groupIds: [''] });
         expect({
-          consumer: (await connection.request('ConsumerGroupHeartbeat', stranger)).errorCode,
-          share: (await connection.request('ShareGroupHeartbeat', stranger)).errorCode,
+          consumer: (await connection.request('ConsumerGroupHeartbeat', otherJoin)).errorCode,
+          share: (await connection.request('ShareGroupHeartbeat', otherJoin)).errorCode,
           classic: await classicJoin(connection, 'g'),
           consumerDescribe: consumers.groups.map(({ errorCode }) => errorCode),
-          describe6: await describedIn(6),
-          describe5: await describedIn(5),
-          beatToNothing: (await beat('none', 'A')).errorCode,
-          beatOfNobody: (await beat('g', 'nobody')).errorCode,
+          describe6: await describeWithVersion(6),
+          describe5: await describeWithVersion(5),
+          unknownGroup: (await heartbeat('none', 'A')).errorCode,
+          unknownMember: (await heartbeat('g', 'nobody')).errorCode,
           describeNoId: noId.groups.map(({ errorCode }) => errorCode),
         }).to.deep.equal({
           consumer: 69,
@@ -141,12 +141,12 @@ describe('groups of other types', () => {
           consumerDescribe: [69],
           describe6: [['Dead', 69]],
           describe5: [['Dead', 0]],
-          beatToNothing: 69,
-          beatOfNobody: 25,
+          unknownGroup: 69,
+          unknownMember: 25,
           describeNoId: [24],
         });
         expect((await member.heartbeat()).errorCode, 'the member is unaffected').to.equal(0);
-        expect(await listed(connection)).to.deep.equal(['g streams Stable']);
+        expect(await listGroups(connection)).to.deep.equal(['g streams Stable']);
       }));
   }
 
@@ -154,16 +154,16 @@ describe('groups of other types', () => {
     it(`S42 rejects streams requests for another group type and creates nothing (gateway, ${kind})`, () =>
       inTemporaryFolder(async (folder) => {
         const { connection } = await openAs('gateway', folder);
-        const theirs = cluster?.group('c');
-        if (theirs === undefined) throw new Error('No cluster');
-        theirs.protocolType = 'consumer';
-        theirs.isConsumerGroup = kind !== 'classic';
-        if (kind !== 'empty consumer') theirs.members.push({ memberId: 'm', instanceId: null });
-        theirs.offsets.set('in 0', 7n);
-        const before = structuredClone(theirs);
+        const upstreamGroup = cluster?.group('c');
+        if (upstreamGroup === undefined) throw new Error('No cluster');
+        upstreamGroup.protocolType = 'consumer';
+        upstreamGroup.isConsumerGroup = kind !== 'classic';
+        if (kind !== 'empty consumer') upstreamGroup.members.push({ memberId: 'm', instanceId: null });
+        upstreamGroup.offsets.set('in 0', 7n);
+        const before = structuredClone(upstreamGroup);
 
         const member = new ScriptedMember(connection, { groupId: 'c', topics: ['in'] });
-        const beat = (memberEpoch: number) =>
+        const heartbeat = (memberEpoch: number) =>
           connection.request('StreamsGroupHeartbeat', {
             groupId: 'c',
             memberId: 'A',
@@ -172,14 +172,14 @@ describe('groups of other types', () => {
         const described = await connection.request('StreamsGroupDescribe', { groupIds: ['c'] });
         expect({
           join: (await member.join()).errorCode,
-          beat: (await beat(5)).errorCode,
-          leave: (await beat(-1)).errorCode,
+          heartbeat: (await heartbeat(5)).errorCode,
+          leave: (await heartbeat(-1)).errorCode,
           describe: described.groups.map(({ errorCode }) => errorCode),
-        }).to.deep.equal({ join: 69, beat: 69, leave: 69, describe: [69] });
+        }).to.deep.equal({ join: 69, heartbeat: 69, leave: 69, describe: [69] });
         const state = kind === 'empty consumer' ? 'Empty' : 'Stable';
         const type = kind === 'classic' ? 'classic' : 'consumer';
-        expect(await listed(connection)).to.deep.equal([`c ${type} ${state}`]);
-        expect(theirs).to.deep.equal(before);
+        expect(await listGroups(connection)).to.deep.equal([`c ${type} ${state}`]);
+        expect(upstreamGroup).to.deep.equal(before);
       }));
   }
 
@@ -198,7 +198,7 @@ describe('groups of other types', () => {
         const member = new ScriptedMember(connection, options);
         const joined = await member.join();
         expect([joined.errorCode, joined.memberEpoch]).to.deep.equal([0, 2]);
-        expect(await listed(connection)).to.deep.equal(['g streams Stable']);
+        expect(await listGroups(connection)).to.deep.equal(['g streams Stable']);
         expect(upstream.protocolType).to.equal('streams-gateway');
         expect(await classicJoin(connection, 'g'), 'while the streams group has members').to.equal(
           23,
@@ -212,19 +212,19 @@ describe('groups of other types', () => {
         await coordinator.close();
         coordinator = await openAs('gateway', folder);
         const again = coordinator.connection;
-        expect(await listed(again)).to.deep.equal(['g streams Stable']);
+        expect(await listGroups(again)).to.deep.equal(['g streams Stable']);
         expect(await offsetOf(again, 'g')).to.equal(from + 4n);
         const left = { groupId: 'g', memberId: 'A', memberEpoch: -1 };
         expect((await again.request('StreamsGroupHeartbeat', left)).errorCode).to.equal(0);
         await until(() => upstream.members.length === 0);
 
         expect(await classicJoin(again, 'g')).to.equal(0);
-        expect(await listed(again)).to.deep.equal(['g classic Stable']);
+        expect(await listGroups(again)).to.deep.equal(['g classic Stable']);
         const streams = await new ScriptedMember(again, options).join();
         expect(streams.errorCode, 'while the classic group has members').to.equal(69);
         await coordinator.close();
         coordinator = await openAs('gateway', folder);
-        expect(await listed(coordinator.connection)).to.deep.equal(['g classic Stable']);
+        expect(await listGroups(coordinator.connection)).to.deep.equal(['g classic Stable']);
         upstream.offsets.set('in 0', from + 10n);
         await classicLeave(coordinator.connection, 'g');
       }
@@ -247,7 +247,7 @@ describe('groups of other types', () => {
         expect((await member.join()).memberEpoch).to.equal(2);
         await member.leave();
         expect(await classicJoin(connection, 'g', 'ghost')).to.equal(25);
-        expect(await listed(connection)).to.deep.equal(['g streams Empty']);
+        expect(await listGroups(connection)).to.deep.equal(['g streams Empty']);
         const again = await member.join();
         expect([again.errorCode, again.memberEpoch], 'the group was not recreated').to.deep.equal([
           0, 4,
@@ -262,32 +262,32 @@ describe('groups of other types', () => {
         let coordinator = await openAs(mode, folder);
         if (mode === 'standalone') await createTopics(coordinator.connection, { in: 2 });
         const compare = async (
-          wanted: Readonly<Record<string, number>>,
+          expected: Readonly<Record<string, number>>,
           classic: Readonly<Record<string, number>> = {},
         ) => {
           const { connection } = coordinator;
-          const streams = Object.values(wanted).reduce((sum, count) => sum + count, 0);
-          expect(await listedBy(connection, 'streams')).to.deep.equal(wanted);
-          expect(await listedBy(connection, 'classic')).to.deep.equal(classic);
+          const streams = Object.values(expected).reduce((sum, count) => sum + count, 0);
+          expect(await countGroupsByState(connection, 'streams')).to.deep.equal(expected);
+          expect(await countGroupsByState(connection, 'classic')).to.deep.equal(classic);
           const none = Object.fromEntries(ALL_STATES.map((state) => [state, 0]));
-          expect(await counted(coordinator, 'streams_group_count')).to.deep.equal({
+          expect(await readMetric(coordinator, 'streams_group_count')).to.deep.equal({
             ...none,
-            ...wanted,
+            ...expected,
           });
           // A gateway does not count classic groups, which belong to the upstream cluster.
-          const held = mode === 'standalone' ? (classic['Empty'] ?? 0) : 0;
-          expect(await counted(coordinator, 'group_count')).to.deep.equal({
+          const localClassic = mode === 'standalone' ? (classic['Empty'] ?? 0) : 0;
+          expect(await readMetric(coordinator, 'group_count')).to.deep.equal({
             ...Object.fromEntries(TYPES.map((type) => [type, 0])),
             streams,
-            classic: held,
+            classic: localClassic,
           });
         };
         const members = Array.from(
           { length: 10 },
-          (_, at) =>
+          (_, index) =>
             new ScriptedMember(coordinator.connection, {
-              groupId: `group-${at}`,
-              topics: at < 8 ? ['in'] : ['missing'],
+              groupId: `group-${index}`,
+              topics: index < 8 ? ['in'] : ['missing'],
             }),
         );
         await compare({});
@@ -340,11 +340,11 @@ describe('request_error_count', () => {
       const options = { groupId: 'g', memberId: 'A', topics: ['in'] };
       const member = new ScriptedMember(connection, options);
       expect((await member.join()).errorCode).to.equal(0);
-      expect(await counted(coordinator, 'request_error_count')).to.deep.equal({});
+      expect(await readMetric(coordinator, 'request_error_count')).to.deep.equal({});
 
       const { memberEpoch } = member;
-      const nobody = { groupId: 'g', memberId: 'B', memberEpoch: 5 };
-      await connection.request('StreamsGroupHeartbeat', nobody);
+      const unknownMember = { groupId: 'g', memberId: 'B', memberEpoch: 5 };
+      await connection.request('StreamsGroupHeartbeat', unknownMember);
       await commit(connection, { groupId: 'g' }, 1n);
       await commit(connection, { ...options, memberEpoch: memberEpoch + 1 }, 1n);
       expect(await commit(connection, { ...options, memberEpoch }, 1n)).to.equal(0);
@@ -362,7 +362,7 @@ describe('request_error_count', () => {
       });
       await connection.request('StreamsGroupDescribe', { groupIds: ['none'] });
       await classicJoin(connection, 'g');
-      expect(await counted(coordinator, 'request_error_count')).to.deep.equal({
+      expect(await readMetric(coordinator, 'request_error_count')).to.deep.equal({
         'StreamsGroupHeartbeat UNKNOWN_MEMBER_ID': 1,
         'OffsetCommit UNKNOWN_MEMBER_ID': 1,
         'OffsetCommit STALE_MEMBER_EPOCH': 1,
@@ -377,7 +377,7 @@ describe('request_error_count', () => {
 });
 
 /** Counts the groups of one type in a ListGroups response, by state. */
-async function listedBy(
+async function countGroupsByState(
   connection: ClientConnection,
   type: string,
 ): Promise<Record<string, number>> {
@@ -388,7 +388,7 @@ async function listedBy(
 }
 
 /** Returns a metric's samples, keyed by their space-separated label values. */
-async function counted(
+async function readMetric(
   coordinator: OpenCoordinator,
   name: string,
 ): Promise<Record<string, number>> {

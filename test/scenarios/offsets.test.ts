@@ -14,11 +14,11 @@ import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 type Committer = { readonly memberId: string; readonly epoch: number };
 
-const NOBODY: Committer = { memberId: '', epoch: -1 };
-const COMMIT_BY_EPOCH = 9;
+const ADMIN: Committer = { memberId: '', epoch: -1 };
+const MEMBER_EPOCH_COMMIT_VERSION = 9;
 
 /** Sends offset requests for group `g` over a socket. */
-class Offsets {
+class OffsetsClient {
   readonly #connection: ClientConnection;
 
   constructor(connection: ClientConnection) {
@@ -30,7 +30,7 @@ class Offsets {
     { memberId, epoch }: Committer,
     partitionIndex: number,
     committedOffset: bigint,
-    version = COMMIT_BY_EPOCH,
+    version = MEMBER_EPOCH_COMMIT_VERSION,
   ): Promise<number | undefined> {
     const partitions = [{ partitionIndex, committedOffset, committedMetadata: '' }];
     const { topics } = await this.#connection.request(
@@ -54,17 +54,17 @@ class Offsets {
       { groups: [{ groupId: 'g', memberId, memberEpoch, topics }], requireStable: true },
       { version: 9 },
     );
-    const found = groups[0]?.topics.flatMap(({ partitions }) => partitions) ?? [];
-    return [groups[0]?.errorCode, ...found.map(({ committedOffset }) => committedOffset)];
+    const fetched = groups[0]?.topics.flatMap(({ partitions }) => partitions) ?? [];
+    return [groups[0]?.errorCode, ...fetched.map(({ committedOffset }) => committedOffset)];
   }
 
   /** Deletes one partition's offset and returns the error code. */
   async deleteOne(partitionIndex: number): Promise<number | undefined> {
-    const answer = await this.#connection.request('OffsetDelete', {
+    const response = await this.#connection.request('OffsetDelete', {
       groupId: 'g',
       topics: [{ name: 'in', partitions: [{ partitionIndex }] }],
     });
-    return answer.errorCode === 0 ? answer.topics[0]?.partitions[0]?.errorCode : answer.errorCode;
+    return response.errorCode === 0 ? response.topics[0]?.partitions[0]?.errorCode : response.errorCode;
   }
 
   async deleteGroup(): Promise<number | undefined> {
@@ -97,7 +97,7 @@ for (const mode of ['standalone', 'gateway'] as const) {
     const storedUpstream = () =>
       (cluster?.broker(1).requests('OffsetCommit') ?? []).flatMap(({ topics }) =>
         topics.flatMap(({ partitions }) =>
-          partitions.map((one) => `${one.partitionIndex}=${one.committedOffset}`),
+          partitions.map((partition) => `${partition.partitionIndex}=${partition.committedOffset}`),
         ),
       );
 
@@ -105,7 +105,7 @@ for (const mode of ['standalone', 'gateway'] as const) {
       inTemporaryFolder(async (folder) => {
         const { connection } = await open(folder);
         if (mode === 'standalone') await createTopics(connection, { in: 2 });
-        const offsets = new Offsets(connection);
+        const offsets = new OffsetsClient(connection);
         const [a, b] = ['A', 'B'].map(
           (memberId) => new ScriptedMember(connection, { groupId: 'g', memberId, topics: ['in'] }),
         ) as [ScriptedMember, ScriptedMember];
@@ -121,20 +121,20 @@ for (const mode of ['standalone', 'gateway'] as const) {
         const now = { memberId: 'A', epoch: a.memberEpoch };
         expect(now.epoch).to.be.greaterThan(before.epoch);
         expect({
-          kept: await offsets.commit(before, 0, 10n),
+          stillOwned: await offsets.commit(before, 0, 10n),
           current: await offsets.commit(now, 0, 12n),
-          givenUp: await offsets.commit(before, 1, 99n),
+          revoked: await offsets.commit(before, 1, 99n),
           ahead: await offsets.commit({ ...now, epoch: now.epoch + 5 }, 0, 99n),
-          tooOld: await offsets.commit(now, 0, 99n, 8),
-          stranger: await offsets.commit({ ...now, memberId: 'Z' }, 0, 99n),
-          admin: await offsets.commit(NOBODY, 0, 99n),
+          oldVersion: await offsets.commit(now, 0, 99n, 8),
+          unknownMember: await offsets.commit({ ...now, memberId: 'Z' }, 0, 99n),
+          admin: await offsets.commit(ADMIN, 0, 99n),
         }).to.deep.equal({
-          kept: 0,
+          stillOwned: 0,
           current: 0,
-          givenUp: 113,
+          revoked: 113,
           ahead: 113,
-          tooOld: 35,
-          stranger: 25,
+          oldVersion: 35,
+          unknownMember: 25,
           admin: 25,
         });
         expect(await offsets.fetch(null, -1)).to.deep.equal([0, 12n, 11n]);
@@ -150,7 +150,7 @@ for (const mode of ['standalone', 'gateway'] as const) {
         let coordinator = await open(folder);
         const { connection } = coordinator;
         if (mode === 'standalone') await createTopics(connection, { in: 2 });
-        const offsets = new Offsets(connection);
+        const offsets = new OffsetsClient(connection);
         const member = new ScriptedMember(connection, {
           groupId: 'g',
           memberId: 'A',
@@ -166,15 +166,15 @@ for (const mode of ['standalone', 'gateway'] as const) {
           withoutMember: await offsets.fetch(null, -1),
           asMember: await offsets.fetch('A', epoch),
           oldEpoch: await offsets.fetch('A', epoch - 1),
-          stranger: await offsets.fetch('Z', epoch),
-          write: await offsets.commit(NOBODY, 0, 1n),
+          unknownMember: await offsets.fetch('Z', epoch),
+          write: await offsets.commit(ADMIN, 0, 1n),
           deleteOffset: await offsets.deleteOne(0),
           deleteGroup: await offsets.deleteGroup(),
         }).to.deep.equal({
           withoutMember: [0, 10n, 11n],
           asMember: [0, 10n, 11n],
           oldEpoch: [113],
-          stranger: [25],
+          unknownMember: [25],
           write: 25,
           deleteOffset: 86,
           deleteGroup: 68,
@@ -184,19 +184,19 @@ for (const mode of ['standalone', 'gateway'] as const) {
 
         await member.leave();
         await until(() => (cluster?.group('g').members.length ?? 0) === 0);
-        expect(await offsets.commit(NOBODY, 0, 5n)).to.equal(0);
+        expect(await offsets.commit(ADMIN, 0, 5n)).to.equal(0);
         expect(await offsets.deleteOne(1)).to.equal(0);
         expect(await offsets.fetch(null, -1)).to.deep.equal([0, 5n, -1n]);
         await coordinator.close();
         coordinator = await open(folder);
-        const again = new Offsets(coordinator.connection);
-        expect(await again.fetch(null, -1)).to.deep.equal([0, 5n, -1n]);
-        expect(await again.deleteGroup()).to.equal(0);
-        expect(await again.deleteGroup()).to.equal(69);
-        expect(await again.fetch(null, -1)).to.deep.equal([0, -1n, -1n]);
+        const restarted = new OffsetsClient(coordinator.connection);
+        expect(await restarted.fetch(null, -1)).to.deep.equal([0, 5n, -1n]);
+        expect(await restarted.deleteGroup()).to.equal(0);
+        expect(await restarted.deleteGroup()).to.equal(69);
+        expect(await restarted.fetch(null, -1)).to.deep.equal([0, -1n, -1n]);
         await coordinator.close();
         coordinator = await open(folder);
-        expect(await new Offsets(coordinator.connection).deleteGroup()).to.equal(69);
+        expect(await new OffsetsClient(coordinator.connection).deleteGroup()).to.equal(69);
         await coordinator.close();
       }));
   });

@@ -28,80 +28,80 @@ class GatedLog extends MemoryLog {
 }
 
 /** Simulates a restart by loading a copy of the log into a new coordinator. */
-async function restarted(memory: MemoryLog, profile: 'kip' | 'kafka'): Promise<Harness> {
+async function restart(memory: MemoryLog, profile: 'kip' | 'kafka'): Promise<Harness> {
   const recordLog = new MemoryLog(memory.batches);
-  const again = await new Harness({ recordLog, compute: assignDirectly, profile }).start();
-  again.topics.set('in', 2);
-  return again;
+  const restarted = await new Harness({ recordLog, compute: assignDirectly, profile }).start();
+  restarted.topics.set('in', 2);
+  return restarted;
 }
 
 for (const profile of ['kip', 'kafka'] as const) {
   describe(`persistence and replay, profile ${profile}`, () => {
-    async function settledTroupe() {
+    async function stableGroup() {
       const memory = new MemoryLog();
       const log = new FaultyLog(memory);
-      const troupe = await ClientGroup.open({ recordLog: log, profile });
-      await troupe.join('A');
-      await troupe.settle(['A']);
-      const described = async () =>
-        (await troupe.harness.settle(troupe.harness.router.describe(['g'])))[0];
-      return { troupe, log, memory, described };
+      const clients = await ClientGroup.open({ recordLog: log, profile });
+      await clients.join('A');
+      await clients.settle(['A']);
+      const describeGroup = async () =>
+        (await clients.harness.settle(clients.harness.router.describe(['g'])))[0];
+      return { troupe: clients, log, memory, described: describeGroup };
     }
 
     it('S35 rolls back a join if the append fails', async () => {
-      const { troupe, log, memory, described } = await settledTroupe();
-      const { harness } = troupe;
-      const before = await described();
-      const endpointEpoch = (await troupe.beat('A')).endpointInformationEpoch;
+      const { troupe: clients, log, memory, described: describeGroup } = await stableGroup();
+      const { harness } = clients;
+      const before = await describeGroup();
+      const endpointEpoch = (await clients.heartbeat('A')).endpointInformationEpoch;
       log.failAppend(log.appendCount + 1);
       const withEndpoint = { userEndpoint: { host: 'b', port: 1 } };
-      expect(RETRIABLE).to.include((await troupe.join('B', { with: withEndpoint })).error);
-      expect(await described()).to.deep.equal(before);
-      const beat = await troupe.beat('A');
-      expect([beat.error, beat.endpointInformationEpoch]).to.deep.equal(['NONE', endpointEpoch]);
+      expect(RETRIABLE).to.include((await clients.join('B', { with: withEndpoint })).error);
+      expect(await describeGroup()).to.deep.equal(before);
+      const heartbeat = await clients.heartbeat('A');
+      expect([heartbeat.error, heartbeat.endpointInformationEpoch]).to.deep.equal(['NONE', endpointEpoch]);
       const journaled = harness.journal.length;
       for (let waited = 0; waited < 60_000; waited += 20_000) {
         await harness.clock.advance(20_000);
-        expect((await troupe.beat('A')).error).to.equal('NONE');
+        expect((await clients.heartbeat('A')).error).to.equal('NONE');
       }
       expect(harness.journal.slice(journaled), 'no session expired').to.deep.equal([]);
 
-      expect((await troupe.join('B')).error).to.equal('NONE');
-      const lived = await described();
-      expect(lived?.members.map(({ memberId }) => memberId)).to.deep.equal(['A', 'B']);
-      const again = await restarted(memory, profile);
-      const [replayed] = await again.settle(again.router.describe(['g']));
-      expect(replayed).to.deep.equal(lived);
+      expect((await clients.join('B')).error).to.equal('NONE');
+      const live = await describeGroup();
+      expect(live?.members.map(({ memberId }) => memberId)).to.deep.equal(['A', 'B']);
+      const restarted = await restart(memory, profile);
+      const [replayed] = await restarted.settle(restarted.router.describe(['g']));
+      expect(replayed).to.deep.equal(live);
     });
 
     for (const shutdownApplication of [false, true]) {
-      const what = shutdownApplication ? 'a leave with ShutdownApplication' : 'a leave';
-      it(`S35 rolls back ${what} if the append fails`, async () => {
-        const { troupe, log, memory, described } = await settledTroupe();
-        await troupe.join('B');
-        await troupe.settle(['A', 'B']);
-        const before = await described();
-        const { epoch } = troupe.member('A');
+      const description = shutdownApplication ? 'a leave with ShutdownApplication' : 'a leave';
+      it(`S35 rolls back ${description} if the append fails`, async () => {
+        const { troupe: clients, log, memory, described: describeGroup } = await stableGroup();
+        await clients.join('B');
+        await clients.settle(['A', 'B']);
+        const before = await describeGroup();
+        const { epoch } = clients.member('A');
         log.failAppend(log.appendCount + 1);
-        const refused = await troupe.harness.heartbeat({
+        const rejected = await clients.harness.heartbeat({
           ...idleHeartbeat('g', 'A', -1),
           shutdownApplication,
         });
-        expect(RETRIABLE).to.include(refused.error);
-        expect(await described()).to.deep.equal(before);
-        const beats = [await troupe.beat('A'), await troupe.beat('B')];
+        expect(RETRIABLE).to.include(rejected.error);
+        expect(await describeGroup()).to.deep.equal(before);
+        const heartbeats = [await clients.heartbeat('A'), await clients.heartbeat('B')];
         expect(
-          beats.map(({ error, statuses, memberEpoch }) => ({ error, statuses, memberEpoch })),
+          heartbeats.map(({ error, statuses, memberEpoch }) => ({ error, statuses, memberEpoch })),
         ).to.deep.equal(
           ['A', 'B'].map(() => ({ error: 'NONE', statuses: [], memberEpoch: epoch })),
         );
-        const again = await restarted(memory, profile);
-        expect((await again.settle(again.router.describe(['g'])))[0]).to.deep.equal(before);
+        const restarted = await restart(memory, profile);
+        expect((await restarted.settle(restarted.router.describe(['g'])))[0]).to.deep.equal(before);
       });
     }
 
     it('S36 serves requests only after the shard has loaded (REQ-5)', async () => {
-      const { memory, described } = await settledTroupe();
+      const { memory, described: describeGroup } = await stableGroup();
       const log = new GatedLog(memory.batches);
       const harness = new Harness({ recordLog: log, compute: assignDirectly, profile });
       harness.topics.set('in', 2);
@@ -118,27 +118,27 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(errors).to.deep.equal(errors.map(() => 'COORDINATOR_LOAD_IN_PROGRESS'));
       log.open();
       await loading;
-      expect((await harness.settle(router.describe(['g'])))[0]).to.deep.equal(await described());
+      expect((await harness.settle(router.describe(['g'])))[0]).to.deep.equal(await describeGroup());
     });
 
     it('S36 returns NOT_COORDINATOR and writes nothing after the shard closes (REQ-5, LOAD-4)', async () => {
-      const { troupe, log } = await settledTroupe();
-      const { harness } = troupe;
+      const { troupe: clients, log } = await stableGroup();
+      const { harness } = clients;
       harness.assignor.hold();
-      const joining = troupe.joining('B');
+      const joining = clients.startJoin('B');
       await harness.clock.settle();
       for (const shard of harness.shards.all) shard.close();
       expect((await harness.settle(joining)).error).to.equal('NOT_COORDINATOR');
-      expect((await troupe.beat('A')).error).to.equal('NOT_COORDINATOR');
-      const { appendCount: called } = log;
+      expect((await clients.heartbeat('A')).error).to.equal('NOT_COORDINATOR');
+      const { appendCount } = log;
       harness.assignor.release();
       await harness.clock.advance(120_000);
-      expect(log.appendCount).to.equal(called);
+      expect(log.appendCount).to.equal(appendCount);
     });
 
     it('S55 does not count a group whose first join could not be written (MT-1)', async () => {
-      const { troupe, log } = await settledTroupe();
-      const { router } = troupe.harness;
+      const { troupe: clients, log } = await stableGroup();
+      const { router } = clients.harness;
       const counts = () => {
         const shards = router.shards();
         return {
@@ -149,12 +149,12 @@ for (const profile of ['kip', 'kafka'] as const) {
       };
       const before = counts();
       log.failAppend(log.appendCount + 1);
-      const refused = await troupe.join('Z', { groupId: 'ghost' });
-      expect(RETRIABLE).to.include(refused.error);
+      const rejected = await clients.join('Z', { groupId: 'ghost' });
+      expect(RETRIABLE).to.include(rejected.error);
       expect(counts()).to.deep.equal(before);
-      const { groups } = await troupe.harness.settle(router.list({ states: [], types: [] }));
+      const { groups } = await clients.harness.settle(router.list({ states: [], types: [] }));
       expect(groups.map(({ groupId }) => groupId)).to.deep.equal(['g']);
-      expect((await troupe.join('Z', { groupId: 'ghost' })).error).to.equal('NONE');
+      expect((await clients.join('Z', { groupId: 'ghost' })).error).to.equal('NONE');
       expect(counts()).to.deep.equal({
         groups: before.groups + 1,
         stable: before.stable + 1,
@@ -163,10 +163,10 @@ for (const profile of ['kip', 'kafka'] as const) {
     });
 
     it('S47 fails a stable offset fetch with NOT_COORDINATOR if the log stalls', async () => {
-      const { troupe, log } = await settledTroupe();
-      const { harness } = troupe;
+      const { troupe: clients, log } = await stableGroup();
+      const { harness } = clients;
       log.hold();
-      void troupe.joining('B');
+      void clients.startJoin('B');
       await harness.clock.settle();
       const stable = harness.router.fetchOffsets(noOffsets, { stable: true });
       const plain = await harness.settle(harness.router.fetchOffsets(noOffsets, { stable: false }));
@@ -184,7 +184,7 @@ describe('COORDINATOR_LOAD_IN_PROGRESS', () => {
     const log = new GatedLog();
     const harness = new Harness({ recordLog: log, compute: assignDirectly, shardCount: 12 });
     const loading = harness.start();
-    const groups = Array.from({ length: 40 }, (_, at) => `g${at}`);
+    const groups = Array.from({ length: 40 }, (_, index) => `g${index}`);
     const early = await Promise.all(
       groups.map((id) => harness.router.heartbeat(joinHeartbeat(id, 'A'), someClient)),
     );
@@ -194,7 +194,7 @@ describe('COORDINATOR_LOAD_IN_PROGRESS', () => {
     log.open();
     await loading;
     const late = groups.map((id) => harness.router.heartbeat(joinHeartbeat(id, 'A'), someClient));
-    const answers = await harness.settle(Promise.all(late));
-    expect(new Set(answers.map(({ error }) => error))).to.deep.equal(new Set(['NONE']));
+    const responses = await harness.settle(Promise.all(late));
+    expect(new Set(responses.map(({ error }) => error))).to.deep.equal(new Set(['NONE']));
   });
 });

@@ -6,7 +6,7 @@ import { ClientGroup } from './client-group.ts';
 for (const profile of ['kip', 'kafka'] as const) {
   describe(`placement and statuses, profile ${profile}`, () => {
     it('S10 never gives a process two replicas of a stateful task', async () => {
-      const troupe = await ClientGroup.open({
+      const clients = await ClientGroup.open({
         recordLog: new MemoryLog(),
         profile,
         topology: 'T',
@@ -21,96 +21,96 @@ for (const profile of ['kip', 'kafka'] as const) {
       };
       const present = new Set<string>();
       const check = () => {
-        const copies = new Map<string, string>();
+        const owners = new Map<string, string>();
         for (const name of present) {
-          const { running: runs, processId } = troupe.member(name);
-          const mine = new Set<string>();
-          for (const list of [runs.active, runs.standby, runs.warmup]) {
-            forEachTask(list, (id, at) => mine.add(`${processId} ${taskKey(id, at)}`));
+          const { running, processId } = clients.member(name);
+          const replicas = new Set<string>();
+          for (const list of [running.active, running.standby, running.warmup]) {
+            forEachTask(list, (id, index) => replicas.add(`${processId} ${taskKey(id, index)}`));
           }
-          for (const copy of mine) {
-            expect(copies.get(copy), `${copy} is on both ${name} and another member`).to.equal(
+          for (const replica of replicas) {
+            expect(owners.get(replica), `${replica} is on both ${name} and another member`).to.equal(
               undefined,
             );
-            copies.set(copy, name);
+            owners.set(replica, name);
           }
         }
       };
       const join = async (name: string) => {
-        await troupe.join(name, { processId: processes[name] ?? '' });
+        await clients.join(name, { processId: processes[name] ?? '' });
         present.add(name);
         check();
       };
       for (const name of ['A1', 'A2', 'B1']) await join(name);
-      await troupe.settle([...present], check);
-      expect(standbysOf(troupe, present)).to.equal(4);
+      await clients.settle([...present], check);
+      expect(standbysOf(clients, present)).to.equal(4);
       await join('C1');
-      await troupe.settle([...present], check);
+      await clients.settle([...present], check);
       present.delete('B1');
-      await troupe.leave('B1');
-      await troupe.settle([...present], check);
-      expect(standbysOf(troupe, present)).to.equal(4);
-      const active = [...present].flatMap((name) => troupe.activeOf(name));
+      await clients.leave('B1');
+      await clients.settle([...present], check);
+      expect(standbysOf(clients, present)).to.equal(4);
+      const active = [...present].flatMap((name) => clients.activeOf(name));
       expect(active.sort()).to.deep.equal(['0_0', '0_1', '0_2', '0_3']);
     });
 
     it('S21 repeats a topology status for as long as it applies', async () => {
       const recordLog = new MemoryLog();
-      const troupe = await ClientGroup.open({ recordLog, profile, topology: 'T', partitions: 0 });
-      const { topics } = troupe.harness;
-      const told = async () => {
-        const { error, statuses } = await troupe.beat('A', 'told');
+      const clients = await ClientGroup.open({ recordLog, profile, topology: 'T', partitions: 0 });
+      const { topics } = clients.harness;
+      const nextStatuses = async () => {
+        const { error, statuses } = await clients.heartbeat('A', 'told');
         expect(error).to.equal('NONE');
         return statuses;
       };
       /** The first heartbeat detects the change. All later ones must report the status. */
-      const expectEachBeat = async (status: string, named: string) => {
-        await told();
-        for (let beat = 0; beat < 3; beat++) {
-          const statuses = await told();
-          expect(statuses.map((each) => each.status)).to.deep.equal([status]);
-          expect(statuses[0]?.detail).to.contain(named);
+      const expectRepeatedStatus = async (status: string, topic: string) => {
+        await nextStatuses();
+        for (let heartbeat = 0; heartbeat < 3; heartbeat++) {
+          const statuses = await nextStatuses();
+          expect(statuses.map((entry) => entry.status)).to.deep.equal([status]);
+          expect(statuses[0]?.detail).to.contain(topic);
         }
       };
-      const joined = await troupe.join('A');
+      const joined = await clients.join('A');
       expect(joined.statuses.map(({ status }) => status)).to.deep.equal(['MISSING_SOURCE_TOPICS']);
-      await expectEachBeat('MISSING_SOURCE_TOPICS', 'in');
+      await expectRepeatedStatus('MISSING_SOURCE_TOPICS', 'in');
       topics.set('in', 2);
       topics.set('app-store-changelog', 0);
-      await expectEachBeat('MISSING_INTERNAL_TOPICS', 'app-store-changelog');
+      await expectRepeatedStatus('MISSING_INTERNAL_TOPICS', 'app-store-changelog');
       topics.set('app-store-changelog', 3);
-      await expectEachBeat('INCORRECTLY_PARTITIONED_TOPICS', 'app-store-changelog');
+      await expectRepeatedStatus('INCORRECTLY_PARTITIONED_TOPICS', 'app-store-changelog');
       topics.set('app-store-changelog', 2);
-      await troupe.settle(['A']);
-      expect(await told()).to.deep.equal([]);
-      expect(troupe.activeOf('A')).to.deep.equal(['0_0', '0_1']);
+      await clients.settle(['A']);
+      expect(await nextStatuses()).to.deep.equal([]);
+      expect(clients.activeOf('A')).to.deep.equal(['0_0', '0_1']);
     });
 
     it('S21 repeats ASSIGNMENT_DELAYED for as long as it applies', async () => {
-      const troupe = await ClientGroup.open({
+      const clients = await ClientGroup.open({
         recordLog: new MemoryLog(),
         profile,
         settings: { initialRebalanceDelayMs: 3000 },
       });
-      const statuses = [(await troupe.join('A')).statuses];
-      for (let beat = 0; beat < 3; beat++) statuses.push((await troupe.beat('A')).statuses);
-      expect(statuses.map((each) => each.map(({ status }) => status))).to.deep.equal(
+      const statuses = [(await clients.join('A')).statuses];
+      for (let heartbeat = 0; heartbeat < 3; heartbeat++) statuses.push((await clients.heartbeat('A')).statuses);
+      expect(statuses.map((entry) => entry.map(({ status }) => status))).to.deep.equal(
         statuses.map(() => ['ASSIGNMENT_DELAYED']),
       );
-      await troupe.harness.clock.advance(3000);
-      expect((await troupe.beat('A')).statuses).to.deep.equal([]);
-      expect(troupe.activeOf('A')).to.deep.equal(['0_0', '0_1']);
+      await clients.harness.clock.advance(3000);
+      expect((await clients.heartbeat('A')).statuses).to.deep.equal([]);
+      expect(clients.activeOf('A')).to.deep.equal(['0_0', '0_1']);
     });
 
     it('S42 rejects a request for an unknown group or member and creates nothing', async () => {
-      const troupe = await ClientGroup.open({ recordLog: new MemoryLog(), profile });
-      const { harness } = troupe;
-      await troupe.join('A');
-      const stranger = troupe.member('B');
-      stranger.epoch = 5;
-      expect((await troupe.beat('B')).error).to.equal('UNKNOWN_MEMBER_ID');
-      stranger.epoch = 5;
-      expect((await troupe.beat('B', 'silent', { groupId: 'nowhere' })).error).to.equal(
+      const clients = await ClientGroup.open({ recordLog: new MemoryLog(), profile });
+      const { harness } = clients;
+      await clients.join('A');
+      const unknownMember = clients.member('B');
+      unknownMember.epoch = 5;
+      expect((await clients.heartbeat('B')).error).to.equal('UNKNOWN_MEMBER_ID');
+      unknownMember.epoch = 5;
+      expect((await clients.heartbeat('B', 'silent', { groupId: 'nowhere' })).error).to.equal(
         'GROUP_ID_NOT_FOUND',
       );
       const described = await harness.settle(harness.router.describe(['', 'nowhere']));
@@ -124,8 +124,8 @@ for (const profile of ['kip', 'kafka'] as const) {
   });
 }
 
-function standbysOf(troupe: ClientGroup, names: ReadonlySet<string>): number {
+function standbysOf(clients: ClientGroup, names: ReadonlySet<string>): number {
   return [...names]
-    .flatMap((name) => troupe.member(name).assigned.standby)
+    .flatMap((name) => clients.member(name).assigned.standby)
     .reduce((sum, { partitions }) => sum + partitions.length, 0);
 }

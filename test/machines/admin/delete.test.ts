@@ -7,13 +7,13 @@ import type { GroupEntry } from '../../../machines/model/group.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { entryOf, GROUP, groupRecords, offsetRecord, offsetTombstone } from '../group-samples.ts';
 
-function apiErrorOf(slot: GroupEntry | undefined) {
+function apiErrorOf(entry: GroupEntry | undefined) {
   try {
-    decideDelete(slot);
+    decideDelete(entry);
     return undefined;
-  } catch (refusal) {
-    if (!(refusal instanceof ApiError)) throw refusal;
-    return { error: refusal.error, text: refusal.text };
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    return { error: error.error, text: error.text };
   }
 }
 
@@ -26,17 +26,17 @@ describe('decideDelete()', () => {
   });
 
   it('S41 deletes an empty group together with its offsets (EX-8, RP-1)', () => {
-    const slot = entryOf([
+    const entry = entryOf([
       ...groupRecords(),
       offsetRecord('in', 1),
       offsetRecord('in', 0),
       offsetRecord('a', 0),
     ]);
-    const left = {
-      ...slot,
-      transient: { ...slot.transient, incarnation: 4, inInitialDelay: true },
+    const emptied = {
+      ...entry,
+      transient: { ...entry.transient, incarnation: 4, inInitialDelay: true },
     };
-    const decision = decideDelete(left);
+    const decision = decideDelete(emptied);
     expect(decision).to.deep.equal({
       records: [
         offsetTombstone('a', 0),
@@ -51,7 +51,7 @@ describe('decideDelete()', () => {
       effects: [{ type: 'cancelInitialDelay' }],
       because: ['The group was deleted on request; offsets deleted with it: 3'],
     });
-    expect(apiErrorOf(decision.records.reduce(apply, left))).to.deep.equal({
+    expect(apiErrorOf(decision.records.reduce(apply, emptied))).to.deep.equal({
       error: 'GROUP_ID_NOT_FOUND',
       text: null,
     });
@@ -64,8 +64,8 @@ describe('decideDelete()', () => {
   });
 
   it('returns GROUP_ID_NOT_FOUND for an unknown group', () => {
-    for (const slot of [undefined, entryOf([])]) {
-      expect(apiErrorOf(slot)).to.deep.equal({ error: 'GROUP_ID_NOT_FOUND', text: null });
+    for (const entry of [undefined, entryOf([])]) {
+      expect(apiErrorOf(entry)).to.deep.equal({ error: 'GROUP_ID_NOT_FOUND', text: null });
     }
   });
 

@@ -24,15 +24,15 @@ import { entryOf, groupRecords, offsetRecord } from '../group-samples.ts';
 const kip = resolveBehaviour('kip');
 const kafka = resolveBehaviour('kafka');
 
-function configuredWith(slot: GroupEntry, one: Topology, topics: TopicsView): GroupEntry {
+function configuredWith(entry: GroupEntry, definition: Topology, topics: TopicsView): GroupEntry {
   return {
-    ...slot,
-    transient: { ...slot.transient, configured: configureTopology(one, topics, kip) },
+    ...entry,
+    transient: { ...entry.transient, configured: configureTopology(definition, topics, kip) },
   };
 }
 
-const describeAs = (slot: GroupEntry, behaviour: Behaviour) =>
-  describeGroup(slot, {
+const describeAs = (entry: GroupEntry, behaviour: Behaviour) =>
+  describeGroup(entry, {
     behaviour,
     settings: { assignorName: 'sticky', assignorSelected: true },
   });
@@ -56,7 +56,7 @@ const asSent = {
     },
   ],
 };
-const decided = {
+const withCounts = {
   ...asSent,
   subtopologies: [
     asSent.subtopologies[0],
@@ -75,38 +75,38 @@ describe('describeGroup()', () => {
     const notReady = entryOf(groupRecords(members, { topology: REPARTITIONED, isReady: false }));
     const missing = configuredWith(notReady, REPARTITIONED, topicsOf({}));
     const incomplete = configuredWith(notReady, REPARTITIONED, topicsOf({ in: 4 }));
-    for (const slot of [notReady, missing, incomplete]) {
-      const { groupState, topology: shown } = describeAs(slot, kip);
-      expect({ groupState, topology: shown }).to.deep.equal({
+    for (const entry of [notReady, missing, incomplete]) {
+      const { groupState, topology: described } = describeAs(entry, kip);
+      expect({ groupState, topology: described }).to.deep.equal({
         groupState: 'NotReady',
         topology: asSent,
       });
     }
     const ready = entryOf(groupRecords(members, { topology: REPARTITIONED }));
     const stable = describeAs(configuredWith(ready, REPARTITIONED, ALL_TOPICS), kip);
-    expect(stable).to.deep.include({ error: 'NONE', groupState: 'Stable', topology: decided });
-    const left = entryOf(groupRecords({}, { topology: REPARTITIONED }));
-    expect(describeAs(configuredWith(left, REPARTITIONED, ALL_TOPICS), kip)).to.deep.include({
+    expect(stable).to.deep.include({ error: 'NONE', groupState: 'Stable', topology: withCounts });
+    const emptied = entryOf(groupRecords({}, { topology: REPARTITIONED }));
+    expect(describeAs(configuredWith(emptied, REPARTITIONED, ALL_TOPICS), kip)).to.deep.include({
       groupState: 'Empty',
-      topology: decided,
+      topology: withCounts,
       members: [],
     });
-    expect(describeAs(left, kip)).to.deep.include({ groupState: 'Empty', topology: asSent });
+    expect(describeAs(emptied, kip)).to.deep.include({ groupState: 'Empty', topology: asSent });
   });
 
   it('also shows computed partition counts in the kafka profile', () => {
-    const slot = configuredWith(
+    const entry = configuredWith(
       entryOf(groupRecords({ A: {} }, { topology: REPARTITIONED })),
       REPARTITIONED,
       ALL_TOPICS,
     );
-    expect(describeAs(slot, kafka).topology).to.deep.equal(decided);
+    expect(describeAs(entry, kafka).topology).to.deep.equal(withCounts);
   });
 
   it('shows the stored topology if the configured one has a different epoch', () => {
-    const slot = entryOf(groupRecords({ A: {} }, { topology: { ...REPARTITIONED, epoch: 1 } }));
-    const behind = configuredWith(slot, REPARTITIONED, ALL_TOPICS);
-    expect(describeAs(behind, kip).topology).to.deep.equal({ ...asSent, epoch: 1 });
+    const entry = entryOf(groupRecords({ A: {} }, { topology: { ...REPARTITIONED, epoch: 1 } }));
+    const stale = configuredWith(entry, REPARTITIONED, ALL_TOPICS);
+    expect(describeAs(stale, kip).topology).to.deep.equal({ ...asSent, epoch: 1 });
   });
 
   it('returns an empty topology for a group that has none', () => {
@@ -118,7 +118,7 @@ describe('describeGroup()', () => {
   });
 
   it('sorts subtopologies and topics, and keeps duplicates only in the kafka profile', () => {
-    const one = topology(
+    const unsorted = topology(
       subtopology('9', {
         sourceTopics: ['in', 'b', 'in'],
         repartitionSinkTopics: ['r2', 'r1'],
@@ -129,7 +129,7 @@ describe('describeGroup()', () => {
       }),
       subtopology('10', { sourceTopics: ['in'] }),
     );
-    const slot = entryOf(groupRecords({}, { topology: one, isReady: false }));
+    const entry = entryOf(groupRecords({}, { topology: unsorted, isReady: false }));
     const expected = (sourceTopics: readonly string[]) => [
       {
         subtopologyId: '10',
@@ -149,14 +149,14 @@ describe('describeGroup()', () => {
         repartitionSourceTopics: [],
       },
     ];
-    expect(describeAs(slot, kip).topology?.subtopologies).to.deep.equal(expected(['b', 'in']));
-    expect(describeAs(slot, kafka).topology?.subtopologies).to.deep.equal(
+    expect(describeAs(entry, kip).topology?.subtopologies).to.deep.equal(expected(['b', 'in']));
+    expect(describeAs(entry, kafka).topology?.subtopologies).to.deep.equal(
       expected(['b', 'in', 'in']),
     );
   });
 
   it("includes each member's assignment, target assignment and task offsets", () => {
-    const slot = entryOf(
+    const entry = entryOf(
       groupRecords({
         B: { memberEpoch: 2 },
         A: {
@@ -182,9 +182,9 @@ describe('describeGroup()', () => {
       }),
     );
     const taskOffsets = [{ subtopologyId: '0', partition: 2, offset: 2n ** 60n }];
-    const heard = { ...INITIAL_MEMBER_TRANSIENT, taskOffsets };
-    const transient = { ...slot.transient, members: PersistentMap.from([['A', heard]]) };
-    expect(describeAs({ ...slot, transient }, kip)).to.deep.include({
+    const reported = { ...INITIAL_MEMBER_TRANSIENT, taskOffsets };
+    const transient = { ...entry.transient, members: PersistentMap.from([['A', reported]]) };
+    expect(describeAs({ ...entry, transient }, kip)).to.deep.include({
       groupId: 'g',
       groupState: 'Reconciling',
       groupEpoch: 3,
@@ -285,43 +285,43 @@ describe('listGroup()', () => {
 });
 
 describe('matchesFilter()', () => {
-  const stream = (groupState: string) =>
+  const streamsGroup = (groupState: string) =>
     ({ groupId: groupState, protocolType: 'streams', groupState, groupType: 'streams' }) as const;
   const all = [
-    stream('Stable'),
-    stream('NotReady'),
-    stream('Empty'),
+    streamsGroup('Stable'),
+    streamsGroup('NotReady'),
+    streamsGroup('Empty'),
     { groupId: 'simple', protocolType: '', groupState: 'Empty', groupType: 'classic' },
   ] as const;
-  const found = (behaviour: Behaviour, states: string[], types: string[] = []) =>
-    all.filter((one) => matchesFilter(one, { states, types }, behaviour)).map((one) => one.groupId);
+  const matchingIds = (behaviour: Behaviour, states: string[], types: string[] = []) =>
+    all.filter((group) => matchesFilter(group, { states, types }, behaviour)).map((group) => group.groupId);
 
   for (const behaviour of [kip, kafka]) {
     it(`S43 ignores case in filters (${behaviour.profile})`, () => {
-      expect(found(behaviour, [])).to.deep.equal(['Stable', 'NotReady', 'Empty', 'simple']);
-      for (const word of ['stable', 'STABLE', 'Stable', ' stable ']) {
-        expect(found(behaviour, [word])).to.deep.equal(['Stable']);
+      expect(matchingIds(behaviour, [])).to.deep.equal(['Stable', 'NotReady', 'Empty', 'simple']);
+      for (const state of ['stable', 'STABLE', 'Stable', ' stable ']) {
+        expect(matchingIds(behaviour, [state])).to.deep.equal(['Stable']);
       }
-      for (const word of ['not_ready', 'NOT_READY', 'Not_Ready']) {
-        expect(found(behaviour, [word])).to.deep.equal(['NotReady']);
+      for (const state of ['not_ready', 'NOT_READY', 'Not_Ready']) {
+        expect(matchingIds(behaviour, [state])).to.deep.equal(['NotReady']);
       }
-      expect(found(behaviour, ['empty'])).to.deep.equal(['Empty', 'simple']);
-      expect(found(behaviour, ['empty'], ['Streams'])).to.deep.equal(['Empty']);
-      expect(found(behaviour, ['empty'], ['CLASSIC'])).to.deep.equal(['simple']);
-      expect(found(behaviour, [], ['streams'])).to.deep.equal(['Stable', 'NotReady', 'Empty']);
-      expect(found(behaviour, ['nonsense', 'stable'], ['nonsense', 'streams'])).to.deep.equal([
+      expect(matchingIds(behaviour, ['empty'])).to.deep.equal(['Empty', 'simple']);
+      expect(matchingIds(behaviour, ['empty'], ['Streams'])).to.deep.equal(['Empty']);
+      expect(matchingIds(behaviour, ['empty'], ['CLASSIC'])).to.deep.equal(['simple']);
+      expect(matchingIds(behaviour, [], ['streams'])).to.deep.equal(['Stable', 'NotReady', 'Empty']);
+      expect(matchingIds(behaviour, ['nonsense', 'stable'], ['nonsense', 'streams'])).to.deep.equal([
         'Stable',
       ]);
-      expect(found(behaviour, ['nonsense'])).to.deep.equal([]);
-      expect(found(behaviour, [''])).to.deep.equal([]);
-      expect(found(behaviour, [], ['consumer'])).to.deep.equal([]);
+      expect(matchingIds(behaviour, ['nonsense'])).to.deep.equal([]);
+      expect(matchingIds(behaviour, [''])).to.deep.equal([]);
+      expect(matchingIds(behaviour, [], ['consumer'])).to.deep.equal([]);
     });
   }
 
   it('accepts the spelling NotReady only in the kip profile (GS-3)', () => {
-    for (const word of ['NotReady', 'notready']) {
-      expect(found(kip, [word])).to.deep.equal(['NotReady']);
-      expect(found(kafka, [word])).to.deep.equal([]);
+    for (const state of ['NotReady', 'notready']) {
+      expect(matchingIds(kip, [state])).to.deep.equal(['NotReady']);
+      expect(matchingIds(kafka, [state])).to.deep.equal([]);
     }
   });
 });

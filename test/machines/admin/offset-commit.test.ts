@@ -49,16 +49,16 @@ describe('validateCommit() and decideCommit()', () => {
   });
 
   it('S44 accepts a commit sent just before a rebalance (OFF-C5)', () => {
-    const at = (partitions: number[], epoch: number) =>
+    const commitErrors = (partitions: number[], epoch: number) =>
       errorsOf(LIVE, commitOf({ in: partitions }, byA(epoch)));
-    expect(at([2], 2), 'pending revocation').to.deep.equal(['NONE']);
-    expect(at([0], 4), 'owned since 2').to.deep.equal(['NONE']);
-    expect(at([0, 2], 2)).to.deep.equal(['NONE', 'NONE']);
-    expect(at([1], 4)).to.deep.equal(['NONE']);
-    expect(at([1], 3), 'owned since 4 only').to.deep.equal(['STALE_MEMBER_EPOCH']);
-    expect(at([3], 4), 'a standby task').to.deep.equal(['STALE_MEMBER_EPOCH']);
-    expect(at([0], -1), 'no epoch').to.deep.equal(['STALE_MEMBER_EPOCH']);
-    expect(at([0], 10), 'the future').to.deep.equal(['a future epoch']);
+    expect(commitErrors([2], 2), 'pending revocation').to.deep.equal(['NONE']);
+    expect(commitErrors([0], 4), 'owned since 2').to.deep.equal(['NONE']);
+    expect(commitErrors([0, 2], 2)).to.deep.equal(['NONE', 'NONE']);
+    expect(commitErrors([1], 4)).to.deep.equal(['NONE']);
+    expect(commitErrors([1], 3), 'owned since 4 only').to.deep.equal(['STALE_MEMBER_EPOCH']);
+    expect(commitErrors([3], 4), 'a standby task').to.deep.equal(['STALE_MEMBER_EPOCH']);
+    expect(commitErrors([0], -1), 'no epoch').to.deep.equal(['STALE_MEMBER_EPOCH']);
+    expect(commitErrors([0], 10), 'the future').to.deep.equal(['a future epoch']);
     const repartition = commitOf({ 'app-r-repartition': [3] }, byA(1));
     expect(errorsOf(LIVE, repartition)).to.deep.equal(['NONE']);
   });
@@ -128,19 +128,19 @@ describe('validateCommit() and decideCommit()', () => {
       ],
     };
     expect(errorsOf(LIVE, request)).to.deep.equal(['NONE', 'OFFSET_METADATA_TOO_LARGE', 'NONE']);
-    expect(decideCommit(LIVE, request, CONTEXT).records.map((one) => one.type)).to.deep.equal([
+    expect(decideCommit(LIVE, request, CONTEXT).records.map((record) => record.type)).to.deep.equal([
       'offsetCommit',
       'offsetCommit',
     ]);
   });
 
   it('chooses the error for an unknown group by API version', () => {
-    for (const slot of [undefined, entryOf([])]) {
-      expect(errorsOf(slot, commitOf({ in: [0] }, byA(4)))).to.deep.equal(['GROUP_ID_NOT_FOUND']);
-      expect(errorsOf(slot, commitOf({ in: [0] }, byA(4, { apiVersion: 8 })))).to.deep.equal([
+    for (const entry of [undefined, entryOf([])]) {
+      expect(errorsOf(entry, commitOf({ in: [0] }, byA(4)))).to.deep.equal(['GROUP_ID_NOT_FOUND']);
+      expect(errorsOf(entry, commitOf({ in: [0] }, byA(4, { apiVersion: 8 })))).to.deep.equal([
         'ILLEGAL_GENERATION',
       ]);
-      expect(errorsOf(slot, commitOf({ in: [0] }))).to.deep.equal(['NONE']);
+      expect(errorsOf(entry, commitOf({ in: [0] }))).to.deep.equal(['NONE']);
     }
   });
 
@@ -152,8 +152,8 @@ describe('validateCommit() and decideCommit()', () => {
   it('validates transactional commits, using ILLEGAL_GENERATION below version 6 (OFF-C2)', () => {
     const inTransaction = (overrides: Partial<CommitRequest>) =>
       commitOf({ in: [1] }, { transactional: true, apiVersion: 6, ...overrides });
-    const error = (slot: GroupEntry | undefined, overrides: Partial<CommitRequest>) =>
-      errorsOf(slot, inTransaction(overrides))[0];
+    const error = (entry: GroupEntry | undefined, overrides: Partial<CommitRequest>) =>
+      errorsOf(entry, inTransaction(overrides))[0];
     expect(error(LIVE, {}), 'nobody').to.equal('NONE');
     expect(error(LIVE, { instanceId: 'i' }), 'an instance').to.equal('UNKNOWN_MEMBER_ID');
     expect(error(LIVE, { memberEpoch: 5 }), 'an epoch').to.equal('UNKNOWN_MEMBER_ID');
@@ -215,8 +215,8 @@ describe('decideCommit() with an explicit retention time', () => {
   });
 
   it('caps the expiry timestamp at the largest safe integer', () => {
-    const forEver = { ...request, retentionMs: Number.MAX_SAFE_INTEGER };
-    expect(decideCommit(LIVE, forEver, CONTEXT).records[0]).to.have.nested.property(
+    const unlimited = { ...request, retentionMs: Number.MAX_SAFE_INTEGER };
+    expect(decideCommit(LIVE, unlimited, CONTEXT).records[0]).to.have.nested.property(
       'value.expireTimestampMs',
       Number.MAX_SAFE_INTEGER,
     );

@@ -33,8 +33,8 @@ describe('validateFetch() and fetchOffsets()', () => {
   });
 
   it('skips the member check if there is no streams group', () => {
-    for (const slot of [undefined, SIMPLE]) {
-      expect(validateFetch(slot, fetchOf({ memberId: 'A', memberEpoch: 2 }))).to.equal('NONE');
+    for (const entry of [undefined, SIMPLE]) {
+      expect(validateFetch(entry, fetchOf({ memberId: 'A', memberEpoch: 2 }))).to.equal('NONE');
     }
   });
 
@@ -48,7 +48,7 @@ describe('validateFetch() and fetchOffsets()', () => {
   const none = { offset: -1n, leaderEpoch: -1, metadata: '', error: 'NONE' };
 
   it('returns offsets in request order, with -1 for uncommitted partitions', () => {
-    const slot = entryOf([
+    const entry = entryOf([
       offsetRecord('in', 1, { offset: 9n, leaderEpoch: 2, metadata: 'm' }),
       offsetRecord('a', 0),
     ]);
@@ -56,7 +56,7 @@ describe('validateFetch() and fetchOffsets()', () => {
       { name: 'in', partitions: [9, 1] },
       { name: 'nowhere', partitions: [0] },
     ];
-    expect(fetchOffsets(slot, fetchOf({ topics }))).to.deep.equal({
+    expect(fetchOffsets(entry, fetchOf({ topics }))).to.deep.equal({
       error: 'NONE',
       topics: [
         {
@@ -76,9 +76,9 @@ describe('validateFetch() and fetchOffsets()', () => {
   });
 
   it('returns all offsets in sorted order if the topic list is null', () => {
-    const slot = entryOf([offsetRecord('in', 10), offsetRecord('in', 2), offsetRecord('a', 0)]);
+    const entry = entryOf([offsetRecord('in', 10), offsetRecord('in', 2), offsetRecord('a', 0)]);
     const seven = { offset: 7n, leaderEpoch: -1, metadata: '', error: 'NONE' };
-    expect(fetchOffsets(slot, fetchOf({ topics: null }))).to.deep.equal({
+    expect(fetchOffsets(entry, fetchOf({ topics: null }))).to.deep.equal({
       error: 'NONE',
       topics: [
         { name: 'a', partitions: [{ ...seven, partition: 0 }] },

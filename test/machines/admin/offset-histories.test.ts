@@ -53,7 +53,7 @@ const steps = fc.array(
 );
 
 function decide(
-  slot: GroupEntry,
+  entry: GroupEntry,
   step: Step,
   nowMs: number,
 ): Pick<GroupDecision<unknown>, 'records'> | undefined {
@@ -70,29 +70,29 @@ function decide(
         apiVersion: 9,
         topics: [{ name: step.topic, topicId: UNKNOWN_TOPIC_ID, partitions: [committed] }],
       };
-      return decideCommit(slot, request, { nowMs, topics: TOPICS, coordinator: COORDINATOR });
+      return decideCommit(entry, request, { nowMs, topics: TOPICS, coordinator: COORDINATOR });
     }
     case 'offsetDelete': {
       const topics = [{ name: step.topic, partitions: [step.partition] }];
-      return decideOffsetDelete(slot, { groupId: GROUP, topics }, { topics: TOPICS });
+      return decideOffsetDelete(entry, { groupId: GROUP, topics }, { topics: TOPICS });
     }
     case 'topicDeleted':
-      return decideTopicsDeleted(slot, [{ name: step.topic, topicId: topicIdOf(step.topic) }]);
+      return decideTopicsDeleted(entry, [{ name: step.topic, topicId: topicIdOf(step.topic) }]);
     case 'expire':
-      return decideExpiry(slot, { nowMs, coordinator: COORDINATOR });
+      return decideExpiry(entry, { nowMs, coordinator: COORDINATOR });
     case 'delete':
-      return decideDelete(slot);
+      return decideDelete(entry);
     case 'start':
       return { records: groupRecords() };
   }
 }
 
 /** A simple reference model of a group. Offsets are keyed by `topic-partition`. */
-class SlowGroup {
+class ReferenceGroup {
   hasGroup = false;
   readonly offsets = new Map<string, { readonly offset: bigint; readonly atMs: number }>();
 
-  take(step: Step, nowMs: number): void {
+  apply(step: Step, nowMs: number): void {
     if (step.kind === 'commit') {
       const exists = step.partition < (TOPICS.topic(step.topic)?.partitionCount ?? 0);
       if (exists) {
@@ -114,22 +114,22 @@ class SlowGroup {
     }
   }
 
-  #drop(isGone: (key: string, atMs: number) => boolean): void {
-    for (const [key, { atMs }] of this.offsets) if (isGone(key, atMs)) this.offsets.delete(key);
+  #drop(shouldDelete: (key: string, atMs: number) => boolean): void {
+    for (const [key, { atMs }] of this.offsets) if (shouldDelete(key, atMs)) this.offsets.delete(key);
   }
 }
 
 /** Returns the observable state of an entry as plain data. */
-function seen(slot: GroupEntry) {
-  const offsets = [...slot.offsets].flatMap(([name, partitions]) =>
+function snapshot(entry: GroupEntry) {
+  const offsets = [...entry.offsets].flatMap(([name, partitions]) =>
     [...partitions].map(([index, committed]) => [
       `${name}-${index}`,
       { offset: committed.offset, atMs: committed.commitTimestampMs },
     ]),
   );
   return {
-    hasGroup: slot.group !== undefined,
-    epochs: [slot.group?.groupEpoch, slot.group?.assignmentEpoch, slot.group?.topology?.epoch],
+    hasGroup: entry.group !== undefined,
+    epochs: [entry.group?.groupEpoch, entry.group?.assignmentEpoch, entry.group?.topology?.epoch],
     offsets: Object.fromEntries(offsets),
   };
 }
@@ -138,30 +138,30 @@ describe('random commits, deletions and expiry in an empty group', () => {
   it('match the reference model, and replay to the live state with or without compaction', () => {
     fc.assert(
       fc.property(steps, (history) => {
-        const model = new SlowGroup();
+        const model = new ReferenceGroup();
         const log: GroupRecord[] = [];
-        let slot = emptyGroupEntry(GROUP);
+        let entry = emptyGroupEntry(GROUP);
         let nowMs = 0;
         for (const { afterMs, step } of history) {
           nowMs += afterMs;
           let records: readonly GroupRecord[] = [];
           try {
-            records = decide(slot, step, nowMs)?.records ?? [];
-          } catch (refusal) {
-            if (!(refusal instanceof ApiError)) throw refusal;
-            expect(refusal.error).to.equal('GROUP_ID_NOT_FOUND');
+            records = decide(entry, step, nowMs)?.records ?? [];
+          } catch (error) {
+            if (!(error instanceof ApiError)) throw error;
+            expect(error.error).to.equal('GROUP_ID_NOT_FOUND');
           }
-          slot = records.reduce(apply, slot);
+          entry = records.reduce(apply, entry);
           log.push(...records);
-          model.take(step, nowMs);
+          model.apply(step, nowMs);
 
-          const { hasGroup, offsets } = seen(slot);
+          const { hasGroup, offsets } = snapshot(entry);
           expect({ hasGroup, offsets }).to.deep.equal({
             hasGroup: model.hasGroup,
             offsets: Object.fromEntries(model.offsets),
           });
-          expect(seen(entryOf(log))).to.deep.equal(seen(slot));
-          expect(seen(entryOf(compacted(log)))).to.deep.equal(seen(slot));
+          expect(snapshot(entryOf(log))).to.deep.equal(snapshot(entry));
+          expect(snapshot(entryOf(compacted(log)))).to.deep.equal(snapshot(entry));
         }
       }),
       { numRuns: 200 },

@@ -6,7 +6,7 @@ import { COORDINATOR, entryOf, offsetRecord } from '../group-samples.ts';
 import { CONTEXT, commitOf, EMPTY, LIVE, SIMPLE, TOPICS, withOffsets } from './offset-samples.ts';
 
 describe('offset properties', () => {
-  const slots = fc.constantFrom(undefined, EMPTY, SIMPLE, LIVE, withOffsets(LIVE));
+  const entries = fc.constantFrom(undefined, EMPTY, SIMPLE, LIVE, withOffsets(LIVE));
   const requests = fc
     .record({
       memberId: fc.constantFrom('', 'A', 'Z'),
@@ -21,12 +21,12 @@ describe('offset properties', () => {
 
   it('decideCommit() agrees with validateCommit() and stores every accepted offset', () => {
     fc.assert(
-      fc.property(slots, requests, (slot, request) => {
-        const decision = decideCommit(slot, request, CONTEXT);
-        const answer = validateCommit(slot, request, TOPICS, COORDINATOR);
-        expect(decision.reply).to.deep.equal({ kind: 'response', value: answer });
-        const after = decision.records.reduce(apply, slot ?? entryOf([]));
-        const accepted = answer.topics.flatMap(({ name, partitions }) =>
+      fc.property(entries, requests, (entry, request) => {
+        const decision = decideCommit(entry, request, CONTEXT);
+        const response = validateCommit(entry, request, TOPICS, COORDINATOR);
+        expect(decision.reply).to.deep.equal({ kind: 'response', value: response });
+        const after = decision.records.reduce(apply, entry ?? entryOf([]));
+        const accepted = response.topics.flatMap(({ name, partitions }) =>
           partitions.flatMap(({ partition, error }) =>
             error === 'NONE' ? [[name, partition] as const] : [],
           ),
@@ -42,9 +42,9 @@ describe('offset properties', () => {
 
   it('all existing partitions in a commit get the same member or epoch error', () => {
     fc.assert(
-      fc.property(slots, requests, (slot, request) => {
-        const errors = validateCommit(slot, request, TOPICS, COORDINATOR).topics.flatMap((topic) =>
-          topic.partitions.map((one) => one.error),
+      fc.property(entries, requests, (entry, request) => {
+        const errors = validateCommit(entry, request, TOPICS, COORDINATOR).topics.flatMap((topic) =>
+          topic.partitions.map((partition) => partition.error),
         );
         const rest = errors.filter((error) => error !== 'UNKNOWN_TOPIC_OR_PARTITION');
         expect(new Set(rest).size).to.be.at.most(1);

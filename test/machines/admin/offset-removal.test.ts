@@ -28,9 +28,9 @@ describe('validateOffsetDelete() and decideOffsetDelete()', () => {
     { name: 'nowhere', partitions: [0] },
   ];
   const request = { groupId: GROUP, topics };
-  const errors = (slot: GroupEntry) =>
-    validateOffsetDelete(slot, request, TOPICS).topics.flatMap((topic) =>
-      topic.partitions.map((one) => `${topic.name}-${one.partition} ${one.error}`),
+  const errors = (entry: GroupEntry) =>
+    validateOffsetDelete(entry, request, TOPICS).topics.flatMap((topic) =>
+      topic.partitions.map((result) => `${topic.name}-${result.partition} ${result.error}`),
     );
 
   it('S45 treats a topic as subscribed only while the group has members (OFF-C8)', () => {
@@ -51,9 +51,9 @@ describe('validateOffsetDelete() and decideOffsetDelete()', () => {
       effects: [],
       because: ['Offsets deleted on request: 2'],
     });
-    const left = withOffsets(entryOf(groupRecords({}, { topology: REPARTITIONED })));
-    expect(errors(left).filter((text) => text.endsWith(' NONE'))).to.have.length(5);
-    expect(decideOffsetDelete(left, request, CONTEXT).records).to.deep.equal([
+    const emptied = withOffsets(entryOf(groupRecords({}, { topology: REPARTITIONED })));
+    expect(errors(emptied).filter((text) => text.endsWith(' NONE'))).to.have.length(5);
+    expect(decideOffsetDelete(emptied, request, CONTEXT).records).to.deep.equal([
       offsetTombstone('in', 0),
       offsetTombstone('app-r-repartition', 0),
       offsetTombstone('app-agg-changelog', 0),
@@ -78,15 +78,15 @@ describe('validateOffsetDelete() and decideOffsetDelete()', () => {
 });
 
 describe('decideExpiry()', () => {
-  const at = (nowMs: number) => ({ nowMs, coordinator: COORDINATOR });
+  const contextAt = (nowMs: number) => ({ nowMs, coordinator: COORDINATOR });
 
   it('S45 expires the offsets of an empty group, then deletes the group (EX-2, EX-4)', () => {
     const empty = [
       offsetRecord('in', 0),
       offsetRecord('other', 0, { commitTimestampMs: 500 }),
     ].reduce(apply, EMPTY);
-    expect(decideExpiry(empty, at(999))).to.equal(undefined);
-    const first = decideExpiry(empty, at(1_000));
+    expect(decideExpiry(empty, contextAt(999))).to.equal(undefined);
+    const first = decideExpiry(empty, contextAt(1_000));
     expect(first).to.deep.equal({
       records: [offsetTombstone('in', 0)],
       transient: empty.transient,
@@ -95,13 +95,13 @@ describe('decideExpiry()', () => {
       because: ['Offsets expired: 1'],
     });
     const later = (first?.records ?? []).reduce(apply, empty);
-    const second = decideExpiry(later, at(1_500));
+    const second = decideExpiry(later, contextAt(1_500));
     expect(second?.because).to.deep.equal([
       'Offsets expired: 1',
       'The group was deleted: it is empty and no offsets are left',
     ]);
-    const gone = (second?.records ?? []).reduce(apply, later);
-    expect({ group: gone.group, offsets: gone.offsets.size }).to.deep.equal({
+    const deleted = (second?.records ?? []).reduce(apply, later);
+    expect({ group: deleted.group, offsets: deleted.offsets.size }).to.deep.equal({
       group: undefined,
       offsets: 0,
     });
@@ -125,9 +125,9 @@ describe('decideExpiry()', () => {
         ]),
       ),
     };
-    for (const [state, slot] of Object.entries(states)) {
-      expect(slot.group?.state).to.equal(state);
-      expect(decideExpiry(slot, at(2 ** 40))?.records).to.deep.equal([
+    for (const [state, entry] of Object.entries(states)) {
+      expect(entry.group?.state).to.equal(state);
+      expect(decideExpiry(entry, contextAt(2 ** 40))?.records).to.deep.equal([
         offsetTombstone('app-agg-changelog', 0),
         offsetTombstone('other', 0),
       ]);
@@ -135,42 +135,42 @@ describe('decideExpiry()', () => {
   });
 
   it("uses an offset's own expiry timestamp if it has one (EX-2)", () => {
-    const slot = entryOf([
+    const entry = entryOf([
       offsetRecord('in', 0, { expireTimestampMs: 400 }),
       offsetRecord('in', 1, { expireTimestampMs: 4_000 }),
     ]);
-    expect(decideExpiry(slot, at(399))).to.equal(undefined);
-    expect(decideExpiry(slot, at(3_999))?.records).to.deep.equal([offsetTombstone('in', 0)]);
-    expect(decideExpiry(slot, at(4_000))?.reply).to.deep.equal({ kind: 'response', value: 2 });
+    expect(decideExpiry(entry, contextAt(399))).to.equal(undefined);
+    expect(decideExpiry(entry, contextAt(3_999))?.records).to.deep.equal([offsetTombstone('in', 0)]);
+    expect(decideExpiry(entry, contextAt(4_000))?.reply).to.deep.equal({ kind: 'response', value: 2 });
   });
 
   it('deletes an empty group without offsets immediately and cancels its initial delay (EX-5)', () => {
     const delaying = { ...EMPTY, transient: { ...EMPTY.transient, inInitialDelay: true } };
-    const decision = decideExpiry(delaying, at(0));
+    const decision = decideExpiry(delaying, contextAt(0));
     expect(decision?.effects).to.deep.equal([{ type: 'cancelInitialDelay' }]);
     expect(decision?.reply).to.deep.equal({ kind: 'response', value: 0 });
     expect(decision?.transient.inInitialDelay).to.equal(false);
     expect((decision?.records ?? []).reduce(apply, delaying).group).to.equal(undefined);
-    expect(decideExpiry(entryOf([]), at(0))).to.equal(undefined);
+    expect(decideExpiry(entryOf([]), contextAt(0))).to.equal(undefined);
   });
 });
 
 describe('decideTopicsDeleted()', () => {
   it('deletes the offsets of a deleted topic unless their topic id differs (EX-7)', () => {
-    const slot = entryOf([
+    const entry = entryOf([
       offsetRecord('in', 1, { topicId: topicIdOf('in') }),
       offsetRecord('in', 0, { topicId: UNKNOWN_TOPIC_ID }),
       offsetRecord('in', 2, { topicId: topicIdOf('another') }),
       offsetRecord('other', 0),
     ]);
-    expect(decideTopicsDeleted(slot, [{ name: 'in', topicId: topicIdOf('in') }])).to.deep.equal({
+    expect(decideTopicsDeleted(entry, [{ name: 'in', topicId: topicIdOf('in') }])).to.deep.equal({
       records: [offsetTombstone('in', 0), offsetTombstone('in', 1)],
-      transient: slot.transient,
+      transient: entry.transient,
       reply: { kind: 'response', value: 2 },
       effects: [],
       because: ['Offsets dropped with their topics: 2'],
     });
-    expect(decideTopicsDeleted(slot, [{ name: 'x', topicId: UNKNOWN_TOPIC_ID }])).to.equal(
+    expect(decideTopicsDeleted(entry, [{ name: 'x', topicId: UNKNOWN_TOPIC_ID }])).to.equal(
       undefined,
     );
   });

@@ -41,15 +41,15 @@ export function commitOf(
 
 /** Returns the per-partition errors, asserting that decideCommit agrees with validateCommit. */
 export function errorsOf(
-  slot: GroupEntry | undefined,
+  entry: GroupEntry | undefined,
   request: CommitRequest,
 ): readonly ErrorName[] {
-  const judged = validateCommit(slot, request, TOPICS, COORDINATOR);
-  expect(decideCommit(slot, request, CONTEXT).reply).to.deep.equal({
+  const response = validateCommit(entry, request, TOPICS, COORDINATOR);
+  expect(decideCommit(entry, request, CONTEXT).reply).to.deep.equal({
     kind: 'response',
-    value: judged,
+    value: response,
   });
-  return judged.topics.flatMap((topic) => topic.partitions.map((one) => one.error));
+  return response.topics.flatMap((topic) => topic.partitions.map((partition) => partition.error));
 }
 
 /**
@@ -88,11 +88,11 @@ export const byA = (memberEpoch: number, overrides: Partial<CommitRequest> = {})
 });
 
 /** Adds offsets for a source, a repartition topic, a changelog and an unrelated topic. */
-export const withOffsets = (slot: GroupEntry) =>
+export const withOffsets = (entry: GroupEntry) =>
   [
     offsetRecord('in', 0),
     offsetRecord('in', 1),
     offsetRecord('app-r-repartition', 0),
     offsetRecord('app-agg-changelog', 0),
     offsetRecord('other', 0),
-  ].reduce(apply, slot);
+  ].reduce(apply, entry);

@@ -10,7 +10,7 @@ import { BROKER } from './group-config-samples.ts';
 describe('describeGroupConfigs()', () => {
   const kip = resolveBehaviour('kip');
   const kafka = resolveBehaviour('kafka');
-  const rare = [
+  const hiddenUnlessSet = [
     'streams.acceptable.recovery.lag',
     'streams.assignor.offload.enable',
     'streams.num.warmup.replicas',
@@ -21,12 +21,12 @@ describe('describeGroupConfigs()', () => {
     overrides: Record<string, string>,
     names: readonly string[] | null,
     behaviour = kip,
-    chain: readonly ConfigSynonym[] = [],
+    synonyms: readonly ConfigSynonym[] = [],
   ) {
     return describeGroupConfigs({
       overrides: new Map(Object.entries(overrides)),
       broker: BROKER,
-      brokerSynonyms: (name) => chain.filter((one) => one.name === name),
+      brokerSynonyms: (name) => synonyms.filter((synonym) => synonym.name === name),
       names,
       behaviour,
     });
@@ -39,9 +39,9 @@ describe('describeGroupConfigs()', () => {
       describeConfigs(overrides, names, behaviour).map((row) => row.name);
     expect(namesOf({}, null)).to.deep.equal(all);
     expect(namesOf({}, [])).to.deep.equal(all);
-    expect(namesOf({}, null, kafka)).to.deep.equal(all.filter((name) => !rare.includes(name)));
-    expect(namesOf({}, rare, kafka)).to.deep.equal([]);
-    expect(namesOf({ 'streams.num.warmup.replicas': '3' }, rare, kafka)).to.deep.equal([
+    expect(namesOf({}, null, kafka)).to.deep.equal(all.filter((name) => !hiddenUnlessSet.includes(name)));
+    expect(namesOf({}, hiddenUnlessSet, kafka)).to.deep.equal([]);
+    expect(namesOf({ 'streams.num.warmup.replicas': '3' }, hiddenUnlessSet, kafka)).to.deep.equal([
       'streams.num.warmup.replicas',
     ]);
     expect(namesOf({}, ['no.such.key'])).to.deep.equal([]);
@@ -49,29 +49,29 @@ describe('describeGroupConfigs()', () => {
 
   it('lists a normally omitted config in the kafka profile if the broker sets it (GC-7)', () => {
     const name = 'group.streams.num.warmup.replicas';
-    const chain: ConfigSynonym[] = [
+    const synonyms: ConfigSynonym[] = [
       { name, value: '3', source: 'STATIC_BROKER_CONFIG' },
       { name, value: '2', source: 'DEFAULT_CONFIG' },
     ];
-    expect(describeConfigs({}, rare, kafka, chain).map((row) => row.name)).to.deep.equal([
+    expect(describeConfigs({}, hiddenUnlessSet, kafka, synonyms).map((row) => row.name)).to.deep.equal([
       'streams.num.warmup.replicas',
     ]);
   });
 
   it("shows the broker's value with the source of its first synonym (GC-7)", () => {
     const name = 'group.streams.assignment.interval.ms';
-    const chain: ConfigSynonym[] = [
+    const synonyms: ConfigSynonym[] = [
       { name, value: '1000', source: 'STATIC_BROKER_CONFIG' },
       { name, value: '500', source: 'DEFAULT_CONFIG' },
     ];
-    const shown = describeConfigs({}, ['streams.assignment.interval.ms'], kip, chain);
-    expect(shown).to.deep.equal([
+    const described = describeConfigs({}, ['streams.assignment.interval.ms'], kip, synonyms);
+    expect(described).to.deep.equal([
       {
         name: 'streams.assignment.interval.ms',
         value: '1000',
         type: 'int',
         source: 'STATIC_BROKER_CONFIG',
-        synonyms: chain,
+        synonyms,
       },
     ]);
   });
@@ -101,25 +101,25 @@ describe('describeGroupConfigs()', () => {
   });
 
   it('shows the name of the first assignor, with a list as its synonym (GC-7)', () => {
-    const chain: ConfigSynonym[] = [
+    const synonyms: ConfigSynonym[] = [
       { name: 'group.streams.assignors', value: 'sticky,balanced', source: 'DEFAULT_CONFIG' },
     ];
-    expect(describeConfigs({}, ['streams.assignor.name'], kip, chain)).to.deep.equal([
+    expect(describeConfigs({}, ['streams.assignor.name'], kip, synonyms)).to.deep.equal([
       {
         name: 'streams.assignor.name',
         value: 'sticky',
         type: 'string',
         source: 'DEFAULT_CONFIG',
-        synonyms: chain,
+        synonyms,
       },
     ]);
   });
 
   it('shows configs of other group types with their defaults or overrides (GC-6)', () => {
     const names = ['consumer.session.timeout.ms', 'errors.deadletterqueue.topic.name'];
-    const shown = describeConfigs({ 'consumer.session.timeout.ms': '50000' }, names);
+    const described = describeConfigs({ 'consumer.session.timeout.ms': '50000' }, names);
     expect(
-      shown.map(({ name, value, source, synonyms }) => [name, value, source, synonyms]),
+      described.map(({ name, value, source, synonyms }) => [name, value, source, synonyms]),
     ).to.deep.equal([
       [
         'consumer.session.timeout.ms',

@@ -4,13 +4,13 @@ import { resolveGroupSettings } from '../../../machines/config/resolve-group-set
 import { BROKER } from './group-config-samples.ts';
 import fc from 'fast-check';
 
-const START = 'earliest, latest or by_duration: followed by a duration such as PT1H';
+const EXPECTED_OFFSET_RESET = 'earliest, latest or by_duration: followed by a duration such as PT1H';
 
-const faultsOf = (overrides: Record<string, string>, broker = BROKER) =>
+const violationsOf = (overrides: Record<string, string>, broker = BROKER) =>
   validateGroupConfigs(new Map(Object.entries(overrides)), broker, new Set(Object.keys(overrides)));
 
 describe('validateGroupConfigs()', () => {
-  const bad: [string, string, string][] = [
+  const invalidCases: [string, string, string][] = [
     ['streams.session.timeout.ms', '44999', 'a whole number from 45000 to 60000'],
     ['streams.session.timeout.ms', '60001', 'a whole number from 45000 to 60000'],
     ['streams.session.timeout.ms', '', 'a whole number from 45000 to 60000'],
@@ -46,25 +46,25 @@ describe('validateGroupConfigs()', () => {
     ['group.streams.num.standby.replicas', '1', 'a known group config'],
     ['consumer.session.timeout.ms', '1', 'a whole number from 45000 to 60000'],
     ['share.isolation.level', 'none', 'one of read_committed, read_uncommitted'],
-    ['share.auto.offset.reset', 'none', START],
-    ['share.auto.offset.reset', 'by_duration:', START],
-    ['share.auto.offset.reset', 'by_duration:1h', START],
-    ['share.auto.offset.reset', 'by_duration:PT', START],
+    ['share.auto.offset.reset', 'none', EXPECTED_OFFSET_RESET],
+    ['share.auto.offset.reset', 'by_duration:', EXPECTED_OFFSET_RESET],
+    ['share.auto.offset.reset', 'by_duration:1h', EXPECTED_OFFSET_RESET],
+    ['share.auto.offset.reset', 'by_duration:PT', EXPECTED_OFFSET_RESET],
   ];
-  for (const [key, seen, wanted] of bad) {
-    it(`rejects ${key} = "${seen}" (GC-2)`, () => {
-      expect(faultsOf({ [key]: seen })).to.deep.equal([{ key, actual: seen, expected: wanted }]);
+  for (const [key, actual, expected] of invalidCases) {
+    it(`rejects ${key} = "${actual}" (GC-2)`, () => {
+      expect(violationsOf({ [key]: actual })).to.deep.equal([{ key, actual, expected }]);
     });
   }
 
   it('reports all violations together (GC-2)', () => {
     const keys = { 'streams.no.such.key': '1', 'streams.num.warmup.replicas': '99' };
-    expect(faultsOf(keys).map((fault) => fault.key)).to.deep.equal(Object.keys(keys));
+    expect(violationsOf(keys).map((violation) => violation.key)).to.deep.equal(Object.keys(keys));
   });
 
   it('accepts boundary values and exact 64-bit integers (GC-2)', () => {
     expect(
-      faultsOf({
+      violationsOf({
         'streams.session.timeout.ms': '60000',
         'streams.heartbeat.interval.ms': '15000',
         'streams.num.standby.replicas': '2',
@@ -78,12 +78,12 @@ describe('validateGroupConfigs()', () => {
         'streams.assignor.name': 'balanced',
       }),
     ).to.deep.equal([]);
-    expect(faultsOf({ 'streams.rack.aware.assignment.tags': '' })).to.deep.equal([]);
+    expect(violationsOf({ 'streams.rack.aware.assignment.tags': '' })).to.deep.equal([]);
   });
 
   it('accepts configs of other group types (GC-6)', () => {
     expect(
-      faultsOf({
+      violationsOf({
         'consumer.session.timeout.ms': '50000',
         'share.record.lock.duration.ms': '20000',
         'errors.deadletterqueue.topic.name': 'dlq',
@@ -92,7 +92,7 @@ describe('validateGroupConfigs()', () => {
     ).to.deep.equal([]);
   });
 
-  const kept: [string, string][] = [
+  const staleOverrides: [string, string][] = [
     ['streams.assignor.name', 'gone'],
     ['streams.num.standby.replicas', '3'],
     ['streams.session.timeout.ms', '1000'],
@@ -100,7 +100,7 @@ describe('validateGroupConfigs()', () => {
     ['streams.rack.aware.assignment.tags', 'zone,zone'],
     ['streams.no.such.key', '1'],
   ];
-  for (const [key, value] of kept) {
+  for (const [key, value] of staleOverrides) {
     it(`ignores the invalid stored override ${key} = "${value}" when other configs change (GC-2, GC-5)`, () => {
       const change = new Map([
         ['streams.num.warmup.replicas', '3'],
@@ -126,30 +126,30 @@ describe('validateGroupConfigs()', () => {
       [session, '5000'],
       [heartbeat, '6000'],
     ]);
-    const judged = (changed: string, broker = contradictory) =>
+    const validateChange = (changed: string, broker = contradictory) =>
       validateGroupConfigs(both, broker, new Set([changed]));
-    const fault = { key: session, seen: '5000', wanted: `more than ${heartbeat}, which is 6000` };
+    const violation = { key: session, seen: '5000', wanted: `more than ${heartbeat}, which is 6000` };
     expect([
-      judged(session),
-      judged(heartbeat),
-      judged('streams.num.warmup.replicas'),
-    ]).to.deep.equal([[fault], [fault], []]);
+      validateChange(session),
+      validateChange(heartbeat),
+      validateChange('streams.num.warmup.replicas'),
+    ]).to.deep.equal([[violation], [violation], []]);
     // The stored session timeout is clamped to 45,000 ms, which exceeds the interval.
-    expect(judged(heartbeat, BROKER)).to.deep.equal([]);
+    expect(validateChange(heartbeat, BROKER)).to.deep.equal([]);
   });
 
   it('uses the broker default for an unset session timeout or heartbeat interval (GC-2)', () => {
     const wide = { ...BROKER, sessionTimeoutMsMin: 1_000, heartbeatIntervalMsMax: 50_000 };
     const session = 'streams.session.timeout.ms';
     const heartbeat = 'streams.heartbeat.interval.ms';
-    expect(faultsOf({ [session]: '5000' }, wide)).to.deep.equal([
+    expect(violationsOf({ [session]: '5000' }, wide)).to.deep.equal([
       { key: session, actual: '5000', expected: `more than ${heartbeat}, which is 5000` },
     ]);
-    expect(faultsOf({ [heartbeat]: '45000' }, wide)).to.deep.equal([
+    expect(violationsOf({ [heartbeat]: '45000' }, wide)).to.deep.equal([
       { key: session, actual: '45000', expected: `more than ${heartbeat}, which is 45000` },
     ]);
-    expect(faultsOf({ [heartbeat]: '44999' }, wide)).to.deep.equal([]);
-    expect(faultsOf({ [session]: '6000', [heartbeat]: '5500' }, wide)).to.deep.equal([]);
+    expect(violationsOf({ [heartbeat]: '44999' }, wide)).to.deep.equal([]);
+    expect(violationsOf({ [session]: '6000', [heartbeat]: '5500' }, wide)).to.deep.equal([]);
   });
 });
 
@@ -279,7 +279,7 @@ describe('resolveGroupSettings()', () => {
         expect(settings.numStandbyReplicas).to.be.within(0, 2);
         expect(settings.taskOffsetIntervalMs).to.be.at.least(15_000);
         expect(['sticky', 'balanced']).to.include(settings.assignorName);
-        if (faultsOf(overrides).length === 0) expect(warnings).to.deep.equal([]);
+        if (violationsOf(overrides).length === 0) expect(warnings).to.deep.equal([]);
       }),
     );
   });

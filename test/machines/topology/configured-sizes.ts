@@ -4,7 +4,7 @@ import type { ConfiguredTopology } from '../../../machines/model/topology.ts';
 export function sizesOf({ problem, subtopologies, missingInternalTopics }: ConfiguredTopology) {
   return {
     problem: problem?.status,
-    tasks: Object.fromEntries(subtopologies.map((one) => [one.subtopologyId, one.taskCount])),
-    missing: Object.fromEntries(missingInternalTopics.map((one) => [one.name, one.partitions])),
+    tasks: Object.fromEntries(subtopologies.map((sub) => [sub.subtopologyId, sub.taskCount])),
+    missing: Object.fromEntries(missingInternalTopics.map((topic) => [topic.name, topic.partitions])),
   };
 }

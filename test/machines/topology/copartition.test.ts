@@ -13,7 +13,7 @@ import { sizesOf } from './configured-sizes.ts';
 const kip = resolveBehaviour('kip');
 const kafka = resolveBehaviour('kafka');
 
-const JOINED = (fixed: number) =>
+const joinTopology = (fixed: number) =>
   topology(
     subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
     subtopology('1', {
@@ -26,13 +26,13 @@ const JOINED = (fixed: number) =>
 
 describe('configureTopology() with copartition groups', () => {
   it('reports copartitioned sources with different partition counts', () => {
-    const one = topology(
+    const input = topology(
       subtopology('0', {
         sourceTopics: ['b', 'a'],
         copartitionGroups: [copartition({ sourceTopics: [0, 1] })],
       }),
     );
-    expect(configureTopology(one, topicsOf({ a: 3, b: 5 }), kip).problem).to.deep.equal({
+    expect(configureTopology(input, topicsOf({ a: 3, b: 5 }), kip).problem).to.deep.equal({
       status: 'INCORRECTLY_PARTITIONED_TOPICS',
       detail: 'Copartitioned topics have different partition counts: a=3, b=5',
     });
@@ -40,7 +40,7 @@ describe('configureTopology() with copartition groups', () => {
 
   it('gives a repartition topic the partition count of its copartitioned source', () => {
     for (const table of [6, 3]) {
-      expect(sizesOf(configureTopology(JOINED(0), topicsOf({ in: 4, table }), kip))).to.deep.equal({
+      expect(sizesOf(configureTopology(joinTopology(0), topicsOf({ in: 4, table }), kip))).to.deep.equal({
         problem: 'MISSING_INTERNAL_TOPICS',
         tasks: { '0': 4, '1': table },
         missing: { c: table, r: table },
@@ -49,7 +49,7 @@ describe('configureTopology() with copartition groups', () => {
   });
 
   it('reports a fixed partition count that differs from the copartitioned source', () => {
-    expect(configureTopology(JOINED(4), topicsOf({ in: 4, table: 6 }), kip)).to.deep.include({
+    expect(configureTopology(joinTopology(4), topicsOf({ in: 4, table: 6 }), kip)).to.deep.include({
       problem: {
         status: 'INCORRECTLY_PARTITIONED_TOPICS',
         detail:
@@ -60,12 +60,12 @@ describe('configureTopology() with copartition groups', () => {
       missingInternalTopics: [],
     });
     expect(
-      sizesOf(configureTopology(JOINED(6), topicsOf({ in: 4, table: 6 }), kip)).tasks,
+      sizesOf(configureTopology(joinTopology(6), topicsOf({ in: 4, table: 6 }), kip)).tasks,
     ).to.deep.equal({ '0': 4, '1': 6 });
   });
 
   it('gives copartitioned repartition topics their largest partition count', () => {
-    const one = topology(
+    const input = topology(
       subtopology('0', { sourceTopics: ['a'], repartitionSinkTopics: ['r1'] }),
       subtopology('1', { sourceTopics: ['b'], repartitionSinkTopics: ['r2'] }),
       subtopology('2', {
@@ -73,14 +73,14 @@ describe('configureTopology() with copartition groups', () => {
         copartitionGroups: [copartition({ repartitionSourceTopics: [0, 1] })],
       }),
     );
-    expect(sizesOf(configureTopology(one, topicsOf({ a: 2, b: 5 }), kip))).to.deep.equal({
+    expect(sizesOf(configureTopology(input, topicsOf({ a: 2, b: 5 }), kip))).to.deep.equal({
       problem: 'MISSING_INTERNAL_TOPICS',
       tasks: { '0': 2, '1': 5, '2': 5 },
       missing: { r1: 5, r2: 5 },
     });
   });
 
-  const apart = (s1: number, s2: number, x: number) =>
+  const withFixedCounts = (s1: number, s2: number, x: number) =>
     topology(
       subtopology('0', { sourceTopics: ['a'], repartitionSinkTopics: ['s1', 's2', 'x'] }),
       subtopology('1', {
@@ -95,9 +95,9 @@ describe('configureTopology() with copartition groups', () => {
 
   it('applies a fixed count to its whole group, and reports conflicting fixed counts', () => {
     expect(
-      sizesOf(configureTopology(apart(4, 0, 0), topicsOf({ a: 2 }), kip)).missing,
+      sizesOf(configureTopology(withFixedCounts(4, 0, 0), topicsOf({ a: 2 }), kip)).missing,
     ).to.deep.equal({ s1: 4, s2: 4, x: 2 });
-    expect(configureTopology(apart(4, 6, 0), topicsOf({ a: 2 }), kip).problem).to.deep.equal({
+    expect(configureTopology(withFixedCounts(4, 6, 0), topicsOf({ a: 2 }), kip).problem).to.deep.equal({
       status: 'INCORRECTLY_PARTITIONED_TOPICS',
       detail: 'Copartitioned topics have different partition counts: s1=4, s2=6',
     });
@@ -105,20 +105,20 @@ describe('configureTopology() with copartition groups', () => {
 
   it('considers fixed counts outside the copartition group only in the kafka profile', () => {
     const topics = topicsOf({ a: 2 });
-    expect(sizesOf(configureTopology(apart(0, 0, 7), topics, kip)).missing).to.deep.equal({
+    expect(sizesOf(configureTopology(withFixedCounts(0, 0, 7), topics, kip)).missing).to.deep.equal({
       s1: 2,
       s2: 2,
       x: 7,
     });
-    expect(sizesOf(configureTopology(apart(0, 0, 7), topics, kafka)).missing).to.deep.equal({
+    expect(sizesOf(configureTopology(withFixedCounts(0, 0, 7), topics, kafka)).missing).to.deep.equal({
       s1: 7,
       s2: 7,
       x: 7,
     });
-    expect(sizesOf(configureTopology(apart(4, 0, 7), topics, kip)).problem).to.equal(
+    expect(sizesOf(configureTopology(withFixedCounts(4, 0, 7), topics, kip)).problem).to.equal(
       'MISSING_INTERNAL_TOPICS',
     );
-    expect(sizesOf(configureTopology(apart(4, 0, 7), topics, kafka)).problem).to.equal(
+    expect(sizesOf(configureTopology(withFixedCounts(4, 0, 7), topics, kafka)).problem).to.equal(
       'INCORRECTLY_PARTITIONED_TOPICS',
     );
   });

@@ -36,7 +36,7 @@ const fixedCounts = fc.record({
   r1: fc.constantFrom(0, 0, 2),
   r2: fc.constant(0),
 });
-const part = fc.record({
+const anySubtopology = fc.record({
   sources: fc.subarray(['s0', 's1']),
   reads: fc.subarray(['r0', 'r1', 'r2']),
   writes: fc.subarray(['r0', 'r1', 'r2']),
@@ -44,16 +44,16 @@ const part = fc.record({
   joined: fc.boolean(),
 });
 const anyTopology = fc
-  .record({ parts: fc.array(part, { minLength: 1, maxLength: 4 }), fixed: fixedCounts })
+  .record({ parts: fc.array(anySubtopology, { minLength: 1, maxLength: 4 }), fixed: fixedCounts })
   .map(({ parts, fixed }) => {
-    const subtopologies = parts.map(({ sources, reads, writes, keeps, joined }, at) =>
-      subtopology(String(at), {
+    const subtopologies = parts.map(({ sources, reads, writes, keeps: changelogs, joined }, index) =>
+      subtopology(String(index), {
         sourceTopics: sources,
         repartitionSourceTopics: reads.map((name) =>
           topicInfo(name, { partitions: fixed[name as keyof typeof fixed] }),
         ),
         repartitionSinkTopics: writes,
-        stateChangelogTopics: keeps.map((name) => topicInfo(name)),
+        stateChangelogTopics: changelogs.map((name) => topicInfo(name)),
         copartitionGroups: joined
           ? [
               copartition({
@@ -66,64 +66,64 @@ const anyTopology = fc
     );
     return topology(...subtopologies);
   })
-  .filter((one) => apiErrorOf(() => validateTopology(one, kip)) === undefined);
+  .filter((input) => apiErrorOf(() => validateTopology(input, kip)) === undefined);
 const anyCounts = counts.map(
-  (given) =>
-    Object.fromEntries(Object.entries(given).filter(([, count]) => count !== undefined)) as Record<
+  (original) =>
+    Object.fromEntries(Object.entries(original).filter(([, count]) => count !== undefined)) as Record<
       string,
       number
     >,
 );
 
 /** Returns an equivalent subtopology with its lists reversed and its indexes adjusted. */
-function turned(one: Subtopology): Subtopology {
+function reverseLists(input: Subtopology): Subtopology {
   const flip = (length: number) => (index: number) => length - 1 - index;
-  const group = (given: CopartitionGroup): CopartitionGroup => ({
-    sourceTopics: given.sourceTopics.map(flip(one.sourceTopics.length)).reverse(),
+  const group = (original: CopartitionGroup): CopartitionGroup => ({
+    sourceTopics: original.sourceTopics.map(flip(input.sourceTopics.length)).reverse(),
     sourceTopicRegex: [],
-    repartitionSourceTopics: given.repartitionSourceTopics.map(
-      flip(one.repartitionSourceTopics.length),
+    repartitionSourceTopics: original.repartitionSourceTopics.map(
+      flip(input.repartitionSourceTopics.length),
     ),
   });
   return {
-    ...one,
-    sourceTopics: one.sourceTopics.toReversed(),
-    repartitionSinkTopics: one.repartitionSinkTopics.toReversed(),
-    repartitionSourceTopics: one.repartitionSourceTopics.toReversed(),
-    stateChangelogTopics: one.stateChangelogTopics.toReversed(),
-    copartitionGroups: one.copartitionGroups.map(group),
+    ...input,
+    sourceTopics: input.sourceTopics.toReversed(),
+    repartitionSinkTopics: input.repartitionSinkTopics.toReversed(),
+    repartitionSourceTopics: input.repartitionSourceTopics.toReversed(),
+    stateChangelogTopics: input.stateChangelogTopics.toReversed(),
+    copartitionGroups: input.copartitionGroups.map(group),
   };
 }
 
 /** Checks the computed partition counts independently of the implementation. */
-function faultsOf(one: Topology, configured: ConfiguredTopology, real: Record<string, number>) {
-  const faults: string[] = [];
-  const decided = new Map<string, number>();
-  const note = (topic: TopicInfo) => {
-    const other = decided.get(topic.name) ?? topic.partitions;
-    if (other !== topic.partitions) faults.push(`${topic.name} has two sizes`);
-    decided.set(topic.name, topic.partitions);
-    const found = real[topic.name];
-    if (found !== undefined && found !== topic.partitions)
-      faults.push(`${topic.name} differs from the existing topic`);
+function findViolations(input: Topology, configured: ConfiguredTopology, existing: Record<string, number>) {
+  const violations: string[] = [];
+  const computed = new Map<string, number>();
+  const recordCount = (topic: TopicInfo) => {
+    const other = computed.get(topic.name) ?? topic.partitions;
+    if (other !== topic.partitions) violations.push(`${topic.name} has two sizes`);
+    computed.set(topic.name, topic.partitions);
+    const actual = existing[topic.name];
+    if (actual !== undefined && actual !== topic.partitions)
+      violations.push(`${topic.name} differs from the existing topic`);
   };
-  for (const sub of configured.subtopologies) sub.repartitionSourceTopics.forEach(note);
-  const countOf = (name: string) => real[name] ?? decided.get(name) ?? 0;
+  for (const sub of configured.subtopologies) sub.repartitionSourceTopics.forEach(recordCount);
+  const countOf = (name: string) => existing[name] ?? computed.get(name) ?? 0;
   for (const sub of configured.subtopologies) {
-    const sent = one.subtopologies.find((each) => each.subtopologyId === sub.subtopologyId);
+    const sent = input.subtopologies.find((candidate) => candidate.subtopologyId === sub.subtopologyId);
     const inputs = [
       ...(sent?.sourceTopics ?? []),
       ...(sent?.repartitionSourceTopics ?? []).map((topic) => topic.name),
     ];
     if (sub.taskCount !== Math.max(...inputs.map(countOf)))
-      faults.push('the task count differs from the largest input');
+      violations.push('the task count differs from the largest input');
     for (const topic of sub.stateChangelogTopics) {
       if (topic.partitions < sub.taskCount)
-        faults.push(`${topic.name} has fewer partitions than tasks`);
+        violations.push(`${topic.name} has fewer partitions than tasks`);
     }
     for (const topic of sent?.repartitionSourceTopics ?? []) {
       if (topic.partitions > 0 && countOf(topic.name) !== topic.partitions) {
-        faults.push(`${topic.name} does not have its fixed count`);
+        violations.push(`${topic.name} does not have its fixed count`);
       }
     }
     for (const group of sent?.copartitionGroups ?? []) {
@@ -133,28 +133,28 @@ function faultsOf(one: Topology, configured: ConfiguredTopology, real: Record<st
           (index) => sent?.repartitionSourceTopics[index]?.name ?? '',
         ),
       ];
-      if (new Set(joined.map(countOf)).size > 1) faults.push(`${joined} are not copartitioned`);
+      if (new Set(joined.map(countOf)).size > 1) violations.push(`${joined} are not copartitioned`);
     }
   }
   const missing = configured.missingInternalTopics;
   for (const topic of missing) {
-    if (real[topic.name] !== undefined) faults.push(`${topic.name} exists`);
-    if (topic.partitions < 1) faults.push(`${topic.name} would be created without partitions`);
+    if (existing[topic.name] !== undefined) violations.push(`${topic.name} exists`);
+    if (topic.partitions < 1) violations.push(`${topic.name} would be created without partitions`);
   }
   if (new Set(missing.map((topic) => topic.name)).size !== missing.length) {
-    faults.push('a topic is created twice');
+    violations.push('a topic is created twice');
   }
-  return faults;
+  return violations;
 }
 
 describe('configureTopology() for any topology', () => {
   it('does not depend on the order of subtopologies or lists (E-2)', () => {
     fc.assert(
-      fc.property(anyTopology, anyCounts, (one, real) => {
-        const other = topology(...one.subtopologies.map(turned).toReversed());
-        const topics = topicsOf(real);
+      fc.property(anyTopology, anyCounts, (input, existing) => {
+        const other = topology(...input.subtopologies.map(reverseLists).toReversed());
+        const topics = topicsOf(existing);
         expect(configureTopology(other, topics, kip)).to.deep.equal(
-          configureTopology(one, topics, kip),
+          configureTopology(input, topics, kip),
         );
       }),
       { numRuns: 500 },
@@ -163,11 +163,11 @@ describe('configureTopology() for any topology', () => {
 
   it('computes counts that pass an independent check', () => {
     fc.assert(
-      fc.property(anyTopology, anyCounts, (one, real) => {
+      fc.property(anyTopology, anyCounts, (input, existing) => {
         // Alignment is a single pass, so a second copartition group could undo the first.
-        fc.pre(one.subtopologies.filter((sub) => sub.copartitionGroups.length > 0).length <= 1);
-        const configured = configureTopology(one, topicsOf(real), kip);
-        expect(faultsOf(one, configured, real)).to.deep.equal([]);
+        fc.pre(input.subtopologies.filter((sub) => sub.copartitionGroups.length > 0).length <= 1);
+        const configured = configureTopology(input, topicsOf(existing), kip);
+        expect(findViolations(input, configured, existing)).to.deep.equal([]);
       }),
       { numRuns: 500 },
     );
@@ -175,16 +175,16 @@ describe('configureTopology() for any topology', () => {
 
   it('is ready once the missing internal topics are created', () => {
     fc.assert(
-      fc.property(anyTopology, anyCounts, (one, real) => {
+      fc.property(anyTopology, anyCounts, (input, existing) => {
         for (const behaviour of [kip, kafka]) {
           // Alignment is a single pass, so a second copartition group could undo the first.
-          fc.pre(one.subtopologies.filter((sub) => sub.copartitionGroups.length > 0).length <= 1);
-          const first = configureTopology(one, topicsOf(real), behaviour);
+          fc.pre(input.subtopologies.filter((sub) => sub.copartitionGroups.length > 0).length <= 1);
+          const first = configureTopology(input, topicsOf(existing), behaviour);
           if (first.problem?.status !== 'MISSING_INTERNAL_TOPICS') continue;
-          const made = first.missingInternalTopics.map((topic) => [topic.name, topic.partitions]);
+          const created = first.missingInternalTopics.map((topic) => [topic.name, topic.partitions]);
           const second = configureTopology(
-            one,
-            topicsOf({ ...real, ...Object.fromEntries(made) }),
+            input,
+            topicsOf({ ...existing, ...Object.fromEntries(created) }),
             behaviour,
           );
           expect(second.problem).to.equal(undefined);

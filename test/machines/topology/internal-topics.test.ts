@@ -75,20 +75,20 @@ describe('configureTopology()', () => {
   });
 
   it('lists at most three missing sources, and counts unmatched patterns as missing', () => {
-    const one = topology(
+    const input = topology(
       subtopology('0', { sourceTopics: ['e', 'd', 'c', 'b', 'a'], sourceTopicRegex: ['x.*'] }),
     );
-    expect(configureTopology(one, topicsOf({ b: 1 }), kip).problem).to.deep.equal({
+    expect(configureTopology(input, topicsOf({ b: 1 }), kip).problem).to.deep.equal({
       status: 'MISSING_SOURCE_TOPICS',
       detail: 'Source topics are missing: a, c, d and 2 more',
     });
   });
 
   it('sizes tasks and changelogs by the largest source', () => {
-    const one = topology(
+    const input = topology(
       subtopology('0', { sourceTopics: ['a', 'b'], stateChangelogTopics: [topicInfo('c')] }),
     );
-    expect(sizesOf(configureTopology(one, topicsOf({ a: 3, b: 5 }), kip))).to.deep.equal({
+    expect(sizesOf(configureTopology(input, topicsOf({ a: 3, b: 5 }), kip))).to.deep.equal({
       problem: 'MISSING_INTERNAL_TOPICS',
       tasks: { '0': 5 },
       missing: { c: 5 },
@@ -96,14 +96,14 @@ describe('configureTopology()', () => {
   });
 
   it("prefers a repartition topic's fixed count to the count of its writer", () => {
-    const one = topology(
+    const input = topology(
       subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
       subtopology('1', {
         repartitionSourceTopics: [topicInfo('r', { partitions: 8 })],
         stateChangelogTopics: [topicInfo('c')],
       }),
     );
-    expect(sizesOf(configureTopology(one, topicsOf({ in: 4 }), kip))).to.deep.equal({
+    expect(sizesOf(configureTopology(input, topicsOf({ in: 4 }), kip))).to.deep.equal({
       problem: 'MISSING_INTERNAL_TOPICS',
       tasks: { '0': 4, '1': 8 },
       missing: { c: 8, r: 8 },
@@ -111,24 +111,24 @@ describe('configureTopology()', () => {
   });
 
   it('sizes a repartition topic by its largest writer, in any order', () => {
-    const written = (first: string, second: string) =>
+    const withWriters = (first: string, second: string) =>
       topology(
         subtopology('0', { sourceTopics: [first], repartitionSinkTopics: ['r'] }),
         subtopology('1', { sourceTopics: [second], repartitionSinkTopics: ['r'] }),
         subtopology('2', { repartitionSourceTopics: [topicInfo('r')] }),
       );
     const topics = topicsOf({ narrow: 2, wide: 5 });
-    const narrowFirst = written('narrow', 'wide');
-    const wideFirst = written('wide', 'narrow');
+    const narrowFirst = withWriters('narrow', 'wide');
+    const wideFirst = withWriters('wide', 'narrow');
     for (const behaviour of [kip, kafka]) {
-      for (const one of [narrowFirst, wideFirst]) {
-        expect(sizesOf(configureTopology(one, topics, behaviour)).missing).to.deep.equal({ r: 5 });
+      for (const input of [narrowFirst, wideFirst]) {
+        expect(sizesOf(configureTopology(input, topics, behaviour)).missing).to.deep.equal({ r: 5 });
       }
     }
   });
 
   it('propagates counts along a chain regardless of subtopology id order', () => {
-    const one = topology(
+    const input = topology(
       subtopology('2', { sourceTopics: ['a'], repartitionSinkTopics: ['r1'] }),
       subtopology('1', {
         sourceTopics: ['b'],
@@ -138,7 +138,7 @@ describe('configureTopology()', () => {
       subtopology('0', { repartitionSourceTopics: [topicInfo('r2')] }),
     );
     for (const behaviour of [kip, kafka]) {
-      expect(sizesOf(configureTopology(one, topicsOf({ a: 2, b: 5 }), behaviour))).to.deep.equal({
+      expect(sizesOf(configureTopology(input, topicsOf({ a: 2, b: 5 }), behaviour))).to.deep.equal({
         problem: 'MISSING_INTERNAL_TOPICS',
         tasks: { '0': 5, '1': 5, '2': 2 },
         missing: { r1: 2, r2: 5 },
@@ -154,7 +154,7 @@ describe('configureTopology()', () => {
         repartitionSinkTopics: ['r1'],
       }),
     );
-    const ring = topology(
+    const cycle = topology(
       subtopology('0', {
         sourceTopics: ['in'],
         repartitionSourceTopics: [topicInfo('r3')],
@@ -170,7 +170,7 @@ describe('configureTopology()', () => {
         '0': 3,
       });
       expect(
-        sizesOf(configureTopology(ring, topicsOf({ in: 2 }), behaviour)).missing,
+        sizesOf(configureTopology(cycle, topicsOf({ in: 2 }), behaviour)).missing,
       ).to.deep.equal({
         r3: 2,
         r4: 2,
@@ -206,15 +206,15 @@ describe('configureTopology()', () => {
   });
 
   it('checks the size of a source that is also a changelog, and does not create it', () => {
-    const one = topology(
+    const input = topology(
       subtopology('0', { sourceTopics: ['in', 'wide'], stateChangelogTopics: [topicInfo('in')] }),
     );
-    expect(sizesOf(configureTopology(one, topicsOf({ in: 5, wide: 5 }), kip))).to.deep.equal({
+    expect(sizesOf(configureTopology(input, topicsOf({ in: 5, wide: 5 }), kip))).to.deep.equal({
       problem: undefined,
       tasks: { '0': 5 },
       missing: {},
     });
-    expect(configureTopology(one, topicsOf({ in: 3, wide: 5 }), kip).problem).to.deep.equal({
+    expect(configureTopology(input, topicsOf({ in: 3, wide: 5 }), kip).problem).to.deep.equal({
       status: 'INCORRECTLY_PARTITIONED_TOPICS',
       detail: 'Internal topic in has 3 partitions, expected 5',
     });
@@ -222,7 +222,7 @@ describe('configureTopology()', () => {
 
   it('lists each topic to create once, with its replication factor and configs', () => {
     const configs = [{ key: 'cleanup.policy', value: 'compact' }];
-    const one = topology(
+    const input = topology(
       subtopology('0', {
         sourceTopics: ['in'],
         repartitionSinkTopics: ['r'],
@@ -236,7 +236,7 @@ describe('configureTopology()', () => {
         stateChangelogTopics: [topicInfo('shared'), topicInfo('d')],
       }),
     );
-    expect(configureTopology(one, topicsOf({ in: 2 }), kip)).to.deep.include({
+    expect(configureTopology(input, topicsOf({ in: 2 }), kip)).to.deep.include({
       problem: {
         status: 'MISSING_INTERNAL_TOPICS',
         detail: 'Internal topics are missing: c, d, r and 1 more',

@@ -42,7 +42,7 @@ function join(overrides: Partial<HeartbeatRequest> = {}): HeartbeatRequest {
   };
 }
 
-const beat = (memberEpoch: number): HeartbeatRequest =>
+const heartbeat = (memberEpoch: number): HeartbeatRequest =>
   join({
     memberEpoch,
     topology: null,
@@ -53,28 +53,28 @@ const beat = (memberEpoch: number): HeartbeatRequest =>
   });
 
 /** A group of one member that reads `in-a` through a pattern. */
-function joined(): InMemoryCoordinator {
+function joinedGroup(): InMemoryCoordinator {
   const coordinator = new InMemoryCoordinator(keepingAssignor);
   coordinator.setTopic('in-a', 2);
   coordinator.heartbeat(join(), client);
   return coordinator;
 }
 
-const found = (topicsVersion: number, ...topics: readonly string[]): PatternSearch => ({
+const searchResult = (topicsVersion: number, ...topics: readonly string[]): PatternSearch => ({
   kind: 'found',
   topicsVersion,
   matches: [{ pattern: 'in-.*', topics }],
 });
 
 /** Returns the source topics of the configured topology. */
-const sources = ({ entry: slot }: InMemoryCoordinator) =>
-  slot.transient.configured?.subtopologies[0]?.sourceTopics;
+const sources = ({ entry }: InMemoryCoordinator) =>
+  entry.transient.configured?.subtopologies[0]?.sourceTopics;
 
 describe('decideHeartbeat() with patterns', () => {
   it('applies the search result of a join only if it is newer (R-6)', () => {
-    const coordinator = joined();
+    const coordinator = joinedGroup();
     coordinator.setTopic('in-b', 2);
-    coordinator.heartbeat(join({ memberId: 'B', patternSearch: found(0) }), client);
+    coordinator.heartbeat(join({ memberId: 'B', patternSearch: searchResult(0) }), client);
     expect(sources(coordinator)).to.deep.equal(['in-a']);
     coordinator.heartbeat(join({ memberId: 'C' }), client);
     expect(sources(coordinator)).to.deep.equal(['in-a', 'in-b']);
@@ -83,8 +83,8 @@ describe('decideHeartbeat() with patterns', () => {
   it('asks the first member to retry, and creates no group, while searches fail (R-7)', () => {
     const coordinator = new InMemoryCoordinator(keepingAssignor);
     coordinator.searchFailure = 'away';
-    const { response: answer, records } = coordinator.heartbeat(join(), client);
-    expect([answer?.error, answer?.errorMessage, records, coordinator.existingEntry]).to.deep.equal(
+    const { response, records } = coordinator.heartbeat(join(), client);
+    expect([response?.error, response?.errorMessage, records, coordinator.existingEntry]).to.deep.equal(
       [
         'COORDINATOR_LOAD_IN_PROGRESS',
         'Source topic patterns are not resolved yet: away',
@@ -95,21 +95,21 @@ describe('decideHeartbeat() with patterns', () => {
   });
 
   it("accepts a join whose search failed if the group's patterns are resolved", () => {
-    const coordinator = joined();
+    const coordinator = joinedGroup();
     const patternSearch = { kind: 'failed', reason: 'away' } as const;
-    const { response: answer } = coordinator.heartbeat(
+    const { response } = coordinator.heartbeat(
       join({ memberId: 'B', patternSearch }),
       client,
     );
-    expect(answer?.error).to.equal('NONE');
+    expect(response?.error).to.equal('NONE');
   });
 
   it('reports why a pattern is unusable, and recovers after a successful search', () => {
     const coordinator = new InMemoryCoordinator(keepingAssignor);
     coordinator.setTopic('in-a', 2);
     const patternSearch = { kind: 'unusable', reason: 'pattern in-.* matches 7 topics' } as const;
-    const { response: answer } = coordinator.heartbeat(join({ patternSearch }), client);
-    expect(answer?.statuses).to.deep.equal([
+    const { response } = coordinator.heartbeat(join({ patternSearch }), client);
+    expect(response?.statuses).to.deep.equal([
       {
         status: 'MISSING_SOURCE_TOPICS',
         detail: 'Source topics are missing: pattern in-.*: pattern in-.* matches 7 topics',
@@ -123,37 +123,37 @@ describe('decideHeartbeat() with patterns', () => {
     const coordinator = new InMemoryCoordinator(keepingAssignor);
     const patternSearch = { kind: 'unusable', reason: 'too many matches' } as const;
     coordinator.heartbeat(join({ patternSearch }), client);
-    const { response: answer } = coordinator.heartbeat(join({ patternSearch: found(1) }), client);
-    expect(answer?.statuses.map(({ detail }) => detail)).to.deep.equal([
+    const { response } = coordinator.heartbeat(join({ patternSearch: searchResult(1) }), client);
+    expect(response?.statuses.map(({ detail }) => detail)).to.deep.equal([
       'Source topics are missing: pattern in-.*',
     ]);
   });
 });
 
 describe('decideSearchFinished()', () => {
-  const search = found(99, 'in-a', 'in-b');
-  const outcomeFor = ({ entry: slot }: InMemoryCoordinator) => ({
-    incarnation: slot.transient.incarnation,
+  const search = searchResult(99, 'in-a', 'in-b');
+  const outcomeFor = ({ entry }: InMemoryCoordinator) => ({
+    incarnation: entry.transient.incarnation,
     topologyEpoch: 0,
     search,
   });
 
   it('marks the group for a metadata refresh and writes no records (R-6, R-7)', () => {
-    const coordinator = joined();
-    const { entry: slot } = coordinator;
-    const decision = decideSearchFinished(slot, outcomeFor(coordinator), coordinator.context());
+    const coordinator = joinedGroup();
+    const { entry } = coordinator;
+    const decision = decideSearchFinished(entry, outcomeFor(coordinator), coordinator.context());
     expect(decision?.records).to.deep.equal([]);
     expect(decision?.transient.refreshDue).to.equal(true);
     expect(decision?.because).to.deep.equal(['Source topic patterns now also match in-b']);
   });
 
   it('updates only the version if the matches are unchanged', () => {
-    const coordinator = joined();
-    const { entry: slot } = coordinator;
-    const outcome = { ...outcomeFor(coordinator), search: found(99, 'in-a') };
-    const decision = decideSearchFinished(slot, outcome, coordinator.context());
+    const coordinator = joinedGroup();
+    const { entry } = coordinator;
+    const outcome = { ...outcomeFor(coordinator), search: searchResult(99, 'in-a') };
+    const decision = decideSearchFinished(entry, outcome, coordinator.context());
     expect(decision?.because).to.deep.equal([]);
-    const { patterns, ...transient } = slot.transient;
+    const { patterns, ...transient } = entry.transient;
     expect(decision?.transient).to.deep.equal({
       ...transient,
       patterns: { ...patterns, resolved: { ...patterns.resolved, topicsVersion: 99 } },
@@ -161,7 +161,7 @@ describe('decideSearchFinished()', () => {
   });
 
   it('drops a result for a deleted or recreated group (OFF-2)', () => {
-    const coordinator = joined();
+    const coordinator = joinedGroup();
     const outcome = { ...outcomeFor(coordinator), incarnation: 77 };
     const context = coordinator.context();
     expect(decideSearchFinished(coordinator.entry, outcome, context)).to.equal(undefined);
@@ -169,7 +169,7 @@ describe('decideSearchFinished()', () => {
   });
 
   it('drops a result for another topology epoch and marks a new search as due', () => {
-    const coordinator = joined();
+    const coordinator = joinedGroup();
     const outcome = { ...outcomeFor(coordinator), topologyEpoch: 4 };
     const decision = decideSearchFinished(coordinator.entry, outcome, coordinator.context());
     const { transient } = coordinator.entry;
@@ -185,7 +185,7 @@ describe('decideSearchFinished()', () => {
     { kind: 'unusable', reason: 'too many' },
   ] as const) {
     it(`keeps the previous matches if the result is "${bad.kind}" (R-7)`, () => {
-      const coordinator = joined();
+      const coordinator = joinedGroup();
       const outcome = { ...outcomeFor(coordinator), search: bad };
       const decision = decideSearchFinished(coordinator.entry, outcome, coordinator.context());
       const { transient } = coordinator.entry;
@@ -201,7 +201,7 @@ describe('decideSearch()', () => {
     effects.flatMap((effect) => (effect.type === 'searchTopics' ? [effect.query] : []));
 
   it('runs one search at a time, at least 10 s after the previous one (R-6)', () => {
-    const coordinator = joined();
+    const coordinator = joinedGroup();
     const due = () => ({
       ...coordinator.entry,
       transient: {
@@ -219,26 +219,26 @@ describe('decideSearch()', () => {
         patterns: ['in-.*'],
       },
     ]);
-    const out = {
+    const searching = {
       ...coordinator.entry,
       transient: decision?.transient ?? coordinator.entry.transient,
     };
     coordinator.nowMs += 600_000;
-    expect(decideSearch(out, coordinator.context())).to.equal(undefined);
+    expect(decideSearch(searching, coordinator.context())).to.equal(undefined);
   });
 
   it('searches immediately if the wall clock moved backwards', () => {
-    const coordinator = joined();
+    const coordinator = joinedGroup();
     coordinator.nowMs -= 1;
-    const { entry: slot } = coordinator;
-    const transient = { ...slot.transient, patterns: { ...slot.transient.patterns, due: true } };
-    const decision = decideSearch({ ...slot, transient }, coordinator.context());
+    const { entry } = coordinator;
+    const transient = { ...entry.transient, patterns: { ...entry.transient.patterns, due: true } };
+    const decision = decideSearch({ ...entry, transient }, coordinator.context());
     expect(searches(decision?.effects ?? [])).to.have.length(1);
   });
 
   it('does not search for an empty group', () => {
-    const coordinator = joined();
-    coordinator.heartbeat({ ...beat(-1) }, client);
+    const coordinator = joinedGroup();
+    coordinator.heartbeat({ ...heartbeat(-1) }, client);
     coordinator.nowMs += 600_000;
     expect(decideSearch(coordinator.entry, coordinator.context())).to.equal(undefined);
   });
@@ -254,7 +254,7 @@ describe('resolveTopology()', () => {
       [{ pattern: '.*', topics: ['__consumer_offsets', 'gone', 'in', 'named'] }],
       topicsOf({ __consumer_offsets: 50, in: 1, named: 1 }),
     );
-    expect(resolved.subtopologies.map((one) => one.sourceTopics)).to.deep.equal([
+    expect(resolved.subtopologies.map((sub) => sub.sourceTopics)).to.deep.equal([
       ['in'],
       ['named'],
     ]);
@@ -267,18 +267,18 @@ describe('resolveTopology()', () => {
   });
 
   it('reports a conflict only if different subtopologies match the same topic (R-5)', () => {
-    const two = [
+    const matches = [
       { pattern: 'a.*', topics: ['ab'] },
       { pattern: '.*b', topics: ['ab'] },
     ];
-    const of = (...subtopologies: readonly Subtopology[]) =>
-      resolveTopology(topology(...subtopologies), two, topicsOf({ ab: 1 }));
-    const one = of(subtopology('0', { sourceTopicRegex: ['a.*', '.*b'] }));
-    expect([one.conflict, one.topology.subtopologies[0]?.sourceTopics]).to.deep.equal([
+    const resolve = (...subtopologies: readonly Subtopology[]) =>
+      resolveTopology(topology(...subtopologies), matches, topicsOf({ ab: 1 }));
+    const single = resolve(subtopology('0', { sourceTopicRegex: ['a.*', '.*b'] }));
+    expect([single.conflict, single.topology.subtopologies[0]?.sourceTopics]).to.deep.equal([
       undefined,
       ['ab'],
     ]);
-    const both = of(
+    const both = resolve(
       subtopology('0', { sourceTopicRegex: ['a.*'] }),
       subtopology('1', { sourceTopicRegex: ['.*b'] }),
     );
@@ -295,22 +295,22 @@ describe('resolveTopology()', () => {
         indexes(2),
         indexes(3),
         (matched, sourceTopics, sourceTopicRegex) => {
-          const one = subtopology('0', {
+          const single = subtopology('0', {
             sourceTopics: ['x', 'y'],
             sourceTopicRegex: patterns,
             copartitionGroups: [copartition({ sourceTopics, sourceTopicRegex })],
           });
-          const matches = patterns.map((pattern, at) => ({ pattern, topics: matched[at] ?? [] }));
+          const matches = patterns.map((pattern, index) => ({ pattern, topics: matched[index] ?? [] }));
           const view = topicsOf({ a: 1, b: 1, c: 1, d: 1 });
-          const [resolved] = resolveTopology(topology(one), matches, view).topology.subtopologies;
+          const [resolved] = resolveTopology(topology(single), matches, view).topology.subtopologies;
           const [group] = resolved?.copartitionGroups ?? [];
           if (resolved === undefined || group === undefined)
             throw new Error('The resolved topology has no copartition group');
-          const wanted = new Set([
+          const expected = new Set([
             ...sourceTopics.map((index) => ['x', 'y'][index] ?? ''),
             ...sourceTopicRegex.flatMap((index) => matched[index] ?? []),
           ]);
-          expect(copartitionedTopics(resolved, group)).to.deep.equal([...wanted].sort());
+          expect(copartitionedTopics(resolved, group)).to.deep.equal([...expected].sort());
         },
       ),
     );

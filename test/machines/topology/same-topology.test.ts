@@ -34,9 +34,9 @@ describe('sameTopology()', () => {
       copartition({ sourceTopics: [1], sourceTopicRegex: [1] }),
     ],
   });
-  const one = topology(sourceSubtopology('0'), joined);
+  const original = topology(sourceSubtopology('0'), joined);
 
-  const turned = sourceSubtopology('1', {
+  const reordered = sourceSubtopology('1', {
     sourceTopics: ['b', 'a'],
     sourceTopicRegex: ['y.*', 'x.*'],
     repartitionSourceTopics: [
@@ -57,12 +57,12 @@ describe('sameTopology()', () => {
   });
 
   it('S24 ignores the order of all lists in the kip profile (E-2)', () => {
-    expect(sameTopology(one, topology(turned, sourceSubtopology('0')), kip)).to.equal(true);
+    expect(sameTopology(original, topology(reordered, sourceSubtopology('0')), kip)).to.equal(true);
   });
 
   it('S24 ignores only the order of subtopologies in the kafka profile (E-2)', () => {
-    expect(sameTopology(one, topology(joined, sourceSubtopology('0')), kafka)).to.equal(true);
-    expect(sameTopology(one, topology(turned, sourceSubtopology('0')), kafka)).to.equal(false);
+    expect(sameTopology(original, topology(joined, sourceSubtopology('0')), kafka)).to.equal(true);
+    expect(sameTopology(original, topology(reordered, sourceSubtopology('0')), kafka)).to.equal(false);
     const orders: Partial<Subtopology>[] = [
       { sourceTopics: ['b', 'a'] },
       { stateChangelogTopics: joined.stateChangelogTopics.toReversed() },
@@ -77,14 +77,14 @@ describe('sameTopology()', () => {
     ];
     for (const order of orders) {
       expect(
-        sameTopology(one, topology(sourceSubtopology('0'), { ...joined, ...order }), kafka),
+        sameTopology(original, topology(sourceSubtopology('0'), { ...joined, ...order }), kafka),
       ).to.equal(false);
     }
   });
 
   it('detects every difference in content, in both profiles (E-2, E-4)', () => {
     const others: Topology[] = [
-      { ...one, epoch: 1 },
+      { ...original, epoch: 1 },
       topology(sourceSubtopology('0')),
       topology(sourceSubtopology('0'), { ...joined, subtopologyId: '2' }),
       topology(sourceSubtopology('0'), { ...joined, sourceTopics: ['a', 'b', 'c'] }),
@@ -111,8 +111,8 @@ describe('sameTopology()', () => {
     ];
     for (const other of others) {
       for (const behaviour of [kip, kafka]) {
-        expect(sameTopology(one, other, behaviour), JSON.stringify(other)).to.equal(false);
-        expect(sameTopology(other, one, behaviour), JSON.stringify(other)).to.equal(false);
+        expect(sameTopology(original, other, behaviour), JSON.stringify(other)).to.equal(false);
+        expect(sameTopology(other, original, behaviour), JSON.stringify(other)).to.equal(false);
       }
     }
   });

@@ -15,7 +15,7 @@ import {
 const SOURCES = { a: 2, b: 5, c: 9 };
 const REPARTITIONS = ['r0', 'r1', 'r2', 'r3', 'r4'];
 
-const drawn = fc.array(
+const anyGraph = fc.array(
   fc.record({
     reads: fc.uniqueArray(fc.constantFrom(...Object.keys(SOURCES)), { maxLength: 1 }),
     follows: fc.uniqueArray(fc.constantFrom(...REPARTITIONS), { maxLength: 2 }),
@@ -29,24 +29,24 @@ const fixed = fc.dictionary(fc.constantFrom(...REPARTITIONS), fc.constantFrom(3,
 });
 
 /** Computes the expected repartition topic counts by fixed-point iteration. */
-function raised({ subtopologies }: Topology): ReadonlyMap<string, number> {
+function referenceCounts({ subtopologies }: Topology): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
-  const own = new Set<string>();
-  for (const { name, partitions } of subtopologies.flatMap((one) => one.repartitionSourceTopics)) {
+  const fixedTopics = new Set<string>();
+  for (const { name, partitions } of subtopologies.flatMap((node) => node.repartitionSourceTopics)) {
     if (partitions === 0) continue;
     counts.set(name, partitions);
-    own.add(name);
+    fixedTopics.add(name);
   }
-  for (let isNew = true; isNew; ) {
-    isNew = false;
-    for (const one of subtopologies) {
-      const inputs = one.repartitionSourceTopics.map(({ name }) => counts.get(name) ?? 0);
-      const sources = one.sourceTopics.map((name) => SOURCES[name as keyof typeof SOURCES]);
+  for (let changed = true; changed; ) {
+    changed = false;
+    for (const node of subtopologies) {
+      const inputs = node.repartitionSourceTopics.map(({ name }) => counts.get(name) ?? 0);
+      const sources = node.sourceTopics.map((name) => SOURCES[name as keyof typeof SOURCES]);
       const width = Math.max(0, ...inputs, ...sources);
-      for (const name of one.repartitionSinkTopics) {
-        if (own.has(name) || width <= (counts.get(name) ?? 0)) continue;
+      for (const name of node.repartitionSinkTopics) {
+        if (fixedTopics.has(name) || width <= (counts.get(name) ?? 0)) continue;
         counts.set(name, width);
-        isNew = true;
+        changed = true;
       }
     }
   }
@@ -54,24 +54,24 @@ function raised({ subtopologies }: Topology): ReadonlyMap<string, number> {
 }
 
 /** Builds a chain in which each subtopology feeds the previous one, and counts sink list reads. */
-function chain(length: number): { readonly topology: Topology; readonly looks: () => number } {
-  let looks = 0;
-  const subtopologies = Array.from({ length }, (_, at): Subtopology => {
-    const isFirst = at === length - 1;
-    const one = subtopology(String(at).padStart(5, '0'), {
+function chain(length: number): { readonly topology: Topology; readonly readCount: () => number } {
+  let readCount = 0;
+  const subtopologies = Array.from({ length }, (_, index): Subtopology => {
+    const isFirst = index === length - 1;
+    const node = subtopology(String(index).padStart(5, '0'), {
       sourceTopics: isFirst ? ['a'] : [],
-      repartitionSourceTopics: isFirst ? [] : [topicInfo(`r${at}`)],
+      repartitionSourceTopics: isFirst ? [] : [topicInfo(`r${index}`)],
     });
-    const repartitionSinkTopics = at === 0 ? [] : [`r${at - 1}`];
-    return Object.defineProperty(one, 'repartitionSinkTopics', {
+    const repartitionSinkTopics = index === 0 ? [] : [`r${index - 1}`];
+    return Object.defineProperty(node, 'repartitionSinkTopics', {
       enumerable: true,
       get() {
-        looks++;
+        readCount++;
         return repartitionSinkTopics;
       },
     });
   });
-  return { topology: topology(...subtopologies), looks: () => looks };
+  return { topology: topology(...subtopologies), readCount: () => readCount };
 }
 
 describe('repartition topics in chains and cycles', () => {
@@ -80,10 +80,10 @@ describe('repartition topics in chains and cycles', () => {
   it('get the same counts as with fixed-point iteration (V-8)', () => {
     let sized = 0;
     fc.assert(
-      fc.property(drawn, fixed, (ones, sizes) => {
-        const given = topology(
-          ...ones.map(({ reads, follows, writes }, at) =>
-            subtopology(String(at), {
+      fc.property(anyGraph, fixed, (nodes, sizes) => {
+        const input = topology(
+          ...nodes.map(({ reads, follows, writes }, index) =>
+            subtopology(String(index), {
               sourceTopics: reads,
               repartitionSourceTopics: follows.map((name) =>
                 topicInfo(name, { partitions: sizes[name] ?? 0 }),
@@ -92,21 +92,21 @@ describe('repartition topics in chains and cycles', () => {
             }),
           ),
         );
-        const counts = raised(given);
-        const follows = new Set(ones.flatMap((one) => one.follows));
+        const counts = referenceCounts(input);
+        const follows = new Set(nodes.flatMap((node) => node.follows));
         const isUnsized = [...follows].some((name) => !counts.has(name));
-        const reads = ones.every((one) => one.reads.length + one.follows.length > 0);
-        const configure = () => configureTopology(given, topicsOf(SOURCES), kip);
+        const reads = nodes.every((node) => node.reads.length + node.follows.length > 0);
+        const configure = () => configureTopology(input, topicsOf(SOURCES), kip);
         if (isUnsized) {
           expect(configure).to.throw('Cannot determine the partition count');
-          expect(() => validateTopology(given, kip)).to.throw();
+          expect(() => validateTopology(input, kip)).to.throw();
         } else if (reads) {
           sized++;
-          const found = new Map(
+          const actual = new Map(
             configure().missingInternalTopics.map(({ name, partitions }) => [name, partitions]),
           );
           const expected = new Map([...counts].filter(([name]) => follows.has(name)));
-          expect(found).to.deep.equal(new Map([...expected].sort()));
+          expect(actual).to.deep.equal(new Map([...expected].sort()));
         }
       }),
       { numRuns: 2_000 },
@@ -115,15 +115,15 @@ describe('repartition topics in chains and cycles', () => {
   });
 
   it('are validated and sized in a linear number of steps (V-8)', () => {
-    const looksFor = (length: number): number => {
-      const { topology: given, looks } = chain(length);
-      validateTopology(given, kip);
-      const { problem, subtopologies } = configureTopology(given, topicsOf(SOURCES), kip);
+    const countReads = (length: number): number => {
+      const { topology: input, readCount } = chain(length);
+      validateTopology(input, kip);
+      const { problem, subtopologies } = configureTopology(input, topicsOf(SOURCES), kip);
       expect(problem?.status).to.equal('MISSING_INTERNAL_TOPICS');
       expect(subtopologies.every(({ taskCount }) => taskCount === 2)).to.equal(true);
-      return looks();
+      return readCount();
     };
-    const short = looksFor(20);
-    expect(looksFor(SUBTOPOLOGIES_MAX)).to.equal((short * SUBTOPOLOGIES_MAX) / 20);
+    const short = countReads(20);
+    expect(countReads(SUBTOPOLOGIES_MAX)).to.equal((short * SUBTOPOLOGIES_MAX) / 20);
   });
 });

@@ -9,8 +9,8 @@ import {
 import { encodeRecord } from '../../../src/wire/records/group-record.ts';
 
 /** Builds one subtopology with the given number of source topics and a changelog for each. */
-function wide(topics: number): Topology {
-  const names = Array.from({ length: topics }, (_, at) => `topic-with-a-rather-long-name-${at}`);
+function withTopics(topics: number): Topology {
+  const names = Array.from({ length: topics }, (_, index) => `topic-with-a-rather-long-name-${index}`);
   return {
     epoch: 0,
     subtopologies: [
@@ -28,7 +28,7 @@ function wide(topics: number): Topology {
         repartitionSourceTopics: [],
         copartitionGroups: [
           {
-            sourceTopics: names.map((_, at) => at),
+            sourceTopics: names.map((_, index) => index),
             sourceTopicRegex: [],
             repartitionSourceTopics: [],
           },
@@ -40,39 +40,39 @@ function wide(topics: number): Topology {
 
 describe('validateTopologySize()', () => {
   it('rejects a topology with too many subtopologies', () => {
-    const [one] = wide(1).subtopologies;
-    if (one === undefined) throw new Error('no subtopology');
-    const of = (count: number): Topology => ({
+    const [template] = withTopics(1).subtopologies;
+    if (template === undefined) throw new Error('no subtopology');
+    const withSubtopologies = (count: number): Topology => ({
       epoch: 0,
-      subtopologies: Array.from({ length: count }, (_, at) => ({
-        ...one,
-        subtopologyId: String(at),
+      subtopologies: Array.from({ length: count }, (_, index) => ({
+        ...template,
+        subtopologyId: String(index),
       })),
     });
-    expect(() => validateTopologySize(of(SUBTOPOLOGIES_MAX))).not.to.throw();
-    expect(() => validateTopologySize(of(SUBTOPOLOGIES_MAX + 1)))
+    expect(() => validateTopologySize(withSubtopologies(SUBTOPOLOGIES_MAX))).not.to.throw();
+    expect(() => validateTopologySize(withSubtopologies(SUBTOPOLOGIES_MAX + 1)))
       .to.throw(ApiError)
       .that.includes({ error: 'STREAMS_INVALID_TOPOLOGY' });
   });
 
   it('rejects a topology that does not fit in a record, and reports the size and the limit', () => {
-    expect(() => validateTopologySize(wide(1000))).to.not.throw();
-    expect(() => validateTopologySize(wide(12_000)))
+    expect(() => validateTopologySize(withTopics(1000))).to.not.throw();
+    expect(() => validateTopologySize(withTopics(12_000)))
       .to.throw(ApiError, new RegExp(`about \\d+ bytes, but the limit is ${RECORD_BYTES_MAX}`))
       .with.property('error', 'STREAMS_INVALID_TOPOLOGY');
   });
 
   it('agrees with the size of the encoded record', () => {
     for (const topics of [6000, 8000, 12_000]) {
-      const value = wide(topics);
-      const real = encodeRecord({ type: 'topology', groupId: 'g', value }).value?.length ?? 0;
-      let refused = false;
+      const value = withTopics(topics);
+      const encodedBytes = encodeRecord({ type: 'topology', groupId: 'g', value }).value?.length ?? 0;
+      let rejected = false;
       try {
         validateTopologySize(value);
       } catch {
-        refused = true;
+        rejected = true;
       }
-      expect(refused, `${topics} topics, ${real} bytes`).to.equal(real > RECORD_BYTES_MAX);
+      expect(rejected, `${topics} topics, ${encodedBytes} bytes`).to.equal(encodedBytes > RECORD_BYTES_MAX);
     }
   });
 });

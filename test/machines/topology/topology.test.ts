@@ -21,12 +21,12 @@ import {
 const kip = resolveBehaviour('kip');
 const kafka = resolveBehaviour('kafka');
 
-function refused(text: string) {
+function invalidTopology(text: string) {
   return { error: 'STREAMS_INVALID_TOPOLOGY', text: `Cannot use topology: ${text}` };
 }
 
-const judgedAs = (behaviour: typeof kip, one: Topology) =>
-  apiErrorOf(() => validateTopology(one, behaviour));
+const validationError = (behaviour: typeof kip, input: Topology) =>
+  apiErrorOf(() => validateTopology(input, behaviour));
 
 describe('validateTopicNames()', () => {
   const source = (name: string) => topology(sourceSubtopology('0', { sourceTopics: [name] }));
@@ -41,7 +41,7 @@ describe('validateTopicNames()', () => {
     for (const role of roles) {
       expect(
         apiErrorOf(() => validateTopicNames(topology(sourceSubtopology('0', role)))),
-      ).to.deep.equal(refused('it uses Kafka internal topics: __consumer_offsets'));
+      ).to.deep.equal(invalidTopology('it uses Kafka internal topics: __consumer_offsets'));
     }
     expect(apiErrorOf(() => validateTopicNames(source('__transaction_state')))?.error).to.equal(
       'STREAMS_INVALID_TOPOLOGY',
@@ -62,7 +62,7 @@ describe('validateTopicNames()', () => {
         apiErrorOf(() => validateTopicNames(source(name))),
         JSON.stringify(name),
       ).to.deep.equal(
-        refused(
+        invalidTopology(
           `invalid topic names: ${JSON.stringify(name)}; ` +
             'expected 1 to 249 letters, digits, ".", "_" or "-"',
         ),
@@ -89,7 +89,7 @@ describe('validateTopicNames()', () => {
 
 describe('requiredTopics() and mentionedTopics()', () => {
   it('S66 sort and deduplicate topics, and do not require a topic that is only a sink (H-1)', () => {
-    const one = topology(
+    const input = topology(
       sourceSubtopology('0', {
         sourceTopics: ['in', 'in'],
         repartitionSinkTopics: ['r', 'only-written'],
@@ -99,20 +99,20 @@ describe('requiredTopics() and mentionedTopics()', () => {
         stateChangelogTopics: [topicInfo('c'), topicInfo('in')],
       }),
     );
-    expect(requiredTopics(one)).to.deep.equal(['c', 'in', 'r']);
-    expect(mentionedTopics(one)).to.deep.equal(['c', 'in', 'only-written', 'r']);
+    expect(requiredTopics(input)).to.deep.equal(['c', 'in', 'r']);
+    expect(mentionedTopics(input)).to.deep.equal(['c', 'in', 'only-written', 'r']);
   });
 });
 
 describe('validateTopology() in profile kip', () => {
   it('accepts replication factor -1, which released clients send for the default (V-12)', () => {
-    const asked = topology(
+    const input = topology(
       sourceSubtopology('0', { stateChangelogTopics: [topicInfo('c', { replicationFactor: -1 })] }),
     );
-    expect(() => validateTopology(asked, resolveBehaviour('kip'))).to.not.throw();
+    expect(() => validateTopology(input, resolveBehaviour('kip'))).to.not.throw();
   });
 
-  const faults: [string, Topology, string][] = [
+  const invalidCases: [string, Topology, string][] = [
     [
       'a changelog with a partition count (V-1)',
       topology(
@@ -247,9 +247,9 @@ describe('validateTopology() in profile kip', () => {
     ],
   ];
 
-  for (const [title, one, text] of faults) {
+  for (const [title, input, text] of invalidCases) {
     it(`rejects ${title}`, () => {
-      expect(judgedAs(kip, one)).to.deep.equal(refused(text));
+      expect(validationError(kip, input)).to.deep.equal(invalidTopology(text));
     });
   }
 
@@ -258,19 +258,19 @@ describe('validateTopology() in profile kip', () => {
       sourceSubtopology('0', { stateChangelogTopics: [topicInfo('c', { partitions: -1 })] }),
       subtopology('0'),
     );
-    expect(judgedAs(kip, everything)?.text).to.equal(
+    expect(validationError(kip, everything)?.text).to.equal(
       'Cannot use topology: changelog topic "c" specifies a partition count of -1, expected 0',
     );
   });
 
   it('accepts a source that is also a changelog (V-4)', () => {
     expect(
-      judgedAs(kip, topology(sourceSubtopology('0', { stateChangelogTopics: [topicInfo('in')] }))),
+      validationError(kip, topology(sourceSubtopology('0', { stateChangelogTopics: [topicInfo('in')] }))),
     ).to.equal(undefined);
   });
 
   it('accepts a cycle that has an external input or a fixed count (V-8)', () => {
-    const ring = (overrides: Partial<Subtopology>, partitions: number) =>
+    const cycle = (overrides: Partial<Subtopology>, partitions: number) =>
       topology(
         subtopology('0', {
           ...overrides,
@@ -282,25 +282,25 @@ describe('validateTopology() in profile kip', () => {
           repartitionSinkTopics: ['r1'],
         }),
       );
-    expect(judgedAs(kip, ring({ sourceTopics: ['in'] }, 0))).to.equal(undefined);
-    expect(judgedAs(kip, ring({}, 4))).to.equal(undefined);
+    expect(validationError(kip, cycle({ sourceTopics: ['in'] }, 0))).to.equal(undefined);
+    expect(validationError(kip, cycle({}, 4))).to.equal(undefined);
   });
 
   it('accepts what real clients send, and a topology without subtopologies', () => {
-    expect(judgedAs(kip, STATEFUL)).to.equal(undefined);
-    expect(judgedAs(kip, REPARTITIONED)).to.equal(undefined);
-    expect(judgedAs(kip, topology())).to.equal(undefined);
+    expect(validationError(kip, STATEFUL)).to.equal(undefined);
+    expect(validationError(kip, REPARTITIONED)).to.equal(undefined);
+    expect(validationError(kip, topology())).to.equal(undefined);
   });
 });
 
 describe('validateTopology() in profile kafka', () => {
   it('rejects a changelog with any partition count (V-1)', () => {
     for (const partitions of [2, -1]) {
-      const one = topology(
+      const input = topology(
         sourceSubtopology('0', { stateChangelogTopics: [topicInfo('c', { partitions })] }),
       );
-      expect(judgedAs(kafka, one)).to.deep.equal(
-        refused(`changelog topic "c" specifies a partition count of ${partitions}, expected 0`),
+      expect(validationError(kafka, input)).to.deep.equal(
+        invalidTopology(`changelog topic "c" specifies a partition count of ${partitions}, expected 0`),
       );
     }
   });
@@ -316,9 +316,9 @@ describe('validateTopology() in profile kafka', () => {
         sourceSubtopology('2', { repartitionSourceTopics: [topicInfo('r', { partitions: 5 })] }),
       ),
     ];
-    for (const one of contradictions) {
-      expect(judgedAs(kafka, one)).to.deep.equal(judgedAs(kip, one));
-      expect(judgedAs(kafka, one)).to.include({ error: 'STREAMS_INVALID_TOPOLOGY' });
+    for (const input of contradictions) {
+      expect(validationError(kafka, input)).to.deep.equal(validationError(kip, input));
+      expect(validationError(kafka, input)).to.include({ error: 'STREAMS_INVALID_TOPOLOGY' });
     }
   });
 
@@ -350,6 +350,6 @@ describe('validateTopology() in profile kafka', () => {
       ),
       topology(sourceSubtopology('')),
     ];
-    for (const one of accepted) expect(judgedAs(kafka, one)).to.equal(undefined);
+    for (const input of accepted) expect(validationError(kafka, input)).to.equal(undefined);
   });
 });

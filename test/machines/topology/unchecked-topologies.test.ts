@@ -25,8 +25,8 @@ describe('configureTopology() in profile kafka', () => {
       }),
     );
     const bare = topology(subtopology('0', { sourceTopics: ['in'] }), subtopology('1'));
-    for (const one of [unwritten, closed, bare]) {
-      expect(apiErrorOf(() => configureTopology(one, topicsOf({ in: 2 }), kafka))?.error).to.equal(
+    for (const input of [unwritten, closed, bare]) {
+      expect(apiErrorOf(() => configureTopology(input, topicsOf({ in: 2 }), kafka))?.error).to.equal(
         'STREAMS_INVALID_TOPOLOGY',
       );
     }
@@ -36,11 +36,11 @@ describe('configureTopology() in profile kafka', () => {
   });
 
   it('creates a fixed-size repartition topic that has no writer (V-6)', () => {
-    const one = topology(
+    const input = topology(
       subtopology('0', { sourceTopics: ['in'] }),
       subtopology('1', { repartitionSourceTopics: [topicInfo('r', { partitions: 3 })] }),
     );
-    expect(sizesOf(configureTopology(one, topicsOf({ in: 2 }), kafka))).to.deep.equal({
+    expect(sizesOf(configureTopology(input, topicsOf({ in: 2 }), kafka))).to.deep.equal({
       problem: 'MISSING_INTERNAL_TOPICS',
       tasks: { '0': 2, '1': 3 },
       missing: { r: 3 },
@@ -48,14 +48,14 @@ describe('configureTopology() in profile kafka', () => {
   });
 
   it('applies a partition count set by one reader to all readers (V-13)', () => {
-    const read = (one: number, other: number) =>
+    const withReaders = (first: number, second: number) =>
       topology(
         subtopology('0', { sourceTopics: ['in'], repartitionSinkTopics: ['r'] }),
-        subtopology('1', { repartitionSourceTopics: [topicInfo('r', { partitions: one })] }),
-        subtopology('2', { repartitionSourceTopics: [topicInfo('r', { partitions: other })] }),
+        subtopology('1', { repartitionSourceTopics: [topicInfo('r', { partitions: first })] }),
+        subtopology('2', { repartitionSourceTopics: [topicInfo('r', { partitions: second })] }),
       );
-    for (const one of [read(5, 0), read(0, 5)]) {
-      const configured = configureTopology(one, topicsOf({ in: 2 }), kafka);
+    for (const input of [withReaders(5, 0), withReaders(0, 5)]) {
+      const configured = configureTopology(input, topicsOf({ in: 2 }), kafka);
       expect(sizesOf(configured)).to.deep.equal({
         problem: 'MISSING_INTERNAL_TOPICS',
         tasks: { '0': 2, '1': 5, '2': 5 },
@@ -94,13 +94,13 @@ describe('configureTopology() in profile kafka', () => {
   });
 
   it('creates a topic with the default replication factor if it specifies -1 (V-12)', () => {
-    const one = topology(
+    const input = topology(
       subtopology('0', {
         sourceTopics: ['in'],
         stateChangelogTopics: [topicInfo('c', { replicationFactor: -1 })],
       }),
     );
-    const configured = configureTopology(one, topicsOf({ in: 2 }), kafka);
+    const configured = configureTopology(input, topicsOf({ in: 2 }), kafka);
     expect(configured.missingInternalTopics).to.deep.equal([
       { name: 'c', partitions: 2, replicationFactor: -1, configs: [] },
     ]);
