@@ -38,7 +38,7 @@ describe('a coordinator whose assignor returns an invalid assignment', () => {
 
       const [line] = log.lines.filter(({ level }) => level === 'error');
       const { file = '', ...fields }: { readonly file?: string } = line?.fields ?? {};
-      const reason = 'Assignment of group "faulty" refused: H1: on purpose';
+      const reason = 'Invalid assignment for group "faulty": H1: on purpose';
       expect(fields).to.deep.equal({
         groupId: 'faulty',
         assignor: 'sticky',
@@ -57,12 +57,14 @@ describe('a coordinator whose assignor returns an invalid assignment', () => {
       expect(await io.run('assign', '--problem', file, '--limit', '1')).to.equal(0);
       const [head, savedLine, , ...moves] = io.output.split('\n');
       expect(head).to.equal(
-        `Group faulty at epoch 3: ${FAULT.break} tasks, standbys 0, 1 member in 1 process`,
+        `Group faulty at epoch 3: ${FAULT.break} tasks, 0 standby replicas, 1 member in 1 process`,
       );
-      expect(savedLine).to.match(/^Kept \S+, broken: Assignment of group "faulty" refused: H1/);
+      expect(savedLine).to.match(
+        /^Saved at \S+ after an assignor failure \(broken\): Invalid assignment for group "faulty": H1/,
+      );
       expect(moves.slice(1, 3)).to.deep.equal([
-        '0_2   active  -     A   no member was assigned it; A needs it for an even share',
-        'and 102 more (--limit, --json)',
+        '0_2   active  -     A   it had no owner; A was below its quota',
+        'and 102 more (use --limit or --json to see them)',
       ]);
 
       const other = member('healthy', 'stays');

@@ -90,11 +90,14 @@ describe('headgate serve with a faulty custom assignor', () => {
         return slow.assigned.activeTasks[0];
       });
       expect(slow.assigned.activeTasks).to.deep.equal(ALL);
-      const line = await headgate.waitForLine(headgate.err, /Assignor module gave no assignment/);
+      const line = await headgate.waitForLine(
+        headgate.err,
+        /Assignor module failed to provide an assignment/,
+      );
       expect(JSON.parse(line)).to.include({
         assignor: 'hangs',
         fault: 'timeout',
-        reason: 'It gave no answer within 2000 ms',
+        reason: 'The module did not respond within 2000 ms',
       });
       await Promise.all([waitForExit(pid), waitForExit(childPid)]);
       for (const client of [slow, quick, connection]) client.close();
@@ -139,7 +142,7 @@ describe('headgate serve with a faulty custom assignor', () => {
         1,
         [],
         [
-          `Cannot use assignor module "none" (${file}): Its default export is of type undefined, wanted a function`,
+          `Cannot use assignor module "none" (${file}): The default export has type undefined, expected a function`,
         ],
       ]);
     }));

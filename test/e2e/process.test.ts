@@ -116,7 +116,7 @@ describe('headgate serve as a child process', () => {
         expect(await Promise.all([sameFolder.exited, samePort.exited])).to.deep.equal([1, 1]);
         expect([sameFolder.out, samePort.out]).to.deep.equal([[], []]);
         expect([sameFolder.err, samePort.err].map(withoutRe2Warning)).to.deep.equal([
-          [`Open the store in ${folder}: it is in use by another process (--data-dir)`],
+          [`Cannot open the store in ${folder}: it is in use by another process (--data-dir)`],
           [`Cannot listen on 127.0.0.1:${port}: the port is in use (--port)`],
         ]);
         const member = await joinAndReconcile({ host: '127.0.0.1', port }, 'g');
@@ -153,7 +153,7 @@ describe('headgate serve as a child process', () => {
       expect(await headgate.exited).to.equal(2);
       expect(headgate.out).to.deep.equal([]);
       const [title, ...errors] = headgate.err;
-      expect(title).to.contain('3 faults');
+      expect(title).to.contain('3 errors');
       for (const setting of ['mailbox.max = "none"', 'no.such.setting = "1"', 'port = "70000"']) {
         expect(errors.filter((line) => line.includes(setting))).to.have.length(1);
       }
@@ -227,7 +227,9 @@ describe('headgate serve and its clients', () => {
     );
     client.write(Buffer.concat(requests));
     const frames = await client.take(30);
-    expect(frames.map((frame) => frame.readInt32BE(0))).to.deep.equal(requests.map((_, index) => index));
+    expect(frames.map((frame) => frame.readInt32BE(0))).to.deep.equal(
+      requests.map((_, index) => index),
+    );
     client.destroy();
     member.close();
   });
@@ -246,7 +248,7 @@ describe('headgate serve and its clients', () => {
       const { entries } = JSON.parse((await get('/groups/seen/journal')).text);
       because = entries.flatMap((entry: { because: string[] }) => entry.because);
     }
-    expect(because).to.include(`${member.memberId} gets 0_0, 0_1, 0_2, 0_3`);
+    expect(because).to.include(`Member ${member.memberId} was assigned 0_0, 0_1, 0_2, 0_3`);
     const metrics = await get('/metrics');
     expect(metrics.text).to.match(/\{[^}]*[Ss]table[^}]*\} [1-9]/);
     for (const name of ['background_queue_time_seconds', 'streams_group_active_task_spread']) {

@@ -29,6 +29,8 @@ const ROUND_MS = 2000;
 /** Errors after which a client retries and keeps its state. */
 const RETRIABLE = ['COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_AVAILABLE', 'NOT_COORDINATOR'];
 const EXPECTED = ['NONE', 'UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'GROUP_ID_NOT_FOUND'];
+/** The errors that injected log faults are expected to log. */
+const WRITE_FAILURES = ['Failed to write records', 'Timed out writing records'];
 
 /** Two subtopologies, of which the second is stateful. */
 const TOPOLOGY = topology(
@@ -192,7 +194,9 @@ export class RandomHistory {
     for (const groupId of GROUPS) {
       const group = this.#harness.router.view(groupId)?.group;
       expect(group?.state, groupId).to.equal('Stable');
-      const participants = this.#participants.filter((participant) => participant.groupId === groupId);
+      const participants = this.#participants.filter(
+        (participant) => participant.groupId === groupId,
+      );
       const unanswered = participants.filter(({ pending }) => pending !== undefined);
       expect([group?.members.size, unanswered.length]).to.deep.equal([participants.length, 0]);
       for (const { client } of participants) {
@@ -271,7 +275,11 @@ export class RandomHistory {
     for (const name of ['in', 'in2', 'changelog']) this.#harness.topics.set(name, this.#partitions);
   }
 
-  #send(memberIndex: number, lost: boolean, request: (client: SimulatedMember) => HeartbeatRequest): void {
+  #send(
+    memberIndex: number,
+    lost: boolean,
+    request: (client: SimulatedMember) => HeartbeatRequest,
+  ): void {
     const participant = this.#participants[memberIndex];
     if (participant === undefined || participant.pending !== undefined) return;
     const { client, groupId } = participant;
@@ -343,7 +351,7 @@ export class RandomHistory {
   #check(): void {
     expect(this.#unexpected).to.deep.equal([]);
     const internalErrors = this.#harness.log.lines.filter(
-      ({ level, text }) => level === 'error' && !/^Records /.test(text),
+      ({ level, text }) => level === 'error' && !WRITE_FAILURES.includes(text),
     );
     expect(internalErrors).to.deep.equal([]);
     for (const groupId of GROUPS) {
@@ -364,7 +372,9 @@ export class RandomHistory {
       const snapshots = this.#snapshots.get(groupId) ?? [];
       expect(groups.length, `commits of ${groupId}`).to.be.at.least(snapshots.length);
       snapshots.forEach((group, index) => {
-        expect(plainGroup(group), `${groupId}, commit ${index}`).to.deep.equal(plainGroup(groups[index]));
+        expect(plainGroup(group), `${groupId}, commit ${index}`).to.deep.equal(
+          plainGroup(groups[index]),
+        );
       });
     }
   }
@@ -377,7 +387,11 @@ export class RandomHistory {
       [levelLog, new MemoryLog(this.#log.batches)].map(async (recordLog) => {
         let incarnations = 0;
         const { log } = this.#harness;
-        const entries = await loadShard(0, { recordLog, log, nextIncarnation: () => ++incarnations });
+        const entries = await loadShard(0, {
+          recordLog,
+          log,
+          nextIncarnation: () => ++incarnations,
+        });
         return [...entries.values()]
           .sort((a, b) => (a.groupId < b.groupId ? -1 : 1))
           .map(({ group, offsets }) => [plainGroup(group), [...offsets].sort()]);

@@ -76,7 +76,7 @@ describe('source topic patterns, over sockets', () => {
       expect(await member(kip.connection, 'one', 'a)|(b').join()).to.include({
         errorCode: errorCode('INVALID_REGULAR_EXPRESSION'),
         errorMessage:
-          'Cannot use topology: source topic pattern "a)|(b" is not taken: unexpected ): a)|(b',
+          'Cannot use topology: source topic pattern "a)|(b" is invalid: unexpected ): a)|(b',
       });
       await kip.close();
       const kafka = await openCoordinator(folder, { 'protocol.profile': 'kafka' });
@@ -98,7 +98,7 @@ describe('source topic patterns, over sockets', () => {
           {
             statusCode: 1,
             statusDetail:
-              'Source topics are missing: pattern .*: pattern .* matches 3 topics, wanted at most 2',
+              'Source topics are missing: pattern .*: pattern .* matches 3 topics; the maximum is 2',
           },
         ],
       ]);

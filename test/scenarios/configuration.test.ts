@@ -67,7 +67,12 @@ describe('configuration', () => {
       await createTopics(connection, { in: 2, 'app-store-changelog': 2 });
       const topology = stateful();
       const newMember = (memberConnection: ClientConnection, memberId: string) =>
-        new ScriptedMember(memberConnection, { groupId: 'g', memberId, processId: memberId, topology });
+        new ScriptedMember(memberConnection, {
+          groupId: 'g',
+          memberId,
+          processId: memberId,
+          topology,
+        });
       const members = ['A', 'B'].map((memberId) => newMember(connection, memberId));
       for (const member of members) await member.join();
       await runRounds(members);
@@ -146,7 +151,7 @@ describe('configuration', () => {
           const { status } = await member.heartbeat();
           expect(status?.map(({ statusCode }) => statusCode)).to.deep.equal([3]);
           expect(status?.[0]?.statusDetail).to.contain('app-store-changelog');
-          expect(status?.[0]?.statusDetail).to.contain('replication factor 5, wanted 1');
+          expect(status?.[0]?.statusDetail).to.contain('replication factor 5: expected 1');
         }
       }
       const attempts = log.lines.filter(({ text }) => text === 'Creating internal topics');

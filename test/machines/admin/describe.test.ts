@@ -109,7 +109,7 @@ describe('describeGroup()', () => {
     expect(describeAs(stale, kip).topology).to.deep.equal({ ...asSent, epoch: 1 });
   });
 
-  it('returns an empty topology for a group that has none', () => {
+  it('returns an empty topology for a group that has none (rule 12.6)', () => {
     const records = groupRecords().filter((record) => record.type !== 'topology');
     expect(describeAs(entryOf(records), kip).topology).to.deep.equal({
       epoch: 0,
@@ -294,7 +294,9 @@ describe('matchesFilter()', () => {
     { groupId: 'simple', protocolType: '', groupState: 'Empty', groupType: 'classic' },
   ] as const;
   const matchingIds = (behaviour: Behaviour, states: string[], types: string[] = []) =>
-    all.filter((group) => matchesFilter(group, { states, types }, behaviour)).map((group) => group.groupId);
+    all
+      .filter((group) => matchesFilter(group, { states, types }, behaviour))
+      .map((group) => group.groupId);
 
   for (const behaviour of [kip, kafka]) {
     it(`S43 ignores case in filters (${behaviour.profile})`, () => {
@@ -308,10 +310,14 @@ describe('matchesFilter()', () => {
       expect(matchingIds(behaviour, ['empty'])).to.deep.equal(['Empty', 'simple']);
       expect(matchingIds(behaviour, ['empty'], ['Streams'])).to.deep.equal(['Empty']);
       expect(matchingIds(behaviour, ['empty'], ['CLASSIC'])).to.deep.equal(['simple']);
-      expect(matchingIds(behaviour, [], ['streams'])).to.deep.equal(['Stable', 'NotReady', 'Empty']);
-      expect(matchingIds(behaviour, ['nonsense', 'stable'], ['nonsense', 'streams'])).to.deep.equal([
+      expect(matchingIds(behaviour, [], ['streams'])).to.deep.equal([
         'Stable',
+        'NotReady',
+        'Empty',
       ]);
+      expect(matchingIds(behaviour, ['nonsense', 'stable'], ['nonsense', 'streams'])).to.deep.equal(
+        ['Stable'],
+      );
       expect(matchingIds(behaviour, ['nonsense'])).to.deep.equal([]);
       expect(matchingIds(behaviour, [''])).to.deep.equal([]);
       expect(matchingIds(behaviour, [], ['consumer'])).to.deep.equal([]);

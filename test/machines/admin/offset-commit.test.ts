@@ -58,7 +58,7 @@ describe('validateCommit() and decideCommit()', () => {
     expect(commitErrors([1], 3), 'owned since 4 only').to.deep.equal(['STALE_MEMBER_EPOCH']);
     expect(commitErrors([3], 4), 'a standby task').to.deep.equal(['STALE_MEMBER_EPOCH']);
     expect(commitErrors([0], -1), 'no epoch').to.deep.equal(['STALE_MEMBER_EPOCH']);
-    expect(commitErrors([0], 10), 'the future').to.deep.equal(['a future epoch']);
+    expect(commitErrors([0], 10), 'a future epoch').to.deep.equal(['STALE_MEMBER_EPOCH']);
     const repartition = commitOf({ 'app-r-repartition': [3] }, byA(1));
     expect(errorsOf(LIVE, repartition)).to.deep.equal(['NONE']);
   });
@@ -128,10 +128,9 @@ describe('validateCommit() and decideCommit()', () => {
       ],
     };
     expect(errorsOf(LIVE, request)).to.deep.equal(['NONE', 'OFFSET_METADATA_TOO_LARGE', 'NONE']);
-    expect(decideCommit(LIVE, request, CONTEXT).records.map((record) => record.type)).to.deep.equal([
-      'offsetCommit',
-      'offsetCommit',
-    ]);
+    expect(decideCommit(LIVE, request, CONTEXT).records.map((record) => record.type)).to.deep.equal(
+      ['offsetCommit', 'offsetCommit'],
+    );
   });
 
   it('chooses the error for an unknown group by API version', () => {
@@ -154,7 +153,7 @@ describe('validateCommit() and decideCommit()', () => {
       commitOf({ in: [1] }, { transactional: true, apiVersion: 6, ...overrides });
     const error = (entry: GroupEntry | undefined, overrides: Partial<CommitRequest>) =>
       errorsOf(entry, inTransaction(overrides))[0];
-    expect(error(LIVE, {}), 'nobody').to.equal('NONE');
+    expect(error(LIVE, {}), 'no member').to.equal('NONE');
     expect(error(LIVE, { instanceId: 'i' }), 'an instance').to.equal('UNKNOWN_MEMBER_ID');
     expect(error(LIVE, { memberEpoch: 5 }), 'an epoch').to.equal('UNKNOWN_MEMBER_ID');
     expect(error(LIVE, byA(5, { apiVersion: 3 }))).to.equal('NONE');

@@ -1,10 +1,11 @@
 import { expect } from 'chai';
+import fc from 'fast-check';
 import { groupConfigs, validateGroupConfigs } from '../../../machines/config/group-configs.ts';
 import { resolveGroupSettings } from '../../../machines/config/resolve-group-settings.ts';
 import { BROKER } from './group-config-samples.ts';
-import fc from 'fast-check';
 
-const EXPECTED_OFFSET_RESET = 'earliest, latest or by_duration: followed by a duration such as PT1H';
+const EXPECTED_OFFSET_RESET =
+  'earliest, latest or by_duration: followed by a duration such as PT1H';
 
 const violationsOf = (overrides: Record<string, string>, broker = BROKER) =>
   validateGroupConfigs(new Map(Object.entries(overrides)), broker, new Set(Object.keys(overrides)));
@@ -128,7 +129,11 @@ describe('validateGroupConfigs()', () => {
     ]);
     const validateChange = (changed: string, broker = contradictory) =>
       validateGroupConfigs(both, broker, new Set([changed]));
-    const violation = { key: session, seen: '5000', wanted: `more than ${heartbeat}, which is 6000` };
+    const violation = {
+      key: session,
+      actual: '5000',
+      expected: `more than ${heartbeat}, which is 6000`,
+    };
     expect([
       validateChange(session),
       validateChange(heartbeat),

@@ -38,9 +38,11 @@ describe('configureTopology() with copartition groups', () => {
     });
   });
 
-  it('gives a repartition topic the partition count of its copartitioned source', () => {
+  it('gives a repartition topic the partition count of its copartitioned source (rule 6.2)', () => {
     for (const table of [6, 3]) {
-      expect(sizesOf(configureTopology(joinTopology(0), topicsOf({ in: 4, table }), kip))).to.deep.equal({
+      expect(
+        sizesOf(configureTopology(joinTopology(0), topicsOf({ in: 4, table }), kip)),
+      ).to.deep.equal({
         problem: 'MISSING_INTERNAL_TOPICS',
         tasks: { '0': 4, '1': table },
         missing: { c: table, r: table },
@@ -97,7 +99,9 @@ describe('configureTopology() with copartition groups', () => {
     expect(
       sizesOf(configureTopology(withFixedCounts(4, 0, 0), topicsOf({ a: 2 }), kip)).missing,
     ).to.deep.equal({ s1: 4, s2: 4, x: 2 });
-    expect(configureTopology(withFixedCounts(4, 6, 0), topicsOf({ a: 2 }), kip).problem).to.deep.equal({
+    expect(
+      configureTopology(withFixedCounts(4, 6, 0), topicsOf({ a: 2 }), kip).problem,
+    ).to.deep.equal({
       status: 'INCORRECTLY_PARTITIONED_TOPICS',
       detail: 'Copartitioned topics have different partition counts: s1=4, s2=6',
     });
@@ -105,12 +109,16 @@ describe('configureTopology() with copartition groups', () => {
 
   it('considers fixed counts outside the copartition group only in the kafka profile', () => {
     const topics = topicsOf({ a: 2 });
-    expect(sizesOf(configureTopology(withFixedCounts(0, 0, 7), topics, kip)).missing).to.deep.equal({
-      s1: 2,
-      s2: 2,
-      x: 7,
-    });
-    expect(sizesOf(configureTopology(withFixedCounts(0, 0, 7), topics, kafka)).missing).to.deep.equal({
+    expect(sizesOf(configureTopology(withFixedCounts(0, 0, 7), topics, kip)).missing).to.deep.equal(
+      {
+        s1: 2,
+        s2: 2,
+        x: 7,
+      },
+    );
+    expect(
+      sizesOf(configureTopology(withFixedCounts(0, 0, 7), topics, kafka)).missing,
+    ).to.deep.equal({
       s1: 7,
       s2: 7,
       x: 7,

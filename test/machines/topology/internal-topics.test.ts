@@ -122,7 +122,9 @@ describe('configureTopology()', () => {
     const wideFirst = withWriters('wide', 'narrow');
     for (const behaviour of [kip, kafka]) {
       for (const input of [narrowFirst, wideFirst]) {
-        expect(sizesOf(configureTopology(input, topics, behaviour)).missing).to.deep.equal({ r: 5 });
+        expect(sizesOf(configureTopology(input, topics, behaviour)).missing).to.deep.equal({
+          r: 5,
+        });
       }
     }
   });
@@ -250,7 +252,7 @@ describe('configureTopology()', () => {
     });
   });
 
-  it('treats a topology without subtopologies as ready', () => {
+  it('treats a topology without subtopologies as ready (rule 6.12)', () => {
     expect(configureTopology(topology(), topicsOf({}), kip)).to.deep.equal({
       topologyEpoch: 0,
       metadataHash: 0n,

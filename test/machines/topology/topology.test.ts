@@ -253,7 +253,7 @@ describe('validateTopology() in profile kip', () => {
     });
   }
 
-  it('reports only the first check that fails', () => {
+  it('reports only the first check that fails (rule 3.2)', () => {
     const everything = topology(
       sourceSubtopology('0', { stateChangelogTopics: [topicInfo('c', { partitions: -1 })] }),
       subtopology('0'),
@@ -265,7 +265,10 @@ describe('validateTopology() in profile kip', () => {
 
   it('accepts a source that is also a changelog (V-4)', () => {
     expect(
-      validationError(kip, topology(sourceSubtopology('0', { stateChangelogTopics: [topicInfo('in')] }))),
+      validationError(
+        kip,
+        topology(sourceSubtopology('0', { stateChangelogTopics: [topicInfo('in')] })),
+      ),
     ).to.equal(undefined);
   });
 
@@ -300,7 +303,9 @@ describe('validateTopology() in profile kafka', () => {
         sourceSubtopology('0', { stateChangelogTopics: [topicInfo('c', { partitions })] }),
       );
       expect(validationError(kafka, input)).to.deep.equal(
-        invalidTopology(`changelog topic "c" specifies a partition count of ${partitions}, expected 0`),
+        invalidTopology(
+          `changelog topic "c" specifies a partition count of ${partitions}, expected 0`,
+        ),
       );
     }
   });
