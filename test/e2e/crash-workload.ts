@@ -218,9 +218,10 @@ function checkMember(member: WorkloadMember, { members }: DescribedGroup): void 
   const described = members.find(({ memberId }) => memberId === member.memberId);
   if (!member.inDoubt) {
     const expected = member.memberEpoch === 0 ? undefined : [member.memberEpoch, member.assigned];
-    expect(described && [described.memberEpoch, described.assignment.activeTasks], member.memberId).to.deep.equal(
-      expected,
-    );
+    expect(
+      described && [described.memberEpoch, described.assignment.activeTasks],
+      member.memberId,
+    ).to.deep.equal(expected);
   } else if (described !== undefined) {
     expect(described.memberEpoch, member.memberId).to.be.at.least(member.memberEpoch);
   }

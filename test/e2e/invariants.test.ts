@@ -36,7 +36,10 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 3, arbitrary: fc.record({ kind: fc.constantFrom('leave', 'commit'), memberIndex }) },
   {
     weight: 3,
-    arbitrary: fc.record({ kind: fc.constant('advanceClock' as const), ms: fc.nat({ max: 30_000 }) }),
+    arbitrary: fc.record({
+      kind: fc.constant('advanceClock' as const),
+      ms: fc.nat({ max: 30_000 }),
+    }),
   },
   {
     weight: 2,
@@ -54,7 +57,13 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 2, arbitrary: stepOfKind('addPartition', 'deleteSource', 'delete', 'restart') },
   {
     weight: 3,
-    arbitrary: stepOfKind('toggleExtraTopic', 'toggleExtraTopic', 'holdSearches', 'releaseSearches', 'failSearches'),
+    arbitrary: stepOfKind(
+      'toggleExtraTopic',
+      'toggleExtraTopic',
+      'holdSearches',
+      'releaseSearches',
+      'failSearches',
+    ),
   },
 );
 

@@ -16,7 +16,10 @@ type Fixture = {
   readonly deleteTopic: (name: string) => Promise<unknown>;
 };
 
-async function standalone(folder: string, work: (fixture: Fixture) => Promise<void>): Promise<void> {
+async function standalone(
+  folder: string,
+  work: (fixture: Fixture) => Promise<void>,
+): Promise<void> {
   const coordinator = await openCoordinator(folder);
   const { connection } = coordinator;
   const known = new Set<string>();

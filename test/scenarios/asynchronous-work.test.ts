@@ -52,7 +52,9 @@ for (const profile of ['kip', 'kafka'] as const) {
         ['A'],
       ]);
       const written = memory.batches.flatMap(({ records }) => records);
-      const recordsOfB = written.filter((record) => 'memberId' in record && record.memberId === 'B');
+      const recordsOfB = written.filter(
+        (record) => 'memberId' in record && record.memberId === 'B',
+      );
       expect(recordsOfB.at(-1)?.value, "B's last record is a tombstone").to.equal(null);
 
       const again = await new Harness({
@@ -113,7 +115,12 @@ for (const profile of ['kip', 'kafka'] as const) {
 
     it("S65 serves other heartbeats while a large group's assignment is running", async () => {
       const recordLog = new MemoryLog();
-      const clients = await ClientGroup.open({ recordLog, profile, partitions: 100, shardCount: 1 });
+      const clients = await ClientGroup.open({
+        recordLog,
+        profile,
+        partitions: 100,
+        shardCount: 1,
+      });
       const { harness } = clients;
       const { router } = harness;
       const small = Array.from({ length: 20 }, (_, index) => `small-${index}`);
@@ -133,7 +140,10 @@ for (const profile of ['kip', 'kafka'] as const) {
       const heartbeats = await harness.settle(
         Promise.all(
           small.map((groupId, index) =>
-            router.heartbeat(idleHeartbeat(groupId, 'A', epochs[index]?.memberEpoch ?? 0), someClient),
+            router.heartbeat(
+              idleHeartbeat(groupId, 'A', epochs[index]?.memberEpoch ?? 0),
+              someClient,
+            ),
           ),
         ),
       );

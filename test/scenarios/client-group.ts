@@ -64,7 +64,11 @@ export class ClientGroup {
     return this.#send(name, this.member(name, options.processId).join(), options);
   }
 
-  heartbeat(name: string, report: TaskReport = 'silent', options: RequestOptions = {}): Promise<HeartbeatResponse> {
+  heartbeat(
+    name: string,
+    report: TaskReport = 'silent',
+    options: RequestOptions = {},
+  ): Promise<HeartbeatResponse> {
     return this.harness.settle(this.#send(name, this.member(name).request(report), options));
   }
 
@@ -89,14 +93,17 @@ export class ClientGroup {
         await this.heartbeat(name, 'told', options);
         onResponse(name);
       }
-      unchangedRounds = names.map((name) => this.#snapshot(name)).join() === before ? unchangedRounds + 1 : 0;
+      unchangedRounds =
+        names.map((name) => this.#snapshot(name)).join() === before ? unchangedRounds + 1 : 0;
     }
   }
 
   /** Returns the member's assigned active tasks as `subtopology_partition` strings. */
   activeOf(name: string): readonly string[] {
     const keys: string[] = [];
-    forEachTask(this.member(name).assigned.active, (id, partition) => keys.push(taskKey(id, partition)));
+    forEachTask(this.member(name).assigned.active, (id, partition) =>
+      keys.push(taskKey(id, partition)),
+    );
     return keys;
   }
 
@@ -105,7 +112,11 @@ export class ClientGroup {
     return `${epoch} ${JSON.stringify(assigned)}`;
   }
 
-  #send(name: string, request: HeartbeatRequest, options: RequestOptions): Promise<HeartbeatResponse> {
+  #send(
+    name: string,
+    request: HeartbeatRequest,
+    options: RequestOptions,
+  ): Promise<HeartbeatResponse> {
     const { groupId = 'g' } = options;
     const sent = { ...request, groupId, ...options.with };
     const checker = this.#checkers.get(groupId) ?? new OwnershipChecker();

@@ -158,7 +158,8 @@ describe('groups of other types', () => {
         if (upstreamGroup === undefined) throw new Error('No cluster');
         upstreamGroup.protocolType = 'consumer';
         upstreamGroup.isConsumerGroup = kind !== 'classic';
-        if (kind !== 'empty consumer') upstreamGroup.members.push({ memberId: 'm', instanceId: null });
+        if (kind !== 'empty consumer')
+          upstreamGroup.members.push({ memberId: 'm', instanceId: null });
         upstreamGroup.offsets.set('in 0', 7n);
         const before = structuredClone(upstreamGroup);
 

@@ -64,7 +64,9 @@ class OffsetsClient {
       groupId: 'g',
       topics: [{ name: 'in', partitions: [{ partitionIndex }] }],
     });
-    return response.errorCode === 0 ? response.topics[0]?.partitions[0]?.errorCode : response.errorCode;
+    return response.errorCode === 0
+      ? response.topics[0]?.partitions[0]?.errorCode
+      : response.errorCode;
   }
 
   async deleteGroup(): Promise<number | undefined> {

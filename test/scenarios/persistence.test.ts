@@ -58,7 +58,10 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(RETRIABLE).to.include((await clients.join('B', { with: withEndpoint })).error);
       expect(await describeGroup()).to.deep.equal(before);
       const heartbeat = await clients.heartbeat('A');
-      expect([heartbeat.error, heartbeat.endpointInformationEpoch]).to.deep.equal(['NONE', endpointEpoch]);
+      expect([heartbeat.error, heartbeat.endpointInformationEpoch]).to.deep.equal([
+        'NONE',
+        endpointEpoch,
+      ]);
       const journaled = harness.journal.length;
       for (let waited = 0; waited < 60_000; waited += 20_000) {
         await harness.clock.advance(20_000);
@@ -118,7 +121,9 @@ for (const profile of ['kip', 'kafka'] as const) {
       expect(errors).to.deep.equal(errors.map(() => 'COORDINATOR_LOAD_IN_PROGRESS'));
       log.open();
       await loading;
-      expect((await harness.settle(router.describe(['g'])))[0]).to.deep.equal(await describeGroup());
+      expect((await harness.settle(router.describe(['g'])))[0]).to.deep.equal(
+        await describeGroup(),
+      );
     });
 
     it('S36 returns NOT_COORDINATOR and writes nothing after the shard closes (REQ-5, LOAD-4)', async () => {

@@ -29,9 +29,10 @@ for (const profile of ['kip', 'kafka'] as const) {
             forEachTask(list, (id, index) => replicas.add(`${processId} ${taskKey(id, index)}`));
           }
           for (const replica of replicas) {
-            expect(owners.get(replica), `${replica} is on both ${name} and another member`).to.equal(
-              undefined,
-            );
+            expect(
+              owners.get(replica),
+              `${replica} is on both ${name} and another member`,
+            ).to.equal(undefined);
             owners.set(replica, name);
           }
         }
@@ -93,7 +94,8 @@ for (const profile of ['kip', 'kafka'] as const) {
         settings: { initialRebalanceDelayMs: 3000 },
       });
       const statuses = [(await clients.join('A')).statuses];
-      for (let heartbeat = 0; heartbeat < 3; heartbeat++) statuses.push((await clients.heartbeat('A')).statuses);
+      for (let heartbeat = 0; heartbeat < 3; heartbeat++)
+        statuses.push((await clients.heartbeat('A')).statuses);
       expect(statuses.map((entry) => entry.map(({ status }) => status))).to.deep.equal(
         statuses.map(() => ['ASSIGNMENT_DELAYED']),
       );

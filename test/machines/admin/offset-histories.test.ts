@@ -115,7 +115,8 @@ class ReferenceGroup {
   }
 
   #drop(shouldDelete: (key: string, atMs: number) => boolean): void {
-    for (const [key, { atMs }] of this.offsets) if (shouldDelete(key, atMs)) this.offsets.delete(key);
+    for (const [key, { atMs }] of this.offsets)
+      if (shouldDelete(key, atMs)) this.offsets.delete(key);
   }
 }
 

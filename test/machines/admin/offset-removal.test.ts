@@ -140,8 +140,13 @@ describe('decideExpiry()', () => {
       offsetRecord('in', 1, { expireTimestampMs: 4_000 }),
     ]);
     expect(decideExpiry(entry, contextAt(399))).to.equal(undefined);
-    expect(decideExpiry(entry, contextAt(3_999))?.records).to.deep.equal([offsetTombstone('in', 0)]);
-    expect(decideExpiry(entry, contextAt(4_000))?.reply).to.deep.equal({ kind: 'response', value: 2 });
+    expect(decideExpiry(entry, contextAt(3_999))?.records).to.deep.equal([
+      offsetTombstone('in', 0),
+    ]);
+    expect(decideExpiry(entry, contextAt(4_000))?.reply).to.deep.equal({
+      kind: 'response',
+      value: 2,
+    });
   });
 
   it('deletes an empty group without offsets immediately and cancels its initial delay (EX-5)', () => {

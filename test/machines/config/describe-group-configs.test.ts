@@ -39,7 +39,9 @@ describe('describeGroupConfigs()', () => {
       describeConfigs(overrides, names, behaviour).map((row) => row.name);
     expect(namesOf({}, null)).to.deep.equal(all);
     expect(namesOf({}, [])).to.deep.equal(all);
-    expect(namesOf({}, null, kafka)).to.deep.equal(all.filter((name) => !hiddenUnlessSet.includes(name)));
+    expect(namesOf({}, null, kafka)).to.deep.equal(
+      all.filter((name) => !hiddenUnlessSet.includes(name)),
+    );
     expect(namesOf({}, hiddenUnlessSet, kafka)).to.deep.equal([]);
     expect(namesOf({ 'streams.num.warmup.replicas': '3' }, hiddenUnlessSet, kafka)).to.deep.equal([
       'streams.num.warmup.replicas',
@@ -53,9 +55,9 @@ describe('describeGroupConfigs()', () => {
       { name, value: '3', source: 'STATIC_BROKER_CONFIG' },
       { name, value: '2', source: 'DEFAULT_CONFIG' },
     ];
-    expect(describeConfigs({}, hiddenUnlessSet, kafka, synonyms).map((row) => row.name)).to.deep.equal([
-      'streams.num.warmup.replicas',
-    ]);
+    expect(
+      describeConfigs({}, hiddenUnlessSet, kafka, synonyms).map((row) => row.name),
+    ).to.deep.equal(['streams.num.warmup.replicas']);
   });
 
   it("shows the broker's value with the source of its first synonym (GC-7)", () => {

@@ -5,7 +5,10 @@ import { GroupFixture, statusesOf } from '../../support/machines/group-fixture.t
 import { writeTasks } from '../../support/machines/task-notation.ts';
 
 /** Creates a stable group of two members with one stateful task each. */
-function stableGroup(profile: Profile = 'kip', settings: Partial<GroupSettings> = {}): GroupFixture {
+function stableGroup(
+  profile: Profile = 'kip',
+  settings: Partial<GroupSettings> = {},
+): GroupFixture {
   const fixture = new GroupFixture({ topology: 'T', profile });
   change(fixture, settings);
   fixture.join('A');

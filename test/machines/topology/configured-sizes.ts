@@ -5,6 +5,8 @@ export function sizesOf({ problem, subtopologies, missingInternalTopics }: Confi
   return {
     problem: problem?.status,
     tasks: Object.fromEntries(subtopologies.map((sub) => [sub.subtopologyId, sub.taskCount])),
-    missing: Object.fromEntries(missingInternalTopics.map((topic) => [topic.name, topic.partitions])),
+    missing: Object.fromEntries(
+      missingInternalTopics.map((topic) => [topic.name, topic.partitions]),
+    ),
   };
 }

@@ -40,13 +40,13 @@ const anySubtopology = fc.record({
   sources: fc.subarray(['s0', 's1']),
   reads: fc.subarray(['r0', 'r1', 'r2']),
   writes: fc.subarray(['r0', 'r1', 'r2']),
-  keeps: fc.subarray(['c0', 'c1']),
+  changelogs: fc.subarray(['c0', 'c1']),
   joined: fc.boolean(),
 });
 const anyTopology = fc
-  .record({ parts: fc.array(anySubtopology, { minLength: 1, maxLength: 4 }), fixed: fixedCounts })
-  .map(({ parts, fixed }) => {
-    const subtopologies = parts.map(({ sources, reads, writes, keeps: changelogs, joined }, index) =>
+  .record({ specs: fc.array(anySubtopology, { minLength: 1, maxLength: 4 }), fixed: fixedCounts })
+  .map(({ specs, fixed }) => {
+    const subtopologies = specs.map(({ sources, reads, writes, changelogs, joined }, index) =>
       subtopology(String(index), {
         sourceTopics: sources,
         repartitionSourceTopics: reads.map((name) =>
@@ -69,10 +69,9 @@ const anyTopology = fc
   .filter((input) => apiErrorOf(() => validateTopology(input, kip)) === undefined);
 const anyCounts = counts.map(
   (original) =>
-    Object.fromEntries(Object.entries(original).filter(([, count]) => count !== undefined)) as Record<
-      string,
-      number
-    >,
+    Object.fromEntries(
+      Object.entries(original).filter(([, count]) => count !== undefined),
+    ) as Record<string, number>,
 );
 
 /** Returns an equivalent subtopology with its lists reversed and its indexes adjusted. */
@@ -96,7 +95,11 @@ function reverseLists(input: Subtopology): Subtopology {
 }
 
 /** Checks the computed partition counts independently of the implementation. */
-function findViolations(input: Topology, configured: ConfiguredTopology, existing: Record<string, number>) {
+function findViolations(
+  input: Topology,
+  configured: ConfiguredTopology,
+  existing: Record<string, number>,
+) {
   const violations: string[] = [];
   const computed = new Map<string, number>();
   const recordCount = (topic: TopicInfo) => {
@@ -110,7 +113,9 @@ function findViolations(input: Topology, configured: ConfiguredTopology, existin
   for (const sub of configured.subtopologies) sub.repartitionSourceTopics.forEach(recordCount);
   const countOf = (name: string) => existing[name] ?? computed.get(name) ?? 0;
   for (const sub of configured.subtopologies) {
-    const sent = input.subtopologies.find((candidate) => candidate.subtopologyId === sub.subtopologyId);
+    const sent = input.subtopologies.find(
+      (candidate) => candidate.subtopologyId === sub.subtopologyId,
+    );
     const inputs = [
       ...(sent?.sourceTopics ?? []),
       ...(sent?.repartitionSourceTopics ?? []).map((topic) => topic.name),
@@ -181,7 +186,10 @@ describe('configureTopology() for any topology', () => {
           fc.pre(input.subtopologies.filter((sub) => sub.copartitionGroups.length > 0).length <= 1);
           const first = configureTopology(input, topicsOf(existing), behaviour);
           if (first.problem?.status !== 'MISSING_INTERNAL_TOPICS') continue;
-          const created = first.missingInternalTopics.map((topic) => [topic.name, topic.partitions]);
+          const created = first.missingInternalTopics.map((topic) => [
+            topic.name,
+            topic.partitions,
+          ]);
           const second = configureTopology(
             input,
             topicsOf({ ...existing, ...Object.fromEntries(created) }),

@@ -84,23 +84,23 @@ describe('decideHeartbeat() with patterns', () => {
     const coordinator = new InMemoryCoordinator(keepingAssignor);
     coordinator.searchFailure = 'away';
     const { response, records } = coordinator.heartbeat(join(), client);
-    expect([response?.error, response?.errorMessage, records, coordinator.existingEntry]).to.deep.equal(
-      [
-        'COORDINATOR_LOAD_IN_PROGRESS',
-        'Source topic patterns are not resolved yet: away',
-        [],
-        undefined,
-      ],
-    );
+    expect([
+      response?.error,
+      response?.errorMessage,
+      records,
+      coordinator.existingEntry,
+    ]).to.deep.equal([
+      'COORDINATOR_LOAD_IN_PROGRESS',
+      'Source topic patterns are not resolved yet: away',
+      [],
+      undefined,
+    ]);
   });
 
   it("accepts a join whose search failed if the group's patterns are resolved", () => {
     const coordinator = joinedGroup();
     const patternSearch = { kind: 'failed', reason: 'away' } as const;
-    const { response } = coordinator.heartbeat(
-      join({ memberId: 'B', patternSearch }),
-      client,
-    );
+    const { response } = coordinator.heartbeat(join({ memberId: 'B', patternSearch }), client);
     expect(response?.error).to.equal('NONE');
   });
 
@@ -300,9 +300,13 @@ describe('resolveTopology()', () => {
             sourceTopicRegex: patterns,
             copartitionGroups: [copartition({ sourceTopics, sourceTopicRegex })],
           });
-          const matches = patterns.map((pattern, index) => ({ pattern, topics: matched[index] ?? [] }));
+          const matches = patterns.map((pattern, index) => ({
+            pattern,
+            topics: matched[index] ?? [],
+          }));
           const view = topicsOf({ a: 1, b: 1, c: 1, d: 1 });
-          const [resolved] = resolveTopology(topology(single), matches, view).topology.subtopologies;
+          const [resolved] = resolveTopology(topology(single), matches, view).topology
+            .subtopologies;
           const [group] = resolved?.copartitionGroups ?? [];
           if (resolved === undefined || group === undefined)
             throw new Error('The resolved topology has no copartition group');

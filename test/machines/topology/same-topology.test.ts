@@ -62,7 +62,9 @@ describe('sameTopology()', () => {
 
   it('S24 ignores only the order of subtopologies in the kafka profile (E-2)', () => {
     expect(sameTopology(original, topology(joined, sourceSubtopology('0')), kafka)).to.equal(true);
-    expect(sameTopology(original, topology(reordered, sourceSubtopology('0')), kafka)).to.equal(false);
+    expect(sameTopology(original, topology(reordered, sourceSubtopology('0')), kafka)).to.equal(
+      false,
+    );
     const orders: Partial<Subtopology>[] = [
       { sourceTopics: ['b', 'a'] },
       { stateChangelogTopics: joined.stateChangelogTopics.toReversed() },

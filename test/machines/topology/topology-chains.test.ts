@@ -32,7 +32,9 @@ const fixed = fc.dictionary(fc.constantFrom(...REPARTITIONS), fc.constantFrom(3,
 function referenceCounts({ subtopologies }: Topology): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   const fixedTopics = new Set<string>();
-  for (const { name, partitions } of subtopologies.flatMap((node) => node.repartitionSourceTopics)) {
+  for (const { name, partitions } of subtopologies.flatMap(
+    (node) => node.repartitionSourceTopics,
+  )) {
     if (partitions === 0) continue;
     counts.set(name, partitions);
     fixedTopics.add(name);

@@ -10,7 +10,10 @@ import { encodeRecord } from '../../../src/wire/records/group-record.ts';
 
 /** Builds one subtopology with the given number of source topics and a changelog for each. */
 function withTopics(topics: number): Topology {
-  const names = Array.from({ length: topics }, (_, index) => `topic-with-a-rather-long-name-${index}`);
+  const names = Array.from(
+    { length: topics },
+    (_, index) => `topic-with-a-rather-long-name-${index}`,
+  );
   return {
     epoch: 0,
     subtopologies: [
@@ -65,14 +68,17 @@ describe('validateTopologySize()', () => {
   it('agrees with the size of the encoded record', () => {
     for (const topics of [6000, 8000, 12_000]) {
       const value = withTopics(topics);
-      const encodedBytes = encodeRecord({ type: 'topology', groupId: 'g', value }).value?.length ?? 0;
+      const encodedBytes =
+        encodeRecord({ type: 'topology', groupId: 'g', value }).value?.length ?? 0;
       let rejected = false;
       try {
         validateTopologySize(value);
       } catch {
         rejected = true;
       }
-      expect(rejected, `${topics} topics, ${encodedBytes} bytes`).to.equal(encodedBytes > RECORD_BYTES_MAX);
+      expect(rejected, `${topics} topics, ${encodedBytes} bytes`).to.equal(
+        encodedBytes > RECORD_BYTES_MAX,
+      );
     }
   });
 });

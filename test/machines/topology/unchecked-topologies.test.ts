@@ -26,9 +26,9 @@ describe('configureTopology() in profile kafka', () => {
     );
     const bare = topology(subtopology('0', { sourceTopics: ['in'] }), subtopology('1'));
     for (const input of [unwritten, closed, bare]) {
-      expect(apiErrorOf(() => configureTopology(input, topicsOf({ in: 2 }), kafka))?.error).to.equal(
-        'STREAMS_INVALID_TOPOLOGY',
-      );
+      expect(
+        apiErrorOf(() => configureTopology(input, topicsOf({ in: 2 }), kafka))?.error,
+      ).to.equal('STREAMS_INVALID_TOPOLOGY');
     }
     expect(configureTopology(bare, topicsOf({}), kafka).problem?.status).to.equal(
       'MISSING_SOURCE_TOPICS',
