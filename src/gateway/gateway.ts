@@ -7,6 +7,7 @@ import { requiredTopics } from '../../machines/topology/topology.ts';
 import { TopicCreator } from '../cluster/topic-creator.ts';
 import { UpstreamTopics } from '../cluster/upstream-topics.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
+import { UpstreamClient } from '../upstream/client.ts';
 import { type AddressBook, ClusterMap, type OpenListener } from '../upstream/cluster-map.ts';
 import type { Address } from '../upstream/connection.ts';
 import { upstreamTopicCreator } from '../upstream/create-topics.ts';
@@ -101,6 +102,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
   const { coordinator, clock, log } = deps;
   const clusterMap = new ClusterMap(deps);
   const pool = new UpstreamPool({ bootstrap: deps.bootstrap, clusterMap, clock, log });
+  const upstream = new UpstreamClient({ pool, clusterMap, clock });
   const apiVersions = new GatewayApiVersions({ pool, clusterMap, clock, localVersions });
   const forwarder = new Forwarder({ pool, clusterMap, clock, log });
   const topics = new UpstreamTopics({
@@ -133,7 +135,16 @@ export function createGateway(deps: GatewayDependencies): Gateway {
   let cancelTimer = (): void => undefined;
 
   function handlers(local: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
-    const shared = { coordinator, forwarder, pool, clusterMap, placeholders, topics, log };
+    const shared = {
+      coordinator,
+      forwarder,
+      pool,
+      upstream,
+      clusterMap,
+      placeholders,
+      topics,
+      log,
+    };
     const offsets = { ...shared, locks: new KeyedLocks() };
     const commits = new OffsetCommits(offsets);
     const guards = new GroupGuards({ ...shared, clock, local });

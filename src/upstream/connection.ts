@@ -37,6 +37,7 @@ export type RequestOptions = {
   /** The highest version to use. */
   readonly cap?: number;
   readonly timeoutMs?: number;
+  readonly clientId?: string;
 };
 
 type PendingRequest = {
@@ -159,10 +160,10 @@ export class UpstreamConnection {
   async request<N extends ApiName>(
     name: N,
     body: RequestInput<N>,
-    { cap, timeoutMs }: RequestOptions = {},
+    { cap, timeoutMs, clientId }: RequestOptions = {},
   ): Promise<ResponseOf<N>> {
     const version = highestCommonVersion(this.negotiatedVersions, name, cap);
-    return this.requestWithVersion(name, version, body, timeoutMs);
+    return this.requestWithVersion(name, version, body, timeoutMs, clientId);
   }
 
   async requestWithVersion<N extends ApiName>(
@@ -170,8 +171,8 @@ export class UpstreamConnection {
     version: number,
     body: RequestInput<N>,
     timeoutMs: number = this.options.requestTimeoutMs,
+    clientId: string = this.options.clientId,
   ): Promise<ResponseOf<N>> {
-    const { clientId } = this.options;
     const framed = encodeRequestFrame(name, version, { correlationId: 0, clientId }, body);
     const response = await this.exchange(framed.subarray(LENGTH_BYTES), timeoutMs);
     return decodeResponseFrame(name, version, response).body;

@@ -82,6 +82,25 @@ export class UpstreamPool {
     return this.firstReachable((address) => this.sharedConnection(address));
   }
 
+  async withAny<T>(work: (connection: UpstreamConnection) => Promise<T>): Promise<T> {
+    return work(await this.any());
+  }
+
+  async metadata(names: readonly string[] | null, _avoid?: Address) {
+    const connection = await this.any();
+    const topics = names?.map((name) => ({ name })) ?? null;
+    const response = await connection.request('Metadata', {
+      topics,
+      allowAutoTopicCreation: false,
+    });
+    await this.applyMetadata(response);
+    return { response, source: connection.address };
+  }
+
+  async openPreferring(nodeId: number): Promise<UpstreamConnection> {
+    return this.open(nodeId).catch(() => this.openForClient(undefined, SOFTWARE));
+  }
+
   /** Connects to the controller, or to any broker if it is unknown. @throws UpstreamError */
   async controller(): Promise<UpstreamConnection> {
     const { clusterMap } = this.deps;

@@ -8,6 +8,7 @@ import { errorCode, errorName } from '../wire/errors.ts';
  * - `timeout`: the broker did not respond in time, and the connection was closed.
  * - `unsupported`: there is no common API version.
  * - `full`: too many requests are in flight.
+ * - `forbidden`: the cluster's ACLs deny Headgate the operation.
  * - `rejected`: the broker returned an error, or its response could not be used.
  */
 export type UpstreamFault =
@@ -16,6 +17,7 @@ export type UpstreamFault =
   | 'timeout'
   | 'unsupported'
   | 'full'
+  | 'forbidden'
   | 'rejected';
 
 /** A failed upstream operation. After `lost` or `timeout`, the request may have been executed. */

@@ -1,0 +1,249 @@
+import type { Clock } from '../../actors/ports.ts';
+import type { ApiName, RequestInput, ResponseInput, ResponseOf } from '../wire/apis.ts';
+import { collectErrorCodes } from '../wire/collect-error-codes.ts';
+import { ERROR_CODES } from '../wire/errors.ts';
+import { highestCommonVersion } from './broker-versions.ts';
+import type { ClusterMap } from './cluster-map.ts';
+import type { Address, RequestOptions, UpstreamConnection } from './connection.ts';
+import { LookupCache } from './lookup-cache.ts';
+import type { UpstreamPool } from './pool.ts';
+import { formatErrorCode, UpstreamError } from './upstream-error.ts';
+
+export type UpstreamClientDependencies = {
+  readonly pool: UpstreamPool;
+  readonly clusterMap: ClusterMap;
+  readonly clock: Clock;
+};
+
+/** Sends requests to one broker. */
+export type BrokerRequester = Pick<UpstreamConnection, 'request' | 'versions'>;
+
+export type TopicPartition = { readonly topic: string; readonly partition: number };
+
+const GROUP_KEY_TYPE = 0;
+const COORDINATOR_KEYS_SINCE = 4;
+const COORDINATOR_ERRORS = [
+  ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
+  ERROR_CODES.COORDINATOR_NOT_AVAILABLE,
+  ERROR_CODES.NOT_COORDINATOR,
+];
+
+/**
+ * Routes Headgate's own requests to the right upstream broker.
+ *
+ * Coordinators and leaders are cached, and any failure drops the entry that was used. Responses are
+ * returned with their error codes. All methods reject with {@link UpstreamError}.
+ */
+export class UpstreamClient {
+  readonly #pool: UpstreamPool;
+  readonly #clusterMap: ClusterMap;
+  readonly #coordinators: LookupCache<number>;
+  /** The leader of each partition, by topic. */
+  readonly #leaders: LookupCache<ReadonlyMap<number, number>>;
+
+  constructor({ pool, clusterMap, clock }: UpstreamClientDependencies) {
+    this.#pool = pool;
+    this.#clusterMap = clusterMap;
+    this.#coordinators = new LookupCache(clock);
+    this.#leaders = new LookupCache(clock);
+  }
+
+  /** Sends a read-only request to any broker, and to another if that one fails or is slow. */
+  requestAny<N extends ApiName>(name: N, body: RequestInput<N>): Promise<ResponseOf<N>> {
+    return this.#pool.withAny((connection) => connection.request(name, body));
+  }
+
+  /**
+   * Fetches topic metadata without creating topics, and updates the broker list.
+   *
+   * @param topics Null selects all topics.
+   * @param avoid A broker to ask only if no other responds.
+   */
+  metadata(
+    topics: readonly string[] | null,
+    avoid?: Address,
+  ): Promise<{ readonly response: ResponseOf<'Metadata'>; readonly source: Address }> {
+    return this.#pool.metadata(topics, avoid);
+  }
+
+  /** Sends an idempotent request to a group's coordinator. See {@link withCoordinator}. */
+  requestCoordinator<N extends ApiName>(
+    groupId: string,
+    name: N,
+    body: RequestInput<N>,
+  ): Promise<ResponseOf<N>> {
+    return this.withCoordinator(groupId, (coordinator) => coordinator.request(name, body));
+  }
+
+  /**
+   * Runs idempotent `work` against a group's coordinator. After a failure or a coordinator error,
+   * it runs once more if the coordinator has moved.
+   *
+   * @param options.dedicated Use a separate connection. A broker handles a connection's requests one
+   *   at a time, so a request that it holds back, such as JoinGroup, must not share one.
+   * @throws UpstreamError (`forbidden` if Headgate may not describe the group).
+   */
+  async withCoordinator<T>(
+    groupId: string,
+    work: (coordinator: BrokerRequester) => Promise<T>,
+    { dedicated = false }: { readonly dedicated?: boolean } = {},
+  ): Promise<T> {
+    let isStale = false;
+    const invalidate = (): void => {
+      isStale = true;
+      this.#coordinators.delete(groupId);
+    };
+    const runOn = (nodeId: number): Promise<T> =>
+      this.#withBroker(nodeId, dedicated, (connection) =>
+        work(watchForCoordinatorErrors(connection, invalidate)),
+      ).catch((error: unknown) => {
+        invalidate();
+        throw error;
+      });
+
+    const cachedId = this.#coordinators.get(groupId);
+    const firstId = this.#isAlive(cachedId) ? cachedId : await this.#findCoordinator(groupId);
+    const first = runOn(firstId);
+    await Promise.allSettled([first]);
+    if (!isStale) return first;
+    const secondId = await this.#findCoordinator(groupId).catch(() => firstId);
+    if (secondId !== firstId) return runOn(secondId);
+    // The cluster may not have noticed the failure yet, so the next call must ask again.
+    invalidate();
+    return first;
+  }
+
+  /**
+   * Sends one request to each leader of the partitions and returns the responses. Partitions without
+   * a reachable leader are left out. Rejects only if the leaders cannot be looked up.
+   */
+  async requestLeaders<N extends ApiName, P extends TopicPartition>(
+    partitions: readonly P[],
+    name: N,
+    bodyFor: (partitions: readonly P[]) => RequestInput<N>,
+    options?: RequestOptions,
+  ): Promise<ResponseOf<N>[]> {
+    const responses: ResponseOf<N>[] = [];
+    const send = async ([leaderId, led]: [number, readonly P[]]): Promise<void> => {
+      try {
+        const connection = await this.#pool.node(leaderId);
+        const response = await connection.request(name, bodyFor(led), options);
+        responses.push(response);
+        if (errorCodesOf(name, response).size === 0) return;
+      } catch (error) {
+        if (!(error instanceof UpstreamError)) throw error;
+      }
+      for (const { topic } of led) this.#leaders.delete(topic);
+    };
+    await Promise.all([...(await this.#groupByLeader(partitions))].map(send));
+    return responses;
+  }
+
+  /**
+   * Sends an idempotent request to the controller, and repeats it once after NOT_CONTROLLER. It uses
+   * a separate connection, because such requests are slow and have a quota of their own.
+   */
+  async requestController<N extends ApiName>(
+    name: N,
+    body: RequestInput<N>,
+  ): Promise<ResponseOf<N>> {
+    const send = async (): Promise<ResponseOf<N>> => {
+      // In a KRaft cluster, the reported controller is a random broker, and any other will do.
+      const connection = await this.#pool.openPreferring(this.#clusterMap.controllerId);
+      return connection.request(name, body).finally(() => connection.close());
+    };
+    const response = await send();
+    if (!errorCodesOf(name, response).has(ERROR_CODES.NOT_CONTROLLER)) return response;
+    await this.#pool.refresh();
+    return send();
+  }
+
+  async #withBroker<T>(
+    nodeId: number,
+    dedicated: boolean,
+    work: (connection: UpstreamConnection) => Promise<T>,
+  ): Promise<T> {
+    const connection = await (dedicated ? this.#pool.open(nodeId) : this.#pool.node(nodeId));
+    try {
+      return await work(connection);
+    } finally {
+      if (dedicated) connection.close();
+    }
+  }
+
+  #isAlive(nodeId: number | undefined): nodeId is number {
+    return nodeId !== undefined && this.#clusterMap.aliveIds.includes(nodeId);
+  }
+
+  async #findCoordinator(groupId: string): Promise<number> {
+    const coordinator = await this.#pool.withAny(async (connection) => {
+      const isBatched =
+        highestCommonVersion(connection.versions, 'FindCoordinator') >= COORDINATOR_KEYS_SINCE;
+      const response = await connection.request('FindCoordinator', {
+        keyType: GROUP_KEY_TYPE,
+        ...(isBatched ? { coordinatorKeys: [groupId] } : { key: groupId }),
+      });
+      return isBatched ? response.coordinators[0] : response;
+    });
+    if (coordinator === undefined || coordinator.errorCode !== ERROR_CODES.NONE) {
+      const code = coordinator?.errorCode ?? ERROR_CODES.UNKNOWN_SERVER_ERROR;
+      throw new UpstreamError(
+        code === ERROR_CODES.GROUP_AUTHORIZATION_FAILED ? 'forbidden' : 'rejected',
+        `Cannot find the upstream coordinator of group "${groupId}": ${formatErrorCode(code)}`,
+      );
+    }
+    await this.#clusterMap.addNodes([coordinator]);
+    this.#coordinators.set(groupId, coordinator.nodeId);
+    return coordinator.nodeId;
+  }
+
+  async #groupByLeader<P extends TopicPartition>(
+    partitions: readonly P[],
+  ): Promise<ReadonlyMap<number, readonly P[]>> {
+    const leaderOf = ({ topic, partition }: P) => this.#leaders.get(topic)?.get(partition);
+    const unknown = partitions.filter((partition) => !this.#isAlive(leaderOf(partition)));
+    if (unknown.length > 0) await this.#findLeaders(new Set(unknown.map(({ topic }) => topic)));
+    const byLeader = new Map<number, P[]>();
+    for (const partition of partitions) {
+      const leaderId = leaderOf(partition);
+      if (!this.#isAlive(leaderId)) continue;
+      const led = byLeader.get(leaderId) ?? [];
+      led.push(partition);
+      byLeader.set(leaderId, led);
+    }
+    return byLeader;
+  }
+
+  async #findLeaders(topics: ReadonlySet<string>): Promise<void> {
+    const { response } = await this.metadata([...topics]);
+    for (const { name, partitions } of response.topics) {
+      const leaders = partitions.map((entry) => [entry.partitionIndex, entry.leaderId] as const);
+      if (name !== null) this.#leaders.set(name, new Map(leaders));
+    }
+  }
+}
+
+/** Wraps a connection so that failures are noticed even if the caller handles them. */
+function watchForCoordinatorErrors(
+  connection: UpstreamConnection,
+  onError: () => void,
+): BrokerRequester {
+  return {
+    versions: connection.versions,
+    async request(name, body, options) {
+      try {
+        const response = await connection.request(name, body, options);
+        const codes = errorCodesOf(name, response);
+        if (COORDINATOR_ERRORS.some((code) => codes.has(code))) onError();
+        return response;
+      } catch (error) {
+        onError();
+        throw error;
+      }
+    },
+  };
+}
+
+function errorCodesOf<N extends ApiName>(name: N, response: ResponseOf<N>): ReadonlySet<number> {
+  return collectErrorCodes(name, response as ResponseInput<N>);
+}

@@ -1,0 +1,29 @@
+import type { Clock } from '../../actors/ports.ts';
+
+/** The default of `metadata.max.age.ms` in Kafka's clients. */
+const MAX_AGE_MS = 300_000;
+const ENTRIES_MAX = 100_000;
+
+/** Caches the results of cluster lookups. A full cache is cleared, which only repeats lookups. */
+export class LookupCache<T> {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #entries = new Map<string, { readonly value: T; readonly expiresAtMs: number }>();
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+    this.#clock = clock;
+  }
+
+  get(key: string): T | undefined {
+    const entry = this.#entries.get(key);
+    return entry && this.#clock.monotonicMs() < entry.expiresAtMs ? entry.value : undefined;
+  }
+
+  set(key: string, value: T): void {
+    if (this.#entries.size >= ENTRIES_MAX) this.#entries.clear();
+    this.#entries.set(key, { value, expiresAtMs: this.#clock.monotonicMs() + MAX_AGE_MS });
+  }
+
+  delete(key: string): void {
+    this.#entries.delete(key);
+  }
+}
