@@ -11,13 +11,13 @@ export class Chance {
   }
 
   /** Returns an integer in the inclusive range. */
-  between(least: number, most: number): number {
-    return least + this.#random.below(most - least + 1);
+  between(min: number, max: number): number {
+    return min + this.#random.below(max - min + 1);
   }
 
   /** Returns true with the given probability, in percent. */
-  percent(share: number): boolean {
-    return this.#random.below(100) < share;
+  percent(probability: number): boolean {
+    return this.#random.below(100) < probability;
   }
 
   /** Picks an item uniformly. Throws if the list is empty. */
@@ -28,16 +28,16 @@ export class Chance {
   }
 
   /** Keeps each item with the given probability, in percent, preserving order. */
-  some<T>(items: readonly T[], share: number): readonly T[] {
-    return items.filter(() => this.percent(share));
+  some<T>(items: readonly T[], probability: number): readonly T[] {
+    return items.filter(() => this.percent(probability));
   }
 
   /** Picks an item with a probability proportional to its weight. */
   weighted<T extends { readonly weight: number }>(items: readonly T[]): T {
-    let at = this.#random.below(items.reduce((sum, { weight }) => sum + weight, 0));
+    let remaining = this.#random.below(items.reduce((sum, { weight }) => sum + weight, 0));
     for (const item of items) {
-      at -= item.weight;
-      if (at < 0) return item;
+      remaining -= item.weight;
+      if (remaining < 0) return item;
     }
     throw new Error('Cannot pick an item: the total weight is zero');
   }

@@ -5,7 +5,7 @@ export type Fields = Readonly<Record<string, unknown>>;
 export type Step = Fields & { readonly do: string; readonly as?: string };
 
 /** The fields of a recorded trace other than its steps. */
-export type HistoryHead = {
+export type HistoryHeader = {
   readonly name: string;
   readonly title: string;
   readonly rules: readonly string[];

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import type { HistoryHead, Step } from './history.ts';
-import { playHistory, type Scene, type Servers, scriptOf } from './play-history.ts';
+import type { HistoryHeader, Step } from './history.ts';
+import { playHistory, type Servers, type Session, scriptOf } from './play-history.ts';
 import { shrinkHistory } from './shrink-history.ts';
 
-const HEAD: HistoryHead = {
+const HEADER: HistoryHeader = {
   name: 'seed-1',
   title: 'a history',
   rules: [],
@@ -16,25 +16,25 @@ const HEAD: HistoryHead = {
 };
 
 /** A fake server that computes each response with `respond` and records its calls in `log`. */
-function sceneOf(answer: (step: Step) => unknown, log: string[] = []): () => Scene {
+function fakeSession(respond: (step: Step) => unknown, log: string[] = []): () => Session {
   return () => ({
     setUp: async () => void log.push('set up'),
     step: async (step) => {
       log.push(step.do);
-      return answer(step);
+      return respond(step);
     },
     dispose: async () => void log.push('disposed'),
   });
 }
 
 function serversOf(
-  real: (step: Step) => unknown,
-  ours: (step: Step) => unknown,
+  kafka: (step: Step) => unknown,
+  headgate: (step: Step) => unknown,
   log?: string[],
 ): Servers {
   return {
-    real: sceneOf(real, log),
-    ours: sceneOf(ours),
+    kafka: fakeSession(kafka, log),
+    headgate: fakeSession(headgate),
     compare: (_, expected, got) =>
       JSON.stringify(expected) === JSON.stringify(got)
         ? []
@@ -47,15 +47,15 @@ const steps = (...kinds: string[]): Step[] => kinds.map((kind) => ({ do: kind })
 describe('playHistory()', () => {
   it('runs all steps, records the responses and disposes of the sessions', async () => {
     const log: string[] = [];
-    const answer = ({ do: kind }: Step) => (kind === 'close' ? undefined : { errorCode: 0 });
+    const response = ({ do: kind }: Step) => (kind === 'close' ? undefined : { errorCode: 0 });
     const script = scriptOf(steps('join', 'close', 'list'));
-    expect(await playHistory(serversOf(answer, answer, log), HEAD, script)).to.deep.equal({
+    expect(await playHistory(serversOf(response, response, log), HEADER, script)).to.deep.equal({
       steps: [
         { do: 'join', answer: { errorCode: 0 } },
         { do: 'close' },
         { do: 'list', answer: { errorCode: 0 } },
       ],
-      parting: undefined,
+      divergence: undefined,
       explained: new Map(),
     });
     expect(log).to.deep.equal(['set up', 'join', 'close', 'list', 'disposed']);
@@ -66,41 +66,45 @@ describe('playHistory()', () => {
       () => ({ errorCode: 0 }),
       ({ do: kind }) => ({ errorCode: kind === 'ack' ? 25 : 0 }),
     );
-    const { steps: played, parting } = await playHistory(
+    const { steps: played, divergence } = await playHistory(
       servers,
-      HEAD,
+      HEADER,
       scriptOf(steps('join', 'ack', 'list')),
     );
     expect(played.length).to.equal(2);
-    expect(parting).to.deep.equal({
-      at: 1,
+    expect(divergence).to.deep.equal({
+      index: 1,
       step: { do: 'ack' },
-      real: { errorCode: 0 },
-      ours: { errorCode: 25 },
+      kafka: { errorCode: 0 },
+      headgate: { errorCode: 25 },
       differences: [{ path: 'errorCode', expected: { errorCode: 0 }, got: { errorCode: 25 } }],
     });
   });
 
   it('stops without failing when a rejection has changed the state of Kafka', async () => {
-    const answer = ({ do: kind }: Step) => ({ errorCode: kind === 'beat' ? 82 : 0 });
+    const response = ({ do: kind }: Step) => ({ errorCode: kind === 'beat' ? 82 : 0 });
     const outcome = await playHistory(
-      serversOf(answer, answer),
-      HEAD,
+      serversOf(response, response),
+      HEADER,
       scriptOf(steps('join', 'beat', 'list')),
     );
     expect(outcome.steps.length).to.equal(2);
-    expect(outcome.parting).to.equal(undefined);
+    expect(outcome.divergence).to.equal(undefined);
     expect([...outcome.explained]).to.deep.equal([['instance id conflict', 1]]);
   });
 
   it('stops without comparing when a Kafka heartbeat returns UNKNOWN_SERVER_ERROR', async () => {
-    const lengthOf = async (step: Step, answer: unknown) => {
+    const lengthOf = async (step: Step, response: unknown) => {
       const servers = serversOf(
-        () => answer,
+        () => response,
         () => ({ memberEpoch: 2 }),
       );
-      const { steps: played, parting } = await playHistory(servers, HEAD, scriptOf([step, step]));
-      return [played.length, parting?.differences.length];
+      const { steps: played, divergence } = await playHistory(
+        servers,
+        HEADER,
+        scriptOf([step, step]),
+      );
+      return [played.length, divergence?.differences.length];
     };
     const failure = { errorCode: -1 };
     const settled = { members: { A: {}, B: failure } };
@@ -110,17 +114,17 @@ describe('playHistory()', () => {
   });
 
   it('continues when a member is rejected for its own instance id', async () => {
-    const answers = [{ memberEpoch: 2 }, { errorCode: 111 }, {}];
-    const answering = () => {
-      let at = 0;
-      return () => answers[at++];
+    const responses = [{ memberEpoch: 2 }, { errorCode: 111 }, {}];
+    const responder = () => {
+      let index = 0;
+      return () => responses[index++];
     };
     const join = { do: 'join', as: 'A' };
-    const head = { ...HEAD, members: { A: { instanceId: 'iA' } } };
-    const play = (some: readonly Step[]) =>
-      playHistory(serversOf(answering(), answering()), head, scriptOf(some));
-    const goesOn = await play([join, join, { do: 'list' }]);
-    expect([goesOn.steps.length, goesOn.explained.size]).to.deep.equal([3, 0]);
+    const header = { ...HEADER, members: { A: { instanceId: 'iA' } } };
+    const play = (history: readonly Step[]) =>
+      playHistory(serversOf(responder(), responder()), header, scriptOf(history));
+    const continued = await play([join, join, { do: 'list' }]);
+    expect([continued.steps.length, continued.explained.size]).to.deep.equal([3, 0]);
     const ends = await play([join, { ...join, send: { memberId: 'B' } }, { do: 'list' }]);
     expect([ends.steps.length, ends.explained.size]).to.deep.equal([2, 1]);
   });
@@ -134,8 +138,8 @@ describe('playHistory()', () => {
       ),
       compare: (_, expected, got) => [{ path, expected, got }],
     };
-    const outcome = await playHistory(servers, HEAD, scriptOf(steps('describe', 'describe')));
-    expect(outcome.parting).to.equal(undefined);
+    const outcome = await playHistory(servers, HEADER, scriptOf(steps('describe', 'describe')));
+    expect(outcome.divergence).to.equal(undefined);
     expect([...outcome.explained]).to.deep.equal([['stale described topology', 2]]);
   });
 
@@ -146,7 +150,7 @@ describe('playHistory()', () => {
     };
     const played = playHistory(
       serversOf(fails, () => 0, log),
-      HEAD,
+      HEADER,
       scriptOf(steps('join')),
     );
     expect(await played.then(() => '', String)).to.equal('Error: The server is gone');
@@ -155,23 +159,23 @@ describe('playHistory()', () => {
 });
 
 describe('shrinkHistory()', () => {
-  const showsBoth = async (some: readonly Step[]) =>
-    some.some((step) => step.do === 'join') && some.at(-1)?.do === 'ack';
+  const reproduces = async (history: readonly Step[]) =>
+    history.some((step) => step.do === 'join') && history.at(-1)?.do === 'ack';
 
   it('keeps only the steps that reproduce the difference', async () => {
     const all = steps('list', 'close', 'list', 'join', 'list', 'close', 'list', 'ack');
-    expect(await shrinkHistory(all, showsBoth, 100)).to.deep.equal(steps('join', 'ack'));
+    expect(await shrinkHistory(all, reproduces, 100)).to.deep.equal(steps('join', 'ack'));
   });
 
   it('keeps all steps when none can be removed', async () => {
     const all = steps('join', 'ack');
-    expect(await shrinkHistory(all, showsBoth, 100)).to.deep.equal(all);
+    expect(await shrinkHistory(all, reproduces, 100)).to.deep.equal(all);
   });
 
   it('respects the limit on attempts', async () => {
-    let asked = 0;
+    let attempts = 0;
     const all = steps(...Array.from({ length: 100 }, () => 'list'), 'ack');
-    await shrinkHistory(all, async () => ++asked < 0, 17);
-    expect(asked).to.equal(17);
+    await shrinkHistory(all, async () => ++attempts < 0, 17);
+    expect(attempts).to.equal(17);
   });
 });

@@ -1,9 +1,9 @@
-import { type Difference, judge } from './explained.ts';
-import type { HistoryHead, Step } from './history.ts';
-import { Picture } from './picture.ts';
+import { ClientView } from './client-view.ts';
+import type { HistoryHeader, Step } from './history.ts';
+import { classifyExchange, type Difference } from './known-differences.ts';
 
 /** Runs the steps of one history against one server. */
-export type Scene = {
+export type Session = {
   /** Creates the topics and group configs listed in the header. */
   setUp(): Promise<void>;
   /** Returns the response in trace format, or undefined for a step that has none. */
@@ -13,28 +13,28 @@ export type Scene = {
 };
 
 /** Opens a session with its own group, topics and connections. */
-export type OpenScene = (head: HistoryHead) => Scene;
+export type OpenSession = (header: HistoryHeader) => Session;
 
 export type Servers = {
-  readonly real: OpenScene;
-  readonly ours: OpenScene;
-  readonly compare: (step: Step, real: unknown, ours: unknown) => readonly Difference[];
+  readonly kafka: OpenSession;
+  readonly headgate: OpenSession;
+  readonly compare: (step: Step, kafka: unknown, headgate: unknown) => readonly Difference[];
 };
 
 /** A step whose responses have an unexplained difference. */
-export type Parting = {
+export type Divergence = {
   /** The zero-based index of the step. */
-  readonly at: number;
+  readonly index: number;
   readonly step: Step;
-  readonly real: unknown;
-  readonly ours: unknown;
+  readonly kafka: unknown;
+  readonly headgate: unknown;
   readonly differences: readonly Difference[];
 };
 
 export type Outcome = {
   /** The executed steps, with Kafka's responses. */
   readonly steps: readonly Step[];
-  readonly parting: Parting | undefined;
+  readonly divergence: Divergence | undefined;
   /** How often each explanation or stop condition applied, by name. */
   readonly explained: ReadonlyMap<string, number>;
 };
@@ -42,45 +42,53 @@ export type Outcome = {
 /** A source of steps, either generated or fixed. */
 export type Script = {
   next(): Step | undefined;
-  learn(step: Step, answer: unknown): void;
+  observe(step: Step, response: unknown): void;
 };
 
 /** Returns a script that replays fixed steps. */
 export function scriptOf(steps: readonly Step[]): Script {
   const left = [...steps];
-  return { next: () => left.shift(), learn: () => {} };
+  return { next: () => left.shift(), observe: () => {} };
 }
 
 /** Runs a history on both servers in lockstep, until a divergence or a stop condition. */
 export async function playHistory(
   servers: Servers,
-  head: HistoryHead,
+  header: HistoryHeader,
   script: Script,
 ): Promise<Outcome> {
-  const real = servers.real(head);
-  const ours = servers.ours(head);
-  const picture = new Picture(head);
+  const kafka = servers.kafka(header);
+  const headgate = servers.headgate(header);
+  const view = new ClientView(header);
   const steps: Step[] = [];
   const explained = new Map<string, number>();
   try {
-    await Promise.all([real.setUp(), ours.setUp()]);
+    await Promise.all([kafka.setUp(), headgate.setUp()]);
     for (let step = script.next(); step !== undefined; step = script.next()) {
-      const [answer, got] = await Promise.all([real.step(step), ours.step(step)]);
-      steps.push(answer === undefined ? step : { ...step, answer });
-      const exchange = { step, real: answer, ours: got, before: picture };
-      const { notes, faults, isOver } = judge(exchange, () => servers.compare(step, answer, got));
+      const [response, actual] = await Promise.all([kafka.step(step), headgate.step(step)]);
+      steps.push(response === undefined ? step : { ...step, answer: response });
+      const exchange = { step, kafka: response, headgate: actual, before: view };
+      const { notes, unexplained, isOver } = classifyExchange(exchange, () =>
+        servers.compare(step, response, actual),
+      );
       for (const name of notes) explained.set(name, (explained.get(name) ?? 0) + 1);
-      if (faults.length > 0) {
-        const at = steps.length - 1;
-        const parting = { at, step, real: answer, ours: got, differences: faults };
-        return { steps, parting, explained };
+      if (unexplained.length > 0) {
+        const index = steps.length - 1;
+        const divergence = {
+          index,
+          step,
+          kafka: response,
+          headgate: actual,
+          differences: unexplained,
+        };
+        return { steps, divergence, explained };
       }
       if (isOver) break;
-      picture.learn(step, answer);
-      script.learn(step, answer);
+      view.observe(step, response);
+      script.observe(step, response);
     }
-    return { steps, parting: undefined, explained };
+    return { steps, divergence: undefined, explained };
   } finally {
-    await Promise.all([real.dispose(), ours.dispose()]);
+    await Promise.all([kafka.dispose(), headgate.dispose()]);
   }
 }

@@ -9,7 +9,7 @@ import type { Step } from './history.ts';
  */
 export async function shrinkHistory(
   steps: readonly Step[],
-  shows: (steps: readonly Step[]) => Promise<boolean>,
+  reproduces: (steps: readonly Step[]) => Promise<boolean>,
   triesMax: number,
 ): Promise<readonly Step[]> {
   let shortest = steps;
@@ -20,7 +20,7 @@ export async function shrinkHistory(
       if (tries++ >= triesMax) return shortest;
       const start = Math.max(0, from);
       const rest = [...shortest.slice(0, start), ...shortest.slice(from + size)];
-      if (rest.length === shortest.length || !(await shows(rest))) continue;
+      if (rest.length === shortest.length || !(await reproduces(rest))) continue;
       shortest = rest;
       dropped = true;
     }

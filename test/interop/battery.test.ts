@@ -14,12 +14,12 @@ import {
 } from '../support/oracle.ts';
 
 /** Lowers the limits so that the battery can configure short heartbeats and sessions. */
-const quickGroups = {
+const SHORT_TIMEOUTS = {
   'group.streams.min.heartbeat.interval.ms': 500,
   'group.streams.min.session.timeout.ms': 5000,
 };
 
-const everyCase = [
+const ALL_CASES = [
   ...[
     'stateless',
     'internal-topics',
@@ -42,7 +42,7 @@ const everyCase = [
   ...['transactions', 'fifty-partitions', 'session-timeout', 'upstream', 'coordinator-restart'],
 ];
 /** `TEST_BATTERY` selects cases as a comma-separated list. */
-const cases = process.env['TEST_BATTERY']?.split(',') ?? everyCase;
+const cases = process.env['TEST_BATTERY']?.split(',') ?? ALL_CASES;
 
 type BatteryResult = { name: string; passed: boolean; reason?: string };
 
@@ -56,13 +56,13 @@ for (const version of ['4.4.0', '3.9.2']) {
     let output = '';
 
     before(async function () {
-      const why = oracleSkipReason();
-      if (why !== undefined) {
-        console.log(`      skipped: ${why}`);
+      const skipReason = oracleSkipReason();
+      if (skipReason !== undefined) {
+        console.log(`      skipped: ${skipReason}`);
         this.skip();
       }
       kafka = await startKafka(version, { 'group.initial.rebalance.delay.ms': 0 });
-      const settings = Object.entries(quickGroups).flatMap(([key, value]) => [
+      const settings = Object.entries(SHORT_TIMEOUTS).flatMap(([key, value]) => [
         '--set',
         `${key}=${value}`,
       ]);
@@ -74,7 +74,7 @@ for (const version of ['4.4.0', '3.9.2']) {
       const file = join(folder, 'result.json');
       const args = ['--bootstrap', address, '--upstream', kafka.address, '--only', cases.join(',')];
       args.push('--restart-command', await gateway.restartCommand());
-      const done = await run(
+      const execution = await run(
         process.execPath,
         [
           join(projectRoot, 'test/oracle/battery.mjs'),
@@ -88,7 +88,7 @@ for (const version of ['4.4.0', '3.9.2']) {
         ],
         { timeoutMs: 1_400_000, onLine: (line) => console.log(`      ${line}`) },
       );
-      output = done.output;
+      output = execution.output;
       results = JSON.parse(readFileSync(file, 'utf8')).results;
     });
 
@@ -101,7 +101,7 @@ for (const version of ['4.4.0', '3.9.2']) {
 
     for (const name of cases) {
       it(`${name} passes`, () => {
-        const result = results.find((each) => each.name === name);
+        const result = results.find((candidate) => candidate.name === name);
         expect(result, `no result for ${name}: ${output.slice(-2000)}`).to.not.equal(undefined);
         expect(result?.reason).to.equal(undefined);
         expect(result?.passed).to.equal(true);

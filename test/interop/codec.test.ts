@@ -7,17 +7,17 @@ describe("the codec against Kafka's own classes", function () {
   this.timeout(900_000);
 
   it('agrees on all vectors, random messages and corrupted messages', async function () {
-    const why = oracleSkipReason();
-    if (why !== undefined) {
-      console.log(`      skipped: ${why}`);
+    const skipReason = oracleSkipReason();
+    if (skipReason !== undefined) {
+      console.log(`      skipped: ${skipReason}`);
       this.skip();
     }
     const codec = `${process.execPath} ${mainFile} codec`;
     const keys = await run(process.execPath, [mainFile, 'codec', '--keys'], { timeoutMs: 20_000 });
     const vectors = join(projectRoot, 'test/vectors');
     const oracle = `bash ${join(projectRoot, 'test/oracle/oracle.sh')} bytes`;
-    const made = ['--oracle', oracle, '--random', '4000', '--mutate', '2000'];
-    const done = await run(
+    const fuzzArgs = ['--oracle', oracle, '--random', '4000', '--mutate', '2000'];
+    const execution = await run(
       process.execPath,
       [
         join(vectors, 'check-codec.mjs'),
@@ -27,12 +27,12 @@ describe("the codec against Kafka's own classes", function () {
         keys.output.trim(),
         '--skip',
         'compression=snappy,lz4,zstd',
-        ...made,
+        ...fuzzArgs,
       ],
       { timeoutMs: 880_000 },
     );
-    const totals = /(\d+) passed, (\d+) failed(?:, \d+ skipped)?\s*$/.exec(done.output);
-    expect(totals?.[2], done.output.slice(-3000)).to.equal('0');
+    const totals = /(\d+) passed, (\d+) failed(?:, \d+ skipped)?\s*$/.exec(execution.output);
+    expect(totals?.[2], execution.output.slice(-3000)).to.equal('0');
     expect(Number(totals?.[1])).to.be.greaterThan(5000);
   });
 });

@@ -2,11 +2,15 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { HistoryDrawer } from '../differential/draw-history.ts';
-import { ENDINGS, EXPLANATIONS, NOT_ASKED } from '../differential/explained.ts';
 import type { Fields, Step } from '../differential/history.ts';
+import { HistoryGenerator } from '../differential/history-generator.ts';
+import {
+  EXCLUDED_CASES,
+  EXPLANATIONS,
+  STOP_CONDITIONS,
+} from '../differential/known-differences.ts';
+import { openServers, type ServersUnderTest } from '../differential/open-servers.ts';
 import { type Outcome, playHistory, scriptOf } from '../differential/play-history.ts';
-import { openServers, type ServersUnderTest } from '../differential/recorded-scene.ts';
 import { shrinkHistory } from '../differential/shrink-history.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
 import { oracleSkipReason, type RealBroker, startKafka } from '../support/oracle.ts';
@@ -16,11 +20,11 @@ const HISTORIES = Number(process.env['TEST_DIFFERENTIAL'] ?? 12);
 const FIRST_SEED = Number(process.env['TEST_SEED'] ?? 1);
 const STEPS = 30;
 /** Added to the seed to generate a follow-up history when one stops early. */
-const SEEDS_APART = 1_000_000;
+const SEED_STRIDE = 1_000_000;
 /** The maximum number of replays while shrinking a divergent history. */
 const SHRINK_TRIES = 60;
 /** The run stops after this many divergences. */
-const PARTINGS_MAX = 20;
+const DIVERGENCES_MAX = 20;
 
 /** Disables the delays, so that no response depends on timing. */
 const SETTINGS = {
@@ -33,12 +37,12 @@ describe(`${HISTORIES} random histories from seed ${FIRST_SEED}: Headgate (profi
   this.timeout(60_000 + HISTORIES * 30_000);
   const folder = mkdtempSync(join(tmpdir(), 'headgate-differential-'));
   let kafka: RealBroker | undefined;
-  let under: ServersUnderTest | undefined;
+  let fixture: ServersUnderTest | undefined;
 
   before(async function () {
-    const why = oracleSkipReason();
-    if (why !== undefined) {
-      console.log(`      skipped: ${why}`);
+    const skipReason = oracleSkipReason();
+    if (skipReason !== undefined) {
+      console.log(`      skipped: ${skipReason}`);
       this.skip();
     }
     kafka = await startKafka('4.4.0', SETTINGS);
@@ -48,91 +52,91 @@ describe(`${HISTORIES} random histories from seed ${FIRST_SEED}: Headgate (profi
       ...settings.flatMap(([key, value]) => ['--set', `${key}=${value}`]),
     );
     const [host = '', port] = kafka.address.split(':');
-    under = await openServers({ host, port: Number(port) }, await headgate.ready());
+    fixture = await openServers({ host, port: Number(port) }, await headgate.ready());
   });
 
   after(async () => {
-    under?.close();
+    fixture?.close();
     await HeadgateProcess.killAll('SIGTERM');
     await kafka?.stop();
     rmSync(folder, { recursive: true, force: true });
   });
 
   it('get the same responses, apart from known differences', async () => {
-    if (under === undefined) throw new Error('The servers are not open');
+    if (fixture === undefined) throw new Error('The servers are not open');
     const steps = new Map<string, number>();
     const explained = new Map<string, number>();
-    const told = new Map<string, number>();
-    const partings: string[] = [];
+    const responseCounts = new Map<string, number>();
+    const divergences: string[] = [];
     for (let seed = FIRST_SEED; seed < FIRST_SEED + HISTORIES; seed++) {
       // If a history stops early, spend the seed's remaining steps on another.
-      for (let left = STEPS, part = 0; left > 0 && partings.length < PARTINGS_MAX; part++) {
-        const from = seed + part * SEEDS_APART;
-        const { outcome, drawer } = await playSeed(under, from, { left, steps });
+      for (let left = STEPS, part = 0; left > 0 && divergences.length < DIVERGENCES_MAX; part++) {
+        const from = seed + part * SEED_STRIDE;
+        const { outcome, drawer: generator } = await playSeed(fixture, from, { left, steps });
         left -= outcome.steps.length;
         for (const [name, times] of outcome.explained) count(explained, name, times);
-        for (const what of outcome.steps.flatMap(inShort)) count(told, what, 1);
-        if (outcome.parting === undefined) continue;
-        partings.push(await tell(under, drawer, outcome));
+        for (const label of outcome.steps.flatMap(coverageLabels)) count(responseCounts, label, 1);
+        if (outcome.divergence === undefined) continue;
+        divergences.push(await describeDivergence(fixture, generator, outcome));
         break;
       }
     }
-    report(steps, told, explained);
-    for (const parting of partings) console.log(parting);
-    expect(partings.length, 'divergent histories').to.equal(0);
+    report(steps, responseCounts, explained);
+    for (const divergence of divergences) console.log(divergence);
+    expect(divergences.length, 'divergent histories').to.equal(0);
   });
 });
 
 async function playSeed(
-  { servers, serves }: ServersUnderTest,
+  { servers, supportsApi }: ServersUnderTest,
   seed: number,
   { left: stepsMax, steps }: { readonly left: number; readonly steps: Map<string, number> },
-): Promise<{ outcome: Outcome; drawer: HistoryDrawer }> {
-  const drawer = new HistoryDrawer(seed, serves);
+): Promise<{ outcome: Outcome; drawer: HistoryGenerator }> {
+  const generator = new HistoryGenerator(seed, supportsApi);
   let left = stepsMax;
-  const outcome = await playHistory(servers, drawer.head, {
+  const outcome = await playHistory(servers, generator.header, {
     next: () => {
       if (left-- <= 0) return undefined;
-      const { kind, step } = drawer.next();
+      const { kind, step } = generator.next();
       count(steps, kind, 1);
       return step;
     },
-    learn: (step, answer) => drawer.learn(step, answer),
+    observe: (step, response) => generator.observe(step, response),
   });
-  return { outcome, drawer };
+  return { outcome, drawer: generator };
 }
 
 /** Shrinks a divergent history and formats it as a recorded trace with Kafka's responses. */
-async function tell(
+async function describeDivergence(
   { servers }: ServersUnderTest,
-  { head }: HistoryDrawer,
-  { steps, parting }: Outcome,
+  { header }: HistoryGenerator,
+  { steps, divergence }: Outcome,
 ): Promise<string> {
-  const paths = new Set(parting?.differences.map(({ path }) => path));
-  let shortest: Outcome = { steps, parting, explained: new Map() };
+  const paths = new Set(divergence?.differences.map(({ path }) => path));
+  let shortest: Outcome = { steps, divergence, explained: new Map() };
   await shrinkHistory(
     steps,
     async (fewer) => {
-      const again = await playHistory(servers, head, scriptOf(fewer));
-      const found = again.parting;
+      const replay = await playHistory(servers, header, scriptOf(fewer));
+      const candidate = replay.divergence;
       const isSame =
-        found !== undefined &&
-        found.at === fewer.length - 1 &&
-        found.differences.some(({ path }) => paths.has(path));
-      if (isSame) shortest = again;
+        candidate !== undefined &&
+        candidate.index === fewer.length - 1 &&
+        candidate.differences.some(({ path }) => paths.has(path));
+      if (isSame) shortest = replay;
       return isSame;
     },
     SHRINK_TRIES,
   );
-  const { members, topologies, ...rest } = head;
+  const { members, topologies, ...rest } = header;
   const text = JSON.stringify(shortest.steps);
   const used = (name: string) => name === 'default' || text.includes(`"${name}"`);
-  const kept = <T>(of: Readonly<Record<string, T>>) =>
-    Object.fromEntries(Object.entries(of).filter(([name]) => used(name)));
-  const trace = { ...rest, topologies: kept(topologies), members: kept(members) };
+  const onlyUsed = <T>(entries: Readonly<Record<string, T>>) =>
+    Object.fromEntries(Object.entries(entries).filter(([name]) => used(name)));
+  const trace = { ...rest, topologies: onlyUsed(topologies), members: onlyUsed(members) };
   return [
-    `--- seed ${head.seed}, ${shortest.steps.length} of ${steps.length} steps`,
-    ...(shortest.parting?.differences ?? []).map(
+    `--- seed ${header.seed}, ${shortest.steps.length} of ${steps.length} steps`,
+    ...(shortest.divergence?.differences ?? []).map(
       ({ path, expected, got }) =>
         `    ${path}: Kafka ${JSON.stringify(expected)}, Headgate ${JSON.stringify(got)}`,
     ),
@@ -141,7 +145,7 @@ async function tell(
 }
 
 /** Returns the error code, statuses or group state of a response, for the coverage report. */
-function inShort({ do: kind, answer }: Step): readonly string[] {
+function coverageLabels({ do: kind, answer }: Step): readonly string[] {
   const { errorCode = 0, groupState, status } = (answer ?? {}) as Fields;
   if (kind === 'describe' && groupState !== undefined) return [`${groupState}`];
   if (!['join', 'beat', 'ack', 'leave'].includes(kind)) return [];
@@ -151,19 +155,21 @@ function inShort({ do: kind, answer }: Step): readonly string[] {
 
 function report(
   steps: ReadonlyMap<string, number>,
-  told: ReadonlyMap<string, number>,
+  responseCounts: ReadonlyMap<string, number>,
   explained: ReadonlyMap<string, number>,
 ): void {
   const total = [...steps.values()].reduce((sum, times) => sum + times, 0);
-  console.log(`      ${total} steps: ${listOf(steps)}`);
-  console.log(`      heartbeats by error, statuses, described states: ${listOf(told)}`);
-  for (const { name, reason } of [...EXPLANATIONS, ...ENDINGS]) {
+  console.log(`      ${total} steps: ${formatCounts(steps)}`);
+  console.log(
+    `      heartbeats by error, statuses, described states: ${formatCounts(responseCounts)}`,
+  );
+  for (const { name, reason } of [...EXPLANATIONS, ...STOP_CONDITIONS]) {
     console.log(`      explained ${explained.get(name) ?? 0} times: ${name} (${reason})`);
   }
-  for (const { name, reason } of NOT_ASKED) console.log(`      excluded: ${name} (${reason})`);
+  for (const { name, reason } of EXCLUDED_CASES) console.log(`      excluded: ${name} (${reason})`);
 }
 
-function listOf(counts: ReadonlyMap<string, number>): string {
+function formatCounts(counts: ReadonlyMap<string, number>): string {
   return [...counts]
     .map(([name, times]) => `${name} ${times}`)
     .sort()

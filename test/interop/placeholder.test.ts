@@ -22,12 +22,12 @@ const MEMBER = { groupId: 'g', memberId: 'm', generationIdOrMemberEpoch: 3 };
  * COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR and
  * CONCURRENT_TRANSACTIONS.
  */
-const AGAIN: readonly number[] = [3, 14, 15, 16, 51];
+const RETRIABLE_ERRORS: readonly number[] = [3, 14, 15, 16, 51];
 
-async function untilItWorks<T>(ask: () => Promise<T>, codeOf: (answer: T) => number): Promise<T> {
+async function withRetries<T>(send: () => Promise<T>, codeOf: (response: T) => number): Promise<T> {
   for (;;) {
-    const answer = await ask();
-    if (!AGAIN.includes(codeOf(answer))) return answer;
+    const response = await send();
+    if (!RETRIABLE_ERRORS.includes(codeOf(response))) return response;
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
 }
@@ -38,16 +38,16 @@ for (const version of ['4.4.0', '3.9.2']) {
     const clock = new ManualClock();
     let broker: RealBroker;
     let port: number;
-    let open: RunningGateway;
+    let running: RunningGateway;
     let client: WireClient;
     /** A connection to the broker that bypasses the gateway. */
     let upstream: WireClient;
     let ticking: NodeJS.Timeout | undefined;
 
     before(async function () {
-      const why = oracleSkipReason();
-      if (why !== undefined) {
-        console.log(`      skipped: ${why}`);
+      const skipReason = oracleSkipReason();
+      if (skipReason !== undefined) {
+        console.log(`      skipped: ${skipReason}`);
         this.skip();
       }
       broker = await startKafka(version, {
@@ -57,47 +57,47 @@ for (const version of ['4.4.0', '3.9.2']) {
       port = Number(broker.address.split(':')[1]);
       // The manual clock follows real time, and tests can also advance it.
       ticking = setInterval(() => void clock.advance(TICK_MS), TICK_MS);
-      open = await openGateway({ brokers: [{ port }] }, clock);
-      client = await open.client(1);
+      running = await openGateway({ brokers: [{ port }] }, clock);
+      client = await running.client(1);
       upstream = await WireClient.connect(port);
       await client.call('CreateTopics', 5, {
         topics: [{ name: 'in', numPartitions: 1, replicationFactor: 1 }],
       });
-      const joined = await untilItWorks(
+      const joined = await withRetries(
         () => client.call('StreamsGroupHeartbeat', 1, JOIN),
         ({ errorCode }) => errorCode,
       );
       expect(joined.errorCode).to.equal(0);
-      open.groups.states.set('g', 'Stable');
+      running.groups.states.set('g', 'Stable');
     });
 
     after(async () => {
       clearInterval(ticking);
       await closeCoordinators();
       upstream?.destroy();
-      await open?.stop();
+      await running?.stop();
       await broker?.stop();
     });
 
-    async function described(): Promise<string> {
+    async function describeUpstream(): Promise<string> {
       const { groups } = await upstream.call('DescribeGroups', 5, { groups: ['g'] });
       return `${groups[0]?.groupState} ${groups[0]?.protocolType} ${groups[0]?.members.length}`;
     }
 
-    async function committed(offset: bigint): Promise<number> {
+    async function commit(offset: bigint): Promise<number> {
       const topics = [
         {
           name: 'in',
           partitions: [{ partitionIndex: 0, committedOffset: offset, committedMetadata: '' }],
         },
       ];
-      const codeOf = (answer: ResponseOf<'OffsetCommit'>) =>
-        answer.topics[0]?.partitions[0]?.errorCode ?? -1;
-      const ask = () => client.call('OffsetCommit', 9, { ...MEMBER, topics });
-      return codeOf(await untilItWorks(ask, codeOf));
+      const codeOf = (response: ResponseOf<'OffsetCommit'>) =>
+        response.topics[0]?.partitions[0]?.errorCode ?? -1;
+      const send = () => client.call('OffsetCommit', 9, { ...MEMBER, topics });
+      return codeOf(await withRetries(send, codeOf));
     }
 
-    async function fetched(): Promise<string> {
+    async function fetchOffset(): Promise<string> {
       const { groups } = await client.call('OffsetFetch', 9, {
         requireStable: true,
         groups: [
@@ -114,9 +114,9 @@ for (const version of ['4.4.0', '3.9.2']) {
     }
 
     it('joins the upstream group and commits offsets under its own identity', async () => {
-      expect(await described()).to.equal('Stable streams-gateway 1');
-      expect(await committed(5n)).to.equal(0);
-      expect(await fetched()).to.equal('0 5');
+      expect(await describeUpstream()).to.equal('Stable streams-gateway 1');
+      expect(await commit(5n)).to.equal(0);
+      expect(await fetchOffset()).to.equal('0 5');
     });
 
     it('blocks simple commits, consumer joins and group deletion upstream', async () => {
@@ -130,14 +130,14 @@ for (const version of ['4.4.0', '3.9.2']) {
         ],
       });
       expect(simple.topics[0]?.partitions[0]?.errorCode).to.equal(25);
-      const stranger = await upstream.call('JoinGroup', 5, {
+      const consumerJoin = await upstream.call('JoinGroup', 5, {
         groupId: 'g',
         sessionTimeoutMs: 30_000,
         rebalanceTimeoutMs: 30_000,
         protocolType: 'consumer',
         protocols: [{ name: 'range', metadata: Buffer.alloc(2) }],
       });
-      expect(stranger.errorCode).to.equal(23);
+      expect(consumerJoin.errorCode).to.equal(23);
       const deleted = await upstream.call('DeleteGroups', 1, { groupsNames: ['g'] });
       expect(deleted.results[0]?.errorCode).to.equal(68);
     });
@@ -147,17 +147,19 @@ for (const version of ['4.4.0', '3.9.2']) {
         await clock.advance(30_000);
         await new Promise((resolve) => setTimeout(resolve, 300));
       }
-      expect(await described()).to.equal('Stable streams-gateway 1');
-      expect(open.log.nonDebugLines.filter(({ level }) => level !== 'info')).to.deep.equal([]);
+      expect(await describeUpstream()).to.equal('Stable streams-gateway 1');
+      expect(running.log.nonDebugLines.filter(({ level }) => level !== 'info')).to.deep.equal([]);
     });
 
     it('prevents offsets from expiring as those of an empty group do (S46)', async () => {
-      const joined = open.log.lines.find(({ text }) => text === 'Placeholder has joined upstream');
+      const joined = running.log.lines.find(
+        ({ text }) => text === 'Placeholder has joined upstream',
+      );
       const identity = joined?.fields as
         | { readonly generationId: number; readonly memberId: string }
         | undefined;
       // Version 4 is the last OffsetCommit version with a retention time.
-      const commitBriefly = async (groupId: string, member: object) => {
+      const commitWithShortRetention = async (groupId: string, member: object) => {
         const { topics } = await upstream.call('OffsetCommit', 4, {
           groupId,
           ...member,
@@ -176,30 +178,30 @@ for (const version of ['4.4.0', '3.9.2']) {
         const { groups } = await upstream.call('OffsetFetch', 8, { groups: [{ groupId, topics }] });
         return groups[0]?.topics[0]?.partitions[0]?.committedOffset;
       };
-      const held = {
+      const placeholder = {
         generationIdOrMemberEpoch: identity?.generationId ?? -1,
         memberId: identity?.memberId ?? '',
       };
-      expect(await commitBriefly('g', held)).to.equal(0);
-      expect(await commitBriefly('unprotected', {})).to.equal(0);
+      expect(await commitWithShortRetention('g', placeholder)).to.equal(0);
+      expect(await commitWithShortRetention('unprotected', {})).to.equal(0);
       while ((await offsetOf('unprotected')) !== -1n) await new Promise((r) => setTimeout(r, 100));
       expect(await offsetOf('g')).to.equal(6n);
     });
 
     it('forwards transactional commits, which are unstable until the transaction ends', async () => {
       // This makes the broker create `__transaction_state`.
-      await untilItWorks(
+      await withRetries(
         () => client.call('FindCoordinator', 3, { key: 't', keyType: 1 }),
         ({ errorCode }) => errorCode,
       );
-      const producer = await untilItWorks(
+      const producer = await withRetries(
         () =>
           client.call('InitProducerId', 4, { transactionalId: 't', transactionTimeoutMs: 60_000 }),
         ({ errorCode }) => errorCode,
       );
       const { producerId, producerEpoch } = producer;
       const transaction = { transactionalId: 't', producerId, producerEpoch };
-      const added = await untilItWorks(
+      const added = await withRetries(
         () => client.call('AddOffsetsToTxn', 3, { ...transaction, groupId: 'g' }),
         ({ errorCode }) => errorCode,
       );
@@ -215,22 +217,22 @@ for (const version of ['4.4.0', '3.9.2']) {
         ],
       });
       expect(stored.topics[0]?.partitions[0]?.errorCode).to.equal(0);
-      expect(await fetched()).to.equal('88 -1');
+      expect(await fetchOffset()).to.equal('88 -1');
       expect(
         (await client.call('EndTxn', 3, { ...transaction, committed: true })).errorCode,
       ).to.equal(0);
-      while ((await fetched()).startsWith('88')) await new Promise((r) => setTimeout(r, 50));
-      expect(await fetched()).to.equal('0 20');
+      while ((await fetchOffset()).startsWith('88')) await new Promise((r) => setTimeout(r, 50));
+      expect(await fetchOffset()).to.equal('0 20');
     });
 
     it('replaces its predecessor immediately after a gateway restart', async () => {
-      const { groups } = open;
-      await open.stop();
-      open = await openGateway({ brokers: [{ port }] }, clock, { groups });
-      client = await open.client(1);
-      expect(await committed(21n)).to.equal(0);
-      expect(await described()).to.equal('Stable streams-gateway 1');
-      expect(await fetched()).to.equal('0 21');
+      const { groups } = running;
+      await running.stop();
+      running = await openGateway({ brokers: [{ port }] }, clock, { groups });
+      client = await running.client(1);
+      expect(await commit(21n)).to.equal(0);
+      expect(await describeUpstream()).to.equal('Stable streams-gateway 1');
+      expect(await fetchOffset()).to.equal('0 21');
     });
 
     it('leaves for an OffsetDelete and then rejoins', async () => {
@@ -239,19 +241,19 @@ for (const version of ['4.4.0', '3.9.2']) {
         topics: [{ name: 'in', partitions: [{ partitionIndex: 0 }] }],
       });
       expect(deleted.topics[0]?.partitions[0]?.errorCode).to.equal(0);
-      expect(await fetched()).to.equal('0 -1');
-      expect(await committed(22n)).to.equal(0);
+      expect(await fetchOffset()).to.equal('0 -1');
+      expect(await commit(22n)).to.equal(0);
     });
 
     it('leaves with the last member; the group can then be deleted', async () => {
-      open.groups.states.set('g', 'Empty');
-      open.gateway.groupWatcher.groupChanged('g', 'Empty');
-      while ((await described()) !== 'Empty streams-gateway 0') {
+      running.groups.states.set('g', 'Empty');
+      running.gateway.groupWatcher.groupChanged('g', 'Empty');
+      while ((await describeUpstream()) !== 'Empty streams-gateway 0') {
         await new Promise((resolve) => setTimeout(resolve, 50));
       }
       const deleted = await client.call('DeleteGroups', 2, { groupsNames: ['g'] });
       expect(deleted.results[0]?.errorCode).to.equal(0);
-      expect(await described()).to.match(/^Dead/);
+      expect(await describeUpstream()).to.match(/^Dead/);
     });
 
     it('keeps offsets when a group migrates to classic and back, across restarts (O-1 to O-3)', () =>
@@ -259,7 +261,7 @@ for (const version of ['4.4.0', '3.9.2']) {
         const settings = { 'upstream.bootstrap.servers': broker.address };
         const options = { groupId: 'h', memberId: 'A', topics: ['in'] };
         const classic = { groupId: 'h', groupInstanceId: 'c1', protocolType: 'consumer' };
-        const listed = async ({ connection }: OpenCoordinator) => {
+        const listGroup = async ({ connection }: OpenCoordinator) => {
           const { groups } = await connection.request('ListGroups', {});
           return groups
             .filter(({ groupId }) => groupId === 'h')
@@ -268,7 +270,7 @@ for (const version of ['4.4.0', '3.9.2']) {
         let coordinator = await openCoordinator(folder, settings);
         for (let round = 1n; round <= 2n; round++) {
           const member = new ScriptedMember(coordinator.connection, options);
-          const joined = await untilItWorks(
+          const joined = await withRetries(
             () => member.join(),
             ({ errorCode }) => errorCode,
           );
@@ -287,12 +289,12 @@ for (const version of ['4.4.0', '3.9.2']) {
           expect(committed.topics[0]?.partitions[0]?.errorCode).to.equal(0);
           await coordinator.close();
           coordinator = await openCoordinator(folder, settings);
-          expect(await listed(coordinator)).to.deep.equal(['streams Stable']);
+          expect(await listGroup(coordinator)).to.deep.equal(['streams Stable']);
           const left = { groupId: 'h', memberId: 'A', memberEpoch: -1 };
           await coordinator.connection.request('StreamsGroupHeartbeat', left);
 
           // The first attempt makes the placeholder leave, and may get a retriable error.
-          const taken = await untilItWorks(
+          const classicJoin = await withRetries(
             () =>
               coordinator.connection.request(
                 'JoinGroup',
@@ -306,8 +308,8 @@ for (const version of ['4.4.0', '3.9.2']) {
               ),
             ({ errorCode }) => errorCode,
           );
-          expect(taken.errorCode).to.equal(0);
-          expect(await listed(coordinator)).to.deep.equal(['classic CompletingRebalance']);
+          expect(classicJoin.errorCode).to.equal(0);
+          expect(await listGroup(coordinator)).to.deep.equal(['classic CompletingRebalance']);
           const streams = await new ScriptedMember(coordinator.connection, options).join();
           expect(streams.errorCode, 'a streams join to a non-empty classic group').to.equal(69);
           await coordinator.close();
@@ -316,7 +318,7 @@ for (const version of ['4.4.0', '3.9.2']) {
             groupId: 'h',
             members: [{ memberId: '', groupInstanceId: 'c1' }],
           });
-          expect(await listed(coordinator)).to.deep.equal(['classic Empty']);
+          expect(await listGroup(coordinator)).to.deep.equal(['classic Empty']);
           const { groups } = await coordinator.connection.request(
             'OffsetFetch',
             { groups: [{ groupId: 'h', topics: [{ name: 'in', partitionIndexes: [0] }] }] },

@@ -13,82 +13,82 @@ import { oracleSkipReason, type RealBroker, startKafka } from '../support/oracle
 type Command = readonly [tool: ToolName, line: string, filter?: RegExp | undefined];
 type Phase = {
   readonly title: string;
-  readonly prepare: (world: ToolsFixture) => Promise<void>;
+  readonly prepare: (fixture: ToolsFixture) => Promise<void>;
   readonly commands: readonly Command[];
 };
 
 const streams = (line: string): Command => ['kafka-streams-groups', line];
 const groups = (line: string): Command => ['kafka-groups', line];
 const consumers = (line: string): Command => ['kafka-consumer-groups', line];
-const configs = (line: string, seen?: RegExp): Command => ['kafka-configs', line, seen];
-const ofGroup = '--entity-type groups --entity-name shop';
-const ofConsumers = '--entity-type groups --entity-name readers';
-const ofBroker = '--entity-type brokers --entity-name 1';
-const ofBrokers = '--entity-type brokers --entity-default';
+const configs = (line: string, filter?: RegExp): Command => ['kafka-configs', line, filter];
+const streamsGroup = '--entity-type groups --entity-name shop';
+const consumerGroup = '--entity-type groups --entity-name readers';
+const broker = '--entity-type brokers --entity-name 1';
+const brokerDefaults = '--entity-type brokers --entity-default';
 
 const script: readonly Phase[] = [
   {
     title: 'settings',
-    prepare: (world) => world.createTopics(),
+    prepare: (fixture) => fixture.createTopics(),
     commands: [
-      configs(`--describe ${ofGroup}`),
-      configs(`--alter ${ofGroup} --add-config streams.num.standby.replicas=1`),
-      configs(`--describe ${ofGroup}`),
-      configs(`--describe ${ofGroup} --all`),
+      configs(`--describe ${streamsGroup}`),
+      configs(`--alter ${streamsGroup} --add-config streams.num.standby.replicas=1`),
+      configs(`--describe ${streamsGroup}`),
+      configs(`--describe ${streamsGroup} --all`),
       configs('--describe --entity-type groups'),
       configs(
-        `--alter ${ofGroup} --add-config streams.session.timeout.ms=46000,streams.rack.aware.assignment.tags=[zone,rack]`,
+        `--alter ${streamsGroup} --add-config streams.session.timeout.ms=46000,streams.rack.aware.assignment.tags=[zone,rack]`,
       ),
-      configs(`--describe ${ofGroup}`),
+      configs(`--describe ${streamsGroup}`),
       configs(
-        `--alter ${ofGroup} --delete-config streams.session.timeout.ms,streams.rack.aware.assignment.tags`,
+        `--alter ${streamsGroup} --delete-config streams.session.timeout.ms,streams.rack.aware.assignment.tags`,
       ),
-      configs(`--describe ${ofGroup}`),
-      configs(`--alter ${ofGroup} --delete-config streams.heartbeat.interval.ms`),
-      configs(`--alter ${ofGroup} --add-config streams.num.standby.replicas=3`),
-      configs(`--alter ${ofGroup} --add-config streams.num.standby.replicas=-1`),
-      configs(`--alter ${ofGroup} --add-config streams.num.standby.replicas=many`),
-      configs(`--alter ${ofGroup} --add-config streams.session.timeout.ms=1000`),
-      configs(`--alter ${ofGroup} --add-config streams.assignor.name=unheard-of`),
-      configs(`--alter ${ofGroup} --add-config streams.no.such.setting=1`),
-      configs(`--alter ${ofBroker} --add-config group.streams.assignment.interval.ms=1`),
-      configs(`--describe ${ofBroker}`),
-      configs(`--alter ${ofBrokers} --add-config group.streams.assignment.interval.ms=2`),
-      configs(`--describe ${ofBrokers}`),
-      configs(`--describe ${ofBroker}`),
-      configs(`--alter ${ofBroker} --delete-config group.streams.assignment.interval.ms`),
-      configs(`--describe ${ofBroker}`),
-      configs(`--alter ${ofBrokers} --delete-config group.streams.assignment.interval.ms`),
-      configs(`--alter ${ofBroker} --add-config group.streams.num.standby.replicas=1`),
-      configs(`--alter ${ofBroker} --add-config group.streams.assignment.interval.ms=soon`),
-      configs(`--alter ${ofBroker} --add-config group.streams.assignment.interval.ms=-1`),
-      configs(`--alter ${ofBroker} --add-config group.streams.assignor.offload.enable=maybe`),
-      configs(`--alter ${ofBroker} --add-config group.streams.assignment.interval.ms=99999`),
-      configs(`--describe ${ofBroker}`),
-      configs(`--describe ${ofGroup} --all`),
-      configs(`--describe ${ofBroker} --all`, /^group\.streams\./),
-      configs(`--alter ${ofBroker} --add-config group.streams.assignor.offload.enable=false`),
-      configs(`--describe ${ofGroup} --all`),
-      configs(`--alter ${ofGroup} --add-config streams.assignor.offload.enable=true`),
-      configs(`--describe ${ofGroup}`),
-      configs(`--alter ${ofGroup} --delete-config streams.assignor.offload.enable`),
+      configs(`--describe ${streamsGroup}`),
+      configs(`--alter ${streamsGroup} --delete-config streams.heartbeat.interval.ms`),
+      configs(`--alter ${streamsGroup} --add-config streams.num.standby.replicas=3`),
+      configs(`--alter ${streamsGroup} --add-config streams.num.standby.replicas=-1`),
+      configs(`--alter ${streamsGroup} --add-config streams.num.standby.replicas=many`),
+      configs(`--alter ${streamsGroup} --add-config streams.session.timeout.ms=1000`),
+      configs(`--alter ${streamsGroup} --add-config streams.assignor.name=unheard-of`),
+      configs(`--alter ${streamsGroup} --add-config streams.no.such.setting=1`),
+      configs(`--alter ${broker} --add-config group.streams.assignment.interval.ms=1`),
+      configs(`--describe ${broker}`),
+      configs(`--alter ${brokerDefaults} --add-config group.streams.assignment.interval.ms=2`),
+      configs(`--describe ${brokerDefaults}`),
+      configs(`--describe ${broker}`),
+      configs(`--alter ${broker} --delete-config group.streams.assignment.interval.ms`),
+      configs(`--describe ${broker}`),
+      configs(`--alter ${brokerDefaults} --delete-config group.streams.assignment.interval.ms`),
+      configs(`--alter ${broker} --add-config group.streams.num.standby.replicas=1`),
+      configs(`--alter ${broker} --add-config group.streams.assignment.interval.ms=soon`),
+      configs(`--alter ${broker} --add-config group.streams.assignment.interval.ms=-1`),
+      configs(`--alter ${broker} --add-config group.streams.assignor.offload.enable=maybe`),
+      configs(`--alter ${broker} --add-config group.streams.assignment.interval.ms=99999`),
+      configs(`--describe ${broker}`),
+      configs(`--describe ${streamsGroup} --all`),
+      configs(`--describe ${broker} --all`, /^group\.streams\./),
+      configs(`--alter ${broker} --add-config group.streams.assignor.offload.enable=false`),
+      configs(`--describe ${streamsGroup} --all`),
+      configs(`--alter ${streamsGroup} --add-config streams.assignor.offload.enable=true`),
+      configs(`--describe ${streamsGroup}`),
+      configs(`--alter ${streamsGroup} --delete-config streams.assignor.offload.enable`),
       configs(
-        `--alter ${ofBroker} --delete-config group.streams.assignment.interval.ms,group.streams.assignor.offload.enable`,
+        `--alter ${broker} --delete-config group.streams.assignment.interval.ms,group.streams.assignor.offload.enable`,
       ),
-      configs(`--describe ${ofBroker} --all`, /^group\.streams\./),
+      configs(`--describe ${broker} --all`, /^group\.streams\./),
       configs('--describe --entity-type brokers'),
       configs('--describe --entity-type brokers --entity-name 7'),
-      configs(`--alter ${ofConsumers} --add-config consumer.session.timeout.ms=50000`),
-      configs(`--alter ${ofConsumers} --add-config consumer.session.timeout.ms=5`),
-      configs(`--describe ${ofConsumers}`),
+      configs(`--alter ${consumerGroup} --add-config consumer.session.timeout.ms=50000`),
+      configs(`--alter ${consumerGroup} --add-config consumer.session.timeout.ms=5`),
+      configs(`--describe ${consumerGroup}`),
       configs('--describe --entity-type groups'),
-      configs(`--alter ${ofConsumers} --delete-config consumer.session.timeout.ms`),
-      configs(`--describe ${ofConsumers}`),
+      configs(`--alter ${consumerGroup} --delete-config consumer.session.timeout.ms`),
+      configs(`--describe ${consumerGroup}`),
     ],
   },
   {
     title: 'running groups',
-    prepare: (world) => world.start(),
+    prepare: (fixture) => fixture.start(),
     commands: [
       streams('--list'),
       streams('--list --state'),
@@ -135,7 +135,7 @@ const script: readonly Phase[] = [
   },
   {
     title: 'empty groups',
-    prepare: (world) => world.stop(),
+    prepare: (fixture) => fixture.stop(),
     commands: [
       streams('--list --state Empty'),
       streams('--describe --group shop'),
@@ -168,9 +168,9 @@ const script: readonly Phase[] = [
       streams('--delete --all-groups'),
       consumers('--delete --group offline'),
       groups('--list'),
-      configs(`--describe ${ofGroup}`),
-      configs(`--alter ${ofGroup} --delete-config streams.num.standby.replicas`),
-      configs(`--describe ${ofGroup}`),
+      configs(`--describe ${streamsGroup}`),
+      configs(`--alter ${streamsGroup} --delete-config streams.num.standby.replicas`),
+      configs(`--describe ${streamsGroup}`),
     ],
   },
 ];
@@ -179,7 +179,7 @@ const script: readonly Phase[] = [
  * Removes expected differences: addresses, error messages, stack traces, row order and column
  * widths. Also removes `min.insync.replicas`, which Kafka sets when a cluster is formatted.
  */
-function normalised(output: string): readonly string[] {
+function normalize(output: string): readonly string[] {
   return output
     .replaceAll(/127\.0\.0\.1:\d+/g, '<address>')
     .split('\n')
@@ -208,15 +208,15 @@ describe('Kafka tools print the same as with Apache Kafka 4.4.0 (profile kafka)'
   const topicsLeft: Record<string, unknown> = {};
 
   before(async function () {
-    const why = oracleSkipReason();
-    if (why !== undefined) {
-      console.log(`      skipped: ${why}`);
+    const skipReason = oracleSkipReason();
+    if (skipReason !== undefined) {
+      console.log(`      skipped: ${skipReason}`);
       this.skip();
     }
     tools = new KafkaTools();
-    kafka = await startKafka('4.4.0', quick);
+    kafka = await startKafka('4.4.0', SETTINGS);
     await play('kafka', parseHostPort(kafka.address) as HostPort);
-    const flags = Object.entries({ ...quick, 'protocol.profile': 'kafka' });
+    const flags = Object.entries({ ...SETTINGS, 'protocol.profile': 'kafka' });
     const set = flags.flatMap(([key, value]) => ['--set', `${key}=${value}`]);
     const serve = (name: string, ...more: readonly string[]) =>
       HeadgateProcess.serveWithDefaults(join(folder, name), ...set, ...more).ready();
@@ -232,33 +232,33 @@ describe('Kafka tools print the same as with Apache Kafka 4.4.0 (profile kafka)'
   });
 
   async function play(target: keyof typeof printed, address: HostPort): Promise<void> {
-    const world = await ToolsFixture.open(address, target !== 'standalone');
+    const fixture = await ToolsFixture.open(address, target !== 'standalone');
     const text = formatHostPort(address);
     try {
       for (const { prepare, commands } of script) {
-        await prepare(world);
-        for (const [tool, line, seen = /^/] of commands) {
+        await prepare(fixture);
+        for (const [tool, line, filter = /^/] of commands) {
           const args = ['--bootstrap-server', text, ...line.split(' ')];
           const { code, output } = (await tools?.run(tool, args)) ?? { code: null, output: '' };
           if (process.env['TEST_SHOW'] !== undefined) console.log(target, tool, line, output);
-          const lines = normalised(output).filter((each) => seen.test(each));
+          const lines = normalize(output).filter((outputLine) => filter.test(outputLine));
           printed[target].push({ code, lines });
-          if (target === 'kafka' && isOfBrokers(line)) await sleep(SHOWN_AFTER_MS);
+          if (target === 'kafka' && altersBrokerConfig(line)) await sleep(CONFIG_PROPAGATION_MS);
         }
       }
-      topicsLeft[target] = await world.topics();
-      await world.deleteTopics();
+      topicsLeft[target] = await fixture.topics();
+      await fixture.deleteTopics();
     } finally {
-      world.close();
+      fixture.close();
     }
   }
 
   for (const target of ['standalone', 'gateway'] as const) {
-    let at = 0;
+    let nextIndex = 0;
     for (const { title, commands } of script) {
       describe(`${target}: ${title}`, () => {
         for (const [tool, line] of commands) {
-          const index = at++;
+          const index = nextIndex++;
           it(`${tool} ${line}`, () => {
             expect(printed[target][index]).to.deep.equal(printed.kafka[index]);
           });
@@ -272,14 +272,14 @@ describe('Kafka tools print the same as with Apache Kafka 4.4.0 (profile kafka)'
 });
 
 /** Kafka applies dynamic broker configs asynchronously. */
-const SHOWN_AFTER_MS = 1_000;
+const CONFIG_PROPAGATION_MS = 1_000;
 
-function isOfBrokers(line: string): boolean {
+function altersBrokerConfig(line: string): boolean {
   return line.startsWith('--alter') && line.includes('--entity-type brokers');
 }
 
 /** Disables the assignment delays. */
-const quick = {
+const SETTINGS = {
   'group.streams.initial.rebalance.delay.ms': '0',
   'group.streams.assignment.interval.ms': '0',
   'group.streams.num.warmup.replicas': '3',

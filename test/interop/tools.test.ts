@@ -18,9 +18,9 @@ describe('Kafka tools against a standalone coordinator', function () {
   let address: BrokerAddress = { host: '', port: 0 };
 
   before(async function () {
-    const why = oracleSkipReason();
-    if (why !== undefined) {
-      console.log(`      skipped: ${why}`);
+    const skipReason = oracleSkipReason();
+    if (skipReason !== undefined) {
+      console.log(`      skipped: ${skipReason}`);
       this.skip();
     }
     const noDelay = 'group.streams.initial.rebalance.delay.ms=0';

@@ -40,14 +40,14 @@ for (const { folder, upstream } of runs) {
     let output = '';
 
     before(async function () {
-      const why = oracleSkipReason();
-      if (why !== undefined) {
-        console.log(`      skipped: ${why}`);
+      const skipReason = oracleSkipReason();
+      if (skipReason !== undefined) {
+        console.log(`      skipped: ${skipReason}`);
         this.skip();
       }
       const file = join(mkdtempSync(join(tmpdir(), 'headgate-traces-')), 'result.json');
       const only = `^(${wanted.map((trace) => trace.name).join('|')})$`;
-      const done = await run(
+      const execution = await run(
         process.execPath,
         [
           join(recorded, 'run.mjs'),
@@ -61,7 +61,7 @@ for (const { folder, upstream } of runs) {
         ],
         { timeoutMs: 880_000 },
       );
-      output = done.output;
+      output = execution.output;
       const read: { traces: TraceResult[] } = JSON.parse(readFileSync(file, 'utf8'));
       results = new Map(read.traces.map((trace) => [trace.name, trace]));
     });

@@ -6,11 +6,11 @@ import type { TestAssignor } from '../support/machines/in-memory-coordinator.ts'
 import { taskBits } from './fingerprint.ts';
 
 /** Caches an assignor's results. The key covers only the inputs that vary in the model. */
-function remembering(assignor: TestAssignor): TestAssignor {
-  const known = new Map<string, AssignmentResult>();
+function memoize(assignor: TestAssignor): TestAssignor {
+  const cache = new Map<string, AssignmentResult>();
   return (problem) => {
     const { numStandbyReplicas, topologyEpoch, subtopologies, members } = problem;
-    const text = [
+    const key = [
       problem.placeAsKafka,
       numStandbyReplicas,
       topologyEpoch,
@@ -19,37 +19,39 @@ function remembering(assignor: TestAssignor): TestAssignor {
         [memberId, processId, topologyEpoch, ...[active, standby, warmup].map(taskBits)].join(),
       ),
     ].join(' ');
-    const result = known.get(text) ?? assignor(problem);
-    known.set(text, result);
+    const result = cache.get(key) ?? assignor(problem);
+    cache.set(key, result);
     return result;
   };
 }
 
 /** The production `sticky` assignor, including result validation. */
-export const sticky = remembering((problem) => assignDirectly({ ...problem, assignor: 'sticky' }));
+export const sticky = memoize((problem) => assignDirectly({ ...problem, assignor: 'sticky' }));
 
 /** Moves every task to the member after its current owner, which maximizes task movement. */
-export const restless = remembering((problem: AssignmentProblem): AssignmentResult => {
+export const rotating = memoize((problem: AssignmentProblem): AssignmentResult => {
   const { members, subtopologies, numStandbyReplicas } = problem;
   const active = members.map(() => [] as { subtopologyId: string; partition: number }[]);
   const standby = members.map(() => [] as { subtopologyId: string; partition: number }[]);
-  const after = (at: number, steps: number) => (at + steps) % members.length;
+  const after = (index: number, steps: number) => (index + steps) % members.length;
   for (const { subtopologyId, taskCount, stateful } of subtopologies) {
     for (let partition = 0; partition < taskCount; partition++) {
-      const had = members.findIndex((member) => hasTask(member.active, subtopologyId, partition));
-      const owner = had < 0 ? after(partition, 0) : after(had, 1);
+      const previousOwner = members.findIndex((member) =>
+        hasTask(member.active, subtopologyId, partition),
+      );
+      const owner = previousOwner < 0 ? after(partition, 0) : after(previousOwner, 1);
       active[owner]?.push({ subtopologyId, partition });
-      const copy = after(owner, 1);
-      const elsewhere = members[copy]?.processId !== members[owner]?.processId;
-      if (stateful && numStandbyReplicas > 0 && elsewhere) {
-        standby[copy]?.push({ subtopologyId, partition });
+      const standbyOwner = after(owner, 1);
+      const isOtherProcess = members[standbyOwner]?.processId !== members[owner]?.processId;
+      if (stateful && numStandbyReplicas > 0 && isOtherProcess) {
+        standby[standbyOwner]?.push({ subtopologyId, partition });
       }
     }
   }
   return {
-    members: members.map((_, at) => ({
-      active: listOf(active[at] ?? []),
-      standby: listOf(standby[at] ?? []),
+    members: members.map((_, index) => ({
+      active: listOf(active[index] ?? []),
+      standby: listOf(standby[index] ?? []),
     })),
     unassigned: [],
   };

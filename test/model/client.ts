@@ -12,21 +12,21 @@ import type { HeartbeatRequest, HeartbeatResponse } from '../../machines/state/c
 import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
 import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import { MEMBERS, type Setup, topologyOf } from './setup.ts';
-import { AWAY_CLIENT, type Client } from './world.ts';
+import { type Client, OFFLINE_CLIENT } from './state.ts';
 
 /** Builds the client's next heartbeat, or a join if it has no member epoch. */
-export function requestOf(setup: Setup, client: Client, who: number): HeartbeatRequest {
-  const memberId = MEMBERS[who] ?? '';
-  const instanceId = setup.instances[who] ?? null;
+export function nextRequest(setup: Setup, client: Client, memberIndex: number): HeartbeatRequest {
+  const memberId = MEMBERS[memberIndex] ?? '';
+  const instanceId = setup.instances[memberIndex] ?? null;
   if (client.epoch > 0) {
-    const beat = {
+    const heartbeat = {
       ...idleHeartbeat(GROUP_ID, memberId, client.epoch),
       instanceId,
-      ...(setup.warmups > 0 ? reportOf(client) : {}),
+      ...(setup.warmups > 0 ? offsetReport(client) : {}),
     };
-    if (!client.saysAll) return beat;
-    const { active, standby, warmup } = client.runs;
-    return { ...beat, activeTasks: active, standbyTasks: standby, warmupTasks: warmup };
+    if (!client.sendsTasks) return heartbeat;
+    const { active, standby, warmup } = client.running;
+    return { ...heartbeat, activeTasks: active, standbyTasks: standby, warmupTasks: warmup };
   }
   return {
     ...idleHeartbeat(GROUP_ID, memberId, 0),
@@ -36,7 +36,7 @@ export function requestOf(setup: Setup, client: Client, who: number): HeartbeatR
     activeTasks: [],
     standbyTasks: [],
     warmupTasks: [],
-    processId: setup.processes[who] ?? null,
+    processId: setup.processes[memberIndex] ?? null,
   };
 }
 
@@ -44,12 +44,12 @@ export function requestOf(setup: Setup, client: Client, who: number): HeartbeatR
 const END_OFFSET = 1_000_000n;
 
 /** Reports offsets for standby and warm-up tasks only, as real clients do. */
-function reportOf({
-  runs,
+function offsetReport({
+  running,
   isCaughtUp,
 }: Client): Pick<HeartbeatRequest, 'taskOffsets' | 'taskEndOffsets'> {
   const report = (offset: bigint) =>
-    copiesOf(runs).flatMap(({ subtopologyId, partitions }) =>
+    replicasOf(running).flatMap(({ subtopologyId, partitions }) =>
       partitions.map((partition) => ({ subtopologyId, partition, offset })),
     );
   return {
@@ -58,70 +58,77 @@ function reportOf({
   };
 }
 
-export function copiesOf({ standby, warmup }: TasksByRole): TaskList {
+export function replicasOf({ standby, warmup }: TasksByRole): TaskList {
   return unionTasks(standby, warmup);
 }
 
 /** Builds a permanent or temporary leave request. */
-export function leaveOf(
+export function leaveRequest(
   setup: Setup,
-  who: number,
+  memberIndex: number,
   epoch: typeof LEAVE_EPOCH | typeof STATIC_LEAVE_EPOCH = LEAVE_EPOCH,
 ): HeartbeatRequest {
-  const beat = idleHeartbeat(GROUP_ID, MEMBERS[who] ?? '', epoch);
-  return { ...beat, instanceId: setup.instances[who] ?? null };
+  const heartbeat = idleHeartbeat(GROUP_ID, MEMBERS[memberIndex] ?? '', epoch);
+  return { ...heartbeat, instanceId: setup.instances[memberIndex] ?? null };
 }
 
 /** Returns the client after it has dropped all its tasks in order to rejoin. */
-export function toJoin({ topologyEpoch }: Client): Client {
-  return { ...AWAY_CLIENT, topologyEpoch, epoch: 0 };
+export function resetForJoin({ topologyEpoch }: Client): Client {
+  return { ...OFFLINE_CLIENT, topologyEpoch, epoch: 0 };
 }
 
 /** Applies a response. Revoked tasks keep running until {@link reconcile}. */
-export function afterAnswer(setup: Setup, client: Client, answer: HeartbeatResponse): Client {
-  switch (answer.error) {
+export function afterResponse(setup: Setup, client: Client, response: HeartbeatResponse): Client {
+  switch (response.error) {
     case 'NONE':
       break;
     case 'UNKNOWN_MEMBER_ID':
     case 'FENCED_MEMBER_EPOCH':
-      return toJoin(client);
+      return resetForJoin(client);
     default:
       // Any other error is fatal to the stream thread.
-      return AWAY_CLIENT;
+      return OFFLINE_CLIENT;
   }
-  const heard = { ...client, epoch: answer.memberEpoch, saysAll: false, awaits: false };
-  const { activeTasks, standbyTasks, warmupTasks } = answer;
-  if (activeTasks === null || standbyTasks === null || warmupTasks === null) return heard;
-  const told = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
-  if (!setup.opensAtOnce) return { ...heard, told };
-  const runs = opened(client.runs, told);
-  const isCaughtUp = client.isCaughtUp && isSubset(copiesOf(runs), copiesOf(client.runs));
-  return { ...heard, told, runs, isCaughtUp, saysAll: !sameTasksByRole(runs, client.runs) };
+  const updated = { ...client, epoch: response.memberEpoch, sendsTasks: false, isWaiting: false };
+  const { activeTasks, standbyTasks, warmupTasks } = response;
+  if (activeTasks === null || standbyTasks === null || warmupTasks === null) return updated;
+  const assigned = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
+  if (!setup.opensImmediately) return { ...updated, assigned };
+  const running = openTasks(client.running, assigned);
+  const isCaughtUp = client.isCaughtUp && isSubset(replicasOf(running), replicasOf(client.running));
+  return {
+    ...updated,
+    assigned,
+    running,
+    isCaughtUp,
+    sendsTasks: !sameTasksByRole(running, client.running),
+  };
 }
 
 /** Opens the assigned tasks without closing any. An active task replaces its own replica. */
-function opened(runs: TasksByRole, told: TasksByRole): TasksByRole {
-  const active = unionTasks(told.active, runs.active);
-  const standby = subtractTasks(unionTasks(told.standby, runs.standby), active);
-  const warmup = subtractTasks(unionTasks(told.warmup, runs.warmup), active);
+function openTasks(running: TasksByRole, assigned: TasksByRole): TasksByRole {
+  const active = unionTasks(assigned.active, running.active);
+  const standby = subtractTasks(unionTasks(assigned.standby, running.standby), active);
+  const warmup = subtractTasks(unionTasks(assigned.warmup, running.warmup), active);
   return {
     active,
-    standby: subtractTasks(standby, told.warmup),
-    warmup: subtractTasks(warmup, told.standby),
+    standby: subtractTasks(standby, assigned.warmup),
+    warmup: subtractTasks(warmup, assigned.standby),
   };
 }
 
 /** Returns the client after a failed request. Its next heartbeat resends the task lists. */
 export function afterLoss(client: Client): Client {
-  return { ...client, saysAll: true, awaits: false };
+  return { ...client, sendsTasks: true, isWaiting: false };
 }
 
-export function isSettled(client: Client): boolean {
-  return sameTasksByRole(client.told, client.runs);
+export function isReconciled(client: Client): boolean {
+  return sameTasksByRole(client.assigned, client.running);
 }
 
 /** Returns the client after it has opened and closed tasks to match its assignment. */
-export function settled(client: Client): Client {
-  const isCaughtUp = client.isCaughtUp && isSubset(copiesOf(client.told), copiesOf(client.runs));
-  return { ...client, runs: client.told, isCaughtUp, saysAll: true };
+export function reconcile(client: Client): Client {
+  const isCaughtUp =
+    client.isCaughtUp && isSubset(replicasOf(client.assigned), replicasOf(client.running));
+  return { ...client, running: client.assigned, isCaughtUp, sendsTasks: true };
 }

@@ -4,12 +4,12 @@ import type { GroupEntry } from '../../machines/model/group.ts';
 import { resolveBehaviour } from '../../machines/model/profile.ts';
 import type { TopicsView } from '../../machines/model/topics.ts';
 import { apply } from '../../machines/state/apply.ts';
-import type {
-  Client as Asker,
-  HeartbeatRequest,
-  HeartbeatResponse,
+import {
+  type HeartbeatRequest,
+  type HeartbeatResponse,
+  heartbeatErrorResponse,
+  type Client as RequestClient,
 } from '../../machines/state/commands.ts';
-import { heartbeatErrorResponse } from '../../machines/state/commands.ts';
 import type {
   DecisionContext,
   DeferredHeartbeat,
@@ -27,192 +27,197 @@ import {
 import { topicsOf } from '../support/machines/topology-samples.ts';
 import { recordKey } from '../support/store/group-records.ts';
 import { partitionCounts, type Setup } from './setup.ts';
-import type { Coordinator, RunOut } from './world.ts';
+import type { Coordinator, PendingRun } from './state.ts';
 
 /** The assignment interval, and the amount by which one clock step advances time. */
 export const INTERVAL_MS = 1000;
 /** Allows the current run plus one that was abandoned or belongs to an earlier incarnation. */
-export const RUNS_OUT_MAX = 2;
+export const PENDING_RUNS_MAX = 2;
 
 /** A response to the request of this step or to an earlier, deferred request. */
-export type Sent = {
+export type SentResponse = {
   readonly memberId: string;
-  readonly answer: HeartbeatResponse;
-  readonly to: 'asker' | 'waiter';
+  readonly response: HeartbeatResponse;
+  readonly to: 'current' | 'deferred';
 };
 
 /** The result of one coordinator step. */
 export type Outcome = {
   readonly coordinator: Coordinator;
-  readonly sent: readonly Sent[];
+  readonly sent: readonly SentResponse[];
   readonly records: readonly GroupRecord[];
   /** The assignor runs that completed or failed. */
-  readonly ended: readonly RunOut[];
+  readonly finishedRuns: readonly PendingRun[];
   /** Whether the response to this step's request was deferred. */
-  readonly held: boolean;
+  readonly isDeferred: boolean;
 };
 
 /** Executes one step for the group, as its shard would. Create a new instance for each step. */
-export class Play {
-  #now: Coordinator;
+export class CoordinatorStep {
+  #state: Coordinator;
   readonly #setup: Setup;
-  readonly #sent: Sent[] = [];
+  readonly #sent: SentResponse[] = [];
   readonly #records: GroupRecord[] = [];
-  readonly #ended: RunOut[] = [];
-  #held = false;
+  readonly #finishedRuns: PendingRun[] = [];
+  #isDeferred = false;
 
   constructor(setup: Setup, coordinator: Coordinator) {
     this.#setup = setup;
-    this.#now = coordinator;
+    this.#state = coordinator;
   }
 
-  done(): Outcome {
+  outcome(): Outcome {
     return {
-      coordinator: this.#now,
+      coordinator: this.#state,
       sent: this.#sent,
       records: this.#records,
-      ended: this.#ended,
-      held: this.#held,
+      finishedRuns: this.#finishedRuns,
+      isDeferred: this.#isDeferred,
     };
   }
 
   heartbeat(request: HeartbeatRequest): Outcome {
     const { memberId } = request;
-    const asker: Asker = { clientId: memberId, clientHost: '/127.0.0.1', apiVersion: 1 };
+    const client: RequestClient = { clientId: memberId, clientHost: '/127.0.0.1', apiVersion: 1 };
     try {
       const { heartbeat } = this.#setup.decisions;
-      const decision = heartbeat(this.#slotOrNone, request, asker, this.#context());
+      const decision = heartbeat(this.#existingEntry, request, client, this.#context());
       this.#execute(decision);
       const { reply } = decision;
-      if (reply.kind === 'response') this.#send(memberId, reply.value, 'asker');
-      else this.#park(reply.deferred);
-      this.#endWaitOfTheGone();
+      if (reply.kind === 'response') this.#send(memberId, reply.value, 'current');
+      else this.#defer(reply.deferred);
+      this.#expireOrphanedDeferral();
     } catch (cause) {
       if (!(cause instanceof ApiError)) throw cause;
-      this.#send(memberId, heartbeatErrorResponse(cause.error, cause.text), 'asker');
+      this.#send(memberId, heartbeatErrorResponse(cause.error, cause.text), 'current');
     }
-    return this.done();
+    return this.outcome();
   }
 
   sessionExpired(memberId: string): Outcome {
-    this.#change({ sessions: this.#now.sessions.filter((each) => each !== memberId) });
+    this.#change({ sessions: this.#state.sessions.filter((id) => id !== memberId) });
     const { sessionExpired } = this.#setup.decisions;
-    return this.#quietly(sessionExpired(this.#slotOrNone, memberId, this.#context()));
+    return this.#executeTimer(sessionExpired(this.#existingEntry, memberId, this.#context()));
   }
 
   rebalanceExpired(memberId: string): Outcome {
-    const armedEpoch = this.#now.rebalances.get(memberId) ?? 0;
+    const armedEpoch = this.#state.rebalances.get(memberId) ?? 0;
     this.#cancelRebalance(memberId);
     const { rebalanceExpired } = this.#setup.decisions;
-    return this.#quietly(rebalanceExpired(this.#slotOrNone, memberId, armedEpoch, this.#context()));
+    return this.#executeTimer(
+      rebalanceExpired(this.#existingEntry, memberId, armedEpoch, this.#context()),
+    );
   }
 
-  initialDelayOver(): Outcome {
-    this.#change({ delayRuns: false });
-    const { initialDelayOver } = this.#setup.decisions;
-    return this.#quietly(initialDelayOver(this.#slotOrNone, this.#context()));
+  initialDelayExpired(): Outcome {
+    this.#change({ initialDelayArmed: false });
+    const { initialDelayExpired } = this.#setup.decisions;
+    return this.#executeTimer(initialDelayExpired(this.#existingEntry, this.#context()));
   }
 
   /** Completes or fails a pending assignor run. */
-  runOver(at: number, kind: RunOutcome['kind']): Outcome {
-    const out = this.#now.runs[at];
-    if (out === undefined) return this.done();
-    this.#ended.push(out);
-    this.#change({ runs: this.#now.runs.toSpliced(at, 1) });
-    const { run, result } = out;
+  runFinished(index: number, kind: RunOutcome['kind']): Outcome {
+    const pending = this.#state.runs[index];
+    if (pending === undefined) return this.outcome();
+    this.#finishedRuns.push(pending);
+    this.#change({ runs: this.#state.runs.toSpliced(index, 1) });
+    const { run, result } = pending;
     const outcome: RunOutcome =
       kind === 'assigned'
         ? { kind, ...run, result }
         : { kind, incarnation: run.incarnation, run: run.run, reason: 'it broke' };
-    const { parked, entry: slot } = this.#now;
-    const isOurs = run.incarnation === slot.transient.incarnation;
-    const waiter = isOurs && parked?.run === run.run ? parked : undefined;
-    if (waiter !== undefined) this.#change({ parked: undefined });
-    const { runOver } = this.#setup.decisions;
-    const decision = runOver(this.#slotOrNone, outcome, waiter, this.#context());
+    const { deferred, entry } = this.#state;
+    const isCurrent = run.incarnation === entry.transient.incarnation;
+    const waiter = isCurrent && deferred?.run === run.run ? deferred : undefined;
+    if (waiter !== undefined) this.#change({ deferred: undefined });
+    const { runFinished } = this.#setup.decisions;
+    const decision = runFinished(this.#existingEntry, outcome, waiter, this.#context());
     this.#execute(decision);
     if (waiter !== undefined && decision.reply.kind === 'response') {
-      this.#answer(waiter, decision.reply.value);
+      this.#respondToDeferred(waiter, decision.reply.value);
     }
-    return this.done();
+    return this.outcome();
   }
 
-  waitOver(): Outcome {
-    const { parked } = this.#now;
-    if (parked !== undefined) this.#endWait(parked);
-    return this.done();
+  deferralExpired(): Outcome {
+    const { deferred } = this.#state;
+    if (deferred !== undefined) this.#expireDeferral(deferred);
+    return this.outcome();
   }
 
   delete(): Outcome {
-    this.#execute(this.#setup.decisions.delete(this.#slotOrNone));
-    return this.done();
+    this.#execute(this.#setup.decisions.delete(this.#existingEntry));
+    return this.outcome();
   }
 
   /** Discards the in-memory state and replays the log. Pending assignor runs can still finish. */
   restart(): Outcome {
-    const incarnation = this.#now.incarnation + 1;
-    const loaded = slotOf(this.#now.log);
-    const isThere = loaded.group !== undefined;
+    const incarnation = this.#state.incarnation + 1;
+    const loaded = replayLog(this.#state.log);
+    const exists = loaded.group !== undefined;
     this.#change({
-      entry: isThere ? { ...loaded, transient: newTransientState(incarnation) } : loaded,
+      entry: exists ? { ...loaded, transient: newTransientState(incarnation) } : loaded,
       incarnation,
-      parked: undefined,
+      deferred: undefined,
       sessions: [],
       rebalances: new Map(),
-      delayRuns: false,
+      initialDelayArmed: false,
     });
-    for (const effect of this.#setup.decisions.loaded(this.#now.entry, this.#context())) {
+    for (const effect of this.#setup.decisions.loaded(this.#state.entry, this.#context())) {
       this.#perform(effect);
     }
-    return this.done();
+    return this.outcome();
   }
 
   /** Deletes or recreates the source topic. */
-  turnSource(): Outcome {
-    this.#change({ sourceExists: !this.#now.sourceExists });
-    const { entry: slot } = this.#now;
-    const transient = this.#setup.decisions.topicsChanged(slot, new Set(['in']));
-    if (transient !== undefined) this.#change({ entry: { ...slot, transient } });
-    return this.done();
+  toggleSourceTopic(): Outcome {
+    this.#change({ sourceExists: !this.#state.sourceExists });
+    const { entry } = this.#state;
+    const transient = this.#setup.decisions.topicsChanged(entry, new Set(['in']));
+    if (transient !== undefined) this.#change({ entry: { ...entry, transient } });
+    return this.outcome();
   }
 
-  passTime(): Outcome {
-    this.#change({ nowMs: this.#now.nowMs + INTERVAL_MS });
-    return this.done();
+  advanceTime(): Outcome {
+    this.#change({ nowMs: this.#state.nowMs + INTERVAL_MS });
+    return this.outcome();
   }
 
-  get #slotOrNone(): GroupEntry | undefined {
-    const { entry: slot } = this.#now;
-    return slot.group === undefined ? undefined : slot;
+  get #existingEntry(): GroupEntry | undefined {
+    const { entry } = this.#state;
+    return entry.group === undefined ? undefined : entry;
   }
 
   #context(): DecisionContext {
-    const { incarnation, nowMs, sourceExists } = this.#now;
+    const { incarnation, nowMs, sourceExists } = this.#state;
     return { ...fixedContext(this.#setup, sourceExists), nowMs, freshIncarnation: incarnation + 1 };
   }
 
   #change(part: Partial<Coordinator>): void {
-    this.#now = { ...this.#now, ...part };
+    this.#state = { ...this.#state, ...part };
   }
 
-  #send(memberId: string, answer: HeartbeatResponse, to: Sent['to']): void {
-    this.#sent.push({ memberId, answer, to });
+  #send(memberId: string, response: HeartbeatResponse, to: SentResponse['to']): void {
+    this.#sent.push({ memberId, response, to });
   }
 
-  #answer({ request }: DeferredHeartbeat, answer: HeartbeatResponse | undefined): void {
-    if (answer !== undefined) this.#send(request.memberId, answer, 'waiter');
+  #respondToDeferred(
+    { request }: DeferredHeartbeat,
+    response: HeartbeatResponse | undefined,
+  ): void {
+    if (response !== undefined) this.#send(request.memberId, response, 'deferred');
   }
 
-  #quietly(decision: GroupDecision<unknown> | undefined): Outcome {
+  #executeTimer(decision: GroupDecision<unknown> | undefined): Outcome {
     if (decision !== undefined) {
       this.#execute(decision);
-      this.#endWaitOfTheGone();
+      this.#expireOrphanedDeferral();
     }
-    return this.done();
+    return this.outcome();
   }
 
   #execute({ records, transient, effects }: GroupDecision<unknown>): void {
-    const before = this.#now;
+    const before = this.#state;
     this.#records.push(...records);
     let log = before.log;
     if (records.length > 0) {
@@ -232,7 +237,7 @@ export class Play {
   }
 
   #perform(effect: Effect): void {
-    const { sessions, rebalances, runs } = this.#now;
+    const { sessions, rebalances, runs } = this.#state;
     switch (effect.type) {
       case 'armSession':
         if (sessions.includes(effect.memberId)) return;
@@ -248,18 +253,18 @@ export class Play {
         return;
       case 'cancelMember':
         this.#cancelRebalance(effect.memberId);
-        this.#change({ sessions: sessions.filter((each) => each !== effect.memberId) });
+        this.#change({ sessions: sessions.filter((id) => id !== effect.memberId) });
         return;
       case 'armInitialDelay':
-        this.#change({ delayRuns: true });
+        this.#change({ initialDelayArmed: true });
         return;
       case 'cancelInitialDelay':
-        this.#change({ delayRuns: false });
+        this.#change({ initialDelayArmed: false });
         return;
       case 'startRun': {
         const { run } = effect;
-        const out = { run, result: runAssignor(this.#setup.assignor, run.problem) };
-        this.#change({ runs: [...runs, out].slice(-RUNS_OUT_MAX) });
+        const pending = { run, result: runAssignor(this.#setup.assignor, run.problem) };
+        this.#change({ runs: [...runs, pending].slice(-PENDING_RUNS_MAX) });
         return;
       }
       case 'prepareRun':
@@ -269,44 +274,45 @@ export class Play {
   }
 
   #cancelRebalance(memberId: string): void {
-    const { rebalances } = this.#now;
+    const { rebalances } = this.#state;
     if (!rebalances.has(memberId)) return;
     const next = new Map(rebalances);
     next.delete(memberId);
     this.#change({ rebalances: next });
   }
 
-  #park(held: DeferredHeartbeat): void {
-    this.#held = true;
-    const earlier = this.#now.parked;
-    if (earlier !== undefined && earlier.run !== held.run) this.#endWait(earlier);
-    const taken = this.#now.parked;
+  #defer(heartbeat: DeferredHeartbeat): void {
+    this.#isDeferred = true;
+    const earlier = this.#state.deferred;
+    if (earlier !== undefined && earlier.run !== heartbeat.run) this.#expireDeferral(earlier);
+    const existing = this.#state.deferred;
     this.#change({
-      parked: {
-        ...held,
-        joined: held.joined || (taken?.joined ?? false),
-        created: held.created || (taken?.created ?? false),
+      deferred: {
+        ...heartbeat,
+        joined: heartbeat.joined || (existing?.joined ?? false),
+        created: heartbeat.created || (existing?.created ?? false),
       },
     });
   }
 
-  #endWait(held: DeferredHeartbeat): void {
-    this.#change({ parked: undefined });
-    const { waitOver } = this.#setup.decisions;
-    const decision = waitOver(this.#slotOrNone, held, this.#context());
+  #expireDeferral(heartbeat: DeferredHeartbeat): void {
+    this.#change({ deferred: undefined });
+    const { deferralExpired } = this.#setup.decisions;
+    const decision = deferralExpired(this.#existingEntry, heartbeat, this.#context());
     this.#execute(decision);
-    if (decision.reply.kind === 'response') this.#answer(held, decision.reply.value);
+    if (decision.reply.kind === 'response')
+      this.#respondToDeferred(heartbeat, decision.reply.value);
   }
 
-  #endWaitOfTheGone(): void {
-    const { parked, entry: slot } = this.#now;
-    if (parked === undefined || slot.group?.members.has(parked.request.memberId)) return;
-    this.#endWait(parked);
+  #expireOrphanedDeferral(): void {
+    const { deferred, entry } = this.#state;
+    if (deferred === undefined || entry.group?.members.has(deferred.request.memberId)) return;
+    this.#expireDeferral(deferred);
   }
 }
 
 /** Rebuilds the group from a compacted log. */
-export function slotOf(log: Coordinator['log']): GroupEntry {
+export function replayLog(log: Coordinator['log']): GroupEntry {
   return inKeyOrder(log).reduce(apply, emptyGroupEntry(GROUP_ID));
 }
 
@@ -320,12 +326,12 @@ const contexts = new WeakMap<Setup, Map<boolean, FixedContext>>();
 
 /** The context is cached per setup because heartbeat handling compares settings by identity. */
 function fixedContext(setup: Setup, sourceExists: boolean): FixedContext {
-  const known = contexts.get(setup)?.get(sourceExists);
-  if (known !== undefined) return known;
+  const cached = contexts.get(setup)?.get(sourceExists);
+  if (cached !== undefined) return cached;
   const counts = partitionCounts(setup);
   if (!sourceExists) delete counts['in'];
   const topics: TopicsView = topicsOf(counts);
-  const made: FixedContext = {
+  const context: FixedContext = {
     settings: {
       ...GROUP_SETTINGS,
       numStandbyReplicas: setup.standbys,
@@ -335,7 +341,7 @@ function fixedContext(setup: Setup, sourceExists: boolean): FixedContext {
     },
     coordinator: {
       ...COORDINATOR_SETTINGS,
-      assignorResponseWaitMs: setup.answersWait ? 100 : 0,
+      assignorResponseWaitMs: setup.defersResponses ? 100 : 0,
       handoverHeartbeatIntervalMs: setup.profile === 'kip' ? 300 : 0,
     },
     behaviour: resolveBehaviour(setup.profile),
@@ -344,6 +350,6 @@ function fixedContext(setup: Setup, sourceExists: boolean): FixedContext {
     creationFailures: () => undefined,
   };
   const bySource = contexts.get(setup) ?? new Map<boolean, FixedContext>();
-  contexts.set(setup, bySource.set(sourceExists, made));
-  return made;
+  contexts.set(setup, bySource.set(sourceExists, context));
+  return context;
 }

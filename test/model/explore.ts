@@ -1,29 +1,29 @@
 import { errorMessage } from '../../machines/lib/error-message.ts';
-import { brokenRest, FAIR_MOVES_MAX, FairSchedule, type Violation } from './fair-schedule.ts';
+import { FAIR_MOVES_MAX, FairSchedule, type Violation, checkQuiescent } from './fair-schedule.ts';
 import { fingerprint } from './fingerprint.ts';
-import { brokenLaw, brokenStepLaw } from './laws.ts';
-import { isFair, type Move, type MoveKind, movesOf, play } from './moves.ts';
+import { isFair, type Move, type MoveKind, applyMove, enabledMoves } from './moves.ts';
 import type { Setup } from './setup.ts';
-import { startOf } from './start.ts';
-import type { World } from './world.ts';
+import { initialState } from './initial-state.ts';
+import { checkState, checkTransition } from './invariants.ts';
+import type { ModelState } from './state.ts';
 
 export type Bounds = {
   /** The maximum number of moves from the initial state. */
   readonly depthMax: number;
   /** The search starts no new level after finding this many distinct states. */
-  readonly worldsMax: number;
+  readonly statesMax: number;
 };
 
-export type Explored = {
+export type Exploration = {
   /** The number of distinct states. */
-  readonly worlds: number;
+  readonly states: number;
   /** The number of moves applied. */
   readonly moves: number;
   readonly movesByKind: ReadonlyMap<MoveKind, number>;
   /** The number of new states found at each depth. */
-  readonly worldsByDepth: readonly number[];
+  readonly statesByDepth: readonly number[];
   /** Whether every reachable state was expanded. */
-  readonly isWhole: boolean;
+  readonly isExhaustive: boolean;
   /** The largest number of moves that the fair schedule needed to reach quiescence. */
   readonly fairMovesMax: number;
   readonly violation: Violation | undefined;
@@ -35,7 +35,7 @@ export type Explored = {
  * - Safety: every state and transition must satisfy the invariants.
  * - Liveness: from every state, the fair schedule must bring all members to their targets.
  */
-export function explore(setup: Setup, bounds: Bounds): Explored {
+export function explore(setup: Setup, bounds: Bounds): Exploration {
   return new Explorer(setup, bounds).run();
 }
 
@@ -49,8 +49,8 @@ class Explorer {
   /** For each state, its successor in the fair schedule: itself if quiescent, -1 if unexpanded. */
   readonly #fairNext: number[] = [];
   readonly #movesByKind = new Map<MoveKind, number>();
-  readonly #worldsByDepth: number[] = [];
-  #played = 0;
+  readonly #statesByDepth: number[] = [];
+  #moveCount = 0;
   #violation: Violation | undefined;
 
   constructor(setup: Setup, bounds: Bounds) {
@@ -58,7 +58,7 @@ class Explorer {
     this.#bounds = bounds;
   }
 
-  run(): Explored {
+  run(): Exploration {
     const { stackTraceLimit } = Error;
     // The search throws thousands of ApiErrors, and their stack traces are never used.
     Error.stackTraceLimit = 0;
@@ -69,124 +69,124 @@ class Explorer {
     }
   }
 
-  #explore(): Explored {
-    const first = startOf(this.#setup).world;
+  #explore(): Exploration {
+    const first = initialState(this.#setup).state;
     this.#add(fingerprint(this.#setup, first), -1, undefined);
-    let frontier: [number, World][] = [[0, first]];
+    let frontier: [number, ModelState][] = [[0, first]];
     while (frontier.length > 0 && this.#violation === undefined) {
-      this.#worldsByDepth.push(frontier.length);
+      this.#statesByDepth.push(frontier.length);
       const isLast =
-        this.#worldsByDepth.length > this.#bounds.depthMax ||
-        this.#indexes.size >= this.#bounds.worldsMax;
+        this.#statesByDepth.length > this.#bounds.depthMax ||
+        this.#indexes.size >= this.#bounds.statesMax;
       if (isLast) break;
-      const next: [number, World][] = [];
-      for (const [index, world] of frontier) {
-        this.#open(index, world, next);
+      const next: [number, ModelState][] = [];
+      for (const [index, state] of frontier) {
+        this.#expand(index, state, next);
         if (this.#violation !== undefined) break;
       }
       frontier = next;
     }
-    const fairMovesMax = this.#violation === undefined ? this.#comeToRest(frontier) : 0;
+    const fairMovesMax = this.#violation === undefined ? this.#checkLiveness(frontier) : 0;
     return {
-      worlds: this.#indexes.size,
-      moves: this.#played,
+      states: this.#indexes.size,
+      moves: this.#moveCount,
       movesByKind: this.#movesByKind,
-      worldsByDepth: this.#worldsByDepth,
-      isWhole: frontier.length === 0,
+      statesByDepth: this.#statesByDepth,
+      isExhaustive: frontier.length === 0,
       fairMovesMax,
       violation: this.#violation,
     };
   }
 
-  #add(text: string, parent: number, move: Move | undefined): number {
+  #add(key: string, parent: number, move: Move | undefined): number {
     const index = this.#indexes.size;
-    this.#indexes.set(text, index);
+    this.#indexes.set(key, index);
     this.#parents.push(parent);
     this.#moves.push(move);
     this.#fairNext.push(-1);
     return index;
   }
 
-  #open(index: number, world: World, next: [number, World][]): void {
+  #expand(index: number, state: ModelState, next: [number, ModelState][]): void {
     const setup = this.#setup;
     this.#fairNext[index] = index;
-    for (const move of movesOf(setup, world)) {
-      this.#played++;
+    for (const move of enabledMoves(setup, state)) {
+      this.#moveCount++;
       this.#movesByKind.set(move.kind, (this.#movesByKind.get(move.kind) ?? 0) + 1);
-      const played = this.#play(index, world, move);
-      if (played === undefined) return;
-      const text = fingerprint(setup, played);
-      let to = this.#indexes.get(text);
+      const successor = this.#play(index, state, move);
+      if (successor === undefined) return;
+      const key = fingerprint(setup, successor);
+      let to = this.#indexes.get(key);
       if (to === undefined) {
-        to = this.#add(text, index, move);
-        next.push([to, played]);
-        const broken = brokenLaw(setup, played);
-        if (broken !== undefined) {
-          this.#violation = { broken, path: this.#pathTo(to) };
+        to = this.#add(key, index, move);
+        next.push([to, successor]);
+        const failure = checkState(setup, successor);
+        if (failure !== undefined) {
+          this.#violation = { failure, path: this.#pathTo(to) };
           return;
         }
       }
       if (isFair(move) && this.#fairNext[index] === index) this.#fairNext[index] = to;
     }
     if (this.#fairNext[index] !== index) return;
-    const broken = brokenRest(setup, world);
-    if (broken !== undefined) this.#violation = { broken, path: this.#pathTo(index) };
+    const failure = checkQuiescent(setup, state);
+    if (failure !== undefined) this.#violation = { failure, path: this.#pathTo(index) };
   }
 
-  #play(index: number, world: World, move: Move): World | undefined {
+  #play(index: number, state: ModelState, move: Move): ModelState | undefined {
     try {
-      const played = play(this.#setup, world, move);
-      const broken = brokenStepLaw(world, played);
-      if (broken === undefined) return played.state;
-      this.#violation = { broken, path: [...this.#pathTo(index), move] };
+      const transition = applyMove(this.#setup, state, move);
+      const failure = checkTransition(state, transition);
+      if (failure === undefined) return transition.state;
+      this.#violation = { failure, path: [...this.#pathTo(index), move] };
     } catch (cause) {
-      const broken = errorMessage(cause);
-      this.#violation = { broken, path: [...this.#pathTo(index), move] };
+      const failure = errorMessage(cause);
+      this.#violation = { failure, path: [...this.#pathTo(index), move] };
     }
     return undefined;
   }
 
   #pathTo(index: number): Move[] {
     const path: Move[] = [];
-    for (let at = index; at > 0; at = this.#parents[at] ?? 0) {
-      const move = this.#moves[at];
+    for (let current = index; current > 0; current = this.#parents[current] ?? 0) {
+      const move = this.#moves[current];
       if (move !== undefined) path.push(move);
     }
     return path.reverse();
   }
 
   /** Follows the fair schedule from every state and returns the length of the longest path. */
-  #comeToRest(frontier: readonly [number, World][]): number {
+  #checkLiveness(frontier: readonly [number, ModelState][]): number {
     const lengths = new Int32Array(this.#indexes.size).fill(-1);
     const schedule = new FairSchedule(this.#setup);
-    for (const [index, world] of frontier) {
-      const followed = schedule.follow(world);
+    for (const [index, state] of frontier) {
+      const followed = schedule.follow(state);
       if (typeof followed === 'number') lengths[index] = followed;
       else {
         this.#violation = { ...followed, path: [...this.#pathTo(index), ...followed.path] };
         return 0;
       }
     }
-    let most = 0;
+    let longest = 0;
     for (let index = 0; index < lengths.length; index++) {
-      const way: number[] = [];
-      let at = index;
-      while ((lengths[at] ?? 0) < 0 && this.#fairNext[at] !== at) {
-        way.push(at);
-        at = this.#fairNext[at] ?? at;
-        if (way.length > FAIR_MOVES_MAX) {
+      const chain: number[] = [];
+      let current = index;
+      while ((lengths[current] ?? 0) < 0 && this.#fairNext[current] !== current) {
+        chain.push(current);
+        current = this.#fairNext[current] ?? current;
+        if (chain.length > FAIR_MOVES_MAX) {
           this.#violation = {
-            broken: 'The fair schedule does not terminate',
+            failure: 'The fair schedule does not terminate',
             path: this.#pathTo(index),
           };
           return 0;
         }
       }
-      let length = Math.max(0, lengths[at] ?? 0);
-      lengths[at] = length;
-      for (const each of way.reverse()) lengths[each] = ++length;
-      most = Math.max(most, length);
+      let length = Math.max(0, lengths[current] ?? 0);
+      lengths[current] = length;
+      for (const visited of chain.reverse()) lengths[visited] = ++length;
+      longest = Math.max(longest, length);
     }
-    return most;
+    return longest;
   }
 }

@@ -1,11 +1,11 @@
 import { sameTasksByRole } from '../../machines/model/task-list.ts';
 import { fingerprint, taskBits } from './fingerprint.ts';
-import { isFair, type Move, movesOf, play } from './moves.ts';
+import { isFair, type Move, applyMove, enabledMoves } from './moves.ts';
 import { MEMBERS, type Setup } from './setup.ts';
-import { AWAY, type World } from './world.ts';
+import { type ModelState, OFFLINE } from './state.ts';
 
 /** A violated property and the moves that lead to it. */
-export type Violation = { readonly broken: string; readonly path: readonly Move[] };
+export type Violation = { readonly failure: string; readonly path: readonly Move[] };
 
 /** A fair schedule that exceeds this many moves is treated as a livelock. */
 export const FAIR_MOVES_MAX = 200;
@@ -13,14 +13,14 @@ export const FAIR_MOVES_MAX = 200;
 /** Returns the first fair move that changes the state, or undefined if the state is quiescent. */
 export function fairMove(
   setup: Setup,
-  world: World,
-): { readonly move: Move; readonly world: World; readonly text: string } | undefined {
-  const before = fingerprint(setup, world);
-  for (const move of movesOf(setup, world)) {
+  state: ModelState,
+): { readonly move: Move; readonly state: ModelState; readonly key: string } | undefined {
+  const before = fingerprint(setup, state);
+  for (const move of enabledMoves(setup, state)) {
     if (!isFair(move)) break;
-    const next = play(setup, world, move).state;
-    const text = fingerprint(setup, next);
-    if (text !== before) return { move, world: next, text };
+    const next = applyMove(setup, state, move).state;
+    const key = fingerprint(setup, next);
+    if (key !== before) return { move, state: next, key };
   }
   return undefined;
 }
@@ -32,56 +32,59 @@ export function fairMove(
 export class FairSchedule {
   readonly #setup: Setup;
   /** The number of moves to quiescence, by fingerprint. */
-  readonly #known = new Map<string, number>();
+  readonly #distances = new Map<string, number>();
 
   constructor(setup: Setup) {
     this.#setup = setup;
   }
 
   /** Returns the number of moves from `start` to quiescence, or a violation found on the way. */
-  follow(start: World): number | Violation {
-    const passed: string[] = [];
+  follow(start: ModelState): number | Violation {
+    const visited: string[] = [];
     const path: Move[] = [];
-    let world = start;
-    let text = fingerprint(this.#setup, world);
-    let left = this.#known.get(text);
-    while (left === undefined) {
-      const next = fairMove(this.#setup, world);
+    let state = start;
+    let key = fingerprint(this.#setup, state);
+    let remaining = this.#distances.get(key);
+    while (remaining === undefined) {
+      const next = fairMove(this.#setup, state);
       if (next === undefined) {
-        const broken = brokenRest(this.#setup, world);
-        if (broken !== undefined) return { broken, path };
-        this.#known.set(text, 0);
-        left = 0;
+        const failure = checkQuiescent(this.#setup, state);
+        if (failure !== undefined) return { failure, path };
+        this.#distances.set(key, 0);
+        remaining = 0;
         break;
       }
-      passed.push(text);
+      visited.push(key);
       path.push(next.move);
       if (path.length > FAIR_MOVES_MAX)
-        return { broken: 'The fair schedule does not terminate', path };
-      ({ world, text } = next);
-      left = this.#known.get(text);
+        return { failure: 'The fair schedule does not terminate', path };
+      ({ state, key } = next);
+      remaining = this.#distances.get(key);
     }
-    const moves = left + passed.length;
-    for (const [at, each] of passed.entries()) this.#known.set(each, moves - at);
+    const moves = remaining + visited.length;
+    for (const [index, visitedKey] of visited.entries())
+      this.#distances.set(visitedKey, moves - index);
     return moves;
   }
 }
 
 /** Checks that a quiescent state has converged and that its heartbeats write no records. */
-export function brokenRest(setup: Setup, world: World): string | undefined {
-  const broken = unreached(setup, world);
-  if (broken !== undefined) return `Quiescent, but ${broken}`;
-  for (const move of movesOf(setup, world)) {
-    const writes = move.kind === 'beat' && play(setup, world, move).records.length > 0;
-    if (writes) return `Quiescent, but a heartbeat from ${MEMBERS[move.at]} writes records`;
+export function checkQuiescent(setup: Setup, state: ModelState): string | undefined {
+  const failure = checkConverged(setup, state);
+  if (failure !== undefined) return `Quiescent, but ${failure}`;
+  for (const move of enabledMoves(setup, state)) {
+    const writes = move.kind === 'heartbeat' && applyMove(setup, state, move).records.length > 0;
+    if (writes) return `Quiescent, but a heartbeat from ${MEMBERS[move.index]} writes records`;
   }
   return undefined;
 }
 
 /** Checks that the group is Empty, or Stable with every client running its target assignment. */
-function unreached(setup: Setup, { clients, coordinator }: World): string | undefined {
+function checkConverged(setup: Setup, { clients, coordinator }: ModelState): string | undefined {
   const { group } = coordinator.entry;
-  const present = clients.flatMap((client, at) => (client.epoch === AWAY ? [] : [{ client, at }]));
+  const present = clients.flatMap((client, index) =>
+    client.epoch === OFFLINE ? [] : [{ client, index }],
+  );
   if (present.length === 0) {
     return group === undefined || group.state === 'Empty'
       ? undefined
@@ -89,14 +92,14 @@ function unreached(setup: Setup, { clients, coordinator }: World): string | unde
   }
   if (group?.state !== 'Stable') return `the group is ${group?.state ?? 'missing'}`;
   let owned = 0;
-  for (const { client, at } of present) {
-    const name = MEMBERS[at] ?? '';
+  for (const { client, index } of present) {
+    const name = MEMBERS[index] ?? '';
     const target = group.targets.get(name);
     if (client.epoch !== group.assignmentEpoch) return `${name} is at epoch ${client.epoch}`;
-    if (target === undefined || !sameTasksByRole(client.runs, target)) {
+    if (target === undefined || !sameTasksByRole(client.running, target)) {
       return `${name} is not running its target assignment`;
     }
-    owned |= taskBits(client.runs.active);
+    owned |= taskBits(client.running.active);
   }
   // Members with a stale topology get no new tasks, so if all are stale, tasks may be unassigned.
   const { epoch = 0 } = group.topology ?? {};

@@ -10,7 +10,7 @@ import type { GroupTransientState } from '../../machines/model/transient-state.t
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
 import { INTERVAL_MS } from './coordinator.ts';
 import { MEMBERS, type Setup } from './setup.ts';
-import { AWAY, type Coordinator, type RunOut, type World } from './world.ts';
+import { type Coordinator, type ModelState, OFFLINE, type PendingRun } from './state.ts';
 
 /**
  * Encodes a state as a short string that is equal for states with the same future behaviour.
@@ -34,39 +34,39 @@ import { AWAY, type Coordinator, type RunOut, type World } from './world.ts';
  * hide states but never cause a false violation. The random walks check that states with equal
  * fingerprints have equivalent successors.
  */
-export function fingerprint(setup: Setup, world: World): string {
+export function fingerprint(setup: Setup, state: ModelState): string {
   const out: number[] = [];
-  const { coordinator, clients, late } = world;
+  const { coordinator, clients, late } = state;
   const { group } = coordinator.entry;
   putGroup(out, setup, coordinator);
-  clients.forEach((client, at) => {
-    const memberId = MEMBERS[at] ?? '';
+  clients.forEach((client, index) => {
+    const memberId = MEMBERS[index] ?? '';
     const member = group?.members.get(memberId);
     if (group === undefined || member === undefined) out.push(0);
     else {
-      const lateClaim = late?.who === at ? late.request.memberEpoch : AWAY;
+      const lateClaim = late?.memberIndex === index ? late.request.memberEpoch : OFFLINE;
       putMember(out, coordinator, group, member, [client.epoch, lateClaim]);
-      if (setup.warmups > 0) putWarming(out, coordinator.entry.transient, group, memberId);
+      if (setup.warmups > 0) putWarmups(out, coordinator.entry.transient, group, memberId);
       if (setup.faults.deletion) out.push(Math.max(0, member.memberEpoch));
     }
     putClaim(out, setup, group, member, client.epoch);
     out.push(
       flags(
-        client.saysAll,
-        client.awaits,
-        client.disowned,
+        client.sendsTasks,
+        client.isWaiting,
+        client.isRemoved,
         client.topologyEpoch === 1,
         client.isCaughtUp,
       ),
     );
-    putTasks(out, client.told);
-    putTasks(out, client.runs);
-    putTasks(out, world.keeps[at] ?? NO_TASKS_BY_ROLE);
+    putTasks(out, client.assigned);
+    putTasks(out, client.running);
+    putTasks(out, state.granted[index] ?? NO_TASKS_BY_ROLE);
   });
   if (late === undefined) out.push(0);
   else {
     const member = group?.members.get(late.request.memberId);
-    out.push(1 + late.who);
+    out.push(1 + late.memberIndex);
     putClaim(out, setup, group, member, late.request.memberEpoch);
     putOwned(out, late.request);
   }
@@ -74,11 +74,11 @@ export function fingerprint(setup: Setup, world: World): string {
 }
 
 function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
-  const { entry: slot, parked, runs, nowMs } = coordinator;
-  const { group, transient } = slot;
-  const isWithin = (sinceMs: number | undefined) =>
+  const { entry, deferred, runs, nowMs } = coordinator;
+  const { group, transient } = entry;
+  const isWithinInterval = (sinceMs: number | undefined) =>
     sinceMs !== undefined && setup.assignmentInterval && nowMs - sinceMs < INTERVAL_MS;
-  out.push(flags(coordinator.sourceExists, coordinator.delayRuns, group === undefined));
+  out.push(flags(coordinator.sourceExists, coordinator.initialDelayArmed, group === undefined));
   if (group !== undefined) {
     const { groupEpoch, assignmentEpoch } = group;
     if (setup.faults.deletion) out.push(groupEpoch, assignmentEpoch);
@@ -92,8 +92,8 @@ function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
         transient.configured?.problem === undefined,
         transient.refreshDue,
         transient.inInitialDelay,
-        isWithin(group.assignmentTimestampMs),
-        isWithin(transient.runFailedAtMs),
+        isWithinInterval(group.assignmentTimestampMs),
+        isWithinInterval(transient.runFailedAtMs),
         transient.run === undefined,
       ),
       memberCode(transient.run?.waitingMemberId),
@@ -101,9 +101,9 @@ function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
   }
   out.push(runs.length);
   for (const run of runs) putRun(out, coordinator, run);
-  if (parked === undefined) out.push(0);
+  if (deferred === undefined) out.push(0);
   else {
-    const { request, joined, created, run } = parked;
+    const { request, joined, created, run } = deferred;
     out.push(
       memberCode(request.memberId),
       flags(joined, created, run === transient.run?.run, request.memberEpoch === 0),
@@ -121,13 +121,13 @@ const STATE_CODES: Readonly<Record<MemberState, number>> = {
 
 function putMember(
   out: number[],
-  { entry: slot, sessions, rebalances }: Coordinator,
+  { entry, sessions, rebalances }: Coordinator,
   group: Group,
   member: Member,
   claims: readonly number[],
 ): void {
   const { memberId, memberEpoch, previousMemberEpoch } = member;
-  const heard = slot.transient.members.get(memberId);
+  const memberTransient = entry.transient.members.get(memberId);
   const target = group.targets.get(memberId);
   const armedEpoch = rebalances.get(memberId);
   out.push(
@@ -141,8 +141,8 @@ function putMember(
     1 + member.topologyEpoch,
     flags(
       sessions.includes(memberId),
-      heard?.acknowledged ?? true,
-      heard?.onShortInterval ?? false,
+      memberTransient?.acknowledged ?? true,
+      memberTransient?.onShortInterval ?? false,
       target === undefined,
       armedEpoch !== undefined,
       armedEpoch === memberEpoch,
@@ -154,20 +154,20 @@ function putMember(
 }
 
 /** Encodes the member's warm-up progress and its slice of the intermediate assignment. */
-function putWarming(
+function putWarmups(
   out: number[],
   transient: GroupTransientState,
   group: Group,
   memberId: string,
 ): void {
   const { intermediate } = transient;
-  const heard = transient.members.get(memberId);
-  const reported = heard?.taskOffsets ?? [];
-  out.push(heard?.heartbeatVersion === undefined ? 0 : 1, offsetBits(reported));
+  const memberTransient = transient.members.get(memberId);
+  const reported = memberTransient?.taskOffsets ?? [];
+  out.push(memberTransient?.heartbeatVersion === undefined ? 0 : 1, offsetBits(reported));
   out.push(offsetBits(reported.filter(({ offset }) => offset > 0n)));
-  const isOfTarget = intermediate?.assignmentEpoch === group.assignmentEpoch;
-  const slice = isOfTarget ? intermediate.refinement.slices.get(memberId) : undefined;
-  out.push(flags(isOfTarget, slice !== undefined));
+  const isCurrent = intermediate?.assignmentEpoch === group.assignmentEpoch;
+  const slice = isCurrent ? intermediate.refinement.slices.get(memberId) : undefined;
+  out.push(flags(isCurrent, slice !== undefined));
   if (slice !== undefined) putTasks(out, slice);
 }
 
@@ -207,18 +207,18 @@ function claimCode(group: Group | undefined, member: Member | undefined, claim: 
   return claim === next ? 13 : ABOVE + claim - assignmentEpoch;
 }
 
-function putRun(out: number[], { entry: slot }: Coordinator, { run, result }: RunOut): void {
-  const { group, transient } = slot;
-  const isOurs = run.incarnation === transient.incarnation && run.run === transient.run?.run;
-  if (!isOurs || group === undefined) {
+function putRun(out: number[], { entry }: Coordinator, { run, result }: PendingRun): void {
+  const { group, transient } = entry;
+  const isCurrent = run.incarnation === transient.incarnation && run.run === transient.run?.run;
+  if (!isCurrent || group === undefined) {
     out.push(0);
     return;
   }
   const { groupEpoch } = run;
   out.push(groupEpoch === group.groupEpoch ? 1 : groupEpoch > group.assignmentEpoch ? 2 : 3);
   out.push(1 + run.problem.topologyEpoch, result.targets.length);
-  [...result.targets].forEach(({ active, standby }, at) => {
-    out.push(memberCode(result.memberIds[at]), taskBits(active), taskBits(standby));
+  [...result.targets].forEach(({ active, standby }, index) => {
+    out.push(memberCode(result.memberIds[index]), taskBits(active), taskBits(standby));
   });
 }
 
@@ -250,7 +250,7 @@ export function taskBits(tasks: TaskList): number {
 }
 
 function flags(...set: readonly boolean[]): number {
-  return set.reduce((bits, is, at) => (is ? bits | (1 << at) : bits), 0);
+  return set.reduce((bits, isSet, index) => (isSet ? bits | (1 << index) : bits), 0);
 }
 
 /** Returns the member's 1-based index, or 0 for no member. */

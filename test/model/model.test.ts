@@ -1,22 +1,22 @@
 import { expect } from 'chai';
 import { SeededRandom } from '../support/seeded-random.ts';
 import { explore } from './explore.ts';
-import { historyOf } from './history.ts';
 import { MUTANTS } from './mutants.ts';
 import { walk } from './walks.ts';
-import { LATE_REPORT, PLANS } from './worlds.ts';
+import { LATE_REPORT, PLANS } from './plans.ts';
+import { renderTrace } from './render-trace.ts';
 
 const UNBOUNDED = Number.POSITIVE_INFINITY;
 
 describe('model check', () => {
   describe('invariants hold in a shallow search', () => {
     for (const { setup, quick } of PLANS) {
-      it(`${setup.name}: ${quick.worlds} states within ${quick.depthMax} moves`, () => {
-        const { worlds, violation } = explore(setup, { ...quick, worldsMax: UNBOUNDED });
+      it(`${setup.name}: ${quick.states} states within ${quick.depthMax} moves`, () => {
+        const { states, violation } = explore(setup, { ...quick, statesMax: UNBOUNDED });
         if (violation !== undefined) {
-          throw new Error(historyOf(setup, violation.path, violation.broken));
+          throw new Error(renderTrace(setup, violation.path, violation.failure));
         }
-        expect(worlds).to.equal(quick.worlds);
+        expect(states).to.equal(quick.states);
       });
     }
   });
@@ -25,8 +25,8 @@ describe('model check', () => {
     for (const { setup } of PLANS) {
       it(setup.name, () => {
         const walked = walk(setup, { random: new SeededRandom(1), walks: 5, steps: 60 });
-        if (walked.broken !== undefined) {
-          throw new Error(historyOf(setup, walked.path, walked.broken));
+        if (walked.failure !== undefined) {
+          throw new Error(renderTrace(setup, walked.path, walked.failure));
         }
         expect(walked.compared).to.be.above(0);
       });
@@ -34,29 +34,29 @@ describe('model check', () => {
   });
 
   describe('detects', () => {
-    for (const { fault, decisions, setup, noticed } of MUTANTS) {
+    for (const { fault, decisions, setup, expectedFailure } of MUTANTS) {
       it(fault, () => {
-        const { violation } = explore({ ...setup, decisions }, { depthMax: 14, worldsMax: 30_000 });
-        expect(violation?.broken).to.match(noticed);
+        const { violation } = explore({ ...setup, decisions }, { depthMax: 14, statesMax: 30_000 });
+        expect(violation?.failure).to.match(expectedFailure);
       });
     }
 
     it('a limit of the protocol: a delayed request can release a task that is still running', () => {
-      const { violation } = explore(LATE_REPORT, { depthMax: 14, worldsMax: 30_000 });
-      expect(violation?.broken).to.match(/runs another member's active task/);
-      expect(violation?.path.map(({ kind }) => kind)).to.include('lateArrives');
+      const { violation } = explore(LATE_REPORT, { depthMax: 14, statesMax: 30_000 });
+      expect(violation?.failure).to.match(/runs another member's active task/);
+      expect(violation?.path.map(({ kind }) => kind)).to.include('delayedRequestArrives');
     });
   });
 
   describe('a path rendered as a trace ends in the same group state', () => {
     for (const { setup } of PLANS) {
       it(setup.name, () => {
-        const { path, world } = walk(setup, { random: new SeededRandom(2), walks: 1, steps: 40 });
-        const { group } = world.coordinator.entry;
-        const told = historyOf(setup, path, 'a walk')
+        const { path, state } = walk(setup, { random: new SeededRandom(2), walks: 1, steps: 40 });
+        const { group } = state.coordinator.entry;
+        const lastGroupLine = renderTrace(setup, path, 'a walk')
           .match(/^group: .*$/gm)
           ?.at(-1);
-        expect(told).to.equal(
+        expect(lastGroupLine).to.equal(
           group === undefined
             ? 'group: none'
             : `group: ${group.state.toLowerCase()} ${group.groupEpoch}/${group.assignmentEpoch}`,

@@ -4,295 +4,323 @@ import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
 import {
-  afterAnswer,
   afterLoss,
-  copiesOf,
-  isSettled,
-  leaveOf,
-  requestOf,
-  settled,
-  toJoin,
+  afterResponse,
+  isReconciled,
+  leaveRequest,
+  nextRequest,
+  reconcile,
+  replicasOf,
+  resetForJoin,
 } from './client.ts';
-import { type Outcome, Play, type Sent } from './coordinator.ts';
-import { afterReport, afterTold } from './keeps.ts';
+import { type Outcome, CoordinatorStep, type SentResponse } from './coordinator.ts';
 import { MEMBERS, type Setup } from './setup.ts';
-import { AWAY, AWAY_CLIENT, type Client, type RunOut, type World } from './world.ts';
+import { type Client, type ModelState, OFFLINE, OFFLINE_CLIENT, type PendingRun } from './state.ts';
+import { grantAssigned, releaseUnreported } from './granted-tasks.ts';
 
 /** The transitions of the model. The moves of the fair schedule come first, in priority order. */
 export const MOVE_KINDS = [
   /** A client opens and closes tasks to match its assignment. */
-  'settle',
+  'reconcile',
   /** A client's standby and warm-up tasks catch up. */
   'catchUp',
-  'runOver',
-  'waitOver',
-  'delayOver',
-  'sourceBack',
+  'runFinished',
+  'deferralExpired',
+  'initialDelayExpired',
+  'sourceRecreated',
   'timePasses',
-  'sessionOfGone',
+  'offlineSessionExpires',
   /** A client sends a heartbeat, or a join if it has no epoch, and receives the response. */
-  'beat',
+  'heartbeat',
   'rebalanceExpires',
   /** A client that missed its assignment drops its tasks in order to rejoin. */
-  'forget',
+  'reset',
   /** The remaining moves are faults and membership changes, which the fair schedule excludes. */
   'join',
   'joinUpgraded',
-  'beatUnread',
-  'beatLost',
-  'beatLate',
-  'giveUp',
+  'responseLost',
+  'requestLost',
+  'requestDelayed',
+  'stopWaiting',
   'leave',
-  'pause',
-  'leaveLate',
-  'die',
-  'lateArrives',
+  'leaveTemporarily',
+  'leaveDelayed',
+  'crash',
+  'delayedRequestArrives',
   'sessionExpires',
   'runFails',
   'restart',
   'delete',
-  'sourceGoes',
+  'sourceDeleted',
 ] as const;
 export type MoveKind = (typeof MOVE_KINDS)[number];
 /** `index` selects the member or pending run, and is 0 for moves that need neither. */
-export type Move = { readonly kind: MoveKind; readonly at: number };
+export type Move = { readonly kind: MoveKind; readonly index: number };
 
 /** Whether a move belongs to the fair schedule, which has no faults or membership changes. */
 export function isFair({ kind }: Move): boolean {
-  return MOVE_KINDS.indexOf(kind) <= MOVE_KINDS.indexOf('forget');
+  return MOVE_KINDS.indexOf(kind) <= MOVE_KINDS.indexOf('reset');
 }
 
 /** The state after a move, and the move's outputs. */
-export type Played = {
-  readonly state: World;
-  readonly sent: readonly Sent[];
+export type Transition = {
+  readonly state: ModelState;
+  readonly sent: readonly SentResponse[];
   readonly records: readonly GroupRecord[];
   /** The assignor runs that completed or failed. */
-  readonly ended: readonly RunOut[];
+  readonly finishedRuns: readonly PendingRun[];
 };
 
 /** Returns the moves enabled in a state, starting with the fair moves in priority order. */
-export function movesOf(setup: Setup, world: World): readonly Move[] {
+export function enabledMoves(setup: Setup, state: ModelState): readonly Move[] {
   const moves: Move[] = [];
-  const add = (kind: MoveKind, at = 0): void => {
-    moves.push(moveOf(kind, at));
+  const add = (kind: MoveKind, index = 0): void => {
+    moves.push(internMove(kind, index));
   };
-  const { coordinator, clients, late } = world;
-  const { faults: may } = setup;
-  const each = (test: (client: Client, at: number) => boolean, kind: MoveKind) => {
-    clients.forEach((client, at) => {
-      if (test(client, at)) add(kind, at);
+  const { coordinator, clients, late } = state;
+  const { faults } = setup;
+  const addForClients = (test: (client: Client, index: number) => boolean, kind: MoveKind) => {
+    clients.forEach((client, index) => {
+      if (test(client, index)) add(kind, index);
     });
   };
-  const isFree = ({ epoch, awaits }: Client) => epoch !== AWAY && !awaits;
-  each((client) => !isSettled(client), 'settle');
-  if (setup.warmups > 0) each((client) => isBehind(client), 'catchUp');
-  for (const at of coordinator.runs.keys()) add('runOver', at);
-  if (coordinator.parked !== undefined) add('waitOver');
-  if (coordinator.delayRuns) add('delayOver');
-  if (!coordinator.sourceExists) add('sourceBack');
+  const canSend = ({ epoch, isWaiting }: Client) => epoch !== OFFLINE && !isWaiting;
+  addForClients((client) => !isReconciled(client), 'reconcile');
+  if (setup.warmups > 0) addForClients((client) => isBehind(client), 'catchUp');
+  for (const index of coordinator.runs.keys()) add('runFinished', index);
+  if (coordinator.deferred !== undefined) add('deferralExpired');
+  if (coordinator.initialDelayArmed) add('initialDelayExpired');
+  if (!coordinator.sourceExists) add('sourceRecreated');
   if (setup.assignmentInterval) add('timePasses');
-  const hasSession = (at: number) => coordinator.sessions.includes(MEMBERS[at] ?? '');
-  each(({ epoch }, at) => epoch === AWAY && hasSession(at), 'sessionOfGone');
-  each(isFree, 'beat');
-  each((_, at) => coordinator.rebalances.has(MEMBERS[at] ?? ''), 'rebalanceExpires');
+  const hasSession = (index: number) => coordinator.sessions.includes(MEMBERS[index] ?? '');
+  addForClients(
+    ({ epoch }, index) => epoch === OFFLINE && hasSession(index),
+    'offlineSessionExpires',
+  );
+  addForClients(canSend, 'heartbeat');
+  addForClients((_, index) => coordinator.rebalances.has(MEMBERS[index] ?? ''), 'rebalanceExpires');
   // Kafka sends an assignment only once, so a member that missed it must rejoin to get it.
-  if (setup.profile === 'kafka') each((_, at) => hasMissedTasks(world, at), 'forget');
-  each(({ epoch }) => epoch === AWAY, 'join');
-  if (may.upgrades) each(({ epoch }) => epoch === AWAY, 'joinUpgraded');
-  if (may.losses) {
-    each(isFree, 'beatUnread');
-    each((client) => isFree(client) && !client.saysAll, 'beatLost');
-    each(({ awaits }) => awaits, 'giveUp');
+  if (setup.profile === 'kafka') addForClients((_, index) => hasMissedTasks(state, index), 'reset');
+  addForClients(({ epoch }) => epoch === OFFLINE, 'join');
+  if (faults.upgrades) addForClients(({ epoch }) => epoch === OFFLINE, 'joinUpgraded');
+  if (faults.losses) {
+    addForClients(canSend, 'responseLost');
+    addForClients((client) => canSend(client) && !client.sendsTasks, 'requestLost');
+    addForClients(({ isWaiting }) => isWaiting, 'stopWaiting');
   }
-  if (may.lateRequests && late === undefined) {
-    each(isFree, 'beatLate');
-    each(({ epoch }) => epoch > 0, 'leaveLate');
+  if (faults.lateRequests && late === undefined) {
+    addForClients(canSend, 'requestDelayed');
+    addForClients(({ epoch }) => epoch > 0, 'leaveDelayed');
   }
-  if (late !== undefined) add('lateArrives');
-  if (may.leaves) {
-    each(({ epoch }) => epoch > 0, 'leave');
-    each(({ epoch }) => epoch !== AWAY, 'die');
+  if (late !== undefined) add('delayedRequestArrives');
+  if (faults.leaves) {
+    addForClients(({ epoch }) => epoch > 0, 'leave');
+    addForClients(({ epoch }) => epoch !== OFFLINE, 'crash');
   }
-  if (may.breaks) each(({ epoch }, at) => epoch > 0 && isStatic(setup, at), 'pause');
-  if (may.timers) each(({ epoch }, at) => epoch !== AWAY && hasSession(at), 'sessionExpires');
-  if (may.slowRuns) for (const at of coordinator.runs.keys()) add('runFails', at);
-  if (may.restarts && coordinator.entry.group !== undefined) add('restart');
+  if (faults.temporaryLeaves)
+    addForClients(({ epoch }, index) => epoch > 0 && isStatic(setup, index), 'leaveTemporarily');
+  if (faults.timers)
+    addForClients(({ epoch }, index) => epoch !== OFFLINE && hasSession(index), 'sessionExpires');
+  if (faults.slowRuns) for (const index of coordinator.runs.keys()) add('runFails', index);
+  if (faults.restarts && coordinator.entry.group !== undefined) add('restart');
   const isEmpty = coordinator.entry.group?.state === 'Empty';
-  if (may.deletion && isEmpty) add('delete');
-  if (may.topics && coordinator.sourceExists && !isEmpty) add('sourceGoes');
+  if (faults.deletion && isEmpty) add('delete');
+  if (faults.topics && coordinator.sourceExists && !isEmpty) add('sourceDeleted');
   return moves;
 }
 
-function isBehind({ runs, isCaughtUp }: Client): boolean {
-  return !isCaughtUp && copiesOf(runs).length > 0;
+function isBehind({ running, isCaughtUp }: Client): boolean {
+  return !isCaughtUp && replicasOf(running).length > 0;
 }
 
-function isStatic({ instances }: Setup, at: number): boolean {
-  return (instances[at] ?? null) !== null;
+function isStatic({ instances }: Setup, index: number): boolean {
+  return (instances[index] ?? null) !== null;
 }
 
-function hasMissedTasks({ clients, coordinator }: World, at: number): boolean {
-  const client = clients[at];
+function hasMissedTasks({ clients, coordinator }: ModelState, index: number): boolean {
+  const client = clients[index];
   const { group } = coordinator.entry;
-  const member = group?.members.get(MEMBERS[at] ?? '');
+  const member = group?.members.get(MEMBERS[index] ?? '');
   if (client === undefined || member === undefined) return false;
-  const isAtRest = member.state === 'stable' && member.memberEpoch === group?.assignmentEpoch;
+  const isUpToDate = member.state === 'stable' && member.memberEpoch === group?.assignmentEpoch;
   return (
-    isAtRest &&
+    isUpToDate &&
     client.epoch === member.memberEpoch &&
-    !sameTasksByRole(client.told, member.assigned)
+    !sameTasksByRole(client.assigned, member.assigned)
   );
 }
 
 const table = new Map<MoveKind, Move[]>(MOVE_KINDS.map((kind) => [kind, []]));
 
 /** Returns a shared instance of the move, because the explorer stores one for every state. */
-function moveOf(kind: MoveKind, at: number): Move {
+function internMove(kind: MoveKind, index: number): Move {
   const known = table.get(kind) ?? [];
-  known[at] ??= { kind, at };
-  return known[at];
+  known[index] ??= { kind, index };
+  return known[index];
 }
 
 /** Applies a move. This is a pure function. */
-export function play(setup: Setup, world: World, { kind, at }: Move): Played {
-  const client = world.clients[at] ?? AWAY_CLIENT;
-  const memberId = MEMBERS[at] ?? '';
-  const coordinator = () => new Play(setup, world.coordinator);
+export function applyMove(setup: Setup, state: ModelState, { kind, index }: Move): Transition {
+  const client = state.clients[index] ?? OFFLINE_CLIENT;
+  const memberId = MEMBERS[index] ?? '';
+  const coordinator = () => new CoordinatorStep(setup, state.coordinator);
   switch (kind) {
-    case 'settle':
-      return still(withClient(world, at, settled(client)));
+    case 'reconcile':
+      return withoutOutput(withClient(state, index, reconcile(client)));
     case 'catchUp':
-      return still(withClient(world, at, { ...client, isCaughtUp: true }));
+      return withoutOutput(withClient(state, index, { ...client, isCaughtUp: true }));
     case 'join':
-      return send(setup, world, at, toJoin(AWAY_CLIENT), 'read');
+      return send(setup, state, index, resetForJoin(OFFLINE_CLIENT), 'read');
     case 'joinUpgraded': {
-      const upgraded = { ...AWAY_CLIENT, topologyEpoch: 1 };
-      return send(setup, world, at, toJoin(upgraded), 'read');
+      const upgraded = { ...OFFLINE_CLIENT, topologyEpoch: 1 };
+      return send(setup, state, index, resetForJoin(upgraded), 'read');
     }
-    case 'beat':
-      return send(setup, world, at, client, 'read');
-    case 'beatUnread':
-      return send(setup, world, at, client, 'unread');
-    case 'beatLost':
-      return still(withClient(world, at, afterLoss(client)));
-    case 'beatLate': {
-      const request = requestOf(setup, client, at);
-      return still({ ...withClient(world, at, afterLoss(client)), late: { who: at, request } });
-    }
-    case 'giveUp':
-      return still(withClient(world, at, afterLoss(client)));
-    case 'forget':
-      return still(withClient(world, at, toJoin(client)));
-    case 'die':
-      return still(withClient(world, at, AWAY_CLIENT));
-    case 'leave':
-      return take(setup, withClient(world, at, AWAY_CLIENT), at, leaveOf(setup, at));
-    case 'pause': {
-      const paused = withClient(world, at, AWAY_CLIENT);
-      return take(setup, paused, at, leaveOf(setup, at, STATIC_LEAVE_EPOCH));
-    }
-    case 'leaveLate':
-      return still({
-        ...withClient(world, at, AWAY_CLIENT),
-        late: { who: at, request: leaveOf(setup, at) },
+    case 'heartbeat':
+      return send(setup, state, index, client, 'read');
+    case 'responseLost':
+      return send(setup, state, index, client, 'unread');
+    case 'requestLost':
+      return withoutOutput(withClient(state, index, afterLoss(client)));
+    case 'requestDelayed': {
+      const request = nextRequest(setup, client, index);
+      return withoutOutput({
+        ...withClient(state, index, afterLoss(client)),
+        late: { memberIndex: index, request },
       });
-    case 'lateArrives':
-      return world.late === undefined
-        ? still(world)
-        : take(setup, { ...world, late: undefined }, world.late.who, world.late.request);
+    }
+    case 'stopWaiting':
+      return withoutOutput(withClient(state, index, afterLoss(client)));
+    case 'reset':
+      return withoutOutput(withClient(state, index, resetForJoin(client)));
+    case 'crash':
+      return withoutOutput(withClient(state, index, OFFLINE_CLIENT));
+    case 'leave':
+      return deliverRequest(
+        setup,
+        withClient(state, index, OFFLINE_CLIENT),
+        index,
+        leaveRequest(setup, index),
+      );
+    case 'leaveTemporarily': {
+      const paused = withClient(state, index, OFFLINE_CLIENT);
+      return deliverRequest(setup, paused, index, leaveRequest(setup, index, STATIC_LEAVE_EPOCH));
+    }
+    case 'leaveDelayed':
+      return withoutOutput({
+        ...withClient(state, index, OFFLINE_CLIENT),
+        late: { memberIndex: index, request: leaveRequest(setup, index) },
+      });
+    case 'delayedRequestArrives':
+      return state.late === undefined
+        ? withoutOutput(state)
+        : deliverRequest(
+            setup,
+            { ...state, late: undefined },
+            state.late.memberIndex,
+            state.late.request,
+          );
     case 'sessionExpires':
-    case 'sessionOfGone':
-      return over(setup, world, coordinator().sessionExpired(memberId));
+    case 'offlineSessionExpires':
+      return applyOutcome(setup, state, coordinator().sessionExpired(memberId));
     case 'rebalanceExpires':
-      return over(setup, world, coordinator().rebalanceExpired(memberId));
-    case 'runOver':
-      return over(setup, world, coordinator().runOver(at, 'assigned'));
+      return applyOutcome(setup, state, coordinator().rebalanceExpired(memberId));
+    case 'runFinished':
+      return applyOutcome(setup, state, coordinator().runFinished(index, 'assigned'));
     case 'runFails':
-      return over(setup, world, coordinator().runOver(at, 'failed'));
-    case 'waitOver':
-      return over(setup, world, coordinator().waitOver());
-    case 'delayOver':
-      return over(setup, world, coordinator().initialDelayOver());
+      return applyOutcome(setup, state, coordinator().runFinished(index, 'failed'));
+    case 'deferralExpired':
+      return applyOutcome(setup, state, coordinator().deferralExpired());
+    case 'initialDelayExpired':
+      return applyOutcome(setup, state, coordinator().initialDelayExpired());
     case 'restart': {
-      const clients = world.clients.map((each) => (each.awaits ? afterLoss(each) : each));
-      return over(setup, { ...world, clients }, coordinator().restart());
+      const clients = state.clients.map((other) => (other.isWaiting ? afterLoss(other) : other));
+      return applyOutcome(setup, { ...state, clients }, coordinator().restart());
     }
     case 'delete':
-      return over(setup, world, coordinator().delete());
-    case 'sourceGoes':
-    case 'sourceBack':
-      return over(setup, world, coordinator().turnSource());
+      return applyOutcome(setup, state, coordinator().delete());
+    case 'sourceDeleted':
+    case 'sourceRecreated':
+      return applyOutcome(setup, state, coordinator().toggleSourceTopic());
     case 'timePasses':
-      return over(setup, world, coordinator().passTime());
+      return applyOutcome(setup, state, coordinator().advanceTime());
   }
 }
 
-function still(world: World): Played {
-  return { state: world, sent: [], records: [], ended: [] };
+function withoutOutput(state: ModelState): Transition {
+  return { state, sent: [], records: [], finishedRuns: [] };
 }
 
-function withClient(world: World, at: number, client: Client): World {
-  return { ...world, clients: world.clients.with(at, client) };
+function withClient(state: ModelState, index: number, client: Client): ModelState {
+  return { ...state, clients: state.clients.with(index, client) };
 }
 
 function send(
   setup: Setup,
-  world: World,
-  at: number,
+  state: ModelState,
+  index: number,
   client: Client,
-  answer: 'read' | 'unread',
-): Played {
-  const request = requestOf(setup, client, at);
-  const isRead = answer === 'read';
-  const asked = isRead ? { ...client, awaits: true } : afterLoss(client);
-  return take(setup, withClient(world, at, asked), at, request, isRead);
+  response: 'read' | 'unread',
+): Transition {
+  const request = nextRequest(setup, client, index);
+  const isRead = response === 'read';
+  const sender = isRead ? { ...client, isWaiting: true } : afterLoss(client);
+  return deliverRequest(setup, withClient(state, index, sender), index, request, isRead);
 }
 
 /** Delivers a request. `receivesResponse` says whether the client gets an immediate response. */
-function take(
+function deliverRequest(
   setup: Setup,
-  world: World,
-  at: number,
+  state: ModelState,
+  index: number,
   request: HeartbeatRequest,
-  isHeard = false,
-): Played {
-  const outcome = new Play(setup, world.coordinator).heartbeat(request);
-  const wasTaken =
-    outcome.held ||
-    outcome.sent.some(({ answer, to }) => to === 'asker' && answer.error === 'NONE');
-  if (!wasTaken) return over(setup, world, outcome, isHeard);
-  const kept = afterReport(world.keeps[at] ?? NO_TASKS_BY_ROLE, request);
-  return over(setup, { ...world, keeps: world.keeps.with(at, kept) }, outcome, isHeard);
+  receivesResponse = false,
+): Transition {
+  const outcome = new CoordinatorStep(setup, state.coordinator).heartbeat(request);
+  const wasAccepted =
+    outcome.isDeferred ||
+    outcome.sent.some(({ response, to }) => to === 'current' && response.error === 'NONE');
+  if (!wasAccepted) return applyOutcome(setup, state, outcome, receivesResponse);
+  const remaining = releaseUnreported(state.granted[index] ?? NO_TASKS_BY_ROLE, request);
+  return applyOutcome(
+    setup,
+    { ...state, granted: state.granted.with(index, remaining) },
+    outcome,
+    receivesResponse,
+  );
 }
 
 /** Delivers the responses of a coordinator step and marks the clients that it removed. */
-function over(setup: Setup, world: World, outcome: Outcome, isHeard = false): Played {
+function applyOutcome(
+  setup: Setup,
+  state: ModelState,
+  outcome: Outcome,
+  receivesResponse = false,
+): Transition {
   const sent = [...outcome.sent];
   const records = [...outcome.records];
-  const ended = [...outcome.ended];
+  const finishedRuns = [...outcome.finishedRuns];
   let { coordinator } = outcome;
   while (!setup.faults.slowRuns && coordinator.runs.length > 0) {
-    const next = new Play(setup, coordinator).runOver(0, 'assigned');
+    const next = new CoordinatorStep(setup, coordinator).runFinished(0, 'assigned');
     sent.push(...next.sent);
     records.push(...next.records);
-    ended.push(...next.ended);
+    finishedRuns.push(...next.finishedRuns);
     coordinator = next.coordinator;
   }
-  const clients = [...world.clients];
-  const keeps = [...world.keeps];
-  for (const { memberId, answer, to } of sent) {
-    const at = MEMBERS.indexOf(memberId);
-    const client = clients[at] ?? AWAY_CLIENT;
-    keeps[at] = afterTold(keeps[at] ?? NO_TASKS_BY_ROLE, answer);
-    if (client.awaits && (isHeard || to === 'waiter'))
-      clients[at] = afterAnswer(setup, client, answer);
+  const clients = [...state.clients];
+  const granted = [...state.granted];
+  for (const { memberId, response, to } of sent) {
+    const index = MEMBERS.indexOf(memberId);
+    const client = clients[index] ?? OFFLINE_CLIENT;
+    granted[index] = grantAssigned(granted[index] ?? NO_TASKS_BY_ROLE, response);
+    if (client.isWaiting && (receivesResponse || to === 'deferred'))
+      clients[index] = afterResponse(setup, client, response);
   }
   const members = coordinator.entry.group?.members;
-  for (const [at, client] of clients.entries()) {
-    if (members?.has(MEMBERS[at] ?? '')) continue;
-    keeps[at] = NO_TASKS_BY_ROLE;
-    if (client.epoch > 0) clients[at] = { ...client, disowned: true };
+  for (const [index, client] of clients.entries()) {
+    if (members?.has(MEMBERS[index] ?? '')) continue;
+    granted[index] = NO_TASKS_BY_ROLE;
+    if (client.epoch > 0) clients[index] = { ...client, isRemoved: true };
   }
-  return { state: { ...world, coordinator, clients, keeps }, sent, records, ended };
+  return { state: { ...state, coordinator, clients, granted }, sent, records, finishedRuns };
 }

@@ -16,11 +16,11 @@ import { subtopology, topicInfo, topology } from '../support/machines/topology-s
 /** The production decision functions, bundled so that a mutant can replace one. */
 export const DECISIONS = {
   heartbeat: decideHeartbeat,
-  runOver: decideRunFinished,
-  waitOver: decideDeferralExpired,
+  runFinished: decideRunFinished,
+  deferralExpired: decideDeferralExpired,
   sessionExpired: decideSessionExpired,
   rebalanceExpired: decideRebalanceExpired,
-  initialDelayOver: decideInitialDelayExpired,
+  initialDelayExpired: decideInitialDelayExpired,
   delete: decideDelete,
   loaded: decideLoaded,
   topicsChanged,
@@ -28,7 +28,7 @@ export const DECISIONS = {
 export type Decisions = typeof DECISIONS;
 
 /** The events that a setup allows in addition to joins and successful heartbeats. */
-export type Freedoms = {
+export type Faults = {
   /** Members leave or crash. */
   readonly leaves: boolean;
   /** Requests and responses are lost. */
@@ -46,7 +46,7 @@ export type Freedoms = {
   /** A source topic is deleted and recreated. */
   readonly topics: boolean;
   /** Static members leave temporarily. */
-  readonly breaks: boolean;
+  readonly temporaryLeaves: boolean;
   /** Members join with the next topology. */
   readonly upgrades: boolean;
 };
@@ -65,7 +65,7 @@ export type Setup = {
   /** The limit on concurrent warm-ups. If it is positive, members report task offsets. */
   readonly warmups: number;
   /** Whether a response waits for the assignor run that its heartbeat started. */
-  readonly answersWait: boolean;
+  readonly defersResponses: boolean;
   /** Whether the initial rebalance delay is enabled. */
   readonly initialDelay: boolean;
   /** Whether the minimum interval between assignments is enabled. */
@@ -74,11 +74,11 @@ export type Setup = {
    * If true, a client runs and reports new tasks immediately, and only closing takes time. If
    * false, it reports its old tasks until it is fully reconciled, as Kafka Streams does.
    */
-  readonly opensAtOnce: boolean;
+  readonly opensImmediately: boolean;
   readonly assignor: TestAssignor;
   /** Whether the initial state is a stable group of all members instead of no group. */
-  readonly startsSettled: boolean;
-  readonly faults: Freedoms;
+  readonly startsStable: boolean;
+  readonly faults: Faults;
   readonly decisions: Decisions;
 };
 

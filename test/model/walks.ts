@@ -1,20 +1,20 @@
 import type { SeededRandom } from '../support/seeded-random.ts';
 import { FairSchedule } from './fair-schedule.ts';
 import { fingerprint } from './fingerprint.ts';
-import { brokenLaw, brokenStepLaw } from './laws.ts';
-import { type Move, movesOf, type Played, play } from './moves.ts';
+import { type Move, applyMove, enabledMoves, type Transition } from './moves.ts';
 import type { Setup } from './setup.ts';
-import { startOf } from './start.ts';
-import type { World } from './world.ts';
+import { initialState } from './initial-state.ts';
+import { checkState, checkTransition } from './invariants.ts';
+import type { ModelState } from './state.ts';
 
-export type Walked = {
+export type WalkResult = {
   /** How many times two states with the same fingerprint were compared. */
   readonly compared: number;
   /** Describes a violated invariant or an unsound fingerprint. */
-  readonly broken: string | undefined;
+  readonly failure: string | undefined;
   /** The moves of the last walk, which ended in `state`. */
   readonly path: readonly Move[];
-  readonly world: World;
+  readonly state: ModelState;
 };
 
 /**
@@ -24,33 +24,37 @@ export type Walked = {
  */
 export function walk(
   setup: Setup,
-  given: { readonly random: SeededRandom; readonly walks: number; readonly steps: number },
-): Walked {
-  const known = new Map<string, { readonly world: World; readonly next: string }>();
+  options: { readonly random: SeededRandom; readonly walks: number; readonly steps: number },
+): WalkResult {
+  const known = new Map<string, { readonly state: ModelState; readonly next: string }>();
   const schedule = new FairSchedule(setup);
-  const walked = { compared: 0, path: [] as Move[], world: startOf(setup).world };
-  for (let each = 0; each < given.walks; each++) {
+  const walked = { compared: 0, path: [] as Move[], state: initialState(setup).state };
+  for (let round = 0; round < options.walks; round++) {
     walked.path = [];
-    for (const { before, move, played } of randomSteps(setup, given.random, given.steps)) {
-      const text = fingerprint(setup, before);
-      const met = known.get(text);
-      if (met?.world !== before) {
-        const next = nextOf(setup, before);
-        if (met === undefined) known.set(text, { world: before, next });
-        else if (met.next === next) walked.compared++;
-        else return { ...walked, broken: firstDifference(met.next, next) };
+    for (const { before, move, played: transition } of randomSteps(
+      setup,
+      options.random,
+      options.steps,
+    )) {
+      const key = fingerprint(setup, before);
+      const seen = known.get(key);
+      if (seen?.state !== before) {
+        const next = describeSuccessors(setup, before);
+        if (seen === undefined) known.set(key, { state: before, next });
+        else if (seen.next === next) walked.compared++;
+        else return { ...walked, failure: firstDifference(seen.next, next) };
       }
       walked.path.push(move);
-      walked.world = played.state;
-      const broken = brokenStepLaw(before, played) ?? brokenLaw(setup, played.state);
-      if (broken !== undefined) return { ...walked, broken };
+      walked.state = transition.state;
+      const failure = checkTransition(before, transition) ?? checkState(setup, transition.state);
+      if (failure !== undefined) return { ...walked, failure };
     }
-    const rest = schedule.follow(walked.world);
-    if (typeof rest !== 'number') {
-      return { ...walked, path: [...walked.path, ...rest.path], broken: rest.broken };
+    const liveness = schedule.follow(walked.state);
+    if (typeof liveness !== 'number') {
+      return { ...walked, path: [...walked.path, ...liveness.path], failure: liveness.failure };
     }
   }
-  return { ...walked, broken: undefined };
+  return { ...walked, failure: undefined };
 }
 
 /** Yields the steps of one walk, choosing uniformly among the enabled moves. */
@@ -58,31 +62,34 @@ export function* randomSteps(
   setup: Setup,
   random: SeededRandom,
   steps: number,
-): Generator<{ readonly before: World; readonly move: Move; readonly played: Played }> {
-  let before = startOf(setup).world;
+): Generator<{ readonly before: ModelState; readonly move: Move; readonly played: Transition }> {
+  let before = initialState(setup).state;
   for (let step = 0; step < steps; step++) {
-    const moves = movesOf(setup, before);
+    const moves = enabledMoves(setup, before);
     const move = moves[random.below(moves.length)];
     if (move === undefined) return;
-    const played = play(setup, before, move);
-    yield { before, move, played };
-    before = played.state;
+    const transition = applyMove(setup, before, move);
+    yield { before, move, played: transition };
+    before = transition.state;
   }
 }
 
-function nextOf(setup: Setup, world: World): string {
-  return movesOf(setup, world)
-    .map((move) => `${move.kind} ${move.at} ${readable(setup, play(setup, world, move).state)}`)
+function describeSuccessors(setup: Setup, state: ModelState): string {
+  return enabledMoves(setup, state)
+    .map(
+      (move) =>
+        `${move.kind} ${move.index} ${formatFingerprint(setup, applyMove(setup, state, move).state)}`,
+    )
     .join('\n');
 }
 
-function readable(setup: Setup, world: World): string {
-  return [...fingerprint(setup, world)].map((each) => each.charCodeAt(0)).join('.');
+function formatFingerprint(setup: Setup, state: ModelState): string {
+  return [...fingerprint(setup, state)].map((char) => char.charCodeAt(0)).join('.');
 }
 
-function firstDifference(one: string, other: string): string {
-  const others = other.split('\n');
-  const lines = one.split('\n');
-  const at = lines.findIndex((line, index) => line !== others[index]);
-  return `States with the same fingerprint diverge: ${lines[at]} versus ${others[at]}`;
+function firstDifference(first: string, second: string): string {
+  const others = second.split('\n');
+  const lines = first.split('\n');
+  const mismatch = lines.findIndex((line, index) => line !== others[index]);
+  return `States with the same fingerprint diverge: ${lines[mismatch]} versus ${others[mismatch]}`;
 }

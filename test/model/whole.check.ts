@@ -1,39 +1,40 @@
 import { expect } from 'chai';
 import { explore } from './explore.ts';
-import { historyOf } from './history.ts';
 import { MOVE_KINDS, type MoveKind } from './moves.ts';
-import { PLANS } from './worlds.ts';
+import { PLANS } from './plans.ts';
+import { renderTrace } from './render-trace.ts';
 
 /** The minimum number of states across all setups. */
-const WORLDS_MIN = 200_000;
+const STATES_MIN = 200_000;
 
 describe('full model check', () => {
-  const met = new Map<MoveKind, number>();
+  const moveCounts = new Map<MoveKind, number>();
   const report: string[] = [];
-  let worldsInAll = 0;
+  let totalStates = 0;
 
   after(() => {
-    const kinds = [...met].map(([kind, count]) => `${kind} ${count}`);
+    const kinds = [...moveCounts].map(([kind, count]) => `${kind} ${count}`);
     console.log([...report, kinds.join(', ')].join('\n'));
   });
 
-  for (const { setup, whole } of PLANS) {
-    it(`${setup.name}: ${whole.worlds} states within ${whole.depthMax} moves`, () => {
-      const explored = explore(setup, { ...whole, worldsMax: Number.POSITIVE_INFINITY });
-      const { worlds, moves, movesByKind, fairMovesMax, isWhole, violation } = explored;
+  for (const { setup, full } of PLANS) {
+    it(`${setup.name}: ${full.states} states within ${full.depthMax} moves`, () => {
+      const explored = explore(setup, { ...full, statesMax: Number.POSITIVE_INFINITY });
+      const { states, moves, movesByKind, fairMovesMax, isExhaustive, violation } = explored;
       if (violation !== undefined) {
-        throw new Error(historyOf(setup, violation.path, violation.broken));
+        throw new Error(renderTrace(setup, violation.path, violation.failure));
       }
-      for (const [kind, count] of movesByKind) met.set(kind, (met.get(kind) ?? 0) + count);
-      worldsInAll += worlds;
-      const depth = isWhole ? 'exhaustive' : `${whole.depthMax} moves deep`;
+      for (const [kind, count] of movesByKind)
+        moveCounts.set(kind, (moveCounts.get(kind) ?? 0) + count);
+      totalStates += states;
+      const depth = isExhaustive ? 'exhaustive' : `${full.depthMax} moves deep`;
       report.push(`${setup.name}: ${depth}, ${moves} moves, quiescent within ${fairMovesMax}`);
-      expect(worlds).to.equal(whole.worlds);
+      expect(states).to.equal(full.states);
     });
   }
 
-  it(`covers at least ${WORLDS_MIN} states and every kind of move`, () => {
-    expect(worldsInAll).to.be.at.least(WORLDS_MIN);
-    expect([...met.keys()].sort()).to.deep.equal([...MOVE_KINDS].sort());
+  it(`covers at least ${STATES_MIN} states and every kind of move`, () => {
+    expect(totalStates).to.be.at.least(STATES_MIN);
+    expect([...moveCounts.keys()].sort()).to.deep.equal([...MOVE_KINDS].sort());
   });
 });

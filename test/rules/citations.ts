@@ -12,7 +12,7 @@ export const LISTS = ['coordination', 'topology-and-admin', 'scenarios'] as cons
 export type ListName = (typeof LISTS)[number];
 
 /** Text that may cite rules: a test title, a trace's comments or a recorded trace's `rules`. */
-type Saying = { readonly place: string; readonly text: string };
+type SourceText = { readonly file: string; readonly text: string };
 
 const RULES_FOLDER = join(projectRoot, 'test', 'rules');
 
@@ -37,16 +37,17 @@ export function readExplanations(): ReadonlyMap<string, string> {
  * counts only in a test title or at the very start of a trace.
  */
 export function readCitations(): ReadonlyMap<string, readonly string[]> {
-  const places = new Map<string, string[]>();
-  const cite = (id: string, place: string) => places.set(id, [...(places.get(id) ?? []), place]);
-  for (const { place, text } of titles()) {
-    for (const id of idsIn(text, numbersMeanTopology(place))) cite(id, place);
+  const filesById = new Map<string, string[]>();
+  const cite = (id: string, file: string) =>
+    filesById.set(id, [...(filesById.get(id) ?? []), file]);
+  for (const { file, text } of titles()) {
+    for (const id of idsIn(text, hasNumericIds(file))) cite(id, file);
   }
-  for (const { place, text } of [...traceComments(), ...recordedRules()]) {
+  for (const { file, text } of [...traceComments(), ...recordedRules()]) {
     const [ownScenario] = /^# (S\d\d) /.exec(text)?.slice(1) ?? [];
-    for (const id of idsIn(text)) if (!/^S\d/.test(id) || id === ownScenario) cite(id, place);
+    for (const id of idsIn(text)) if (!/^S\d/.test(id) || id === ownScenario) cite(id, file);
   }
-  return places;
+  return filesById;
 }
 
 /**
@@ -57,62 +58,62 @@ export function readCitations(): ReadonlyMap<string, readonly string[]> {
  * @param includeNumeric Whether a bare number such as `6.4` is an id in `topology-and-admin.txt`. A
  *   number that follows `wire`, `records` or `assignors` never is.
  */
-export function idsIn(text: string, withSections = true): ReadonlySet<string> {
-  const own = text.replaceAll(
+export function idsIn(text: string, includeNumeric = true): ReadonlySet<string> {
+  const stripped = text.replaceAll(
     /\b(?:wire|records|assignors)(?:-and-configs)?(?:\.md)? \d[\d.]*(?:(?:, | to | and )\d[\d.]*)*/g,
     ' ',
   );
-  const found = new Set<string>();
-  for (const [id] of spellRanges(own).matchAll(ID)) {
-    if (withSections || !/^\d/.test(id)) found.add(id);
+  const ids = new Set<string>();
+  for (const [id] of expandRanges(stripped).matchAll(ID)) {
+    if (includeNumeric || !/^\d/.test(id)) ids.add(id);
   }
-  return found;
+  return ids;
 }
 
 const ID = /(?<![\w.-])(?:[A-Z]+-(?:C?\d+|[A-Z]\b)|[A-Z]\d+|\d+\.\d+)/g;
 const RANGE = /(?<![\w.-])([A-Z]+-C?|[A-Z]|\d+\.)(\d+)(?: to |\.\.)(?:\1)?(\d+)/g;
 
 /** Expands `REQ-6 to REQ-8` to `REQ-6 REQ-7 REQ-8`, preserving leading zeros. */
-function spellRanges(text: string): string {
+function expandRanges(text: string): string {
   return text.replaceAll(RANGE, (_, prefix: string, from: string, to: string) => {
     const count = Math.max(0, Number(to) - Number(from) + 1);
-    const numbers = Array.from({ length: count }, (_each, at) => String(Number(from) + at));
+    const numbers = Array.from({ length: count }, (_item, index) => String(Number(from) + index));
     return numbers.map((number) => prefix + number.padStart(from.length, '0')).join(' ');
   });
 }
 
 /** Outside these folders, a bare number in a title is not a rule id. */
-function numbersMeanTopology(place: string): boolean {
-  return /^test\/(machines|actors|scenarios|server|traces|recorded)\//.test(place);
+function hasNumericIds(file: string): boolean {
+  return /^test\/(machines|actors|scenarios|server|traces|recorded)\//.test(file);
 }
 
 /** Returns `it` and `describe` titles, and table entries that start with a rule id. */
-function titles(): readonly Saying[] {
-  const given = /\b(?:it|describe)\(\s*(['"`])((?:\\.|(?!\1)[\s\S])*)\1/g;
+function titles(): readonly SourceText[] {
+  const inCalls = /\b(?:it|describe)\(\s*(['"`])((?:\\.|(?!\1)[\s\S])*)\1/g;
   const inTables = /(['"`])((?:[A-Z]+-(?:C?\d+|[A-Z]) )(?:\\.|(?!\1).)+)\1/g;
-  return filesBelow('test', '.test.ts').flatMap(({ place, text }) =>
-    [...text.matchAll(given), ...text.matchAll(inTables)].map(([, , title = '']) => ({
-      place,
+  return filesBelow('test', '.test.ts').flatMap(({ file, text }) =>
+    [...text.matchAll(inCalls), ...text.matchAll(inTables)].map(([, , title = '']) => ({
+      file,
       text: title,
     })),
   );
 }
 
 /** Returns the recorded Kafka defects whose trace name appears in no test title or table. */
-export function readUntoldDefects(): readonly string[] {
+export function readUntestedDefects(): readonly string[] {
   const tests = filesBelow('test', '.test.ts').map(({ text }) => text);
   return recordedTraces()
     .filter(({ defect }) => defect !== undefined)
     .map(({ name }) => name)
     .filter((name) => {
-      const told = new RegExp(`(['"\`])${name}(?:: |\\1)`);
-      return !tests.some((text) => told.test(text));
+      const mention = new RegExp(`(['"\`])${name}(?:: |\\1)`);
+      return !tests.some((text) => mention.test(text));
     });
 }
 
-function traceComments(): readonly Saying[] {
-  return filesBelow('test/traces', '.trace').map(({ place, text }) => ({
-    place,
+function traceComments(): readonly SourceText[] {
+  return filesBelow('test/traces', '.trace').map(({ file, text }) => ({
+    file,
     text: text
       .split('\n')
       .filter((line) => line.startsWith('#'))
@@ -121,29 +122,29 @@ function traceComments(): readonly Saying[] {
 }
 
 /** Excludes traces of Kafka defects, because they are not replayed. */
-function recordedRules(): readonly Saying[] {
-  return recordedTraces().flatMap(({ place, rules = [], defect }) =>
-    defect === undefined ? [{ place, text: rules.join(', ') }] : [],
+function recordedRules(): readonly SourceText[] {
+  return recordedTraces().flatMap(({ file, rules = [], defect }) =>
+    defect === undefined ? [{ file, text: rules.join(', ') }] : [],
   );
 }
 
 type Recorded = {
-  readonly place: string;
+  readonly file: string;
   readonly name: string;
   readonly rules?: readonly string[];
   readonly defect?: string;
 };
 
 function recordedTraces(): readonly Recorded[] {
-  return filesBelow('test/recorded', '.json').map(({ place, text }) => ({
-    ...(JSON.parse(text) as Omit<Recorded, 'place'>),
-    place,
+  return filesBelow('test/recorded', '.json').map(({ file, text }) => ({
+    ...(JSON.parse(text) as Omit<Recorded, 'file'>),
+    file,
   }));
 }
 
-function filesBelow(folder: string, ending: string): readonly Saying[] {
+function filesBelow(folder: string, suffix: string): readonly SourceText[] {
   return readdirSync(join(projectRoot, folder), { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile() && entry.name.endsWith(ending))
+    .filter((entry) => entry.isFile() && entry.name.endsWith(suffix))
     .map((entry) => join(entry.parentPath, entry.name))
-    .map((path) => ({ place: relative(projectRoot, path), text: readFileSync(path, 'utf8') }));
+    .map((path) => ({ file: relative(projectRoot, path), text: readFileSync(path, 'utf8') }));
 }

@@ -4,7 +4,7 @@ import {
   readCitations,
   readExplanations,
   readRules,
-  readUntoldDefects,
+  readUntestedDefects,
 } from './citations.ts';
 
 describe('protocol rule coverage', () => {
@@ -30,12 +30,12 @@ describe('protocol rule coverage', () => {
 
   it('lists each id once', () => {
     const ids = LISTS.flatMap(readRules).map(({ id }) => id);
-    expect(ids.filter((id, at) => ids.indexOf(id) !== at || id === '')).to.deep.equal([]);
+    expect(ids.filter((id, index) => ids.indexOf(id) !== index || id === '')).to.deep.equal([]);
   });
 });
 
 describe('recorded Kafka defects', () => {
   it('each have a test of the correct behaviour', () => {
-    expect(readUntoldDefects()).to.deep.equal([]);
+    expect(readUntestedDefects()).to.deep.equal([]);
   });
 });

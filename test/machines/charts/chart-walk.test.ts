@@ -13,7 +13,7 @@ import { apply } from '../../../machines/state/apply.ts';
 import { arrangeChart } from '../../../src/charts/chart-drawing.ts';
 import { readChartModel } from '../../../src/charts/chart-model.ts';
 import { randomSteps } from '../../model/walks.ts';
-import { PLANS } from '../../model/worlds.ts';
+import { PLANS } from '../../model/plans.ts';
 import { Harness } from '../../support/actors/harness.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
 import { GroupFixture } from '../../support/machines/group-fixture.ts';

@@ -1,7 +1,7 @@
 /** The known differences between Headgate and Apache Kafka 4.4.0, and how a test treats each. */
 
+import type { ClientView } from './client-view.ts';
 import { type Fields, type Step, TASK_LISTS } from './history.ts';
-import type { Picture } from './picture.ts';
 
 /** A field that differs between Kafka's response (`expected`) and Headgate's (`got`). */
 export type Difference = {
@@ -13,10 +13,10 @@ export type Difference = {
 /** A step with the responses of both servers. */
 export type Exchange = {
   readonly step: Step;
-  readonly real: unknown;
-  readonly ours: unknown;
+  readonly kafka: unknown;
+  readonly headgate: unknown;
   /** The clients' view before the step. */
-  readonly before: Picture;
+  readonly before: ClientView;
 };
 
 type Reason = {
@@ -33,9 +33,9 @@ export type Explanation = Reason & {
 };
 
 /** A Kafka response after which the servers can no longer be compared. */
-export type Ending = Reason & {
+export type StopCondition = Reason & {
   /** Skips the comparison of the current step too. */
-  readonly atOnce?: true;
+  readonly skipsComparison?: true;
   ends(exchange: Exchange): boolean;
 };
 
@@ -44,7 +44,7 @@ export type Verdict = {
   /** The explanation name for each accepted difference, then that of any stop condition. */
   readonly notes: readonly string[];
   /** Differences without an explanation. They fail the test. */
-  readonly faults: readonly Difference[];
+  readonly unexplained: readonly Difference[];
   readonly isOver: boolean;
 };
 
@@ -56,7 +56,7 @@ const STREAMS_INVALID_TOPOLOGY = 130;
 const SHUTDOWN_APPLICATION = 4;
 
 /** Inconsistent topology variants, which Kafka does not validate up front. */
-const CONTRADICTORY = new Set<unknown>(['twice', 'negative', 'outside']);
+const INCONSISTENT_TOPOLOGIES = new Set<unknown>(['twice', 'negative', 'outside']);
 
 /** Any difference that is not listed here fails the test. */
 export const EXPLANATIONS: readonly Explanation[] = [
@@ -74,10 +74,10 @@ export const EXPLANATIONS: readonly Explanation[] = [
     reason:
       'For a duplicate id, negative epoch or out-of-range index, Kafka returns UNKNOWN_SERVER_ERROR ' +
       'or an unrelated error. Headgate returns STREAMS_INVALID_TOPOLOGY. Neither changes state',
-    accountsFor: ({ path }, { step, real, ours }) =>
-      speaksOf(step, CONTRADICTORY) &&
-      errorOf(real) !== 0 &&
-      errorOf(ours) === STREAMS_INVALID_TOPOLOGY &&
+    accountsFor: ({ path }, { step, kafka, headgate }) =>
+      sendsTopology(step, INCONSISTENT_TOPOLOGIES) &&
+      errorOf(kafka) !== 0 &&
+      errorOf(headgate) === STREAMS_INVALID_TOPOLOGY &&
       (path === 'errorCode' || path === 'errorMessage'),
   },
   {
@@ -86,12 +86,12 @@ export const EXPLANATIONS: readonly Explanation[] = [
       'After a topic is recreated with fewer partitions, Kafka keeps rejecting a member that ' +
       'reports a removed task. Headgate accepts the heartbeat and sends the remaining tasks',
     ends: true,
-    accountsFor: (_, { step, real, ours, before }) =>
+    accountsFor: (_, { step, kafka, headgate, before }) =>
       before.hasShrunk &&
       (step.do === 'settle'
-        ? membersOf(real).some((member) => errorOf(member) === INVALID_REQUEST)
-        : errorOf(real) === INVALID_REQUEST &&
-          errorOf(ours) === 0 &&
+        ? membersOf(kafka).some((member) => errorOf(member) === INVALID_REQUEST)
+        : errorOf(kafka) === INVALID_REQUEST &&
+          errorOf(headgate) === 0 &&
           (step.do === 'ack' || TASK_LISTS.every((list) => list in sentIn(step)))),
   },
   {
@@ -109,49 +109,50 @@ export const EXPLANATIONS: readonly Explanation[] = [
 ];
 
 /** Cases in which Kafka corrupts its in-memory state, so its later behaviour is undefined. */
-export const ENDINGS: readonly Ending[] = [
+export const STOP_CONDITIONS: readonly StopCondition[] = [
   {
     name: 'internal error in Kafka',
     reason:
       'If Kafka cannot build the endpoint map, it returns UNKNOWN_SERVER_ERROR and leaves the ' +
       'endpoint epoch, offsets and shutdown flag partly updated. Headgate responds normally',
-    atOnce: true,
-    ends: ({ step, real }) => failedInside(step, real) && !speaksOf(step, CONTRADICTORY),
+    skipsComparison: true,
+    ends: ({ step, kafka }) =>
+      hasInternalError(step, kafka) && !sendsTopology(step, INCONSISTENT_TOPOLOGIES),
   },
   {
     name: 'instance id conflict',
     reason:
       'Kafka drops the owner of the instance id from the intermediate assignment before rejecting ' +
       'the other member, causing a revocation or epoch bump. In Headgate a rejection changes nothing',
-    ends: ({ step, real, before }) =>
+    ends: ({ step, kafka, before }) =>
       isHeartbeat(step) &&
       step.do !== 'leave' &&
-      (errorOf(real) === FENCED_INSTANCE_ID ||
-        (errorOf(real) === UNRELEASED_INSTANCE_ID && !isOwnInstance(step, before))),
+      (errorOf(kafka) === FENCED_INSTANCE_ID ||
+        (errorOf(kafka) === UNRELEASED_INSTANCE_ID && !isOwnInstance(step, before))),
   },
   {
     name: 'instance id conflict in a settle step',
     reason: 'An instance id conflict affects the tasks reported in the same settle step',
-    atOnce: true,
-    ends: ({ step, real }) =>
+    skipsComparison: true,
+    ends: ({ step, kafka }) =>
       step.do === 'settle' &&
-      membersOf(real).some((member) => errorOf(member) === FENCED_INSTANCE_ID),
+      membersOf(kafka).some((member) => errorOf(member) === FENCED_INSTANCE_ID),
   },
   {
     name: 'shutdown and the only static member',
     reason:
       'Kafka clears the shutdown request when the only member rejoins after a temporary leave. ' +
       'Headgate keeps it until the group is empty',
-    ends: ({ step, real, before }) =>
+    ends: ({ step, kafka, before }) =>
       step.do === 'join' &&
-      statusesOf(real).includes(SHUTDOWN_APPLICATION) &&
-      before.members.some(({ onBreak }) => onBreak) &&
-      before.places === 1,
+      statusesOf(kafka).includes(SHUTDOWN_APPLICATION) &&
+      before.members.some(({ hasTemporarilyLeft }) => hasTemporarilyLeft) &&
+      before.groupSize === 1,
   },
 ];
 
 /** Cases that are never generated, because Kafka's response depends on stale state or ordering. */
-export const NOT_ASKED: readonly Reason[] = [
+export const EXCLUDED_CASES: readonly Reason[] = [
   {
     name: 'existing member replaces a static member',
     reason:
@@ -180,44 +181,54 @@ export const NOT_ASKED: readonly Reason[] = [
  *
  * @param compare Computes the differences. It is called only if the responses are comparable.
  */
-export function judge(exchange: Exchange, compare: () => readonly Difference[]): Verdict {
-  const { step, ours } = exchange;
-  if (failedInside(step, ours)) {
-    const fault = { path: 'errorCode', expected: 'anything but UNKNOWN_SERVER_ERROR', got: ours };
-    return { notes: [], faults: [fault], isOver: true };
+export function classifyExchange(
+  exchange: Exchange,
+  compare: () => readonly Difference[],
+): Verdict {
+  const { step, headgate } = exchange;
+  if (hasInternalError(step, headgate)) {
+    const fault = {
+      path: 'errorCode',
+      expected: 'anything but UNKNOWN_SERVER_ERROR',
+      got: headgate,
+    };
+    return { notes: [], unexplained: [fault], isOver: true };
   }
-  const failure = ENDINGS.find(({ atOnce, ends }) => atOnce === true && ends(exchange));
-  if (failure !== undefined) return { notes: [failure.name], faults: [], isOver: true };
+  const failure = STOP_CONDITIONS.find(
+    ({ skipsComparison, ends }) => skipsComparison === true && ends(exchange),
+  );
+  if (failure !== undefined) return { notes: [failure.name], unexplained: [], isOver: true };
   const differences = compare();
   const explanations = differences.map((difference) =>
-    EXPLANATIONS.find((each) => each.accountsFor(difference, exchange)),
+    EXPLANATIONS.find((explanation) => explanation.accountsFor(difference, exchange)),
   );
-  const needed = explanations.filter((each) => each !== undefined);
-  const ending = ENDINGS.find(({ ends }) => ends(exchange));
+  const needed = explanations.filter((explanation) => explanation !== undefined);
+  const stop = STOP_CONDITIONS.find(({ ends }) => ends(exchange));
   return {
-    notes: [...needed, ...(ending === undefined ? [] : [ending])].map(({ name }) => name),
-    faults: differences.filter((_, at) => explanations[at] === undefined),
-    isOver: ending !== undefined || needed.some(({ ends }) => ends === true),
+    notes: [...needed, ...(stop === undefined ? [] : [stop])].map(({ name }) => name),
+    unexplained: differences.filter((_, index) => explanations[index] === undefined),
+    isOver: stop !== undefined || needed.some(({ ends }) => ends === true),
   };
 }
 
 /** Whether a heartbeat, including one in a `settle` step, returned UNKNOWN_SERVER_ERROR. */
-function failedInside(step: Step, answer: unknown): boolean {
-  const answers = step.do === 'settle' ? membersOf(answer) : isHeartbeat(step) ? [answer] : [];
-  return answers.some((each) => errorOf(each) === UNKNOWN_SERVER_ERROR);
+function hasInternalError(step: Step, response: unknown): boolean {
+  const responses =
+    step.do === 'settle' ? membersOf(response) : isHeartbeat(step) ? [response] : [];
+  return responses.some((result) => errorOf(result) === UNKNOWN_SERVER_ERROR);
 }
 
-function errorOf(answer: unknown): unknown {
-  return fieldsOf(answer)['errorCode'] ?? 0;
+function errorOf(response: unknown): unknown {
+  return fieldsOf(response)['errorCode'] ?? 0;
 }
 
 /** Returns each member's result from a `settle` step. */
-function membersOf(answer: unknown): readonly unknown[] {
-  return Object.values(fieldsOf(fieldsOf(answer)['members']));
+function membersOf(response: unknown): readonly unknown[] {
+  return Object.values(fieldsOf(fieldsOf(response)['members']));
 }
 
-function statusesOf(answer: unknown): readonly unknown[] {
-  const statuses = (fieldsOf(answer)['status'] ?? []) as readonly Fields[];
+function statusesOf(response: unknown): readonly unknown[] {
+  const statuses = (fieldsOf(response)['status'] ?? []) as readonly Fields[];
   return statuses.map(({ statusCode }) => statusCode);
 }
 
@@ -230,15 +241,15 @@ function sentIn({ send }: Step): Fields {
 }
 
 /** Whether a heartbeat carries one of these topologies. */
-function speaksOf(step: Step, topologies: ReadonlySet<unknown>): boolean {
+function sendsTopology(step: Step, topologies: ReadonlySet<unknown>): boolean {
   return isHeartbeat(step) && topologies.has(sentIn(step)['topology']);
 }
 
 /** Whether a current member is rejoining with its own member id and instance id. */
-function isOwnInstance(step: Step, before: Picture): boolean {
+function isOwnInstance(step: Step, before: ClientView): boolean {
   const { memberId, instanceId } = sentIn(step);
-  const isAsItself = memberId === undefined && instanceId === undefined;
-  return isAsItself && before.joined.some((member) => member.alias === step.as);
+  const usesOwnIds = memberId === undefined && instanceId === undefined;
+  return usesOwnIds && before.joined.some((member) => member.alias === step.as);
 }
 
 function isHeartbeat({ do: kind }: Step): boolean {

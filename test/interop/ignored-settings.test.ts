@@ -8,9 +8,9 @@ describe("Kafka's own broker settings", function () {
   this.timeout(600_000);
 
   it('are exactly the ignored settings, apart from those that Headgate implements (BC-8)', async function () {
-    const why = oracleSkipReason();
-    if (why !== undefined) {
-      console.log(`      skipped: ${why}`);
+    const skipReason = oracleSkipReason();
+    if (skipReason !== undefined) {
+      console.log(`      skipped: ${skipReason}`);
       this.skip();
     }
     const printer = join(projectRoot, 'test/interop/BrokerSettingNames.java');

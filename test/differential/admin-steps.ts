@@ -1,7 +1,7 @@
 import type { Chance } from './chance.ts';
-import type { StepKind } from './draw-heartbeats.ts';
+import type { ClientView } from './client-view.ts';
+import type { StepKind } from './heartbeat-steps.ts';
 import type { Fields, Step } from './history.ts';
-import type { Picture } from './picture.ts';
 
 const GROUP_RESOURCE = 32;
 const STATES = [
@@ -35,11 +35,11 @@ export const ADMIN_KINDS: readonly AdminKind[] = [
     const types = version >= 5 && chance.percent(60) ? { types: chance.some(TYPES, 40) } : {};
     return { do: 'list', version, ...states, ...types };
   }),
-  kind('commit', 'OFFSET_COMMIT', 6, drawCommit),
-  kind('fetch', 'OFFSET_FETCH', 3, drawFetch),
-  kind('delete offsets', 'OFFSET_DELETE', 2, (chance, picture) => ({
+  kind('commit', 'OFFSET_COMMIT', 6, randomCommit),
+  kind('fetch', 'OFFSET_FETCH', 3, randomFetch),
+  kind('delete offsets', 'OFFSET_DELETE', 2, (chance, view) => ({
     do: 'offsetDelete',
-    topics: { [drawTopic(chance, picture)]: chance.pick([[0], [0, 1], [9]]) },
+    topics: { [randomTopic(chance, view)]: chance.pick([[0], [0, 1], [9]]) },
     ...(chance.percent(10) ? { group: '{group-none}' } : {}),
   })),
   kind('delete the group', 'DELETE_GROUPS', 1, (chance) => ({
@@ -47,25 +47,25 @@ export const ADMIN_KINDS: readonly AdminKind[] = [
     version: chance.pick([1, 2, 3]),
     ...(chance.percent(10) ? { group: '{group-none}' } : {}),
   })),
-  kind('create a topic', 'CREATE_TOPICS', 2, (chance, picture) => {
-    const missing = ['late', 'late', 'in1', 'in2', 'r9'].filter(
-      (name) => !picture.topics.has(name),
-    );
+  kind('create a topic', 'CREATE_TOPICS', 2, (chance, view) => {
+    const missing = ['late', 'late', 'in1', 'in2', 'r9'].filter((name) => !view.topics.has(name));
     if (missing.length === 0) return undefined;
     return { do: 'createTopics', topics: { [chance.pick(missing)]: chance.between(1, 4) } };
   }),
-  kind('grow a topic', 'CREATE_PARTITIONS', 2, (chance, picture) => {
-    const small = [...picture.topics].filter(([, count]) => count < 5);
+  kind('grow a topic', 'CREATE_PARTITIONS', 2, (chance, view) => {
+    const small = [...view.topics].filter(([, count]) => count < 5);
     if (small.length === 0) return undefined;
     const [name, count] = chance.pick(small);
     return { do: 'createPartitions', topics: { [name]: count + chance.between(1, 2) } };
   }),
-  kind('delete a topic', 'DELETE_TOPICS', 1, (chance, picture) => {
+  kind('delete a topic', 'DELETE_TOPICS', 1, (chance, view) => {
     const internal = chance.percent(30) ? ['r1', 'store0a', 'store1a'] : [];
-    const there = [...picture.topics.keys(), ...internal];
-    return there.length === 0 ? undefined : { do: 'deleteTopics', topics: [chance.pick(there)] };
+    const existing = [...view.topics.keys(), ...internal];
+    return existing.length === 0
+      ? undefined
+      : { do: 'deleteTopics', topics: [chance.pick(existing)] };
   }),
-  kind('set a config', 'INCREMENTAL_ALTER_CONFIGS', 3, drawConfig),
+  kind('set a config', 'INCREMENTAL_ALTER_CONFIGS', 3, randomConfig),
   kind('show configs', 'DESCRIBE_CONFIGS', 1, (chance) => ({
     do: 'rpc',
     api: 'DESCRIBE_CONFIGS',
@@ -81,23 +81,26 @@ export const ADMIN_KINDS: readonly AdminKind[] = [
       includeSynonyms: chance.percent(50),
     },
   })),
-  ...foreignKinds(),
+  ...otherProtocolKinds(),
 ];
 
-function kind(name: string, api: string, weight: number, draw: StepKind['draw']): AdminKind {
-  return { name, api, weight, draw };
+function kind(
+  name: string,
+  api: string,
+  weight: number,
+  generate: StepKind['generate'],
+): AdminKind {
+  return { name, api, weight, generate };
 }
 
-function drawTopic(chance: Chance, picture: Picture): string {
-  return chance.pick([...picture.topics.keys(), 'in1', 'in2', 'late', 'absent']);
+function randomTopic(chance: Chance, view: ClientView): string {
+  return chance.pick([...view.topics.keys(), 'in1', 'in2', 'late', 'absent']);
 }
 
-function drawCommit(chance: Chance, picture: Picture): Step {
-  const { alias, epoch } = chance.pick(
-    picture.joined.length > 0 ? picture.joined : picture.members,
-  );
+function randomCommit(chance: Chance, view: ClientView): Step {
+  const { alias, epoch } = chance.pick(view.joined.length > 0 ? view.joined : view.members);
   const partitions = chance.some([0, 1, 2, 3, 7], 40);
-  const who = chance.pick<() => Fields>([
+  const sender = chance.pick<() => Fields>([
     () => ({ as: alias }),
     () => ({ as: alias, memberEpoch: epoch + chance.pick([-2, -1, 1]) }),
     () => ({ as: alias, memberEpoch: -1 }),
@@ -105,11 +108,11 @@ function drawCommit(chance: Chance, picture: Picture): Step {
     () => ({}),
     () => ({ memberEpoch: 0 }),
   ])();
-  const topic = drawTopic(chance, picture);
-  if (chance.percent(15)) return commitById(topic, { memberId: who['as'] ?? '', epoch });
+  const topic = randomTopic(chance, view);
+  if (chance.percent(15)) return commitById(topic, { memberId: sender['as'] ?? '', epoch });
   return {
     do: 'offsetCommit',
-    ...who,
+    ...sender,
     version: chance.pick([8, 9, 9, 9]),
     offsets: {
       [topic]: Object.fromEntries(partitions.map((partition) => [partition, chance.between(0, 9)])),
@@ -119,7 +122,7 @@ function drawCommit(chance: Chance, picture: Picture): Step {
 }
 
 /** Builds an OffsetCommit v10 request, which identifies topics by id. */
-function commitById(topic: string, who: { memberId: unknown; epoch: number }): Step {
+function commitById(topic: string, sender: { memberId: unknown; epoch: number }): Step {
   const partitions = [{ partitionIndex: 0, committedOffset: 3 }];
   return {
     do: 'rpc',
@@ -127,16 +130,16 @@ function commitById(topic: string, who: { memberId: unknown; epoch: number }): S
     version: 10,
     body: {
       groupId: '{group}',
-      memberId: who.memberId,
-      generationIdOrMemberEpoch: who.epoch,
+      memberId: sender.memberId,
+      generationIdOrMemberEpoch: sender.epoch,
       topics: [{ topicId: `{id:${topic}}`, partitions }],
     },
   };
 }
 
-function drawFetch(chance: Chance, picture: Picture): Step {
-  const { alias, epoch } = chance.pick(picture.members);
-  const who = chance.pick<Fields>([
+function randomFetch(chance: Chance, view: ClientView): Step {
+  const { alias, epoch } = chance.pick(view.members);
+  const sender = chance.pick<Fields>([
     { as: alias },
     { as: alias, memberEpoch: epoch - 1 },
     { as: alias, memberEpoch: -1 },
@@ -144,13 +147,13 @@ function drawFetch(chance: Chance, picture: Picture): Step {
     {},
     {},
   ]);
-  const topics = { [drawTopic(chance, picture)]: [0, 1], in1: [0] };
-  if (chance.percent(80)) return { do: 'offsetFetch', ...who, topics };
+  const topics = { [randomTopic(chance, view)]: [0, 1], in1: [0] };
+  if (chance.percent(80)) return { do: 'offsetFetch', ...sender, topics };
   const body = { groups: [{ groupId: '{group}', topics: null }] };
   return { do: 'rpc', api: 'OFFSET_FETCH', version: chance.pick([8, 9]), body };
 }
 
-function drawConfig(chance: Chance): Step {
+function randomConfig(chance: Chance): Step {
   const [name, values] = chance.pick(CONFIGS);
   if (chance.percent(25)) return { do: 'alterConfig', unset: [name] };
   return { do: 'alterConfig', set: { [name]: chance.pick(values) } };
@@ -170,7 +173,7 @@ const CONFIGS: readonly (readonly [name: string, values: readonly (string | numb
 ];
 
 /** Requests of other protocols, which must leave a non-empty streams group unchanged. */
-function foreignKinds(): readonly AdminKind[] {
+function otherProtocolKinds(): readonly AdminKind[] {
   const requests: readonly (readonly [api: string, version: number, body: Fields])[] = [
     ['DESCRIBE_GROUPS', 6, { groups: ['{group}', '{group-none}'] }],
     ['DESCRIBE_GROUPS', 5, { groups: ['{group}'] }],
@@ -226,8 +229,8 @@ function foreignKinds(): readonly AdminKind[] {
     ['SYNC_GROUP', 5, { groupId: '{group}', generationId: 1, memberId: 'A', assignments: [] }],
   ];
   return requests.map(([api, version, body]) =>
-    kind(`${api} v${version}`, api, 1, (_, picture) =>
-      picture.joined.length === 0 ? undefined : { do: 'rpc', api, version, body },
+    kind(`${api} v${version}`, api, 1, (_, view) =>
+      view.joined.length === 0 ? undefined : { do: 'rpc', api, version, body },
     ),
   );
 }

@@ -1,18 +1,18 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { projectRoot } from '../support/oracle.ts';
-import type { Difference } from './explained.ts';
-import type { HistoryHead, Step } from './history.ts';
-import type { Scene, Servers } from './play-history.ts';
+import type { HistoryHeader, Step } from './history.ts';
+import type { Difference } from './known-differences.ts';
+import type { Servers, Session } from './play-history.ts';
 
 /** The exports of `test/recorded/runner`, which sends requests through the oracle's RPC bridge. */
 type Runner = {
   readonly Bridge: new (server: { host: string; port: number }) => Bridge;
-  readonly Play: new (parts: { trace: HistoryHead; bridge: Bridge }) => RecordedPlay;
+  readonly Play: new (options: { trace: HistoryHeader; bridge: Bridge }) => RecordedPlay;
   readonly differences: (
     expected: unknown,
     got: unknown,
-    how: { exactMessage: boolean; countTasks: boolean },
+    options: { exactMessage: boolean; countTasks: boolean },
   ) => readonly Difference[];
   readonly awaitCoordinator: (server: { host: string; port: number }) => Promise<void>;
 };
@@ -30,49 +30,49 @@ export type Address = { readonly host: string; readonly port: number };
 export type ServersUnderTest = {
   readonly servers: Servers;
   /** Whether Headgate advertises the API in ApiVersions. */
-  readonly serves: (api: string) => boolean;
+  readonly supportsApi: (api: string) => boolean;
   close(): void;
 };
 
 /** Opens one RPC bridge to each server, to be reused by consecutive histories. */
-export async function openServers(real: Address, ours: Address): Promise<ServersUnderTest> {
+export async function openServers(kafka: Address, headgate: Address): Promise<ServersUnderTest> {
   const runner = await loadRunner();
-  await Promise.all([runner.awaitCoordinator(real), runner.awaitCoordinator(ours)]);
-  const bridges = { real: new runner.Bridge(real), ours: new runner.Bridge(ours) };
-  const sceneOn =
+  await Promise.all([runner.awaitCoordinator(kafka), runner.awaitCoordinator(headgate)]);
+  const bridges = { kafka: new runner.Bridge(kafka), headgate: new runner.Bridge(headgate) };
+  const sessionFactory =
     (bridge: Bridge) =>
-    (head: HistoryHead): Scene => {
-      const play = new runner.Play({ trace: head, bridge });
+    (header: HistoryHeader): Session => {
+      const play = new runner.Play({ trace: header, bridge });
       return {
         setUp: () => play.setUp(),
         step: (step) => play.step(step),
         dispose: () => play.tearDown(),
       };
     };
-  const served = await servedKeys(bridges.ours);
+  const served = await servedKeys(bridges.headgate);
   return {
     servers: {
-      real: sceneOn(bridges.real),
-      ours: sceneOn(bridges.ours),
+      kafka: sessionFactory(bridges.kafka),
+      headgate: sessionFactory(bridges.headgate),
       compare: (_, expected, got) =>
         runner.differences(expected, got, { exactMessage: false, countTasks: false }),
     },
-    serves: (api) => served.has(API_KEYS[api] ?? -1),
+    supportsApi: (api) => served.has(API_KEYS[api] ?? -1),
     close: () => {
-      bridges.real.close();
-      bridges.ours.close();
+      bridges.kafka.close();
+      bridges.headgate.close();
     },
   };
 }
 
 async function loadRunner(): Promise<Runner> {
-  const parts = await Promise.all(
+  const modules = await Promise.all(
     ['bridge', 'play', 'answers', 'servers'].map((name) => {
       const file = join(projectRoot, 'test', 'recorded', 'runner', `${name}.mjs`);
       return import(pathToFileURL(file).href) as Promise<Partial<Runner>>;
     }),
   );
-  return Object.assign({}, ...parts) as Runner;
+  return Object.assign({}, ...modules) as Runner;
 }
 
 async function servedKeys(bridge: Bridge): Promise<ReadonlySet<number>> {

@@ -11,63 +11,63 @@ import {
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { HeartbeatResponse } from '../../machines/state/commands.ts';
 import { plainGroup, referenceHolders, referenceState } from '../support/machines/plain-group.ts';
-import { slotOf } from './coordinator.ts';
 import { taskBits } from './fingerprint.ts';
-import type { Played } from './moves.ts';
 import { MEMBERS, type Setup } from './setup.ts';
-import type { World } from './world.ts';
+import { replayLog } from './coordinator.ts';
+import type { Transition } from './moves.ts';
+import type { ModelState } from './state.ts';
 
 /** Describes the first invariant that a state violates, or returns undefined if all hold. */
-export function brokenLaw(setup: Setup, world: World): string | undefined {
-  const { group } = world.coordinator.entry;
-  for (const law of WORLD_LAWS) {
-    const broken = law(setup, world);
-    if (broken !== undefined) return broken;
+export function checkState(setup: Setup, state: ModelState): string | undefined {
+  const { group } = state.coordinator.entry;
+  for (const invariant of STATE_INVARIANTS) {
+    const failure = invariant(setup, state);
+    if (failure !== undefined) return failure;
   }
   if (group === undefined) return undefined;
-  for (const law of GROUP_LAWS) {
-    const broken = law(group, setup);
-    if (broken !== undefined) return broken;
+  for (const invariant of GROUP_INVARIANTS) {
+    const failure = invariant(group, setup);
+    if (failure !== undefined) return failure;
   }
   return undefined;
 }
 
-type WorldLaw = (setup: Setup, world: World) => string | undefined;
-type GroupLaw = (group: Group, setup: Setup) => string | undefined;
+type StateInvariant = (setup: Setup, state: ModelState) => string | undefined;
+type GroupInvariant = (group: Group, setup: Setup) => string | undefined;
 
 /** No active task is granted to two members. */
-const oneOwnerAsToldLaw: WorldLaw = (_, { keeps }) => {
+const checkGrantedOwners: StateInvariant = (_, { granted }) => {
   let taken = 0;
-  for (const [at, { active }] of keeps.entries()) {
-    const mine = taskBits(active);
-    if ((taken & mine) !== 0) return `${MEMBERS[at]} was granted another member's active task`;
-    taken |= mine;
+  for (const [index, { active }] of granted.entries()) {
+    const bits = taskBits(active);
+    if ((taken & bits) !== 0) return `${MEMBERS[index]} was granted another member's active task`;
+    taken |= bits;
   }
   return undefined;
 };
 
 /** No two clients run the same active task. This requires clients that open tasks immediately. */
-const oneOwnerAsRunLaw: WorldLaw = (setup, { clients }) => {
-  if (!setup.opensAtOnce) return undefined;
+const checkRunningOwners: StateInvariant = (setup, { clients }) => {
+  if (!setup.opensImmediately) return undefined;
   let taken = 0;
-  for (const [at, { epoch, disowned, told, runs }] of clients.entries()) {
-    if (epoch <= 0 || disowned) continue;
-    const mine = taskBits(told.active) | taskBits(runs.active);
-    if ((taken & mine) !== 0) return `${MEMBERS[at]} runs another member's active task`;
-    taken |= mine;
+  for (const [index, { epoch, isRemoved, assigned, running }] of clients.entries()) {
+    if (epoch <= 0 || isRemoved) continue;
+    const bits = taskBits(assigned.active) | taskBits(running.active);
+    if ((taken & bits) !== 0) return `${MEMBERS[index]} runs another member's active task`;
+    taken |= bits;
   }
   return undefined;
 };
 
 /** No stateful task is granted to two members of the same process. */
-const oneCopyAsToldLaw: WorldLaw = (setup, { keeps }) => {
+const checkReplicasPerProcess: StateInvariant = (setup, { granted }) => {
   const taken = new Map<string, number>();
-  for (const [at, kept] of keeps.entries()) {
-    const processId = setup.processes[at] ?? '';
-    const mine = statefulBits(kept);
+  for (const [index, tasks] of granted.entries()) {
+    const processId = setup.processes[index] ?? '';
+    const bits = statefulBits(tasks);
     const others = taken.get(processId) ?? 0;
-    if ((others & mine) !== 0) return `${processId} has a stateful task twice`;
-    taken.set(processId, others | mine);
+    if ((others & bits) !== 0) return `${processId} has a stateful task twice`;
+    taken.set(processId, others | bits);
   }
   return undefined;
 };
@@ -79,9 +79,9 @@ function statefulBits({ active, standby, warmup }: TasksByRole): number {
 }
 
 /** Exactly the timers that the current members and the initial delay need are armed. */
-const timersLaw: WorldLaw = (_, { coordinator }) => {
-  const { sessions, rebalances, delayRuns, entry: slot } = coordinator;
-  const { group, transient } = slot;
+const checkTimers: StateInvariant = (_, { coordinator }) => {
+  const { sessions, rebalances, initialDelayArmed, entry } = coordinator;
+  const { group, transient } = entry;
   const members = [...(group?.members.values() ?? [])];
   const names = members.map(({ memberId }) => memberId).sort();
   if (names.join() !== [...sessions].sort().join()) {
@@ -93,42 +93,44 @@ const timersLaw: WorldLaw = (_, { coordinator }) => {
   }
   for (const { memberId, state, memberEpoch } of members) {
     // A static member that has temporarily left keeps its state but has no pending revocations.
-    const owes = state === 'unrevokedTasks' && memberEpoch > 0;
-    if (memberEpoch > 0 && owes !== (rebalances.get(memberId) === memberEpoch)) {
+    const isRevoking = state === 'unrevokedTasks' && memberEpoch > 0;
+    if (memberEpoch > 0 && isRevoking !== (rebalances.get(memberId) === memberEpoch)) {
       return `${memberId} is ${state}, but its rebalance timer is for epoch ${rebalances.get(memberId)}`;
     }
   }
-  if (delayRuns !== transient.inInitialDelay)
+  if (initialDelayArmed !== transient.inInitialDelay)
     return 'the initial delay flag disagrees with its timer';
   return undefined;
 };
 
 /** Transient state covers only current members, and its counter and deferral are consistent. */
-const softLaw: WorldLaw = (_, { coordinator, clients }) => {
+const checkTransientState: StateInvariant = (_, { coordinator, clients }) => {
   const { group, transient } = coordinator.entry;
-  let hurried = 0;
-  for (const [memberId, heard] of transient.members) {
+  let shortIntervalCount = 0;
+  for (const [memberId, memberTransient] of transient.members) {
     if (group?.members.has(memberId) !== true)
       return `removed member ${memberId} still has transient state`;
-    if (heard.onShortInterval) hurried++;
+    if (memberTransient.onShortInterval) shortIntervalCount++;
   }
-  if (hurried !== transient.shortIntervalMembers) {
-    return `shortIntervalMembers is ${transient.shortIntervalMembers}, expected ${hurried}`;
+  if (shortIntervalCount !== transient.shortIntervalMembers) {
+    return `shortIntervalMembers is ${transient.shortIntervalMembers}, expected ${shortIntervalCount}`;
   }
-  const waiting = coordinator.parked?.request.memberId;
-  for (const [at, { awaits }] of clients.entries()) {
-    if (awaits && waiting !== MEMBERS[at])
-      return `${MEMBERS[at]} awaits a response, but none is deferred`;
+  const waiting = coordinator.deferred?.request.memberId;
+  for (const [index, { isWaiting }] of clients.entries()) {
+    if (isWaiting && waiting !== MEMBERS[index])
+      return `${MEMBERS[index]} awaits a response, but none is deferred`;
   }
   return undefined;
 };
 
 /** Replaying the compacted log reproduces the live group. */
-const replayLaw: WorldLaw = (_, { coordinator: { log, entry: slot } }) => {
-  const loaded = slotOf(log);
-  if (isSame(slot.group, loaded.group)) return undefined;
-  const [lived, read] = [slot.group, loaded.group].map((group) => inspect(plainGroup(group), DEEP));
-  return `the replayed group is ${read}, but the live group is ${lived}`;
+const checkReplay: StateInvariant = (_, { coordinator: { log, entry } }) => {
+  const loaded = replayLog(log);
+  if (isSame(entry.group, loaded.group)) return undefined;
+  const [live, replayed] = [entry.group, loaded.group].map((group) =>
+    inspect(plainGroup(group), DEEP),
+  );
+  return `the replayed group is ${replayed}, but the live group is ${live}`;
 };
 
 const DEEP = { depth: 9, breakLength: Number.POSITIVE_INFINITY };
@@ -150,17 +152,17 @@ function isSame(a: unknown, b: unknown): boolean {
   );
 }
 
-const WORLD_LAWS: readonly WorldLaw[] = [
-  oneOwnerAsToldLaw,
-  oneOwnerAsRunLaw,
-  oneCopyAsToldLaw,
-  timersLaw,
-  softLaw,
-  replayLaw,
+const STATE_INVARIANTS: readonly StateInvariant[] = [
+  checkGrantedOwners,
+  checkRunningOwners,
+  checkReplicasPerProcess,
+  checkTimers,
+  checkTransientState,
+  checkReplay,
 ];
 
 /** The incrementally maintained group state matches a scan of all members. */
-const stateLaw: GroupLaw = (group) => {
+const checkGroupState: GroupInvariant = (group) => {
   const state = referenceState(group);
   return state === group.state ? undefined : `the group is ${group.state}, expected ${state}`;
 };
@@ -171,13 +173,16 @@ const stateLaw: GroupLaw = (group) => {
  * A member with pending revocations is strictly below the assignment epoch, unless warm-ups are
  * enabled: a reload can then change the intermediate assignment within an epoch.
  */
-const epochsLaw: GroupLaw = ({ groupEpoch, assignmentEpoch, members, targets }, { warmups }) => {
+const checkEpochs: GroupInvariant = (
+  { groupEpoch, assignmentEpoch, members, targets },
+  { warmups },
+) => {
   if (assignmentEpoch > groupEpoch)
     return `assignment epoch ${assignmentEpoch} exceeds group epoch ${groupEpoch}`;
   for (const { memberId, memberEpoch, previousMemberEpoch, state, assigned } of members.values()) {
     const isBelow = state === 'unrevokedTasks' && warmups === 0;
-    const most = isBelow ? assignmentEpoch - 1 : assignmentEpoch;
-    if (memberEpoch > most)
+    const maxEpoch = isBelow ? assignmentEpoch - 1 : assignmentEpoch;
+    if (memberEpoch > maxEpoch)
       return `${memberId} is ${state} at epoch ${memberEpoch}, with assignment epoch ${assignmentEpoch}`;
     if (previousMemberEpoch > memberEpoch && memberEpoch >= 0) {
       return `the epoch of ${memberId} decreased from ${previousMemberEpoch} to ${memberEpoch}`;
@@ -196,8 +201,8 @@ const epochsLaw: GroupLaw = ({ groupEpoch, assignmentEpoch, members, targets }, 
 };
 
 /** The holder index matches the members, with one owner per task and one replica per process. */
-const holdersLaw: GroupLaw = (group) => {
-  const { active, replicas: copies } = referenceHolders(group);
+const checkHolders: GroupInvariant = (group) => {
+  const { active, replicas } = referenceHolders(group);
   for (const [task, members] of active) {
     if (members.length !== 1) return `${task} has several active owners: ${members}`;
     const owner = group.members.get(members[0] ?? '')?.processId;
@@ -206,10 +211,13 @@ const holdersLaw: GroupLaw = (group) => {
   if (group.holders.active.size !== active.size) return 'the holder index contains an unowned task';
   for (const role of ['standby', 'warmup'] as const) {
     const counted = countHolders(group, role);
-    const kept = [...group.holders[role]].map(([task, by]) => `${task} ${[...by].sort()}`).sort();
-    if (kept.join() !== counted.join()) return `${role} holders are ${kept}, counted ${counted}`;
+    const indexed = [...group.holders[role]]
+      .map(([task, byProcess]) => `${task} ${[...byProcess].sort()}`)
+      .sort();
+    if (indexed.join() !== counted.join())
+      return `${role} holders are ${indexed}, counted ${counted}`;
   }
-  for (const [task, byProcess] of copies) {
+  for (const [task, byProcess] of replicas) {
     if (task.startsWith('0')) continue;
     for (const [processId, members] of byProcess) {
       if (members.length > 1) return `${processId} holds ${task} twice: ${members}`;
@@ -219,26 +227,27 @@ const holdersLaw: GroupLaw = (group) => {
 };
 
 function countHolders(group: Group, role: 'standby' | 'warmup'): readonly string[] {
-  const found = new Map<string, Map<string, number>>();
+  const counts = new Map<string, Map<string, number>>();
   for (const { processId, assigned, pendingRevocation } of group.members.values()) {
     for (const held of [assigned, pendingRevocation]) {
-      forEachTask(held[role], (id, at) => {
-        const task = taskKey(id, at);
-        const by = found.get(task) ?? new Map<string, number>();
-        found.set(task, by.set(processId, (by.get(processId) ?? 0) + 1));
+      forEachTask(held[role], (id, partition) => {
+        const task = taskKey(id, partition);
+        const byProcess = counts.get(task) ?? new Map<string, number>();
+        counts.set(task, byProcess.set(processId, (byProcess.get(processId) ?? 0) + 1));
       });
     }
   }
-  return [...found].map(([task, by]) => `${task} ${[...by].sort()}`).sort();
+  return [...counts].map(([task, byProcess]) => `${task} ${[...byProcess].sort()}`).sort();
 }
 
 /** A member's task sets are disjoint, and only a revoking member has pending revocations. */
-const rolesLaw: GroupLaw = ({ members }) => {
+const checkRoles: GroupInvariant = ({ members }) => {
   for (const member of members.values()) {
     const { memberId, memberEpoch, state, assigned, pendingRevocation } = member;
-    const owes = countAll(pendingRevocation) > 0;
-    const isToOwe = state === 'unrevokedTasks' && memberEpoch > 0;
-    if (owes !== isToOwe) return `${memberId} is ${state}, has pending revocations: ${owes}`;
+    const isRevoking = countAll(pendingRevocation) > 0;
+    const shouldBeRevoking = state === 'unrevokedTasks' && memberEpoch > 0;
+    if (isRevoking !== shouldBeRevoking)
+      return `${memberId} is ${state}, has pending revocations: ${isRevoking}`;
     if (!areDisjoint(assigned.active, pendingRevocation.active)) {
       return `${memberId} has an active task that is both assigned and pending revocation`;
     }
@@ -251,18 +260,26 @@ function countAll({ active, standby, warmup }: Member['assigned']): number {
   return active.length + standby.length + warmup.length;
 }
 
-const GROUP_LAWS: readonly GroupLaw[] = [stateLaw, epochsLaw, holdersLaw, rolesLaw];
+const GROUP_INVARIANTS: readonly GroupInvariant[] = [
+  checkGroupState,
+  checkEpochs,
+  checkHolders,
+  checkRoles,
+];
 
 /** Describes the first invariant that a transition violates, or returns undefined if all hold. */
-export function brokenStepLaw(before: World, { state: world, sent }: Played): string | undefined {
-  for (const { answer, memberId } of sent) {
-    const broken = brokenAnswerLaw(answer, world.coordinator.entry.group?.members.get(memberId));
-    if (broken !== undefined) return broken;
+export function checkTransition(
+  before: ModelState,
+  { state, sent }: Transition,
+): string | undefined {
+  for (const { response, memberId } of sent) {
+    const failure = checkResponse(response, state.coordinator.entry.group?.members.get(memberId));
+    if (failure !== undefined) return failure;
   }
-  return risingLaw(before.coordinator.entry.group, world.coordinator.entry.group);
+  return checkMonotonicEpochs(before.coordinator.entry.group, state.coordinator.entry.group);
 }
 
-const ERRORS = new Set([
+const EXPECTED_ERRORS = new Set([
   'NONE',
   'UNKNOWN_MEMBER_ID',
   'FENCED_MEMBER_EPOCH',
@@ -272,12 +289,12 @@ const ERRORS = new Set([
   'STREAMS_TOPOLOGY_FENCED',
 ]);
 
-function brokenAnswerLaw(
-  answer: HeartbeatResponse,
+function checkResponse(
+  response: HeartbeatResponse,
   member: Member | undefined,
 ): string | undefined {
-  const { error, memberEpoch, activeTasks, standbyTasks, warmupTasks } = answer;
-  if (!ERRORS.has(error)) return `unexpected error ${error}: ${answer.errorMessage}`;
+  const { error, memberEpoch, activeTasks, standbyTasks, warmupTasks } = response;
+  if (!EXPECTED_ERRORS.has(error)) return `unexpected error ${error}: ${response.errorMessage}`;
   if (error !== 'NONE' || memberEpoch < 0) return undefined;
   // The member's next heartbeat would be taken for a join.
   if (memberEpoch === 0) return 'a response has member epoch 0';
@@ -288,14 +305,17 @@ function brokenAnswerLaw(
   if (activeTasks === null || standbyTasks === null || warmupTasks === null) {
     return 'a response has only some of the three task lists';
   }
-  const told = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
-  return sameTasksByRole(told, member.assigned)
+  const assigned = { active: activeTasks, standby: standbyTasks, warmup: warmupTasks };
+  return sameTasksByRole(assigned, member.assigned)
     ? undefined
     : 'a response differs from the stored assignment';
 }
 
 /** Group and assignment epochs never decrease, and one step bumps the group epoch at most once. */
-function risingLaw(before: Group | undefined, after: Group | undefined): string | undefined {
+function checkMonotonicEpochs(
+  before: Group | undefined,
+  after: Group | undefined,
+): string | undefined {
   if (before === undefined || after === undefined || before === after) return undefined;
   if (after.groupEpoch < before.groupEpoch) return 'the group epoch decreased';
   if (after.assignmentEpoch < before.assignmentEpoch) return 'the assignment epoch decreased';

@@ -3,51 +3,56 @@ import type { HeartbeatRequest } from '../../machines/state/commands.ts';
 import type { AssignmentRun } from '../../machines/state/decision.ts';
 import { writeTasks } from '../support/machines/task-notation.ts';
 import { playTrace } from '../support/traces/trace.ts';
-import { leaveOf, requestOf, toJoin } from './client.ts';
 import { INTERVAL_MS } from './coordinator.ts';
-import { type Move, type Played, play } from './moves.ts';
+import { type Move, applyMove, type Transition } from './moves.ts';
 import { MEMBERS, partitionCounts, type Setup } from './setup.ts';
-import { startOf } from './start.ts';
-import { AWAY_CLIENT, emptyWorld, type RunOut, type World } from './world.ts';
+import { leaveRequest, nextRequest, resetForJoin } from './client.ts';
+import { initialState } from './initial-state.ts';
+import { emptyState, type ModelState, OFFLINE_CLIENT, type PendingRun } from './state.ts';
 
 /**
  * Renders a path, preceded by the setup's initial moves, as a trace with responses. This makes a
  * counterexample readable and lets it be saved in `test/traces`.
  */
-export function historyOf(setup: Setup, path: readonly Move[], title: string): string {
-  const blocks = [[`# ${title}`, ...headOf(setup)].join('\n')];
-  let world = emptyWorld(setup);
+export function renderTrace(setup: Setup, path: readonly Move[], title: string): string {
+  const blocks = [[`# ${title}`, ...setupLines(setup)].join('\n')];
+  let state = emptyState(setup);
   // The runs pending in the trace player's coordinator, oldest first.
   let runs: AssignmentRun[] = [];
-  for (const move of [...startOf(setup).path, ...path]) {
-    const played = playOrStay(setup, world, move);
-    const runAt = 1 + runs.indexOf(world.coordinator.runs[move.at]?.run as AssignmentRun);
-    const lines = [...targetsOf(played.ended), ...linesOf(setup, world, move, runAt)];
+  for (const move of [...initialState(setup).path, ...path]) {
+    const transition = tryMove(setup, state, move);
+    const runNumber = 1 + runs.indexOf(state.coordinator.runs[move.index]?.run as AssignmentRun);
+    const lines = [
+      ...targetLines(transition.finishedRuns),
+      ...moveLines(setup, state, move, runNumber),
+    ];
     blocks.push(lines.join('\n'));
-    const out = played.state.coordinator.runs.map(({ run }) => run);
-    const over = new Set(played.ended.map(({ run }) => run));
-    runs = [...runs, ...out.filter((run) => !runs.includes(run))].filter((run) => !over.has(run));
-    world = played.state;
+    const pending = transition.state.coordinator.runs.map(({ run }) => run);
+    const finished = new Set(transition.finishedRuns.map(({ run }) => run));
+    runs = [...runs, ...pending.filter((run) => !runs.includes(run))].filter(
+      (run) => !finished.has(run),
+    );
+    state = transition.state;
   }
   return playTrace(blocks.join('\n\n'));
 }
 
 /** Leaves the state unchanged if the move throws, so that the move still appears in the trace. */
-function playOrStay(setup: Setup, world: World, move: Move): Played {
+function tryMove(setup: Setup, state: ModelState, move: Move): Transition {
   try {
-    return play(setup, world, move);
+    return applyMove(setup, state, move);
   } catch {
-    return { state: world, sent: [], records: [], ended: [] };
+    return { state, sent: [], records: [], finishedRuns: [] };
   }
 }
 
-function headOf(setup: Setup): readonly string[] {
+function setupLines(setup: Setup): readonly string[] {
   const counts = Object.entries(partitionCounts(setup)).filter(([, count]) => count > 0);
   const settings = [
     `profile=${setup.profile}`,
     `standbys=${setup.standbys}`,
     `warmups=${setup.warmups}`,
-    `wait=${setup.answersWait ? 100 : 0}`,
+    `wait=${setup.defersResponses ? 100 : 0}`,
     `handover=${setup.profile === 'kip' ? 300 : 0}`,
     `delay=${setup.initialDelay ? 3000 : 0}`,
     `interval=${setup.assignmentInterval ? INTERVAL_MS : 0}`,
@@ -61,82 +66,91 @@ function headOf(setup: Setup): readonly string[] {
   ];
 }
 
-function targetsOf(ended: readonly RunOut[]): readonly string[] {
-  return ended.map(({ result }) => {
-    const entries = result.memberIds.map((memberId, at) => {
-      const { active = [], standby = [] } = result.targets.at(at) ?? {};
+function targetLines(finishedRuns: readonly PendingRun[]): readonly string[] {
+  return finishedRuns.map(({ result }) => {
+    const entries = result.memberIds.map((memberId, index) => {
+      const { active = [], standby = [] } = result.targets.at(index) ?? {};
       return `${memberId}=${writeTasks(active)}|${writeTasks(standby)}`;
     });
     return `target ${entries.join(' ')}`;
   });
 }
 
-function linesOf(setup: Setup, world: World, { kind, at }: Move, runAt: number): readonly string[] {
-  const name = MEMBERS[at] ?? '';
-  const client = world.clients[at] ?? AWAY_CLIENT;
-  const waiter = world.coordinator.parked?.request.memberId;
-  const isWaitedFor = world.coordinator.parked?.run === world.coordinator.runs[at]?.run.run;
-  const first = isWaitedFor && waiter !== undefined ? `${waiter} ` : '';
+function moveLines(
+  setup: Setup,
+  state: ModelState,
+  { kind, index }: Move,
+  runNumber: number,
+): readonly string[] {
+  const name = MEMBERS[index] ?? '';
+  const client = state.clients[index] ?? OFFLINE_CLIENT;
+  const waiter = state.coordinator.deferred?.request.memberId;
+  const isWaitedFor = state.coordinator.deferred?.run === state.coordinator.runs[index]?.run.run;
+  const prefix = isWaitedFor && waiter !== undefined ? `${waiter} ` : '';
   switch (kind) {
-    case 'settle':
+    case 'reconcile':
       return [`# ${name} opens and closes tasks to match its assignment.`];
     case 'catchUp':
       return [`# The replicas on ${name} catch up.`];
     case 'join':
-      return [beat(requestOf(setup, toJoin(AWAY_CLIENT), at))];
+      return [heartbeatLine(nextRequest(setup, resetForJoin(OFFLINE_CLIENT), index))];
     case 'joinUpgraded':
-      return [beat(requestOf(setup, toJoin({ ...AWAY_CLIENT, topologyEpoch: 1 }), at))];
-    case 'beat':
-      return [beat(requestOf(setup, client, at))];
-    case 'beatUnread':
-      return ['# The response is lost.', beat(requestOf(setup, client, at))];
-    case 'beatLost':
+      return [
+        heartbeatLine(
+          nextRequest(setup, resetForJoin({ ...OFFLINE_CLIENT, topologyEpoch: 1 }), index),
+        ),
+      ];
+    case 'heartbeat':
+      return [heartbeatLine(nextRequest(setup, client, index))];
+    case 'responseLost':
+      return ['# The response is lost.', heartbeatLine(nextRequest(setup, client, index))];
+    case 'requestLost':
       return [`# A heartbeat from ${name} is lost.`];
-    case 'beatLate':
+    case 'requestDelayed':
       return [`# ${name} times out a request that is still in flight.`];
-    case 'giveUp':
+    case 'stopWaiting':
       return [`# ${name} stops waiting for its response.`];
-    case 'forget':
+    case 'reset':
       return [`# ${name} drops all its tasks in order to rejoin.`];
-    case 'die':
+    case 'crash':
       return [`# ${name} crashes.`];
     case 'leave':
-      return [beat(leaveOf(setup, at))];
-    case 'pause':
-      return [beat(leaveOf(setup, at, STATIC_LEAVE_EPOCH))];
-    case 'leaveLate':
+      return [heartbeatLine(leaveRequest(setup, index))];
+    case 'leaveTemporarily':
+      return [heartbeatLine(leaveRequest(setup, index, STATIC_LEAVE_EPOCH))];
+    case 'leaveDelayed':
       return [`# ${name} sends a leave request, which is delayed.`];
-    case 'lateArrives':
-      return world.late === undefined
+    case 'delayedRequestArrives':
+      return state.late === undefined
         ? []
-        : ['# The delayed request arrives.', beat(world.late.request)];
+        : ['# The delayed request arrives.', heartbeatLine(state.late.request)];
     case 'sessionExpires':
-    case 'sessionOfGone':
+    case 'offlineSessionExpires':
       return [`fire session ${name}`];
     case 'rebalanceExpires':
       return [`fire rebalance ${name}`];
-    case 'delayOver':
+    case 'initialDelayExpired':
       return ['fire initial delay'];
-    case 'runOver':
-      return [`${first}release run=${runAt}`];
+    case 'runFinished':
+      return [`${prefix}release run=${runNumber}`];
     case 'runFails':
-      return [`${first}fails run=${runAt}`];
-    case 'waitOver':
+      return [`${prefix}fails run=${runNumber}`];
+    case 'deferralExpired':
       return [`${waiter} waited`];
     case 'restart':
       return ['failover'];
     case 'delete':
       return ['delete'];
-    case 'sourceGoes':
+    case 'sourceDeleted':
       return ['topics in:0'];
-    case 'sourceBack':
+    case 'sourceRecreated':
       return [`topics in:${setup.tasks[0]}`];
     case 'timePasses':
       return [`clock +${INTERVAL_MS}`];
   }
 }
 
-function beat(request: HeartbeatRequest): string {
+function heartbeatLine(request: HeartbeatRequest): string {
   const { memberId, memberEpoch, instanceId, topology, processId } = request;
   const instance = instanceId === null ? [] : [`instance=${instanceId}`];
   if (memberEpoch < 0) {
@@ -145,7 +159,7 @@ function beat(request: HeartbeatRequest): string {
   }
   const { activeTasks, standbyTasks, warmupTasks } = request;
   const own = [activeTasks, standbyTasks, warmupTasks].map((tasks) => writeTasks(tasks ?? []));
-  const words = [
+  const tokens = [
     `${memberId} heartbeat epoch=${memberEpoch}`,
     ...instance,
     ...(topology === null ? [] : [`topology=${topology.epoch}`, `process=${processId}`]),
@@ -153,13 +167,13 @@ function beat(request: HeartbeatRequest): string {
     ...offsets('offsets', request.taskOffsets),
     ...offsets('ends', request.taskEndOffsets),
   ];
-  return words.join(' ');
+  return tokens.join(' ');
 }
 
 function offsets(word: string, reported: HeartbeatRequest['taskOffsets']): readonly string[] {
   if (reported === null) return [];
-  const each = reported.map(
+  const entries = reported.map(
     ({ subtopologyId, partition, offset }) => `${subtopologyId}_${partition}:${offset}`,
   );
-  return [`${word}=${each.join(',')}`];
+  return [`${word}=${entries.join(',')}`];
 }

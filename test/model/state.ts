@@ -10,7 +10,7 @@ import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import type { Setup } from './setup.ts';
 
 /** The epoch of a client that is not running. */
-export const AWAY = -1;
+export const OFFLINE = -1;
 
 /**
  * A member's client-side state, modelled on Kafka Streams. The client has one request in flight at
@@ -21,22 +21,22 @@ export type Client = {
   /** The member epoch: 0 before joining, or {@link OFFLINE}. */
   readonly epoch: number;
   /** The latest assignment received. */
-  readonly told: TasksByRole;
+  readonly assigned: TasksByRole;
   /** The tasks that the client runs and reports as owned. */
-  readonly runs: TasksByRole;
+  readonly running: TasksByRole;
   /** Whether its standby and warm-up tasks have no lag. Otherwise they are far behind. */
   readonly isCaughtUp: boolean;
   readonly topologyEpoch: number;
   /** Whether the next heartbeat includes the task lists. */
-  readonly saysAll: boolean;
+  readonly sendsTasks: boolean;
   /** Whether the client is waiting for a deferred response. */
-  readonly awaits: boolean;
+  readonly isWaiting: boolean;
   /** The member was removed but does not know yet. Ownership checks ignore its tasks. */
-  readonly disowned: boolean;
+  readonly isRemoved: boolean;
 };
 
 /** An unfinished assignor run and its precomputed result. */
-export type RunOut = { readonly run: AssignmentRun; readonly result: GroupResult };
+export type PendingRun = { readonly run: AssignmentRun; readonly result: GroupResult };
 
 /** The group and the state that its shard keeps for it. */
 export type Coordinator = {
@@ -44,14 +44,14 @@ export type Coordinator = {
   /** The compacted log: the latest record for each key. */
   readonly log: ReadonlyMap<string, GroupRecord>;
   /** Oldest first. */
-  readonly runs: readonly RunOut[];
+  readonly runs: readonly PendingRun[];
   /** The deferred heartbeat. Its client receives the response only if it is still waiting. */
-  readonly parked: DeferredHeartbeat | undefined;
+  readonly deferred: DeferredHeartbeat | undefined;
   /** The members whose session timer is armed. */
   readonly sessions: readonly string[];
   /** The member epoch for which each member's rebalance timer is armed. */
   readonly rebalances: ReadonlyMap<string, number>;
-  readonly delayRuns: boolean;
+  readonly initialDelayArmed: boolean;
   /** The highest group incarnation so far. */
   readonly incarnation: number;
   readonly nowMs: number;
@@ -60,48 +60,48 @@ export type Coordinator = {
 };
 
 /** A request that the client no longer waits for but that may still arrive. */
-export type LateRequest = { readonly who: number; readonly request: HeartbeatRequest };
+export type LateRequest = { readonly memberIndex: number; readonly request: HeartbeatRequest };
 
 /** An immutable state of the whole system: coordinator, clients and network. */
-export type World = {
+export type ModelState = {
   readonly coordinator: Coordinator;
   readonly clients: readonly Client[];
   /**
    * For each member, the tasks sent in any response (even a lost one) and not since released by an
    * accepted request. It is empty for a removed member. The ownership invariants use it.
    */
-  readonly keeps: readonly TasksByRole[];
+  readonly granted: readonly TasksByRole[];
   readonly late: LateRequest | undefined;
 };
 
-export const AWAY_CLIENT: Client = {
-  epoch: AWAY,
-  told: NO_TASKS_BY_ROLE,
-  runs: NO_TASKS_BY_ROLE,
+export const OFFLINE_CLIENT: Client = {
+  epoch: OFFLINE,
+  assigned: NO_TASKS_BY_ROLE,
+  running: NO_TASKS_BY_ROLE,
   isCaughtUp: false,
   topologyEpoch: 0,
-  saysAll: true,
-  awaits: false,
-  disowned: false,
+  sendsTasks: true,
+  isWaiting: false,
+  isRemoved: false,
 };
 
 /** Returns the state with no group and all clients offline. */
-export function emptyWorld(setup: Setup): World {
+export function emptyState(setup: Setup): ModelState {
   return {
     coordinator: {
       entry: emptyGroupEntry(GROUP_ID),
       log: new Map(),
       runs: [],
-      parked: undefined,
+      deferred: undefined,
       sessions: [],
       rebalances: new Map(),
-      delayRuns: false,
+      initialDelayArmed: false,
       incarnation: 0,
       nowMs: 10_000,
       sourceExists: true,
     },
-    clients: setup.processes.map(() => AWAY_CLIENT),
-    keeps: setup.processes.map(() => NO_TASKS_BY_ROLE),
+    clients: setup.processes.map(() => OFFLINE_CLIENT),
+    granted: setup.processes.map(() => NO_TASKS_BY_ROLE),
     late: undefined,
   };
 }

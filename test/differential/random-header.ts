@@ -1,13 +1,13 @@
 import type { Chance } from './chance.ts';
-import { drawTopology, drawVariants } from './draw-topology.ts';
-import type { Fields, HistoryHead } from './history.ts';
+import type { Fields, HistoryHeader } from './history.ts';
+import { randomTopology, randomVariants } from './random-topology.ts';
 
 /** Maps each member alias to the alias that it uses after restarting as a static member. */
 const ALIASES = { A: 'F', B: 'G', C: 'H', D: 'I', E: 'J' } as const;
 
 /** Generates the topics, topologies, members and group configs of a history. */
-export function drawHead(chance: Chance): HistoryHead {
-  const main = drawTopology(chance);
+export function randomHeader(chance: Chance): HistoryHeader {
+  const main = randomTopology(chance);
   // While a source topic is missing, Kafka fails most heartbeats of members with an endpoint. Half
   // of the histories therefore start without endpoints.
   const endpoints = chance.percent(50);
@@ -17,19 +17,19 @@ export function drawHead(chance: Chance): HistoryHead {
     rules: [],
     seed: chance.seed,
     awaitInternalTopics: true,
-    topics: drawTopics(chance),
-    topologies: { default: main, ...drawVariants(chance, main) },
+    topics: randomTopics(chance),
+    topologies: { default: main, ...randomVariants(chance, main) },
     members: Object.fromEntries(
       Object.entries(ALIASES).flatMap(([alias, later]) =>
-        drawLives(chance, { alias, later, endpoints }),
+        randomIncarnations(chance, { alias, later, endpoints }),
       ),
     ),
-    groupConfigs: drawConfigs(chance),
+    groupConfigs: randomConfigs(chance),
   };
 }
 
 /** Generates the source topics, and sometimes existing internal topics of arbitrary size. */
-function drawTopics(chance: Chance): Readonly<Record<string, number>> {
+function randomTopics(chance: Chance): Readonly<Record<string, number>> {
   const internal = chance.percent(25) ? chance.some(['r1', 'store0a', 'store1a'], 50) : [];
   const names = ['in1', 'in2', ...internal];
   const width = chance.between(1, 4);
@@ -41,7 +41,7 @@ function drawTopics(chance: Chance): Readonly<Record<string, number>> {
  * Timeouts are longer than any history, so that results do not depend on timing. The assignment
  * interval is never set (see `EXCLUDED_CASES`).
  */
-function drawConfigs(chance: Chance): Fields {
+function randomConfigs(chance: Chance): Fields {
   return chance.pick<Fields>([
     { 'streams.task.offset.interval.ms': 50000 },
     { 'streams.num.standby.replicas': 1 },
@@ -58,37 +58,37 @@ function drawConfigs(chance: Chance): Fields {
 }
 
 /** Generates a member and, if it is static, its replacement, which usually has the same fields. */
-function drawLives(
+function randomIncarnations(
   chance: Chance,
   { alias, later, endpoints }: { alias: string; later: string; endpoints: boolean },
 ): readonly (readonly [alias: string, fields: Fields])[] {
-  const fields = drawFields(chance, endpoints);
+  const fields = randomFields(chance, endpoints);
   if (!chance.percent(40)) return [[alias, fields]];
   const instanceId = `i${alias}`;
-  const laterFields = chance.percent(70) ? fields : drawFields(chance, endpoints);
+  const laterFields = chance.percent(70) ? fields : randomFields(chance, endpoints);
   return [
     [alias, { ...fields, instanceId }],
     [later, { ...laterFields, instanceId }],
   ];
 }
 
-function drawFields(chance: Chance, endpoints: boolean): Fields {
+function randomFields(chance: Chance, endpoints: boolean): Fields {
   return {
     processId: chance.pick(['p1', 'p2', 'p3']),
     ...(chance.percent(20) ? { rackId: 'r1' } : {}),
-    ...(chance.percent(30) ? { clientTags: drawTags(chance) } : {}),
-    ...(endpoints && chance.percent(50) ? { userEndpoint: drawEndpoint(chance) } : {}),
+    ...(chance.percent(30) ? { clientTags: randomTags(chance) } : {}),
+    ...(endpoints && chance.percent(50) ? { userEndpoint: randomEndpoint(chance) } : {}),
     ...(chance.percent(40) ? { iq: true } : {}),
     ...(chance.percent(25) ? { version: 0 } : {}),
   };
 }
 
-export function drawTags(chance: Chance): readonly Fields[] {
+export function randomTags(chance: Chance): readonly Fields[] {
   return chance
     .some(['zone', 'rack'], 70)
     .map((key) => ({ key, value: chance.pick(['one', 'two']) }));
 }
 
-export function drawEndpoint(chance: Chance): Fields {
+export function randomEndpoint(chance: Chance): Fields {
   return { host: 'localhost', port: chance.pick([7001, 7002]) };
 }

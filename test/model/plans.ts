@@ -1,0 +1,278 @@
+import { rotating, sticky } from './assignors.ts';
+import { DECISIONS, type Faults, type Setup } from './setup.ts';
+
+const NO_FAULTS: Faults = {
+  leaves: false,
+  losses: false,
+  lateRequests: false,
+  timers: false,
+  restarts: false,
+  slowRuns: false,
+  deletion: false,
+  topics: false,
+  temporaryLeaves: false,
+  upgrades: false,
+};
+
+type SetupOptions = Partial<Omit<Setup, 'faults'>> & {
+  readonly name: string;
+  readonly faults: Partial<Faults>;
+};
+
+function setup({ faults, ...options }: SetupOptions): Setup {
+  return {
+    profile: 'kip',
+    processes: ['pA', 'pB', 'pC'],
+    instances: [null, null, null],
+    tasks: [2, 1],
+    standbys: 0,
+    warmups: 0,
+    defersResponses: false,
+    initialDelay: false,
+    assignmentInterval: false,
+    opensImmediately: false,
+    startsStable: false,
+    assignor: sticky,
+    decisions: DECISIONS,
+    ...options,
+    faults: { ...NO_FAULTS, ...faults },
+  };
+}
+
+/** A setup with its search bounds for `npm test` (quick) and `npm run test:model` (full). */
+export type Plan = {
+  readonly setup: Setup;
+  readonly quick: Expected;
+  readonly full: Expected;
+};
+
+/**
+ * The number of states within `depthMax` moves. A change in coordinator behaviour may alter the
+ * count. If the change is intended and the invariants hold, update the number.
+ */
+export type Expected = { readonly depthMax: number; readonly states: number };
+
+const TWO_PROCESSES = ['pA', 'pB'];
+const COMMON_FAULTS = { leaves: true, losses: true, timers: true, restarts: true } as const;
+
+/**
+ * The setups to check. Enabling every fault at once makes the state space too large, so each setup
+ * combines faults that interact and searches as deep as time allows.
+ */
+export const PLANS: readonly Plan[] = [
+  {
+    setup: setup({ name: 'three members join', tasks: [2, 2], faults: {} }),
+    quick: { depthMax: 6, states: 360 },
+    full: { depthMax: 60, states: 89698 },
+  },
+  {
+    setup: setup({ name: 'three members with common faults', faults: COMMON_FAULTS }),
+    quick: { depthMax: 4, states: 625 },
+    full: { depthMax: 7, states: 52113 },
+  },
+  {
+    setup: setup({
+      name: 'three stable members with common faults',
+      startsStable: true,
+      faults: COMMON_FAULTS,
+    }),
+    quick: { depthMax: 3, states: 681 },
+    full: { depthMax: 6, states: 39287 },
+  },
+  {
+    setup: setup({ name: 'messages are lost', opensImmediately: true, faults: { losses: true } }),
+    quick: { depthMax: 5, states: 651 },
+    full: { depthMax: 9, states: 44405 },
+  },
+  {
+    setup: setup({
+      name: 'members join and leave, and every assignment moves all tasks',
+      assignor: rotating,
+      faults: { leaves: true, timers: true },
+    }),
+    quick: { depthMax: 5, states: 803 },
+    full: { depthMax: 9, states: 41370 },
+  },
+  {
+    setup: setup({
+      name: 'responses are deferred for slow runs',
+      defersResponses: true,
+      faults: { slowRuns: true, leaves: true, losses: true, restarts: true },
+    }),
+    quick: { depthMax: 4, states: 862 },
+    full: { depthMax: 7, states: 75232 },
+  },
+  {
+    setup: setup({
+      name: 'requests from two members are delayed',
+      processes: TWO_PROCESSES,
+      defersResponses: true,
+      faults: { ...COMMON_FAULTS, slowRuns: true, lateRequests: true },
+    }),
+    quick: { depthMax: 4, states: 649 },
+    full: { depthMax: 7, states: 44005 },
+  },
+  {
+    setup: setup({
+      name: 'two members of one process, standbys',
+      processes: ['pA', 'pA', 'pB'],
+      tasks: [1, 2],
+      standbys: 1,
+      assignor: rotating,
+      faults: { leaves: true, losses: true },
+    }),
+    quick: { depthMax: 4, states: 307 },
+    full: { depthMax: 7, states: 20494 },
+  },
+  {
+    setup: setup({
+      name: 'targets are delayed',
+      processes: TWO_PROCESSES,
+      initialDelay: true,
+      assignmentInterval: true,
+      faults: { leaves: true, timers: true, restarts: true, slowRuns: true },
+    }),
+    quick: { depthMax: 6, states: 954 },
+    full: { depthMax: 12, states: 27506 },
+  },
+  {
+    setup: setup({
+      name: 'a source topic is deleted and recreated',
+      processes: TWO_PROCESSES,
+      tasks: [2, 2],
+      faults: { leaves: true, restarts: true, slowRuns: true, topics: true },
+    }),
+    quick: { depthMax: 5, states: 788 },
+    full: { depthMax: 10, states: 24830 },
+  },
+  {
+    setup: setup({
+      name: 'the group is deleted and recreated',
+      processes: TWO_PROCESSES,
+      defersResponses: true,
+      faults: { leaves: true, lateRequests: true, slowRuns: true, deletion: true },
+    }),
+    quick: { depthMax: 5, states: 946 },
+    full: { depthMax: 8, states: 28560 },
+  },
+  {
+    setup: setup({
+      name: 'static members leave temporarily and replace each other',
+      instances: ['i', 'i', null],
+      processes: ['pA', 'pA', 'pC'],
+      defersResponses: true,
+      faults: { ...COMMON_FAULTS, slowRuns: true, temporaryLeaves: true },
+    }),
+    quick: { depthMax: 4, states: 888 },
+    full: { depthMax: 7, states: 50670 },
+  },
+  {
+    setup: setup({
+      name: 'stateful tasks move through warm-ups',
+      processes: TWO_PROCESSES,
+      tasks: [1, 2],
+      warmups: 1,
+      faults: { ...COMMON_FAULTS },
+    }),
+    quick: { depthMax: 5, states: 796 },
+    full: { depthMax: 9, states: 16934 },
+  },
+  {
+    setup: setup({
+      name: 'the coordinator restarts during warm-ups',
+      processes: TWO_PROCESSES,
+      tasks: [1, 2],
+      warmups: 1,
+      faults: { restarts: true },
+    }),
+    quick: { depthMax: 12, states: 817 },
+    full: { depthMax: 60, states: 3101 },
+  },
+  {
+    setup: setup({
+      name: 'warm-ups and standbys, two members in one process',
+      processes: ['pA', 'pA', 'pB'],
+      tasks: [1, 2],
+      standbys: 1,
+      warmups: 2,
+      faults: { ...COMMON_FAULTS, slowRuns: true },
+    }),
+    quick: { depthMax: 4, states: 802 },
+    full: { depthMax: 6, states: 13679 },
+  },
+  {
+    setup: setup({
+      name: 'members join with the next topology',
+      faults: { leaves: true, losses: true, timers: true, upgrades: true },
+    }),
+    quick: { depthMax: 3, states: 284 },
+    full: { depthMax: 6, states: 31815 },
+  },
+  {
+    setup: setup({
+      name: 'kafka profile, static members leave temporarily and replace each other',
+      profile: 'kafka',
+      instances: ['i', 'i', null],
+      processes: ['pA', 'pB', 'pC'],
+      faults: { ...COMMON_FAULTS, temporaryLeaves: true },
+    }),
+    quick: { depthMax: 4, states: 507 },
+    full: { depthMax: 7, states: 20064 },
+  },
+  {
+    setup: setup({
+      name: 'kafka profile, three members with common faults',
+      profile: 'kafka',
+      faults: COMMON_FAULTS,
+    }),
+    quick: { depthMax: 4, states: 610 },
+    full: { depthMax: 7, states: 55211 },
+  },
+  {
+    setup: setup({
+      name: 'kafka profile, three stable members with common faults',
+      profile: 'kafka',
+      startsStable: true,
+      faults: COMMON_FAULTS,
+    }),
+    quick: { depthMax: 3, states: 583 },
+    full: { depthMax: 6, states: 35644 },
+  },
+  {
+    setup: setup({
+      name: 'kafka profile, two members in one process, standbys, slow runs',
+      profile: 'kafka',
+      processes: ['pA', 'pA', 'pB'],
+      tasks: [1, 2],
+      standbys: 1,
+      defersResponses: true,
+      assignor: rotating,
+      faults: { leaves: true, losses: true, slowRuns: true },
+    }),
+    quick: { depthMax: 4, states: 516 },
+    full: { depthMax: 7, states: 31107 },
+  },
+];
+
+/** The default setup for mutants. */
+export const MUTANT_SETUP: Setup = setup({
+  name: 'a fault in a decision',
+  processes: TWO_PROCESSES,
+  faults: { ...COMMON_FAULTS, slowRuns: true },
+});
+
+export const STABLE_MUTANT_SETUP: Setup = { ...MUTANT_SETUP, startsStable: true };
+
+export const DELETION_MUTANT_SETUP: Setup = setup({
+  name: 'a fault across two incarnations of a group',
+  processes: TWO_PROCESSES,
+  faults: { leaves: true, slowRuns: true, deletion: true },
+});
+
+/** Clients report exactly what they run, and one request may be delayed. */
+export const LATE_REPORT: Setup = setup({
+  name: 'a late report',
+  processes: TWO_PROCESSES,
+  opensImmediately: true,
+  faults: { lateRequests: true },
+});
