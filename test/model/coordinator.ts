@@ -125,7 +125,7 @@ export class CoordinatorStep {
     const outcome: RunOutcome =
       kind === 'assigned'
         ? { kind, ...run, result }
-        : { kind, incarnation: run.incarnation, run: run.run, reason: 'it broke' };
+        : { kind, incarnation: run.incarnation, run: run.run, reason: 'injected failure' };
     const { deferred, entry } = this.#state;
     const isCurrent = run.incarnation === entry.transient.incarnation;
     const waiter = isCurrent && deferred?.run === run.run ? deferred : undefined;

@@ -136,7 +136,7 @@ function moveLines(
     case 'runFails':
       return [`${prefix}fails run=${runNumber}`];
     case 'deferralExpired':
-      return [`${waiter} waited`];
+      return [`${waiter} deferral-expires`];
     case 'restart':
       return ['failover'];
     case 'delete':
@@ -154,7 +154,7 @@ function heartbeatLine(request: HeartbeatRequest): string {
   const { memberId, memberEpoch, instanceId, topology, processId } = request;
   const instance = instanceId === null ? [] : [`instance=${instanceId}`];
   if (memberEpoch < 0) {
-    const verb = memberEpoch === STATIC_LEAVE_EPOCH ? 'pauses' : 'leaves';
+    const verb = memberEpoch === STATIC_LEAVE_EPOCH ? 'leaves-temporarily' : 'leaves';
     return [memberId, verb, ...instance].join(' ');
   }
   const { activeTasks, standbyTasks, warmupTasks } = request;

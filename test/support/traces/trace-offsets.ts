@@ -75,7 +75,7 @@ export function deleteOffsets(
   if (decision.reply.kind !== 'response') return [];
   const { error, topics } = decision.reply.value;
   return [
-    `forgotten: ${error === 'NONE' ? showErrors(topics) : error}`,
+    `offset deletion: ${error === 'NONE' ? showErrors(topics) : error}`,
     ...showRecords(decision.records),
   ];
 }

@@ -1,4 +1,4 @@
-/** Formats the output of trace commands. `test/traces/README.md` describes the notation. */
+/** Formats the output of trace commands. `README.md` in this folder describes the notation. */
 
 import type { AssignmentProblem } from '../../../machines/model/assignment.ts';
 import type { Group } from '../../../machines/model/group.ts';
@@ -23,7 +23,7 @@ export function showOutcome(
 ): readonly string[] {
   const lines: string[] = [];
   if (response !== undefined) lines.push(showResponse(name, response));
-  else if (name !== '') lines.push(`${name} waits`);
+  else if (name !== '') lines.push(`${name} deferred`);
   return [...lines, ...showRecords(records), showGroup(group)];
 }
 
@@ -59,7 +59,7 @@ export function showProblem(problem: AssignmentProblem): readonly string[] {
       `${subtopologyId}x${taskCount}${stateful ? ' stateful' : ''}`,
   );
   return [
-    `shown: ${tasks.join(', ')}, topology ${problem.topologyEpoch}, standbys ${problem.numStandbyReplicas}`,
+    `problem: ${tasks.join(', ')}, topology ${problem.topologyEpoch}, standbys ${problem.numStandbyReplicas}`,
     ...problem.members.map((member) => {
       const assigned = [member.active, member.standby, member.warmup].map(writeTasks).join('|');
       const fields = showFields([
@@ -176,7 +176,11 @@ function showRecord(record: GroupRecord): string {
       const { memberEpoch, previousMemberEpoch, state } = record.value;
       const revoking = showPendingRevocation(record.value);
       const suffix =
-        state === 'unreleasedTasks' ? ' waiting' : revoking === '' ? '' : ` owes ${revoking}`;
+        state === 'unreleasedTasks'
+          ? ' unreleased'
+          : revoking === ''
+            ? ''
+            : ` revoking ${revoking}`;
       return `current ${record.memberId} ${memberEpoch}/${previousMemberEpoch}${suffix}`;
     }
   }

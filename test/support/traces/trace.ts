@@ -34,7 +34,7 @@ import { TRACE_SETTINGS } from './trace-settings.ts';
 
 /**
  * Runs a trace and returns its text with the actual output in place of the expected output. The
- * trace passes if the text is unchanged. `test/traces/README.md` describes the notation.
+ * trace passes if the text is unchanged. `README.md` in this folder describes the notation.
  *
  * @throws If a command violates an invariant of {@link OwnershipChecker}, leaves the group
  *   different from its replayed log, or returns UNKNOWN_SERVER_ERROR under the `kip` profile.
@@ -179,7 +179,7 @@ const COMMANDS: Readonly<Record<string, (player: Player, args: CommandArgs) => r
       return [];
     },
     /** Prints the input of the latest assignor run. */
-    problem: ({ problem }) => (problem === undefined ? ['shown: nothing'] : showProblem(problem)),
+    problem: ({ problem }) => (problem === undefined ? ['problem: nothing'] : showProblem(problem)),
     /** Keeps later assignor runs pending until `release` or `fails`. */
     hold: ({ coordinator }) => {
       coordinator.holdRuns = true;
@@ -190,7 +190,10 @@ const COMMANDS: Readonly<Record<string, (player: Player, args: CommandArgs) => r
       player.show(memberName(positional), player.coordinator.release(runIndex(named))),
     /** `A fails run=2` is like `release`, but the run fails. */
     fails: (player, { positional, named }) =>
-      player.show(memberName(positional), player.coordinator.fail('it broke', runIndex(named))),
+      player.show(
+        memberName(positional),
+        player.coordinator.fail('injected failure', runIndex(named)),
+      ),
     /** `A deferral-expires` times out A's deferred heartbeat. */
     waited: (player, { positional }) =>
       player.show(memberName(positional), player.coordinator.expireDeferrals()),
@@ -256,7 +259,7 @@ const COMMANDS: Readonly<Record<string, (player: Player, args: CommandArgs) => r
     failover: (player) => player.show('', player.coordinator.failOver()),
     /** Prints the topic creations requested since the previous `created`. */
     created: ({ coordinator }) => [
-      `asked for: ${[...new Set(coordinator.createdTopics.splice(0))].join(', ')}`,
+      `requested: ${[...new Set(coordinator.createdTopics.splice(0))].join(', ')}`,
     ],
   };
 
