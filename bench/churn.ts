@@ -1,267 +1,205 @@
+// `headgate bench churn`: measures heartbeat latency in stable groups while others rebalance.
+
 import type { ChildProcess } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { performance } from 'node:perf_hooks';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import { ClientConnection } from '../src/client/connection.ts';
-import { type MemberTopology, ScriptedMember } from '../src/client/member.ts';
 import { Bystanders } from './churn/bystanders.ts';
-import { joinAndSettle } from './heartbeats.ts';
+import {
+  type ChurningGroup,
+  countSubtopologies,
+  createGroups,
+  REPLACEMENT_INTERVAL_MS,
+  runChurn,
+} from './churn/churning-groups.ts';
 import {
   countOption,
-  flagOption,
   formatLegend,
-  printResults,
+  JSON_OPTION,
+  type OptionValues,
   runBench,
+  UsageError,
 } from './lib/command-line.ts';
+import { LoadClient, MAX_MEMBERS } from './lib/load-client.ts';
 import type { LoopDelay } from './lib/loop-delay.ts';
+import { printResults, type ResultRow } from './lib/output.ts';
 import { quantile } from './lib/quantile.ts';
-import { measureServerLoop, readyAddress, startServer, stopServer } from './lib/server-process.ts';
+import { measureServerLoop, withServer } from './lib/server-process.ts';
 
-/** What is measured. */
 export type ChurnLoad = {
-  /** Groups that get a new assignment all at once, again and again. */
+  /** The number of groups that rebalance. */
   readonly groups: number;
+  /** Members per rebalancing group. */
   readonly members: number;
-  /** Tasks of each of these groups, nearly all with state and one standby. */
+  /** Tasks per rebalancing group. Each is stateful and has one standby. */
   readonly tasks: number;
-  /** Members of other groups, ten each, that have nothing to do and whose heartbeats are timed. */
+  /** The total number of members in stable groups. Their heartbeats are timed. */
   readonly bystanders: number;
   readonly beatsPerSecond: number;
-  /** Seconds of each phase; calm and churn take turns. */
+  /** The duration of each phase. */
   readonly seconds: number;
+  /** Each round has a baseline phase and a churn phase. */
   readonly rounds: number;
 };
 
-/** What came of it. Latencies are those of the bystanders' heartbeats, each from when it was sent. */
-export type ChurnFigures = ChurnLoad & {
+/** The property names are the public keys of `--json`, in which "calm" is the baseline phase. */
+export type ChurnResult = ChurnLoad & {
   readonly calmP50Ms: number;
   readonly calmP99Ms: number;
   readonly churnP50Ms: number;
   readonly churnP99Ms: number;
-  /** How late the server's event loop came to its timers. */
   readonly calmLoopP99Ms: number;
   readonly churnLoopP99Ms: number;
   readonly churnLoopMaxMs: number;
-  /** Moments, while bystanders were timed, at which each group lost a member and got another one. */
+  /** Members replaced per group during the churn phases. */
   readonly events: number;
-  /** Assignments made while bystanders were timed: as many as groups times events, or the figures say little. */
+  /** Members replaced in all groups. Each replacement needs a new assignment. */
   readonly assignments: number;
 };
 
-const CONNECTIONS = 20;
-const TOPIC = 'in';
-const SUBTOPOLOGIES = 10;
-/** Between two moments at which all groups lose a member and get another one. */
-const EVENT_MS = 500;
+const SERVER_SETTINGS = [
+  'group.streams.num.standby.replicas=1',
+  // Simulated members restore no state, so warm-up tasks would never finish.
+  'group.streams.num.warmup.replicas=0',
+];
 
-/**
- * Heartbeats of members at rest while other groups get new assignments all at once. Both share the machine with the
- * server and with its assignor threads: what is over the calm is theirs as well as the server's, unless there are
- * processors for all.
- */
-export async function benchChurn(load: ChurnLoad): Promise<ChurnFigures> {
-  const folder = await mkdtemp(join(tmpdir(), 'headgate-bench-'));
-  const server = startServer(folder, [
-    'group.streams.num.standby.replicas=1',
-    // These members restore nothing, so what waits for a warm-up would wait for good, and more of it after every event.
-    'group.streams.num.warmup.replicas=0',
-  ]);
-  try {
-    const address = await readyAddress(server);
-    const connections = await Promise.all(
-      Array.from({ length: CONNECTIONS }, () =>
-        ClientConnection.open(address, { clientId: 'bench' }),
-      ),
-    );
-    await connections[0]?.request('CreateTopics', {
-      topics: [{ name: TOPIC, numPartitions: load.tasks / SUBTOPOLOGIES, replicationFactor: 1 }],
-      timeoutMs: 5_000,
-    });
+export function benchChurn(load: ChurnLoad): Promise<ChurnResult> {
+  return withServer(SERVER_SETTINGS, async (server, address) => {
+    const client = await LoadClient.connect(address);
+    await client.createSourceTopic(load.tasks / countSubtopologies(load.tasks));
     const bystanders = await Bystanders.start({
       address,
-      topic: TOPIC,
       members: load.bystanders,
       beatsPerSecond: load.beatsPerSecond,
     });
-    const groups = await churningGroups(connections, load);
-    // Until then the server runs code that no compiler has seen.
-    await disturb(groups, load.seconds);
-    const calm = new Phase();
-    const churn = new Phase();
-    let events = 0;
-    let assignments = 0;
-    for (let round = 0; round < load.rounds; round++) {
-      await calm.measure(server, () => bystanders.time(load.seconds));
-      await churn.measure(server, async () => {
-        const [latencies, made] = await Promise.all([
-          bystanders.time(load.seconds),
-          disturb(groups, load.seconds),
-        ]);
-        events += made.events;
-        assignments += made.assignments;
-        return latencies;
-      });
+    try {
+      const groups = await createGroups(client, load);
+      // Warm up the server's JIT compiler.
+      await runChurn(groups, load.seconds);
+      return await measureRounds(server, bystanders, groups, load);
+    } finally {
+      await bystanders.stop();
     }
-    await bystanders.stop();
-    for (const connection of connections) connection.close();
-    return {
-      ...load,
-      calmP50Ms: calm.latency(0.5),
-      calmP99Ms: calm.latency(0.99),
-      churnP50Ms: churn.latency(0.5),
-      churnP99Ms: churn.latency(0.99),
-      calmLoopP99Ms: calm.loopP99Ms,
-      churnLoopP99Ms: churn.loopP99Ms,
-      churnLoopMaxMs: churn.loopMaxMs,
-      events,
-      assignments,
-    };
-  } finally {
-    await stopServer(server);
-    await rm(folder, { recursive: true, force: true });
-  }
-}
-
-/** What is measured in all rounds of calm, or of churn. */
-class Phase {
-  readonly #latencies: number[] = [];
-  readonly #loop: LoopDelay[] = [];
-
-  async measure(server: ChildProcess, work: () => Promise<Float64Array>): Promise<void> {
-    const { result, loopDelay } = await measureServerLoop(server, work);
-    for (const latency of result) this.#latencies.push(latency);
-    this.#loop.push(loopDelay);
-  }
-
-  /** @param share 0.5 for the median. */
-  latency(share: number): number {
-    return quantile(this.#latencies, share);
-  }
-
-  /** Of the median round: one in which the machine was busy with something else says nothing. */
-  get loopP99Ms(): number {
-    return quantile(
-      this.#loop.map(({ p99 }) => p99),
-      0.5,
-    );
-  }
-
-  get loopMaxMs(): number {
-    return quantile(
-      this.#loop.map(({ max }) => max),
-      0.5,
-    );
-  }
-}
-
-type ChurningGroup = { readonly members: ScriptedMember[]; readonly next: () => ScriptedMember };
-
-async function churningGroups(
-  connections: readonly ClientConnection[],
-  { groups, members }: ChurnLoad,
-): Promise<readonly ChurningGroup[]> {
-  const made: ChurningGroup[] = [];
-  for (let nth = 0; nth < groups; nth++) {
-    const options = { groupId: `churn-${nth}`, topology: statefulTopology(nth) };
-    const some = membersOf(connections, members, () => options);
-    await joinAndSettle(some);
-    const connection = connections[nth % connections.length];
-    if (connection === undefined) throw new Error('There is no connection');
-    made.push({ members: some, next: () => new ScriptedMember(connection, options) });
-  }
-  return made;
-}
-
-function membersOf(
-  connections: readonly ClientConnection[],
-  count: number,
-  optionsOf: (nth: number) => ConstructorParameters<typeof ScriptedMember>[1],
-): ScriptedMember[] {
-  return Array.from({ length: count }, (_, nth) => {
-    const connection = connections[nth % connections.length];
-    if (connection === undefined) throw new Error('There is no connection');
-    return new ScriptedMember(connection, optionsOf(nth));
   });
 }
 
-function statefulTopology(group: number): MemberTopology {
+async function measureRounds(
+  server: ChildProcess,
+  bystanders: Bystanders,
+  groups: readonly ChurningGroup[],
+  load: ChurnLoad,
+): Promise<ChurnResult> {
+  const baseline = new PhaseSamples();
+  const churn = new PhaseSamples();
+  let events = 0;
+  for (let round = 0; round < load.rounds; round++) {
+    await baseline.measure(server, () => bystanders.measureLatencies(load.seconds));
+    await churn.measure(server, async () => {
+      const [latenciesMs, replacements] = await Promise.all([
+        bystanders.measureLatencies(load.seconds),
+        runChurn(groups, load.seconds),
+      ]);
+      events += replacements;
+      return latenciesMs;
+    });
+  }
   return {
-    epoch: 0,
-    subtopologies: Array.from({ length: SUBTOPOLOGIES }, (_, s) => ({
-      subtopologyId: String(s),
-      sourceTopics: [TOPIC],
-      sourceTopicRegex: [],
-      stateChangelogTopics: [
-        {
-          name: `churn-${group}-${s}-changelog`,
-          partitions: 0,
-          replicationFactor: 1,
-          topicConfigs: [],
-        },
-      ],
-      repartitionSinkTopics: [],
-      repartitionSourceTopics: [],
-      copartitionGroups: [],
-    })),
+    ...load,
+    calmP50Ms: baseline.latencyMs(0.5),
+    calmP99Ms: baseline.latencyMs(0.99),
+    churnP50Ms: churn.latencyMs(0.5),
+    churnP99Ms: churn.latencyMs(0.99),
+    calmLoopP99Ms: baseline.loopDelayMs('p99'),
+    churnLoopP99Ms: churn.loopDelayMs('p99'),
+    churnLoopMaxMs: churn.loopDelayMs('max'),
+    events,
+    assignments: events * groups.length,
   };
 }
 
-type Disturbed = { readonly events: number; readonly assignments: number };
+/** Collects the samples of one phase over all rounds. */
+class PhaseSamples {
+  readonly #latenciesMs: number[] = [];
+  readonly #loopDelays: LoopDelay[] = [];
 
-/** Every so often each group loses its oldest member and gets another one, all groups at the same moment. */
-async function disturb(groups: readonly ChurningGroup[], seconds: number): Promise<Disturbed> {
-  let events = 0;
-  let assignments = 0;
-  const endMs = performance.now() + seconds * 1000;
-  while (performance.now() + EVENT_MS < endMs) {
-    const pause = sleep(EVENT_MS);
-    events++;
-    await Promise.all(
-      groups.map(async ({ members, next }) => {
-        const comes = next();
-        await members.shift()?.leave();
-        const { errorCode, errorMessage } = await comes.join();
-        if (errorCode !== 0) throw new Error(`Refused: ${errorMessage}`);
-        members.push(comes);
-        assignments++;
-      }),
-    );
-    await pause;
+  async measure(server: ChildProcess, work: () => Promise<Float64Array>): Promise<void> {
+    const { result, loopDelay } = await measureServerLoop(server, work);
+    for (const latencyMs of result) this.#latenciesMs.push(latencyMs);
+    this.#loopDelays.push(loopDelay);
   }
-  return { events, assignments };
+
+  latencyMs(fraction: number): number {
+    return quantile(this.#latenciesMs, fraction);
+  }
+
+  /** Returns the median over the rounds, to exclude a round that other processes disturbed. */
+  loopDelayMs(statistic: keyof LoopDelay): number {
+    const delaysMs = this.#loopDelays.map((delay) => delay[statistic]);
+    return quantile(delaysMs, 0.5);
+  }
 }
 
 const OPTIONS = {
-  groups: countOption(20, 'groups that get a new assignment all at once'),
-  members: countOption(100, 'members of each of these groups'),
-  tasks: countOption(1_000, 'tasks of each of these groups'),
-  bystanders: countOption(1_000, 'members of other groups, whose heartbeats are timed'),
-  rate: countOption(1_000, 'their heartbeats a second'),
-  seconds: countOption(5, 'of each phase'),
-  rounds: countOption(3, 'of calm and churn in turn'),
-  json: flagOption('for programs'),
+  groups: countOption(20, 'groups that rebalance', 10_000),
+  members: countOption(100, 'members per rebalancing group', MAX_MEMBERS),
+  tasks: countOption(1_000, 'tasks per rebalancing group', 100_000),
+  bystanders: countOption(1_000, 'total members in stable groups', MAX_MEMBERS),
+  rate: countOption(1_000, 'total bystander heartbeats per second', 1_000_000),
+  seconds: countOption(5, 'duration of each phase', 3_600),
+  rounds: countOption(3, 'pairs of baseline and churn phases', 1_000),
+  json: JSON_OPTION,
 };
 
-const NOTES = formatLegend(
-  "Figures, ms; those of the bystanders' heartbeats, each from when it was sent:",
-  {
-    'calm… and churn…':
-      'while the groups are left alone, and while each loses a member and gets one',
-    '…P50Ms, …P99Ms': 'half of the heartbeats, and 99 of 100, were answered within',
-    '…LoopP99Ms, …LoopMaxMs': "how late the server's event loop came to its timers",
-    events: 'how often each group lost a member and got one',
-    assignments: 'made meanwhile: as many as groups times events, or the rest says little',
-  },
+/** Memory use grows with these products of options. */
+const PRODUCT_LIMITS = [
+  { factors: ['groups', 'members'], max: MAX_MEMBERS },
+  { factors: ['groups', 'tasks'], max: 2_000_000 },
+  // Every stable group has a task for each partition of the shared source topic.
+  { factors: ['bystanders', 'tasks'], max: 100_000_000 },
+  { factors: ['rate', 'seconds', 'rounds'], max: 10_000_000 },
+] as const;
+
+const LIMIT_LEGEND = formatLegend(
+  'Limits:',
+  Object.fromEntries(
+    PRODUCT_LIMITS.map(({ factors, max }) => [formatProduct(factors), `at most ${max}`]),
+  ),
 );
 
-async function main(): Promise<void> {
-  await runBench('churn', { options: OPTIONS, notes: NOTES }, async ({ rate, json, ...load }) => {
-    const figures = await benchChurn({ ...load, beatsPerSecond: rate });
-    printResults([figures], json);
-  });
+const NOTES = `Starts a temporary server and times the heartbeats of bystanders, which are members of stable groups.
+In a baseline phase, no group changes. In a churn phase, each rebalancing group replaces a member
+every ${REPLACEMENT_INTERVAL_MS} ms. With few CPUs, the latencies include contention between the clients and the server.
+
+${LIMIT_LEGEND}`;
+
+const ROWS: readonly ResultRow<ChurnResult>[] = [
+  ['Rebalancing groups', 'groups'],
+  ['Members per group', 'members'],
+  ['Tasks per group', 'tasks'],
+  ['Members replaced', 'assignments'],
+  ['Members in stable groups', 'bystanders'],
+  ['Heartbeats per second', 'beatsPerSecond'],
+  ['Baseline: heartbeat latency p50 (ms)', 'calmP50Ms', 2],
+  ['Baseline: heartbeat latency p99 (ms)', 'calmP99Ms', 2],
+  ['Baseline: event loop delay p99 (ms)', 'calmLoopP99Ms', 2],
+  ['Churn: heartbeat latency p50 (ms)', 'churnP50Ms', 2],
+  ['Churn: heartbeat latency p99 (ms)', 'churnP99Ms', 2],
+  ['Churn: event loop delay p99 (ms)', 'churnLoopP99Ms', 2],
+  ['Churn: event loop delay max (ms)', 'churnLoopMaxMs', 2],
+];
+
+function formatProduct(factors: readonly string[]): string {
+  return factors.map((name) => `--${name}`).join(' x ');
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await main();
+async function main(flags: OptionValues<typeof OPTIONS>): Promise<void> {
+  for (const { factors, max } of PRODUCT_LIMITS) {
+    const product = factors.map((name) => flags[name]).reduce((a, b) => a * b);
+    if (product > max) {
+      throw new UsageError(`${formatProduct(factors)} is ${product}, but the limit is ${max}`);
+    }
+  }
+  const { rate, json, ...load } = flags;
+  printResults([await benchChurn({ ...load, beatsPerSecond: rate })], ROWS, json);
+}
+
+if (process.argv[1] === import.meta.filename) {
+  await runBench('churn', { options: OPTIONS, notes: NOTES }, main);
+}

@@ -1,4 +1,8 @@
-import { pathToFileURL } from 'node:url';
+/**
+ * Measures the encoding and decoding of heartbeats, the most frequent messages.
+ * Usage: node dist/bench/codec.js [runs]
+ */
+
 import { decodeRequest } from '../src/wire/apis.ts';
 import {
   decodeRequestHeader,
@@ -7,11 +11,10 @@ import {
 } from '../src/wire/headers.ts';
 import { Reader } from '../src/wire/reader.ts';
 
-/** What the codec costs for one kind of message. */
 export type CodecCost = {
-  readonly what: string;
+  readonly operation: string;
   readonly nsPerRun: number;
-  /** Made of every result, so that no work can be left out. */
+  /** The sum of all results, which prevents the compiler from eliminating the work. */
   readonly check: number;
 };
 
@@ -45,9 +48,12 @@ const assignmentResponse = {
   warmupTasks: [],
 };
 
-const cases: readonly { readonly what: string; readonly run: (iteration: number) => number }[] = [
+const cases: readonly {
+  readonly operation: string;
+  readonly run: (iteration: number) => number;
+}[] = [
   {
-    what: 'decode a steady heartbeat v1, header and body',
+    operation: 'decode an idle heartbeat request v1, header and body',
     run: () => {
       const { apiVersion, bodyOffset } = decodeRequestHeader(idleRequest);
       const reader = new Reader(idleRequest, bodyOffset);
@@ -55,37 +61,37 @@ const cases: readonly { readonly what: string; readonly run: (iteration: number)
     },
   },
   {
-    what: 'encode an idle heartbeat answer v1, framed',
+    operation: 'encode an idle heartbeat response v1, framed',
     run: (iteration) =>
       encodeResponseFrame('StreamsGroupHeartbeat', 1, iteration, idleResponse).length,
   },
   {
-    what: 'encode a heartbeat answer v1 with 11 tasks, framed',
+    operation: 'encode a heartbeat response v1 with 11 tasks, framed',
     run: (iteration) =>
       encodeResponseFrame('StreamsGroupHeartbeat', 1, iteration, assignmentResponse).length,
   },
 ];
 
-/**
- * Measures the messages that a coordinator meets most.
- *
- * @param runs how often each is measured, after a tenth of that to warm up.
- */
+/** Times `runs` runs of each operation, after a warm-up of one tenth as many. */
 export function benchCodec(runs: number): CodecCost[] {
-  return cases.map(({ what, run }) => {
+  return cases.map(({ operation, run }) => {
     for (let iteration = 0; iteration < runs / 10; iteration++) run(iteration);
     let check = 0;
     const start = process.hrtime.bigint();
     for (let iteration = 0; iteration < runs; iteration++) check += run(iteration);
     const nsPerRun = Number(process.hrtime.bigint() - start) / runs;
-    return { what, nsPerRun, check };
+    return { operation, nsPerRun, check };
   });
 }
 
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
+if (process.argv[1] === import.meta.filename) {
   const runs = Number(process.argv[2] ?? 1_000_000);
+  if (!Number.isSafeInteger(runs) || runs < 1) {
+    console.error(`Invalid number of runs "${process.argv[2]}": expected a positive integer`);
+    process.exit(2);
+  }
   console.log(`Node ${process.version}, ${runs} runs each`);
-  for (const { what, nsPerRun, check } of benchCodec(runs)) {
-    console.log(`${what}: ${nsPerRun.toFixed(0)} ns (check ${check})`);
+  for (const { operation, nsPerRun, check } of benchCodec(runs)) {
+    console.log(`${operation}: ${nsPerRun.toFixed(0)} ns (check ${check})`);
   }
 }

@@ -1,5 +1,8 @@
-import { argv } from 'node:process';
-import { pathToFileURL } from 'node:url';
+/**
+ * Measures the decision logic for an idle heartbeat, without networking or storage.
+ * Usage: node dist/bench/heartbeat-decision.js
+ */
+
 import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
 import { emptyGroupEntry, newTransientState } from '../machines/model/empty.ts';
 import type { GroupEntry } from '../machines/model/group.ts';
@@ -11,7 +14,7 @@ import type { Client, HeartbeatRequest } from '../machines/state/commands.ts';
 import type { DecisionContext } from '../machines/state/decision.ts';
 import type { GroupRecord } from '../machines/state/records.ts';
 
-/** Nanoseconds of one idle heartbeat's decision in a group of some size; `check` is the same for every run. */
+/** The time per heartbeat. `check` is a checksum of the decisions and is equal for every run. */
 export type HeartbeatDecisionCost = {
   readonly members: number;
   readonly nanoseconds: number;
@@ -20,15 +23,10 @@ export type HeartbeatDecisionCost = {
 
 const GROUP_ID = 'bench';
 const CLIENT: Client = { clientId: 'client', clientHost: '/127.0.0.1', apiVersion: 1 };
-/** Members take turns, so that no single one stays in the processor's cache. */
+/** Heartbeats rotate over this many members, so that no single member stays in the CPU cache. */
 const MEMBERS_VISITED = 997;
 
-/**
- * Measures the decision of an idle heartbeat: a stable group, one task per member, nothing changed.
- *
- * @param members the size of the group.
- * @param heartbeats how many heartbeats are decided.
- */
+/** Times heartbeats that change nothing, in a stable group with one task per member. */
 export function measureHeartbeatDecision(
   members: number,
   heartbeats: number,
@@ -51,7 +49,7 @@ export function measureHeartbeatDecision(
   return { members, nanoseconds, check };
 }
 
-/** The first heartbeat of each member tells its version and configures the topology; later ones are idle. */
+/** A member's first heartbeat is not idle: it records the API version and resolves the topology. */
 function sendFirstHeartbeats(entry: GroupEntry, context: DecisionContext): GroupEntry {
   let updated = entry;
   for (const memberId of entry.group?.members.keys() ?? []) {
@@ -86,7 +84,8 @@ function createStableGroup(members: number): GroupEntry {
     CLIENT,
     idleContext(members),
   );
-  // The first heartbeat of all raises the epoch, since the topics are news; the group is then put at its end.
+  // The first heartbeat discovers the topics and bumps the group epoch. Advancing the assignment
+  // epoch to match makes the group stable.
   const bumped = first.records.filter(({ type }) => type === 'groupMetadata').reduce(apply, joined);
   const target: GroupRecord = {
     type: 'targetMetadata',
@@ -96,7 +95,7 @@ function createStableGroup(members: number): GroupEntry {
   return { ...apply(bumped, target), transient: newTransientState(1) };
 }
 
-/** The records of a member that is settled at epoch 2. */
+/** Returns the records of a stable member at member epoch 2. */
 export function memberRecords(
   memberId: string,
   assigned: TasksByRole,
@@ -135,7 +134,7 @@ export function memberRecords(
   ];
 }
 
-/** A heartbeat that says nothing but that its member is there. */
+/** Returns a heartbeat request that reports no changes. */
 export function idleRequest(memberId: string): HeartbeatRequest {
   return {
     groupId: GROUP_ID,
@@ -158,7 +157,7 @@ export function idleRequest(memberId: string): HeartbeatRequest {
   };
 }
 
-/** What decisions about a group of the benchmarks look at. */
+/** Returns a decision context with one source topic, named "in". */
 export function idleContext(partitions: number): DecisionContext {
   const topic = {
     name: 'in',
@@ -197,10 +196,10 @@ export function idleContext(partitions: number): DecisionContext {
   };
 }
 
-if (import.meta.url === pathToFileURL(argv[1] ?? '').href) {
+if (process.argv[1] === import.meta.filename) {
   for (const members of [10, 1000, 10_000]) {
     measureHeartbeatDecision(members, 200_000);
     const { nanoseconds, check } = measureHeartbeatDecision(members, 2_000_000);
-    console.log(`${members} members: ${nanoseconds.toFixed(0)} ns a heartbeat (check ${check})`);
+    console.log(`${members} members: ${nanoseconds.toFixed(0)} ns per heartbeat (check ${check})`);
   }
 }

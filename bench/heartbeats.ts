@@ -1,166 +1,130 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { performance } from 'node:perf_hooks';
-import { fileURLToPath } from 'node:url';
-import { ClientConnection } from '../src/client/connection.ts';
-import { type HeartbeatResponse, ScriptedMember } from '../src/client/member.ts';
+// `headgate bench heartbeats`: measures the heartbeat throughput of stable groups.
+
+import type { ScriptedMember } from '../src/client/member.ts';
 import {
   countListOption,
   countOption,
-  flagOption,
-  formatLegend,
-  printResults,
+  JSON_OPTION,
+  type OptionValues,
   runBench,
 } from './lib/command-line.ts';
-import { cpuSeconds, readyAddress, startServer, stopServer } from './lib/server-process.ts';
+import {
+  joinAndReconcile,
+  LoadClient,
+  MAX_CONNECTIONS,
+  MAX_MEMBERS,
+  SOURCE_TOPIC,
+} from './lib/load-client.ts';
+import { printResults, type ResultRow } from './lib/output.ts';
+import { readCpuSeconds, withServer } from './lib/server-process.ts';
 
-/** What is measured. */
 export type HeartbeatLoad = {
   readonly members: number;
   readonly groupSize: number;
-  /** Heartbeats in all, once every group is at rest. */
+  /** The total number of heartbeats to send once all groups are stable. */
   readonly beats: number;
 };
 
-/** What came of it. */
-export type HeartbeatFigures = HeartbeatLoad & {
+/** The property names are the public keys of `--json`. */
+export type HeartbeatResult = HeartbeatLoad & {
   readonly beatsPerSecond: number;
-  /** Processor time of the server's process, all threads, in microseconds; undefined where /proc does not tell. */
+  /** CPU time on all server threads. Undefined on systems without /proc. */
   readonly serverMicrosecondsPerBeat: number | undefined;
-  /** Heartbeats that were answered without an error and with nothing to do: all of them, or the figures say nothing. */
+  /** The number of responses without an error or a new assignment. It must equal `beats`. */
   readonly check: number;
 };
 
-const CONNECTIONS = 20;
-/** Heartbeats under way on one connection. */
-const IN_FLIGHT = 20;
-const ROUNDS_MAX = 100;
-const TOPIC = 'in';
+const IN_FLIGHT_PER_CONNECTION = 20;
 
-/** Heartbeats of members at rest, over sockets, against a server in a process of its own with its store on disk. */
-export async function benchHeartbeats(load: HeartbeatLoad): Promise<HeartbeatFigures> {
-  const folder = await mkdtemp(join(tmpdir(), 'headgate-bench-'));
-  const server = startServer(folder);
-  try {
-    const address = await readyAddress(server);
-    const connections = await Promise.all(
-      Array.from({ length: Math.min(CONNECTIONS, load.members) }, () =>
-        ClientConnection.open(address, { clientId: 'bench' }),
-      ),
-    );
-    const members = await settledMembers(connections, load);
-    const cpuBefore = await cpuSeconds(server.pid);
+/** Sends heartbeats over TCP to a server that runs in its own process with a store on disk. */
+export function benchHeartbeats(load: HeartbeatLoad): Promise<HeartbeatResult> {
+  return withServer([], async (server, address) => {
+    const connections = Math.min(MAX_CONNECTIONS, load.members);
+    const client = await LoadClient.connect(address, connections);
+    // Each member of a full group gets one task.
+    await client.createSourceTopic(load.groupSize);
+    const members = createMembers(client, connections, load);
+    await joinAndReconcile(members);
+
+    const cpuBefore = await readCpuSeconds(server);
     const startMs = performance.now();
-    const check = await beatIdly(members, connections.length, load.beats);
+    const check = await sendHeartbeats(members, connections * IN_FLIGHT_PER_CONNECTION, load.beats);
     const seconds = (performance.now() - startMs) / 1000;
-    const cpuAfter = await cpuSeconds(server.pid);
-    for (const connection of connections) connection.close();
+    const cpuAfter = await readCpuSeconds(server);
     return {
       ...load,
       beatsPerSecond: Math.round(load.beats / seconds),
       serverMicrosecondsPerBeat:
         cpuBefore === undefined || cpuAfter === undefined
           ? undefined
-          : Math.round(((cpuAfter - cpuBefore) * 1e7) / load.beats) / 10,
+          : Number((((cpuAfter - cpuBefore) * 1e6) / load.beats).toFixed(1)),
       check,
     };
-  } finally {
-    await stopServer(server);
-    await rm(folder, { recursive: true, force: true });
-  }
+  });
 }
 
-/** Members in groups of the size asked for, each with one task, all of them with nothing more to do. */
-async function settledMembers(
-  connections: readonly ClientConnection[],
-  { members: count, groupSize }: HeartbeatLoad,
-): Promise<readonly ScriptedMember[]> {
-  const [first] = connections;
-  await first?.request('CreateTopics', {
-    topics: [{ name: TOPIC, numPartitions: groupSize, replicationFactor: 1 }],
-    timeoutMs: 5_000,
-  });
-  const members = connections.flatMap((connection, at) =>
-    Array.from(
-      { length: Math.ceil((count - at) / connections.length) },
-      (_, nth) =>
-        new ScriptedMember(connection, {
-          groupId: `bench-${Math.floor((nth * connections.length + at) / groupSize)}`,
-          topics: [TOPIC],
-        }),
-    ),
-  );
-  await joinAndSettle(members);
+/** Spreads each group across the connections, and returns the members ordered by connection. */
+function createMembers(
+  client: LoadClient,
+  connections: number,
+  load: HeartbeatLoad,
+): ScriptedMember[] {
+  const members: ScriptedMember[] = [];
+  for (let connection = 0; connection < connections; connection++) {
+    for (let index = connection; index < load.members; index += connections) {
+      const groupId = `bench-${Math.floor(index / load.groupSize)}`;
+      members.push(client.createMember(connection, { groupId, topics: [SOURCE_TOPIC] }));
+    }
+  }
   return members;
 }
 
-/** All members join, and give up and take over tasks until nobody has anything more to do. */
-export async function joinAndSettle(members: readonly ScriptedMember[]): Promise<void> {
-  refuseErrors(await Promise.all(members.map((member) => member.join())));
-  for (let round = 0; round < ROUNDS_MAX; round++) {
-    const before = members.map(({ memberEpoch }) => memberEpoch);
-    const answers = await Promise.all(members.map((member) => member.acknowledge()));
-    refuseErrors(answers);
-    const isCalm = members.every(
-      (member, at) => member.memberEpoch === before[at] && member.assigned === member.owned,
-    );
-    if (isCalm) return;
-  }
-  throw new Error(`The groups did not come to rest in ${ROUNDS_MAX} rounds`);
-}
-
-function refuseErrors(answers: readonly HeartbeatResponse[]): void {
-  const refused = answers.find(({ errorCode }) => errorCode !== 0);
-  if (refused !== undefined) throw new Error(`Refused: ${refused.errorMessage}`);
-}
-
-/** @returns how many heartbeats were answered with nothing to do. */
-async function beatIdly(
+/** Returns the number of responses without an error or a new assignment. */
+async function sendHeartbeats(
   members: readonly ScriptedMember[],
-  connections: number,
-  beats: number,
+  concurrency: number,
+  total: number,
 ): Promise<number> {
   let sent = 0;
-  let idle = 0;
-  const goOn = async () => {
-    while (sent < beats) {
-      const member = members[sent % members.length];
-      sent++;
-      const answer = await member?.heartbeat();
-      if (answer?.errorCode === 0 && answer.activeTasks === null) idle++;
+  let idleResponses = 0;
+  const runSender = async () => {
+    while (sent < total) {
+      const response = await members[sent++ % members.length]?.heartbeat();
+      if (response?.errorCode === 0 && response.activeTasks === null) idleResponses++;
     }
   };
-  await Promise.all(Array.from({ length: connections * IN_FLIGHT }, goOn));
-  return idle;
+  await Promise.all(Array.from({ length: concurrency }, runSender));
+  return idleResponses;
 }
 
 const OPTIONS = {
-  members: countOption(2_000, 'members in all'),
-  'group-size': countListOption(
-    [10, 100, 1_000],
-    'members of each group, measured one after the other',
-  ),
-  beats: countOption(200_000, 'heartbeats to send'),
-  json: flagOption('for programs'),
+  members: countOption(2_000, 'total members', MAX_MEMBERS),
+  'group-size': countListOption([10, 100, 1_000], 'group sizes to measure', MAX_MEMBERS),
+  beats: countOption(200_000, 'heartbeats to send', 1_000_000_000),
+  json: JSON_OPTION,
 };
 
-const NOTES = formatLegend('Figures:', {
-  beatsPerSecond: 'heartbeats answered in a second, as many under way as 20 connections carry',
-  serverMicrosecondsPerBeat: "processor time of the server's process for each, all threads",
-  check:
-    'heartbeats answered without an error and with nothing to do: as many as beats, or the rest says nothing',
-} satisfies Record<Exclude<keyof HeartbeatFigures, keyof HeartbeatLoad>, string>);
+const NOTES = `Starts a temporary server and sends heartbeats for stable groups over up to ${MAX_CONNECTIONS} connections.
+A result is valid only if every response is idle: it has no error and no new assignment.
+`;
 
-async function main(): Promise<void> {
-  await runBench('heartbeats', { options: OPTIONS, notes: NOTES }, async (values) => {
-    const { members, 'group-size': sizes, beats, json } = values;
-    const figures: HeartbeatFigures[] = [];
-    for (const groupSize of sizes) {
-      figures.push(await benchHeartbeats({ members, groupSize, beats }));
-    }
-    printResults(figures, json);
-  });
+const ROWS: readonly ResultRow<HeartbeatResult>[] = [
+  ['Members per group', 'groupSize'],
+  ['Total members', 'members'],
+  ['Heartbeats sent', 'beats'],
+  ['Idle responses', 'check'],
+  ['Heartbeats per second', 'beatsPerSecond'],
+  ['Server CPU per heartbeat (µs)', 'serverMicrosecondsPerBeat', 1],
+];
+
+async function main(flags: OptionValues<typeof OPTIONS>): Promise<void> {
+  const results: HeartbeatResult[] = [];
+  for (const groupSize of flags['group-size']) {
+    results.push(await benchHeartbeats({ members: flags.members, groupSize, beats: flags.beats }));
+  }
+  printResults(results, ROWS, flags.json);
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await main();
+if (process.argv[1] === import.meta.filename) {
+  await runBench('heartbeats', { options: OPTIONS, notes: NOTES }, main);
+}

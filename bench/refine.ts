@@ -1,4 +1,8 @@
-import { fileURLToPath } from 'node:url';
+/**
+ * `headgate bench refine`: measures the cost of refinement, which plans the warm-up tasks that must
+ * catch up before active tasks move to their target members.
+ */
+
 import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
 import { PersistentMap } from '../machines/lib/persistent-map.ts';
 import {
@@ -13,49 +17,44 @@ import type { Client } from '../machines/state/commands.ts';
 import type { DecisionContext } from '../machines/state/decision.ts';
 import type { GroupRecord } from '../machines/state/records.ts';
 import { idleContext, idleRequest, memberRecords } from './heartbeat-decision.ts';
-import {
-  flagOption,
-  formatLegend,
-  printResults,
-  runBench,
-  secondsOption,
-} from './lib/command-line.ts';
+import { JSON_OPTION, type OptionValues, runBench, secondsOption } from './lib/command-line.ts';
 import { type TimingLimits, timeRuns } from './lib/cpu-time.ts';
+import { printResults, type ResultRow } from './lib/output.ts';
 
-/** A settled group of ten subtopologies, each task with one standby, of whose tasks some are to go to another process. */
+/** A group with one standby per task, whose target assignment moves some active tasks. */
 export type RefineCase = {
   readonly members: number;
   readonly tasks: number;
-  /** One task in so many moves; 0 = none. */
+  /** Every nth task moves to another process. With 0, no task moves. */
   readonly oneMovesIn: number;
 };
 
-/** µs of processor time, medians. */
+/** Median CPU times. The property names are the public keys of `--json`. */
 export type RefineResult = RefineCase & {
   readonly moving: number;
-  /** A heartbeat for which nothing has to be found. */
+  /** A heartbeat that uses the cached plan. */
   readonly idleUs: number;
-  /** A heartbeat that finds the refinement although nothing of it is known yet: after a load. */
+  /** A heartbeat that plans from scratch, as it does after a shard is loaded. */
   readonly anewUs: number;
-  /** A heartbeat that says how far the member's copies are, which are behind and not where their tasks go. */
+  /** A heartbeat that reports offsets of standbys that are not involved in a move. */
   readonly reportUs: number;
-  /** A heartbeat that finds it again after one report that counts. */
+  /** A heartbeat that updates the plan after a relevant offset report. */
   readonly againUs: number;
-  /** A heartbeat that finds it and gets the group one epoch further, with the words for it. */
+  /** A heartbeat that updates the plan, advances the epoch and explains the change. */
   readonly stepUs: number;
-  /** Every task of every member and its target read once and added up: what a look at everything costs at least. */
+  /** A baseline for comparison: reading every current and target task once. */
   readonly scanUs: number;
   readonly anewPerScan: number;
-  /** Tasks that wait in the refinement found: the same in every run. */
+  /** The number of tasks that wait for a warm-up. It must equal `moving`. */
   readonly check: number;
 };
 
 const GROUP_ID = 'bench';
-/** So a member's tasks are in as many lists, as those of real applications are. */
+/** Several subtopologies split each member's tasks into lists, as in real applications. */
 const SUBTOPOLOGIES = 10;
 const CLIENT: Client = { clientId: 'client', clientHost: '/127.0.0.1', apiVersion: 1 };
 
-/** Measures heartbeats of one group in which the refinement has to be found. */
+/** Times the heartbeats of one group with a valid, an outdated and a missing cached plan. */
 export async function benchRefine(
   benchCase: RefineCase,
   limits: TimingLimits,
@@ -64,7 +63,7 @@ export async function benchRefine(
   const entry = createGroup(benchCase, context);
   const heartbeat = (state: GroupEntry, memberId: string) =>
     decideHeartbeat(state, idleRequest(memberId), CLIENT, context);
-  // The first task goes from the first member to the third, which gets a warm-up; the last but two has nothing to do with it.
+  // Task 0 moves from member 0 to member 2, which gets a warm-up. The bystander gets none.
   const [destination, bystander] = [formatMemberId(2), formatMemberId(benchCase.members - 3)];
   const cached = { ...entry, transient: heartbeat(entry, bystander).transient };
   const uncached = { ...cached, transient: { ...cached.transient, cachedRefinement: undefined } };
@@ -101,7 +100,7 @@ export async function benchRefine(
   };
 }
 
-/** Every topic is there, the changelog too. */
+/** Returns a context in which every topic exists, including the changelogs. */
 function createContext({ tasks }: RefineCase): DecisionContext {
   const partitions = tasks / SUBTOPOLOGIES;
   const idle = idleContext(partitions);
@@ -119,20 +118,23 @@ function formatMemberId(member: number): string {
   return `member-${String(member).padStart(6, '0')}`;
 }
 
-/** Member i runs every task whose number is i modulo the members, the next one has its standby; it moves one further. */
+/**
+ * Distributes the tasks round-robin. If member i owns a task, member i + 1 has its standby, and
+ * member i + 2 is its destination if it moves.
+ */
 function createGroup(benchCase: RefineCase, context: DecisionContext): GroupEntry {
   const { tasks, members, oneMovesIn } = benchCase;
   const lists = Array.from({ length: members }, () => ({
     active: [] as number[],
     standby: [] as number[],
-    wanted: [] as number[],
+    targetActive: [] as number[],
   }));
   for (let task = 0; task < tasks; task++) {
     const owner = task % members;
     const isMoving = oneMovesIn > 0 && task % oneMovesIn === 0;
     lists[owner]?.active.push(task);
     lists[(owner + 1) % members]?.standby.push(task);
-    lists[(owner + (isMoving ? 2 : 0)) % members]?.wanted.push(task);
+    lists[(owner + (isMoving ? 2 : 0)) % members]?.targetActive.push(task);
   }
   const subtopologies = Array.from({ length: SUBTOPOLOGIES }, (_, index) => ({
     subtopologyId: String(index),
@@ -150,10 +152,10 @@ function createGroup(benchCase: RefineCase, context: DecisionContext): GroupEntr
   ];
   const toTaskList = taskListConverter(tasks / SUBTOPOLOGIES);
   const memberStates = new Map<string, typeof INITIAL_MEMBER_TRANSIENT>();
-  lists.forEach(({ active, standby, wanted }, index) => {
+  lists.forEach(({ active, standby, targetActive }, index) => {
     const standbys = toTaskList(standby);
     const assigned = { active: toTaskList(active), standby: standbys, warmup: [] };
-    const target = { active: toTaskList(wanted), standby: standbys, warmup: [] };
+    const target = { active: toTaskList(targetActive), standby: standbys, warmup: [] };
     records.push(...memberRecords(formatMemberId(index), assigned, target));
     memberStates.set(formatMemberId(index), {
       ...INITIAL_MEMBER_TRANSIENT,
@@ -166,7 +168,8 @@ function createGroup(benchCase: RefineCase, context: DecisionContext): GroupEntr
   });
   const transient = { ...newTransientState(1), members: PersistentMap.from(memberStates) };
   const joined = records.reduce(apply, emptyGroupEntry(GROUP_ID));
-  // The first heartbeat raises the epoch, since the topics are news; the group is then put at its end.
+  // The first heartbeat discovers the topics and bumps the group epoch. The assignment epoch is
+  // advanced to match, so that no assignor run is due.
   const first = decideHeartbeat(
     { ...joined, transient },
     idleRequest(formatMemberId(0)),
@@ -183,7 +186,7 @@ function createGroup(benchCase: RefineCase, context: DecisionContext): GroupEntr
   return { ...apply(bumped, target), transient: { ...transient, configured, refreshDue: false } };
 }
 
-/** Tasks by their numbers; those of one subtopology follow on another. */
+/** Converts task indexes, which are consecutive within each subtopology, to a task list. */
 function taskListConverter(partitionCount: number): (tasks: readonly number[]) => TaskList {
   return (tasks) => {
     const partitionsBySubtopology = new Map<number, number[]>();
@@ -230,34 +233,39 @@ const SIZES = [
 const ONE_MOVES_IN = [0, 100, 1];
 
 const OPTIONS = {
-  seconds: secondsOption(1, 'processor time to warm up for, and to measure for'),
-  json: flagOption('for programs'),
+  seconds: secondsOption(1, 'CPU seconds for each warm-up and each measurement'),
+  json: JSON_OPTION,
 };
 
-const NOTES = formatLegend('Figures of one group, µs of processor time a heartbeat, medians:', {
-  oneMovesIn: 'one task in so many is to go to another process; 0: none',
-  moving: 'tasks that are to go there',
-  idleUs: 'there is nothing to find out',
-  anewUs: 'finds out what waits for a warm-up, with nothing known: the first one after a load',
-  reportUs: "takes in a member's report of how far its copies are",
-  againUs: 'finds it out again after a report that counts',
-  stepUs: 'finds it out and gets the group one epoch further',
-  scanUs: 'no heartbeat: all tasks of all members and targets read once, for comparison',
-  anewPerScan: 'anewUs by scanUs: how many such looks it costs',
-  check: 'tasks found to wait: the same in every run, and as many as are moving',
-} satisfies Record<Exclude<keyof RefineResult, 'members' | 'tasks'>, string>);
+const NOTES = `Reports the median CPU time of heartbeats that plan warm-up tasks, in groups where none, 1% or all
+of the tasks move. A result is valid only if every moving task waits for a warm-up.
+`;
 
-async function main(): Promise<void> {
-  await runBench('refine', { options: OPTIONS, notes: NOTES }, async ({ seconds, json }) => {
-    const limits = { warmSeconds: seconds, measureSeconds: seconds };
-    const results: RefineResult[] = [];
-    for (const size of SIZES) {
-      for (const oneMovesIn of ONE_MOVES_IN) {
-        results.push(await benchRefine({ ...size, oneMovesIn }, limits));
-      }
+const ROWS: readonly ResultRow<RefineResult>[] = [
+  ['Members', 'members'],
+  ['Tasks', 'tasks'],
+  ['Moving tasks', 'moving'],
+  ['Tasks waiting for a warm-up', 'check'],
+  ['Use the cached plan (µs)', 'idleUs', 1],
+  ['Record an offset report (µs)', 'reportUs', 1],
+  ['Update the plan (µs)', 'againUs', 1],
+  ['Update it and advance the epoch (µs)', 'stepUs', 1],
+  ['Plan from scratch (µs)', 'anewUs', 1],
+  ['Baseline: read all tasks (µs)', 'scanUs', 1],
+  ['Plan from scratch / baseline', 'anewPerScan', 2],
+];
+
+async function main({ seconds, json }: OptionValues<typeof OPTIONS>): Promise<void> {
+  const limits = { warmSeconds: seconds, measureSeconds: seconds };
+  const results: RefineResult[] = [];
+  for (const size of SIZES) {
+    for (const oneMovesIn of ONE_MOVES_IN) {
+      results.push(await benchRefine({ ...size, oneMovesIn }, limits));
     }
-    printResults(results, json);
-  });
+  }
+  printResults(results, ROWS, json);
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await main();
+if (process.argv[1] === import.meta.filename) {
+  await runBench('refine', { options: OPTIONS, notes: NOTES }, main);
+}

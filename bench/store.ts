@@ -1,6 +1,11 @@
+/**
+ * Measures the throughput and latency of durable appends to the store.
+ * Usage: node dist/bench/store.js
+ */
+
 import { readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
-import { cpus, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import type { Clock } from '../actors/ports.ts';
@@ -8,36 +13,36 @@ import type { GroupRecord } from '../machines/state/records.ts';
 import type { Change, KeyValues } from '../src/store/key-values.ts';
 import { LevelKeyValues } from '../src/store/level/level-key-values.ts';
 import { LevelLog } from '../src/store/level/level-log.ts';
+import { describeMachine } from './lib/output.ts';
 
 const SHARDS = 50;
 
-/** What is appended: a target with the metadata of all targets, or, small and alone, what one member has now. */
+/** A batch holds either a member's target with the target metadata, or its current assignment. */
 export type RecordKind = 'target' | 'currentAssignment';
 
-/** What is measured. */
 export type StoreLoad = {
   readonly appended: RecordKind;
-  /** How many callers append, each its next when its last is durable. */
+  /** The number of writers. Each appends its next batch once the previous one is durable. */
   readonly concurrency: number;
-  /** How many batches each caller appends. */
+  /** Batches per writer. */
   readonly appendsEach: number;
 };
 
-/** One line of the benchmark. */
+/** One line of JSON output. */
 export type StoreResult = Omit<StoreLoad, 'appendsEach'> & {
   readonly appends: number;
   readonly appendsPerSecond: number;
-  /** Synced writes it took: group commit makes them fewer than the appends. */
+  /** The number of synced writes. Group commit combines several appends into one. */
   readonly writes: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
-  /** Processor time of the event loop's thread per append, callers included; undefined where the system does not tell. */
+  /** CPU time on the main thread, including the writers. Undefined on systems without /proc. */
   readonly loopUsPerAppend: number | undefined;
-  /** Sum of what a load finds: concurrency x the last epoch of each caller. */
+  /** The sum of the writers' last epochs, read back from the store. It must equal `appends`. */
   readonly check: number;
 };
 
-/** Appends to a store in a folder of its own, and measures how fast it becomes durable and what it costs. */
+/** Runs concurrent writers against a temporary store. */
 export async function benchStore(load: StoreLoad): Promise<StoreResult> {
   const { appended, concurrency, appendsEach } = load;
   const folder = await mkdtemp(join(tmpdir(), 'headgate-bench-'));
@@ -50,7 +55,7 @@ export async function benchStore(load: StoreLoad): Promise<StoreResult> {
       for (let epoch = 1; epoch <= appendsEach; epoch++) {
         const startMs = performance.now();
         const records = RECORD_FACTORIES[appended](writer, epoch);
-        // As a shard does: what is admitted is what is appended.
+        // A shard also admits each batch before appending it.
         const batch = log.admit({ shard: writer % SHARDS, timestampMs: 0, records });
         await log.append([batch]);
         latenciesMs.push(performance.now() - startMs);
@@ -153,7 +158,7 @@ function countWrites(inner: KeyValues): { keyValues: KeyValues; count: () => num
   return { keyValues, count: () => writes };
 }
 
-/** Processor time of this thread so far, counted when it pauses; NaN where the system does not tell. */
+/** Returns the main thread's CPU time, or NaN on systems without /proc. */
 function mainThreadUs(): number {
   try {
     const text = readFileSync(`/proc/self/task/${process.pid}/schedstat`, 'utf8');
@@ -169,7 +174,7 @@ function sortedQuantile(sorted: readonly number[], fraction: number): number {
 }
 
 if (process.argv[1] === import.meta.filename) {
-  console.log(`Node ${process.version}, ${cpus()[0]?.model ?? 'unknown CPU'} x ${cpus().length}`);
+  console.log(describeMachine());
   for (const [appended, concurrency, appendsEach] of [
     ['target', 1, 2000],
     ['target', 10, 1000],

@@ -1,3 +1,5 @@
+/** Turns a benchmark case into the state that the coordinator has during a rebalance. */
+
 import { installResult } from '../../machines/assignment/install.ts';
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import {
@@ -13,12 +15,12 @@ import { DecisionBuilder } from '../../machines/state/decision-builder.ts';
 import type { PreparedTarget } from '../../machines/state/new-target.ts';
 import { type ProblemFile, problemFromFile, taskListOf } from '../../src/problem/problem-file.ts';
 
-/** A group as the run before saw it, and as the present run sees it: two problems that share what did not change. */
+/** Two consecutive snapshots of a group. They share unchanged data, as in the coordinator. */
 export type MembershipChange = { readonly before: GroupProblem; readonly after: RunProblem };
 
 /**
- * What happened to a cell's group. Those that departed were there before; where none did, its last member has come: of a
- * thousand that join a new group all but the last are known when the run is due. Everybody's target is what it holds.
+ * Reconstructs the change that led to a case: its departed members left or, if there are none, its
+ * last member joined. Each member's previous target is its current assignment.
  */
 export function toMembershipChange(file: ProblemFile): MembershipChange {
   const problem = toGroupProblem(problemFromFile(file));
@@ -54,7 +56,7 @@ export function toMembershipChange(file: ProblemFile): MembershipChange {
   };
 }
 
-/** The group that a problem is of, as far as an install looks at it. */
+/** Builds the parts of a group that are needed to install a target assignment. */
 function toGroup(problem: GroupProblem): Group {
   let group = newGroup(problem.groupId);
   for (const member of problem.members.values()) {
@@ -74,7 +76,7 @@ function toGroup(problem: GroupProblem): Group {
   return { ...group, groupEpoch: 2, assignmentEpoch: 1 };
 }
 
-/** Installs what a run found, with its records, without its words, which come later; nothing of the group itself changes. */
+/** Returns the decision that installs a result, without applying it or explaining the moves. */
 export function installTarget(
   problem: RunProblem,
   result: GroupResult,

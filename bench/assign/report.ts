@@ -1,32 +1,38 @@
-import type { LoopBlocking } from '../lib/loop-delay.ts';
+// The output of `bench assign --json`. In these public keys, "cell" means a case, "kernel" the
+// assignor alone, and "whole" an end-to-end run through the worker pool.
 
-/** What one cell took and what came of it. Times are CPU time of one run, the least of all, in µs. */
+import type { LoopBlocking } from '../lib/loop-delay.ts';
+import type { Metrics } from './grader/quality.ts';
+import type { Grid } from './grids.ts';
+
+/** The results of one case. Times and rates come from the run that used the least CPU time. */
 export type AssignRow = {
   readonly cell: string;
-  /** The assignor, from dense arrays to dense arrays. */
   readonly kernelUs: number | null;
-  /** From the coordinator's problem to its result: written down, handed to a thread, assigned, checked, read. */
   readonly wholeUs: number | null;
-  /** The assignor of Kafka's jar; null where it was not asked, or has no such assignor. */
+  readonly assignmentsPerSecond: number | null;
+  readonly tasksPerSecond: number | null;
+  readonly endToEndAssignmentsPerSecond: number | null;
+  readonly endToEndTasksPerSecond: number | null;
+  /** Null if the comparison was not requested or Kafka lacks the assignor. */
   readonly kafkaUs: number | null;
+  /** `kafkaUs / kernelUs`. */
   readonly kernelRatio: number | null;
+  /** `kafkaUs / wholeUs`. */
   readonly wholeRatio: number | null;
-  /** How long events held the event loop, ms; of the rounds the one with the least, as the machine holds it up as well. */
+  /** From the round with the lowest p95, which other processes disturbed least. */
   readonly loopHoldsMs: LoopBlocking | null;
-  /** Rules that are broken, by number of breaches (assignors 2). */
+  /** The number of violations of each invariant. */
   readonly rules: Readonly<Record<string, number>>;
-  /** The measures of assignors 3; null where one has no meaning. */
-  readonly quality: Readonly<Record<string, number | null>>;
-  /** Of the assignment; the same on every machine. */
+  readonly quality: Metrics;
+  /** A checksum of the assignment, which is the same on every machine. */
   readonly checkValue: string;
 };
 
-/** What came of a grid. */
 export type AssignReport = {
-  /** One of `GRID_CELLS`. */
-  readonly grid: string;
+  readonly grid: Grid;
   readonly rows: readonly AssignRow[];
-  /** How many times longer Kafka's jar takes; null when it was not asked. */
+  /** The speedup over Kafka's assignor. The values are null without a comparison. */
   readonly summary: {
     readonly kernelRatioGeoMean: number | null;
     readonly kernelRatioWorst: number | null;

@@ -1,167 +1,148 @@
-import { formatLegend } from '../lib/command-line.ts';
+// The text output of `bench assign`. Column widths are fixed, so rows can be printed as they arrive.
+
+import { formatNumber } from '../lib/output.ts';
+import type { Grid } from './grids.ts';
 import type { AssignReport, AssignRow } from './report.ts';
 
-const CELL_WIDTH = 52;
-
 type Column = {
-  readonly heading: string;
-  readonly width: number;
-  /** For `--help`: what it says, and which value is the best. */
-  readonly about: string;
-  readonly tell: (row: AssignRow) => string;
-  /** What is shown only where Kafka's jar is asked, too. */
-  readonly ofKafka?: boolean;
+  readonly heading: readonly [top: string, bottom: string];
+  readonly format: (row: AssignRow) => string;
 };
 
-const TIMES: readonly Column[] = [
-  {
-    heading: 'kernel',
-    width: 8,
-    about: 'µs of processor time of the assignor alone, numbers in and numbers out; least',
-    tell: ({ kernelUs }) => figure(kernelUs, 0),
-  },
-  {
-    heading: 'whole',
-    width: 8,
-    about: "µs from the coordinator's group to its result, all threads, checked; least",
-    tell: ({ wholeUs }) => figure(wholeUs, 0),
-  },
-  {
-    heading: 'kernel x',
-    width: 8,
-    about: "--against-kafka: how many times as long as kernel Kafka's assignor takes; most",
-    tell: ({ kernelRatio }) => figure(kernelRatio, 1),
-    ofKafka: true,
-  },
-  {
-    heading: 'whole x',
-    width: 8,
-    about: "--against-kafka: how many times as long as whole Kafka's assignor alone takes; most",
-    tell: ({ wholeRatio }) => figure(wholeRatio, 1),
-    ofKafka: true,
-  },
-  {
-    heading: 'loop p50',
-    width: 8,
-    about:
-      'ms for which an event (a member came or left, until the new target is installed and told) held the event loop at a time: half of 100 of them no longer, after 30 to warm up. Of several rounds that with the least loop p95 is shown',
-    tell: ({ loopHoldsMs }) => figure(loopHoldsMs?.p50, 1),
-  },
-  {
-    heading: 'loop p95',
-    width: 8,
-    about: '95 of the 100 no longer',
-    tell: ({ loopHoldsMs }) => figure(loopHoldsMs?.p95, 1),
-  },
-  {
-    heading: 'own p95',
-    width: 8,
-    about:
-      'loop p95 without what the loop only waited for a processor that others had, where the system tells (Linux)',
-    tell: ({ loopHoldsMs }) => figure(loopHoldsMs?.ownP95, 1),
-  },
-  {
-    heading: 'own max',
-    width: 8,
-    about: 'the longest of the 100, a garbage collection with it',
-    tell: ({ loopHoldsMs }) => figure(loopHoldsMs?.ownMax, 1),
-  },
-  {
-    heading: 'idle p95',
-    width: 8,
-    about:
-      'loop p95 of a loop with nothing to do: a loop figure at or below it says no more than that the machine holds it so long anyway',
-    tell: ({ loopHoldsMs }) => figure(loopHoldsMs?.idleP95, 1),
-  },
-  {
-    heading: 'rules',
-    width: 8,
-    about:
-      'ok, or rules broken and how often: H1 a task is active once, H2 on whom there is, H3 once on a process, H4 no standby without state, H5 all standbys, H6 no warm-up, H7 sticky: nobody above an even share',
-    tell: ({ rules }) =>
-      Object.entries(rules)
-        .map(([rule, times]) => `${rule}:${times}`)
-        .join(' ') || 'ok',
-  },
-];
+type Table = { readonly title: string; readonly columns: readonly Column[] };
 
-/** The measures that are shown, what each means and its best value. */
-const MEASURES = {
-  Q1: 'spread of actives with state: most that a member has minus least; 0 or 1',
-  Q2: 'spread of all actives; 0 or 1',
-  Q3: 'spread of the actives of the most uneven subtopology, above the one that cannot be helped; 0',
-  Q4a: 'spread of tasks in all roles; 0 or 1',
-  Q5: 'share of actives that stay with their member; 1, or what evenness leaves',
-  Q7: 'copies of state that go from one process to another; 0, or what evenness asks for',
-  Q7x: 'actives with state that move to another member, beyond those that evenness asks for; 0',
-  built: 'copies of state to build: their process held none; few',
-  Q9: 'share of states on disk that are used; 1, or 0 where every task keeps its copies elsewhere',
-  Q10: 'diversity of copies by the tags; 1',
-} as const;
+const SHORT_LABEL_WIDTH = 30;
+const CASE_NAME_WIDTH = 58;
 
-const COLUMNS: readonly Column[] = [
-  ...TIMES,
-  ...Object.entries(MEASURES).map(([name, about]) => ({
-    heading: name,
-    width: 6,
-    about,
-    tell: ({ quality }: AssignRow) => {
-      const value = quality[name];
-      return figure(value, Number.isInteger(value) ? 0 : 3);
-    },
-  })),
-];
+export const THROUGHPUT: Table = {
+  title: 'Throughput per CPU second, best run (end to end adds encoding, transfer and validation)',
+  columns: [
+    numberColumn(['assignor only', 'assignments/s'], (row) => row.assignmentsPerSecond),
+    numberColumn(['assignor only', 'tasks/s'], (row) => row.tasksPerSecond),
+    numberColumn(['end to end', 'assignments/s'], (row) => row.endToEndAssignmentsPerSecond),
+    numberColumn(['end to end', 'tasks/s'], (row) => row.endToEndTasksPerSecond),
+    { heading: ['', 'invariants'], format: ({ rules }) => formatViolations(rules) },
+  ],
+};
 
-/** What `--help` says of the columns: a line each, the best value last. */
-export const COLUMN_NOTES = formatLegend(
-  'Columns, the best value last; -: has no meaning there:',
-  Object.fromEntries(COLUMNS.map(({ heading, about }) => [heading, about])),
-);
+const BALANCE: Table = {
+  title: 'Balance: task count of the busiest member minus that of the least busy',
+  columns: [
+    metricColumn(['stateful', 'active'], 'Q1'),
+    metricColumn(['all', 'active'], 'Q2'),
+    metricColumn(['active and', 'standby'], 'Q4a'),
+    metricColumn(['avoidable within', 'a subtopology'], 'Q3'),
+  ],
+};
 
-/** What `--help` says of the names of cells. */
-export const CELL_NOTES = formatLegend('Cells, as sticky-m12-k2-s4-p12-r1-incremental-offsets:', {
-  m: 'members',
-  k: 'members of a process',
-  s: 'subtopologies, every second one with state',
-  p: 'partitions, and so tasks, of each of them',
-  r: 'standbys of each task with state',
-  full: 'nobody has anything yet',
-  incremental: 'the last member has just come, the others hold an assignment',
-  offsets: 'two members report what is on disk of each task with state; none: nobody does',
-  tags: 'copies are to be spread by two tags',
-});
+const PLACEMENT: Table = {
+  title: 'Task movement and placement',
+  columns: [
+    percentColumn(['actives', 'unmoved'], 'Q5'),
+    metricColumn(['avoidable', 'stateful moves'], 'Q7x'),
+    metricColumn(['replicas', 'moved'], 'Q7'),
+    metricColumn(['replicas', 'to build'], 'built'),
+    percentColumn(['disk state', 'reused'], 'Q9'),
+    percentColumn(['tag', 'diversity'], 'Q10'),
+  ],
+};
 
-/** The headings; those of Kafka's jar only where it is asked. */
-export function headLine(withKafka: boolean): string {
-  return lineOf('cell', withKafka, ({ heading }) => heading);
-}
+const EVENT_LOOP: Table = {
+  title: 'Longest event loop delay during a rebalance',
+  columns: [
+    numberColumn(['', 'p50 ms'], (row) => row.loopHoldsMs?.p50, 1),
+    numberColumn(['', 'p95 ms'], (row) => row.loopHoldsMs?.p95, 1),
+    numberColumn(['without CPU wait', 'p95 ms'], (row) => row.loopHoldsMs?.ownP95, 1),
+    numberColumn(['without CPU wait', 'max ms'], (row) => row.loopHoldsMs?.ownMax, 1),
+    numberColumn(['idle loop', 'p95 ms'], (row) => row.loopHoldsMs?.idleP95, 1),
+  ],
+};
 
-/** A cell's line of the table. */
-export function rowLine(row: AssignRow, withKafka: boolean): string {
-  return lineOf(row.cell, withKafka, ({ tell }) => tell(row));
-}
+const COMPARISON: Table = {
+  title: "Comparison with Kafka's assignor",
+  columns: [
+    numberColumn(['Kafka assignor', 'CPU µs'], (row) => row.kafkaUs),
+    numberColumn(['assignor only', 'CPU µs'], (row) => row.kernelUs),
+    numberColumn(['assignor only', 'speedup'], (row) => row.kernelRatio, 1),
+    numberColumn(['end to end', 'CPU µs'], (row) => row.wholeUs),
+    numberColumn(['end to end', 'speedup'], (row) => row.wholeRatio, 1),
+  ],
+};
 
-function lineOf(cell: string, withKafka: boolean, tell: (column: Column) => string): string {
-  const shown = COLUMNS.filter(({ ofKafka }) => withKafka || ofKafka !== true);
+export function formatHeader(table: Table, grid: Grid): string {
   return [
-    cell.padEnd(CELL_WIDTH),
-    ...shown.map((column) => tell(column).padStart(column.width)),
-  ].join(' ');
+    table.title,
+    formatLine(table, grid, '', ({ heading }) => heading[0]),
+    formatLine(table, grid, 'case', ({ heading }) => heading[1]),
+  ].join('\n');
 }
 
-/** How Kafka's jar compares over all cells, a line for each time of ours. */
-export function summaryText({ rows, summary }: Pick<AssignReport, 'rows' | 'summary'>): string {
-  const { kernelRatioGeoMean, kernelRatioWorst, wholeRatioGeoMean, wholeRatioWorst } = summary;
-  const times = (value: number | null) => (value === null ? '-' : `${value.toFixed(1)} times`);
-  const line = (name: string, mean: number | null, worst: number | null) =>
-    `  ${name.padEnd(6)}  ${times(mean)} as long in the geometric mean, ${times(worst)} in the worst cell\n`;
+export function formatRow(table: Table, grid: Grid, row: AssignRow): string {
+  return formatLine(table, grid, formatCaseLabel(grid, row.cell), ({ format }) => format(row));
+}
+
+/** Formats the tables that follow the throughput table, omitting those without measurements. */
+export function formatDetails({ grid, rows, summary }: AssignReport): string {
+  const formatTable = (table: Table) =>
+    [formatHeader(table, grid), ...rows.map((row) => formatRow(table, grid, row))].join('\n');
+  const sections = [formatTable(BALANCE), formatTable(PLACEMENT)];
+  if (rows.some((row) => row.loopHoldsMs !== null)) sections.push(formatTable(EVENT_LOOP));
+  if (rows.some((row) => row.kafkaUs !== null)) {
+    sections.push(formatTable(COMPARISON), formatSummary(summary));
+  }
+  return sections.join('\n\n');
+}
+
+/** The cases of the quick grid differ only in assignor and scenario, so they get short labels. */
+export function formatCaseLabel(grid: Grid, caseName: string): string {
+  if (grid !== 'quick') return caseName;
+  const [assignor, ...parameters] = caseName.split('-');
+  return `${assignor}, ${parameters.includes('incremental') ? 'member joins' : 'new group'}`;
+}
+
+export function formatViolations(counts: AssignRow['rules']): string {
+  const violations = Object.entries(counts).map(([code, count]) => `${code}:${count}`);
+  return violations.join(' ') || 'ok';
+}
+
+function formatSummary(summary: AssignReport['summary']): string {
+  const format = (mean: number | null, worst: number | null) =>
+    `geometric mean ${formatNumber(mean, 1)}, worst case ${formatNumber(worst, 1)}`;
   return [
-    `Over ${rows.length} cells Kafka's assignor takes\n`,
-    line('kernel', kernelRatioGeoMean, kernelRatioWorst),
-    line('whole', wholeRatioGeoMean, wholeRatioWorst),
-  ].join('');
+    `Speedup, assignor only: ${format(summary.kernelRatioGeoMean, summary.kernelRatioWorst)}`,
+    `Speedup, end to end: ${format(summary.wholeRatioGeoMean, summary.wholeRatioWorst)}`,
+  ].join('\n');
 }
 
-function figure(value: number | null | undefined, digits: number): string {
-  return value === null || value === undefined ? '-' : value.toFixed(digits);
+function formatLine(
+  { columns }: Table,
+  grid: Grid,
+  label: string,
+  getText: (column: Column) => string,
+): string {
+  const values = columns.map((column) =>
+    getText(column).padStart(Math.max(...column.heading.map((line) => line.length))),
+  );
+  const labelWidth = grid === 'quick' ? SHORT_LABEL_WIDTH : CASE_NAME_WIDTH;
+  return [label.padEnd(labelWidth), ...values].join('  ').trimEnd();
+}
+
+function numberColumn(
+  heading: Column['heading'],
+  getValue: (row: AssignRow) => number | null | undefined,
+  decimals = 0,
+): Column {
+  return { heading, format: (row) => formatNumber(getValue(row), decimals) };
+}
+
+function metricColumn(heading: Column['heading'], key: string): Column {
+  return numberColumn(heading, ({ quality }) => quality[key]);
+}
+
+function percentColumn(heading: Column['heading'], key: string): Column {
+  const format = ({ quality }: AssignRow) => {
+    const fraction = quality[key];
+    return typeof fraction === 'number' ? `${formatNumber(100 * fraction, 1)}%` : '-';
+  };
+  return { heading, format };
 }

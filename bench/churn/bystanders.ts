@@ -1,101 +1,97 @@
 import { once } from 'node:events';
-import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
-import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
-import { ScriptedMember } from '../../src/client/member.ts';
-import { joinAndSettle } from '../heartbeats.ts';
+import type { BrokerAddress } from '../../src/client/connection.ts';
+import { expectAccepted, type ScriptedMember } from '../../src/client/member.ts';
+import { joinAndReconcile, LoadClient, SOURCE_TOPIC } from '../lib/load-client.ts';
 
-/** Members of other groups, ten each, that have nothing to do. */
 export type BystanderLoad = {
   readonly address: BrokerAddress;
-  readonly topic: string;
   readonly members: number;
   readonly beatsPerSecond: number;
 };
 
-const CONNECTIONS = 20;
 const GROUP_SIZE = 10;
+const MAX_IN_FLIGHT = 100_000;
 
 /**
- * Members at rest whose heartbeats are timed. They live on a thread and on connections of their own: what the benchmark
- * does besides holds up neither their clock nor their answers, which leave in order on each connection.
+ * Members of stable groups whose heartbeat latency is measured.
+ *
+ * They have their own thread and connections. Otherwise the churning groups would delay their
+ * timers, and also their responses, which the server sends in order on each connection.
  */
 export class Bystanders {
-  readonly #thread: Worker;
+  readonly #worker: Worker;
 
-  private constructor(thread: Worker) {
-    this.#thread = thread;
+  private constructor(worker: Worker) {
+    this.#worker = worker;
   }
 
-  /** Resolves when all have joined and have nothing more to do. */
+  /** Resolves when all members have joined and their groups are stable. */
   static async start(load: BystanderLoad): Promise<Bystanders> {
-    const thread = new Worker(new URL(import.meta.url), { workerData: load });
-    await once(thread, 'message');
-    return new Bystanders(thread);
+    const worker = new Worker(new URL(import.meta.url), { workerData: load });
+    await once(worker, 'message');
+    return new Bystanders(worker);
   }
 
   /**
-   * Sends heartbeats at an even rate, whatever the answers do.
+   * Sends heartbeats at a constant rate and returns their latencies in milliseconds.
    *
-   * @returns how long each took, ms, from when it was sent: a sender that is late has no processor, which is not the
-   *   server's doing; it sends what is due then at once, so none is left out.
+   * Latency starts at the actual send time, because the server is not responsible for a sender
+   * that lacks CPU time. A late sender catches up and skips no heartbeats.
    */
-  async time(seconds: number): Promise<Float64Array> {
-    const answer = once(this.#thread, 'message');
-    this.#thread.postMessage(seconds);
-    const [latencies] = (await answer) as [Float64Array];
-    return latencies;
+  async measureLatencies(seconds: number): Promise<Float64Array> {
+    const response = once(this.#worker, 'message');
+    this.#worker.postMessage(seconds);
+    const [latenciesMs] = (await response) as [Float64Array];
+    return latenciesMs;
   }
 
   async stop(): Promise<void> {
-    await this.#thread.terminate();
+    await this.#worker.terminate();
   }
 }
 
-async function timeBeats(
+async function timeHeartbeats(
   members: readonly ScriptedMember[],
   beatsPerSecond: number,
   seconds: number,
 ): Promise<Float64Array> {
-  const latencies = new Float64Array(seconds * beatsPerSecond);
+  const latenciesMs = new Float64Array(seconds * beatsPerSecond);
+  let inFlight = 0;
+  const send = async (index: number) => {
+    const member = members[index % members.length] as ScriptedMember;
+    const sentMs = performance.now();
+    inFlight++;
+    expectAccepted(await member.heartbeat(), 'send a heartbeat');
+    inFlight--;
+    latenciesMs[index] = performance.now() - sentMs;
+  };
   const startMs = performance.now();
-  const beats: Promise<void>[] = [];
-  while (beats.length < latencies.length) {
-    for (;;) {
-      const nth = beats.length;
-      const sentMs = performance.now();
-      const dueMs = startMs + (nth * 1000) / beatsPerSecond;
-      if (nth === latencies.length || dueMs > sentMs) break;
-      beats.push(
-        (members[nth % members.length] as ScriptedMember).heartbeat().then(({ errorCode }) => {
-          if (errorCode !== 0) throw new Error(`Refused: ${errorCode}`);
-          latencies[nth] = performance.now() - sentMs;
-        }),
-      );
+  for (let index = 0; index < latenciesMs.length; index++) {
+    const dueMs = startMs + (index * 1000) / beatsPerSecond;
+    while (performance.now() < dueMs) await sleep(1);
+    if (inFlight >= MAX_IN_FLIGHT) {
+      throw new Error(`Cannot sustain ${beatsPerSecond} heartbeats per second. Lower --rate.`);
     }
-    await sleep(1);
+    // A rejection ends this worker, and `measureLatencies` rejects with the same error.
+    void send(index);
   }
-  await Promise.all(beats);
-  return latencies;
+  while (inFlight > 0) await sleep(1);
+  return latenciesMs;
 }
 
-async function serve({ address, topic, members: count, beatsPerSecond }: BystanderLoad) {
-  const connections = await Promise.all(
-    Array.from({ length: CONNECTIONS }, () =>
-      ClientConnection.open(address, { clientId: 'bench' }),
-    ),
-  );
-  const members = Array.from({ length: count }, (_, nth) => {
-    const connection = connections[nth % CONNECTIONS] as ClientConnection;
-    const groupId = `calm-${Math.floor(nth / GROUP_SIZE)}`;
-    return new ScriptedMember(connection, { groupId, topics: [topic] });
+async function runWorker(load: BystanderLoad): Promise<void> {
+  const client = await LoadClient.connect(load.address);
+  const members = Array.from({ length: load.members }, (_, index) => {
+    const groupId = `calm-${Math.floor(index / GROUP_SIZE)}`;
+    return client.createMember(index, { groupId, topics: [SOURCE_TOPIC] });
   });
-  await joinAndSettle(members);
+  await joinAndReconcile(members);
   parentPort?.on('message', async (seconds: number) => {
-    parentPort?.postMessage(await timeBeats(members, beatsPerSecond, seconds));
+    parentPort?.postMessage(await timeHeartbeats(members, load.beatsPerSecond, seconds));
   });
   parentPort?.postMessage('ready');
 }
 
-if (!isMainThread) await serve(workerData as BystanderLoad);
+if (!isMainThread) await runWorker(workerData as BystanderLoad);

@@ -1,175 +1,178 @@
-import { cpus } from 'node:os';
-import { parseArgs } from 'node:util';
+// Option parsing, help and error reporting for the benchmark programs.
 
-/** What a benchmark takes on its command line: `--name VALUE`, or `--name` alone. */
+import { parseArgs } from 'node:util';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+
+const EXIT_FAILURE = 1;
+const EXIT_USAGE = 2;
+/** Limits the timing samples that one measurement keeps in memory. */
+const MAX_SECONDS = 600;
+
 export type BenchOption<T> = {
-  /** Undefined: not allowed. */
-  readonly read: (text: string) => T | undefined;
-  /** What may be written, in words: completes "wanted …"; undefined: it takes no value. */
-  readonly wanted: string | undefined;
-  readonly byDefault: T;
-  /** The default as it would be written. */
-  readonly defaultText: string;
-  readonly about: string;
+  readonly description: string;
+  /** Describes the valid values. Undefined for a flag, which takes no value. */
+  readonly expected: string | undefined;
+  readonly defaultValue: T;
+  /** Returns undefined if the text is invalid. */
+  readonly parse: (text: string) => T | undefined;
 };
 
 type Options = Readonly<Record<string, BenchOption<unknown>>>;
-type Values<O extends Options> = {
-  readonly [K in keyof O]: O[K] extends BenchOption<infer T> ? T : never;
+
+export type OptionValues<O extends Options> = {
+  readonly [Name in keyof O]: O[Name]['defaultValue'];
 };
 
-/** What was asked: to measure, or something to be printed first, with the exit code to end with. */
-export type BenchCommand<V> =
-  | { readonly kind: 'run'; readonly values: V }
-  | { readonly kind: 'help'; readonly text: string }
-  | { readonly kind: 'refused'; readonly text: string };
+export type BenchCommand<Values> =
+  | { readonly kind: 'run'; readonly values: Values }
+  | { readonly kind: 'help'; readonly text: string };
 
-/** A number, not below zero. */
-export function secondsOption(byDefault: number, about: string): BenchOption<number> {
-  const read = (text: string) => (/^\d+(\.\d+)?$/.test(text) ? Number(text) : undefined);
-  return { read, wanted: 'a number from 0 on', byDefault, defaultText: String(byDefault), about };
+/** An invalid command line. */
+export class UsageError extends Error {}
+
+export const JSON_OPTION = flagOption('print JSON instead of a table');
+
+export function flagOption(description: string): BenchOption<boolean> {
+  return { description, expected: undefined, defaultValue: false, parse: () => true };
 }
 
-/** Whole numbers from 1 on, between commas. */
+export function secondsOption(defaultValue: number, description: string): BenchOption<number> {
+  const parse = (text: string) =>
+    /^\d+(\.\d+)?$/.test(text) && Number(text) <= MAX_SECONDS ? Number(text) : undefined;
+  return { description, expected: `a number from 0 to ${MAX_SECONDS}`, defaultValue, parse };
+}
+
+export function countOption<Default extends number | undefined>(
+  defaultValue: Default,
+  description: string,
+  max: number,
+): BenchOption<number | Default> {
+  const parse = (text: string) => parseCount(text, max);
+  return { description, expected: `an integer from 1 to ${max}`, defaultValue, parse };
+}
+
 export function countListOption(
-  byDefault: readonly number[],
-  about: string,
+  defaultValue: readonly number[],
+  description: string,
+  max: number,
 ): BenchOption<readonly number[]> {
-  const read = (text: string) =>
-    /^[1-9]\d{0,8}(,[1-9]\d{0,8})*$/.test(text) ? text.split(',').map(Number) : undefined;
-  const wanted = 'whole numbers from 1 on, between commas';
-  return { read, wanted, byDefault, defaultText: byDefault.join(), about };
+  const parse = (text: string) => {
+    const counts = text.split(',').map((item) => parseCount(item, max));
+    return counts.every((count) => count !== undefined) ? counts : undefined;
+  };
+  return {
+    description,
+    expected: `comma-separated integers from 1 to ${max}`,
+    defaultValue,
+    parse,
+  };
 }
 
-/** A whole number from 1 on. */
-export function countOption(byDefault: number, about: string): BenchOption<number> {
-  const read = (text: string) => (/^[1-9]\d{0,8}$/.test(text) ? Number(text) : undefined);
-  const wanted = 'a whole number from 1 on';
-  return { read, wanted, byDefault, defaultText: String(byDefault), about };
-}
-
-/** One of a few words. */
-export function choiceOption<const W extends string>(
-  words: readonly W[],
-  byDefault: NoInfer<W>,
-  about: string,
-): BenchOption<W> {
-  const read = (text: string) => words.find((each) => each === text);
-  return { read, wanted: `one of ${words.join(', ')}`, byDefault, defaultText: byDefault, about };
-}
-
-/** On where it is written. */
-export function flagOption(about: string): BenchOption<boolean> {
-  return { read: () => true, wanted: undefined, byDefault: false, defaultText: '', about };
+export function choiceOption<const Choice extends string, Default extends Choice | undefined>(
+  choices: readonly Choice[],
+  defaultValue: Default,
+  description: string,
+): BenchOption<Choice | Default> {
+  const parse = (text: string) => choices.find((choice) => choice === text);
+  return { description, expected: `one of ${choices.join(', ')}`, defaultValue, parse };
 }
 
 /**
- * Reads the command line of a benchmark.
+ * Runs a benchmark with the arguments of this process, and reports any failure in one line.
  *
- * @param notes what `--help` says below the options: what the figures mean.
- * @returns `refused` with one line that names the option, the value seen and what is wanted.
+ * `--help` prints `notes` below the options.
  */
+export async function runBench<O extends Options>(
+  name: string,
+  { options, notes }: { readonly options: O; readonly notes: string },
+  run: (values: OptionValues<O>) => Promise<void>,
+): Promise<void> {
+  // Exit quietly when a reader such as `head` closes the pipe.
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EPIPE') throw error;
+    process.exit();
+  });
+  try {
+    const command = parseCommandLine(name, process.argv.slice(2), options, notes);
+    if (command.kind === 'help') process.stdout.write(command.text);
+    else await run(command.values);
+  } catch (error) {
+    console.error(errorMessage(error));
+    process.exitCode = error instanceof UsageError ? EXIT_USAGE : EXIT_FAILURE;
+  }
+}
+
+/** @throws {UsageError} If an argument is invalid. */
 export function parseCommandLine<O extends Options>(
   name: string,
   args: readonly string[],
   options: O,
   notes = '',
-): BenchCommand<Values<O>> {
-  const { tokens } = parseArgs({
-    args: [...args],
-    options: kindsOf(options),
-    tokens: true,
-    strict: false,
-  });
-  const values: Record<string, unknown> = Object.fromEntries(
-    Object.entries(options).map(([each, { byDefault }]) => [each, byDefault]),
-  );
-  const refused = (text: string) => ({ kind: 'refused', text: `${text}\n` }) as const;
+): BenchCommand<OptionValues<O>> {
+  const tokens = tokenize(args, options);
   if (tokens.some((token) => token.kind === 'option' && ['help', 'h'].includes(token.name))) {
-    return { kind: 'help', text: helpText(name, options) + (notes && `\n${notes}`) };
+    return { kind: 'help', text: formatHelp(name, options) + (notes && `\n${notes}`) };
   }
-  const given = new Set<string>();
+  const values: Record<string, unknown> = {};
   for (const token of tokens) {
     if (token.kind === 'option-terminator') continue;
-    if (token.kind === 'positional') return refused(`Cannot use "${token.value}": wanted options`);
+    if (token.kind === 'positional') throw new UsageError(`Unexpected argument "${token.value}"`);
     const option = Object.hasOwn(options, token.name) ? options[token.name] : undefined;
     if (option === undefined) {
-      const known = Object.keys(options).map((each) => `--${each}`);
-      return refused(`Cannot use ${token.rawName}: wanted ${known.join(', ')}`);
+      const flags = Object.keys(options).map((key) => `--${key}`);
+      throw new UsageError(`Unknown option ${token.rawName}: expected ${flags.join(', ')}`);
     }
-    const { read, wanted } = option;
-    if (wanted === undefined && token.value !== undefined) {
-      return refused(`Cannot use ${token.rawName}=${token.value}: wanted ${token.rawName} alone`);
+    if (option.expected !== undefined && Object.hasOwn(values, token.name)) {
+      throw new UsageError(`Cannot use ${token.rawName} more than once`);
     }
-    const value =
-      wanted !== undefined && token.value === undefined ? undefined : read(token.value ?? '');
-    if (value === undefined) {
-      return refused(`Cannot use ${token.rawName} "${token.value ?? ''}": wanted ${wanted}`);
-    }
-    if (wanted !== undefined && given.has(token.name)) {
-      return refused(`Cannot use ${token.rawName} twice: wanted one value`);
-    }
-    given.add(token.name);
-    values[token.name] = value;
+    values[token.name] = parseValue(token.rawName, token.value, option);
   }
-  // Each value was made by its own option, which is what the type says.
-  return { kind: 'run', values: values as Values<O> };
+  for (const [key, { defaultValue }] of Object.entries(options)) values[key] ??= defaultValue;
+  return { kind: 'run', values: values as OptionValues<O> };
 }
 
-/**
- * Runs a benchmark as its command line asks; what is wrong with that is told, and the exit code says so.
- *
- * @param notes what `--help` says below the options: what the figures mean.
- */
-export async function runBench<O extends Options>(
-  name: string,
-  { options, notes }: { readonly options: O; readonly notes: string },
-  run: (values: Values<O>) => Promise<void>,
-): Promise<void> {
-  const command = parseCommandLine(name, process.argv.slice(2), options, notes);
-  if (command.kind === 'run') return run(command.values);
-  if (command.kind === 'help') process.stdout.write(command.text);
-  else {
-    process.stderr.write(command.text);
-    process.exitCode = REFUSED;
-  }
-}
-
-const REFUSED = 2;
-
-function kindsOf(options: Options): Record<string, { type: 'string' | 'boolean' }> {
-  return Object.fromEntries(
-    Object.entries(options).map(([name, { wanted }]) => [
-      name,
-      { type: wanted === undefined ? 'boolean' : 'string' },
-    ]),
-  );
-}
-
-function helpText(name: string, options: Options): string {
-  const rows = Object.entries(options).map(([each, { wanted, defaultText, about }]) => {
-    const written = wanted === undefined ? `--${each}` : `--${each} VALUE`;
-    const rest = wanted === undefined ? '' : `: ${wanted} (default: ${defaultText})`;
-    return [written, about + rest] as const;
-  });
-  const width = Math.max(...rows.map(([written]) => written.length));
-  const lines = rows.map(([written, about]) => `  ${written.padEnd(width)}  ${about}\n`);
-  return `Usage: headgate bench ${name} [options]\n\nOptions:\n${lines.join('')}`;
-}
-
-/** What each figure means, a line each below a heading, for `--help`. */
-export function formatLegend(heading: string, figures: Readonly<Record<string, string>>): string {
-  const width = Math.max(...Object.keys(figures).map((name) => name.length));
-  const lines = Object.entries(figures).map(([name, text]) => `  ${name.padEnd(width)}  ${text}\n`);
+/** Formats a help section of terms and their descriptions. */
+export function formatLegend(heading: string, entries: Readonly<Record<string, string>>): string {
+  const width = Math.max(...Object.keys(entries).map((term) => term.length));
+  const lines = Object.entries(entries).map(([term, text]) => `  ${term.padEnd(width)}  ${text}\n`);
   return `${heading}\n${lines.join('')}`;
 }
 
-/** Shows what was measured: a table with the machine it was measured on, or a line of JSON for each. */
-export function printResults(figures: readonly object[], json: boolean): void {
-  if (json) {
-    for (const each of figures) console.log(JSON.stringify(each));
-    return;
+function tokenize(args: readonly string[], options: Options) {
+  const types = Object.entries(options).map(
+    ([name, { expected }]) =>
+      [name, { type: expected === undefined ? 'boolean' : 'string' }] as const,
+  );
+  const { tokens } = parseArgs({
+    args: [...args],
+    options: Object.fromEntries(types),
+    tokens: true,
+    strict: false,
+  });
+  return tokens;
+}
+
+function parseValue(flag: string, text: string | undefined, option: BenchOption<unknown>): unknown {
+  if (option.expected === undefined && text !== undefined) {
+    throw new UsageError(`Option ${flag} takes no value`);
   }
-  console.log(`Node ${process.version}, ${cpus()[0]?.model ?? 'unknown CPU'} x ${cpus().length}`);
-  console.table(figures);
+  const value = option.parse(text ?? '');
+  if (value === undefined) {
+    throw new UsageError(`Cannot use ${flag} "${text ?? ''}": expected ${option.expected}`);
+  }
+  return value;
+}
+
+function parseCount(text: string, max: number): number | undefined {
+  return /^[1-9]\d*$/.test(text) && Number(text) <= max ? Number(text) : undefined;
+}
+
+function formatHelp(name: string, options: Options): string {
+  const entries = Object.entries(options).map(([key, { description, expected, defaultValue }]) =>
+    expected === undefined
+      ? [`--${key}`, description]
+      : [`--${key} VALUE`, `${description}: ${expected} (default: ${defaultValue ?? 'see below'})`],
+  );
+  const legend = formatLegend('Options:', Object.fromEntries(entries));
+  return `Usage: headgate bench ${name} [options]\n\n${legend}`;
 }

@@ -1,6 +1,6 @@
 import { quantile } from './quantile.ts';
 
-/** Times of one run over many, in µs. `cpu` is that of the whole process, collector and compiler threads included. */
+/** The time per run. CPU time covers the whole process, including GC and compiler threads. */
 export type Timing = {
   readonly runs: number;
   readonly cpuUs: Distribution;
@@ -9,22 +9,22 @@ export type Timing = {
 
 export type Distribution = { readonly min: number; readonly median: number; readonly p90: number };
 
-/** CPU seconds, so that a busy machine does not shorten anything. */
+/** The limits are in CPU seconds, so that a busy machine does not reduce the number of runs. */
 export type TimingLimits = { readonly warmSeconds: number; readonly measureSeconds: number };
 
-/** Runs shorter than this are measured several at a time: the CPU clock counts in whole µs. */
+/** Shorter runs are timed in batches, because the CPU clock has a resolution of 1 µs. */
 const MIN_SAMPLE_US = 200;
-/** The first so many of a look at how long a run takes. */
+/** The number of runs from which the warm-up estimates the time per run. */
 const WARMUP_BATCH_RUNS = 5;
 
-/** What goes before every run and is not timed. */
+/** Untimed work that precedes every run. */
 export type Preparation = () => unknown;
 
 /**
- * Runs something again and again: first until it is warm, then sample by sample.
+ * Warms up a function, then times it repeatedly.
  *
- * @param run what is timed; if it answers with a promise that is waited for.
- * @param prepare what each run needs anew; then every run is a sample of its own.
+ * @param run The function to time. If it returns a promise, the promise is awaited.
+ * @param prepare If given, runs are timed individually instead of in batches.
  */
 export async function timeRuns(
   run: () => unknown,
@@ -56,7 +56,7 @@ export async function timeRuns(
   return { runs: cpu.length * runsPerSample, cpuUs: summarize(cpu), wallUs: summarize(wall) };
 }
 
-/** Waits only where there is something to wait for, which would count as time. */
+/** Awaits only promises, because an unnecessary `await` would add to the measured time. */
 async function repeat(run: () => unknown, times: number): Promise<void> {
   for (let i = 0; i < times; i++) {
     const running = run();

@@ -1,25 +1,26 @@
-import { closeSync, openSync, readSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readSync } from 'node:fs';
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { quantile } from './quantile.ts';
 
-/** How late an event loop came to its timers, ms: for so long at least it did something else, or had no processor. */
+/** How late timers fired, in milliseconds, because the event loop was busy or had no CPU. */
 export type LoopDelay = { readonly p99: number; readonly max: number };
 
-/** The finest that the platform measures, ms; every delay that it gives has this in it. */
+/** The finest sampling interval that Node.js supports. Every raw sample includes one interval. */
 const RESOLUTION_MS = 1;
+const MARGIN_MS = 3 * RESOLUTION_MS;
+const SCHEDSTAT = '/proc/thread-self/schedstat';
 
-/** Measures the event loop of this thread. An idle one shows 0.1 to 0.2 ms. */
+/** Measures the event loop delay of this thread. An idle loop shows 0.1 to 0.2 ms. */
 export class LoopDelayMeter {
   readonly #delays = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
 
-  /** Begins anew. */
+  /** Discards earlier samples and starts measuring. */
   start(): void {
     this.#delays.reset();
     this.#delays.enable();
   }
 
-  /** What there was since {@link start}; measures no more. */
   stop(): LoopDelay {
     this.#delays.disable();
     return {
@@ -30,9 +31,10 @@ export class LoopDelayMeter {
 }
 
 /**
- * The longest that a piece of work held its event loop at a time, ms, of many pieces: half of them, or 95 of 100, held it no
- * longer. Of that is the loop's own what its thread did not only wait for a processor, which other threads had. Beside it what
- * an idle loop shows in as long a time: so much of it is the machine's.
+ * The distribution of the longest event loop delay per repetition, in milliseconds.
+ *
+ * The names are public JSON keys. The `own` values exclude time spent waiting for a CPU. The `idle`
+ * values measure an idle loop for the same duration, which gives the noise floor.
  */
 export type LoopBlocking = {
   readonly p50: number;
@@ -43,7 +45,7 @@ export type LoopBlocking = {
   readonly idleP95: number;
 };
 
-/** Has the same work done again and again, each time after something that is not looked at. */
+/** Measures how long `work` blocks the event loop. `before` precedes each run and is not timed. */
 export async function measureLoopBlocking(
   repetitions: number,
   { before, work }: { readonly before: () => Promise<void>; readonly work: () => Promise<void> },
@@ -55,7 +57,7 @@ export async function measureLoopBlocking(
   ): Promise<{ all: number; own: number }> => {
     meter.start();
     ownMeter.start();
-    // The first look has nothing to compare with.
+    // A delay is recorded only if a sample precedes it and another follows it.
     await sleep(MARGIN_MS);
     await action();
     await sleep(MARGIN_MS);
@@ -90,8 +92,8 @@ export async function measureLoopBlocking(
 }
 
 /**
- * As {@link LoopDelayMeter} the longest delay of this thread's event loop, less what the thread waited for a processor
- * in that time. Only Linux tells; elsewhere nothing is taken off.
+ * Measures the longest event loop delay, excluding the time that the thread waited for a CPU. Only
+ * Linux reports that time; on other systems nothing is excluded.
  */
 class OwnDelayMeter {
   readonly #runQueue = new RunQueueClock();
@@ -111,7 +113,7 @@ class OwnDelayMeter {
     }, RESOLUTION_MS);
   }
 
-  /** ms. */
+  /** Returns the longest delay in milliseconds. */
   stop(): number {
     clearInterval(this.#timer);
     return Number(this.#longestMs.toFixed(2));
@@ -123,10 +125,10 @@ class OwnDelayMeter {
   }
 }
 
-/** How long the thread that makes it was ready to run in all and had no processor, as the kernel counts it. */
+/** Reads the total time that the current thread has spent runnable but waiting for a CPU. */
 class RunQueueClock {
-  /** "time on a processor, time ready and without one, times it ran", the times in ns. */
-  readonly #file = process.platform === 'linux' ? openSync('/proc/thread-self/schedstat', 'r') : -1;
+  /** The file has three fields: CPU time (ns), run queue time (ns) and the time slice count. */
+  readonly #file = existsSync(SCHEDSTAT) ? openSync(SCHEDSTAT, 'r') : -1;
   readonly #buffer = Buffer.alloc(128);
 
   waitedMs(): number {
@@ -139,8 +141,6 @@ class RunQueueClock {
     if (this.#file !== -1) closeSync(this.#file);
   }
 }
-
-const MARGIN_MS = 3 * RESOLUTION_MS;
 
 function toDelayMs(ns: number): number {
   return Math.max(0, Number((ns / 1e6 - RESOLUTION_MS).toFixed(2)));

@@ -1,14 +1,15 @@
-import { LoopDelayMeter } from './loop-delay.ts';
-import { isLoopDelayQuestion } from './server-process.ts';
+// Preloaded into the server with --import, to measure its event loop on the benchmark's request.
 
-// Loaded into a server before it starts: measures its event loop when the benchmark that started it says so.
+import { LoopDelayMeter } from './loop-delay.ts';
+import type { LoopDelayCommand } from './server-process.ts';
 
 const meter = new LoopDelayMeter();
 
-process.on('message', (question: unknown) => {
-  if (!isLoopDelayQuestion(question)) return;
-  if (question.loopDelay === 'start') meter.start();
-  else process.send?.({ loopDelay: meter.stop() });
+process.on('message', (command: LoopDelayCommand) => {
+  if (command === 'start') meter.start();
+  else process.send?.(meter.stop());
 });
-// A server that is told to stop does not wait for the benchmark.
+// The server must not outlive a benchmark that was killed.
+process.once('disconnect', () => process.exit());
+// The IPC channel must not keep a stopped server alive.
 process.channel?.unref();

@@ -1,93 +1,103 @@
+// Runs a Headgate server in a child process and measures it from outside.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { BrokerAddress } from '../../src/client/connection.ts';
-import { AS_SERVED } from '../as-served.ts';
 import type { LoopDelay } from './loop-delay.ts';
 
-const READY_MS = 30_000;
-/** How long a server may take to say how it fared. */
-const ANSWER_MS = 10_000;
-/** What Linux counts processor time in, whatever the machine. */
-const TICKS_PER_SECOND = 100;
-/** Nobody is to expire while ten thousand others are joining. */
-const SESSION_MS = 3_600_000;
+/** The V8 flags that `headgate serve` runs with. Measured processes use them too. */
+export const SERVER_NODE_FLAGS: readonly string[] = [
+  '--v8-pool-size=0',
+  '--no-allocation-site-pretenuring',
+];
 
-/** A server of its own process, with its store in a folder, run as `npm start` runs it. */
-export function startServer(folder: string, more: readonly string[] = []): ChildProcess {
-  const program = fileURLToPath(new URL('../../src/main.js', import.meta.url));
+const STARTUP_TIMEOUT_MS = 30_000;
+const REPORT_TIMEOUT_MS = 10_000;
+/** USER_HZ, the unit of CPU times in /proc. */
+const TICKS_PER_SECOND = 100;
+/** No member must expire while thousands of others are still joining. */
+const SESSION_TIMEOUT_MS = 3_600_000;
+
+/** The IPC messages that report-loop-delay.ts handles inside the server. */
+export type LoopDelayCommand = 'start' | 'stop';
+
+/** Runs `work` against a new server with a temporary store, then removes both. */
+export async function withServer<T>(
+  settings: readonly string[],
+  work: (server: ChildProcess, address: BrokerAddress) => Promise<T>,
+): Promise<T> {
+  const dataDir = await mkdtemp(join(tmpdir(), 'headgate-bench-'));
+  const server = startServer(dataDir, settings);
+  const exited = once(server, 'exit');
+  try {
+    return await work(server, await waitUntilReady(server));
+  } finally {
+    // The store is discarded, so an overloaded server need not finish its queued requests.
+    server.kill('SIGKILL');
+    await exited;
+    await rm(dataDir, { recursive: true, force: true });
+  }
+}
+
+/** Measures the server's event loop delay while `work` runs. */
+export async function measureServerLoop<T>(
+  server: ChildProcess,
+  work: () => Promise<T>,
+): Promise<{ readonly result: T; readonly loopDelay: LoopDelay }> {
+  server.send('start' satisfies LoopDelayCommand);
+  const result = await work();
+  const report = once(server, 'message', { signal: AbortSignal.timeout(REPORT_TIMEOUT_MS) });
+  server.send('stop' satisfies LoopDelayCommand);
+  const [loopDelay] = (await report) as [LoopDelay];
+  return { result, loopDelay };
+}
+
+/** Returns the user and system CPU time of a process, or undefined on systems without /proc. */
+export async function readCpuSeconds({ pid }: ChildProcess): Promise<number | undefined> {
+  const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined);
+  if (stat === undefined) return undefined;
+  // Skip the pid and the command name, which is in parentheses and may contain spaces.
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const [userTicks, systemTicks] = fields.slice(11, 13);
+  return (Number(userTicks) + Number(systemTicks)) / TICKS_PER_SECOND;
+}
+
+function startServer(dataDir: string, extraSettings: readonly string[]): ChildProcess {
   const settings = [
     'group.streams.initial.rebalance.delay.ms=0',
     'group.streams.assignment.interval.ms=0',
-    `group.streams.max.session.timeout.ms=${SESSION_MS}`,
-    `group.streams.session.timeout.ms=${SESSION_MS}`,
+    `group.streams.max.session.timeout.ms=${SESSION_TIMEOUT_MS}`,
+    `group.streams.session.timeout.ms=${SESSION_TIMEOUT_MS}`,
     'log.level=error',
-    ...more,
+    ...extraSettings,
   ];
   return spawn(
     process.execPath,
     [
-      ...AS_SERVED,
+      ...SERVER_NODE_FLAGS,
       ...['--import', new URL('./report-loop-delay.js', import.meta.url).href],
-      program,
-      ...['serve', '--port', '0', '--admin-port', 'off', '--data-dir', folder],
+      fileURLToPath(new URL('../../src/main.js', import.meta.url)),
+      ...['serve', '--port', '0', '--admin-port', 'off', '--data-dir', dataDir],
       ...settings.flatMap((setting) => ['--set', setting]),
     ],
     { stdio: ['ignore', 'pipe', 'inherit', 'ipc'] },
   );
 }
 
-/** Where it listens, once it does. */
-export function readyAddress(server: ChildProcess): Promise<BrokerAddress> {
+function waitUntilReady(server: ChildProcess): Promise<BrokerAddress> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error('The server is not ready')), READY_MS);
-    server.once('exit', (code) => reject(new Error(`The server ended with ${code}`)));
+    const fail = (reason: string) => reject(new Error(`The benchmark server ${reason}`));
+    setTimeout(fail, STARTUP_TIMEOUT_MS, `did not start within ${STARTUP_TIMEOUT_MS} ms`).unref();
+    server.once('exit', (code, signal) => fail(`exited with ${code ?? signal}`));
     if (server.stdout === null) return;
     createInterface({ input: server.stdout }).on('line', (line) => {
       const [, host, port] = /^Headgate ready on (.+):(\d+)$/.exec(line) ?? [];
-      if (host === undefined) return;
-      clearTimeout(timer);
-      resolve({ host, port: Number(port) });
+      if (host !== undefined) resolve({ host, port: Number(port) });
     });
   });
-}
-
-type LoopDelayQuestion = { readonly loopDelay: 'start' | 'stop' };
-
-/** Whether a message to a server is a question of {@link measureServerLoop}. */
-export function isLoopDelayQuestion(message: unknown): message is LoopDelayQuestion {
-  const asked = typeof message === 'object' && message !== null && 'loopDelay' in message;
-  return asked && (message.loopDelay === 'start' || message.loopDelay === 'stop');
-}
-
-/** Measures how long the event loop of a server is held while something goes on. */
-export async function measureServerLoop<T>(
-  server: ChildProcess,
-  work: () => Promise<T>,
-): Promise<{ readonly result: T; readonly loopDelay: LoopDelay }> {
-  const ask = (question: LoopDelayQuestion) => server.send(question);
-  ask({ loopDelay: 'start' });
-  const result = await work();
-  const answer = once(server, 'message', { signal: AbortSignal.timeout(ANSWER_MS) });
-  ask({ loopDelay: 'stop' });
-  const [{ loopDelay }] = (await answer) as [{ readonly loopDelay: LoopDelay }];
-  return { result, loopDelay };
-}
-
-export async function stopServer(server: ChildProcess): Promise<void> {
-  if (server.exitCode !== null) return;
-  const ended = new Promise((resolve) => server.once('exit', resolve));
-  server.kill('SIGTERM');
-  await ended;
-}
-
-/** Processor time of a process so far, user and system. */
-export async function cpuSeconds(pid: number | undefined): Promise<number | undefined> {
-  const text = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => undefined);
-  // The command's name may hold blanks; it ends with the last bracket. User and system time are fields 14 and 15.
-  const fields = text?.slice(text.lastIndexOf(')') + 2).split(' ');
-  if (fields === undefined) return undefined;
-  return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
 }

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { benchChurn } from '../../bench/churn.ts';
 
 describe('benchChurn()', () => {
-  it('measures a small load, in which every group gets a new assignment at every event', async () => {
+  it('replaces a member in every group and measures heartbeat latency', async () => {
     const load = { groups: 2, members: 4, tasks: 20, bystanders: 10, beatsPerSecond: 50 };
     const result = await benchChurn({ ...load, seconds: 1, rounds: 1 });
     expect(result.assignments).to.be.within(2, 4);

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { benchHeartbeats } from '../../bench/heartbeats.ts';
 
 describe('benchHeartbeats()', () => {
-  it('measures a small load, in which every heartbeat finds nothing to do', async () => {
+  it('receives an idle response to every heartbeat', async () => {
     const result = await benchHeartbeats({ members: 30, groupSize: 10, beats: 300 });
     expect(result.check).to.equal(300);
     expect(result.beatsPerSecond).to.be.above(0);

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { benchRefine } from '../../bench/refine.ts';
 
 describe('benchRefine()', () => {
-  it('measures small groups, in which as many tasks wait as are to move', async () => {
+  it('plans a warm-up for every moving task', async () => {
     const limits = { warmSeconds: 0, measureSeconds: 0 };
     const results = [];
     for (const oneMovesIn of [0, 10, 1]) {

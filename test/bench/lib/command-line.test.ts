@@ -3,94 +3,86 @@ import {
   choiceOption,
   countListOption,
   countOption,
-  flagOption,
   formatLegend,
+  JSON_OPTION,
   parseCommandLine,
   secondsOption,
+  UsageError,
 } from '../../../bench/lib/command-line.ts';
 
 const OPTIONS = {
-  grid: choiceOption(['small', 'huge'], 'small', 'which cells'),
-  rounds: countOption(3, 'how often'),
-  sizes: countListOption([10, 100], 'of groups'),
-  seconds: secondsOption(0.5, 'how long'),
-  json: flagOption('for programs'),
+  grid: choiceOption(['small', 'huge'], 'small', 'cases'),
+  rounds: countOption(3, 'repetitions', 9),
+  sizes: countListOption([10, 100], 'group sizes', 100),
+  seconds: secondsOption(0.5, 'duration'),
+  json: JSON_OPTION,
 };
 
-describe('readCommandLine()', () => {
-  const read = (...args: readonly string[]) => parseCommandLine('thing', args, OPTIONS);
+const NOTES = formatLegend('Grids:', { small: 'few members', huge: 'many members' });
 
-  it('gives what is written, and the defaults of the rest', () => {
+describe('parseCommandLine()', () => {
+  const parse = (...args: readonly string[]) => parseCommandLine('example', args, OPTIONS, NOTES);
+
+  it('uses the defaults for omitted options', () => {
     const values = { grid: 'small', rounds: 3, sizes: [10, 100], seconds: 0.5, json: false };
-    expect(read()).to.deep.equal({ kind: 'run', values });
-    expect(
-      read('--grid', 'huge', '--rounds=4', '--sizes', '1,2', '--seconds', '2', '--json'),
-    ).to.deep.equal({
-      kind: 'run',
-      values: { grid: 'huge', rounds: 4, sizes: [1, 2], seconds: 2, json: true },
-    });
+    expect(parse()).to.deep.equal({ kind: 'run', values });
   });
 
-  it('tells what there is', () => {
-    expect(read('--nope', '-h').kind).to.equal('help');
-    expect(read('--help')).to.deep.equal({
+  it('parses every type of option', () => {
+    const command = parse(
+      '--grid',
+      'huge',
+      '--rounds=9',
+      '--sizes',
+      '1,2',
+      '--seconds=0',
+      '--json',
+    );
+    const values = { grid: 'huge', rounds: 9, sizes: [1, 2], seconds: 0, json: true };
+    expect(command).to.deep.equal({ kind: 'run', values });
+  });
+
+  it('returns help with the options and notes, even if other arguments are invalid', () => {
+    expect(parse('--nope', '-h').kind).to.equal('help');
+    expect(parse('--help')).to.deep.equal({
       kind: 'help',
       text: [
-        'Usage: headgate bench thing [options]',
+        'Usage: headgate bench example [options]',
         '',
         'Options:',
-        '  --grid VALUE     which cells: one of small, huge (default: small)',
-        '  --rounds VALUE   how often: a whole number from 1 on (default: 3)',
-        '  --sizes VALUE    of groups: whole numbers from 1 on, between commas (default: 10,100)',
-        '  --seconds VALUE  how long: a number from 0 on (default: 0.5)',
-        '  --json           for programs',
+        '  --grid VALUE     cases: one of small, huge (default: small)',
+        '  --rounds VALUE   repetitions: an integer from 1 to 9 (default: 3)',
+        '  --sizes VALUE    group sizes: comma-separated integers from 1 to 100 (default: 10,100)',
+        '  --seconds VALUE  duration: a number from 0 to 600 (default: 0.5)',
+        '  --json           print JSON instead of a table',
+        '',
+        'Grids:',
+        '  small  few members',
+        '  huge   many members',
         '',
       ].join('\n'),
     });
   });
 
-  it('tells below that what the figures mean', () => {
-    const notes = formatLegend('Figures, µs:', { anewUs: 'all of it', us: 'some' });
-    expect(
-      parseCommandLine('thing', ['-h'], { json: flagOption('for programs') }, notes),
-    ).to.deep.equal({
-      kind: 'help',
-      text: [
-        'Usage: headgate bench thing [options]',
-        '',
-        'Options:',
-        '  --json  for programs',
-        '',
-        'Figures, µs:',
-        '  anewUs  all of it',
-        '  us      some',
-        '',
-      ].join('\n'),
+  for (const [args, message] of [
+    ['--grid nope', 'Cannot use --grid "nope": expected one of small, huge'],
+    ['--grid', 'Cannot use --grid "": expected one of small, huge'],
+    ['--rounds 0', 'Cannot use --rounds "0": expected an integer from 1 to 9'],
+    ['--rounds 10', 'Cannot use --rounds "10": expected an integer from 1 to 9'],
+    ['--sizes 1,,2', 'Cannot use --sizes "1,,2": expected comma-separated integers from 1 to 100'],
+    ['--seconds=-1', 'Cannot use --seconds "-1": expected a number from 0 to 600'],
+    ['--json=yes', 'Option --json takes no value'],
+    [
+      '--toString 1',
+      'Unknown option --toString: expected --grid, --rounds, --sizes, --seconds, --json',
+    ],
+    ['more', 'Unexpected argument "more"'],
+    ['--rounds 1 --json --json --rounds=1', 'Cannot use --rounds more than once'],
+  ] as const) {
+    it(`rejects "${args}"`, () => {
+      expect(() => parse(...args.split(' ')))
+        .to.throw(UsageError)
+        .with.property('message', message);
     });
-  });
-
-  it('says in one line what is wrong', () => {
-    const refusals = [
-      ['--grid', 'nope'],
-      ['--grid'],
-      ['--rounds', '0'],
-      ['--sizes', '1,,2'],
-      ['--seconds=-1'],
-      ['--json=yes'],
-      ['--toString', '1'],
-      ['more'],
-      ['--rounds', '1', '--json', '--json', '--rounds=1'],
-    ].map((args) => read(...args));
-    expect(refusals.map((each) => ('text' in each ? each.text : each))).to.deep.equal([
-      'Cannot use --grid "nope": wanted one of small, huge\n',
-      'Cannot use --grid "": wanted one of small, huge\n',
-      'Cannot use --rounds "0": wanted a whole number from 1 on\n',
-      'Cannot use --sizes "1,,2": wanted whole numbers from 1 on, between commas\n',
-      'Cannot use --seconds "-1": wanted a number from 0 on\n',
-      'Cannot use --json=yes: wanted --json alone\n',
-      'Cannot use --toString: wanted --grid, --rounds, --sizes, --seconds, --json\n',
-      'Cannot use "more": wanted options\n',
-      'Cannot use --rounds twice: wanted one value\n',
-    ]);
-  });
+  }
 });

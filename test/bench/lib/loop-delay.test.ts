@@ -3,8 +3,8 @@ import { Worker } from 'node:worker_threads';
 import { expect } from 'chai';
 import { measureLoopBlocking } from '../../../bench/lib/loop-delay.ts';
 
-describe('measureHolds()', () => {
-  it("says how long work held the event loop at a time, which is the loop's own", async () => {
+describe('measureLoopBlocking()', () => {
+  it('reports how long the work blocked the event loop', async () => {
     const { p50, ownP95, ownMax, idleP50 } = await measureLoopBlocking(5, {
       before: async () => {},
       work: async () => work(10),
@@ -15,7 +15,7 @@ describe('measureHolds()', () => {
     expect(idleP50).to.be.below(p50);
   });
 
-  it('does not count as its own what the loop only waited for a processor', async function () {
+  it('excludes time spent waiting for a CPU from ownP95', async function () {
     if (process.platform !== 'linux') this.skip();
     const competitors = busyThreads(3 * availableParallelism());
     try {
@@ -31,12 +31,12 @@ describe('measureHolds()', () => {
   });
 });
 
-/** Takes about so many ms of processor time, or half or twice as many, whoever else has processors. */
+/** Uses roughly `ms` of CPU time (within a factor of two), regardless of the machine's load. */
 function work(ms: number): void {
   for (let i = 0, x = 1; i < ms * 1e6 || x === 0; i++) x = (Math.imul(x, 1_664_525) + i) | 1;
 }
 
-/** Threads that leave no processor idle. */
+/** Starts threads that spin until they are stopped. */
 function busyThreads(count: number) {
   const stopFlag = new Int32Array(new SharedArrayBuffer(4));
   const source =

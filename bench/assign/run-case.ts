@@ -1,0 +1,160 @@
+import { setImmediate as nextTick } from 'node:timers/promises';
+import type { AssignedRun } from '../../actors/ports.ts';
+import { runCooperatively } from '../../actors/runtime/run-cooperatively.ts';
+import { prepareTarget } from '../../machines/assignment/prepare-target.ts';
+import { explainTarget } from '../../machines/explain/explain-moves.ts';
+import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
+import type {
+  AssignmentProblem,
+  GroupProblem,
+  GroupResult,
+  RunProblem,
+} from '../../machines/model/assignment.ts';
+import { VERSION } from '../../src/lib/version.ts';
+import {
+  describeResult,
+  type ProblemFile,
+  problemFromFile,
+} from '../../src/problem/problem-file.ts';
+import { runAlgorithm } from '../../workers/assignors/index.ts';
+import { BufferPool } from '../../workers/buffer/buffer-pool.ts';
+import { encodeProblem, listResult, readResult } from '../../workers/encoding/encode.ts';
+import { AssignorError, type AssignorPool } from '../../workers/pool.ts';
+import { type Timing, type TimingLimits, timeRuns } from '../lib/cpu-time.ts';
+import { type LoopBlocking, measureLoopBlocking } from '../lib/loop-delay.ts';
+import type { AssignorOutput } from './cases.ts';
+import { installTarget, type MembershipChange, toMembershipChange } from './membership-change.ts';
+
+const RUN_DEADLINE_MS = 60_000;
+
+type RebalanceCounts = { readonly warmup: number; readonly measured: number };
+
+export type CaseOptions = {
+  readonly includeAssignment: boolean;
+  /** If omitted, nothing is timed. */
+  readonly timing?: TimingLimits;
+  /** If set together with `timing`, the work on the event loop is measured too. */
+  readonly rebalances?: RebalanceCounts;
+};
+
+/** One line of output of `headgate assign --cells`. The property names are public JSON keys. */
+export type CaseResult = AssignorOutput & {
+  /** The name of the case. */
+  readonly cell: string;
+  readonly implementation: string;
+  readonly assignor: string;
+  /** The assignor alone, from encoded input to encoded output. */
+  readonly timing?: Timing;
+  /** End to end: encoding, transfer to a worker thread, assignment, validation and decoding. */
+  readonly wholeTiming?: Timing;
+  /** Comparing the result with the current target assignment and creating the records. */
+  readonly installTiming?: Timing;
+  /** How long a rebalance blocks the event loop at a time. */
+  readonly loopHoldsMs?: LoopBlocking;
+};
+
+export type RunCase = (problem: ProblemFile) => Promise<CaseResult>;
+
+/**
+ * Assigns and times one case through the same code path as the coordinator.
+ *
+ * If the assignor fails, the result has `error` instead of an assignment.
+ */
+export async function runCase(
+  file: ProblemFile,
+  { includeAssignment, timing, rebalances }: CaseOptions,
+  pool: AssignorPool,
+): Promise<CaseResult> {
+  const problem = problemFromFile(file);
+  const header = {
+    cell: file.cell,
+    implementation: `headgate ${VERSION}`,
+    assignor: problem.assignor,
+  };
+  const change = toMembershipChange(file);
+  try {
+    const result = await assign(pool, change.after);
+    await result.analysis;
+    return {
+      ...header,
+      ...(includeAssignment && describeResult(problem, listResult(problem, result))),
+      ...(timing && {
+        timing: await timeAssignor(problem, timing),
+        wholeTiming: await timeRuns(
+          () => assign(pool, change.after),
+          timing,
+          () => rewind(pool, change),
+        ),
+        ...(rebalances && {
+          installTiming: await timeInstall(change.after, result, timing),
+          loopHoldsMs: await measureRebalances(pool, change, rebalances),
+        }),
+      }),
+    };
+  } catch (error) {
+    if (!(error instanceof AssignorError)) throw error;
+    return { ...header, error: error.message };
+  }
+}
+
+function assign(pool: AssignorPool, problem: GroupProblem): Promise<AssignedRun> {
+  return pool.assign(problem, { deadlineMs: RUN_DEADLINE_MS });
+}
+
+/** Resets the pool's cached encoding of the group, so that the next run must encode the change. */
+async function rewind(pool: AssignorPool, { before }: MembershipChange): Promise<void> {
+  try {
+    const { analysis } = await assign(pool, before);
+    await analysis;
+  } catch (error) {
+    // A group cannot be assigned before its first member joins.
+    if (!(error instanceof AssignorError) || error.error !== 'noProcess') throw error;
+  }
+}
+
+async function timeAssignor(problem: AssignmentProblem, limits: TimingLimits): Promise<Timing> {
+  const encoded = encodeProblem(problem, new BufferPool());
+  const timing = await timeRuns(() => runAlgorithm(encoded.workspace), limits);
+  // Use the result, so that the compiler cannot eliminate the work.
+  readResult(encoded);
+  return timing;
+}
+
+function timeInstall(
+  problem: RunProblem,
+  result: GroupResult,
+  limits: TimingLimits,
+): Promise<Timing> {
+  return timeRuns(() => {
+    const prepared = runToCompletion(prepareTarget(problem.group, result));
+    return installTarget(problem, result, prepared).records.length;
+  }, limits);
+}
+
+async function measureRebalances(
+  pool: AssignorPool,
+  change: MembershipChange,
+  { warmup, measured }: RebalanceCounts,
+): Promise<LoopBlocking> {
+  const before = () => rewind(pool, change);
+  const work = () => rebalance(pool, change.after);
+  for (let run = 0; run < warmup; run++) {
+    await before();
+    await work();
+  }
+  return measureLoopBlocking(measured, { before, work });
+}
+
+/** Computes, installs and explains a target assignment in separate ticks, like the coordinator. */
+async function rebalance(pool: AssignorPool, problem: RunProblem): Promise<void> {
+  const clock = { soon: (callback: () => void) => void setImmediate(callback) };
+  const { analysis: pendingAnalysis, ...result } = await assign(pool, problem);
+  const prepared = await runCooperatively(prepareTarget(problem.group, result), clock);
+  await nextTick();
+  const { pendingExplanation } = installTarget(problem, result, prepared);
+  const analysis = await pendingAnalysis;
+  await nextTick();
+  if (pendingExplanation !== undefined) {
+    await runCooperatively(explainTarget(pendingExplanation, analysis), clock);
+  }
+}

@@ -1,0 +1,64 @@
+import { expect } from 'chai';
+import type { AssignRow } from '../../../bench/assign/report.ts';
+import { formatDetails, formatHeader, formatRow, THROUGHPUT } from '../../../bench/assign/table.ts';
+
+const ROW: AssignRow = {
+  cell: 'sticky-m12-incremental',
+  kernelUs: 12.4,
+  wholeUs: 50,
+  assignmentsPerSecond: 80_645.2,
+  tasksPerSecond: 806_452,
+  endToEndAssignmentsPerSecond: 20_000,
+  endToEndTasksPerSecond: 200_000,
+  kafkaUs: 1_240,
+  kernelRatio: 100,
+  wholeRatio: 24.8,
+  loopHoldsMs: { p50: 0.25, p95: 1.25, ownP95: 0.75, ownMax: 1.5, idleP50: 0.25, idleP95: 0.5 },
+  rules: { H5: 3 },
+  quality: { Q1: 1, Q2: 0, Q3: 3, Q4a: 2, Q5: 0.9167, Q7: 5, Q7x: 0, built: 48, Q9: 1, Q10: null },
+  checkValue: '',
+};
+
+const SUMMARY = {
+  kernelRatioGeoMean: 120.04,
+  kernelRatioWorst: 80,
+  wholeRatioGeoMean: 30,
+  wholeRatioWorst: null,
+};
+
+describe('the tables of bench assign', () => {
+  const details = (row: AssignRow) =>
+    formatDetails({ grid: 'small', rows: [row], summary: SUMMARY });
+
+  it('aligns the rates under their headings', () => {
+    const [, ...headings] = formatHeader(THROUGHPUT, 'quick').split('\n');
+    expect([...headings, formatRow(THROUGHPUT, 'quick', ROW)]).to.deep.equal([
+      '                                assignor only  assignor only     end to end  end to end',
+      'case                            assignments/s        tasks/s  assignments/s     tasks/s  invariants',
+      'sticky, member joins                   80,645        806,452         20,000     200,000        H5:3',
+    ]);
+  });
+
+  it('shows balance, movement, event loop delays and the comparison with Kafka', () => {
+    const rows = details(ROW).match(/^sticky-.*/gm) ?? [];
+    expect(rows.map((line) => line.split(/ +/).slice(1))).to.deep.equal([
+      ['1', '0', '2', '3'],
+      ['91.7%', '0', '5', '48', '100.0%', '-'],
+      ['0.3', '1.3', '0.8', '1.5', '0.5'],
+      ['1,240', '12', '100.0', '50', '24.8'],
+    ]);
+  });
+
+  it('summarizes the speedup over Kafka', () => {
+    expect(details(ROW).split('\n').slice(-2)).to.deep.equal([
+      'Speedup, assignor only: geometric mean 120.0, worst case 80.0',
+      'Speedup, end to end: geometric mean 30.0, worst case -',
+    ]);
+  });
+
+  it('omits tables without measurements', () => {
+    expect(details({ ...ROW, kafkaUs: null, loopHoldsMs: null })).to.not.match(
+      /Kafka|Speedup|loop/,
+    );
+  });
+});
