@@ -16,7 +16,7 @@ const HEADER = {
 } as const;
 
 /** Returns the clients' view after the given steps and responses. */
-function viewAfter(...steps: readonly (readonly [step: Step, answer: unknown])[]): ClientView {
+function viewAfter(...steps: readonly (readonly [step: Step, response: unknown])[]): ClientView {
   const view = new ClientView(HEADER);
   for (const [step, response] of steps) view.observe(step, response);
   return view;

@@ -1,6 +1,6 @@
 import { sameTasksByRole } from '../../machines/model/task-list.ts';
 import { fingerprint, taskBits } from './fingerprint.ts';
-import { isFair, type Move, applyMove, enabledMoves } from './moves.ts';
+import { applyMove, enabledMoves, isFair, type Move } from './moves.ts';
 import { MEMBERS, type Setup } from './setup.ts';
 import { type ModelState, OFFLINE } from './state.ts';
 

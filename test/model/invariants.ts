@@ -11,10 +11,10 @@ import {
 import type { TasksByRole } from '../../machines/model/tasks.ts';
 import type { HeartbeatResponse } from '../../machines/state/commands.ts';
 import { plainGroup, referenceHolders, referenceState } from '../support/machines/plain-group.ts';
-import { taskBits } from './fingerprint.ts';
-import { MEMBERS, type Setup } from './setup.ts';
 import { replayLog } from './coordinator.ts';
+import { taskBits } from './fingerprint.ts';
 import type { Transition } from './moves.ts';
+import { MEMBERS, type Setup } from './setup.ts';
 import type { ModelState } from './state.ts';
 
 /** Describes the first invariant that a state violates, or returns undefined if all hold. */

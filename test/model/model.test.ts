@@ -2,9 +2,9 @@ import { expect } from 'chai';
 import { SeededRandom } from '../support/seeded-random.ts';
 import { explore } from './explore.ts';
 import { MUTANTS } from './mutants.ts';
-import { walk } from './walks.ts';
 import { LATE_REPORT, PLANS } from './plans.ts';
 import { renderTrace } from './render-trace.ts';
+import { walk } from './walks.ts';
 
 const UNBOUNDED = Number.POSITIVE_INFINITY;
 

@@ -13,10 +13,10 @@ import {
   replicasOf,
   resetForJoin,
 } from './client.ts';
-import { type Outcome, CoordinatorStep, type SentResponse } from './coordinator.ts';
+import { CoordinatorStep, type Outcome, type SentResponse } from './coordinator.ts';
+import { grantAssigned, releaseUnreported } from './granted-tasks.ts';
 import { MEMBERS, type Setup } from './setup.ts';
 import { type Client, type ModelState, OFFLINE, OFFLINE_CLIENT, type PendingRun } from './state.ts';
-import { grantAssigned, releaseUnreported } from './granted-tasks.ts';
 
 /** The transitions of the model. The moves of the fair schedule come first, in priority order. */
 export const MOVE_KINDS = [

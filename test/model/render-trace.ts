@@ -3,11 +3,11 @@ import type { HeartbeatRequest } from '../../machines/state/commands.ts';
 import type { AssignmentRun } from '../../machines/state/decision.ts';
 import { writeTasks } from '../support/machines/task-notation.ts';
 import { playTrace } from '../support/traces/trace.ts';
-import { INTERVAL_MS } from './coordinator.ts';
-import { type Move, applyMove, type Transition } from './moves.ts';
-import { MEMBERS, partitionCounts, type Setup } from './setup.ts';
 import { leaveRequest, nextRequest, resetForJoin } from './client.ts';
+import { INTERVAL_MS } from './coordinator.ts';
 import { initialState } from './initial-state.ts';
+import { applyMove, type Move, type Transition } from './moves.ts';
+import { MEMBERS, partitionCounts, type Setup } from './setup.ts';
 import { emptyState, type ModelState, OFFLINE_CLIENT, type PendingRun } from './state.ts';
 
 /**

@@ -1,10 +1,10 @@
 import type { SeededRandom } from '../support/seeded-random.ts';
 import { FairSchedule } from './fair-schedule.ts';
 import { fingerprint } from './fingerprint.ts';
-import { type Move, applyMove, enabledMoves, type Transition } from './moves.ts';
-import type { Setup } from './setup.ts';
 import { initialState } from './initial-state.ts';
 import { checkState, checkTransition } from './invariants.ts';
+import { applyMove, enabledMoves, type Move, type Transition } from './moves.ts';
+import type { Setup } from './setup.ts';
 import type { ModelState } from './state.ts';
 
 export type WalkResult = {

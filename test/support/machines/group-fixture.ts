@@ -4,9 +4,9 @@ import { type Profile, resolveBehaviour } from '../../../machines/model/profile.
 import type { Topology } from '../../../machines/model/topology.ts';
 import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { keepingAssignor } from '../assignors/keeping-assignor.ts';
-import { type Outcome, InMemoryCoordinator } from './in-memory-coordinator.ts';
+import { InMemoryCoordinator, type Outcome } from './in-memory-coordinator.ts';
 import { OwnershipChecker } from './ownership-checker.ts';
-import { type TaskReport, SimulatedMember } from './simulated-member.ts';
+import { SimulatedMember, type TaskReport } from './simulated-member.ts';
 import { writeTasks } from './task-notation.ts';
 import { subtopology, topicInfo, topology } from './topology-samples.ts';
 

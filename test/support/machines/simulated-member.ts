@@ -1,8 +1,8 @@
 import { forEachTask, subtractTasks, unionTasks } from '../../../machines/model/task-list.ts';
 import {
+  NO_TASKS_BY_ROLE,
   type TaskOffset,
   type TasksByRole,
-  NO_TASKS_BY_ROLE,
 } from '../../../machines/model/tasks.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
