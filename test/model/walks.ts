@@ -31,11 +31,7 @@ export function walk(
   const walked = { compared: 0, path: [] as Move[], state: initialState(setup).state };
   for (let round = 0; round < options.walks; round++) {
     walked.path = [];
-    for (const { before, move, played: transition } of randomSteps(
-      setup,
-      options.random,
-      options.steps,
-    )) {
+    for (const { before, move, transition } of randomSteps(setup, options.random, options.steps)) {
       const key = fingerprint(setup, before);
       const seen = known.get(key);
       if (seen?.state !== before) {
@@ -62,14 +58,18 @@ export function* randomSteps(
   setup: Setup,
   random: SeededRandom,
   steps: number,
-): Generator<{ readonly before: ModelState; readonly move: Move; readonly played: Transition }> {
+): Generator<{
+  readonly before: ModelState;
+  readonly move: Move;
+  readonly transition: Transition;
+}> {
   let before = initialState(setup).state;
   for (let step = 0; step < steps; step++) {
     const moves = enabledMoves(setup, before);
     const move = moves[random.below(moves.length)];
     if (move === undefined) return;
     const transition = applyMove(setup, before, move);
-    yield { before, move, played: transition };
+    yield { before, move, transition };
     before = transition.state;
   }
 }

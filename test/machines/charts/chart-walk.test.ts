@@ -12,8 +12,8 @@ import type { MemberState } from '../../../machines/model/member.ts';
 import { apply } from '../../../machines/state/apply.ts';
 import { arrangeChart } from '../../../src/charts/chart-drawing.ts';
 import { readChartModel } from '../../../src/charts/chart-model.ts';
-import { randomSteps } from '../../model/walks.ts';
 import { PLANS } from '../../model/plans.ts';
+import { randomSteps } from '../../model/walks.ts';
 import { Harness } from '../../support/actors/harness.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
 import { GroupFixture } from '../../support/machines/group-fixture.ts';
@@ -104,7 +104,7 @@ function runRandomCommands(groupChanges: Set<string>): void {
     // With slow runs, the end of an assignor run is a command of its own, as it is in a shard.
     const slowSetup = { ...setup, faults: { ...setup.faults, slowRuns: true } };
     for (let walk = 0; walk < 20; walk++) {
-      for (const { before, played } of randomSteps(slowSetup, random, 60)) {
+      for (const { before, transition: played } of randomSteps(slowSetup, random, 60)) {
         const from = before.coordinator.entry.group?.state;
         const to = played.state.coordinator.entry.group?.state;
         if (from !== to) groupChanges.add(`${from ?? 'Empty'} -> ${to ?? 'Dead'}`);
