@@ -81,6 +81,7 @@ export function createGatewayMode(dependencies: {
     metadataPollMs: upstream.metadataPollMs,
     topicListPollMs: upstream.topicListPollMs,
     createTimeoutMs: CREATE_TOPICS_TIMEOUT_MS,
+    streamsEnabled: config.streamsEnabled,
     shardCount: config.shards.count,
     coordinator: dependencies.coordinator,
     addressBook: dependencies.addresses,

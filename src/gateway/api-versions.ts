@@ -6,6 +6,7 @@ import { type BrokerVersions, intersect, type VersionRange } from '../upstream/b
 import type { ClusterMap } from '../upstream/cluster-map.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
 import { apis } from '../wire/apis.ts';
+import { checkBrokerSupport, usableVersions } from './broker-support.ts';
 import { routes } from './routing.ts';
 
 export type GatewayApiVersionsDependencies = {
@@ -14,6 +15,8 @@ export type GatewayApiVersionsDependencies = {
   readonly clock: Clock;
   /** Versions of the APIs that the gateway handles entirely by itself. */
   readonly localVersions: VersionTable;
+  /** Whether `group.coordinator.rebalance.protocols` includes `streams`. */
+  readonly streamsEnabled: boolean;
 };
 
 /** Advertised in full whatever the broker supports, because their handlers convert versions. */
@@ -25,11 +28,11 @@ const TRANSACTIONS_V2_MIN_VERSIONS: ReadonlyMap<number, number> = new Map([
   [apis.TxnOffsetCommit.key, 5],
 ]);
 const TRANSACTION_FEATURE = 'transaction.version';
-const STREAMS_FEATURE: Feature = {
-  name: 'streams.version',
-  supported: { min: 0, max: 1 },
-  level: 1,
-};
+const STREAMS_FEATURE = { name: 'streams.version', supported: { min: 0, max: 1 } };
+/** Accepted until a broker has been reached, so that early requests are not treated as invalid. */
+const ALL_ROUTED_VERSIONS: VersionTable = new Map(
+  [...routes].map(([key, { range }]) => [key, range]),
+);
 /** How long ApiVersions waits for the broker before it uses the last known versions. */
 const REFRESH_TIMEOUT_MS = 2_000;
 
@@ -39,7 +42,7 @@ const REFRESH_TIMEOUT_MS = 2_000;
  * A broker listener advertises the versions that both its broker and the gateway support, plus the
  * streams group APIs. The bootstrap listener advertises the intersection over all brokers.
  *
- * Features are copied from upstream, with `streams.version` set to 1. If any broker lacks an API
+ * Features are copied from upstream, except for `streams.version`. If any broker lacks an API
  * version that transactions V2 needs, every listener caps `transaction.version` at 1, so that
  * clients see one consistent level.
  */
@@ -73,8 +76,18 @@ export class GatewayApiVersions {
       await this.refresh(nodeId);
       // There is nothing to advertise for a broker that has never been reached.
       const isKnown = nodeId === 'bootstrap' ? this.hasBrokerVersions() : this.versionsOf(nodeId);
-      return isKnown ? respond(request) : 'close';
+      if (isKnown) return respond(request);
+      request.connection.closeSoon('The gateway has not reached the upstream broker yet');
+      return 'close';
     };
+  }
+
+  /** @throws UpstreamError (`unsupported`) if a broker that has been reached is too old. */
+  checkBrokers(): void {
+    for (const nodeId of this.deps.clusterMap.aliveIds) {
+      const versions = this.versionsOf(nodeId);
+      if (versions !== undefined) checkBrokerSupport(nodeId, versions);
+    }
   }
 
   /** Reconnects if necessary. An unreachable broker keeps its last known versions. */
@@ -128,10 +141,10 @@ export class GatewayApiVersions {
     );
     return {
       versions,
-      features: advertisedFeatures(
-        featureSource,
-        supportsTransactionsV2([...brokerTables, versions]),
-      ),
+      features: [
+        ...upstreamFeatures(featureSource, supportsTransactionsV2([...brokerTables, versions])),
+        { ...STREAMS_FEATURE, level: this.deps.streamsEnabled ? 1 : 0 },
+      ],
       featuresEpoch:
         featureSource === undefined || featureSource.finalizedFeaturesEpoch < 0n
           ? 0n
@@ -144,7 +157,7 @@ export class GatewayApiVersions {
     const table = new Map<number, VersionRange>();
     for (const [key, { handling, range }] of routes) {
       const local = handling === 'local' ? this.deps.localVersions.get(key) : undefined;
-      const upstreamRange = upstream.ranges.get(key);
+      const upstreamRange = usableVersions(upstream, key);
       if (local !== undefined) table.set(key, local);
       else if (ALWAYS_ADVERTISED.includes(key)) table.set(key, range);
       else if (handling !== 'local' && upstreamRange !== undefined) {
@@ -161,9 +174,9 @@ function withNewerFeatures(a: BrokerVersions | undefined, b: BrokerVersions): Br
 }
 
 function intersectAll(tables: readonly VersionTable[]): VersionTable {
-  const [first, ...others] = tables;
+  const [first = ALL_ROUTED_VERSIONS, ...others] = tables;
   const common = new Map<number, VersionRange>();
-  for (const [key, range] of first ?? []) {
+  for (const [key, range] of first) {
     const shared = others.reduce<VersionRange | undefined>((narrowed, table) => {
       const otherRange = table.get(key);
       return narrowed === undefined || otherRange === undefined
@@ -183,20 +196,19 @@ function supportsTransactionsV2(tables: readonly VersionTable[]): boolean {
   );
 }
 
-function advertisedFeatures(
+function upstreamFeatures(
   featureSource: BrokerVersions | undefined,
   hasTransactionsV2: boolean,
 ): readonly Feature[] {
-  if (featureSource === undefined) return [STREAMS_FEATURE];
+  if (featureSource === undefined) return [];
   const levels = new Map(
     featureSource.finalizedFeatures.map((feature) => [feature.name, feature.maxVersionLevel]),
   );
-  const copied = featureSource.supportedFeatures
+  return featureSource.supportedFeatures
     .filter(({ name }) => name !== STREAMS_FEATURE.name)
     .map(({ name, minVersion: min, maxVersion: max }): Feature => {
       const level = levels.get(name) ?? 0;
       const isTooHigh = name === TRANSACTION_FEATURE && level > 1 && !hasTransactionsV2;
       return { name, supported: { min, max }, level: isTooHigh ? 1 : level };
     });
-  return [...copied, STREAMS_FEATURE];
 }

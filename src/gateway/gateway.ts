@@ -42,6 +42,8 @@ export type GatewayDependencies = {
   /** How long to wait for the controller to create topics. */
   readonly createTimeoutMs: number;
   readonly shardCount: number;
+  /** Whether `group.coordinator.rebalance.protocols` includes `streams`. */
+  readonly streamsEnabled: boolean;
   /** A getter, because the coordinator is constructed after the gateway. */
   readonly coordinator: () => GroupCoordinator;
   readonly addressBook: AddressBook;
@@ -72,7 +74,7 @@ export interface Gateway {
    * Reopens the stored broker listeners, waits until the cluster is reachable, then starts topic
    * polling and placeholder maintenance.
    *
-   * @throws UpstreamError on the first failure if `failFast` is set.
+   * @throws UpstreamError if a broker is too old, or on the first failure if `failFast` is set.
    */
   ready(options: { readonly failFast: boolean }): Promise<void>;
   /** The upstream cluster id, or null if it is not known yet. */
@@ -103,7 +105,13 @@ export function createGateway(deps: GatewayDependencies): Gateway {
   const clusterMap = new ClusterMap(deps);
   const pool = new UpstreamPool({ bootstrap: deps.bootstrap, clusterMap, clock, log });
   const upstream = new UpstreamClient({ pool, clusterMap, clock });
-  const apiVersions = new GatewayApiVersions({ pool, clusterMap, clock, localVersions });
+  const apiVersions = new GatewayApiVersions({
+    pool,
+    clusterMap,
+    clock,
+    localVersions,
+    streamsEnabled: deps.streamsEnabled,
+  });
   const forwarder = new Forwarder({ pool, clusterMap, clock, log });
   const topics = new UpstreamTopics({
     fetchTopics: topicFetcher(pool, clusterMap),
@@ -239,6 +247,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       await clusterMap.openStoredListeners();
       await waitForUpstream(failFast);
       if (isClosed) return;
+      apiVersions.checkBrokers();
       topics.start();
       scheduleMaintenance();
     },

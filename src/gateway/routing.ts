@@ -25,7 +25,8 @@ export type Route = {
 };
 
 /** The keys of forwarded APIs that have no codec, and therefore no entry in `apis`. */
-const KEYS_WITHOUT_CODEC = {
+export const KEYS_WITHOUT_CODEC = {
+  WriteTxnMarkers: 27,
   DescribeAcls: 29,
   CreateAcls: 30,
   DeleteAcls: 31,
@@ -89,6 +90,7 @@ const APIS_BY_HANDLING: Readonly<Record<Handling, readonly RoutedApi[]>> = {
     'AddPartitionsToTxn',
     'AddOffsetsToTxn',
     'EndTxn',
+    'WriteTxnMarkers',
     'DescribeAcls',
     'CreateAcls',
     'DeleteAcls',
@@ -126,13 +128,18 @@ const VERSION_CAPS: Readonly<Partial<Record<RoutedApi, number>>> = {
   TxnOffsetCommit: 5,
 };
 
-/** These handlers decode the request, so the codec's minimum version applies. */
-const DECODES_REQUEST: readonly Handling[] = ['local', 'offsets', 'split', 'guard'];
+/** The handlers of these APIs forward versions that are older than the codec's. */
+const FORWARDS_OLD_VERSIONS: readonly RoutedApi[] = [
+  'Produce',
+  'OffsetCommit',
+  'OffsetFetch',
+  'DescribeConfigs',
+];
 const ANY_VERSION = 0x7fff;
 
 /**
  * The routing table, by API key. Unlisted APIs are not advertised. They include delegation token,
- * telemetry, inter-broker and vendor APIs.
+ * telemetry, controller and vendor APIs.
  */
 export const routes: ReadonlyMap<number, Route> = new Map(
   Object.entries(APIS_BY_HANDLING).flatMap(([handling, names]) =>
@@ -144,7 +151,8 @@ function buildRoute(name: RoutedApi, handling: Handling): readonly [key: number,
   const { key, minVersion, maxVersion } = hasCodec(name)
     ? apis[name]
     : { key: KEYS_WITHOUT_CODEC[name], minVersion: 0, maxVersion: ANY_VERSION };
-  const min = DECODES_REQUEST.includes(handling) ? minVersion : 0;
+  const isDecoded = handling !== 'opaque' && handling !== 'observe';
+  const min = isDecoded && !FORWARDS_OLD_VERSIONS.includes(name) ? minVersion : 0;
   return [key, { handling, range: { min, max: VERSION_CAPS[name] ?? maxVersion } }];
 }
 

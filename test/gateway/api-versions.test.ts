@@ -9,6 +9,7 @@ import { openGateway, type RunningGateway } from '../support/gateway/open-gatewa
 import { ManualClock } from '../support/manual-clock.ts';
 import { until } from '../support/server/open-server.ts';
 
+const WRITE_TXN_MARKERS_KEY = 27;
 const DESCRIBE_QUORUM_KEY = 55;
 const CLIENT_SOFTWARE = { clientSoftwareName: 'c', clientSoftwareVersion: '1' };
 const TRANSACTIONS: Feature = {
@@ -99,9 +100,29 @@ describe('GatewayApiVersions', () => {
     ).to.deep.equal(['4-15', '0-5', '0-13', '2-9', '1-9', '0-5', '0-1', '0-5', undefined]);
   });
 
-  it('omits telemetry, delegation token, inter-broker and vendor APIs', async () => {
+  it('advertises WriteTxnMarkers, with which tools abort a hanging transaction', async () => {
+    await start(versionsWith([[WRITE_TXN_MARKERS_KEY, { min: 0, max: 1 }]]));
+    expect((await fetchVersions()).ranges.get(WRITE_TXN_MARKERS_KEY)).to.equal('0-1');
+  });
+
+  it('does not treat requests that arrive during startup as invalid', async () => {
+    clock = new ManualClock();
+    cluster = await FakeCluster.open(clock);
+    running = await openGateway(cluster, clock, { notReady: true });
+    await cluster.stop();
+    for (const name of ['ApiVersions', 'Metadata'] as const) {
+      const client = await running.client('bootstrap');
+      client.write(client.request(name, 1, {}));
+      await client.closed;
+    }
+    expect(running.log.texts('info')).to.deep.equal([]);
+    await cluster.broker(1).restart();
+    await clock.advance(10_000);
+    expect((await fetchVersions('bootstrap')).response.errorCode).to.equal(ERROR_CODES.NONE);
+  });
+
+  it('omits telemetry, delegation token, controller and vendor APIs', async () => {
     const unroutedKeys = Object.values({
-      WriteTxnMarkers: 27,
       CreateDelegationToken: 38,
       RenewDelegationToken: 39,
       ExpireDelegationToken: 40,

@@ -76,10 +76,14 @@ export class ConfigHandlers {
         this.describe(request, body),
       ),
       this.route('IncrementalAlterConfigs', altersLocalConfig, async (request, body) => ({
-        responses: await alterBoth(body, this.alterTargets('IncrementalAlterConfigs', request)),
+        responses: await alterBoth(
+          body,
+          this.alterTargets('IncrementalAlterConfigs', request),
+          selectChanges,
+        ),
       })),
-      this.route('AlterConfigs', altersLocalConfig, async (request, body) => ({
-        responses: await alterBoth(body, this.alterTargets('AlterConfigs', request)),
+      this.route('AlterConfigs', replacesLocalConfigs, async (request, body) => ({
+        responses: await replaceBoth(body, this.alterTargets('AlterConfigs', request)),
       })),
       this.route(
         'ListConfigResources',
@@ -97,9 +101,12 @@ export class ConfigHandlers {
     const { forwarder } = this.deps;
     const handle = async (request: IncomingRequest): Promise<HandlerResult> => {
       const { apiVersion, correlationId } = request;
+      if (apiVersion < apis[name].minVersion) return forwarder.forward(request);
       const body = decodeBody(name, request);
       if (!hasLocalPart(body)) return forwarder.forward(request);
-      return encodeResponseFrame(name, apiVersion, correlationId, await respond(request, body));
+      const response = await respond(request, body);
+      const throttleTimeMs = forwarder.throttleTimeMs(request);
+      return encodeResponseFrame(name, apiVersion, correlationId, { ...response, throttleTimeMs });
     };
     return [apis[name].key, (request) => forwarder.inOrder(request, () => handle(request))];
   }
@@ -114,14 +121,13 @@ export class ConfigHandlers {
     name: N,
     request: IncomingRequest,
   ): AlterTargets<ChangeOf<N>> {
-    const link = this.deps.forwarder.link(request.connection);
+    const { forwarder } = this.deps;
     // The cast is safe because the body is a subset of the client's request.
     const asRequest = (body: AlterBody<ChangeOf<N>>) => body as RequestInput<N>;
     return {
       local: async (body) =>
         (await respondLocally(this.localHandler(name), name, request, asRequest(body))).responses,
-      upstream: async (body) =>
-        (await link.request(name, asRequest(body), request.apiVersion)).responses,
+      upstream: async (body) => (await forwarder.request(request, name, asRequest(body))).responses,
     };
   }
 
@@ -139,12 +145,12 @@ export class ConfigHandlers {
     });
     const local = subRequest(localConfigKeys);
     const upstream = subRequest(upstreamConfigKeys);
-    const link = this.deps.forwarder.link(request.connection);
+    const { forwarder } = this.deps;
     const [localResults, upstreamResults] = await Promise.all([
       respondLocally(this.localHandler(name), name, request, local).then(({ results }) => results),
       upstream.resources.length === 0
         ? []
-        : link.request(name, upstream, request.apiVersion).then(({ results }) => results),
+        : forwarder.request(request, name, upstream).then(({ results }) => results),
     ]);
     const nextLocal = resultQueues(localResults);
     const nextUpstream = resultQueues(upstreamResults);
@@ -187,7 +193,7 @@ export class ConfigHandlers {
       resourceTypes.includes(CLIENT_METRICS_RESOURCE);
     if (!needsUpstream) return localResult;
     const body = version >= RESOURCE_TYPES_SINCE ? { resourceTypes } : {};
-    const upstreamResult = await link.request(name, body, version);
+    const upstreamResult = await this.deps.forwarder.request(request, name, body, version);
     const localKeys = new Set(localResult.configResources.map(resourceKey));
     return {
       errorCode: upstreamResult.errorCode,
@@ -210,6 +216,10 @@ function altersLocalConfig({ resources }: AlterBody<Change>): boolean {
       (resource.resourceType === GROUP_RESOURCE && resource.configs.length === 0) ||
       resource.configs.some(({ name }) => isLocalConfig(resource, name)),
   );
+}
+
+function replacesLocalConfigs({ resources }: AlterBody<Change>): boolean {
+  return resources.some(({ resourceType }) => LOCAL_PREFIXES.has(resourceType));
 }
 
 function describesLocalConfig({ resources }: DescribeBody): boolean {
@@ -272,6 +282,38 @@ function mergeResults(
 }
 
 /**
+ * Applies an AlterConfigs request, which replaces all overrides of a resource. A side for which the
+ * request has no configs gets an empty list, which clears its overrides.
+ */
+async function replaceBoth<C extends Change>(
+  body: AlterBody<C>,
+  targets: AlterTargets<C>,
+): Promise<readonly AlterResult[]> {
+  const group = body.resources.find(
+    ({ resourceType, resourceName }) => resourceType === GROUP_RESOURCE && resourceName !== '',
+  );
+  const clearsUpstreamGroups =
+    group !== undefined && (await supportsResource(targets.upstream, group));
+  return alterBoth(body, targets, (resource, isLocal) => {
+    const { resourceType } = resource;
+    const selected = selectChanges(resource, isLocal);
+    const mayHaveOverrides = isLocal
+      ? LOCAL_PREFIXES.has(resourceType)
+      : resourceType !== GROUP_RESOURCE || clearsUpstreamGroups;
+    return selected.length === 0 && mayHaveOverrides ? [{ ...resource, configs: [] }] : selected;
+  });
+}
+
+/** Uses a separate dry run, because an unknown resource type can fail a whole request. */
+async function supportsResource<C extends Change>(
+  alter: Alter<C>,
+  resource: Resource,
+): Promise<boolean> {
+  const results = await alter({ resources: [{ ...resource, configs: [] }], validateOnly: true });
+  return results.every(({ errorCode }) => errorCode !== ERROR_CODES.INVALID_REQUEST);
+}
+
+/**
  * Applies each resource's changes locally, upstream or both.
  *
  * A resource with both kinds of config is validated upstream, then changed locally, then changed
@@ -286,6 +328,7 @@ function mergeResults(
 async function alterBoth<C extends Change>(
   { resources, validateOnly }: AlterBody<C>,
   { local, upstream }: AlterTargets<C>,
+  select: typeof selectChanges<C>,
 ): Promise<readonly AlterResult[]> {
   const failed = new Map<string, AlterResult>();
   const succeeded = new Map<string, AlterResult>();
@@ -301,9 +344,9 @@ async function alterBoth<C extends Change>(
   const unique = resources.filter((resource) => !isDuplicate(resource));
   const localChanges = [
     ...resources.filter(isDuplicate),
-    ...unique.flatMap((resource) => selectChanges(resource, true)),
+    ...unique.flatMap((resource) => select(resource, true)),
   ];
-  const upstreamChanges = unique.flatMap((resource) => selectChanges(resource, false));
+  const upstreamChanges = unique.flatMap((resource) => select(resource, false));
   const localKeys = new Set(localChanges.map(resourceKey));
   const mixed = upstreamChanges.filter((resource) => localKeys.has(resourceKey(resource)));
   await apply(upstream, mixed, true);

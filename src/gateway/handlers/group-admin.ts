@@ -95,7 +95,7 @@ export class GroupAdminHandlers {
       request: IncomingRequest,
       releaseNext: () => void,
     ): Promise<HandlerResult> => {
-      const { apiVersion, correlationId, connection } = request;
+      const { apiVersion, correlationId } = request;
       const body = decodeBody(name, request);
       const items = body[split.requestField] as readonly ItemOf<RequestOf<N>[Q]>[];
       const isLocal = await Promise.all(items.map(split.isLocal));
@@ -109,9 +109,7 @@ export class GroupAdminHandlers {
         return forwarded;
       }
       if (!isLocal.includes(false)) return local(request);
-      const pendingUpstream = forwarder
-        .link(connection)
-        .request(name, subRequest(false), apiVersion);
+      const pendingUpstream = forwarder.request(request, name, subRequest(false));
       releaseNext();
       const [localResponse, upstreamResponse] = await Promise.all([
         respondLocally(local, name, request, subRequest(true)),
@@ -136,7 +134,9 @@ export class GroupAdminHandlers {
     const handle = async (request: IncomingRequest): Promise<HandlerResult> => {
       const { apiVersion, correlationId } = request;
       const body = decodeBody(name, request);
-      return encodeResponseFrame(name, apiVersion, correlationId, await respond(request, body));
+      const response = await respond(request, body);
+      const throttleTimeMs = this.deps.forwarder.throttleTimeMs(request);
+      return encodeResponseFrame(name, apiVersion, correlationId, { ...response, throttleTimeMs });
     };
     return [
       apis[name].key,
@@ -176,11 +176,11 @@ export class GroupAdminHandlers {
    * classic. If it cannot apply a requested state filter, no groups are returned.
    */
   private async listUpstreamGroups(
-    { connection }: IncomingRequest,
+    request: IncomingRequest,
     { statesFilter, typesFilter }: RequestOf<'ListGroups'>,
   ): Promise<Pick<ResponseOf<'ListGroups'>, 'errorCode' | 'groups'>> {
-    const link = this.deps.forwarder.link(connection);
-    const { ranges } = await link.versions();
+    const { forwarder } = this.deps;
+    const { ranges } = await forwarder.link(request.connection).versions();
     const version = Math.min(ranges.get(apis.ListGroups.key)?.max ?? 0, apis.ListGroups.maxVersion);
     const types = typesFilter.filter((type) => type.toLowerCase() !== STREAMS_TYPE);
     const wantsOnlyStreams = typesFilter.length > 0 && types.length === 0;
@@ -190,7 +190,8 @@ export class GroupAdminHandlers {
     if (wantsOnlyStreams || cannotFilterStates || (cannotFilterTypes && !hasClassic)) {
       return { errorCode: ERROR_CODES.NONE, groups: [] };
     }
-    const response = await link.request(
+    const response = await forwarder.request(
+      request,
       'ListGroups',
       {
         ...(version >= STATES_SINCE ? { statesFilter } : {}),
@@ -217,8 +218,7 @@ export class GroupAdminHandlers {
       upstreamIds.length === 0
         ? []
         : await forwarder
-            .link(request.connection)
-            .request('DeleteGroups', { groupsNames: upstreamIds }, request.apiVersion)
+            .request(request, 'DeleteGroups', { groupsNames: upstreamIds })
             .then(({ results }) => results);
     const localResults = await Promise.all(
       ids.filter((_, index) => isLocal[index]).map((id) => this.deleteStreamsGroup(request, id)),

@@ -5,13 +5,14 @@ import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
-import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';
+import { apis, type RequestOf, type ResponseInput, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { KeyedLocks } from '../placeholder/keyed-locks.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { PlaceholderIdentity } from '../placeholder/requests.ts';
 import type { Forwarder } from '../proxy/forward.ts';
+import { readPrefix } from '../proxy/request-prefix.ts';
 import {
   placeholderFault,
   translateUpstreamError,
@@ -69,8 +70,23 @@ export class OffsetCommits {
   handler(name: CommitApi): Handler {
     return (request) =>
       this.deps.forwarder.inOrder(request, (releaseNext) =>
-        this.handle(name, request, releaseNext),
+        request.apiVersion < apis[name].minVersion
+          ? this.forwardOldVersion(request, releaseNext)
+          : this.handle(name, request, releaseNext),
       );
+  }
+
+  /** A version that the codec lacks cannot be validated, so it must not affect a running group. */
+  private async forwardOldVersion(
+    request: IncomingRequest,
+    releaseNext: () => void,
+  ): Promise<HandlerResult> {
+    const groupId = readPrefix(request, (reader) => reader.str());
+    const { error, state = 'Empty' } = await this.deps.coordinator().streamsGroup(groupId);
+    if (error !== 'NONE' || state !== 'Empty') return 'close';
+    const forwarded = this.deps.forwarder.forward(request);
+    releaseNext();
+    return forwarded;
   }
 
   private async handle(
@@ -90,7 +106,8 @@ export class OffsetCommits {
       error === 'NONE'
         ? await this.commit(name, request, body, releaseNext)
         : forAllPartitions(body.topics, errorCode(error));
-    return buildResponse(name, request, body.topics, codes);
+    const throttleTimeMs = forwarder.throttleTimeMs(request);
+    return reply(name, request, { ...buildResponse(body.topics, codes), throttleTimeMs });
   }
 
   private async commit(
@@ -152,13 +169,13 @@ export class OffsetCommits {
         ),
       }))
       .filter((topic) => topic.partitions.length > 0);
+    // The version is raised only if necessary, because later versions have no retention time.
+    const version = Math.max(
+      request.apiVersion,
+      identity === undefined ? 0 : INSTANCE_ID_SINCE[name],
+    );
     const response: ResponseOf<CommitApi> | undefined = await forwarder
-      .link(request.connection)
-      .request(
-        name,
-        { ...body, ...memberFields(identity), topics: accepted },
-        Math.max(request.apiVersion, INSTANCE_ID_SINCE[name]),
-      )
+      .request(request, name, { ...body, ...memberFields(identity), topics: accepted }, version)
       .catch(undefinedIfUnreachable);
     if (response === undefined) {
       return mergeErrors(validationCodes, forAllPartitions(body.topics, NOT_AVAILABLE));
@@ -246,13 +263,8 @@ function mergeErrors(first: ErrorCodes, second: ErrorCodes): ErrorCodes {
   );
 }
 
-function buildResponse(
-  name: CommitApi,
-  request: IncomingRequest,
-  topics: Topics,
-  codes: ErrorCodes,
-): HandlerResult {
-  const body: ResponseInput<CommitApi> = {
+function buildResponse(topics: Topics, codes: ErrorCodes): ResponseInput<CommitApi> {
+  return {
     topics: topics.map((topic, topicIndex) => ({
       name: topic.name,
       partitions: topic.partitions.map(({ partitionIndex }, index) => ({
@@ -261,5 +273,4 @@ function buildResponse(
       })),
     })),
   };
-  return reply(name, request, body);
 }

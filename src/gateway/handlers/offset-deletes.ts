@@ -42,13 +42,14 @@ export function offsetDeleteHandler(deps: OffsetDeleteDependencies): Handler {
         error === 'NONE'
           ? await deleteStreamsOffsets(deps, request, body)
           : { errorCode: errorCode(error) };
-      return reply('OffsetDelete', request, response);
+      const throttleTimeMs = forwarder.throttleTimeMs(request);
+      return reply('OffsetDelete', request, { ...response, throttleTimeMs });
     });
 }
 
 async function deleteStreamsOffsets(
   { coordinator, forwarder, placeholders, topics: metadata }: OffsetDeleteDependencies,
-  { apiVersion, connection }: IncomingRequest,
+  request: IncomingRequest,
   { groupId, topics }: Body,
 ): Promise<ResponseInput<'OffsetDelete'>> {
   // These topics are usually in no topology, so their metadata may not be cached.
@@ -64,7 +65,7 @@ async function deleteStreamsOffsets(
   const accepted = acceptedPartitions(validation);
   if (accepted.length === 0) return buildResponse(validation, new Map());
   const response = await placeholders.withoutPlaceholder(groupId, () =>
-    forwarder.link(connection).request('OffsetDelete', { groupId, topics: accepted }, apiVersion),
+    forwarder.request(request, 'OffsetDelete', { groupId, topics: accepted }),
   );
   if (response.errorCode !== ERROR_CODES.NONE) {
     return { errorCode: translateUpstreamError(response.errorCode, false) };

@@ -2,7 +2,7 @@ import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
 import { undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
-import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';
+import { apis, type RequestOf, type ResponseInput, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { KeyedLocks } from '../placeholder/keyed-locks.ts';
@@ -51,6 +51,7 @@ export function offsetFetchHandler(deps: OffsetFetchDependencies): Handler {
   return (request) =>
     forwarder.inOrder(request, async (releaseNext) => {
       const { apiVersion } = request;
+      if (apiVersion < apis.OffsetFetch.minVersion) return forwarder.forward(request);
       const body = decodeBody('OffsetFetch', request);
       const validated = await Promise.all(
         requestedGroups(body, apiVersion).map((group) =>
@@ -68,7 +69,11 @@ export function offsetFetchHandler(deps: OffsetFetchDependencies): Handler {
       const groups = validated.map((entry) =>
         buildGroupResponse(entry, fetched.get(entry.group.groupId), apiVersion),
       );
-      return reply('OffsetFetch', request, buildResponse(groups, apiVersion));
+      const throttleTimeMs = forwarder.throttleTimeMs(request);
+      return reply('OffsetFetch', request, {
+        ...buildResponse(groups, apiVersion),
+        throttleTimeMs,
+      });
     });
 }
 
@@ -113,11 +118,10 @@ async function fetchUpstream(
   const { apiVersion } = request;
   const single = { groupId: first.groupId, topics: first.topics };
   const response = await forwarder
-    .link(request.connection)
     .request(
+      request,
       'OffsetFetch',
       apiVersion < GROUPS_SINCE ? { ...single, requireStable } : { groups, requireStable },
-      apiVersion,
     )
     .catch(undefinedIfUnreachable);
   if (response === undefined) return new Map();

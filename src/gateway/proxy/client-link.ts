@@ -4,7 +4,9 @@ import type { ClientConnection, IncomingRequest } from '../../server/dispatch.ts
 import type { BrokerVersions } from '../../upstream/broker-versions.ts';
 import type { UpstreamConnection } from '../../upstream/connection.ts';
 import type { UpstreamPool } from '../../upstream/pool.ts';
-import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
+import { UpstreamError } from '../../upstream/upstream-error.ts';
+import { type ApiName, apis, type RequestInput, type ResponseOf } from '../../wire/apis.ts';
+import { versionForBroker } from '../broker-support.ts';
 
 export type ClientLinkDependencies = {
   readonly pool: UpstreamPool;
@@ -18,6 +20,11 @@ const IDLE_MS = 60_000;
 const WRITE_TIMEOUT_MS = 120_000;
 /** Applies to requests that the gateway builds on a client's behalf. */
 const REQUEST_TIMEOUT_MS = 30_000;
+/** How long forwarded requests may stay in flight after the client has disconnected. */
+const LINGER_MS = 5_000;
+/** The client is paused at this count, which is below the upstream connection's hard limit. */
+const PAUSE_AT_IN_FLIGHT = 5_000;
+const API_VERSION_OFFSET = 2;
 
 /**
  * The upstream connection of one client connection, opened on first use. It goes to the listener's
@@ -28,7 +35,7 @@ const REQUEST_TIMEOUT_MS = 30_000;
  * disconnected. An idle connection is reopened on demand instead, because the client may still be
  * sending heartbeats that are handled locally.
  *
- * If the client disconnects, its in-flight requests complete before the link closes.
+ * If the client disconnects, its in-flight requests get a short time to complete.
  */
 export class ClientLink {
   private readonly client: ClientConnection;
@@ -39,6 +46,8 @@ export class ClientLink {
   private upstream: UpstreamConnection | undefined;
   private opening: Promise<UpstreamConnection> | undefined;
   private isUpstreamPaused = false;
+  private forwardedInFlight = 0;
+  private rebuiltInFlight = 0;
 
   constructor(client: ClientConnection, deps: ClientLinkDependencies) {
     this.client = client;
@@ -49,13 +58,23 @@ export class ClientLink {
   }
 
   /**
-   * Forwards a request unchanged and returns the response frame without its length prefix.
+   * Forwards a request and returns the response frame without its length prefix.
    *
    * @throws UpstreamError
    */
-  async forward(request: IncomingRequest, timeoutMs?: number): Promise<Buffer> {
+  forward(request: IncomingRequest): Promise<Buffer> {
+    this.forwardedInFlight += 1;
+    return this.pauseClientIfFull(
+      this.sendFrame(request).finally(() => {
+        this.forwardedInFlight -= 1;
+      }),
+    );
+  }
+
+  private async sendFrame({ frame, apiKey, apiVersion }: IncomingRequest): Promise<Buffer> {
     const upstream = this.touch() ?? (await this.open());
-    const response = upstream.forward(request.frame, timeoutMs);
+    frame.writeInt16BE(versionForBroker(upstream.versions, apiKey, apiVersion), API_VERSION_OFFSET);
+    const response = upstream.forward(frame);
     this.pauseClientIfCongested(upstream);
     return this.pauseUpstreamIfCongested(upstream, await response);
   }
@@ -68,19 +87,42 @@ export class ClientLink {
   }
 
   /**
-   * Sends a request on the client's behalf, by default in the highest common version.
+   * Sends a request that the gateway has rebuilt on the client's behalf.
    *
-   * @throws UpstreamError
+   * @throws UpstreamError (`unsupported` if the broker lacks the version).
    */
-  async request<N extends ApiName>(
+  request<N extends ApiName>(
     name: N,
     body: RequestInput<N>,
-    version?: number,
+    version: number,
+    clientId: string,
+  ): Promise<ResponseOf<N>> {
+    this.rebuiltInFlight += 1;
+    return this.pauseClientIfFull(
+      this.sendBody(name, body, version, clientId).finally(() => {
+        this.rebuiltInFlight -= 1;
+      }),
+    );
+  }
+
+  private async sendBody<N extends ApiName>(
+    name: N,
+    body: RequestInput<N>,
+    clientVersion: number,
+    clientId: string,
   ): Promise<ResponseOf<N>> {
     const upstream = this.touch() ?? (await this.open());
-    const timeoutMs = REQUEST_TIMEOUT_MS;
-    if (version === undefined) return upstream.request(name, body, { timeoutMs });
-    return upstream.requestWithVersion(name, version, body, timeoutMs);
+    const { key } = apis[name];
+    const version = versionForBroker(upstream.versions, key, clientVersion);
+    const range = upstream.versions.ranges.get(key);
+    if (range === undefined || version < range.min || version > range.max) {
+      const supported = range === undefined ? 'none' : `${range.min} to ${range.max}`;
+      throw new UpstreamError(
+        'unsupported',
+        `Cannot send ${name} version ${version} upstream: the broker supports ${supported}`,
+      );
+    }
+    return upstream.requestWithVersion(name, version, body, REQUEST_TIMEOUT_MS, clientId);
   }
 
   /** Returns the broker's API versions. @throws UpstreamError */
@@ -117,7 +159,23 @@ export class ClientLink {
 
   /** Defers the close so that requests that were waiting for the connection are sent first. */
   private scheduleEnd(): void {
-    setImmediate(() => this.upstream?.end());
+    setImmediate(() => {
+      const { upstream } = this;
+      if (upstream === undefined) return;
+      upstream.end();
+      const cancel = this.clock.after(LINGER_MS, () => {
+        // A commit keeps its own deadline, because giving up on it unlocks its partitions.
+        if (this.rebuiltInFlight === 0) upstream.close();
+      });
+      upstream.onClose(cancel);
+    });
+  }
+
+  /** Returns `response` unchanged. */
+  private pauseClientIfFull<T>(response: Promise<T>): Promise<T> {
+    const inFlight = this.forwardedInFlight + this.rebuiltInFlight;
+    if (inFlight >= PAUSE_AT_IN_FLIGHT) this.client.holdUntil(response);
+    return response;
   }
 
   private handleUpstreamClose(upstream: UpstreamConnection): void {

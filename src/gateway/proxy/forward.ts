@@ -8,6 +8,7 @@ import type {
 } from '../../server/dispatch.ts';
 import type { ClusterMap } from '../../upstream/cluster-map.ts';
 import { UpstreamError, undefinedIfUnreachable } from '../../upstream/upstream-error.ts';
+import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { ClientLinkDependencies } from './client-link.ts';
 import { ClientLink } from './client-link.ts';
@@ -34,6 +35,9 @@ const PRODUCE_TRANSACTIONAL_SINCE = 3;
 export class Forwarder {
   private readonly deps: ForwarderDependencies;
   private readonly links = new WeakMap<ClientConnection, ClientLink>();
+  private readonly throttleTimesMs = new WeakMap<IncomingRequest, number>();
+  /** The keys of the APIs for which a missing broker version has been logged. */
+  private readonly warnedApiKeys = new Set<number>();
 
   constructor(deps: ForwarderDependencies) {
     this.deps = deps;
@@ -48,6 +52,32 @@ export class Forwarder {
     return created;
   }
 
+  /**
+   * Sends a request in place of `incoming`, with its client id so that the client's quotas apply.
+   * The response to the client must include {@link throttleTimeMs}.
+   *
+   * @throws UpstreamError
+   */
+  async request<N extends ApiName>(
+    incoming: IncomingRequest,
+    name: N,
+    body: RequestInput<N>,
+    version: number = incoming.apiVersion,
+  ): Promise<ResponseOf<N>> {
+    const { connection, clientId } = incoming;
+    const response = await this.link(connection).request(name, body, version, clientId);
+    const { throttleTimeMs = 0 } = response as { readonly throttleTimeMs?: number };
+    if (throttleTimeMs > this.throttleTimeMs(incoming)) {
+      this.throttleTimesMs.set(incoming, throttleTimeMs);
+    }
+    return response;
+  }
+
+  /** Returns the longest throttle time of the requests that were sent in place of `incoming`. */
+  throttleTimeMs(incoming: IncomingRequest): number {
+    return this.throttleTimesMs.get(incoming) ?? 0;
+  }
+
   /** Converts an {@link UpstreamError} into a result that closes the client's connection. */
   async closeOnFailure(
     request: IncomingRequest,
@@ -58,6 +88,10 @@ export class Forwarder {
     } catch (error) {
       if (!(error instanceof UpstreamError)) throw error;
       this.link(request.connection).logFailure(request, error);
+      if (error.fault === 'unsupported' && !this.warnedApiKeys.has(request.apiKey)) {
+        this.warnedApiKeys.add(request.apiKey);
+        this.deps.log.warn({ nodeId: request.connection.listener.nodeId }, error.message);
+      }
       return 'close';
     }
   }

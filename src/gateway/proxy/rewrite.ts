@@ -20,11 +20,14 @@ type Rewriters = {
   readonly [N in RewrittenApi]: (
     body: ResponseOf<N>,
     clusterMap: ClusterMap,
+    version: number,
   ) => Promise<ResponseOf<N>>;
 };
 
 /** The first Produce version whose response contains broker addresses (KIP-951). */
 const PRODUCE_ENDPOINTS_SINCE = 10;
+/** Earlier Metadata versions would erase the known racks and controller. */
+const METADATA_RACKS_SINCE = 1;
 
 /**
  * Replaces the broker addresses in a response with gateway addresses. Node ids are unchanged.
@@ -48,15 +51,16 @@ export async function rewriteResponse<N extends RewrittenApi>(
   if (name === 'Produce' && version < PRODUCE_ENDPOINTS_SINCE) return undefined;
   const { correlationId, body } = decodeResponseFrame(name, version, response);
   const rewriter: Rewriters[N] = rewriters[name];
-  const rewritten = await rewriter(body, clusterMap);
+  const rewritten = await rewriter(body, clusterMap, version);
   if (rewritten === body) return undefined;
   return encodeResponseFrame<ApiName>(name, version, correlationId, rewritten);
 }
 
 const rewriters: Rewriters = {
-  async Metadata(body, clusterMap) {
+  async Metadata(body, clusterMap, version) {
     const { brokers: nodes, controllerId, clusterId } = body;
-    await clusterMap.update({ nodes, controllerId, clusterId });
+    if (version < METADATA_RACKS_SINCE) await registerNodes(nodes, clusterMap);
+    else await clusterMap.update({ nodes, controllerId, clusterId });
     return { ...body, brokers: body.brokers.map((node) => withGatewayAddress(node, clusterMap)) };
   },
 

@@ -135,11 +135,36 @@ describe('ConfigHandlers', () => {
         ['g', ERROR_CODES.NONE],
         ['c', ERROR_CODES.NONE],
       ]);
-      expect([...upstreamConfigs.keys()]).to.deep.equal(['2 in', '32 c']);
+      const cleared = api === 'AlterConfigs' ? ['32 g'] : [];
+      expect([...upstreamConfigs.keys()]).to.deep.equal(['2 in', ...cleared, '32 c']);
+      expect(storedUpstream('32 g')).to.deep.equal([]);
       expect(storedUpstream('32 c')).to.deep.equal([[CONSUMER_SESSION, '50000']]);
       expect(await describeOne(GROUP, 'g', [HEARTBEAT])).to.deep.equal({ [HEARTBEAT]: '6000' });
     });
   }
+
+  for (const [kind, type, name, localKey, localDefault, upstreamKey] of [
+    ['group', GROUP, 'g', HEARTBEAT, '5000', CONSUMER_SESSION],
+    ['broker', BROKER, '2', INTERVAL, '1000', CLEANER],
+  ] as const) {
+    it(`AlterConfigs clears the ${kind} overrides that it omits, on both sides`, async () => {
+      for (const kept of [{ [localKey]: '7000' }, { [upstreamKey]: '3' }, {}]) {
+        await alter([[type, name, { [localKey]: '6000', [upstreamKey]: '2' }]]);
+        await alter([[type, name, kept]], { api: 'AlterConfigs' });
+        expect(await describeOne(type, name, [localKey, upstreamKey])).to.deep.equal({
+          [localKey]: localDefault,
+          ...kept,
+        });
+      }
+    });
+  }
+
+  it('AlterConfigs sets streams configs if the cluster has no group configs', async () => {
+    upstreamErrors.set('32 g', ERROR_CODES.INVALID_REQUEST);
+    const results = await alter([[GROUP, 'g', { [HEARTBEAT]: '6000' }]], { api: 'AlterConfigs' });
+    expect(results).to.deep.equal([['g', ERROR_CODES.NONE]]);
+    expect(await describeOne(GROUP, 'g', [HEARTBEAT])).to.deep.equal({ [HEARTBEAT]: '6000' });
+  });
 
   it('splits a resource by config name (GC-6)', async () => {
     const both = { [HEARTBEAT]: '6000', [CONSUMER_SESSION]: '50000' };
@@ -262,12 +287,11 @@ describe('ConfigHandlers', () => {
   });
 
   it('forwards a request unchanged if it involves no local config', async () => {
-    await alter([[TOPIC, 'in', { 'retention.ms': '1' }]]);
-    await describeOne(TOPIC, 'in', ['retention.ms']);
-    await describeOne(GROUP, 'g');
-    const received = cluster.broker(2).received.filter(({ name }) => name.includes('Configs'));
-    // Only rebuilt requests carry the gateway's client id.
-    expect(received.map(({ clientId }) => clientId)).to.deep.equal(['c', 'c', 'headgate']);
+    // A split request would have its duplicates rejected without reaching the cluster.
+    const topic: Resource = [TOPIC, 'in', { 'retention.ms': '1' }];
+    await alter([topic, topic]);
+    expect(cluster.broker(2).requests('IncrementalAlterConfigs')[0]?.resources).to.have.length(2);
+    expect(await describeOne(TOPIC, 'in', ['retention.ms'])).to.deep.equal(topic[2]);
   });
 
   it('ListConfigResources merges local and upstream groups (GC-9)', async () => {

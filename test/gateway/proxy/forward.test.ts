@@ -283,6 +283,30 @@ describe('Gateway forwarding', () => {
     await until(() => cluster.broker(1).connections === before);
   });
 
+  it('closes the upstream connection of a disconnected client if the broker hangs', async () => {
+    const broker = cluster.broker(1);
+    let isUpstreamOpen = true;
+    let respond = (): void => undefined;
+    broker.on('ListOffsets', (_, { connection }) => {
+      connection.onClose(() => {
+        isUpstreamOpen = false;
+      });
+      return new Promise((resolve) => {
+        respond = () => resolve('none');
+      });
+    });
+    const client = await running.client(1);
+    client.write(client.request('ListOffsets', 6, {}));
+    await until(() => broker.requests('ListOffsets').length === 1);
+    client.socket.resetAndDestroy();
+    await until(() => running.listeners.get(1)?.connections === 0);
+    await new Promise(setImmediate);
+    await clock.advance(5_000);
+    // The fake broker acts on the close only when its handler has finished.
+    respond();
+    await until(() => !isUpstreamOpen);
+  });
+
   it("gives each client its own connection to the listener's broker", async () => {
     cluster.broker(1).on('ListOffsets', () => ({}));
     cluster.broker(2).on('ListOffsets', () => ({}));

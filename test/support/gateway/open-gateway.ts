@@ -199,6 +199,7 @@ export async function openGateway(
     metadataPollMs: 5_000,
     topicListPollMs: 30_000,
     createTimeoutMs: 30_000,
+    streamsEnabled: true,
     shardCount: 50,
     coordinator: () => deps.coordinator,
     addressBook: new StoredAddresses(),
