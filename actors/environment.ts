@@ -4,6 +4,7 @@ import type { CreatableTopic } from '../machines/model/topology.ts';
 import type { DecisionContext } from '../machines/state/decision.ts';
 import type {
   AssignorPort,
+  ChangelogsPort,
   Clock,
   GroupWatcher,
   JournalPort,
@@ -25,6 +26,8 @@ export type ShardOptions = {
   readonly topics: TopicsPort;
   readonly patterns: PatternsPort;
   readonly topicCreator: TopicCreatorPort;
+  /** Absent in standalone mode, which has no access to records. */
+  readonly changelogs?: ChangelogsPort | undefined;
   readonly settings: SettingsPort;
   readonly journal: JournalPort;
   readonly watcher: GroupWatcher;
@@ -67,6 +70,7 @@ export function createDecisionContext(groupId: string, env: ShardEnvironment): D
     coordinator: env.coordinator,
     behaviour: env.behaviour,
     topics: env.topics.view(),
+    changelogSizes: env.changelogs?.sizesOf(groupId),
     freshIncarnation: env.nextIncarnation(),
     mayShortenInterval: env.shortIntervalMembers.count < env.shortIntervalMembersMax,
     creationFailures: env.creationFailures,

@@ -7,6 +7,7 @@ import type {
   TargetReport,
 } from '../machines/model/assignment-analysis.ts';
 import type { AssignorFallback } from '../machines/model/assignors.ts';
+import type { ChangelogQuery, ChangelogSizes } from '../machines/model/changelog-sizes.ts';
 import type { GroupState } from '../machines/model/group.ts';
 import type { PatternSearch } from '../machines/model/patterns.ts';
 import type { GroupSettings } from '../machines/model/settings.ts';
@@ -147,6 +148,14 @@ export interface TopicCreatorPort {
   create(topics: readonly CreatableTopic[], failureTtlMs: number): void;
   /** Describes any recent failures to create these topics, for the heartbeat's status detail. */
   failures(topics: readonly CreatableTopic[]): string | undefined;
+}
+
+/** Measures changelogs, so that tasks with little state can move without a warm-up. */
+export interface ChangelogsPort {
+  /** Returns a group's latest result. The object stays the same until it is replaced or expires. */
+  sizesOf(groupId: string): ChangelogSizes;
+  /** Starts a measurement unless the group has one in progress. Even a failure yields a result. */
+  measure(groupId: string, query: ChangelogQuery): void;
 }
 
 /** Settings that may change while the process runs. */

@@ -2,17 +2,18 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { unreachable } from '../../machines/model/errors.ts';
 import type { PatternQuery, PatternSearch, SearchOutcome } from '../../machines/model/patterns.ts';
 import type { Effect } from '../../machines/state/decision.ts';
-import type { PatternsPort, TopicCreatorPort } from '../ports.ts';
+import type { ChangelogsPort, PatternsPort, TopicCreatorPort } from '../ports.ts';
 import type { Timers } from '../runtime/timers.ts';
 import type { Jobs, RunCallback } from './jobs.ts';
 import { initialDelayKey, rebalanceKey, sessionKey } from './shard-timers.ts';
 import type { TimerPurpose } from './timer-purpose.ts';
 
-/** Executes a decision's effects: timers, assignor runs, pattern searches and topic creation. */
+/** Executes a decision's effects: timers, assignor runs, pattern searches and cluster requests. */
 export class Effects {
   readonly #timers: Timers<TimerPurpose>;
   readonly #jobs: Jobs;
   readonly #topicCreator: TopicCreatorPort;
+  readonly #changelogs: ChangelogsPort | undefined;
   readonly #patterns: PatternsPort;
   readonly #onRunFinished: (groupId: string, ...result: Parameters<RunCallback>) => void;
   readonly #onSearchFinished: (groupId: string, outcome: SearchOutcome) => void;
@@ -21,6 +22,7 @@ export class Effects {
     timers: Timers<TimerPurpose>;
     jobs: Jobs;
     topicCreator: TopicCreatorPort;
+    changelogs: ChangelogsPort | undefined;
     patterns: PatternsPort;
     onRunFinished: (groupId: string, ...result: Parameters<RunCallback>) => void;
     onSearchFinished: (groupId: string, outcome: SearchOutcome) => void;
@@ -28,6 +30,7 @@ export class Effects {
     this.#timers = dependencies.timers;
     this.#jobs = dependencies.jobs;
     this.#topicCreator = dependencies.topicCreator;
+    this.#changelogs = dependencies.changelogs;
     this.#patterns = dependencies.patterns;
     this.#onRunFinished = dependencies.onRunFinished;
     this.#onSearchFinished = dependencies.onSearchFinished;
@@ -70,6 +73,9 @@ export class Effects {
         return;
       case 'searchTopics':
         this.#search(groupId, effect.query);
+        return;
+      case 'measureChangelogs':
+        this.#changelogs?.measure(groupId, effect.query);
         return;
       case 'createTopics':
         this.#topicCreator.create(effect.topics, effect.failureTtlMs);

@@ -64,6 +64,7 @@ export class ShardActor implements Schedulable {
     const effects = new Effects({
       timers: this.#timers,
       topicCreator: env.topicCreator,
+      changelogs: env.changelogs,
       jobs: new Jobs({
         assignor: env.assignor,
         clock: env.clock,

@@ -134,6 +134,8 @@ const GRANT_TEXT: Readonly<Record<GrantReason, Phrase | undefined>> = {
     `the replica on that process has caught up (${lagText(move, limits)})`,
   atRest: () =>
     'the replica on that process is treated as caught up, because it is idle and its end offset is unknown',
+  small: (_, { settings }) =>
+    `warm-up skipped, because the changelog size is within the acceptable lag of ${settings.acceptableRecoveryLag}`,
   neverReports: ({ owner }) =>
     `warm-up skipped, because ${owner} uses heartbeat version 0 and cannot report its progress`,
   waited: (move, limits) =>
@@ -150,6 +152,7 @@ const WAIT_TEXT: Readonly<Record<WarmupStatus, Phrase>> = {
     `until the standby on the process of ${move.owner} catches up (${lagText(move, limits)})`,
   noRoom: ({ owner }, { settings }) =>
     `until a warm-up slot is free for ${owner} (num.warmup.replicas is ${settings.numWarmupReplicas})`,
+  measuring: ({ owner }) => `until the changelog size shows whether ${owner} needs a warm-up`,
   unheard: ({ owner }) => `until ${owner} sends its first heartbeat since the group was loaded`,
   ownerGone: () => 'until the next target is computed: the target owner has left the group',
 };

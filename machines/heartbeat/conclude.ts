@@ -13,8 +13,8 @@ import type { DeferredHeartbeat } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentOf } from '../state/member-fields.ts';
 import {
+  expectsTasksSoon,
   intermediateTarget,
-  isAboutToTakeOver,
   isIntermediateKnown,
 } from '../warmup/intermediate.ts';
 import { endpointMap } from './endpoints.ts';
@@ -84,7 +84,7 @@ export function concludeHeartbeat(
   const { heartbeatIntervalMs } = context.settings;
   const onShortInterval =
     handoverHeartbeatIntervalMs > 0 &&
-    isInHandover(after, statuses, delay, isAboutToTakeOver(builder, memberId)) &&
+    isInHandover(after, statuses, delay, expectsTasksSoon(builder, memberId)) &&
     (memberTransient.onShortInterval || context.mayShortenInterval);
 
   if (bumpsEndpointEpoch && keepsBump) builder.updateTransient({ endpointEpoch });

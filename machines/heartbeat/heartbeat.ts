@@ -35,7 +35,8 @@ import {
 } from '../state/member-fields.ts';
 import { awaitPatterns, refreshPatterns } from '../topology/patterns.ts';
 import { adoptTopology, refreshTopology, validatedEpoch } from '../topology/topology-refresh.ts';
-import { maybeAdvanceWarmups, recordReport } from '../warmup/intermediate.ts';
+import { recordReport } from '../warmup/cached-refinement.ts';
+import { maybeAdvanceWarmups } from '../warmup/intermediate.ts';
 import { concludeHeartbeat } from './conclude.ts';
 import { decideLeave, recordShutdownRequest } from './leave.ts';
 import { updateTarget } from './target.ts';
@@ -171,7 +172,7 @@ function processHeartbeat(
   const reasons = registerMember(builder, stored, member, request, isNew);
   if (joined && !isNew && member.processId !== stored.processId)
     dropDuplicateReplicas(builder, memberId);
-  const metadataHash = updateTopology(builder, request, reasons);
+  const metadataHash = updateTopology(builder, request, wasEmpty, reasons);
   validateTaskOffsets(request);
   validateOwnedTasks(request, member, builder.transient.configured, context.behaviour);
   recordTaskOffsets(builder, request, client);
@@ -209,9 +210,10 @@ function processHeartbeat(
 function updateTopology(
   builder: DecisionBuilder,
   request: HeartbeatRequest,
+  wasEmpty: boolean,
   reasons: string[],
 ): bigint {
-  const adopted = adoptTopology(builder, request);
+  const adopted = adoptTopology(builder, request, wasEmpty);
   if (adopted !== undefined) reasons.push(adopted);
   refreshPatterns(builder, request);
   const { metadataHash, reason } = refreshTopology(builder);

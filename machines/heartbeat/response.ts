@@ -152,16 +152,16 @@ function missingTagsOf({ member, client, context }: StatusInput): readonly strin
  * Whether a member qualifies for the short heartbeat interval. It must be revoking tasks or waiting
  * for tasks, a promotion or an assignor run, and have no status that prevents progress.
  *
- * @param takesOver Whether the member has a caught-up replica that is about to become active.
+ * @param expectsTasks Whether the refiner is about to give the member an active or warm-up task.
  */
 export function isInHandover(
   member: Member,
   statuses: readonly Status[],
   delay: Delay | undefined,
-  takesOver: boolean,
+  expectsTasks: boolean,
 ): boolean {
   const isMoving =
-    takesOver ||
+    expectsTasks ||
     member.state === 'unreleasedTasks' ||
     member.state === 'unrevokedTasks' ||
     delay === 'runInFlight';

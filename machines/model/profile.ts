@@ -21,8 +21,9 @@ export type Behaviour = {
   /** Resolve source topic patterns instead of rejecting them. Setting: `source.topic.regex`. */
   readonly resolveSourceTopicRegex: boolean;
   /**
-   * Let a join with the next topology epoch replace the topology, and reject other mismatches with
-   * STREAMS_INVALID_TOPOLOGY_EPOCH. If false, every mismatch gets INVALID_REQUEST.
+   * Let a join with the next topology epoch, or the first join of an empty group, replace the
+   * topology, and reject other mismatches with STREAMS_INVALID_TOPOLOGY_EPOCH. If false, every
+   * mismatch gets INVALID_REQUEST.
    */
   readonly topologyUpdates: boolean;
   /** Run all structural checks on a topology up front, instead of only the essential ones. */

@@ -1,5 +1,6 @@
 /** The refiner's results and cached state. `machines/warmup/refine.ts` defines the terms. */
 
+import type { TaskSize } from './changelog-sizes.ts';
 import type { MovementIndex } from './movement-index.ts';
 import type { TasksByRole } from './tasks.ts';
 
@@ -11,6 +12,8 @@ export type WarmupStatus =
   | 'standby'
   /** No warm-up slot is free. */
   | 'noRoom'
+  /** The task's changelogs are being measured, because it may not need a warm-up. */
+  | 'measuring'
   /** The target owner has sent no heartbeat since the load, so it may not report offsets. */
   | 'unheard'
   /** The target owner has left the group. */
@@ -22,6 +25,8 @@ export type GrantReason =
   | 'caughtUp'
   /** The target process has an idle replica with an unknown end offset, presumed caught up. */
   | 'atRest'
+  /** The task's changelogs are within the acceptable lag, so even an empty replica is caught up. */
+  | 'small'
   /** The task moves between members of one process, which share their local state. */
   | 'sameProcess'
   /** The target owner's heartbeat version has no offsets, so a warm-up would never finish. */
@@ -108,6 +113,8 @@ export type Refinement = {
   /** Sorted by task. */
   readonly moves: readonly TaskMove[];
   readonly waits: WarmupWaits;
+  /** The ids of the members that get the slots of warm-ups that are being promoted or revoked. */
+  readonly nextInLine: ReadonlySet<string>;
   /** Wall-clock time at which the first plan expires. Infinity if none does. */
   readonly expiresAtMs: number;
 };
@@ -130,6 +137,8 @@ export type RefinerState = {
   readonly index: MovementIndex;
   /** The plan for each movement. */
   readonly plans: readonly MovementPlan[];
+  /** The size of each movement's task. Empty if changelogs cannot be measured. */
+  readonly sizes: readonly TaskSize[];
   /** The movements that have a warm-up slot. */
   readonly allocated: ReadonlySet<number>;
   /** The runner of each movement, or `NONE` if the movement is not staged. */
@@ -148,5 +157,6 @@ export const UNREFINED: Refinement = {
   slices: new Map(),
   moves: [],
   waits: new Map(),
+  nextInLine: new Set(),
   expiresAtMs: Number.POSITIVE_INFINITY,
 };

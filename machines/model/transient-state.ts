@@ -1,6 +1,7 @@
 import type { PersistentMap } from '../lib/persistent-map.ts';
 import type { QualityMetrics } from './assignment-analysis.ts';
 import type { AssignorFallback } from './assignors.ts';
+import type { ChangelogQuery, ChangelogSizes } from './changelog-sizes.ts';
 import type { Group } from './group.ts';
 import type { GroupPatterns } from './patterns.ts';
 import type { Refinement, RefinerLimits, RefinerState } from './refinement.ts';
@@ -44,12 +45,20 @@ export type CachedRefinement = {
   readonly targets: Group['targets'];
   readonly configured: ConfiguredTopology | undefined;
   readonly limits: RefinerLimits;
+  readonly changelogSizes: ChangelogSizes | undefined;
+  readonly hasFreshSizes: boolean;
+  /** The measurement that the refinement needs, if any. */
+  readonly query: ChangelogQuery | undefined;
 };
 
 /** The assignment that members reconcile to. It is fixed for the duration of its epoch. */
 export type IntermediateAssignment = {
   readonly assignmentEpoch: number;
-  readonly refinement: Pick<Refinement, 'slices' | 'moves'>;
+  readonly refinement: Pick<Refinement, 'slices' | 'moves' | 'nextInLine'>;
+  /** The ids of the target owners whose warm-ups are held back for a measurement. */
+  readonly awaitingSizes: ReadonlySet<string>;
+  /** The measurement that the assignment is based on. */
+  readonly changelogSizes: ChangelogSizes | undefined;
 };
 
 /** Group state that is not persisted. It commits and rolls back with the decision's write batch. */

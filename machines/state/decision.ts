@@ -1,5 +1,6 @@
 import type { GroupProblem, GroupResult, RunProblem } from '../model/assignment.ts';
 import type { PendingExplanation } from '../model/assignment-analysis.ts';
+import type { ChangelogQuery, ChangelogSizes } from '../model/changelog-sizes.ts';
 import type { GroupEntry } from '../model/group.ts';
 import type { PatternQuery } from '../model/patterns.ts';
 import type { Behaviour } from '../model/profile.ts';
@@ -56,6 +57,8 @@ export type DecisionContext = {
   readonly coordinator: CoordinatorSettings;
   readonly behaviour: Behaviour;
   readonly topics: TopicsView;
+  /** The group's latest measurement. Absent if the deployment cannot measure changelogs. */
+  readonly changelogSizes?: ChangelogSizes | undefined;
   /** The incarnation number to use if this decision creates a group. */
   readonly freshIncarnation: number;
   /** Whether one more member may be given the short heartbeat interval. */
@@ -84,6 +87,7 @@ export type Effect =
   /** Lets the assignor prepare for a run that is delayed. */
   | { readonly type: 'prepareRun'; readonly problem: GroupProblem }
   | { readonly type: 'searchTopics'; readonly query: PatternQuery }
+  | { readonly type: 'measureChangelogs'; readonly query: ChangelogQuery }
   | {
       readonly type: 'createTopics';
       readonly topics: readonly CreatableTopic[];

@@ -21,6 +21,7 @@ import { heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, GroupDecision, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { hasPatterns, isUnresolved, patternsOf, resolveTopology } from './resolve-topology.ts';
+import { sameTopology } from './topology.ts';
 
 /** The minimum time between the starts of two searches for one group. */
 const SEARCH_INTERVAL_MS = 10_000;
@@ -78,14 +79,18 @@ export function awaitPatterns(
   const joinTopology =
     request.memberEpoch === JOIN_EPOCH && topology !== null ? topology : undefined;
   const hasResult = isConclusive(patternSearch);
-  const resolvedEpoch = transient.patterns.resolved?.topologyEpoch;
+  // The matches of a topology that this join replaces are neither needed nor usable.
+  const isReplaced = joinTopology !== undefined && differsFromEmptyGroup(builder, joinTopology);
+  const resolvedEpoch = isReplaced ? undefined : transient.patterns.resolved?.topologyEpoch;
   const isJoinUnresolved =
     joinTopology !== undefined &&
     hasPatterns(joinTopology) &&
     !hasResult &&
     resolvedEpoch !== joinTopology.epoch;
   const isGroupUnresolved =
-    isUnresolved(group, transient) && !(hasResult && joinTopology?.epoch === group.topology?.epoch);
+    !isReplaced &&
+    isUnresolved(group, transient) &&
+    !(hasResult && joinTopology?.epoch === group.topology?.epoch);
   if (!isJoinUnresolved && !isGroupUnresolved) return undefined;
   const reason = patternSearch?.kind === 'failed' ? `: ${patternSearch.reason}` : '';
   const message = `Source topic patterns are not resolved yet${reason}`;
@@ -99,6 +104,11 @@ export function awaitPatterns(
     kind: 'response',
     value: heartbeatErrorResponse('COORDINATOR_LOAD_IN_PROGRESS', message),
   });
+}
+
+function differsFromEmptyGroup({ group, context }: DecisionBuilder, topology: Topology): boolean {
+  if (group.members.size > 0 || group.topology?.epoch !== topology.epoch) return false;
+  return !sameTopology(group.topology, topology, context.behaviour);
 }
 
 /**

@@ -3,25 +3,27 @@
 import { truncateList } from '../lib/truncate-list.ts';
 import { ApiError } from '../model/errors.ts';
 import { JOIN_EPOCH, NOT_VALIDATED } from '../model/ids.ts';
-import type { ResolvedPatterns } from '../model/patterns.ts';
+import { NO_PATTERNS, type ResolvedPatterns } from '../model/patterns.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { TopicsView } from '../model/topics.ts';
 import type { ConfiguredTopology, Topology } from '../model/topology.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { describeDifference } from './describe-difference.ts';
 import { configureTopology, topicsHash } from './internal-topics.ts';
 import { resolveTopology } from './resolve-topology.ts';
 import { sameTopology } from './topology.ts';
 
 /**
- * Stores the topology of a join if the group has none. Otherwise compares the topology epochs, even
- * if the group is empty:
+ * Stores the topology of a join if the group has none. Otherwise compares the topology epochs:
  *
  * - An older epoch is fenced, or accepted without comparison with `acceptStaleTopologyJoin`.
- * - The same epoch must have the same topology.
+ * - The same epoch must have the same topology. With `topologyUpdates`, an empty group adopts a
+ *   different one, because released clients always send epoch 0.
  * - The next epoch replaces the group's topology if `topologyUpdates` is set.
  * - Any other epoch is rejected.
  *
+ * @param wasEmpty Whether the group had no members before this request.
  * @returns The reason to bump the group epoch, if any.
  * @throws ApiError STREAMS_TOPOLOGY_FENCED for an older epoch. Other mismatches get
  *   STREAMS_INVALID_TOPOLOGY_EPOCH, or INVALID_REQUEST without `topologyUpdates`.
@@ -29,6 +31,7 @@ import { sameTopology } from './topology.ts';
 export function adoptTopology(
   builder: DecisionBuilder,
   request: HeartbeatRequest,
+  wasEmpty: boolean,
 ): string | undefined {
   const { group } = builder;
   const { topology } = request;
@@ -48,10 +51,7 @@ export function adoptTopology(
   }
   if (topology.epoch === current.epoch) {
     if (sameTopology(topology, current, behaviour)) return undefined;
-    throw topologyMismatch(
-      behaviour,
-      `Cannot join with topology epoch ${topology.epoch}: the group has a different topology with the same epoch`,
-    );
+    return replaceTopology(builder, current, topology, wasEmpty);
   }
   if (!behaviour.topologyUpdates || topology.epoch > current.epoch + 1) {
     const orNextEpoch = behaviour.topologyUpdates ? ` or ${current.epoch + 1}` : '';
@@ -62,6 +62,43 @@ export function adoptTopology(
   }
   writeTopology(builder, topology);
   return `Member ${request.memberId} updated the topology from epoch ${current.epoch} to ${topology.epoch}`;
+}
+
+/**
+ * Replaces the topology of an empty group without changing the topology epoch.
+ *
+ * @returns The reason to bump the group epoch.
+ * @throws ApiError if the group had members or the profile has no topology updates.
+ */
+function replaceTopology(
+  builder: DecisionBuilder,
+  current: Topology,
+  topology: Topology,
+  wasEmpty: boolean,
+): string {
+  const { behaviour, settings, freshIncarnation } = builder.context;
+  const difference = describeDifference(current, topology);
+  if (!wasEmpty || !behaviour.topologyUpdates) {
+    const remedy = behaviour.topologyUpdates
+      ? 'Stop all instances, then start the new version. Static members and crashed instances ' +
+        `stay in the group until their session expires (${settings.sessionTimeoutMs} ms).`
+      : 'Use a new application.id, or stop all instances and delete the group and its offsets.';
+    throw topologyMismatch(
+      behaviour,
+      `Cannot join with a topology that differs from the group's: ${difference}. ${remedy}`,
+    );
+  }
+  writeTopology(builder, topology);
+  // Derived state is keyed by the topology epoch, so it must be discarded. The new incarnation does
+  // the same for the results of running jobs.
+  builder.updateTransient({
+    incarnation: freshIncarnation,
+    configured: undefined,
+    patterns: NO_PATTERNS,
+    run: undefined,
+    runFailedAtMs: undefined,
+  });
+  return `The empty group adopted a changed topology: ${difference}`;
 }
 
 function topologyMismatch(behaviour: Behaviour, message: string): ApiError {

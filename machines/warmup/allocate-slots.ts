@@ -10,14 +10,16 @@ import type { Reports } from './reports.ts';
  *
  * @param plans The plan for each movement.
  * @param warmupsMax The number of slots.
- * @returns The movements whose target owner gets or keeps a warm-up.
+ * @returns The movements whose target owner gets or keeps a warm-up, and the ids of the members
+ *   whose slot is still occupied.
  */
 export function allocateSlots(
   index: MovementIndex,
   reports: Reports,
   plans: readonly MovementPlan[],
   warmupsMax: number,
-): ReadonlySet<number> {
+): { readonly allocated: ReadonlySet<number>; readonly nextInLine: ReadonlySet<string> } {
+  const nextInLine = new Set<string>();
   const allocated = new Set<number>();
   const loads = new ProcessLoads(index);
   const mustRestore = applyGrants(index, plans, loads);
@@ -31,12 +33,14 @@ export function allocateSlots(
       if (movement === NONE) break;
       ranks[movement] = NO_CLAIM;
       const { claim, standby } = plans[movement] ?? {};
+      const targetOwner = index.targetOwners[movement] ?? NONE;
       // The load grows only if the target process has no replica of the task yet.
-      if (claim === 'new' && standby === NONE) loads.add(index.targetOwners[movement] ?? NONE, 1);
+      if (claim === 'new' && standby === NONE) loads.add(targetOwner, 1);
       if (claim !== 'new' || freeSlots-- > 0) allocated.add(movement);
+      else nextInLine.add(index.members[targetOwner]?.memberId ?? '');
     }
   }
-  return allocated;
+  return { allocated, nextInLine };
 }
 
 /** Tracks the load of each process during allocation. */
@@ -85,7 +89,8 @@ function applyGrants(
     if (replicasOn(index, movement, processOf(index, targetOwner)).length === 0)
       loads.add(targetOwner, 1);
     if (holder !== NONE) loads.add(holder, -1);
-    if (outcome !== 'caughtUp' && outcome !== 'atRest') mustRestore[targetOwner] = 1;
+    if (outcome !== 'caughtUp' && outcome !== 'atRest' && outcome !== 'small')
+      mustRestore[targetOwner] = 1;
   });
   return mustRestore;
 }

@@ -9,7 +9,7 @@ import {
   type TaskRows,
   WARMUP,
 } from '../model/movement-index.ts';
-import type { MovementPlan, RefinerState } from '../model/refinement.ts';
+import type { RefinerState } from '../model/refinement.ts';
 import { appendTask, type MutableTaskList, unionTasks } from '../model/task-list.ts';
 import { NO_TASKS, type TaskIds, type TaskList, type TasksByRole } from '../model/tasks.ts';
 import { membersOf, movementOf, processOf, replicasOn } from './find-movements.ts';
@@ -19,8 +19,7 @@ import type { Reports } from './reports.ts';
 export function buildState(
   index: MovementIndex,
   { restoringLags }: Reports,
-  plans: readonly MovementPlan[],
-  allocated: ReadonlySet<number>,
+  { plans, sizes, allocated }: Pick<RefinerState, 'plans' | 'sizes' | 'allocated'>,
 ): RefinerState {
   const { holders, replicas } = index;
   const runners = new Int32Array(holders.length).fill(NONE);
@@ -39,6 +38,7 @@ export function buildState(
   return {
     index,
     plans,
+    sizes,
     allocated,
     runners,
     standbyHosts,

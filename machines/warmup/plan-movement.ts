@@ -1,3 +1,4 @@
+import type { TaskSize } from '../model/changelog-sizes.ts';
 import { invariant } from '../model/errors.ts';
 import { isLagAcceptable } from '../model/lag.ts';
 import { type MovementIndex, NONE } from '../model/movement-index.ts';
@@ -31,6 +32,7 @@ const UNASSIGNED = basicPlan('unassigned');
 const OWNER_GONE = basicPlan('staged', { warming: 'ownerGone' });
 const AWAITING_HEARTBEAT = basicPlan('staged', { warming: 'unheard' });
 const NEEDS_WARMUP = basicPlan('staged', { claim: 'new' });
+const MEASURING = basicPlan('staged', { warming: 'measuring' });
 const SAME_PROCESS = basicPlan('sameProcess');
 const ON_DISK = basicPlan('onDisk');
 const COLD = basicPlan('cold');
@@ -69,6 +71,21 @@ export function planMovement(
   return replicas.length === 0
     ? decideWithoutReplica(index, reports, movement)
     : decideWithReplicas(index, reports, { movement, replicas, before }, limits);
+}
+
+/**
+ * Grants a staged task that is small, and holds back a new warm-up until the task is measured.
+ *
+ * @param size Undefined if changelogs cannot be measured.
+ */
+export function adjustForSize(plan: MovementPlan, size: TaskSize | undefined): MovementPlan {
+  if (plan.outcome !== 'staged' || plan.warming === 'ownerGone') return plan;
+  if (size === 'small') return grantedPlan('small', plan.lag, plan);
+  if (size !== 'unmeasured' || plan.claim !== 'new' || plan.standby !== NONE) return plan;
+  const { interimReplica } = plan;
+  return interimReplica === NONE
+    ? MEASURING
+    : basicPlan('staged', { ...MEASURING, interimReplica });
 }
 
 /** Handles a target process that has no replica, although it may have state on disk. */

@@ -31,7 +31,8 @@
  *
  * 1. Index the movements and their replicas (`find-movements.ts`).
  * 2. Grant or stage each movement independently (`plan-movement.ts`). A task is granted if the
- *    target process is ready or if waiting would not help; `GrantReason` lists the cases.
+ *    target process is ready, if the task is small (`task-sizes.ts`) or if waiting would not help;
+ *    `GrantReason` lists the cases.
  * 3. Allocate slots to staged tasks (`allocate-slots.ts`). A standby on the target process can
  *    serve as the warm-up without a slot. Other tasks wait for a slot to become free.
  * 4. Check that the number of active tasks is preserved.
@@ -39,9 +40,10 @@
  *    follow the target, and so do standbys unless they conflict with a staged task.
  *
  * A refinement takes O(tasks + reported offsets + slots * movements) time. Heartbeats reach it
- * through `intermediate.ts`, which caches the result and decides when to start a new epoch.
+ * through `intermediate.ts`, which decides when to start a new epoch, and `cached-refinement.ts`.
  */
 
+import type { TaskSize, TaskSizeLookup } from '../model/changelog-sizes.ts';
 import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
 import {
   type MovementPlan,
@@ -58,7 +60,7 @@ import { forEachTask } from '../model/task-list.ts';
 import { allocateSlots } from './allocate-slots.ts';
 import { buildState, surplusOf } from './assemble.ts';
 import { findMovements, membersOf, movementOf } from './find-movements.ts';
-import { planMovement } from './plan-movement.ts';
+import { adjustForSize, planMovement } from './plan-movement.ts';
 import { Reports } from './reports.ts';
 import { LazySlices } from './slices.ts';
 
@@ -72,6 +74,8 @@ export type RefinerInput = RefinerLimits & {
   readonly isSubset: boolean;
   /** The waits of the previous refinement. */
   readonly waits: WarmupWaits;
+  /** Absent if changelogs cannot be measured. */
+  readonly sizeOf?: TaskSizeLookup | undefined;
   /** The index of the previous refinement, whose unchanged rows are reused. */
   readonly previousIndex?: MovementIndex | undefined;
 };
@@ -96,24 +100,27 @@ export function refine(input: RefinerInput): RefinerResult | undefined {
   const index = findMovements(input);
   if (index.targetOwners.length === 0) return NOTHING_MOVES;
   const reports = new Reports(index, input.acceptableRecoveryLag);
-  const { waits } = input;
+  const { waits, sizeOf } = input;
+  const sizes: TaskSize[] = [];
   const plans: MovementPlan[] = new Array(index.targetOwners.length);
   forEachMovement(index, (movement, subtopologyId, partition) => {
     const wait = waits.size === 0 ? undefined : waits.get(subtopologyId)?.[partition];
-    plans[movement] = planMovement(index, reports, movement, wait, input);
+    if (sizeOf !== undefined) sizes.push(sizeOf(subtopologyId, partition));
+    const plan = planMovement(index, reports, movement, wait, input);
+    plans[movement] = adjustForSize(plan, sizes[movement]);
   });
-  const allocated = allocateSlots(index, reports, plans, input.warmupsMax);
-  const state = buildState(index, reports, plans, allocated);
+  const { allocated, nextInLine } = allocateSlots(index, reports, plans, input.warmupsMax);
+  const state = buildState(index, reports, { plans, sizes, allocated });
   if (sumSurplus(state, index.members.keys()) !== countOrphans(state)) return undefined;
-  return buildResult(state, new LazySlices(state));
+  return buildResult(state, nextInLine, new LazySlices(state));
 }
 
 /**
  * Updates a refinement after new reports or the passage of time. Returns the same result as
  * {@link refine}, but replans only the movements that the reports affect or whose plan has expired.
  *
- * @param before The previous result. Assignments, targets and settings must be unchanged since
- *   then, and the clock must not have moved backward.
+ * @param before The previous result. Assignments, targets, sizes and settings must be unchanged
+ *   since then, and the clock must not have moved backward.
  * @param reporters The current state of the members that sent a relevant report.
  */
 export function refineIncrementally(
@@ -137,16 +144,21 @@ export function refineIncrementally(
   const reports = new Reports(index, limits.acceptableRecoveryLag, restoringLags);
   const plans = state.plans.slice();
   for (const movement of stale) {
-    plans[movement] = planMovement(index, reports, movement, plans[movement]?.wait, limits);
+    const plan = planMovement(index, reports, movement, plans[movement]?.wait, limits);
+    plans[movement] = adjustForSize(plan, state.sizes[movement]);
   }
-  const allocated = allocateSlots(index, reports, plans, limits.warmupsMax);
-  const after = buildState(index, reports, plans, allocated);
+  const { allocated, nextInLine } = allocateSlots(index, reports, plans, limits.warmupsMax);
+  const after = buildState(index, reports, { plans, sizes: state.sizes, allocated });
   const affected = findChangedMembers(state, after);
   const surplusChange = sumSurplus(after, affected) - sumSurplus(state, affected);
   if (surplusChange !== countOrphans(after) - countOrphans(state)) return undefined;
   const { slices } = refinement;
   const isLazy = slices instanceof LazySlices;
-  return buildResult(after, isLazy ? slices.with(after, affected) : new LazySlices(after));
+  return buildResult(
+    after,
+    nextInLine,
+    isLazy ? slices.with(after, affected) : new LazySlices(after),
+  );
 }
 
 function findExpiredMovements({ plans }: RefinerState, nowMs: number): Set<number> {
@@ -196,7 +208,11 @@ function findChangedMembers(before: RefinerState, after: RefinerState): Readonly
   return members;
 }
 
-function buildResult(state: RefinerState, slices: Refinement['slices']): RefinerResult {
+function buildResult(
+  state: RefinerState,
+  nextInLine: Refinement['nextInLine'],
+  slices: Refinement['slices'],
+): RefinerResult {
   let expiresAtMs = Number.POSITIVE_INFINITY;
   for (const plan of state.plans)
     if (plan.expiresAtMs < expiresAtMs) expiresAtMs = plan.expiresAtMs;
@@ -205,6 +221,7 @@ function buildResult(state: RefinerState, slices: Refinement['slices']): Refiner
   // Most callers read only one slice, so moves and waits are computed lazily.
   const refinement: Refinement = {
     slices,
+    nextInLine,
     get moves() {
       moves ??= collectMoves(state);
       return moves;

@@ -138,6 +138,7 @@ function formatStagedTasks(staged: readonly StagedTask[]): readonly string[] {
       warmup: `the warm-up task on ${owner} ${progress}`,
       standby: `the standby task on the process of ${owner} ${progress}`,
       noRoom: `no warm-up slot is available for ${owner}`,
+      measuring: 'its changelogs are being measured',
       unheard: `${owner} has not sent a heartbeat since the group was loaded`,
       ownerGone: 'its target owner has left the group',
     }[warming];

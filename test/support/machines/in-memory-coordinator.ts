@@ -8,6 +8,7 @@ import {
   decideSessionExpired,
 } from '../../../machines/heartbeat/timeouts.ts';
 import type { AssignmentProblem, AssignmentResult } from '../../../machines/model/assignment.ts';
+import type { ChangelogQuery, ChangelogSizes } from '../../../machines/model/changelog-sizes.ts';
 import { emptyGroupEntry, newTransientState } from '../../../machines/model/empty.ts';
 import { ApiError } from '../../../machines/model/errors.ts';
 import type { GroupEntry } from '../../../machines/model/group.ts';
@@ -93,6 +94,9 @@ export class InMemoryCoordinator {
   holdRuns = false;
   creationFailures: string | undefined;
   mayShortenInterval = true;
+  changelogSizes: ChangelogSizes | undefined;
+  /** The latest request to measure changelogs. */
+  changelogQuery: ChangelogQuery | undefined;
   /** If set, pattern searches fail with this reason. */
   searchFailure: string | undefined;
   readonly log: GroupRecord[] = [];
@@ -260,6 +264,7 @@ export class InMemoryCoordinator {
       coordinator: this.coordinatorSettings,
       behaviour: this.behaviour,
       topics,
+      changelogSizes: this.changelogSizes,
       freshIncarnation: this.#incarnation + 1,
       mayShortenInterval: this.mayShortenInterval,
       creationFailures: () => this.creationFailures,
@@ -331,6 +336,9 @@ export class InMemoryCoordinator {
         this.createdTopics.push(
           ...effect.topics.map(({ name, partitions }) => `${name}:${partitions}`),
         );
+        return;
+      case 'measureChangelogs':
+        this.changelogQuery = effect.query;
         return;
       case 'searchTopics':
         this.#arm('search', SEARCH_MS, () => {

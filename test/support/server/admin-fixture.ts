@@ -93,6 +93,8 @@ function orders(): GroupView {
         onShortInterval: true,
       }),
       intermediate: {
+        awaitingSizes: new Set(),
+        changelogSizes: undefined,
         assignmentEpoch: 3,
         refinement: {
           ...UNREFINED,

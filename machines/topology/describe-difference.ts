@@ -1,0 +1,61 @@
+import { truncateList } from '../lib/truncate-list.ts';
+import type { Subtopology, TopicInfo, Topology } from '../model/topology.ts';
+import { copartitionedTopics } from './topology.ts';
+
+/** Clients choose the names and values, so their length in a message must be limited. */
+const DIFFERENCE_LENGTH_MAX = 500;
+
+/** The parts of a topology, by label. A part is a value or has parts of its own. */
+type Parts = ReadonlyMap<string, Parts | string>;
+type Part = readonly [label: string, content: Parts | string];
+
+/** Describes the first few differences between two topologies that are known to differ. */
+export function describeDifference(before: Topology, after: Topology): string {
+  const differences = Array.from(compare(partsOf(before), partsOf(after), ''), (text) =>
+    text.length > DIFFERENCE_LENGTH_MAX ? `${text.slice(0, DIFFERENCE_LENGTH_MAX)}...` : text,
+  );
+  return truncateList(differences) || 'its lists are ordered differently or repeat an entry';
+}
+
+function* compare(before: Parts, after: Parts, parent: string): Iterable<string> {
+  for (const label of new Set([...before.keys(), ...after.keys()])) {
+    const [from, to] = [before.get(label), after.get(label)];
+    const path = label + parent;
+    if (from === undefined) yield `${path} was added`;
+    else if (to === undefined) yield `${path} was removed`;
+    else if (typeof from !== 'string' && typeof to !== 'string')
+      yield* compare(from, to, ` of ${path}`);
+    else if (from !== to) yield `${path} changed from ${from} to ${to}`;
+  }
+}
+
+function partsOf({ subtopologies }: Topology): Parts {
+  return new Map(subtopologies.map(subtopologyPart));
+}
+
+function subtopologyPart(subtopology: Subtopology): Part {
+  const named = (kind: string, names: readonly string[]) =>
+    names.map((name): Part => [`${kind} "${name}"`, '']);
+  const copartitionGroups = subtopology.copartitionGroups.map((group) => {
+    const patterns = group.sourceTopicRegex.map((index) => subtopology.sourceTopicRegex[index]);
+    return [...copartitionedTopics(subtopology, group), ...patterns.sort()].join(', ');
+  });
+  const parts = [
+    ...named('source topic', subtopology.sourceTopics),
+    ...named('source topic pattern', subtopology.sourceTopicRegex),
+    ...named('repartition sink topic', subtopology.repartitionSinkTopics),
+    ...subtopology.repartitionSourceTopics.map((topic) => topicPart('repartition source', topic)),
+    ...subtopology.stateChangelogTopics.map((topic) => topicPart('changelog', topic)),
+    ...named('copartition group', copartitionGroups),
+  ];
+  return [`subtopology "${subtopology.subtopologyId}"`, new Map(parts)];
+}
+
+function topicPart(kind: string, topic: TopicInfo): Part {
+  const parts: Part[] = [
+    ['the partition count', String(topic.partitions)],
+    ['the replication factor', String(topic.replicationFactor)],
+    ...topic.topicConfigs.map(({ key, value }): Part => [`config "${key}"`, `"${value}"`]),
+  ];
+  return [`${kind} topic "${topic.name}"`, new Map(parts)];
+}

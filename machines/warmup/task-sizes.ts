@@ -1,0 +1,75 @@
+/** Classifies moving tasks by the size of their changelogs, and decides when to measure them. */
+
+import type { ChangelogQuery, TaskSizeLookup } from '../model/changelog-sizes.ts';
+import type { GroupSettings } from '../model/settings.ts';
+import type { ConfiguredTopology } from '../model/topology.ts';
+import type { DecisionContext } from '../state/decision.ts';
+import type { RefinerResult } from './refine.ts';
+
+/** The longest that a warm-up is held back for a measurement. */
+const TIMEOUT_MS = 2000;
+const HEARTBEAT_SLACK_MS = 1000;
+/** Waiting tasks are measured again after this time, which also retries a failed measurement. */
+const REMEASURE_MS = 30_000;
+
+/** A measurement stays fresh just long enough for the next heartbeat to act on it. */
+function maxAgeMs({ heartbeatIntervalMs }: GroupSettings): number {
+  return TIMEOUT_MS + heartbeatIntervalMs + HEARTBEAT_SLACK_MS;
+}
+
+/** Whether the group's measurement is recent enough to skip a warm-up. */
+export function hasFreshSizes({ changelogSizes, nowMs, settings }: DecisionContext): boolean {
+  if (changelogSizes === undefined) return false;
+  const ageMs = nowMs - changelogSizes.measuredAtMs;
+  return ageMs >= 0 && ageMs <= maxAgeMs(settings);
+}
+
+/** Returns undefined if the deployment cannot measure changelogs. */
+export function taskSizeLookup(
+  configured: ConfiguredTopology,
+  context: DecisionContext,
+): TaskSizeLookup | undefined {
+  const { changelogSizes, settings } = context;
+  if (changelogSizes === undefined) return undefined;
+  const changelogs = changelogsBySubtopology(configured);
+  const isFresh = hasFreshSizes(context);
+  return (subtopologyId, partition) => {
+    let total = 0n;
+    for (const { name } of changelogs.get(subtopologyId) ?? []) {
+      const size = changelogSizes.byTopic.get(name)?.get(partition);
+      if (size === undefined) return 'unmeasured';
+      if (size === 'unknown') return 'large';
+      total += size;
+    }
+    if (total > settings.acceptableRecoveryLag) return 'large';
+    return isFresh ? 'small' : 'unmeasured';
+  };
+}
+
+/**
+ * Returns a query if a staged task is unmeasured. Its result replaces the previous one, so it covers
+ * every move that depends on a size.
+ */
+export function changelogQuery(
+  { state, refinement }: RefinerResult,
+  configured: ConfiguredTopology,
+  settings: GroupSettings,
+): ChangelogQuery | undefined {
+  const isDue = state?.sizes.some((size, movement) => {
+    const plan = state.plans[movement];
+    return size === 'unmeasured' && plan?.outcome === 'staged' && plan.warming !== 'ownerGone';
+  });
+  if (!isDue) return undefined;
+  const tasks = refinement.moves.filter((move) =>
+    move.kind === 'staged' ? move.owner !== undefined : move.reason === 'small',
+  );
+  const changelogs = changelogsBySubtopology(configured);
+  const partitions = tasks.flatMap(({ subtopologyId, partition }) =>
+    (changelogs.get(subtopologyId) ?? []).map(({ name }) => ({ topic: name, partition })),
+  );
+  return { partitions, timeoutMs: TIMEOUT_MS, ttlMs: Math.max(REMEASURE_MS, maxAgeMs(settings)) };
+}
+
+function changelogsBySubtopology({ subtopologies }: ConfiguredTopology) {
+  return new Map(subtopologies.map((entry) => [entry.subtopologyId, entry.stateChangelogTopics]));
+}

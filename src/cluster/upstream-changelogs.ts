@@ -1,0 +1,90 @@
+import type { ChangelogsPort, Clock, Log } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import {
+  type ChangelogQuery,
+  type ChangelogSizes,
+  NOT_MEASURED,
+} from '../../machines/model/changelog-sizes.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
+import type { TopicPartition, UpstreamClient } from '../upstream/client.ts';
+import { EARLIEST, LATEST, type ListedOffset, listOffsets } from '../upstream/list-offsets.ts';
+
+const WARN_INTERVAL_MS = 60_000;
+
+type Dependencies = {
+  readonly upstream: Pick<UpstreamClient, 'requestLeaders'>;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+/** Returns a partition's size, or why it is unknown. */
+type SizeLookup = (partition: TopicPartition) => ListedOffset;
+
+/** Measures changelogs in the upstream cluster, and keeps each group's result until it expires. */
+export class UpstreamChangelogs implements ChangelogsPort {
+  readonly #deps: Dependencies;
+  readonly #results = new Map<string, { sizes: ChangelogSizes; cancelExpiry: () => void }>();
+  readonly #measuring = new Set<string>();
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
+  #isClosed = false;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  sizesOf(groupId: string): ChangelogSizes {
+    return this.#results.get(groupId)?.sizes ?? NOT_MEASURED;
+  }
+
+  measure(groupId: string, query: ChangelogQuery): void {
+    if (this.#isClosed || this.#measuring.has(groupId)) return;
+    this.#measuring.add(groupId);
+    void this.#measure(groupId, query).finally(() => this.#measuring.delete(groupId));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const { cancelExpiry } of this.#results.values()) cancelExpiry();
+  }
+
+  async #measure(groupId: string, query: ChangelogQuery): Promise<void> {
+    const { clock } = this.#deps;
+    const measuredAtMs = clock.nowMs();
+    const sizeOf = await withTimeout(clock, query.timeoutMs, this.#fetchSizes(query.partitions));
+    if (this.#isClosed) return;
+    const byTopic = new Map<string, Map<number, bigint | 'unknown'>>();
+    for (const entry of query.partitions) {
+      const size = sizeOf?.(entry) ?? { reason: `no response within ${query.timeoutMs} ms` };
+      if (typeof size !== 'bigint') this.#warn({ groupId, ...entry, ...size });
+      const sizes = byTopic.get(entry.topic) ?? new Map<number, bigint | 'unknown'>();
+      sizes.set(entry.partition, typeof size === 'bigint' ? size : 'unknown');
+      byTopic.set(entry.topic, sizes);
+    }
+    this.#results.get(groupId)?.cancelExpiry();
+    const cancelExpiry = clock.after(query.ttlMs, () => this.#results.delete(groupId));
+    this.#results.set(groupId, { sizes: { measuredAtMs, byTopic }, cancelExpiry });
+  }
+
+  async #fetchSizes(partitions: readonly TopicPartition[]): Promise<SizeLookup> {
+    try {
+      // Read the start first, so that writes and deletions in between cannot understate the size.
+      const startOf = await listOffsets(this.#deps.upstream, partitions, EARLIEST);
+      const endOf = await listOffsets(this.#deps.upstream, partitions, LATEST);
+      return (partition) => {
+        const [start, end] = [startOf(partition), endOf(partition)];
+        if (typeof start !== 'bigint') return start;
+        if (typeof end !== 'bigint') return end;
+        return end >= start ? end - start : { reason: 'the log was truncated' };
+      };
+    } catch (error) {
+      return () => ({ reason: errorMessage(error) });
+    }
+  }
+
+  #warn(fields: object): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (nowMs - this.#warnedAtMs < WARN_INTERVAL_MS) return;
+    this.#warnedAtMs = nowMs;
+    this.#deps.log.warn(fields, 'Cannot read the size of a changelog, so its task needs a warm-up');
+  }
+}
