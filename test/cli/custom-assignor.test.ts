@@ -174,7 +174,7 @@ describe('a coordinator with a custom assignor', () => {
 
     const second = await openCoordinator(data);
     expect(second.log.lines.map(({ text }) => text)).to.include(
-      'Group setting: streams.assignor.name is "own", which is not registered: the default one stands in for it',
+      'Group setting: streams.assignor.name is "own", which is not registered: using the default assignor',
     );
     expect(await epochOf(second)).to.equal(epoch);
     const newMember = new ScriptedMember(second.connection, { groupId, topics: ['in'] });

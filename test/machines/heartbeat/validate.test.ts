@@ -134,7 +134,7 @@ describe('validateHeartbeat()', () => {
 
   it('rejects unsupported patterns before any other check (REQ-12, X10, R-9)', () => {
     const text =
-      'INVALID_REQUEST: Cannot use topology: subtopology "0" has a source topic pattern, which is not taken here';
+      'INVALID_REQUEST: Cannot use topology: subtopology "0" has a source topic pattern, but patterns are disabled';
     expect(validationError({ ...join, memberId: '', topology: withPattern }, kafka)).to.equal(text);
     const withoutPatterns = resolveBehaviour('kip', { resolveSourceTopicRegex: false });
     expect(

@@ -78,7 +78,7 @@ describe('the journal of a group with rack-aware tags', () => {
     const fixture = new GroupFixture();
     setTags(fixture, 'zone', 'rack');
     expect(journalLines(fixture, 'A', 'zone')).to.deep.equal([
-      'A joined (it lacks the client tag rack); Topology 0 set by A; All topics of the topology are there: group epoch 1 -> 2',
+      'A joined (it lacks the client tag rack); Member A initialized the topology at epoch 0; All topics required by the topology exist: group epoch 1 -> 2',
     ]);
     expect(journalLines(fixture, 'B', 'zone', 'rack')).to.deep.equal([
       'B joined: group epoch 2 -> 3',

@@ -71,7 +71,7 @@ async function describeOne(
 }
 
 describe('handleDescribeConfigs()', () => {
-  it("returns the broker's values for a group without overrides (GC-7)", async () => {
+  it("returns the broker's values for a group without overrides (13.5, GC-7)", async () => {
     const dependencies = await standaloneDependencies({}, { settings: { [INTERVAL]: '0' } });
     const interval = 'streams.assignment.interval.ms';
     expect(

@@ -58,7 +58,7 @@ const unnormalized: readonly string[] = [
   'streams.task.offset.interval.ms',
 ];
 
-const distinct = 'names, none of them empty and none twice, separated by commas';
+const distinct = 'a comma-separated list of unique, non-empty names';
 
 /** Every streams group config under default broker settings, listed independently of the source. */
 const EXPECTED_CONFIGS: ReadonlyMap<string, Row> = new Map([

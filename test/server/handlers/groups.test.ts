@@ -272,7 +272,7 @@ describe('handleDescribe()', () => {
 
   const { error: _error, ...described } = GROUP;
 
-  it('returns every field in version 1, with description status NOT_STORED', async () => {
+  it('returns every field in version 1, with description status NOT_STORED (12.1)', async () => {
     expect(await describeOn(1)).to.deep.equal([
       {
         ...described,
