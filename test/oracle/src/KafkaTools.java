@@ -13,20 +13,20 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.IntConsumer;
 
 /**
- * Runs many commands of Kafka's tools in one JVM: a start costs more than most commands do.
+ * Runs many Kafka tool commands in one JVM, because JVM startup takes longer than most commands.
  *
- * <p>Each input line is {@code {"main": "org.apache.kafka.tools.GroupsCommand", "args": ["--list", ...]}}; each output line is
- * {@code {"code": 0, "output": "..."}}, with what the command wrote on both streams, one after the other as it came. A command
- * that wants to end the process ends its thread only; what it would write after that is not kept. One that takes longer than
- * a minute is left behind and answered with code -1.
+ * <p>Input lines are {@code {"main": "org.apache.kafka.tools.GroupsCommand", "args": [...]}}.
+ * Output lines are {@code {"code": 0, "output": "..."}}, with stdout and stderr interleaved. An
+ * exit call terminates only the command's thread, and later output is discarded. A command that
+ * runs for over a minute is abandoned with code -1.
  */
 public final class KafkaTools {
     private static final ObjectMapper JSON = new ObjectMapper();
     private static final long DEADLINE_MS = 60_000;
 
-    /** Ends a command's thread in place of the process. */
-    private static final class Ended extends Error {
-        Ended() {
+    /** Thrown to terminate a command's thread instead of the process. */
+    private static final class ExitRequested extends Error {
+        ExitRequested() {
             super(null, null, false, false);
         }
     }
@@ -47,25 +47,25 @@ public final class KafkaTools {
         Method main = Class.forName(command.get("main").asText()).getMethod("main", String[].class);
         String[] args = JSON.convertValue(command.get("args"), String[].class);
         ByteArrayOutputStream written = new ByteArrayOutputStream();
-        PrintStream kept = new PrintStream(written, true, StandardCharsets.UTF_8);
-        PrintStream lost = new PrintStream(PrintStream.nullOutputStream());
-        System.setOut(kept);
-        System.setErr(kept);
+        PrintStream captured = new PrintStream(written, true, StandardCharsets.UTF_8);
+        PrintStream discarded = new PrintStream(PrintStream.nullOutputStream());
+        System.setOut(captured);
+        System.setErr(captured);
         AtomicReference<Integer> code = new AtomicReference<>();
         onExit(status -> {
             code.compareAndSet(null, status);
-            System.setOut(lost);
-            System.setErr(lost);
-            throw new Ended();
+            System.setOut(discarded);
+            System.setErr(discarded);
+            throw new ExitRequested();
         });
         Thread thread = new Thread(() -> {
             try {
                 main.invoke(null, (Object) args);
                 code.compareAndSet(null, 0);
             } catch (InvocationTargetException thrown) {
-                if (thrown.getCause() instanceof Ended) return;
+                if (thrown.getCause() instanceof ExitRequested) return;
                 code.compareAndSet(null, 1);
-                thrown.getCause().printStackTrace(kept);
+                thrown.getCause().printStackTrace(captured);
             } catch (IllegalAccessException impossible) {
                 throw new IllegalStateException(impossible);
             }
@@ -73,13 +73,13 @@ public final class KafkaTools {
         thread.setDaemon(true);
         thread.start();
         thread.join(DEADLINE_MS);
-        kept.flush();
+        captured.flush();
         return JSON.createObjectNode()
             .put("code", code.get() == null ? -1 : code.get())
             .put("output", written.toString(StandardCharsets.UTF_8));
     }
 
-    /** Kafka ends the process through a class of its own, which has moved between releases. */
+    /** Intercepts Kafka's Exit class, whose package differs between releases. */
     private static void onExit(IntConsumer end) throws Exception {
         Class<?> exit;
         try {
