@@ -130,7 +130,7 @@ async function start(
           config,
           upstream: config.upstream,
           addresses: storage.addresses,
-          bindToCluster: (clusterId) => storage.bindToCluster(clusterId),
+          clusterStore: storage.cluster,
           openListener: (listen, nodeId) => listeners.open(listen, nodeId),
           coordinator: () => requireStarted(lateBound.router, 'router'),
           log,

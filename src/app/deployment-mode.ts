@@ -12,6 +12,7 @@ import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts'
 import type { Listener } from '../server/listener.ts';
 import type { Standalone } from '../server/standalone.ts';
 import type { StoredAddresses } from '../store/stored-addresses.ts';
+import type { ClusterStore } from '../upstream/cluster-monitor.ts';
 
 const CREATE_TOPICS_TIMEOUT_MS = 30_000;
 
@@ -67,8 +68,7 @@ export function createGatewayMode(dependencies: {
   config: Config;
   upstream: UpstreamConfig;
   addresses: StoredAddresses;
-  /** Rejects if the store belongs to a different cluster. */
-  bindToCluster: (clusterId: string) => Promise<void>;
+  clusterStore: ClusterStore;
   openListener: (listen: HostPort, nodeId: number) => Promise<Listener>;
   coordinator: () => GroupCoordinator;
   log: Log;
@@ -85,6 +85,7 @@ export function createGatewayMode(dependencies: {
     shardCount: config.shards.count,
     coordinator: dependencies.coordinator,
     addressBook: dependencies.addresses,
+    clusterStore: dependencies.clusterStore,
     openListener: async ({ nodeId, host, port }) => {
       const { info } = await openListener({ host: host ?? config.listen.host, port }, nodeId);
       return { host: info.host, port: info.port };
@@ -100,11 +101,7 @@ export function createGatewayMode(dependencies: {
     nodeId: 'bootstrap',
     handlers: ({ handlers }) => gateway.handlers(handlers),
     versions: () => (listener) => gateway.versions(listener),
-    async ready() {
-      await gateway.ready({ failFast: upstream.failFast });
-      const clusterId = gateway.clusterId();
-      if (clusterId !== null) await dependencies.bindToCluster(clusterId);
-    },
+    ready: () => gateway.ready({ failFast: upstream.failFast }),
     isReachable: () => gateway.isReachable(),
     registerMetrics: (metrics) => metrics.watchPlaceholders(() => gateway.placeholders()),
     close: () => gateway.close(),

@@ -3,13 +3,14 @@ import type { JournalPort, Log, RecordLog } from '../../actors/ports.ts';
 import type { Config } from '../config/config.ts';
 import { systemClock } from '../lib/clock.ts';
 import { ConfigOverrides } from '../store/config-overrides.ts';
-import { bindToCluster, type Identity, loadIdentity } from '../store/identity.ts';
+import { type Identity, loadIdentity } from '../store/identity.ts';
 import type { KeyValues } from '../store/key-values.ts';
 import { type JournalReader, LevelJournal } from '../store/level/level-journal.ts';
 import { LevelKeyValues } from '../store/level/level-key-values.ts';
 import { LevelLog } from '../store/level/level-log.ts';
 import { MemoryKeyValues } from '../store/memory-key-values.ts';
 import { StoredAddresses } from '../store/stored-addresses.ts';
+import { StoredCluster } from '../store/stored-cluster.ts';
 
 /** All persistent state, backed by one key-value store. */
 export type Storage = {
@@ -19,8 +20,7 @@ export type Storage = {
   readonly overrides: ConfigOverrides;
   readonly identity: Identity;
   readonly addresses: StoredAddresses;
-  /** Records the upstream cluster id. Rejects with `StoreError` if the store has another one. */
-  bindToCluster(clusterId: string): Promise<void>;
+  readonly cluster: StoredCluster;
   close(): Promise<void>;
 };
 
@@ -51,8 +51,7 @@ export async function openStorage(config: Config, log: Log): Promise<Storage> {
       overrides: await ConfigOverrides.open(keyValues),
       identity,
       addresses: new StoredAddresses(keyValues),
-      bindToCluster: (clusterId) =>
-        bindToCluster(keyValues, { clusterId, dataDir: config.store.dataDir }),
+      cluster: new StoredCluster(keyValues, config.store.dataDir),
       async close() {
         await journal.close();
         await recordLog.close();

@@ -56,6 +56,16 @@ export class TopicListCache {
     return changed;
   }
 
+  /** Removes deleted topics ahead of the next listing, so that patterns stop matching them. */
+  remove(names: readonly string[]): void {
+    if (this.list === undefined || names.length === 0) return;
+    const removed = new Set(names);
+    this.update(
+      this.list.names.filter((name) => !removed.has(name)),
+      this.listedAtMs,
+    );
+  }
+
   get latest(): TopicList | undefined {
     return this.list;
   }

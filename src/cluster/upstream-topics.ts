@@ -1,17 +1,17 @@
 import type { Clock, Log, TopicList, TopicsPort } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
-import type { TopicMetadata, TopicsView } from '../../machines/model/topics.ts';
+import { truncateList } from '../../machines/lib/truncate-list.ts';
+import type { ErrorName } from '../../machines/model/errors.ts';
+import type { TopicsView } from '../../machines/model/topics.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { TopicListCache } from './topic-list-cache.ts';
+import { TopicMetadataCache, type TopicSnapshot } from './topic-metadata-cache.ts';
 
-/** One topic in a metadata response. `unavailable` means a transient error. */
-export type TopicSnapshot = {
-  readonly name: string;
-  readonly metadata: TopicMetadata | 'missing' | 'unavailable';
-};
-
-/** Fetches one snapshot per name. Rejects if the request fails. */
-export type FetchTopics = (names: readonly string[]) => Promise<readonly TopicSnapshot[]>;
+/** Fetches one snapshot per name, if possible not from the source `avoid`. Rejects on failure. */
+export type FetchTopics = (
+  names: readonly string[],
+  avoid?: string,
+) => Promise<readonly TopicSnapshot[]>;
 
 /** Fetches all topic names, and snapshots of the selected topics. Rejects if the request fails. */
 export type FetchAllTopics = (isWanted: (name: string) => boolean) => Promise<{
@@ -43,26 +43,21 @@ const TOPICS_PER_REQUEST = 2_000;
 const TRACKED_TOPICS_MAX = 100_000;
 /** How long a caller waits for an on-demand fetch. */
 const FETCH_WAIT_MS = 5_000;
+/** The time between the first report of a lost topic and its confirmation. */
+const CONFIRMATION_DELAY_MS = 2_000;
+const CONFIRMATION_POLL_MS = 500;
 
-/**
- * Caches and polls the metadata of the upstream topics that are in use.
- *
- * New topics and partitions take effect immediately. A deletion, a lower partition count or a new
- * topic id must be reported by two consecutive fetches. Otherwise one lagging broker could make a
- * group lose its tasks.
- */
+/** Polls the metadata of the upstream topics that are in use, and fetches it on demand. */
 export class UpstreamTopics implements TopicsPort {
   private readonly deps: UpstreamTopicsDependencies;
-  /** Null marks a topic that is known not to exist. */
-  private readonly cache = new Map<string, TopicMetadata | null>();
-  /** Changes that await confirmation by a second fetch, as JSON by topic name. */
-  private readonly unconfirmed = new Map<string, string>();
+  private readonly cache: TopicMetadataCache;
   private readonly lastUsedMs = new Map<string, number>();
   private readonly pendingFetches = new Map<string, Promise<void>>();
   private readonly topicList: TopicListCache;
   private listing: Promise<void> | undefined;
   private readonly listeners: ((names: readonly string[]) => void)[] = [];
-  private currentView: TopicsView = viewOf(new Map());
+  private nextBatch: Set<string> | undefined;
+  private lastBatchResult = Promise.resolve(true);
   private fastPollIndex = 0;
   private polling: Promise<void> | undefined;
   private isRefreshQueued = false;
@@ -71,11 +66,12 @@ export class UpstreamTopics implements TopicsPort {
 
   constructor(deps: UpstreamTopicsDependencies) {
     this.deps = deps;
+    this.cache = new TopicMetadataCache(Math.min(CONFIRMATION_DELAY_MS, deps.pollMs));
     this.topicList = new TopicListCache(deps.listPollMs);
   }
 
   view(): TopicsView {
-    return this.currentView;
+    return this.cache.view();
   }
 
   onChange(listener: (names: readonly string[]) => void): void {
@@ -87,9 +83,12 @@ export class UpstreamTopics implements TopicsPort {
     return names.every((name) => this.cache.has(name));
   }
 
-  /** Like {@link ensureKnown}, but skips the fetch if all topics are cached, even as missing. */
+  /**
+   * Like {@link ensureKnown}, but skips the fetch if all topics are cached, even as missing. Returns
+   * whether each topic is now cached or known to be forbidden.
+   */
   async ensureCached(names: readonly string[]): Promise<boolean> {
-    return this.isCached(names) || this.ensureKnown(names);
+    return this.isCached(names) || (await this.ensureKnown(names)) || this.isResolved(names);
   }
 
   /**
@@ -99,7 +98,9 @@ export class UpstreamTopics implements TopicsPort {
   async ensureKnown(names: readonly string[]): Promise<boolean> {
     const nowMs = this.deps.clock.monotonicMs();
     for (const name of names) this.track(name, nowMs);
-    const unresolved = names.filter((name) => !this.cache.get(name) && this.lastUsedMs.has(name));
+    const unresolved = names.filter(
+      (name) => !this.cache.exists(name) && this.lastUsedMs.has(name),
+    );
     const toFetch = unresolved.filter((name) => !this.pendingFetches.has(name));
     if (toFetch.length > 0) {
       const fetching = this.fetchTopics(toFetch).catch((error: unknown) => this.logFailure(error));
@@ -111,6 +112,38 @@ export class UpstreamTopics implements TopicsPort {
     const fetches = new Set(unresolved.flatMap((name) => this.pendingFetches.get(name) ?? []));
     if (fetches.size > 0) await withTimeout(this.deps.clock, FETCH_WAIT_MS, Promise.all(fetches));
     return this.isCached(names);
+  }
+
+  /**
+   * Fetches the topics even if they are cached, and waits until any reported loss is confirmed or
+   * refuted. Returns whether the view became current within `FETCH_WAIT_MS`. Never rejects.
+   */
+  async ensureCurrent(names: readonly string[]): Promise<boolean> {
+    const { clock } = this.deps;
+    const startMs = clock.monotonicMs();
+    for (const name of names) this.track(name, startMs);
+    for (let pending = names; pending.length > 0; ) {
+      const remainingMs = startMs + FETCH_WAIT_MS - clock.monotonicMs();
+      if (remainingMs <= 0) return false;
+      if (!(await withTimeout(clock, remainingMs, this.fetchInNextBatch(pending)))) return false;
+      pending = pending.filter((name) => this.cache.isUnconfirmed(name));
+      if (pending.length > 0) {
+        await new Promise<void>((resolve) => clock.after(CONFIRMATION_POLL_MS, resolve));
+      }
+    }
+    return this.isResolved(names);
+  }
+
+  /** Names the missing permission if the latest fetch of any of these topics was denied. */
+  authorizationFailure(names: readonly string[]): string | undefined {
+    const forbidden = names.filter((name) => this.cache.isForbidden(name));
+    return forbidden.length === 0 ? undefined : describeForbidden(forbidden);
+  }
+
+  /** Corrects the coordinator's error for a topic that is absent because it is forbidden. */
+  refineError(name: string, error: ErrorName): ErrorName {
+    const isHidden = error === 'UNKNOWN_TOPIC_OR_PARTITION' && this.cache.isForbidden(name);
+    return isHidden ? 'TOPIC_AUTHORIZATION_FAILED' : error;
   }
 
   async listAll(): Promise<TopicList> {
@@ -154,6 +187,10 @@ export class UpstreamTopics implements TopicsPort {
     else this.isRefreshQueued = true;
   }
 
+  private isResolved(names: readonly string[]): boolean {
+    return names.every((name) => this.cache.has(name) || this.cache.isForbidden(name));
+  }
+
   private track(name: string, nowMs: number): void {
     if (this.lastUsedMs.size < TRACKED_TOPICS_MAX || this.lastUsedMs.has(name)) {
       this.lastUsedMs.set(name, nowMs);
@@ -182,8 +219,9 @@ export class UpstreamTopics implements TopicsPort {
     const { pollMs, random } = this.deps;
     const fastDelayMs = FAST_POLL_DELAYS_MS[this.fastPollIndex] ?? Number.POSITIVE_INFINITY;
     this.fastPollIndex += 1;
-    // Confirm pending changes as soon as possible.
-    if (this.unconfirmed.size > 0) return Math.min(fastDelayMs, pollMs, FAST_POLL_DELAYS_MS[0]);
+    if (this.cache.unconfirmedSource !== undefined) {
+      return Math.min(fastDelayMs, pollMs, CONFIRMATION_POLL_MS);
+    }
     return Math.min(fastDelayMs, pollMs * (1 + JITTER * (2 * random() - 1)));
   }
 
@@ -205,20 +243,18 @@ export class UpstreamTopics implements TopicsPort {
     await this.fetchTopics([...this.lastUsedMs.keys()]);
   }
 
-  /** Lists all topics, and treats tracked topics that are not listed as missing. */
   private async fetchAllTopics(): Promise<void> {
     const tracked = [...this.lastUsedMs.keys()];
     const { names, snapshots } = await this.deps.fetchAllTopics((name) =>
       this.lastUsedMs.has(name),
     );
+    this.applySnapshots(snapshots);
     const existing = new Set(names);
     const absent = tracked.filter((name) => !existing.has(name));
-    this.applySnapshots([
-      ...snapshots,
-      ...absent.map((name) => ({ name, metadata: 'missing' as const })),
-    ]);
+    // The list omits forbidden topics too. Only a request by name tells them from missing ones.
+    await this.fetchTopics(absent);
     // A topic stays in the list until its deletion is confirmed.
-    const unconfirmedDeletions = absent.filter((name) => this.cache.get(name));
+    const unconfirmedDeletions = absent.filter((name) => this.cache.exists(name));
     const changed = this.topicList.update(
       [...names, ...unconfirmedDeletions],
       this.deps.clock.monotonicMs(),
@@ -228,42 +264,58 @@ export class UpstreamTopics implements TopicsPort {
 
   private evict(name: string): void {
     this.lastUsedMs.delete(name);
-    this.unconfirmed.delete(name);
     // No group uses the topic, so listeners are not notified.
-    if (this.cache.delete(name)) this.currentView = viewOf(this.cache);
+    this.cache.delete(name);
+  }
+
+  /**
+   * Fetches the topics with a request that starts after this call, and returns whether it succeeded.
+   * Callers that arrive during one such request share the next.
+   */
+  private fetchInNextBatch(names: readonly string[]): Promise<boolean> {
+    if (this.nextBatch === undefined) {
+      const batch = new Set<string>();
+      this.nextBatch = batch;
+      this.lastBatchResult = this.lastBatchResult.then(async () => {
+        this.nextBatch = undefined;
+        try {
+          await this.fetchTopics([...batch]);
+          return true;
+        } catch (error) {
+          this.logFailure(error);
+          return false;
+        }
+      });
+    }
+    for (const name of names) if (this.lastUsedMs.has(name)) this.nextBatch.add(name);
+    return this.lastBatchResult;
   }
 
   private async fetchTopics(names: readonly string[]): Promise<void> {
     for (let from = 0; from < names.length; from += TOPICS_PER_REQUEST) {
-      this.applySnapshots(
-        await this.deps.fetchTopics(names.slice(from, from + TOPICS_PER_REQUEST)),
-      );
+      const avoid = this.cache.unconfirmedSource;
+      const chunk = names.slice(from, from + TOPICS_PER_REQUEST);
+      this.applySnapshots(await this.deps.fetchTopics(chunk, avoid), avoid);
     }
   }
 
-  private applySnapshots(snapshots: readonly TopicSnapshot[]): void {
+  private applySnapshots(snapshots: readonly TopicSnapshot[], avoided?: string): void {
+    this.warnIfNewlyForbidden(snapshots);
+    const nowMs = this.deps.clock.monotonicMs();
     const changed = snapshots.flatMap((snapshot) =>
-      this.applySnapshot(snapshot) ? snapshot.name : [],
+      this.cache.apply(snapshot, nowMs, avoided) ? snapshot.name : [],
     );
     if (changed.length === 0) return;
-    this.currentView = viewOf(this.cache);
+    this.topicList.remove(changed.filter((name) => !this.cache.exists(name)));
     this.deps.log.debug({ topics: changed }, 'Upstream topic metadata changed');
     for (const listener of this.listeners) listener(changed);
   }
 
-  /** Returns whether the topic's visible metadata changed. */
-  private applySnapshot({ name, metadata }: TopicSnapshot): boolean {
-    if (metadata === 'unavailable') return false;
-    const before = this.cache.get(name) ?? null;
-    const after = metadata === 'missing' ? null : metadata;
-    const serialized = JSON.stringify(after);
-    if (needsConfirmation(before, after) && this.unconfirmed.get(name) !== serialized) {
-      this.unconfirmed.set(name, serialized);
-      return false;
-    }
-    this.unconfirmed.delete(name);
-    this.cache.set(name, after);
-    return serialized !== JSON.stringify(before);
+  private warnIfNewlyForbidden(snapshots: readonly TopicSnapshot[]): void {
+    const names = snapshots
+      .filter(({ name, metadata }) => metadata === 'forbidden' && !this.cache.isForbidden(name))
+      .map(({ name }) => name);
+    if (names.length > 0) this.deps.log.warn({ count: names.length }, describeForbidden(names));
   }
 
   private logFailure(error: unknown): void {
@@ -272,17 +324,6 @@ export class UpstreamTopics implements TopicsPort {
   }
 }
 
-/** Whether the topic was deleted, was recreated or lost partitions. */
-function needsConfirmation(before: TopicMetadata | null, after: TopicMetadata | null): boolean {
-  if (before === null) return false;
-  return (
-    after === null ||
-    after.topicId !== before.topicId ||
-    after.partitionCount < before.partitionCount
-  );
-}
-
-function viewOf(cache: ReadonlyMap<string, TopicMetadata | null>): TopicsView {
-  const topics = new Map(cache);
-  return { topic: (name) => topics.get(name) ?? undefined };
+function describeForbidden(names: readonly string[]): string {
+  return `The gateway needs the DESCRIBE permission on these upstream topics: ${truncateList(names)}`;
 }

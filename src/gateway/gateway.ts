@@ -1,6 +1,5 @@
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { Clock, GroupWatcher, Log, TopicCreatorPort, TopicsPort } from '../../actors/ports.ts';
-import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import { effectiveTopology } from '../../machines/topology/resolve-topology.ts';
 import { requiredTopics } from '../../machines/topology/topology.ts';
@@ -9,11 +8,11 @@ import { UpstreamTopics } from '../cluster/upstream-topics.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import { UpstreamClient } from '../upstream/client.ts';
 import { type AddressBook, ClusterMap, type OpenListener } from '../upstream/cluster-map.ts';
+import { ClusterMonitor, type ClusterStore } from '../upstream/cluster-monitor.ts';
 import type { Address } from '../upstream/connection.ts';
 import { upstreamTopicCreator } from '../upstream/create-topics.ts';
 import { allTopicsFetcher, topicFetcher } from '../upstream/fetch-metadata.ts';
 import { UpstreamPool } from '../upstream/pool.ts';
-import { UpstreamError } from '../upstream/upstream-error.ts';
 import { apis } from '../wire/apis.ts';
 import { GatewayApiVersions } from './api-versions.ts';
 import { ConfigHandlers } from './handlers/configs.ts';
@@ -47,6 +46,7 @@ export type GatewayDependencies = {
   /** A getter, because the coordinator is constructed after the gateway. */
   readonly coordinator: () => GroupCoordinator;
   readonly addressBook: AddressBook;
+  readonly clusterStore: ClusterStore;
   readonly openListener: OpenListener;
   readonly clock: Clock;
   readonly log: Log;
@@ -87,8 +87,6 @@ export interface Gateway {
   close(): void;
 }
 
-const RETRY_FIRST_MS = 200;
-const RETRY_MAX_MS = 5_000;
 /** APIs that the gateway handles by itself, in every version that the codec supports. */
 const localVersions: VersionTable = new Map(
   [
@@ -114,8 +112,8 @@ export function createGateway(deps: GatewayDependencies): Gateway {
   });
   const forwarder = new Forwarder({ pool, clusterMap, clock, log });
   const topics = new UpstreamTopics({
-    fetchTopics: topicFetcher(pool, clusterMap),
-    fetchAllTopics: allTopicsFetcher(pool, clusterMap),
+    fetchTopics: topicFetcher(upstream, clusterMap),
+    fetchAllTopics: allTopicsFetcher(upstream, clusterMap),
     clock,
     log,
     pollMs: deps.metadataPollMs,
@@ -124,7 +122,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     namesInUse: () => namesInUse(coordinator()),
   });
   const topicCreator = new TopicCreator({
-    createTopics: upstreamTopicCreator(pool, () => topics.refresh()),
+    createTopics: upstreamTopicCreator(upstream, () => topics.refresh()),
     exists: (name) => topics.view().topic(name) !== undefined,
     clock,
     log,
@@ -138,9 +136,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     shardCount: deps.shardCount,
     stateOf: (groupId) => coordinator().view(groupId)?.group.state,
   });
-  let isReachable = false;
-  let isClosed = false;
-  let cancelTimer = (): void => undefined;
+  const monitor = new ClusterMonitor({ pool, clusterMap, store: deps.clusterStore, clock, log });
 
   function handlers(local: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
     const shared = {
@@ -196,47 +192,6 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     return table;
   }
 
-  async function refreshBrokers(): Promise<void> {
-    try {
-      await pool.refresh();
-      if (!isReachable) log.info({ brokers: clusterMap.aliveIds }, 'Upstream is reachable');
-      isReachable = true;
-    } catch (error) {
-      if (isReachable) log.warn({ reason: errorMessage(error) }, 'Upstream cannot be reached');
-      isReachable = false;
-      throw error;
-    }
-    await pool.connectAll();
-  }
-
-  async function waitForUpstream(failFast: boolean): Promise<void> {
-    for (let attempt = 0; !isClosed; attempt++) {
-      try {
-        await refreshBrokers();
-        return;
-      } catch (error) {
-        if (failFast || isClosed || !(error instanceof UpstreamError)) throw error;
-        const waitMs = Math.min(RETRY_FIRST_MS * 2 ** attempt, RETRY_MAX_MS);
-        if (attempt === 0) log.warn({ reason: error.message }, 'Upstream cannot be reached yet');
-        await new Promise<void>((resolve) => {
-          cancelTimer = clock.after(waitMs, resolve);
-        });
-      }
-    }
-  }
-
-  /** Periodically refreshes the broker list and sweeps placeholders, until the gateway closes. */
-  function scheduleMaintenance(): void {
-    if (isClosed) return;
-    cancelTimer = clock.after(deps.metadataPollMs, () => {
-      const sweepAndReschedule = (): void => {
-        placeholders.sweep(coordinator().groupIds());
-        scheduleMaintenance();
-      };
-      refreshBrokers().then(sweepAndReschedule, sweepAndReschedule);
-    });
-  }
-
   return {
     topics,
     topicCreator,
@@ -245,18 +200,16 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     versions: (listener) => apiVersions.forListener(listener).versions,
     async ready({ failFast }) {
       await clusterMap.openStoredListeners();
-      await waitForUpstream(failFast);
-      if (isClosed) return;
+      if (!(await monitor.connect(failFast))) return;
       apiVersions.checkBrokers();
       topics.start();
-      scheduleMaintenance();
+      void monitor.run(deps.metadataPollMs, () => placeholders.sweep(coordinator().groupIds()));
     },
     clusterId: () => clusterMap.clusterId,
-    isReachable: () => isReachable,
+    isReachable: () => monitor.isReachable,
     placeholders: () => placeholders.counts(),
     close() {
-      isClosed = true;
-      cancelTimer();
+      monitor.close();
       topics.stop();
       placeholders.close();
       pool.close();

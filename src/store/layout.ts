@@ -16,6 +16,8 @@ export const prefixes = {
   overrides: 0x30,
   /** Key: node id (int32). Value: the gateway's address for that node as JSON. */
   addresses: 0x40,
+  /** A single key. Value: the upstream cluster's id and broker addresses as JSON. */
+  upstreamBrokers: 0x41,
   /** A single key. Value: cluster id, node id, mode and upstream cluster id as JSON. */
   identity: 0x50,
   /** Key: group id length (uint16), group id, sequence (uint64). Value: the entry as JSON. */

@@ -4,9 +4,9 @@ import { collectErrorCodes } from '../wire/collect-error-codes.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
 import { highestCommonVersion } from './broker-versions.ts';
 import type { ClusterMap } from './cluster-map.ts';
-import type { Address, RequestOptions, UpstreamConnection } from './connection.ts';
+import type { RequestOptions, UpstreamConnection } from './connection.ts';
 import { LookupCache } from './lookup-cache.ts';
-import type { UpstreamPool } from './pool.ts';
+import type { MetadataResult, UpstreamPool } from './pool.ts';
 import { formatErrorCode, UpstreamError } from './upstream-error.ts';
 
 export type UpstreamClientDependencies = {
@@ -53,16 +53,8 @@ export class UpstreamClient {
     return this.#pool.withAny((connection) => connection.request(name, body));
   }
 
-  /**
-   * Fetches topic metadata without creating topics, and updates the broker list.
-   *
-   * @param topics Null selects all topics.
-   * @param avoid A broker to ask only if no other responds.
-   */
-  metadata(
-    topics: readonly string[] | null,
-    avoid?: Address,
-  ): Promise<{ readonly response: ResponseOf<'Metadata'>; readonly source: Address }> {
+  /** See {@link UpstreamPool.metadata}. */
+  metadata(topics: readonly string[] | null, avoid?: string): Promise<MetadataResult> {
     return this.#pool.metadata(topics, avoid);
   }
 

@@ -98,7 +98,8 @@ export class ClusterMap {
   /**
    * Applies the full broker list of a Metadata response and opens any missing listeners.
    *
-   * @throws UpstreamError if a listener cannot be opened. The response must not reach the client.
+   * @throws UpstreamError if a listener cannot be opened or the cluster id has changed. The
+   *   response must not reach the client.
    */
   async update(metadata: {
     readonly nodes: readonly UpstreamNode[];
@@ -107,6 +108,10 @@ export class ClusterMap {
   }): Promise<void> {
     // A broker that has just started may not know the others yet.
     if (metadata.nodes.length === 0) return;
+    if (this.cluster !== null && (metadata.clusterId ?? this.cluster) !== this.cluster) {
+      const message = `A broker reported cluster id ${metadata.clusterId}, expected ${this.cluster}`;
+      throw new UpstreamError('rejected', message);
+    }
     if (metadata.nodes.some((node) => this.isNewOrChanged(node))) {
       this.nodesById = new Map([
         ...this.nodesById,

@@ -1,14 +1,14 @@
 import { byCodeUnits } from '../../machines/model/ids.ts';
 import type { TopicMetadata } from '../../machines/model/topics.ts';
-import type { FetchAllTopics, FetchTopics, TopicSnapshot } from '../cluster/upstream-topics.ts';
+import type { TopicSnapshot } from '../cluster/topic-metadata-cache.ts';
+import type { FetchAllTopics, FetchTopics } from '../cluster/upstream-topics.ts';
 import type { ResponseOf } from '../wire/apis.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
+import type { UpstreamClient } from './client.ts';
 import type { ClusterMap } from './cluster-map.ts';
-import type { UpstreamPool } from './pool.ts';
 
 const MISSING_TOPIC_ERRORS: readonly number[] = [
   ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION,
-  ERROR_CODES.TOPIC_AUTHORIZATION_FAILED,
   ERROR_CODES.INVALID_TOPIC_EXCEPTION,
 ];
 
@@ -19,27 +19,17 @@ type MetadataTopic = ResponseOf<'Metadata'>['topics'][number];
  *
  * Partition racks use each broker's last known rack, so a broker outage does not change them.
  */
-export function topicFetcher(pool: UpstreamPool, clusterMap: ClusterMap): FetchTopics {
-  return async (names) => {
-    const connection = await pool.any();
-    const response = await connection.request('Metadata', {
-      topics: names.map((name) => ({ name })),
-      allowAutoTopicCreation: false,
-    });
-    await pool.applyMetadata(response);
-    return response.topics.map((topic) => toSnapshot(topic, clusterMap));
+export function topicFetcher(upstream: UpstreamClient, clusterMap: ClusterMap): FetchTopics {
+  return async (names, avoid) => {
+    const { response, source } = await upstream.metadata(names, avoid);
+    return response.topics.map((topic) => toSnapshot(topic, source, clusterMap));
   };
 }
 
 /** Like {@link topicFetcher}, but for all topics in the cluster. */
-export function allTopicsFetcher(pool: UpstreamPool, clusterMap: ClusterMap): FetchAllTopics {
+export function allTopicsFetcher(upstream: UpstreamClient, clusterMap: ClusterMap): FetchAllTopics {
   return async (isWanted) => {
-    const connection = await pool.any();
-    const response = await connection.request('Metadata', {
-      topics: null,
-      allowAutoTopicCreation: false,
-    });
-    await pool.applyMetadata(response);
+    const { response, source } = await upstream.metadata(null);
     const topics = response.topics.filter(
       ({ errorCode: code }) => !MISSING_TOPIC_ERRORS.includes(code),
     );
@@ -47,16 +37,19 @@ export function allTopicsFetcher(pool: UpstreamPool, clusterMap: ClusterMap): Fe
       names: topics.flatMap(({ name }) => name ?? []),
       snapshots: topics
         .filter(({ name }) => name !== null && isWanted(name))
-        .map((topic) => toSnapshot(topic, clusterMap)),
+        .map((topic) => toSnapshot(topic, source, clusterMap)),
     };
   };
 }
 
-function toSnapshot(topic: MetadataTopic, clusterMap: ClusterMap): TopicSnapshot {
+function toSnapshot(topic: MetadataTopic, source: string, clusterMap: ClusterMap): TopicSnapshot {
   const name = topic.name ?? '';
-  if (MISSING_TOPIC_ERRORS.includes(topic.errorCode)) return { name, metadata: 'missing' };
-  if (topic.errorCode !== ERROR_CODES.NONE) return { name, metadata: 'unavailable' };
-  return { name, metadata: toTopicMetadata(name, topic, clusterMap) };
+  if (MISSING_TOPIC_ERRORS.includes(topic.errorCode)) return { name, source, metadata: 'missing' };
+  if (topic.errorCode === ERROR_CODES.TOPIC_AUTHORIZATION_FAILED) {
+    return { name, source, metadata: 'forbidden' };
+  }
+  if (topic.errorCode !== ERROR_CODES.NONE) return { name, source, metadata: 'unavailable' };
+  return { name, source, metadata: toTopicMetadata(name, topic, clusterMap) };
 }
 
 function toTopicMetadata(

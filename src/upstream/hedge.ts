@@ -9,7 +9,7 @@ export type HedgeOptions<Target, Result> = {
   readonly discard?: ((result: Result) => void) | undefined;
 };
 
-const HEDGE_DELAY_MS = 1_000;
+export const HEDGE_DELAY_MS = 1_000;
 /** Keeps a request that is slow on every broker from spreading over the whole cluster. */
 const CONCURRENT_ATTEMPTS_MAX = 3;
 

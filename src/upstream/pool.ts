@@ -1,14 +1,15 @@
 import { setMaxListeners } from 'node:events';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
-import { VERSION } from '../lib/version.ts';
+import { formatAddress, type Software } from '../client/transport.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
 import type { ResponseOf } from '../wire/apis.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
-import type { BrokerVersions } from './broker-versions.ts';
-import { highestCommonVersion } from './broker-versions.ts';
+import { type BrokerVersions, highestCommonVersion } from './broker-versions.ts';
 import type { ClusterMap } from './cluster-map.ts';
-import type { Address, ConnectionOptions, Software } from './connection.ts';
-import { UpstreamConnection } from './connection.ts';
+import type { Address, UpstreamConnection } from './connection.ts';
+import { Endpoint } from './endpoint.ts';
+import { HEDGE_DELAY_MS, hedge } from './hedge.ts';
 import { formatErrorCode, UpstreamError } from './upstream-error.ts';
 
 export type PoolDependencies = {
@@ -18,96 +19,92 @@ export type PoolDependencies = {
   readonly log: Log;
 };
 
-const CLIENT_ID = 'headgate';
-const SOFTWARE: Software = { name: 'headgate', version: VERSION };
-const CONNECT_TIMEOUT_MS = 10_000;
-const REQUEST_TIMEOUT_MS = 30_000;
-/** The limit for each of the gateway's own connections. */
-const IN_FLIGHT_MAX = 1_000;
-/** The limit for a client link. `requests.in.flight.max` is expected to be lower. */
-const CLIENT_IN_FLIGHT_MAX = 10_000;
-const BACK_OFF_FIRST_MS = 100;
-const BACK_OFF_MAX_MS = 5_000;
-const COORDINATORS_MAX = 100_000;
-const GROUP_KEY_TYPE = 0;
-const COORDINATOR_KEYS_SINCE = 4;
+/** A cluster's id and its brokers' addresses. */
+export type KnownCluster = { readonly clusterId: string; readonly brokers: readonly Address[] };
 
-/** The shared connection to one address and its reconnect back-off. */
-type PoolEntry = {
-  connection: UpstreamConnection | undefined;
-  connecting: Promise<UpstreamConnection> | undefined;
-  failures: number;
-  /** On the monotonic clock. */
-  retryAtMs: number;
-  lastError: UpstreamError | undefined;
+export type MetadataResult = {
+  readonly response: ResponseOf<'Metadata'>;
+  /** The `host:port` of the broker that responded. */
+  readonly source: string;
 };
 
+const REPORTED_FAILURES_MAX = 3;
+const closeConnection = (connection: UpstreamConnection): void => connection.close();
+
 /**
- * Keeps one shared connection per broker for the gateway's own requests, and opens dedicated
- * connections for clients and placeholder joins.
+ * Selects upstream brokers and provides connections to them. Methods reject with
+ * {@link UpstreamError}.
  *
- * Shared connections reconnect with exponential back-off. During the back-off, callers immediately
- * get the last connection error.
+ * Work that any broker can do rotates over the live brokers, then falls back to the bootstrap and
+ * stored addresses. Addresses that recently failed or were slow come last.
  */
 export class UpstreamPool {
-  private readonly deps: PoolDependencies;
-  private readonly entries = new Map<string, PoolEntry>();
-  private readonly versionsById = new Map<number, BrokerVersions>();
-  private readonly coordinators = new Map<string, number>();
-  /** Connections returned by {@link open} that are still open. */
-  private readonly dedicated = new Set<UpstreamConnection>();
-  private refreshing: Promise<void> | undefined;
-  private readonly closing = new AbortController();
+  readonly #deps: PoolDependencies;
+  readonly #endpoints = new Map<string, Endpoint>();
+  readonly #versionsById = new Map<number, BrokerVersions>();
+  readonly #closing = new AbortController();
+  #stored: KnownCluster | undefined;
+  #refreshing: Promise<unknown> | undefined;
+  #rotation = 0;
 
   constructor(deps: PoolDependencies) {
-    this.deps = deps;
+    this.#deps = deps;
     // Every connection attempt adds a listener, so disable Node's leak warning.
-    setMaxListeners(0, this.closing.signal);
+    setMaxListeners(0, this.#closing.signal);
   }
 
-  /** Returns the versions from the latest connection to a broker, if there was one. */
+  /** Sets the addresses to try after the bootstrap addresses. */
+  useStoredBrokers(cluster: KnownCluster | undefined): void {
+    this.#stored = cluster;
+  }
+
+  /** Returns the versions that a broker last advertised, if it has ever been reached. */
   versionsOf(nodeId: number): BrokerVersions | undefined {
-    return this.versionsById.get(nodeId);
+    return this.#versionsById.get(nodeId);
   }
 
-  /** Returns the shared connection to a broker. @throws UpstreamError */
+  /** Returns the shared connection to a broker. */
   async node(nodeId: number): Promise<UpstreamConnection> {
-    const connection = await this.sharedConnection(this.addressOf(nodeId));
-    this.versionsById.set(nodeId, connection.versions);
+    const connection = await this.#endpointOf(nodeId).shared();
+    this.#versionsById.set(nodeId, connection.versions);
     return connection;
   }
 
-  /** Returns the shared connection to the first reachable broker. @throws UpstreamError */
-  async any(): Promise<UpstreamConnection> {
-    return this.firstReachable((address) => this.sharedConnection(address));
+  /** Runs read-only `work` on any broker's shared connection. It may run on several at once. */
+  withAny<T>(work: (connection: UpstreamConnection) => Promise<T>): Promise<T> {
+    return this.#firstToSucceed(this.#candidates(), async (endpoint) =>
+      work(await endpoint.shared()),
+    );
   }
 
-  async withAny<T>(work: (connection: UpstreamConnection) => Promise<T>): Promise<T> {
-    return work(await this.any());
-  }
-
-  async metadata(names: readonly string[] | null, _avoid?: Address) {
-    const connection = await this.any();
+  /**
+   * Fetches topic metadata from any broker without creating topics, and updates the cluster map.
+   *
+   * @param names Null selects all topics.
+   * @param avoid The source of an earlier result, which is asked only if no other broker responds.
+   */
+  async metadata(names: readonly string[] | null, avoid?: string): Promise<MetadataResult> {
     const topics = names?.map((name) => ({ name })) ?? null;
-    const response = await connection.request('Metadata', {
-      topics,
-      allowAutoTopicCreation: false,
+    // Old brokers lack this flag. The default leaves it out, so that startup can report their age.
+    const body = { topics, allowAutoTopicCreation: topics?.length === 0 };
+    const candidates = moveToEnd(
+      this.#candidates(),
+      ({ address }) => formatAddress(address) === avoid,
+    );
+    const result = await this.#firstToSucceed(candidates, async (endpoint) => {
+      const source = formatAddress(endpoint.address);
+      const response = await (await endpoint.shared()).request('Metadata', body);
+      endpoint.checkClusterId(response.clusterId);
+      if (response.brokers.length > 0) return { response, source };
+      // A broker that is starting knows no brokers, and reports every topic as unknown.
+      throw new UpstreamError('rejected', `The broker at ${source} has no cluster metadata yet`);
     });
-    await this.applyMetadata(response);
-    return { response, source: connection.address };
+    const { brokers: nodes, controllerId, clusterId } = result.response;
+    await this.#deps.clusterMap.update({ nodes, controllerId, clusterId });
+    return result;
   }
 
-  async openPreferring(nodeId: number): Promise<UpstreamConnection> {
-    return this.open(nodeId).catch(() => this.openForClient(undefined, SOFTWARE));
-  }
-
-  /** Connects to the controller, or to any broker if it is unknown. @throws UpstreamError */
-  async controller(): Promise<UpstreamConnection> {
-    const { clusterMap } = this.deps;
-    if (clusterMap.node(clusterMap.controllerId) === undefined) await this.refresh();
-    const { controllerId } = clusterMap;
-    return clusterMap.node(controllerId) === undefined ? this.any() : this.node(controllerId);
-  }
+  private readonly coordinators = new Map<string, number>();
 
   /**
    * Finds a group's upstream coordinator. The result is cached until {@link forgetCoordinator}.
@@ -116,12 +113,11 @@ export class UpstreamPool {
    */
   async coordinatorId(groupId: string): Promise<number> {
     const cached = this.coordinators.get(groupId);
-    if (cached !== undefined && this.deps.clusterMap.node(cached) !== undefined) return cached;
-    const connection = await this.any();
-    const batched =
-      highestCommonVersion(connection.versions, 'FindCoordinator') >= COORDINATOR_KEYS_SINCE;
+    if (cached !== undefined && this.#deps.clusterMap.node(cached) !== undefined) return cached;
+    const connection = await this.withAny(async (any) => any);
+    const batched = highestCommonVersion(connection.versions, 'FindCoordinator') >= 4;
     const response = await connection.request('FindCoordinator', {
-      keyType: GROUP_KEY_TYPE,
+      keyType: 0,
       ...(batched ? { coordinatorKeys: [groupId] } : { key: groupId }),
     });
     const coordinator = batched ? response.coordinators[0] : response;
@@ -132,9 +128,9 @@ export class UpstreamPool {
         `Cannot find the upstream coordinator of group "${groupId}": ${formatErrorCode(code)}`,
       );
     }
-    await this.deps.clusterMap.addNodes([coordinator]);
+    await this.#deps.clusterMap.addNodes([coordinator]);
     // Clearing bounds the cache's size and costs only repeated lookups.
-    if (this.coordinators.size >= COORDINATORS_MAX) this.coordinators.clear();
+    if (this.coordinators.size >= 100_000) this.coordinators.clear();
     this.coordinators.set(groupId, coordinator.nodeId);
     return coordinator.nodeId;
   }
@@ -144,158 +140,172 @@ export class UpstreamPool {
     this.coordinators.delete(groupId);
   }
 
-  /** Refreshes the broker list. Concurrent calls share one request. @throws UpstreamError */
+  /** Refreshes the broker list. Concurrent calls share one request. */
   async refresh(): Promise<void> {
-    this.refreshing ??= this.fetchBrokers().finally(() => {
-      this.refreshing = undefined;
+    this.#refreshing ??= this.metadata([]).finally(() => {
+      this.#refreshing = undefined;
     });
-    await this.refreshing;
+    await this.#refreshing;
   }
 
-  /** Updates the cluster map, which opens listeners for new brokers. @throws UpstreamError */
-  async applyMetadata(response: ResponseOf<'Metadata'>): Promise<void> {
-    await this.deps.clusterMap.update({
-      nodes: response.brokers,
-      controllerId: response.controllerId,
-      clusterId: response.clusterId,
+  /** Connects to every live broker to learn its versions. Never rejects. */
+  connectAll(): Promise<void> {
+    return this.#forEachBroker((nodeId) => this.node(nodeId));
+  }
+
+  /** Updates the versions, feature levels and health of every live broker. Never rejects. */
+  probeAll(): Promise<void> {
+    this.#releaseDepartedBrokers();
+    return this.#forEachBroker(async (nodeId, endpoint) => {
+      const connection = await endpoint.shared();
+      await connection.refreshVersions();
+      this.#versionsById.set(nodeId, connection.versions);
+      endpoint.isSuspect = false;
     });
   }
 
-  /** Connects to every live broker to learn its versions. Failures are ignored. */
-  async connectAll(): Promise<void> {
-    await Promise.allSettled(this.deps.clusterMap.aliveIds.map((id) => this.node(id)));
-  }
-
-  /** Opens a dedicated connection, which the caller must close. @throws UpstreamError */
+  /** Opens a dedicated connection, which the caller must close. */
   async open(nodeId: number): Promise<UpstreamConnection> {
-    const connection = await UpstreamConnection.open(
-      this.addressOf(nodeId),
-      this.connectionOptions(),
+    return this.#endpointOf(nodeId).openDedicated();
+  }
+
+  /** Like {@link open}, but uses another broker if this one is unknown, unreachable or slow. */
+  openPreferring(nodeId: number): Promise<UpstreamConnection> {
+    const node = this.#deps.clusterMap.node(nodeId);
+    const preferred = node && this.#endpointAt(node);
+    const candidates = moveToEnd(this.#candidates(), (endpoint) => endpoint !== preferred);
+    return this.#firstToSucceed(
+      candidates,
+      (endpoint) => endpoint.openDedicated(),
+      closeConnection,
     );
-    if (this.closing.signal.aborted) connection.close();
-    this.dedicated.add(connection);
-    connection.onClose(() => this.dedicated.delete(connection));
-    return connection;
   }
 
   /**
-   * Opens a connection for one client, to any reachable broker if `nodeId` is undefined. The caller
-   * must close it.
-   *
-   * @throws UpstreamError
+   * Opens a connection for one client, to any broker if `nodeId` is undefined. The caller must close
+   * it.
    */
   async openForClient(nodeId: number | undefined, software: Software): Promise<UpstreamConnection> {
-    const options = {
-      ...this.connectionOptions(),
-      inFlightMax: CLIENT_IN_FLIGHT_MAX,
-      software: software.name === '' ? SOFTWARE : software,
-    };
-    if (nodeId === undefined) {
-      return this.firstReachable((address) => UpstreamConnection.open(address, options));
-    }
+    const open = (endpoint: Endpoint) => endpoint.openForClient(software);
+    if (nodeId === undefined)
+      return this.#firstToSucceed(this.#candidates(), open, closeConnection);
     // After a restart, stored listeners accept clients before the broker list has been fetched.
-    if (this.deps.clusterMap.node(nodeId) === undefined) await this.refresh();
-    const connection = await UpstreamConnection.open(this.addressOf(nodeId), options);
-    this.versionsById.set(nodeId, connection.versions);
+    if (this.#deps.clusterMap.node(nodeId) === undefined) await this.refresh();
+    const connection = await open(this.#endpointOf(nodeId));
+    this.#versionsById.set(nodeId, connection.versions);
     return connection;
   }
 
   /** Aborts connection attempts and closes all connections except those opened for clients. */
   close(): void {
-    this.closing.abort();
-    for (const { connection } of this.entries.values()) connection?.close();
-    for (const connection of this.dedicated) connection.close();
+    this.#closing.abort();
+    for (const endpoint of this.#endpoints.values()) endpoint.closeOwnConnections();
   }
 
-  private connectionOptions(): ConnectionOptions {
-    return {
-      clock: this.deps.clock,
-      connectTimeoutMs: CONNECT_TIMEOUT_MS,
-      requestTimeoutMs: REQUEST_TIMEOUT_MS,
-      inFlightMax: IN_FLIGHT_MAX,
-      clientId: CLIENT_ID,
-      software: SOFTWARE,
-      signal: this.closing.signal,
-    };
-  }
-
-  private addressOf(nodeId: number): Address {
-    const node = this.deps.clusterMap.node(nodeId);
-    if (node !== undefined) return node;
+  #endpointOf(nodeId: number): Endpoint {
+    const node = this.#deps.clusterMap.node(nodeId);
+    if (node !== undefined) return this.#endpointAt(node);
     throw new UpstreamError('unreachable', `Upstream broker ${nodeId} is not known`);
   }
 
-  private async fetchBrokers(): Promise<void> {
-    const connection = await this.any();
-    await this.applyMetadata(await connection.request('Metadata', { topics: [] }));
-  }
-
-  /** Tries the known brokers that are alive, then the bootstrap addresses. */
-  private async firstReachable(
-    connect: (address: Address) => Promise<UpstreamConnection>,
-  ): Promise<UpstreamConnection> {
-    const { clusterMap, bootstrap } = this.deps;
-    const alive = clusterMap.aliveIds.map((id) => this.addressOf(id));
-    let lastError: unknown;
-    for (const address of [...alive, ...bootstrap]) {
-      try {
-        return await connect(address);
-      } catch (error) {
-        lastError = error;
-      }
-    }
-    const message = `No upstream broker is reachable: ${errorMessage(lastError)}`;
-    throw new UpstreamError('unreachable', message, { cause: lastError });
-  }
-
-  private async sharedConnection(address: Address): Promise<UpstreamConnection> {
-    if (this.closing.signal.aborted) {
-      throw new UpstreamError('lost', 'The gateway is shutting down');
-    }
-    const entry = this.getOrCreateEntry(`${address.host}:${address.port}`);
-    if (entry.connection?.isOpen) return entry.connection;
-    if (entry.connecting !== undefined) return entry.connecting;
-    if (entry.lastError !== undefined && this.deps.clock.monotonicMs() < entry.retryAtMs) {
-      throw entry.lastError;
-    }
-    entry.connecting = this.connect(entry, address).finally(() => {
-      entry.connecting = undefined;
+  #endpointAt(address: Address): Endpoint {
+    const key = formatAddress(address);
+    const existing = this.#endpoints.get(key);
+    if (existing !== undefined) return existing;
+    const { bootstrap, clusterMap, clock, log } = this.#deps;
+    // A configured address that leads to another cluster must fail startup instead of being skipped.
+    const isConfigured = bootstrap.some((configured) => formatAddress(configured) === key);
+    const endpoint = new Endpoint(address, {
+      clock,
+      log,
+      signal: this.#closing.signal,
+      expectedClusterId: () =>
+        clusterMap.clusterId ?? (isConfigured ? null : (this.#stored?.clusterId ?? null)),
     });
-    return entry.connecting;
+    this.#endpoints.set(key, endpoint);
+    return endpoint;
   }
 
-  private getOrCreateEntry(hostPort: string): PoolEntry {
-    const cached = this.entries.get(hostPort);
-    if (cached !== undefined) return cached;
-    const entry: PoolEntry = {
-      connection: undefined,
-      connecting: undefined,
-      failures: 0,
-      retryAtMs: 0,
-      lastError: undefined,
+  #liveEndpoints(): readonly Endpoint[] {
+    return this.#deps.clusterMap.aliveIds.map((nodeId) => this.#endpointOf(nodeId));
+  }
+
+  #fallbackEndpoints(): readonly Endpoint[] {
+    const addresses = [...this.#deps.bootstrap, ...(this.#stored?.brokers ?? [])];
+    return addresses.map((address) => this.#endpointAt(address));
+  }
+
+  #candidates(): readonly Endpoint[] {
+    const live = this.#liveEndpoints();
+    const first = live.length === 0 ? 0 : this.#rotation++ % live.length;
+    const all = new Set([
+      ...live.slice(first),
+      ...live.slice(0, first),
+      ...this.#fallbackEndpoints(),
+    ]);
+    return moveToEnd([...all], ({ isSuspect }) => isSuspect);
+  }
+
+  async #firstToSucceed<T>(
+    candidates: readonly Endpoint[],
+    work: (endpoint: Endpoint) => Promise<T>,
+    discard?: (result: T) => void,
+  ): Promise<T> {
+    const onSlow = (endpoint: Endpoint): void => {
+      endpoint.isSuspect = true;
     };
-    this.entries.set(hostPort, entry);
-    return entry;
+    const attempt = async (endpoint: Endpoint): Promise<T> => {
+      try {
+        const result = await work(endpoint);
+        endpoint.isSuspect = false;
+        return result;
+      } catch (error) {
+        endpoint.isSuspect = true;
+        throw error;
+      }
+    };
+    return hedge(candidates, { clock: this.#deps.clock, attempt, onSlow, discard }).catch(
+      (cause: AggregateError) => {
+        const reasons = cause.errors.slice(0, REPORTED_FAILURES_MAX).map(errorMessage).join('; ');
+        throw new UpstreamError('unreachable', `No upstream broker is reachable: ${reasons}`, {
+          cause,
+        });
+      },
+    );
   }
 
-  private async connect(entry: PoolEntry, address: Address): Promise<UpstreamConnection> {
-    try {
-      const connection = await UpstreamConnection.open(address, this.connectionOptions());
-      if (this.closing.signal.aborted) connection.close();
-      entry.connection = connection;
-      entry.failures = 0;
-      entry.lastError = undefined;
-      return connection;
-    } catch (error) {
-      const backOffMs = Math.min(BACK_OFF_FIRST_MS * 2 ** entry.failures, BACK_OFF_MAX_MS);
-      entry.failures = Math.min(entry.failures + 1, 16);
-      entry.retryAtMs = this.deps.clock.monotonicMs() + backOffMs;
-      entry.lastError = new UpstreamError('unreachable', errorMessage(error), { cause: error });
-      this.deps.log.debug(
-        { ...address, reason: errorMessage(error), backOffMs },
-        'Upstream connection attempt failed',
+  /** Starts `work` for every live broker, and waits briefly for those that are not suspect. */
+  async #forEachBroker(
+    work: (nodeId: number, endpoint: Endpoint) => Promise<unknown>,
+  ): Promise<void> {
+    const { clusterMap, clock } = this.#deps;
+    const run = async (nodeId: number): Promise<void> => {
+      const endpoint = this.#endpointOf(nodeId);
+      const succeeded = work(nodeId, endpoint).then(
+        () => true,
+        () => false,
       );
-      throw entry.lastError;
+      if (endpoint.isSuspect) return;
+      if (!(await withTimeout(clock, HEDGE_DELAY_MS, succeeded))) endpoint.isSuspect = true;
+    };
+    await Promise.all(clusterMap.aliveIds.map(run));
+  }
+
+  /**
+   * Fails the requests that wait for an unresponsive broker that the cluster has dropped, so that
+   * they can be retried before their deadline. Forgets addresses that are no longer used.
+   */
+  #releaseDepartedBrokers(): void {
+    const live = new Set(this.#liveEndpoints());
+    const fallbacks = new Set(this.#fallbackEndpoints());
+    for (const [key, endpoint] of this.#endpoints) {
+      if (live.has(endpoint)) continue;
+      if (endpoint.isSuspect) endpoint.closeOwnConnections();
+      if (endpoint.isIdle && !fallbacks.has(endpoint)) this.#endpoints.delete(key);
     }
   }
+}
+
+function moveToEnd<T>(items: readonly T[], isLast: (item: T) => boolean): readonly T[] {
+  return [...items.filter((item) => !isLast(item)), ...items.filter(isLast)];
 }

@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import type { TopicMetadata } from '../../machines/model/topics.ts';
-import { type TopicSnapshot, UpstreamTopics } from '../../src/cluster/upstream-topics.ts';
+import type { TopicSnapshot } from '../../src/cluster/topic-metadata-cache.ts';
+import { UpstreamTopics } from '../../src/cluster/upstream-topics.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
@@ -29,7 +30,11 @@ function setUp(options: { pollMs?: number; random?: number } = {}) {
       if (state.gate !== undefined) await state.gate;
       if (state.isUnreachable) throw new Error('unreachable');
       return names.map(
-        (name): TopicSnapshot => ({ name, metadata: cluster.get(name) ?? 'missing' }),
+        (name): TopicSnapshot => ({
+          name,
+          source: 'broker',
+          metadata: cluster.get(name) ?? 'missing',
+        }),
       );
     },
     fetchAllTopics: async (isWanted) => {
@@ -41,7 +46,11 @@ function setUp(options: { pollMs?: number; random?: number } = {}) {
       return {
         names,
         snapshots: selected.map(
-          (name): TopicSnapshot => ({ name, metadata: cluster.get(name) ?? 'missing' }),
+          (name): TopicSnapshot => ({
+            name,
+            source: 'broker',
+            metadata: cluster.get(name) ?? 'missing',
+          }),
         ),
       };
     },

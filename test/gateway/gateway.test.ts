@@ -59,9 +59,7 @@ describe('createGateway()', () => {
     const error = (await rejectionOf(running.gateway.ready({ failFast: true }))) as UpstreamError;
     expect(error.name).to.equal('UpstreamError');
     expect(error.message).to.match(
-      new RegExp(
-        `^No upstream broker is reachable: Cannot connect to upstream 127.0.0.1:${port}: `,
-      ),
+      new RegExp(`^No upstream broker is reachable: Cannot connect to 127.0.0.1:${port}: `),
     );
     expect(error.message).not.to.include('\n');
     await running.stop();

@@ -1,6 +1,8 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock } from '../../../actors/ports.ts';
 import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
+import type { Topology } from '../../../machines/model/topology.ts';
+import { effectiveTopology } from '../../../machines/topology/resolve-topology.ts';
 import { requiredTopics } from '../../../machines/topology/topology.ts';
 import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
@@ -20,14 +22,19 @@ export type HeartbeatGuardDependencies = {
   readonly local: Handler;
 };
 
+type Rejection = readonly [error: WireErrorName, message: string];
+type Outcome = 'ready' | Rejection;
+
+const WAITING: Rejection = [
+  'COORDINATOR_LOAD_IN_PROGRESS',
+  'Waiting for a response from the upstream cluster',
+];
 /** How long a heartbeat waits for the cluster before it gets a retriable error. */
 const UPSTREAM_TIMEOUT_MS = 5_000;
 const GROUPS_MAX = 1_000_000;
 
 /** The error that a joining member gets for each placeholder status other than `joined`. */
-const PLACEHOLDER_ERRORS: Readonly<
-  Record<Exclude<PlaceholderStatus, 'joined'>, readonly [WireErrorName, string]>
-> = {
+const PLACEHOLDER_ERRORS: Readonly<Record<Exclude<PlaceholderStatus, 'joined'>, Rejection>> = {
   conflict: [
     'GROUP_ID_NOT_FOUND',
     'The group id is in use by a group of another type in the upstream cluster',
@@ -43,7 +50,7 @@ const PLACEHOLDER_ERRORS: Readonly<
 /**
  * Defers a StreamsGroupHeartbeat until the upstream state that it depends on is ready.
  *
- * A join waits until the group's placeholder has joined. After a restart, a stored group's
+ * A join waits for the placeholder and for current topic metadata. After a restart, a stored group's
  * heartbeats wait for its topic metadata, because unfetched topics would appear to be missing.
  * Other heartbeats go straight to the coordinator, even if the cluster is unreachable. All
  * heartbeats are rejected for a group that another gateway has taken over.
@@ -65,11 +72,7 @@ export class HeartbeatGuard {
         return errorResponse(request, ...PLACEHOLDER_ERRORS.fenced);
       }
       if (memberEpoch < JOIN_EPOCH) return local(request);
-      const isAdmitted = memberEpoch > JOIN_EPOCH || placeholders.identity(groupId) !== undefined;
-      if (isAdmitted && this.groupsWithMetadata.has(groupId)) {
-        if (memberEpoch === JOIN_EPOCH) void placeholders.ensureJoined(groupId);
-        return local(request);
-      }
+      if (memberEpoch > JOIN_EPOCH && this.groupsWithMetadata.has(groupId)) return local(request);
       return this.defer(request, groupId, memberEpoch === JOIN_EPOCH ? undefined : memberId);
     };
   }
@@ -82,59 +85,58 @@ export class HeartbeatGuard {
   ): Promise<HandlerResult> {
     const { clock } = this.deps;
     const isJoin = memberId === undefined;
-    const placeholderStatus = isJoin
-      ? this.deps.placeholders.ensureJoined(groupId)
-      : Promise.resolve<PlaceholderStatus>('joined');
-    const ready = Promise.all([
-      this.loadTopicMetadata(groupId, isJoin ? request : undefined),
-      placeholderStatus,
-    ]);
+    const ready = isJoin ? this.prepareJoin(request, groupId) : this.loadStoredTopics(groupId);
     // Later requests wait only for the dispatch. Wrapping the response in an object keeps this
     // promise from waiting for it too.
-    const dispatched = withTimeout(clock, UPSTREAM_TIMEOUT_MS, ready).then((outcome) => ({
-      response: this.dispatch(request, outcome, () => {
-        if (memberId !== undefined) this.deps.coordinator().extendSession(groupId, memberId);
-      }),
-    }));
+    const dispatched = withTimeout(clock, UPSTREAM_TIMEOUT_MS, ready).then((outcome = WAITING) => {
+      if (outcome === 'ready') return { response: this.deps.local(request) };
+      // Keep the member's session alive while it retries.
+      if (!isJoin) this.deps.coordinator().extendSession(groupId, memberId);
+      return { response: errorResponse(request, ...outcome) };
+    });
     request.connection.holdUntil(dispatched);
     return (await dispatched).response;
   }
 
-  private dispatch(
-    request: IncomingRequest,
-    outcome: readonly [isPrepared: boolean, hold: PlaceholderStatus] | undefined,
-    extendSession: () => void,
-  ): HandlerResult | Promise<HandlerResult> {
-    const [hasMetadata, status] = outcome ?? [false, 'joined' as const];
-    if (status !== 'joined') return errorResponse(request, ...PLACEHOLDER_ERRORS[status]);
-    if (hasMetadata) return this.deps.local(request);
-    // Keep the member's session alive while it retries.
-    extendSession();
-    return errorResponse(
-      request,
-      'COORDINATOR_LOAD_IN_PROGRESS',
-      'Waiting for a response from the upstream cluster',
-    );
+  private async prepareJoin(request: IncomingRequest, groupId: string): Promise<Outcome> {
+    const { topology } = decodeBody('StreamsGroupHeartbeat', request);
+    const [topics, status] = await Promise.all([
+      this.refreshTopics(groupId, topicsOf(topology)),
+      this.deps.placeholders.ensureJoined(groupId),
+    ]);
+    return status === 'joined' ? topics : PLACEHOLDER_ERRORS[status];
   }
 
-  /** Fetches metadata for the stored topology and the join's topology. Returns true on success. */
-  private async loadTopicMetadata(
-    groupId: string,
-    join: IncomingRequest | undefined,
-  ): Promise<boolean> {
+  /** Refetches cached topics too: a status from outdated metadata can be fatal to a new member. */
+  private async refreshTopics(groupId: string, requested: readonly string[]): Promise<Outcome> {
+    const { coordinator, topics } = this.deps;
+    const view = coordinator().view(groupId);
+    const inUse = topicsOf(view && effectiveTopology(view.group, view.transient));
+    if (!(await topics.ensureCurrent([...requested, ...inUse]))) return WAITING;
+    const denial = topics.authorizationFailure(requested);
+    if (denial !== undefined) return ['TOPIC_AUTHORIZATION_FAILED', denial];
+    // An empty group has no tasks to lose, and may be about to replace its topology.
+    return view?.group.state === 'Empty' ? 'ready' : this.loadStoredTopics(groupId);
+  }
+
+  private async loadStoredTopics(groupId: string): Promise<Outcome> {
     const { coordinator, topics } = this.deps;
     const stored = coordinator().view(groupId)?.group.topology;
-    const requested =
-      join === undefined ? null : decodeBody('StreamsGroupHeartbeat', join).topology;
-    const names = [stored, requested].flatMap((topology) =>
-      topology ? requiredTopics(topology) : [],
-    );
-    if (!(await topics.ensureCached(names))) return false;
-    if (stored === undefined) return true;
+    if (stored === undefined) return 'ready';
+    const names = requiredTopics(stored);
+    await topics.ensureCached(names);
+    if (!topics.isCached(names)) {
+      const denial = topics.authorizationFailure(names);
+      return denial === undefined ? WAITING : ['COORDINATOR_LOAD_IN_PROGRESS', denial];
+    }
     if (this.groupsWithMetadata.size >= GROUPS_MAX) this.groupsWithMetadata.clear();
     this.groupsWithMetadata.add(groupId);
-    return true;
+    return 'ready';
   }
+}
+
+function topicsOf(topology: Topology | null | undefined): readonly string[] {
+  return topology ? requiredTopics(topology) : [];
 }
 
 /** Reads the leading fields without decoding the rest of the request. */

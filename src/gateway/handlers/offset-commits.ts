@@ -24,7 +24,7 @@ export type OffsetCommitsDependencies = {
   readonly forwarder: Forwarder;
   readonly placeholders: Placeholders;
   /** Topic metadata, which validation depends on. */
-  readonly topics: Pick<UpstreamTopics, 'ensureCached'>;
+  readonly topics: Pick<UpstreamTopics, 'ensureCached' | 'refineError'>;
   /** Locks on the partitions that have a commit in flight. */
   readonly locks: KeyedLocks;
   readonly log: Log;
@@ -141,7 +141,11 @@ export class OffsetCommits {
   private async validate(command: CommitRequest): Promise<ErrorCodes> {
     const { topics } = await this.deps.coordinator().validateCommit(command);
     return topics.map((topic) =>
-      topic.partitions.map(({ error }) => errorCode(translateValidationError(error, command))),
+      topic.partitions.map(({ error }) =>
+        errorCode(
+          translateValidationError(this.deps.topics.refineError(topic.name, error), command),
+        ),
+      ),
     );
   }
 

@@ -15,7 +15,7 @@ export type OffsetDeleteDependencies = {
   readonly forwarder: Forwarder;
   readonly placeholders: Placeholders;
   /** Topic metadata, which validation depends on. */
-  readonly topics: Pick<UpstreamTopics, 'ensureCached'>;
+  readonly topics: Pick<UpstreamTopics, 'ensureCached' | 'refineError'>;
 };
 
 type Body = RequestOf<'OffsetDelete'>;
@@ -63,14 +63,14 @@ async function deleteStreamsOffsets(
   });
   if (validation.error !== 'NONE') return { errorCode: errorCode(validation.error) };
   const accepted = acceptedPartitions(validation);
-  if (accepted.length === 0) return buildResponse(validation, new Map());
+  if (accepted.length === 0) return buildResponse(validation, new Map(), metadata);
   const response = await placeholders.withoutPlaceholder(groupId, () =>
     forwarder.request(request, 'OffsetDelete', { groupId, topics: accepted }),
   );
   if (response.errorCode !== ERROR_CODES.NONE) {
     return { errorCode: translateUpstreamError(response.errorCode, false) };
   }
-  return buildResponse(validation, errorsByPartition(response));
+  return buildResponse(validation, errorsByPartition(response), metadata);
 }
 
 function acceptedPartitions({ topics }: OffsetDeleteResponse): Body['topics'] {
@@ -98,6 +98,7 @@ function errorsByPartition({ topics }: ResponseOf<'OffsetDelete'>): ReadonlyMap<
 function buildResponse(
   { topics }: OffsetDeleteResponse,
   upstream: ReadonlyMap<string, number>,
+  metadata: OffsetDeleteDependencies['topics'],
 ): ResponseInput<'OffsetDelete'> {
   return {
     topics: topics.map(({ name, partitions }) => ({
@@ -107,7 +108,7 @@ function buildResponse(
         errorCode:
           error === 'NONE'
             ? (upstream.get(partitionKey(name, partition)) ?? LOADING)
-            : errorCode(error),
+            : errorCode(metadata.refineError(name, error)),
       })),
     })),
   };

@@ -149,7 +149,11 @@ describe('Gateway forwarding', () => {
     const seventh = await running.client(7);
     await seventh.call('ApiVersions', 4, { clientSoftwareName: 'c', clientSoftwareVersion: '1' });
     await seventh.call('Metadata', 12, { topics: [] });
-    expect(cluster.broker(7).requests('Metadata')).to.have.length(1);
+    const clientIds = cluster
+      .broker(7)
+      .received.filter(({ name }) => name === 'Metadata')
+      .map(({ clientId }) => clientId);
+    expect(clientIds.filter((clientId) => clientId !== 'headgate')).to.have.length(1);
   });
 
   it('sends local and upstream responses in request order', async () => {

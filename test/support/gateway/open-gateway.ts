@@ -203,6 +203,7 @@ export async function openGateway(
     shardCount: 50,
     coordinator: () => deps.coordinator,
     addressBook: new StoredAddresses(),
+    clusterStore: { load: async () => undefined, save: async () => undefined },
     openListener: ({ nodeId, host, port }) => listen(nodeId, host ?? '127.0.0.1', port),
     clock,
     log,

@@ -1,0 +1,114 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { TopicMetadata, TopicsView } from '../../machines/model/topics.ts';
+
+/** One topic in a metadata response. */
+export type TopicSnapshot = {
+  readonly name: string;
+  /** `unavailable` is a transient error. `forbidden` does not reveal whether the topic exists. */
+  readonly metadata: TopicMetadata | 'missing' | 'unavailable' | 'forbidden';
+  /** Identifies the broker that responded. */
+  readonly source: string;
+};
+
+/** The first report of a loss. */
+type Report = {
+  readonly metadata: TopicMetadata | null;
+  readonly source: string;
+  readonly atMs: number;
+};
+
+/**
+ * Holds upstream topic metadata and decides which reports to accept.
+ *
+ * New topics and partitions take effect immediately. A loss, which is a deletion, a lower partition
+ * count or a new topic id, must be confirmed after a delay, by another broker if one responds.
+ * Otherwise one lagging broker could make a group lose its tasks.
+ */
+export class TopicMetadataCache {
+  readonly #confirmationDelayMs: number;
+  /** Null marks a topic that is known not to exist. */
+  readonly #topics = new Map<string, TopicMetadata | null>();
+  readonly #unconfirmed = new Map<string, Report>();
+  readonly #forbidden = new Set<string>();
+  #view: TopicsView | undefined;
+
+  constructor(confirmationDelayMs: number) {
+    this.#confirmationDelayMs = confirmationDelayMs;
+  }
+
+  /** Returns an immutable view, which is the same object until the metadata changes. */
+  view(): TopicsView {
+    if (this.#view === undefined) {
+      const topics = new Map(this.#topics);
+      this.#view = { topic: (name) => topics.get(name) ?? undefined };
+    }
+    return this.#view;
+  }
+
+  /** Whether the topic is known to exist or known to be missing. */
+  has(name: string): boolean {
+    return this.#topics.has(name);
+  }
+
+  exists(name: string): boolean {
+    return Boolean(this.#topics.get(name));
+  }
+
+  isForbidden(name: string): boolean {
+    return this.#forbidden.has(name);
+  }
+
+  isUnconfirmed(name: string): boolean {
+    return this.#unconfirmed.has(name);
+  }
+
+  /** The broker that reported the oldest unconfirmed loss. The next fetch should avoid it. */
+  get unconfirmedSource(): string | undefined {
+    return this.#unconfirmed.values().next().value?.source;
+  }
+
+  /**
+   * Applies a report and returns whether the view changed.
+   *
+   * @param avoided The broker that the fetch was to use only if no other responded.
+   */
+  apply({ name, metadata, source }: TopicSnapshot, nowMs: number, avoided?: string): boolean {
+    if (metadata === 'forbidden') this.#forbidden.add(name);
+    else this.#forbidden.delete(name);
+    if (metadata === 'forbidden' || metadata === 'unavailable') {
+      this.#unconfirmed.delete(name);
+      return false;
+    }
+    const before = this.#topics.get(name) ?? null;
+    const after = metadata === 'missing' ? null : metadata;
+    if (isLoss(before, after)) {
+      const first = this.#unconfirmed.get(name);
+      if (first === undefined || !isDeepStrictEqual(first.metadata, after)) {
+        this.#unconfirmed.set(name, { metadata: after, source, atMs: nowMs });
+        return false;
+      }
+      const mayConfirm = source !== first.source || source === avoided;
+      if (!mayConfirm || nowMs - first.atMs < this.#confirmationDelayMs) return false;
+    }
+    this.#unconfirmed.delete(name);
+    this.#topics.set(name, after);
+    if (isDeepStrictEqual(before, after)) return false;
+    this.#view = undefined;
+    return true;
+  }
+
+  delete(name: string): void {
+    this.#unconfirmed.delete(name);
+    this.#forbidden.delete(name);
+    if (this.#topics.delete(name)) this.#view = undefined;
+  }
+}
+
+function isLoss(before: TopicMetadata | null, after: TopicMetadata | null): boolean {
+  if (before === null) return false;
+  return (
+    after === null ||
+    after.topicId !== before.topicId ||
+    after.partitionCount < before.partitionCount
+  );
+}

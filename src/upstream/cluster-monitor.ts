@@ -1,0 +1,140 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock, Log } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import type { ClusterMap } from './cluster-map.ts';
+import type { KnownCluster, UpstreamPool } from './pool.ts';
+import { UpstreamError } from './upstream-error.ts';
+
+/** Persists the broker list, so that a restart does not depend on the bootstrap brokers. */
+export interface ClusterStore {
+  load(): Promise<KnownCluster | undefined>;
+  /** Rejects if the store belongs to another cluster. */
+  save(cluster: KnownCluster): Promise<void>;
+}
+
+export type ClusterMonitorDependencies = {
+  readonly pool: UpstreamPool;
+  readonly clusterMap: ClusterMap;
+  readonly store: ClusterStore;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+const RETRY_FIRST_MS = 200;
+const RETRY_MAX_MS = 5_000;
+const WARNING_INTERVAL_MS = 60_000;
+
+/** Makes first contact with the upstream cluster, then tracks its brokers and its reachability. */
+export class ClusterMonitor {
+  readonly #deps: ClusterMonitorDependencies;
+  #stored: KnownCluster | undefined;
+  #isReachable = false;
+  #isClosed = false;
+  #nextWarningAtMs = Number.NEGATIVE_INFINITY;
+  #interruptSleep = (): void => undefined;
+
+  constructor(deps: ClusterMonitorDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Whether any broker of the cluster responded to the latest poll. */
+  get isReachable(): boolean {
+    return this.#isReachable;
+  }
+
+  /**
+   * Waits until the cluster responds. Returns false if the monitor was closed first.
+   *
+   * @throws if the cluster is not the store's, and on any failure with `failFast`.
+   */
+  async connect(failFast: boolean): Promise<boolean> {
+    const { pool, store } = this.#deps;
+    this.#stored = await store.load();
+    pool.useStoredBrokers(this.#stored);
+    for (let attempt = 0; !this.#isClosed; attempt++) {
+      try {
+        await pool.refresh();
+        await pool.connectAll();
+        await this.#saveBrokers();
+        this.#markReachable();
+        break;
+      } catch (error) {
+        if (this.#isClosed) break;
+        if (!(error instanceof UpstreamError)) throw error;
+        const advice = error.fault === 'unreachable' ? '. Check upstream.bootstrap.servers.' : '';
+        const failure = new UpstreamError(error.fault, error.message + advice, { cause: error });
+        if (failFast) throw failure;
+        this.#warn(failure, 'Upstream cannot be reached yet');
+        await this.#sleep(Math.min(RETRY_FIRST_MS * 2 ** attempt, RETRY_MAX_MS));
+      }
+    }
+    return !this.#isClosed;
+  }
+
+  /** Polls until the monitor is closed. `afterPoll` also runs after a failed poll. */
+  async run(intervalMs: number, afterPoll: () => void): Promise<void> {
+    while (await this.#sleep(intervalMs)) {
+      await this.#poll();
+      if (!this.#isClosed) afterPoll();
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#interruptSleep();
+  }
+
+  async #poll(): Promise<void> {
+    const { pool } = this.#deps;
+    try {
+      await pool.refresh();
+    } catch (error) {
+      this.#isReachable = false;
+      this.#warn(error, 'Upstream cannot be reached');
+      return;
+    }
+    this.#markReachable();
+    await pool.probeAll();
+    await this.#saveBrokers().catch((error: unknown) => {
+      this.#warn(error, 'Cannot store the upstream broker addresses');
+    });
+  }
+
+  async #saveBrokers(): Promise<void> {
+    const { pool, clusterMap, store } = this.#deps;
+    const { clusterId, aliveIds } = clusterMap;
+    if (clusterId === null || this.#isClosed) return;
+    const nodes = aliveIds.flatMap((nodeId) => clusterMap.node(nodeId) ?? []);
+    const cluster = { clusterId, brokers: nodes.map(({ host, port }) => ({ host, port })) };
+    if (isDeepStrictEqual(cluster, this.#stored)) return;
+    await store.save(cluster);
+    this.#stored = cluster;
+    pool.useStoredBrokers(cluster);
+  }
+
+  #markReachable(): void {
+    if (this.#isReachable) return;
+    this.#isReachable = true;
+    this.#nextWarningAtMs = Number.NEGATIVE_INFINITY;
+    this.#deps.log.info({ brokers: this.#deps.clusterMap.aliveIds }, 'Upstream is reachable');
+  }
+
+  #warn(error: unknown, message: string): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (this.#isClosed || nowMs < this.#nextWarningAtMs) return;
+    this.#nextWarningAtMs = nowMs + WARNING_INTERVAL_MS;
+    this.#deps.log.warn({ reason: errorMessage(error) }, message);
+  }
+
+  /** Resolves to false as soon as the monitor is closed. */
+  async #sleep(delayMs: number): Promise<boolean> {
+    if (this.#isClosed) return false;
+    return new Promise((resolve) => {
+      const cancelTimer = this.#deps.clock.after(delayMs, () => resolve(true));
+      this.#interruptSleep = () => {
+        cancelTimer();
+        resolve(false);
+      };
+    });
+  }
+}

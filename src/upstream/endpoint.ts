@@ -1,0 +1,159 @@
+import type { Clock, Log } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import { formatAddress, type Software } from '../client/transport.ts';
+import { VERSION } from '../lib/version.ts';
+import { type Address, type ConnectionOptions, UpstreamConnection } from './connection.ts';
+import { UpstreamError } from './upstream-error.ts';
+
+export type EndpointDependencies = {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Aborted when the gateway closes. */
+  readonly signal: AbortSignal;
+  /** Null accepts any cluster. */
+  readonly expectedClusterId: () => string | null;
+};
+
+const OWN_OPTIONS = {
+  clientId: 'headgate',
+  software: { name: 'headgate', version: VERSION },
+  connectTimeoutMs: 10_000,
+  requestTimeoutMs: 30_000,
+  inFlightMax: 1_000,
+  waitsWhenThrottled: true,
+};
+/** `requests.in.flight.max` is expected to be lower. */
+const CLIENT_IN_FLIGHT_MAX = 10_000;
+const BACK_OFF_FIRST_MS = 100;
+const BACK_OFF_MAX_MS = 5_000;
+const SASL_HINT =
+  'The listener may require SASL, which Headgate does not support; use a PLAINTEXT listener';
+
+/**
+ * The connections to one upstream address, and that address's health.
+ *
+ * The shared connection verifies the cluster id when it opens, and other connections are opened
+ * only while it is open. Replacing a broker breaks the shared connection, so nothing is sent to the
+ * replacement until it has been verified.
+ */
+export class Endpoint {
+  readonly address: Address;
+  /** Whether the latest attempt to use this address failed or was slow. */
+  isSuspect = false;
+  readonly #deps: EndpointDependencies;
+  readonly #ownConnections = new Set<UpstreamConnection>();
+  readonly #clientConnections = new Set<UpstreamConnection>();
+  #shared: UpstreamConnection | undefined;
+  #connecting: Promise<UpstreamConnection> | undefined;
+  #backOff: { delayMs: number; retryAtMs: number; error: UpstreamError } | undefined;
+  #lastClusterId: string | undefined;
+
+  constructor(address: Address, deps: EndpointDependencies) {
+    this.address = { host: address.host, port: address.port };
+    this.#deps = deps;
+  }
+
+  get isIdle(): boolean {
+    return (
+      this.#connecting === undefined &&
+      this.#ownConnections.size + this.#clientConnections.size === 0
+    );
+  }
+
+  /** Returns the shared connection. During a back-off, rejects at once with the last error. */
+  async shared(): Promise<UpstreamConnection> {
+    if (this.#backOff && this.#deps.clock.monotonicMs() < this.#backOff.retryAtMs) {
+      throw this.#backOff.error;
+    }
+    return this.#ensureShared();
+  }
+
+  /** Opens a separate connection for Headgate's own requests. The caller must close it. */
+  async openDedicated(): Promise<UpstreamConnection> {
+    await this.shared();
+    return this.#open(this.#ownConnections);
+  }
+
+  /** Opens a connection for a client. It ignores the back-off, because clients have their own. */
+  async openForClient(software: Software): Promise<UpstreamConnection> {
+    await this.#ensureShared();
+    return this.#open(this.#clientConnections, {
+      inFlightMax: CLIENT_IN_FLIGHT_MAX,
+      software: software.name === '' ? OWN_OPTIONS.software : software,
+      waitsWhenThrottled: false,
+    });
+  }
+
+  /** Closes all connections and throws if the broker has reported another cluster's id. */
+  checkClusterId(clusterId: string | null): void {
+    if (clusterId === null) return;
+    const expected = this.#deps.expectedClusterId() ?? clusterId;
+    const isRepeated = clusterId === this.#lastClusterId;
+    this.#lastClusterId = clusterId;
+    if (clusterId === expected) return;
+    const message = `The broker at ${formatAddress(this.address)} belongs to cluster ${clusterId}, but Headgate serves cluster ${expected} and does not forward to others. To change clusters, restart with a different --data-dir`;
+    if (!isRepeated) this.#deps.log.error({ ...this.address, clusterId, expected }, message);
+    this.closeOwnConnections();
+    for (const connection of this.#clientConnections) connection.close();
+    throw new UpstreamError('unreachable', message);
+  }
+
+  closeOwnConnections(): void {
+    for (const connection of this.#ownConnections) connection.close();
+  }
+
+  async #ensureShared(): Promise<UpstreamConnection> {
+    if (this.#deps.signal.aborted) throw new UpstreamError('lost', 'The gateway is shutting down');
+    if (this.#shared?.isOpen) return this.#shared;
+    this.#connecting ??= this.#connectShared().finally(() => {
+      this.#connecting = undefined;
+    });
+    return this.#connecting;
+  }
+
+  async #connectShared(): Promise<UpstreamConnection> {
+    let connection: UpstreamConnection | undefined;
+    try {
+      connection = await this.#open(this.#ownConnections);
+      const timeoutMs = OWN_OPTIONS.connectTimeoutMs;
+      const { clusterId } = await connection.request('Metadata', { topics: [] }, { timeoutMs });
+      this.checkClusterId(clusterId);
+      this.#shared = connection;
+      this.#backOff = undefined;
+      return connection;
+    } catch (cause) {
+      connection?.close();
+      // A SASL listener responds to ApiVersions, and disconnects at any other request.
+      const hint = connection?.isClosedByPeer ? ` after the handshake. ${SASL_HINT}` : '';
+      const error = new UpstreamError('unreachable', errorMessage(cause) + hint, { cause });
+      this.#startBackOff(error);
+      throw error;
+    }
+  }
+
+  #startBackOff(error: UpstreamError): void {
+    const { clock, log } = this.#deps;
+    const delayMs = this.#backOff
+      ? Math.min(2 * this.#backOff.delayMs, BACK_OFF_MAX_MS)
+      : BACK_OFF_FIRST_MS;
+    this.#backOff = { delayMs, retryAtMs: clock.monotonicMs() + delayMs, error };
+    this.isSuspect = true;
+    log.debug(
+      { ...this.address, reason: error.message, backOffMs: delayMs },
+      'Upstream connection attempt failed',
+    );
+  }
+
+  async #open(
+    registry: Set<UpstreamConnection>,
+    overrides: Partial<ConnectionOptions> = {},
+  ): Promise<UpstreamConnection> {
+    const { clock, signal } = this.#deps;
+    const options = { ...OWN_OPTIONS, clock, signal, ...overrides };
+    const connection = await UpstreamConnection.open(this.address, options);
+    if (signal.aborted) connection.close();
+    registry.add(connection);
+    connection.onClose(() => registry.delete(connection));
+    return connection;
+  }
+}

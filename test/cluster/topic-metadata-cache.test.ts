@@ -1,0 +1,22 @@
+import { expect } from 'chai';
+import { TopicMetadataCache } from '../../src/cluster/topic-metadata-cache.ts';
+
+const name = 'in';
+const metadata = { name, topicId: 'id', partitionCount: 1, racks: [[]] };
+
+describe('TopicMetadataCache after broker a reports a deletion', () => {
+  for (const [behaviour, source, afterMs, avoided, exists] of [
+    ['keeps the topic if another broker agrees too soon', 'b', 1_999, 'a', true],
+    ['deletes the topic if another broker agrees after the delay', 'b', 2_000, 'a', false],
+    ['keeps the topic if the same broker repeats itself', 'a', 2_000, undefined, true],
+    ['accepts the same broker if no other responded', 'a', 2_000, 'a', false],
+  ] as const) {
+    it(behaviour, () => {
+      const cache = new TopicMetadataCache(2_000);
+      cache.apply({ name, metadata, source: 'a' }, 0);
+      cache.apply({ name, metadata: 'missing', source: 'a' }, 0);
+      cache.apply({ name, metadata: 'missing', source }, afterMs, avoided);
+      expect(cache.view().topic(name)).to.equal(exists ? metadata : undefined);
+    });
+  }
+});

@@ -1,0 +1,121 @@
+import { expect } from 'chai';
+import { apis } from '../../src/wire/apis.ts';
+import { advanceUntil } from '../support/advance-until.ts';
+import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { hangBroker } from '../support/gateway/hang-broker.ts';
+import { openGateway, type RunningGateway } from '../support/gateway/open-gateway.ts';
+import { ManualClock } from '../support/manual-clock.ts';
+import { rejectionOf } from '../support/rejection-of.ts';
+import { until } from '../support/server/open-server.ts';
+
+const TLS_ALERT = Buffer.from('15030300020250', 'hex');
+
+describe('the gateway in front of a faulty cluster', () => {
+  let clock: ManualClock;
+  let cluster: FakeCluster;
+  let running: RunningGateway;
+
+  const start = (failFast = true) => running.gateway.ready({ failFast });
+
+  function reportClusterId(clusterId: string): void {
+    for (const broker of cluster.brokers) {
+      broker.on('Metadata', () => ({ brokers: cluster.nodes(), clusterId }));
+    }
+  }
+
+  beforeEach(async () => {
+    clock = new ManualClock();
+    cluster = await FakeCluster.open(clock, 3);
+    running = await openGateway(cluster, clock, { notReady: true });
+  });
+
+  afterEach(async () => {
+    await running.stop();
+    await cluster.stop();
+  });
+
+  for (const [symptom, name, response, protocol] of [
+    ['a TLS alert', 'ApiVersions', TLS_ALERT, 'TLS'],
+    ['a disconnect at ApiVersions', 'ApiVersions', 'close', 'TLS'],
+    ['a disconnect at the first Metadata request', 'Metadata', 'close', 'SASL'],
+  ] as const) {
+    it(`suggests ${protocol} as the cause of ${symptom}`, async () => {
+      cluster.broker(1).onFrame(apis[name].key, () => response);
+      const message = String(await rejectionOf(start()));
+      expect(message.match(/TLS|SASL/g)).to.deep.equal([protocol]);
+      expect(message).to.include('upstream.bootstrap.servers');
+    });
+  }
+
+  it('resolves ready() when it is closed during the startup back-off', async () => {
+    await cluster.stop();
+    const ready = start(false);
+    await until(() => running.log.texts('warn').length > 0);
+    running.gateway.close();
+    await ready;
+  });
+
+  it('serves a bootstrap connection after a second while the first broker hangs', async () => {
+    await start();
+    const broker = cluster.broker(1);
+    hangBroker(broker);
+    const received = broker.received.length;
+    const response = (await running.client('bootstrap')).call('Metadata', 12, { topics: [] });
+    await until(() => broker.received.length > received);
+    await clock.advance(1_000);
+    expect((await response).brokers).to.have.length(3);
+  });
+
+  it('advertises a changed feature level after the next poll', async () => {
+    await start();
+    const name = 'transaction.version';
+    const client = await running.client(2);
+    for (const level of [2, 1]) {
+      for (const broker of cluster.brokers) {
+        broker.features = [{ name, supported: { min: 0, max: 2 }, level }];
+      }
+      let advertised: number | undefined;
+      for (let polls = 0; polls < 5 && advertised !== level; polls++) {
+        await clock.advance(5_000);
+        const software = { clientSoftwareName: 'test', clientSoftwareVersion: '1' };
+        const { finalizedFeatures } = await client.call('ApiVersions', 4, software);
+        advertised = finalizedFeatures.find((feature) => feature.name === name)?.maxVersionLevel;
+      }
+      expect(advertised).to.equal(level);
+    }
+  });
+
+  it('stops forwarding and is unready while the brokers report another cluster id', async () => {
+    await start();
+    const connected = await running.client(2);
+    await connected.call('Heartbeat', 4, {});
+    reportClusterId('other');
+    await advanceUntil(clock, () => !running.gateway.isReachable(), 500);
+    for (const client of [connected, await running.client(2)]) {
+      await rejectionOf(client.call('Heartbeat', 4, {}));
+    }
+    expect(cluster.broker(2).requests('Heartbeat')).to.have.length(1);
+    expect(running.log.texts('error')[0]).to.include(
+      'belongs to cluster other, but Headgate serves cluster fake-cluster',
+    );
+    reportClusterId(cluster.clusterId);
+    await advanceUntil(clock, () => running.gateway.isReachable(), 500);
+    await (await running.client(2)).call('Heartbeat', 4, {});
+  });
+
+  it('forwards nothing to a replaced broker, even before the next poll', async () => {
+    await start();
+    await cluster.broker(2).stop();
+    reportClusterId('other');
+    await cluster.broker(2).restart();
+    await rejectionOf((await running.client(2)).call('Heartbeat', 4, {}));
+    expect(cluster.broker(2).requests('Heartbeat')).to.deep.equal([]);
+  });
+
+  it('does not adopt another cluster id from a forwarded response', async () => {
+    await start();
+    reportClusterId('other');
+    await rejectionOf((await running.client(2)).call('Metadata', 12, { topics: [] }));
+    expect(running.gateway.clusterId()).to.equal(cluster.clusterId);
+  });
+});

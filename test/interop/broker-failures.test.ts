@@ -1,0 +1,133 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'chai';
+import {
+  type BrokerAddress,
+  ClientConnection,
+  formatAddress,
+} from '../../src/client/connection.ts';
+import type { ApiName, RequestInput } from '../../src/wire/apis.ts';
+import { HeadgateProcess } from '../support/headgate-process.ts';
+import { type KafkaCluster, startKafkaCluster } from '../support/kafka/cluster.ts';
+import { CountingWorkload } from '../support/kafka/counting-workload.ts';
+import { oracleSkipReason } from '../support/oracle.ts';
+
+const BROKER_IDS = [1, 2, 3];
+const GROUP_ID = 'counts';
+const POLL_MS = 250;
+/** Below the 30 s after which Kafka's clients give up. */
+const RESPONSE_TIMEOUT_MS = 9_000;
+
+describe('an exactly-once application on three brokers, with default Headgate settings', function () {
+  this.timeout(300_000);
+  let folder: string | undefined;
+  let cluster: KafkaCluster;
+  let headgate: HeadgateProcess;
+  let gateway: BrokerAddress;
+  let workload: CountingWorkload;
+
+  /** Sends a request on a new connection to the gateway's bootstrap address. */
+  async function request<N extends ApiName>(name: N, body: RequestInput<N>, timeoutMs = 30_000) {
+    const options = { clientId: 'test', connectTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs };
+    const connection = await ClientConnection.open(gateway, options);
+    return connection.request(name, body).finally(() => connection.close());
+  }
+
+  /** Restarts a broker and waits until all replicas are in sync, as an operator would. */
+  async function restart(brokerId: number): Promise<void> {
+    await cluster.restart(brokerId);
+    for (;;) {
+      const { topics } = await request('Metadata', { topics: null });
+      const partitions = topics.flatMap((topic) => topic.partitions);
+      if (
+        partitions.length > 0 &&
+        partitions.every(({ isrNodes }) => isrNodes.length === BROKER_IDS.length)
+      )
+        return;
+      await sleep(POLL_MS);
+    }
+  }
+
+  async function coordinatorId(): Promise<number> {
+    const { coordinators } = await request('FindCoordinator', { coordinatorKeys: [GROUP_ID] });
+    const nodeId = coordinators[0]?.nodeId ?? -1;
+    expect(nodeId).to.be.oneOf(BROKER_IDS);
+    return nodeId;
+  }
+
+  before(async function () {
+    const skipReason = oracleSkipReason();
+    if (skipReason !== undefined) {
+      console.log(`      skipped: ${skipReason}`);
+      this.skip();
+    }
+    folder = await mkdtemp(join(tmpdir(), 'headgate-'));
+    cluster = await startKafkaCluster('3.9.2');
+    headgate = HeadgateProcess.serveWithDefaults(
+      join(folder, 'data'),
+      '--upstream',
+      cluster.bootstrap,
+    );
+    gateway = await headgate.ready();
+    const { topics } = await request('CreateTopics', {
+      timeoutMs: 30_000,
+      topics: [
+        { name: 'in', numPartitions: 3, replicationFactor: 3 },
+        { name: 'out', numPartitions: 1, replicationFactor: 3 },
+      ],
+    });
+    expect(topics.map(({ errorCode }) => errorCode)).to.deep.equal([0, 0]);
+    workload = new CountingWorkload({
+      applicationId: GROUP_ID,
+      gateway: formatAddress(gateway),
+      cluster: cluster.bootstrap,
+      stateDir: join(folder, 'state'),
+    });
+    await workload.catchUp();
+  });
+
+  afterEach(function () {
+    if (this.currentTest?.isFailed()) console.log([...headgate.out, ...headgate.err].join('\n'));
+  });
+
+  after(async () => {
+    await workload?.kill();
+    await HeadgateProcess.killAll();
+    await cluster?.stop();
+    if (folder !== undefined) await rm(folder, { recursive: true, force: true });
+  });
+
+  it('keeps processing through a rolling restart', async () => {
+    for (const brokerId of BROKER_IDS) await restart(brokerId);
+    await workload.catchUp();
+  });
+
+  it("keeps processing after the group's upstream coordinator is killed", async () => {
+    const killed = await coordinatorId();
+    await cluster.kill(killed);
+    await workload.catchUp();
+    expect(await coordinatorId()).not.to.equal(killed);
+    await restart(killed);
+  });
+
+  it('keeps processing and accepts new clients while a partition leader hangs', async () => {
+    const { topics } = await request('Metadata', { topics: [{ name: 'in' }] });
+    const leaders = topics.flatMap(({ partitions }) => partitions.map(({ leaderId }) => leaderId));
+    await cluster.pause(Math.min(...leaders));
+    // One connection per broker takes the rotation past the hung one.
+    await Promise.all(
+      BROKER_IDS.map(() => request('Metadata', { topics: [] }, RESPONSE_TIMEOUT_MS)),
+    );
+    await workload.catchUp();
+    expect([...headgate.out, ...headgate.err].join('\n')).not.to.include(
+      'Upstream cannot be reached',
+    );
+  });
+
+  it('has counted every record exactly once', async () => {
+    const { actual, expected } = await workload.finish();
+    expect(actual).to.deep.equal(expected);
+  });
+});

@@ -1,0 +1,126 @@
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { oracleEnvironment, oracleScript } from '../oracle.ts';
+
+const KEYS = Array.from({ length: 12 }, (_, index) => `k${index}`);
+const ROUND_INTERVAL_MS = 200;
+const CATCH_UP_TIMEOUT_MS = 180_000;
+/** Duplicates would arrive after the expected records, so the output must stay quiet this long. */
+const QUIET_MS = 3_000;
+const LOG_LINES_SHOWN = 40;
+/** The test's own producer and consumer leave a hung broker early, to keep the test short. */
+const REQUEST_TIMEOUT_MS = 3_000;
+
+/**
+ * An exactly-once application that counts topic `in` by key, through the gateway. A producer writes
+ * each key once per round, and a consumer reads the committed counts from partition 0 of `out`.
+ * Both connect directly to the cluster.
+ */
+export class CountingWorkload {
+  readonly #running = new Set<ChildProcessWithoutNullStreams>();
+  readonly #counts = new Map(KEYS.map((key): [string, number[]] => [key, []]));
+  readonly #log: string[] = [];
+  readonly #producing: NodeJS.Timeout;
+  #rounds = 0;
+  #hasProcessExited = false;
+
+  constructor(options: {
+    applicationId: string;
+    gateway: string;
+    cluster: string;
+    stateDir: string;
+  }) {
+    const { applicationId, gateway, cluster, stateDir } = options;
+    const settings = {
+      applicationId,
+      bootstrap: gateway,
+      stateDir,
+      shape: 'count',
+      guarantee: 'exactly_once_v2',
+    };
+    this.#spawn(['app', JSON.stringify(settings)]);
+    this.#spawn(
+      [
+        ...['tool', 'org.apache.kafka.tools.consumer.ConsoleConsumer'],
+        ...['--bootstrap-server', cluster, '--topic', 'out', '--partition', '0'],
+        ...['--offset', 'earliest', '--isolation-level', 'read_committed'],
+        ...['--formatter-property', 'print.key=true'],
+        ...['--command-property', `request.timeout.ms=${REQUEST_TIMEOUT_MS}`],
+      ],
+      (line) => this.#recordOutput(line),
+    );
+    const producer = this.#spawn([
+      ...['tool', 'org.apache.kafka.tools.ConsoleProducer'],
+      ...['--bootstrap-server', cluster, '--topic', 'in', '--reader-property', 'parse.key=true'],
+      ...['--command-property', 'enable.idempotence=true', '--message-send-max-retries', '100000'],
+      ...['--timeout', '50', '--request-timeout-ms', String(REQUEST_TIMEOUT_MS)],
+    ]);
+    this.#producing = setInterval(() => {
+      producer.stdin.write(KEYS.map((key) => `${key}\tv\n`).join(''));
+      this.#rounds += 1;
+    }, ROUND_INTERVAL_MS);
+  }
+
+  /** Waits until a round that is produced after this call appears in the output. */
+  catchUp(): Promise<void> {
+    return this.#waitForRound(this.#rounds + 1);
+  }
+
+  /** Stops producing and returns the sequence of counts for each key. */
+  async finish(): Promise<Record<'actual' | 'expected', Record<string, readonly number[]>>> {
+    clearInterval(this.#producing);
+    await this.#waitForRound(this.#rounds);
+    await sleep(QUIET_MS);
+    const sequence = Array.from({ length: this.#rounds }, (_, index) => index + 1);
+    return {
+      actual: Object.fromEntries(this.#counts),
+      expected: Object.fromEntries(KEYS.map((key) => [key, sequence])),
+    };
+  }
+
+  async kill(): Promise<void> {
+    clearInterval(this.#producing);
+    for (const child of this.#running) {
+      if (child.pid === undefined) continue;
+      process.kill(-child.pid, 'SIGKILL');
+      await once(child, 'exit');
+    }
+  }
+
+  async #waitForRound(round: number): Promise<void> {
+    const deadlineMs = performance.now() + CATCH_UP_TIMEOUT_MS;
+    const completed = () => Math.min(...[...this.#counts.values()].map(({ length }) => length));
+    while (completed() < round) {
+      if (this.#hasProcessExited || performance.now() > deadlineMs) {
+        const log = this.#log.slice(-LOG_LINES_SHOWN).join('\n');
+        throw new Error(`The output stopped at round ${completed()} of ${round}:\n${log}`);
+      }
+      await sleep(ROUND_INTERVAL_MS);
+    }
+  }
+
+  /** The application renames key `kN` to `cN`, which forces a repartition. */
+  #recordOutput(line: string): void {
+    const match = /^c(\d+)\t(\d+)$/.exec(line);
+    if (match === null) this.#log.push(line);
+    else this.#counts.get(`k${match[1]}`)?.push(Number(match[2]));
+  }
+
+  #spawn(args: readonly string[], onLine?: (line: string) => void): ChildProcessWithoutNullStreams {
+    // Six JVMs share the machine, and the optimizing compiler would take much of it.
+    const env = { ...oracleEnvironment, ORACLE_JVM: '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC' };
+    const child = spawn('bash', [oracleScript, ...args], { env, detached: true });
+    const log = (line: string) => this.#log.push(line);
+    createInterface({ input: child.stdout }).on('line', onLine ?? log);
+    createInterface({ input: child.stderr }).on('line', log);
+    child.stdin.on('error', (error) => log(error.message));
+    this.#running.add(child);
+    child.once('exit', () => {
+      this.#running.delete(child);
+      this.#hasProcessExited = true;
+    });
+    return child;
+  }
+}
