@@ -78,6 +78,7 @@ export function createGatewayMode(dependencies: {
     bootstrap: upstream.bootstrapServers,
     addresses: upstream.gatewayAddresses,
     bootstrapPort: config.listen.port,
+    portBase: upstream.portBase,
     metadataPollMs: upstream.metadataPollMs,
     topicListPollMs: upstream.topicListPollMs,
     createTimeoutMs: CREATE_TOPICS_TIMEOUT_MS,
@@ -87,8 +88,11 @@ export function createGatewayMode(dependencies: {
     addressBook: dependencies.addresses,
     clusterStore: dependencies.clusterStore,
     openListener: async ({ nodeId, host, port }) => {
-      const { info } = await openListener({ host: host ?? config.listen.host, port }, nodeId);
-      return { host: info.host, port: info.port };
+      const { info, port: boundPort } = await openListener(
+        { host: host ?? config.listen.host, port },
+        nodeId,
+      );
+      return { host: info.host, port: info.port, boundPort };
     },
     clock: systemClock,
     log: dependencies.log,

@@ -9,6 +9,7 @@ import { ListenError, type Listener, openListener } from '../server/listener.ts'
 /** The server stops reading from a client that has this many response bytes pending. */
 const UNSENT_BYTES_MAX = 8 * 1024 * 1024;
 const FRAME_COMPLETION_MS = 30_000;
+const PORT_MAX = 65_535;
 
 /** The Kafka listeners: one for bootstrapping and, in gateway mode, one per upstream broker. */
 export class Listeners {
@@ -29,17 +30,18 @@ export class Listeners {
   async open(listen: HostPort, nodeId: ListenerInfo['nodeId']): Promise<Listener> {
     this.#throwIfStopped(listen);
     const { config, dispatch, metrics, log } = this.#dependencies;
-    const { advertised, server } = config;
-    const isFirst = this.#listeners.length === 0;
+    const { server } = config;
+    const brokerId = config.upstream === undefined || nodeId === 'bootstrap' ? undefined : nodeId;
+    if (brokerId !== undefined && listen.port !== 0) {
+      checkPort(listen.port, 'listen on', 'gateway.port.base or gateway.addresses');
+      const { port } = advertisedAddress(config, listen, brokerId);
+      checkPort(port, 'advertise', 'advertised.port or gateway.advertised.addresses');
+    }
     const listener = await openListener({
       host: listen.host,
       port: listen.port,
-      setBy: isFirst ? '--port' : 'gateway.addresses',
-      info: (bound) => ({
-        nodeId,
-        host: advertised.host ?? bound.host,
-        port: (isFirst ? advertised.port : undefined) ?? bound.port,
-      }),
+      setBy: brokerId === undefined ? '--port' : 'gateway.addresses',
+      info: (bound) => ({ nodeId, ...advertisedAddress(config, bound, brokerId) }),
       dispatch: { handle: (frame, connection) => dispatch().handle(frame, connection) },
       limits: {
         connectionsMax: server.connectionsMax,
@@ -86,4 +88,26 @@ export class Listeners {
     this.#isStopped = true;
     await Promise.all(this.#listeners.map((listener) => listener.stop(graceMs)));
   }
+}
+
+/** @param brokerId The upstream broker that the listener represents, if any. */
+function advertisedAddress(
+  { listen, advertised, upstream }: Config,
+  bound: HostPort,
+  brokerId: number | undefined,
+): HostPort {
+  const host = advertised.host ?? bound.host;
+  if (brokerId === undefined) return { host, port: advertised.port ?? bound.port };
+  const configured = upstream?.advertisedAddresses.get(brokerId);
+  if (configured !== undefined) return configured;
+  // A port mapping moves a whole range, which excludes ephemeral and individually chosen ports.
+  const isInRange = listen.port !== 0 && !upstream?.gatewayAddresses.has(brokerId);
+  const shift = isInRange && advertised.port !== undefined ? advertised.port - listen.port : 0;
+  return { host, port: bound.port + shift };
+}
+
+function checkPort(port: number, action: string, settings: string): void {
+  if (port >= 1 && port <= PORT_MAX) return;
+  const text = `Cannot ${action} port ${port}: expected 1 to ${PORT_MAX}. Change ${settings}.`;
+  throw new ListenError('ERANGE', text, { cause: undefined });
 }

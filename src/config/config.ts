@@ -70,6 +70,8 @@ export type UpstreamConfig = {
   readonly failFast: boolean;
   /** The addresses configured explicitly in `gateway.addresses`. */
   readonly gatewayAddresses: GatewayAddresses;
+  readonly advertisedAddresses: GatewayAddresses;
+  readonly portBase: number | undefined;
 };
 
 export type AssignorConfig = {
@@ -116,6 +118,8 @@ export function buildConfig(
 ): Config {
   const { sourceOf, file = '' } = origin;
   const modulesDirectory = sourceOf('assignors.modules') === 'file' ? dirname(file) : '.';
+  const isGateway = values['upstream.bootstrap.servers'] !== undefined;
+  const clusterLimitsMetadata = isGateway && sourceOf('offset.metadata.max.bytes') === 'default';
   const adminPort = values['admin.port'];
   return {
     behaviour: resolveBehaviour(values['protocol.profile'], {
@@ -156,9 +160,11 @@ export function buildConfig(
       assignorResponseWaitMs: values['assignor.answer.wait.ms'],
       handoverHeartbeatIntervalMs: values['handover.heartbeat.interval.ms'],
       warmupWaitMaxMs: values['warmup.wait.max.ms'],
-      offsetMetadataMaxBytes: values['offset.metadata.max.bytes'],
+      offsetMetadataMaxBytes: clusterLimitsMetadata
+        ? Number.MAX_SAFE_INTEGER
+        : values['offset.metadata.max.bytes'],
       offsetsRetentionMs: values['offsets.retention.minutes'] * 60_000,
-      offsetsStoredUpstream: values['upstream.bootstrap.servers'] !== undefined,
+      offsetsStoredUpstream: isGateway,
     },
     handoverMembersMax: values['handover.members.max'],
     patternTopicsMax: values['source.topic.regex.topics.max'],
@@ -187,5 +193,7 @@ function buildUpstreamConfig(values: SettingValues): UpstreamConfig | undefined 
     topicListPollMs: values['upstream.topic.list.poll.ms'],
     failFast: values['upstream.fail.fast'],
     gatewayAddresses: values['gateway.addresses'] ?? new Map(),
+    advertisedAddresses: values['gateway.advertised.addresses'] ?? new Map(),
+    portBase: values['gateway.port.base'],
   };
 }

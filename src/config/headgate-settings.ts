@@ -61,6 +61,17 @@ function parseGatewayAddresses(text: string): GatewayAddresses | undefined {
   return addresses;
 }
 
+function parseAdvertisedAddresses(text: string): GatewayAddresses | undefined {
+  const addresses = parseGatewayAddresses(text);
+  return [...(addresses?.values() ?? [])].every((address) => address.port > 0)
+    ? addresses
+    : undefined;
+}
+
+function formatGatewayAddresses(addresses: GatewayAddresses): string {
+  return [...addresses].map(([id, address]) => `${id}=${formatHostPort(address)}`).join(',');
+}
+
 /** The settings that are specific to Headgate. */
 export const headgateSettings = {
   'protocol.profile': choice(
@@ -146,7 +157,7 @@ export const headgateSettings = {
   ),
   'advertised.port': optional(
     integerRange(1, port.max),
-    'The port advertised to clients. Defaults to the listening port.',
+    'The port advertised to clients. Defaults to the listening port. A gateway shifts its automatically numbered broker ports by the same amount.',
   ),
   'upstream.bootstrap.servers': optional(
     {
@@ -178,10 +189,22 @@ export const headgateSettings = {
       allowed:
         'a comma-separated list of node=host:port entries with unique node ids and addresses',
       parse: parseGatewayAddresses,
-      format: (addresses) =>
-        [...addresses].map(([id, address]) => `${id}=${formatHostPort(address)}`).join(','),
+      format: formatGatewayAddresses,
     },
-    'The gateway address for each upstream node id. Unlisted nodes use the ports after the client port, in order of discovery.',
+    'The address to listen on for each upstream node id. Unlisted nodes use gateway.port.base or the ports after the client port.',
+  ),
+  'gateway.advertised.addresses': optional(
+    {
+      type: 'list',
+      allowed: 'a comma-separated list of unique node=host:port entries with ports from 1 to 65535',
+      parse: parseAdvertisedAddresses,
+      format: formatGatewayAddresses,
+    },
+    'The address advertised for each upstream node id. It takes precedence over advertised.host and advertised.port.',
+  ),
+  'gateway.port.base': optional(
+    integerRange(1, port.max),
+    'If set, the gateway listens for each upstream broker on this port plus its node id.',
   ),
   'admin.host': required('127.0.0.1', host, 'The address to listen on for the admin API.'),
   'admin.port': required<AdminPort>(

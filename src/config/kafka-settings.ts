@@ -173,7 +173,7 @@ export const brokerSettings = {
   'offset.metadata.max.bytes': int(
     4_096,
     { unit: 'bytes', min: 0 },
-    'The maximum size of the metadata in an offset commit.',
+    'The maximum size of the metadata in an offset commit. Unless it is set explicitly, a gateway leaves this limit to the cluster.',
   ),
   'offsets.retention.minutes': int(
     10_080,

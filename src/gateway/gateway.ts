@@ -34,6 +34,8 @@ export type GatewayDependencies = {
   readonly addresses: ReadonlyMap<number, Address>;
   /** The configured port of the bootstrap listener; 0 selects an ephemeral port. */
   readonly bootstrapPort: number;
+  /** `gateway.port.base`. */
+  readonly portBase?: number | undefined;
   /** `upstream.metadata.poll.ms`. */
   readonly metadataPollMs: number;
   /** `upstream.topic.list.poll.ms`. */

@@ -23,20 +23,23 @@ export interface AddressBook {
 /**
  * Opens the gateway's listener for a broker. Port 0 selects an ephemeral port.
  *
- * @returns The address to advertise. Rejects if the port cannot be bound.
+ * @returns The address to advertise and, if it may differ, the bound port. Rejects if the port
+ *   cannot be bound.
  */
 export type OpenListener = (options: {
   readonly nodeId: number;
   /** Undefined selects the host of the bootstrap listener. */
   readonly host: string | undefined;
   readonly port: number;
-}) => Promise<Address>;
+}) => Promise<Address & { readonly boundPort?: number }>;
 
 export type ClusterMapDependencies = {
   /** `gateway.addresses`, by node id. */
   readonly addresses: ReadonlyMap<number, Address>;
   /** The configured bootstrap port. If it is 0, broker listeners also use ephemeral ports. */
   readonly bootstrapPort: number;
+  /** `gateway.port.base`. */
+  readonly portBase?: number | undefined;
   readonly addressBook: AddressBook;
   readonly openListener: OpenListener;
   readonly log: Log;
@@ -49,8 +52,9 @@ const NODES_MAX = 1_000;
  * Tracks the upstream brokers and the gateway's listener for each. A listener is opened before its
  * address is advertised, and stays open even if the broker disappears.
  *
- * Unless an address is configured, the port is `bootstrapPort + 1 + index`, where brokers are
- * indexed in order of discovery. Indexes and ports are persisted in the {@link AddressBook}.
+ * Unless an address is configured, the port is `portBase + nodeId`, or else `bootstrapPort + 1 +
+ * index`. New brokers get the next indexes in order of node id. Indexes and ports are persisted in
+ * the {@link AddressBook}.
  */
 export class ClusterMap {
   private readonly deps: ClusterMapDependencies;
@@ -156,7 +160,10 @@ export class ClusterMap {
   }
 
   private async openAll(nodeIds: readonly number[]): Promise<void> {
-    for (const nodeId of nodeIds) if (!this.gatewayAddresses.has(nodeId)) await this.open(nodeId);
+    // Brokers list each other in no fixed order.
+    for (const nodeId of [...nodeIds].sort((a, b) => a - b)) {
+      if (!this.gatewayAddresses.has(nodeId)) await this.open(nodeId);
+    }
   }
 
   private async open(nodeId: number): Promise<Address> {
@@ -175,28 +182,31 @@ export class ClusterMap {
 
   private async openAndRegister(nodeId: number): Promise<Address> {
     await this.load();
-    const address = await this.listen(nodeId).catch((error: unknown) => {
+    const { host, port } = await this.listen(nodeId).catch((error: unknown) => {
       const message = `Cannot open a listener for upstream broker ${nodeId}: ${errorMessage(error)}`;
       this.deps.log.error({ nodeId }, message);
       throw new UpstreamError('rejected', message, { cause: error });
     });
+    const address = { host, port };
     this.gatewayAddresses.set(nodeId, address);
     this.deps.log.info({ nodeId, ...address }, 'Opened a listener for an upstream broker');
     return address;
   }
 
   private async listen(nodeId: number): Promise<Address> {
-    const { addresses, bootstrapPort, openListener, log } = this.deps;
+    const { addresses, bootstrapPort, portBase, openListener, log } = this.deps;
     const configured = addresses.get(nodeId);
     if (configured !== undefined) return openListener({ nodeId, ...configured });
     const stored = this.stored.get(nodeId);
     const index = stored?.index ?? this.nextIndex();
-    const port = bootstrapPort === 0 ? (stored?.port ?? 0) : bootstrapPort + 1 + index;
+    const isEphemeral = bootstrapPort === 0 && portBase === undefined;
+    const fixedPort = portBase === undefined ? bootstrapPort + 1 + index : portBase + nodeId;
+    const port = isEphemeral ? (stored?.port ?? 0) : fixedPort;
     // Reserve the index before awaiting, so that two new nodes cannot get the same one.
     this.stored.set(nodeId, { nodeId, index, port });
     const address = await openListener({ nodeId, host: undefined, port }).catch(
       async (error: unknown) => {
-        if (bootstrapPort !== 0 || port === 0) throw error;
+        if (!isEphemeral || port === 0) throw error;
         log.warn(
           { nodeId, port, reason: errorMessage(error) },
           'The stored port is unavailable; using another port',
@@ -204,8 +214,9 @@ export class ClusterMap {
         return openListener({ nodeId, host: undefined, port: 0 });
       },
     );
-    if (stored === undefined || stored.port !== address.port) {
-      const entry = { nodeId, index, port: address.port };
+    const { boundPort = address.port } = address;
+    if (stored?.port !== boundPort) {
+      const entry = { nodeId, index, port: boundPort };
       this.stored.set(nodeId, entry);
       await this.deps.addressBook.save(entry);
     }

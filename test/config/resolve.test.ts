@@ -266,6 +266,8 @@ describe('resolveConfig()', () => {
       topicListPollMs: 30_000,
       failFast: false,
       gatewayAddresses: new Map(),
+      advertisedAddresses: new Map(),
+      portBase: undefined,
     });
     for (const text of ['a', 'a:0', 'http://a:1', 'a:1,']) {
       expect(configErrors({ flags: { 'upstream.bootstrap.servers': text } }), text).to.have.length(

@@ -44,13 +44,13 @@ function list(...nodes: ReturnType<typeof node>[]) {
 }
 
 describe('ClusterMap', () => {
-  it('assigns consecutive ports in order of discovery', async () => {
+  it('assigns consecutive ports in order of node id', async () => {
     const { map, saved } = setUp({});
     await map.update(list(node(7), node(3)));
-    expect([7, 3].map((id) => map.gatewayAddress(id)?.port)).to.deep.equal([9093, 9094]);
+    expect([3, 7].map((id) => map.gatewayAddress(id)?.port)).to.deep.equal([9093, 9094]);
     expect(saved).to.deep.equal([
-      { nodeId: 7, index: 0, port: 9093 },
-      { nodeId: 3, index: 1, port: 9094 },
+      { nodeId: 3, index: 0, port: 9093 },
+      { nodeId: 7, index: 1, port: 9094 },
     ]);
   });
 

@@ -1,0 +1,69 @@
+import { expect } from 'chai';
+import { systemClock } from '../../src/lib/clock.ts';
+import { ERROR_CODES } from '../../src/wire/errors.ts';
+import { partitionErrors } from '../gateway/commits.ts';
+import { FakeCluster } from '../support/gateway/fake-cluster.ts';
+import { withGatewayApp } from '../support/gateway/gateway-app.ts';
+
+const JOIN = {
+  groupId: 'g',
+  memberId: 'm',
+  memberEpoch: 0,
+  processId: 'p',
+  rebalanceTimeoutMs: 60_000,
+  topology: { epoch: 0, subtopologies: [{ subtopologyId: '0', sourceTopics: ['in'] }] },
+  activeTasks: [],
+  standbyTasks: [],
+  warmupTasks: [],
+};
+const WITHOUT_STREAMS = { 'group.coordinator.rebalance.protocols': 'classic' };
+
+describe('Settings in gateway mode', () => {
+  let cluster: FakeCluster;
+
+  beforeEach(async () => {
+    cluster = await FakeCluster.open(systemClock);
+    cluster.setTopic('in', 1);
+  });
+
+  afterEach(() => cluster.stop());
+
+  for (const [title, settings, error] of [
+    ['leaves the offset metadata limit to the cluster by default', {}, 'NONE'],
+    [
+      'applies offset.metadata.max.bytes if it is set',
+      { 'offset.metadata.max.bytes': '4096' },
+      'OFFSET_METADATA_TOO_LARGE',
+    ],
+  ] as const) {
+    it(title, () =>
+      withGatewayApp(cluster, settings, async (client) => {
+        const { memberEpoch } = await client.call('StreamsGroupHeartbeat', 1, JOIN);
+        const response = await client.call('OffsetCommit', 9, {
+          groupId: 'g',
+          memberId: 'm',
+          generationIdOrMemberEpoch: memberEpoch,
+          topics: [{ name: 'in', partitions: [{ committedMetadata: 'x'.repeat(5_000) }] }],
+        });
+        expect(partitionErrors(response)).to.deep.equal([ERROR_CODES[error]]);
+      }),
+    );
+  }
+
+  it('does not finalize streams.version if the streams protocol is disabled', () =>
+    withGatewayApp(cluster, WITHOUT_STREAMS, async (client) => {
+      const software = { clientSoftwareName: 'c', clientSoftwareVersion: '1' };
+      expect(await client.call('ApiVersions', 4, software)).to.deep.include({
+        errorCode: ERROR_CODES.NONE,
+        finalizedFeatures: [],
+      });
+    }));
+
+  it("allows requests.in.flight.max to exceed the upstream connection's limit", () =>
+    withGatewayApp(cluster, { 'requests.in.flight.max': '20000' }, async (client) => {
+      cluster.broker(1).on('Heartbeat', () => ({}));
+      const requests = Array.from({ length: 12_000 }, () => client.request('Heartbeat', 0, {}));
+      client.write(Buffer.concat(requests));
+      expect((await client.take(requests.length)).length).to.equal(requests.length);
+    }));
+});

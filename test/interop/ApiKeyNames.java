@@ -1,0 +1,8 @@
+import org.apache.kafka.common.protocol.ApiKeys;
+
+/** Prints the name and key of every API, one per line. */
+public class ApiKeyNames {
+  public static void main(String[] args) {
+    for (ApiKeys api : ApiKeys.values()) System.out.println(api.name + " " + api.id);
+  }
+}
