@@ -2,6 +2,7 @@ import type { Behaviour } from '../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../machines/model/settings.ts';
 import type { CreatableTopic } from '../machines/model/topology.ts';
 import type { DecisionContext } from '../machines/state/decision.ts';
+import type { GroupLimits, LimitsView } from '../machines/state/group-limits.ts';
 import type {
   AssignorPort,
   ChangelogsPort,
@@ -35,6 +36,8 @@ export type ShardOptions = {
   readonly log: Log;
   readonly behaviour: Behaviour;
   readonly coordinator: CoordinatorSettings;
+  /** If absent, the size and number of groups are unlimited. */
+  readonly groupLimits?: GroupLimits;
   /** `offsets.topic.num.partitions` */
   readonly shardCount: number;
   /** `mailbox.max` */
@@ -51,6 +54,7 @@ export type ShardOptions = {
 
 /** The options and runtime state shared by all shards of a process. */
 export type ShardEnvironment = ShardOptions & {
+  readonly limits: LimitsView | undefined;
   readonly scheduler: Scheduler;
   /** The number of members on the short heartbeat interval, across all shards. */
   readonly shortIntervalMembers: { count: number };
@@ -68,6 +72,7 @@ export function createDecisionContext(groupId: string, env: ShardEnvironment): D
     nowMs: env.clock.nowMs(),
     settings: env.settings.group(groupId),
     coordinator: env.coordinator,
+    limits: env.limits,
     behaviour: env.behaviour,
     topics: env.topics.view(),
     changelogSizes: env.changelogs?.sizesOf(groupId),

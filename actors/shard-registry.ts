@@ -13,8 +13,10 @@ export class ShardRegistry {
   constructor(options: ShardOptions) {
     this.#options = options;
     let incarnations = 0;
+    const groupCount = () => this.all.reduce((sum, shard) => sum + shard.groupCount, 0);
     const env: ShardEnvironment = {
       ...options,
+      limits: options.groupLimits && { ...options.groupLimits, groupCount },
       scheduler: new Scheduler(options.clock, options.metrics),
       shortIntervalMembers: { count: 0 },
       nextIncarnation: () => ++incarnations,

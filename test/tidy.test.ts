@@ -76,7 +76,15 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
   ],
   'src/problem/': [...MODEL, 'src/lib/', 'actors/ports.ts', 'workers/pool.ts', 'node:'],
   'src/client/': ['src/wire/', 'src/lib/', 'machines/lib/', 'node:'],
-  'src/server/': ['src/security/', 'src/wire/', 'src/config/', 'actors/', 'machines/', 'node:'],
+  'src/server/': [
+    'src/lib/',
+    'src/security/',
+    'src/wire/',
+    'src/config/',
+    'actors/',
+    'machines/',
+    'node:',
+  ],
 };
 
 describe('source tree', () => {

@@ -18,6 +18,7 @@ import type { AssignorModules } from './plugins/assignor-modules.ts';
 import { encodeModuleRequest } from './plugins/module-request.ts';
 import type { AssignmentJob, AssignmentOutcome } from './thread.ts';
 import { threadOptions } from './threads/thread-options.ts';
+import { ThreadSlots } from './threads/thread-slots.ts';
 import type { Placement } from './validation/placement.ts';
 
 /**
@@ -25,10 +26,10 @@ import type { Placement } from './validation/placement.ts';
  *
  * - `noProcess`: the group has tasks but no members.
  * - `broken`: the result violates a hard invariant.
- * - `deadline`: the run timed out, either in the queue or on a thread.
+ * - `deadline`: the run timed out on a thread.
  * - `crashed`: the worker thread exited on both attempts.
  * - `failed`: the encoder or the assignor threw an error.
- * - `full`: too many runs are queued.
+ * - `full`: the run never started, because too many runs are queued or no thread became free.
  * - `closed`: the pool was closed.
  */
 export type AssignorErrorName =
@@ -90,6 +91,7 @@ export class AssignorPool implements AssignorPort {
   readonly #groups = new GroupCache(new BufferPool());
   readonly #log: Pick<Log, 'warn'>;
   readonly #modules: AssignorModules | undefined;
+  readonly #slots: ThreadSlots;
   readonly #runsMax: number;
   /**
    * Counts of running and queued runs. The key is the module's name for fallback runs, and
@@ -103,16 +105,13 @@ export class AssignorPool implements AssignorPort {
     this.#log = options.log;
     this.#modules = options.modules;
     this.#runsMax = options.queueMax + options.threads;
-    const modules = options.modules?.size ?? 0;
+    this.#slots = new ThreadSlots(options.threads);
     const threadFile = options.threadFile ?? new URL('./thread.js', import.meta.url);
     this.#pool = new Piscina({
       ...threadOptions,
       filename: fileURLToPath(threadFile),
       minThreads: options.threads,
       maxThreads: options.threads,
-      // `#withRunLimit` enforces the real limit. This one leaves space for a retry or an analysis
-      // of every run, and for one validation per module.
-      maxQueue: 2 * this.#runsMax * (1 + modules) + modules,
     });
     // Piscina replaces the thread, and no run is affected.
     this.#pool.on('error', (error: unknown) => {
@@ -121,7 +120,7 @@ export class AssignorPool implements AssignorPort {
   }
 
   /**
-   * Computes an assignment. `deadlineMs` is a duration that includes waiting for a thread.
+   * Computes an assignment. `deadlineMs` applies separately to the wait for a thread and the run.
    *
    * @throws {@link AssignorError}
    */
@@ -260,6 +259,12 @@ export class AssignorPool implements AssignorPort {
   }
 
   async #run(job: AssignmentJob, deadlineMs: number): Promise<AssignmentOutcome> {
+    if (!(await this.#slots.acquire(deadlineMs))) {
+      throw new AssignorError(
+        'full',
+        `Assignment rejected: no thread became free within ${deadlineMs} ms`,
+      );
+    }
     const signal = new EventEmitter();
     let isTimedOut = false;
     const timer = setTimeout(() => {
@@ -267,6 +272,7 @@ export class AssignorPool implements AssignorPort {
       signal.emit('abort');
     }, deadlineMs);
     try {
+      if (this.#closed) throw new Error('The pool was closed while the job was queued');
       return await this.#pool.run(job, { signal }).catch((error: unknown) => {
         if (!isThreadExit(error) || this.#closed || isTimedOut) throw error;
         this.#log.warn({ error }, 'Assignor thread exited during a run; retrying once');
@@ -276,6 +282,7 @@ export class AssignorPool implements AssignorPort {
       throw this.#toAssignorError(cause, isTimedOut, deadlineMs);
     } finally {
       clearTimeout(timer);
+      this.#slots.release();
     }
   }
 
@@ -294,7 +301,9 @@ export class AssignorPool implements AssignorPort {
       encoded.release();
       return analysis;
     } catch (error) {
-      if (!this.#closed)
+      // Overload affects every group, so it is not logged for each one.
+      const isOverload = error instanceof AssignorError && error.error === 'full';
+      if (!this.#closed && !isOverload)
         this.#log.warn({ error }, 'Assignment analysis failed; task moves will not be explained');
       return undefined;
     }

@@ -171,6 +171,11 @@ export class ShardActor implements Schedulable {
     return this.#log.committed;
   }
 
+  /** Includes groups whose first write is still in flight. */
+  get groupCount(): number {
+    return this.#log.entries.size;
+  }
+
   status(): ShardStatus {
     return {
       shard: this.shard,

@@ -17,6 +17,7 @@ import type {
   OffsetFetchResponse,
 } from '../state/commands.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
+import { validateGroupCount } from '../state/group-limits.ts';
 import type { OffsetCommitRecord } from '../state/records.ts';
 import { effectiveTopology, isUnresolved } from '../topology/resolve-topology.ts';
 import { endGroup } from './end-group.ts';
@@ -70,7 +71,7 @@ export function validateCommit(
 export function decideCommit(
   entry: GroupEntry | undefined,
   request: CommitRequest,
-  context: Pick<DecisionContext, 'nowMs' | 'topics' | 'coordinator'>,
+  context: Pick<DecisionContext, 'nowMs' | 'topics' | 'coordinator' | 'limits'>,
 ): GroupDecision<CommitResponse> {
   const response = validateCommit(entry, request, context.topics, context.coordinator);
   const { retentionMs } = request;
@@ -95,6 +96,7 @@ export function decideCommit(
       },
     ),
   );
+  if (entry === undefined && records.length > 0) validateGroupCount(context.limits);
   return {
     records,
     transient: (entry ?? emptyGroupEntry(request.groupId)).transient,

@@ -25,6 +25,7 @@ import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../s
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentConfigs, bumpGroupEpoch, changedConfigs } from '../state/group-epoch.ts';
+import { validateGroupCount, validateMemberSize } from '../state/group-limits.ts';
 import {
   assignmentOf,
   changedFields,
@@ -77,6 +78,7 @@ function decideJoin(
   context: DecisionContext,
 ): HeartbeatDecision {
   const { groupId, memberId } = request;
+  if (entry === undefined) validateGroupCount(context.limits);
   const created = entry?.group === undefined;
   const builder =
     entry === undefined || created
@@ -169,6 +171,7 @@ function processHeartbeat(
   const wasEmpty = builder.group.members.size === 0;
 
   const member = updateMetadata(stored, request, client);
+  validateMemberSize(isNew ? undefined : stored, member, context.limits);
   const reasons = registerMember(builder, stored, member, request, isNew);
   if (joined && !isNew && member.processId !== stored.processId)
     dropDuplicateReplicas(builder, memberId);
@@ -216,7 +219,7 @@ function updateTopology(
   const adopted = adoptTopology(builder, request, wasEmpty);
   if (adopted !== undefined) reasons.push(adopted);
   refreshPatterns(builder, request);
-  const { metadataHash, reason } = refreshTopology(builder);
+  const { metadataHash, reason } = refreshTopology(builder, adopted !== undefined);
   if (reason !== undefined) reasons.push(reason);
   return metadataHash;
 }

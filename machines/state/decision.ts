@@ -9,6 +9,7 @@ import type { TopicsView } from '../model/topics.ts';
 import type { CreatableTopic } from '../model/topology.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
 import type { Client, HeartbeatRequest, HeartbeatResponse } from './commands.ts';
+import type { LimitsView } from './group-limits.ts';
 import type { PreparedTarget } from './new-target.ts';
 import type { GroupRecord } from './records.ts';
 
@@ -55,6 +56,8 @@ export type DecisionContext = {
   readonly nowMs: number;
   readonly settings: GroupSettings;
   readonly coordinator: CoordinatorSettings;
+  /** If absent, the size and number of groups are unlimited. */
+  readonly limits?: LimitsView | undefined;
   readonly behaviour: Behaviour;
   readonly topics: TopicsView;
   /** The group's latest measurement. Absent if the deployment cannot measure changelogs. */

@@ -9,6 +9,7 @@ import type { TopicsView } from '../model/topics.ts';
 import type { ConfiguredTopology, Topology } from '../model/topology.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { limitTasks, totalTasks } from '../state/group-limits.ts';
 import { describeDifference } from './describe-difference.ts';
 import { configureTopology, topicsHash } from './internal-topics.ts';
 import { resolveTopology } from './resolve-topology.ts';
@@ -113,10 +114,15 @@ function writeTopology(builder: DecisionBuilder, topology: Topology): void {
 /**
  * Configures the group's topology if it or its topics have changed, or if no result is cached.
  *
+ * @param isNew Whether the current request supplied the topology.
  * @returns The current metadata hash and the reason to bump the group epoch, if any.
- * @throws ApiError STREAMS_INVALID_TOPOLOGY if partition counts cannot be derived.
+ * @throws ApiError STREAMS_INVALID_TOPOLOGY if partition counts cannot be derived, or if a new
+ *   topology has too many tasks.
  */
-export function refreshTopology(builder: DecisionBuilder): {
+export function refreshTopology(
+  builder: DecisionBuilder,
+  isNew: boolean,
+): {
   readonly metadataHash: bigint;
   readonly reason: string | undefined;
 } {
@@ -130,12 +136,19 @@ export function refreshTopology(builder: DecisionBuilder): {
   const { effective, patterns } = reapplyMatches(builder, topology);
   const metadataHash = topicsHash(effective, context.topics);
   const isSame = before?.topologyEpoch === topology.epoch && before.metadataHash === metadataHash;
-  const configured = isSame
+  const unlimited = isSame
     ? before
     : configureTopology(effective, context.topics, context.behaviour, patterns);
+  const wasReady = group.validatedTopologyEpoch === topology.epoch;
+  // A group that was ready under a higher limit keeps running unless it may have grown.
+  const mayHaveGrown =
+    before === undefined
+      ? metadataHash !== group.metadataHash
+      : totalTasks(unlimited) > totalTasks(before);
+  const isExempt = !isNew && wasReady && !mayHaveGrown;
+  const configured = isExempt ? unlimited : limitTasks(unlimited, isNew, context.limits);
   builder.updateTransient({ configured, refreshDue: false });
   if (metadataHash === group.metadataHash) return { metadataHash, reason: undefined };
-  const wasReady = group.validatedTopologyEpoch === topology.epoch;
   const reason = describeTopicChange(before, configured, wasReady, context.topics);
   return { metadataHash, reason };
 }

@@ -2,6 +2,7 @@ import type { AssignedRun, AssignorPort, Clock, Log } from '../../actors/ports.t
 import type { GroupProblem } from '../../machines/model/assignment.ts';
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 import { AssignorError, type AssignorErrorName } from '../../workers/pool.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { VERSION } from '../lib/version.ts';
 import type { ProblemFolder } from './problem-folder.ts';
 import { serializeGroupProblem } from './write-problem-file.ts';
@@ -49,7 +50,8 @@ export class FailureRecorder implements AssignorPort {
   readonly #assignor: AssignorPort;
   readonly #folder: ProblemFolder | undefined;
   readonly #clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
-  readonly #log: Pick<Log, 'error' | 'info' | 'debug'>;
+  readonly #log: Log;
+  readonly #warnings: Pick<Log, 'warn'>;
   /** The latest file for each combination of fault, assignor and group, oldest first. */
   readonly #recentFailures = new Map<
     string,
@@ -61,12 +63,13 @@ export class FailureRecorder implements AssignorPort {
     readonly assignor: AssignorPort;
     readonly folder: ProblemFolder | undefined;
     readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
-    readonly log: Pick<Log, 'error' | 'info' | 'debug'>;
+    readonly log: Log;
   }) {
     this.#assignor = dependencies.assignor;
     this.#folder = dependencies.folder;
     this.#clock = dependencies.clock;
     this.#log = dependencies.log;
+    this.#warnings = rateLimitedWarnings(this.#log, this.#clock);
   }
 
   async assign(
@@ -80,6 +83,12 @@ export class FailureRecorder implements AssignorPort {
       const reason = this.#record(problem, fallback, 'custom');
       return { ...result, fallback: { ...fallback, reason } };
     } catch (error) {
+      if (error instanceof AssignorError && error.error === 'full') {
+        this.#warnings.warn(
+          { reason: error.message },
+          'Assignor threads are overloaded; assignments are delayed',
+        );
+      }
       if (!(error instanceof AssignorError) || !BUILT_IN_FAULTS.has(error.error)) throw error;
       const { error: fault, message } = error;
       const reason = this.#record(problem, { fault, reason: message }, 'builtIn');

@@ -1,15 +1,9 @@
 import { errorMessage } from '../../machines/lib/error-message.ts';
-import {
-  type ApiName,
-  apis,
-  decodeRequest,
-  type RequestOf,
-  type ResponseInput,
-} from '../wire/apis.ts';
+import { type ApiName, apis, type RequestOf, type ResponseInput } from '../wire/apis.ts';
 import { collectErrorCodes } from '../wire/collect-error-codes.ts';
 import { encodeResponseFrame } from '../wire/headers.ts';
-import { Reader } from '../wire/reader.ts';
 import { type Handler, type IncomingRequest, MalformedRequest } from './dispatch.ts';
+import { decodeWithinLimits, RequestLimitError } from './request-limits.ts';
 
 /**
  * Handles one API in terms of decoded messages.
@@ -22,12 +16,14 @@ export type ApiHandler<N extends ApiName> = (
   incoming: IncomingRequest,
 ) => ResponseInput<N> | Promise<ResponseInput<N>>;
 
-/** Decodes the body of a request. Throws {@link MalformedRequest} if it is invalid. */
+/** Decodes the body of a request. Throws {@link MalformedRequest} or {@link RequestLimitError}. */
 export function decodeBody<N extends ApiName>(name: N, incoming: IncomingRequest): RequestOf<N> {
   try {
-    const reader = new Reader(incoming.frame, incoming.bodyOffset);
-    return decodeRequest(name, incoming.apiVersion, reader);
+    const { body, heapBytes } = decodeWithinLimits(name, incoming, incoming.limits);
+    incoming.connection.reportHeapUse(heapBytes);
+    return body;
   } catch (error) {
+    if (error instanceof RequestLimitError) throw error;
     throw new MalformedRequest(errorMessage(error));
   }
 }

@@ -3,9 +3,12 @@ import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { ANONYMOUS } from '../security/authorize.ts';
 import { FrameSplitter } from '../wire/frame.ts';
+import type { BufferHolder } from './buffer-budget.ts';
+import type { Capacity } from './capacity.ts';
 import { clientHost } from './client-host.ts';
 import type { ClientConnection, Dispatch, HandlerResult, ListenerInfo } from './dispatch.ts';
 import type { ServerMetrics } from './ports.ts';
+import { RequestQueue } from './request-queue.ts';
 import type { Slot } from './response-queue.ts';
 import { ResponseQueue, responseBytes } from './response-queue.ts';
 
@@ -16,7 +19,7 @@ export type ConnectionLimits = {
   readonly requestBytesMax: number;
   /** Reading pauses while more than this many response bytes are waiting to be sent. */
   readonly unsentBytesMax: number;
-  /** The idle timeout. A request in flight suspends it, unless the client has stopped reading. */
+  /** The idle timeout. A request in flight suspends it, unless either side has stopped reading. */
   readonly idleMs: number;
   /** The time allowed between the first and last byte of a frame. */
   readonly frameCompletionMs: number;
@@ -27,6 +30,7 @@ export type ConnectionDependencies = {
   readonly listener: ListenerInfo;
   readonly dispatch: Dispatch;
   readonly limits: ConnectionLimits;
+  readonly capacity: Capacity;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics?: ServerMetrics | undefined;
@@ -39,9 +43,10 @@ const LINGER_MS = 5_000;
  * because some clients only notice the close when they send their next request.
  */
 const LINGER_AT_STOP_MS = 500;
+/** How long requests may take to complete after the client has closed its side. */
+const HALF_CLOSED_MS = 20_000;
 const API_KEY_BYTES = 2;
 const NO_API = -1;
-const NO_FRAMES: readonly Buffer[] = [];
 
 let lastConnectionId = 0;
 
@@ -53,7 +58,7 @@ let lastConnectionId = 0;
  * responses, or while a handler has called `holdUntil`. Fully received requests are processed even
  * if the client has disconnected. A failure closes only this connection.
  */
-export class Connection implements ClientConnection {
+export class Connection implements ClientConnection, BufferHolder {
   readonly id: number;
   readonly clientHost: string;
   readonly principal = ANONYMOUS;
@@ -68,10 +73,11 @@ export class Connection implements ClientConnection {
   private readonly log: Log;
   private readonly metrics: ServerMetrics | undefined;
   private readonly splitter: FrameSplitter;
+  private readonly capacity: Capacity;
 
-  /** Frames awaiting dispatch. The list is bounded because reading pauses until it is empty. */
-  private pendingFrames: readonly Buffer[] = NO_FRAMES;
-  private nextFrameIndex = 0;
+  private readonly requests: RequestQueue;
+  private inFlightBytes = 0;
+  private reportedHeapBytes = 0;
   private holdCount = 0;
 
   private readonly responses = new ResponseQueue();
@@ -86,7 +92,7 @@ export class Connection implements ClientConnection {
   };
 
   private isReading = true;
-  private clientEnded = false;
+  private clientEndedMs: number | undefined;
   /** A graceful shutdown has begun: received requests are completed, but no more are read. */
   private isFinishing = false;
   /** This side has sent its FIN. */
@@ -114,6 +120,9 @@ export class Connection implements ClientConnection {
     this.clock = clock;
     this.log = dependencies.log;
     this.metrics = dependencies.metrics;
+    this.capacity = dependencies.capacity;
+    this.capacity.buffers.add(this);
+    this.requests = new RequestQueue(this.capacity, clock, () => this.proceed());
     this.splitter = new FrameSplitter(limits.requestBytesMax);
     this.lastActivityMs = clock.monotonicMs();
     socket.on('data', (chunk: Buffer) => this.handleData(chunk));
@@ -153,6 +162,16 @@ export class Connection implements ClientConnection {
     settled.then(release, release);
   }
 
+  reportHeapUse(bytes: number): void {
+    this.reportedHeapBytes = Math.max(this.reportedHeapBytes, bytes);
+  }
+
+  evict(): void {
+    this.isAborted = true;
+    this.requests.clear();
+    this.socket.destroy();
+  }
+
   closeSoon(reason: string): void {
     if (this.isClosed || this.isAborted) return;
     this.log.debug({ connection: this.id, client: this.clientHost, reason }, 'Connection closing');
@@ -171,11 +190,15 @@ export class Connection implements ClientConnection {
     this.socket.destroy();
   }
 
-  /**
-   * Enforces the idle, frame completion and linger timeouts. The listener calls it periodically.
-   */
+  /** Enforces the connection's timeouts. The listener calls it periodically. */
   checkTimeouts(nowMs: number): void {
     const { idleMs, frameCompletionMs } = this.limits;
+    // The socket reports no event when a small write completes.
+    this.updateBufferBudget();
+    if (this.clientEndedMs !== undefined && nowMs - this.clientEndedMs >= HALF_CLOSED_MS) {
+      this.socket.destroy();
+      return;
+    }
     if (this.closingSinceMs !== undefined) {
       if (nowMs - this.closingSinceMs > LINGER_MS) this.socket.destroy();
       return;
@@ -186,7 +209,7 @@ export class Connection implements ClientConnection {
       nowMs - this.frameStartedMs > frameCompletionMs;
     if (isFrameLate)
       this.abortOnBadFrame(`The frame was still incomplete after ${frameCompletionMs} ms`);
-    const idleTimeoutApplies = this.responses.size === 0 || this.isCongested;
+    const idleTimeoutApplies = this.responses.size === 0 || !this.isReading;
     if (idleTimeoutApplies && nowMs - this.lastActivityMs > idleMs) {
       const fields = { connection: this.id, client: this.clientHost, idleMs };
       this.log.debug(fields, 'Connection closed: idle');
@@ -198,13 +221,9 @@ export class Connection implements ClientConnection {
     return this.socket.writableLength + this.outgoingBytes + this.responses.bufferedBytes;
   }
 
-  private get hasPendingFrames(): boolean {
-    return this.nextFrameIndex < this.pendingFrames.length;
-  }
-
   /** True if every received request has completed. Responses may still be in the write buffer. */
   private get hasNoPendingRequests(): boolean {
-    return !this.hasPendingFrames && this.responses.size === 0 && this.holdCount === 0;
+    return this.requests.isEmpty && this.responses.size === 0 && this.holdCount === 0;
   }
 
   private handleData(chunk: Buffer): void {
@@ -220,15 +239,12 @@ export class Connection implements ClientConnection {
     }
     if (this.splitter.isBetweenFrames) this.frameStartedMs = undefined;
     else if (frames.length > 0 || this.frameStartedMs === undefined) this.frameStartedMs = nowMs;
-    this.pendingFrames = this.hasPendingFrames
-      ? [...this.pendingFrames.slice(this.nextFrameIndex), ...frames]
-      : frames;
-    this.nextFrameIndex = 0;
+    this.requests.push(frames, nowMs);
     this.proceed();
   }
 
   private handleEnd(): void {
-    this.clientEnded = true;
+    this.clientEndedMs = this.clock.monotonicMs();
     this.proceed();
   }
 
@@ -239,6 +255,7 @@ export class Connection implements ClientConnection {
 
   private handleClose(): void {
     this.isClosed = true;
+    this.splitter.reset();
     this.outgoing.length = 0;
     this.outgoingBytes = 0;
     const listeners = this.closeListeners;
@@ -256,30 +273,42 @@ export class Connection implements ClientConnection {
 
   /** Dispatches frames as far as the limits allow, then ends, pauses or resumes the socket. */
   private proceed(): void {
-    while (this.hasPendingFrames && this.canDispatch()) {
-      const frame = this.pendingFrames[this.nextFrameIndex] as Buffer;
-      this.nextFrameIndex += 1;
+    while (!this.requests.isEmpty && this.canDispatch()) {
+      const frame = this.requests.take(this.responses.size);
+      if (frame === undefined) break;
       this.dispatchFrame(frame);
     }
-    if (!this.hasPendingFrames) this.clearPendingFrames();
+    this.updateBufferBudget();
     if (this.isClosed || !this.isCongested) this.notifyWritable();
     this.maybeEnd();
     this.updateReading();
   }
 
+  private updateBufferBudget(): void {
+    const { buffers } = this.capacity;
+    const received = this.splitter.bufferedBytes + this.requests.bufferedBytes + this.inFlightBytes;
+    if (this.isClosed && received === 0) buffers.remove(this);
+    else buffers.update(this, received + this.unsentBytes);
+  }
+
   private canDispatch(): boolean {
-    if (this.isAborted || this.isCloseQueued || this.holdCount > 0) return false;
-    if (this.responses.size >= this.limits.requestsInFlightMax) return false;
-    return this.isClosed || !this.isCongested;
+    return !this.isAborted && !this.isCloseQueued && !this.isFull();
   }
 
   private dispatchFrame(frame: Buffer): void {
+    this.reportedHeapBytes = 0;
     const result = this.dispatch.handle(frame, this);
     const apiKey = frame.length < API_KEY_BYTES ? NO_API : frame.readInt16BE(0);
     const receivedMs = this.lastActivityMs;
     if (result instanceof Promise) {
       const slot = this.responses.append();
+      const heapBytes = this.reportedHeapBytes;
+      const frameBytes = frame.length;
+      this.capacity.reserveHeap(heapBytes);
+      this.inFlightBytes += frameBytes;
       const settle = (settled: HandlerResult) => {
+        this.inFlightBytes -= frameBytes;
+        this.capacity.releaseHeap(heapBytes);
         this.recordLatency(apiKey, receivedMs);
         this.complete(slot, settled);
       };
@@ -301,13 +330,8 @@ export class Connection implements ClientConnection {
     this.metrics.requestCompleted(apiKey, this.clock.monotonicMs() - receivedMs);
   }
 
-  private clearPendingFrames(): void {
-    this.pendingFrames = NO_FRAMES;
-    this.nextFrameIndex = 0;
-  }
-
   private complete(slot: Slot, result: HandlerResult): void {
-    this.responses.settle(slot, result);
+    this.responses.settle(slot, this.isClosed || this.isAborted ? 'none' : result);
     for (let next = this.responses.take(); next !== undefined; next = this.responses.take()) {
       this.bufferResponse(next);
     }
@@ -357,14 +381,14 @@ export class Connection implements ClientConnection {
     if (this.isAborted) return;
     this.isAborted = true;
     this.closingSinceMs = this.clock.monotonicMs();
-    this.clearPendingFrames();
+    this.requests.clear();
     this.writeOutgoing();
     this.socket.destroySoon();
   }
 
   /** After a client FIN or during shutdown, sends FIN once all requests have completed. */
   private maybeEnd(): void {
-    const shouldEnd = this.clientEnded || this.isFinishing;
+    const shouldEnd = this.clientEndedMs !== undefined || this.isFinishing;
     if (!shouldEnd || this.isEnded || this.isAborted || this.isClosed) return;
     if (!this.hasNoPendingRequests) return;
     this.isEnded = true;
@@ -380,7 +404,7 @@ export class Connection implements ClientConnection {
     if (this.isClosed || this.isAborted) return;
     // After sending FIN, keep reading and discarding data so that the client's FIN is seen.
     const shouldRead =
-      this.isEnded || (!this.isFinishing && !this.hasPendingFrames && !this.isFull());
+      this.isEnded || (!this.isFinishing && this.requests.isEmpty && !this.isFull());
     if (shouldRead === this.isReading) return;
     this.isReading = shouldRead;
     if (!shouldRead) {
@@ -392,12 +416,13 @@ export class Connection implements ClientConnection {
     this.socket.resume();
   }
 
+  /** Each condition ends with an event on this connection, which then calls `proceed`. */
   private isFull(): boolean {
-    return (
-      this.holdCount > 0 ||
-      this.responses.size >= this.limits.requestsInFlightMax ||
-      this.isCongested
-    );
+    const inFlight = this.responses.size;
+    if (this.holdCount > 0 || inFlight >= this.limits.requestsInFlightMax) return true;
+    if (this.isClosed) return false;
+    const isBusy = inFlight > 0 || this.socket.writableNeedDrain;
+    return this.isCongested || (isBusy && this.capacity.buffers.isUnderPressure);
   }
 
   private notifyWritable(): void {

@@ -1,6 +1,10 @@
 import type { Log } from '../../actors/ports.ts';
+import { systemClock } from '../lib/clock.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import type { ApiName } from '../wire/apis.ts';
 import { decodeRequestHeader } from '../wire/headers.ts';
+import { rejectRequest } from './reject-request.ts';
+import { DEFAULT_REQUEST_LIMITS, RequestLimitError, type RequestLimits } from './request-limits.ts';
 
 /** The advertised address of a listener and the node that it represents. */
 export type ListenerInfo = {
@@ -32,6 +36,8 @@ export interface ClientConnection {
    * request uses this to stop later requests from overtaking it. The caller must bound the wait.
    */
   holdUntil(settled: Promise<unknown>): void;
+  /** Reserves heap for the request being dispatched, until it completes. Ignored at other times. */
+  reportHeapUse(bytes: number): void;
   /** Stops dispatching, flushes the write buffer and closes. Queued responses are dropped. */
   closeSoon(reason: string): void;
 }
@@ -48,6 +54,7 @@ export type IncomingRequest = {
   readonly bodyOffset: number;
   readonly connection: ClientConnection;
   readonly errorCounter: ErrorCounter;
+  readonly limits: RequestLimits;
 };
 
 /** Counts the error codes in responses that Headgate produces. */
@@ -84,6 +91,7 @@ export type DispatchDependencies = {
   readonly versions: (listener: ListenerInfo) => VersionTable;
   readonly log: Log;
   readonly errorCounter?: ErrorCounter;
+  readonly limits?: RequestLimits;
 };
 
 /** Thrown when a client sends a request body that cannot be decoded. */
@@ -104,6 +112,8 @@ const KEY_AND_VERSION_BYTES = 4;
  */
 export function createDispatch(dependencies: DispatchDependencies): Dispatch {
   const { handlers, fallback, versions, log, errorCounter = NOOP_ERROR_COUNTER } = dependencies;
+  const { limits = DEFAULT_REQUEST_LIMITS } = dependencies;
+  const warnings = rateLimitedWarnings(log, systemClock);
 
   function close(connection: ClientConnection, reason: string): 'close' {
     const fields = { connection: connection.id, client: connection.clientHost, reason };
@@ -111,8 +121,13 @@ export function createDispatch(dependencies: DispatchDependencies): Dispatch {
     return 'close';
   }
 
-  function closeOnError(request: IncomingRequest, error: unknown): 'close' {
+  function handleError(request: IncomingRequest, error: unknown): HandlerResult {
     const { apiKey, apiVersion, connection } = request;
+    if (error instanceof RequestLimitError) {
+      const fields = { apiKey, client: connection.clientHost, reason: error.message };
+      warnings.warn(fields, 'Request rejected: limit exceeded');
+      return rejectRequest(request, error.message);
+    }
     if (error instanceof MalformedRequest) {
       return close(connection, `API key ${apiKey} version ${apiVersion}: ${error.message}`);
     }
@@ -152,6 +167,7 @@ export function createDispatch(dependencies: DispatchDependencies): Dispatch {
         bodyOffset,
         connection,
         errorCounter,
+        limits,
       };
     } catch (error) {
       return close(connection, `Invalid request header: ${String(error)}`);
@@ -159,10 +175,10 @@ export function createDispatch(dependencies: DispatchDependencies): Dispatch {
     try {
       const result = handler(request);
       return result instanceof Promise
-        ? result.catch((error) => closeOnError(request, error))
+        ? result.catch((error) => handleError(request, error))
         : result;
     } catch (error) {
-      return closeOnError(request, error);
+      return handleError(request, error);
     }
   }
 

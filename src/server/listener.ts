@@ -1,13 +1,14 @@
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { createServer } from 'node:net';
 import type { Clock, Log } from '../../actors/ports.ts';
+import { Capacity } from './capacity.ts';
 import type { ConnectionLimits } from './connection.ts';
 import { Connection } from './connection.ts';
 import type { Dispatch, ListenerInfo } from './dispatch.ts';
 import type { ServerMetrics } from './ports.ts';
 
 export type ListenerLimits = ConnectionLimits & {
-  /** Connections beyond this limit are closed immediately. */
+  /** Further connections are closed immediately. Listeners that share a capacity count together. */
   readonly connectionsMax: number;
 };
 
@@ -21,6 +22,8 @@ export type ListenerOptions = {
   readonly info: (bound: { readonly host: string; readonly port: number }) => ListenerInfo;
   readonly dispatch: Dispatch;
   readonly limits: ListenerLimits;
+  /** The capacity to share with other listeners. By default, the listener has its own. */
+  readonly capacity?: Capacity;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics?: ServerMetrics;
@@ -52,14 +55,20 @@ export class ListenError extends Error {
 }
 
 const BACKLOG = 4096;
+/** The idle time after which TCP probes for a client that vanished without closing its socket. */
+const KEEP_ALIVE_DELAY_MS = 15_000;
 /** Timeouts are checked at a quarter of the shortest timeout, clamped to this range. */
 const SWEEP_MIN_MS = 5;
 const SWEEP_MAX_MS = 5_000;
 
 /** Opens a TCP listener for Kafka clients. Rejects with {@link ListenError} if binding fails. */
 export async function openListener(options: ListenerOptions): Promise<Listener> {
-  const server = createServer({ noDelay: true, allowHalfOpen: true });
-  server.maxConnections = options.limits.connectionsMax;
+  const server = createServer({
+    noDelay: true,
+    allowHalfOpen: true,
+    keepAlive: true,
+    keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
+  });
   const bound = await listen(server, options);
   return new OpenListener(server, bound, options);
 }
@@ -99,6 +108,7 @@ class OpenListener implements Listener {
   private readonly server: Server;
   private readonly options: ListenerOptions;
   private readonly openConnections = new Set<Connection>();
+  private readonly capacity: Capacity;
   private readonly sweepMs: number;
   private cancelSweep: () => void;
   private refusedCount = 0;
@@ -109,6 +119,7 @@ class OpenListener implements Listener {
   constructor(server: Server, bound: AddressInfo, options: ListenerOptions) {
     this.server = server;
     this.options = options;
+    this.capacity = options.capacity ?? new Capacity(options.clock, options.log);
     this.host = bound.address;
     this.port = bound.port;
     this.info = options.info({ host: options.host, port: bound.port });
@@ -117,7 +128,6 @@ class OpenListener implements Listener {
     this.sweepMs = Math.max(SWEEP_MIN_MS, Math.min(SWEEP_MAX_MS, quarter));
     this.cancelSweep = this.scheduleSweep();
     server.on('connection', (socket) => this.accept(socket));
-    server.on('drop', () => this.drop());
     server.on('error', (error) =>
       options.log.warn({ err: error, port: this.port }, 'Accept failed'),
     );
@@ -151,7 +161,14 @@ class OpenListener implements Listener {
 
   private accept(socket: Socket): void {
     const { dispatch, limits, clock, log, metrics } = this.options;
+    const { capacity } = this;
+    if (capacity.openConnections >= limits.connectionsMax) {
+      this.refuse(socket);
+      return;
+    }
+    capacity.openConnections += 1;
     const connection = new Connection({
+      capacity,
       socket,
       listener: this.info,
       dispatch,
@@ -164,6 +181,7 @@ class OpenListener implements Listener {
     metrics?.connectionOpened();
     connection.onClose(() => {
       this.openConnections.delete(connection);
+      capacity.openConnections -= 1;
       metrics?.connectionClosed();
       this.maybeStopped();
     });
@@ -171,7 +189,8 @@ class OpenListener implements Listener {
   }
 
   /** Logs only the first refusal of each sweep interval. The sweep logs a count of the rest. */
-  private drop(): void {
+  private refuse(socket: Socket): void {
+    socket.destroy();
     this.options.metrics?.connectionRefused();
     if (this.refusedCount === 0) this.logRefused(1);
     this.refusedCount += 1;

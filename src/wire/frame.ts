@@ -72,7 +72,8 @@ export class FrameSplitter {
     return frames;
   }
 
-  private reset(): void {
+  /** Discards the partially received frame, if any. */
+  reset(): void {
     this.lengthRead = 0;
     this.frameBytes = undefined;
     this.buffer = NO_BYTES;

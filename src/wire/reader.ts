@@ -244,18 +244,28 @@ export class Reader {
   private checkedCount(count: number, nullable: boolean): number {
     if (count < 0 && !nullable) throw this.error('An array is null where null is not allowed');
     // Each item takes at least one byte, so the count cannot exceed the remaining bytes.
-    if (count > this.remaining || count > ARRAY_ITEMS_MAX) {
+    if (count > this.remaining) {
       throw this.error(`An array declares ${count} items, ${this.remaining} bytes are left`);
     }
+    if (count > 0) this.admitItems(count);
     return count;
+  }
+
+  /** Throws if an array of this length may not be allocated. */
+  protected admitItems(count: number): void {
+    if (count <= ARRAY_ITEMS_MAX) return;
+    throw this.error(`An array declares ${count} items, at most ${ARRAY_ITEMS_MAX} are allowed`);
   }
 
   tagCount(): number {
     const count = this.uvarint();
-    if (count > TAGS_MAX || count > this.remaining) {
+    if (count > this.remaining) {
       throw this.error(
         `A struct declares ${count} tagged fields, ${this.remaining} bytes are left`,
       );
+    }
+    if (count > TAGS_MAX) {
+      throw this.error(`A struct declares ${count} tagged fields, at most ${TAGS_MAX} are allowed`);
     }
     return count;
   }

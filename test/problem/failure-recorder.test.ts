@@ -113,6 +113,21 @@ describe('FailureRecorder', () => {
       });
     }));
 
+  it('warns once about overload and saves no file for runs that never started', () =>
+    inFolder(async (folder, problems) => {
+      const hanging = rejectionOf(assign(pool, faultyProblem(FAULT.hang), { deadlineMs: 100 }));
+      const recorder = newRecorder(problems);
+      const queued = ['a', 'b', 'c'].map((groupId) =>
+        rejectionOf(assign(recorder, faultyProblem(6, groupId), { deadlineMs: 1 })),
+      );
+      await Promise.all([hanging, ...queued]);
+      await problems.idle();
+      expect(log.lines.map(({ level, text }) => [level, text])).to.deep.equal([
+        ['warn', 'Assignor threads are overloaded; assignments are delayed'],
+      ]);
+      expect(await rejectionOf(readdir(folder))).to.include({ code: 'ENOENT' });
+    }));
+
   for (const [fault, taskCount, deadlineMs] of [
     ['failed', FAULT.throw, 15_000],
     ['crashed', FAULT.exit, 15_000],

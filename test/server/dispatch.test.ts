@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { Handler, IncomingRequest, VersionTable } from '../../src/server/dispatch.ts';
 import { createDispatch } from '../../src/server/dispatch.ts';
+import { DEFAULT_REQUEST_LIMITS } from '../../src/server/request-limits.ts';
 import { encodeRequestFrame } from '../../src/wire/headers.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import { FakeConnection } from '../support/server/incoming.ts';
@@ -48,6 +49,7 @@ describe('createDispatch()', () => {
       clientId: 'c',
       frame: bytes,
       bodyOffset: 12,
+      limits: DEFAULT_REQUEST_LIMITS,
     });
     expect(rest.frame).to.equal(bytes);
     expect(connection.clientHost).to.equal('/127.0.0.1');

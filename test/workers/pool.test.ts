@@ -71,11 +71,11 @@ describe('AssignorPool', () => {
     );
   });
 
-  it('rejects a run whose deadline expires in the queue', async () => {
+  it('reports overload for a run whose deadline expires in the queue', async () => {
     const pool = start({ faulty: true });
     const hanging = errorOf(assign(pool, taskProblem(FAULT.hang), { deadlineMs: 400 }));
     const waiting = errorOf(assign(pool, taskProblem(2), { deadlineMs: 50 }));
-    expect(await waiting).to.equal('deadline');
+    expect(await waiting).to.equal('full');
     expect(await hanging).to.equal('deadline');
     expect(await assign(pool, taskProblem(2), LONG_DEADLINE)).to.deep.equal(
       assignDirectly(taskProblem(2)),

@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { Piscina } from 'piscina';
+import type { Log } from '../../actors/ports.ts';
 import { threadOptions } from '../threads/thread-options.ts';
 import type { PatternJob, PatternOutcome } from './pattern-thread.ts';
 
@@ -19,6 +20,7 @@ export type PatternPoolOptions = {
   /** `source.topic.regex.topics.max`. */
   readonly matchesMax: number;
   readonly budgetMs?: number;
+  readonly log?: Pick<Log, 'warn'>;
 };
 
 /**
@@ -31,7 +33,7 @@ export class PatternPool {
   readonly #matchesMax: number;
   readonly #budgetMs: number;
 
-  constructor({ matchesMax, budgetMs = BUDGET_MS }: PatternPoolOptions) {
+  constructor({ matchesMax, budgetMs = BUDGET_MS, log }: PatternPoolOptions) {
     this.#matchesMax = matchesMax;
     this.#budgetMs = budgetMs;
     this.#pool = new Piscina({
@@ -42,6 +44,10 @@ export class PatternPool {
       idleTimeout: IDLE_MS,
       maxQueue: QUEUE_MAX,
     });
+    // An `error` event without a listener would end the process. The next job starts a new thread.
+    this.#pool.on('error', (error: unknown) =>
+      log?.warn({ error }, 'Pattern thread exited while idle'),
+    );
   }
 
   /**

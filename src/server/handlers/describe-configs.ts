@@ -4,6 +4,7 @@ import { errorCode } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { ConfigEntry, ConfigSource, ConfigType, Outcome } from '../ports.ts';
+import { responseEntryCounter } from '../request-limits.ts';
 import {
   authorizeConfigAccess,
   configKind,
@@ -53,9 +54,14 @@ export function handleDescribeConfigs({
   configs,
   authorizer,
 }: Dependencies): ApiHandler<'DescribeConfigs'> {
-  return (request, { connection: { principal } }) => {
+  return (request, { connection: { principal }, limits }) => {
+    const countEntries = responseEntryCounter(limits);
     return {
-      results: request.resources.map((requested) => describe(requested, request, principal)),
+      results: request.resources.map((requested) => {
+        const result = describe(requested, request, principal);
+        for (const { synonyms = [] } of result.configs ?? []) countEntries(1 + synonyms.length);
+        return result;
+      }),
     };
   };
 

@@ -11,6 +11,7 @@ import { ZERO_UUID } from '../../wire/reader.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import type { CatalogueTopic } from '../ports.ts';
+import { responseEntryCounter } from '../request-limits.ts';
 
 type Dependencies = Pick<HandlerDependencies, 'catalogue' | 'identity' | 'authorizer'>;
 type RequestTopic = NonNullable<RequestOf<'Metadata'>['topics']>[number];
@@ -33,7 +34,8 @@ const LEGAL_NAME = /^(?!\.{1,2}$)[A-Za-z0-9._-]{1,249}$/;
 export function handleMetadata(dependencies: Dependencies): ApiHandler<'Metadata'> {
   const { catalogue, identity, authorizer } = dependencies;
 
-  return (request, { apiVersion, connection }) => {
+  return (request, { apiVersion, connection, limits }) => {
+    const countEntries = responseEntryCounter(limits);
     const { principal, listener } = connection;
     const { clusterId, nodeId } = identity;
     const hasOperations = apiVersion >= FIRST_WITH_TOPIC_OPERATIONS;
@@ -83,6 +85,7 @@ export function handleMetadata(dependencies: Dependencies): ApiHandler<'Metadata
       internal,
       partitionCount,
     }: CatalogueTopic): ResponseTopic {
+      countEntries(partitionCount);
       return {
         name,
         topicId,
@@ -141,9 +144,11 @@ export function handleDescribeTopicPartitions(
     let remaining = Math.max(1, Math.min(request.responsePartitionLimit, RESPONSE_PARTITIONS_MAX));
     for (const name of names) {
       const topic = catalogue.byName(name);
-      if (topic === undefined || !authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name)) {
+      const isAllowed = authorizer.allows(principal, 'DESCRIBE', 'TOPIC', name);
+      if (!isAllowed || topic === undefined) {
+        const error = isAllowed ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'TOPIC_AUTHORIZATION_FAILED';
         // A listing of all topics omits unauthorized ones, so that their names are not revealed.
-        if (requested.length > 0) topics.push({ name, errorCode: errorCode(errorOf(topic)) });
+        if (requested.length > 0) topics.push({ name, errorCode: errorCode(error) });
         continue;
       }
       if (remaining === 0) return { topics, nextCursor: { topicName: name, partitionIndex: 0 } };
@@ -168,10 +173,6 @@ export function handleDescribeTopicPartitions(
     }
     return { topics, nextCursor: null };
   };
-}
-
-function errorOf(topic: CatalogueTopic | undefined): WireErrorName {
-  return topic === undefined ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'TOPIC_AUTHORIZATION_FAILED';
 }
 
 const BROKERS = 1;

@@ -85,7 +85,7 @@ async function fetchGroup(
   );
   if (result.error !== 'NONE') return { groupId, errorCode: errorCode(result.error) };
   if (lookups === null) return { groupId, topics: result.topics.flatMap(toVisibleTopic) };
-  const byName = new Map(result.topics.map((topic) => [topic.name, topic]));
+  const byName = indexOffsets(result.topics);
   return {
     groupId,
     topics: lookups.map(({ topic, resolved }) => {
@@ -120,9 +120,20 @@ async function fetchGroup(
 
 type FetchedTopic = OffsetFetchResponse['topics'][number];
 
-/** Selects the partitions of one request entry. A request may list the same topic twice. */
-function inRequestOrder(requested: RequestTopic, fetched: FetchedTopic): ResponsePartition[] {
-  const byIndex = new Map(fetched.partitions.map((offset) => [offset.partition, offset]));
+type OffsetsByPartition = Map<number, FetchedTopic['partitions'][number]>;
+
+/** Indexes offsets by topic and partition. A request may list the same topic more than once. */
+function indexOffsets(topics: readonly FetchedTopic[]): Map<string, OffsetsByPartition> {
+  const byName = new Map<string, OffsetsByPartition>();
+  for (const { name, partitions } of topics) {
+    const offsets: OffsetsByPartition = byName.get(name) ?? new Map();
+    for (const offset of partitions) offsets.set(offset.partition, offset);
+    byName.set(name, offsets);
+  }
+  return byName;
+}
+
+function inRequestOrder(requested: RequestTopic, byIndex: OffsetsByPartition): ResponsePartition[] {
   return requested.partitionIndexes.map((index) => {
     const offset = byIndex.get(index);
     return offset === undefined ? noOffsetEntry(index, 0) : offsetEntry(offset);

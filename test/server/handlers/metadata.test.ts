@@ -153,6 +153,20 @@ describe('handleDescribeTopicPartitions()', () => {
     return pages;
   }
 
+  it('does not reveal whether an unauthorized topic exists', async () => {
+    const dependencies = await standaloneDependencies({}, { topics: { a: 1 } });
+    const handler = handleDescribeTopicPartitions({
+      ...dependencies,
+      authorizer: { allows: () => false },
+    });
+    const topics = [{ name: 'a' }, { name: 'none' }];
+    const response = await handler(
+      { topics, responsePartitionLimit: 10, cursor: null },
+      incoming(0),
+    );
+    expect(response.topics).to.deep.equal(topics.map(({ name }) => ({ name, errorCode: 29 })));
+  });
+
   it('returns an entry for every requested topic, including unknown ones', async () => {
     expect(await fetchAllPages(['c', 'none', 'a'], 2_000)).to.deep.equal([
       [

@@ -1,4 +1,5 @@
 import type { ClientConnection, IncomingRequest } from '../../../src/server/dispatch.ts';
+import { DEFAULT_REQUEST_LIMITS } from '../../../src/server/request-limits.ts';
 
 /** A socketless connection for handler tests. It records `holdUntil` and `closeSoon` calls. */
 export class FakeConnection implements ClientConnection {
@@ -15,6 +16,8 @@ export class FakeConnection implements ClientConnection {
   whenWritable(callback: () => void): void {
     callback();
   }
+
+  reportHeapUse(): void {}
 
   onClose(): void {}
 
@@ -40,6 +43,7 @@ export function incoming(
     frame: Buffer.alloc(0),
     bodyOffset: 0,
     connection,
+    limits: DEFAULT_REQUEST_LIMITS,
     errorCounter: { recordError: () => undefined },
   };
 }

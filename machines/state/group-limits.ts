@@ -1,0 +1,84 @@
+/** Limits on the size and number of groups. They stop growth and never reject stored state. */
+
+import { ApiError } from '../model/errors.ts';
+import type { Member } from '../model/member.ts';
+import type { ConfiguredTopology } from '../model/topology.ts';
+
+export type GroupLimits = {
+  /** `groups.max` */
+  readonly groupsMax: number;
+  /** `group.tasks.max` */
+  readonly tasksMax: number;
+  /** `member.metadata.max.bytes` */
+  readonly memberBytesMax: number;
+};
+
+/** The limits, with the usage that a decision cannot derive from its own group. */
+export type LimitsView = GroupLimits & {
+  /** Counts the groups of all shards, including those that only hold offsets. */
+  readonly groupCount: () => number;
+};
+
+/** Makes short tags count for roughly the memory that they occupy. */
+const TAG_OVERHEAD_BYTES = 32;
+
+/** @throws ApiError GROUP_MAX_SIZE_REACHED if there is no room for another group. */
+export function validateGroupCount(limits: LimitsView | undefined): void {
+  if (limits === undefined) return;
+  const count = limits.groupCount();
+  if (count < limits.groupsMax) return;
+  throw new ApiError(
+    'GROUP_MAX_SIZE_REACHED',
+    `Cannot create the group: there would be ${count + 1} groups, but the limit is ${limits.groupsMax} (groups.max)`,
+  );
+}
+
+/** @throws ApiError INVALID_REQUEST if the member's metadata grows beyond the limit. */
+export function validateMemberSize(
+  stored: Member | undefined,
+  updated: Member,
+  limits: GroupLimits | undefined,
+): void {
+  if (limits === undefined || updated === stored) return;
+  const bytes = metadataBytes(updated);
+  if (bytes <= limits.memberBytesMax) return;
+  if (stored !== undefined && bytes <= metadataBytes(stored)) return;
+  throw new ApiError(
+    'INVALID_REQUEST',
+    `The member's metadata has about ${bytes} bytes, but the limit is ${limits.memberBytesMax} (member.metadata.max.bytes)`,
+  );
+}
+
+/** Counts one byte per UTF-16 code unit. */
+function metadataBytes(member: Member): number {
+  const { memberId, instanceId, rackId, clientId, processId, userEndpoint, clientTags } = member;
+  let bytes = 0;
+  for (const text of [memberId, instanceId, rackId, clientId, processId, userEndpoint?.host]) {
+    bytes += text?.length ?? 0;
+  }
+  for (const { key, value } of clientTags) bytes += key.length + value.length + TAG_OVERHEAD_BYTES;
+  return bytes;
+}
+
+/**
+ * Marks a topology with too many tasks as not ready, so that it gets no tasks or internal topics.
+ *
+ * @param isNew Whether the current request supplied the topology.
+ * @throws ApiError STREAMS_INVALID_TOPOLOGY instead, if the topology is new.
+ */
+export function limitTasks(
+  configured: ConfiguredTopology,
+  isNew: boolean,
+  limits: GroupLimits | undefined,
+): ConfiguredTopology {
+  const tasks = totalTasks(configured);
+  if (limits === undefined || tasks <= limits.tasksMax) return configured;
+  const detail = `The topology has ${tasks} tasks, but the limit is ${limits.tasksMax} (group.tasks.max)`;
+  if (isNew) throw new ApiError('STREAMS_INVALID_TOPOLOGY', detail);
+  const problem = { status: 'INCORRECTLY_PARTITIONED_TOPICS', detail } as const;
+  return { ...configured, problem, subtopologies: [], missingInternalTopics: [] };
+}
+
+export function totalTasks({ subtopologies }: ConfiguredTopology): number {
+  return subtopologies.reduce((sum, { taskCount }) => sum + taskCount, 0);
+}

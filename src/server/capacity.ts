@@ -1,0 +1,54 @@
+import type { Clock, Log } from '../../actors/ports.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
+import { BufferBudget } from './buffer-budget.ts';
+
+const DEFAULT_BUFFER_BYTES_MAX = 512 * 1024 * 1024;
+
+/** The number of requests that is divided among the connections that have a backlog. */
+const SHARED_REQUESTS = 1_024;
+/** A Kafka producer pipelines up to five requests by default. */
+const SHARE_MIN = 5;
+/** Large requests wait while the decoded requests in flight are estimated to need more heap. */
+const HEAP_BYTES_MAX = 96 * 1024 * 1024;
+
+/** The resources that the connections of all listeners share. */
+export class Capacity {
+  readonly buffers: BufferBudget;
+  openConnections = 0;
+  /** The number of connections that have received requests that they cannot dispatch yet. */
+  backloggedConnections = 0;
+  #heapBytes = 0;
+  readonly #heapWaiters = new Set<() => void>();
+
+  constructor(clock: Clock, log: Log, bufferBytesMax = DEFAULT_BUFFER_BYTES_MAX) {
+    this.buffers = new BufferBudget(bufferBytesMax, clock, rateLimitedWarnings(log, clock));
+  }
+
+  /** The requests that one connection may have in flight, or dispatch without yielding. */
+  get requestShare(): number {
+    return Math.max(SHARE_MIN, SHARED_REQUESTS / Math.max(1, this.backloggedConnections));
+  }
+
+  get isHeapFull(): boolean {
+    return this.#heapBytes > HEAP_BYTES_MAX;
+  }
+
+  reserveHeap(bytes: number): void {
+    this.#heapBytes += bytes;
+  }
+
+  /** Releases a reservation and resumes waiting connections in order of arrival. */
+  releaseHeap(bytes: number): void {
+    this.#heapBytes -= bytes;
+    for (const resume of this.#heapWaiters) {
+      if (this.isHeapFull) return;
+      this.#heapWaiters.delete(resume);
+      resume();
+    }
+  }
+
+  /** Calls back once after the heap is no longer full. A repeated call keeps the original place. */
+  waitForHeap(resume: () => void): void {
+    this.#heapWaiters.add(resume);
+  }
+}

@@ -1,0 +1,151 @@
+import { expect } from 'chai';
+import { Capacity } from '../../src/server/capacity.ts';
+import type { Dispatch, HandlerResult } from '../../src/server/dispatch.ts';
+import { type Listener, type ListenerLimits, openListener } from '../../src/server/listener.ts';
+import { RequestQueue } from '../../src/server/request-queue.ts';
+import { ManualClock } from '../support/manual-clock.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
+import { TEST_LIMITS, until } from '../support/server/open-server.ts';
+import { WireClient } from '../support/server/wire-client.ts';
+
+const BUFFER_BYTES_MAX = 100_000;
+const neverRespond = () => new Promise<HandlerResult>(() => {});
+
+function frameOf(bytes: number): Buffer {
+  const frame = Buffer.alloc(4 + bytes);
+  frame.writeInt32BE(bytes);
+  return frame;
+}
+
+describe('Capacity', () => {
+  const listeners: Listener[] = [];
+  const clients: WireClient[] = [];
+  let clock: ManualClock;
+  let log: RecordingLogger;
+  let capacity: Capacity;
+
+  beforeEach(() => {
+    clock = new ManualClock();
+    log = new RecordingLogger();
+    capacity = new Capacity(clock, log, BUFFER_BYTES_MAX);
+  });
+
+  afterEach(async () => {
+    for (const client of clients.splice(0)) client.destroy();
+    const stopped = listeners.splice(0).map((listener) => listener.stop(0));
+    await clock.advance(1);
+    await Promise.all(stopped);
+  });
+
+  /** Connects a client to a listener of its own. */
+  async function connect(
+    handle: Dispatch['handle'] = () => frameOf(1),
+    limits: Partial<ListenerLimits> = {},
+  ) {
+    const listener = await openListener({
+      host: '127.0.0.1',
+      port: 0,
+      info: (bound) => ({ nodeId: 1, ...bound }),
+      dispatch: { handle },
+      limits: { ...TEST_LIMITS, ...limits },
+      capacity,
+      clock,
+      log,
+    });
+    listeners.push(listener);
+    const client = await WireClient.connect(listener.port);
+    clients.push(client);
+    return client;
+  }
+
+  it('counts the connections of all listeners together', async () => {
+    const first = await connect(undefined, { connectionsMax: 1 });
+    await until(() => capacity.openConnections === 1);
+    await (await connect(undefined, { connectionsMax: 1 })).closed;
+    expect([first.isClosed, log.texts('warn')]).to.deep.equal([false, ['Connections refused']]);
+  });
+
+  it('evicts a stalled frame to make room for a larger one', async () => {
+    const [stalled, active] = [await connect(), await connect()];
+    stalled.write(frameOf(50_000).subarray(0, 40_004));
+    await until(() => capacity.buffers.bytes === 40_000);
+    await clock.advance(100);
+    const frame = frameOf(90_000);
+    active.write(frame.subarray(0, -1));
+    await stalled.closed;
+    active.write(frame.subarray(-1));
+    expect(await active.take(1)).to.have.length(1);
+    expect(capacity.buffers.bytes).to.equal(0);
+  });
+
+  it('counts responses that cannot be sent yet', async () => {
+    const client = await connect((frame) =>
+      frame.length === 1 ? neverRespond() : frameOf(BUFFER_BYTES_MAX),
+    );
+    client.write(Buffer.concat([frameOf(1), frameOf(2)]));
+    await client.closed;
+    expect(log.texts('warn')).to.deep.equal(['Connection closed: buffer limit']);
+    expect(capacity.buffers.bytes).to.equal(0);
+  });
+
+  it('serves one request at a time while more than half of the buffer is in use', async () => {
+    (await connect()).write(frameOf(60_000).subarray(0, -1));
+    await until(() => capacity.buffers.isUnderPressure);
+    const events: string[] = [];
+    const client = await connect(async () => {
+      events.push('start');
+      await new Promise(setImmediate);
+      events.push('end');
+      return frameOf(1);
+    });
+    client.write(Buffer.concat([frameOf(1), frameOf(1)]));
+    await client.take(2);
+    expect(events).to.deep.equal(['start', 'end', 'start', 'end']);
+  });
+
+  it('delays only large requests while decoded requests fill the heap', async () => {
+    let finish = (_result: HandlerResult) => {};
+    const heavy = await connect((_frame, connection) => {
+      connection.reportHeapUse(2 ** 30);
+      return new Promise((resolve) => {
+        finish = resolve;
+      });
+    });
+    heavy.write(frameOf(1));
+    await until(() => capacity.isHeapFull);
+    const [large, small] = [await connect(), await connect()];
+    large.write(frameOf(10_000));
+    await until(() => capacity.backloggedConnections === 1);
+    small.write(frameOf(100));
+    expect([(await small.take(1)).length, large.frames.length]).to.deep.equal([1, 0]);
+    finish('none');
+    expect(await large.take(1)).to.have.length(1);
+  });
+
+  it('gives each of many backlogged connections five requests per event loop iteration', async () => {
+    capacity.backloggedConnections = 300;
+    let taken = 0;
+    const drain = () => {
+      while (queue.take(0) !== undefined) taken += 1;
+    };
+    const queue = new RequestQueue(capacity, clock, drain);
+    queue.push(Array(12).fill(frameOf(1)), clock.monotonicMs());
+    drain();
+    expect(taken).to.equal(5);
+    await new Promise(setImmediate);
+    expect(taken).to.equal(10);
+  });
+
+  it('frees a connection 25 s after its client closed, although a request is unanswered', async () => {
+    const [closing, witness] = [await connect(neverRespond), await connect()];
+    await new Promise<void>((resolve) => closing.socket.end(frameOf(1), resolve));
+    // The round trips give the server time to read the request and then the FIN.
+    for (let round = 0; round < 3; round++) {
+      witness.write(frameOf(1));
+      await witness.take(1);
+    }
+    await clock.advance(25_000);
+    await until(() => capacity.openConnections === 1);
+    expect(witness.isClosed).to.equal(false);
+  });
+});
