@@ -189,8 +189,13 @@ export class CoordinatorStep {
   }
 
   #context(): DecisionContext {
-    const { incarnation, nowMs, sourceExists } = this.#state;
-    return { ...fixedContext(this.#setup, sourceExists), nowMs, freshIncarnation: incarnation + 1 };
+    const { incarnation, nowMs, sourceExists, changelogSizes } = this.#state;
+    return {
+      ...fixedContext(this.#setup, sourceExists),
+      nowMs,
+      changelogSizes,
+      freshIncarnation: incarnation + 1,
+    };
   }
 
   #change(part: Partial<Coordinator>): void {
@@ -267,6 +272,9 @@ export class CoordinatorStep {
         this.#change({ runs: [...runs, pending].slice(-PENDING_RUNS_MAX) });
         return;
       }
+      case 'measureChangelogs':
+        this.#change({ isMeasuring: true });
+        return;
       case 'prepareRun':
       case 'createTopics':
         return;

@@ -79,6 +79,7 @@ function putGroup(out: number[], setup: Setup, coordinator: Coordinator): void {
   const isWithinInterval = (sinceMs: number | undefined) =>
     sinceMs !== undefined && setup.assignmentInterval && nowMs - sinceMs < INTERVAL_MS;
   out.push(flags(coordinator.sourceExists, coordinator.initialDelayArmed, group === undefined));
+  out.push(flags(coordinator.isMeasuring, coordinator.changelogSizes?.byTopic.size === 0));
   if (group !== undefined) {
     const { groupEpoch, assignmentEpoch } = group;
     if (setup.faults.deletion) out.push(groupEpoch, assignmentEpoch);
@@ -167,7 +168,9 @@ function putWarmups(
   out.push(offsetBits(reported.filter(({ offset }) => offset > 0n)));
   const isCurrent = intermediate?.assignmentEpoch === group.assignmentEpoch;
   const slice = isCurrent ? intermediate.refinement.slices.get(memberId) : undefined;
-  out.push(flags(isCurrent, slice !== undefined));
+  const isNextInLine = isCurrent && intermediate.refinement.nextInLine.has(memberId);
+  const awaitsSizes = isCurrent && intermediate.awaitingSizes.has(memberId);
+  out.push(flags(isCurrent, slice !== undefined, isNextInLine, awaitsSizes));
   if (slice !== undefined) putTasks(out, slice);
 }
 

@@ -3,6 +3,7 @@ import { sameTasksByRole } from '../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE } from '../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
 import type { GroupRecord } from '../../machines/state/records.ts';
+import { readChangelogSizes } from '../support/machines/changelog-sizes.ts';
 import {
   afterLoss,
   afterResponse,
@@ -27,6 +28,7 @@ export const MOVE_KINDS = [
   'runFinished',
   'deferralExpired',
   'initialDelayExpired',
+  'changelogsMeasured',
   'sourceRecreated',
   'timePasses',
   'offlineSessionExpires',
@@ -49,6 +51,7 @@ export const MOVE_KINDS = [
   'delayedRequestArrives',
   'sessionExpires',
   'runFails',
+  'sizesExpire',
   'restart',
   'delete',
   'sourceDeleted',
@@ -90,6 +93,7 @@ export function enabledMoves(setup: Setup, state: ModelState): readonly Move[] {
   for (const index of coordinator.runs.keys()) add('runFinished', index);
   if (coordinator.deferred !== undefined) add('deferralExpired');
   if (coordinator.initialDelayArmed) add('initialDelayExpired');
+  if (coordinator.isMeasuring) add('changelogsMeasured');
   if (!coordinator.sourceExists) add('sourceRecreated');
   if (setup.assignmentInterval) add('timePasses');
   const hasSession = (index: number) => coordinator.sessions.includes(MEMBERS[index] ?? '');
@@ -122,11 +126,18 @@ export function enabledMoves(setup: Setup, state: ModelState): readonly Move[] {
   if (faults.timers)
     addForClients(({ epoch }, index) => epoch !== OFFLINE && hasSession(index), 'sessionExpires');
   if (faults.slowRuns) for (const index of coordinator.runs.keys()) add('runFails', index);
+  if (coordinator.changelogSizes?.byTopic.size) add('sizesExpire');
   if (faults.restarts && coordinator.entry.group !== undefined) add('restart');
   const isEmpty = coordinator.entry.group?.state === 'Empty';
   if (faults.deletion && isEmpty) add('delete');
   if (faults.topics && coordinator.sourceExists && !isEmpty) add('sourceDeleted');
   return moves;
+}
+
+function publishSizes(state: ModelState, sizes = 'none'): Transition {
+  const changelogSizes = readChangelogSizes(sizes, state.coordinator.nowMs);
+  const coordinator = { ...state.coordinator, changelogSizes, isMeasuring: false };
+  return { state: { ...state, coordinator }, sent: [], records: [], finishedRuns: [] };
 }
 
 function isBehind({ running, isCaughtUp }: Client): boolean {
@@ -232,6 +243,10 @@ export function applyMove(setup: Setup, state: ModelState, { kind, index }: Move
       return applyOutcome(setup, state, coordinator().deferralExpired());
     case 'initialDelayExpired':
       return applyOutcome(setup, state, coordinator().initialDelayExpired());
+    case 'changelogsMeasured':
+      return publishSizes(state, setup.changelogs);
+    case 'sizesExpire':
+      return publishSizes(state);
     case 'restart': {
       const clients = state.clients.map((other) => (other.isWaiting ? afterLoss(other) : other));
       return applyOutcome(setup, { ...state, clients }, coordinator().restart());

@@ -202,6 +202,17 @@ export const PLANS: readonly Plan[] = [
   },
   {
     setup: setup({
+      name: 'a small task moves without a warm-up while large ones queue for a slot',
+      tasks: [1, 4],
+      warmups: 1,
+      changelogs: 'log:20000,0,20000,20000',
+      faults: { restarts: true },
+    }),
+    quick: { depthMax: 5, states: 333 },
+    full: { depthMax: 8, states: 4629 },
+  },
+  {
+    setup: setup({
       name: 'members join with the next topology',
       faults: { leaves: true, losses: true, timers: true, upgrades: true },
     }),

@@ -52,6 +52,7 @@ function setupLines(setup: Setup): readonly string[] {
     `profile=${setup.profile}`,
     `standbys=${setup.standbys}`,
     `warmups=${setup.warmups}`,
+    ...(setup.changelogs === undefined ? [] : ['changelogs=none']),
     `wait=${setup.defersResponses ? 100 : 0}`,
     `handover=${setup.profile === 'kip' ? 300 : 0}`,
     `delay=${setup.initialDelay ? 3000 : 0}`,
@@ -137,6 +138,10 @@ function moveLines(
       return [`${prefix}fails run=${runNumber}`];
     case 'deferralExpired':
       return [`${waiter} deferral-expires`];
+    case 'changelogsMeasured':
+      return [`set changelogs=${setup.changelogs}`];
+    case 'sizesExpire':
+      return ['set changelogs=none'];
     case 'restart':
       return ['failover'];
     case 'delete':

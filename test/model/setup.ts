@@ -64,6 +64,8 @@ export type Setup = {
   readonly standbys: number;
   /** The limit on concurrent warm-ups. If it is positive, members report task offsets. */
   readonly warmups: number;
+  /** The result of measuring changelogs, in trace notation. Absent if they cannot be measured. */
+  readonly changelogs?: string;
   /** Whether a response waits for the assignor run that its heartbeat started. */
   readonly defersResponses: boolean;
   /** Whether the initial rebalance delay is enabled. */

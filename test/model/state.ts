@@ -1,4 +1,5 @@
 import type { GroupResult } from '../../machines/model/assignment.ts';
+import { type ChangelogSizes, NOT_MEASURED } from '../../machines/model/changelog-sizes.ts';
 import { emptyGroupEntry } from '../../machines/model/empty.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { TasksByRole } from '../../machines/model/tasks.ts';
@@ -52,6 +53,8 @@ export type Coordinator = {
   /** The member epoch for which each member's rebalance timer is armed. */
   readonly rebalances: ReadonlyMap<string, number>;
   readonly initialDelayArmed: boolean;
+  readonly isMeasuring: boolean;
+  readonly changelogSizes: ChangelogSizes | undefined;
   /** The highest group incarnation so far. */
   readonly incarnation: number;
   readonly nowMs: number;
@@ -96,6 +99,8 @@ export function emptyState(setup: Setup): ModelState {
       sessions: [],
       rebalances: new Map(),
       initialDelayArmed: false,
+      isMeasuring: false,
+      changelogSizes: setup.changelogs === undefined ? undefined : NOT_MEASURED,
       incarnation: 0,
       nowMs: 10_000,
       sourceExists: true,

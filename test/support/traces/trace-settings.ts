@@ -1,4 +1,5 @@
 import { resolveBehaviour } from '../../../machines/model/profile.ts';
+import { readChangelogSizes } from '../machines/changelog-sizes.ts';
 import type { InMemoryCoordinator } from '../machines/in-memory-coordinator.ts';
 import { SETTINGS } from './recorded-settings.ts';
 
@@ -17,6 +18,10 @@ export const TRACE_SETTINGS: Readonly<
   assignor: groupSetting('assignor.name'),
   warmups: (coordinator, value) => {
     coordinator.settings = { ...coordinator.settings, numWarmupReplicas: Number(value) };
+  },
+  /** Publishes a measurement of changelog sizes. */
+  changelogs: (coordinator, value) => {
+    coordinator.changelogSizes = readChangelogSizes(value, coordinator.nowMs);
   },
   'warmup-wait': (coordinator, value) => {
     coordinator.coordinatorSettings = {

@@ -1,0 +1,113 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { formatHostPort } from '../../src/config/host-port.ts';
+import { HeadgateProcess } from '../support/headgate-process.ts';
+import { Deployment, KEYS, PARTITIONS } from '../support/kafka/deployment.ts';
+import { KAFKA_VERSION } from '../support/kafka/java-program.ts';
+import {
+  freePorts,
+  kafkaTool,
+  oracleSkipReason,
+  type RealBroker,
+  startKafka,
+} from '../support/oracle.ts';
+
+const GROUP_ID = 'routine';
+const COUNT_TASKS = 2 * PARTITIONS;
+
+// Each test continues with the application that the previous one left running.
+describe('routine operations on a real application with default settings', function () {
+  this.timeout(300_000);
+  let folder: string | undefined;
+  let kafka: RealBroker | undefined;
+  let app: Deployment;
+  let bootstrap: string;
+  let adminPort: number;
+
+  async function journal(): Promise<string> {
+    return (await fetch(`http://127.0.0.1:${adminPort}/groups/${GROUP_ID}/journal`)).text();
+  }
+
+  async function expectCounts(topic: string, count: number): Promise<void> {
+    expect(await app.finalCounts(topic, count)).to.deep.equal(new Array(KEYS).fill(count));
+  }
+
+  before(async function () {
+    const skipReason = oracleSkipReason();
+    if (skipReason !== undefined) {
+      console.log(`      skipped: ${skipReason}`);
+      this.skip();
+    }
+    folder = mkdtempSync(join(tmpdir(), 'headgate-routine-'));
+    kafka = await startKafka(KAFKA_VERSION);
+    adminPort = await freePorts(1);
+    const flags = ['--upstream', kafka.address, '--admin-port', String(adminPort)];
+    bootstrap = formatHostPort(await HeadgateProcess.serveWithDefaults(folder, ...flags).ready());
+    app = new Deployment(bootstrap, GROUP_ID);
+    await app.createTopics('counts', 'copies', 'recounts');
+    app.start('a', 'count', 'counts');
+    await app.balanced(COUNT_TASKS);
+  });
+
+  after(async () => {
+    await app?.destroy();
+    await HeadgateProcess.killAll('SIGTERM');
+    await kafka?.stop();
+    if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
+  });
+
+  it('scales out without warming up empty stores', async () => {
+    const added = ['b', 'c'].map((name) => app.start(name, 'count', 'counts'));
+    await app.balanced(COUNT_TASKS);
+    const events = added.flatMap(({ lines }) => lines.map(({ event }) => event));
+    expect(events).to.not.include('standby-start');
+    expect(await journal()).to.include('warm-up skipped, because the changelog size is within');
+  });
+
+  it('scales in', async () => {
+    await app.produce(10);
+    await app.stop('c');
+    await app.balanced(COUNT_TASKS);
+  });
+
+  it('keeps exact counts through a rolling restart', async () => {
+    await app.produce(10);
+    for (const name of ['a', 'b']) {
+      await app.stop(name);
+      app.start(name, 'count', 'counts');
+      await app.balanced(COUNT_TASKS);
+    }
+    await expectCounts('counts', 20);
+  });
+
+  it('tells an instance with a changed topology what to do while the old version runs', async () => {
+    const early = app.start('early', 'stateless', 'copies');
+    const { error } = await early.waitFor('the rejection', () =>
+      early.lines.find(({ event }) => event === 'uncaught'),
+    );
+    expect(error).to.match(/subtopology "1" was removed.*Stop all instances/);
+    await app.stop('early');
+  });
+
+  it('redeploys with a changed topology and resumes from the committed offsets', async () => {
+    await Promise.all([app.stop('a'), app.stop('b')]);
+    await app.produce(1);
+    app.start('a', 'stateless', 'copies');
+    await app.balanced(PARTITIONS);
+    expect((await app.read('copies', KEYS)).records).to.equal(KEYS);
+    expect(await journal()).to.include('The empty group adopted a changed topology');
+  });
+
+  it('counts all input again after the application reset tool has run', async () => {
+    await app.stop('a');
+    const { code, output } = await kafkaTool('org.apache.kafka.tools.StreamsResetter', [
+      ...['--bootstrap-server', bootstrap, '--application-id', GROUP_ID],
+      ...['--input-topics', app.inputTopic],
+    ]);
+    expect(code, output).to.equal(0);
+    app.start('clean', 'count', 'recounts');
+    await expectCounts('recounts', 21);
+  });
+});

@@ -1,0 +1,136 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { JavaProgram } from './java-program.ts';
+
+export const PARTITIONS = 12;
+export const KEYS = 100;
+const OUTPUT_TIMEOUT_MS = 90_000;
+/** Restores the defaults of Kafka Streams that `StreamsApp` overrides. */
+const CLIENT_DEFAULTS = {
+  'commit.interval.ms': 30_000,
+  'statestore.cache.max.bytes': 10 * 1024 * 1024,
+  'consumer.metadata.max.age.ms': 300_000,
+};
+
+/** `count` has a stateless and a stateful task per partition. `stateless` copies its input. */
+export type Shape = 'count' | 'stateless';
+export type Instance = JavaProgram<{
+  readonly event: string;
+  readonly error?: string;
+  readonly threads?: readonly { readonly state: string; readonly active: readonly string[] }[];
+}>;
+type Digest = {
+  readonly records: number;
+  readonly keys: Record<string, { readonly last: string }>;
+};
+
+/** The topics and instances of a real Kafka Streams application with default settings. */
+export class Deployment {
+  readonly inputTopic: string;
+  readonly #bootstrap: string;
+  readonly #applicationId: string;
+  readonly #stateDir = mkdtempSync(join(tmpdir(), 'headgate-streams-'));
+  readonly #instances = new Map<string, Instance>();
+  readonly #client: JavaProgram<{ id: number; result?: unknown; failure?: string }>;
+  #lastCallId = 0;
+
+  constructor(bootstrap: string, applicationId: string) {
+    this.#bootstrap = bootstrap;
+    this.#applicationId = applicationId;
+    this.inputTopic = `in-${applicationId}`;
+    this.#client = new JavaProgram('LoadClient', bootstrap);
+  }
+
+  /** Creates the input topic and the given output topics. */
+  async createTopics(...outputs: string[]): Promise<void> {
+    const topics = Object.fromEntries(outputs.map((name) => [name, 1]));
+    await this.#call('createTopics', { topics: { ...topics, [this.inputTopic]: PARTITIONS } });
+  }
+
+  /** Writes `perKey` records for each of the {@link KEYS} keys. */
+  async produce(perKey: number): Promise<void> {
+    await this.#call('produce', {
+      topic: this.inputTopic,
+      count: KEYS * perKey,
+      keys: KEYS,
+      value: 'v',
+    });
+  }
+
+  /** Reads a whole topic, after waiting for it to have `atLeast` records. */
+  async read(topic: string, atLeast: number): Promise<Digest> {
+    return (await this.#call('digest', { topic, atLeast, timeoutMs: OUTPUT_TIMEOUT_MS })) as Digest;
+  }
+
+  /** Returns the last count of each key, once all equal `expected` or the output has stopped. */
+  async finalCounts(topic: string, expected: number): Promise<readonly number[]> {
+    for (let atLeast = KEYS; ; ) {
+      const { records, keys } = await this.read(topic, atLeast);
+      const counts = Object.values(keys).map(({ last }) => Number(last));
+      const isComplete = counts.length === KEYS && counts.every((count) => count >= expected);
+      if (isComplete || records < atLeast) return counts;
+      atLeast = records + 1;
+    }
+  }
+
+  /** Starts an instance. One that reuses a name also reuses the state directory. */
+  start(name: string, shape: Shape, out: string): Instance {
+    const options = {
+      bootstrap: this.#bootstrap,
+      applicationId: this.#applicationId,
+      stateDir: join(this.#stateDir, name),
+      in: this.inputTopic,
+      out,
+      shape,
+      config: CLIENT_DEFAULTS,
+    };
+    const instance: Instance = new JavaProgram('StreamsApp', JSON.stringify(options));
+    this.#instances.set(name, instance);
+    return instance;
+  }
+
+  /** Stops an instance with `KafkaStreams.close`. */
+  async stop(name: string): Promise<void> {
+    const instance = this.#instances.get(name);
+    if (instance === undefined) throw new Error(`Instance ${name} is not running`);
+    instance.send('close');
+    await instance.waitFor(`${name} to close`, () =>
+      instance.lines.some(({ event }) => event === 'closed'),
+    );
+    await instance.kill();
+    this.#instances.delete(name);
+  }
+
+  /** Waits until the instances are running equal, disjoint shares of the tasks. */
+  async balanced(taskCount: number): Promise<void> {
+    const instances = [...this.#instances.values()];
+    const isBalanced = (): boolean => {
+      const shares = instances.map(runningTasks);
+      const isEven = shares.every(({ length }) => length === taskCount / shares.length);
+      return isEven && new Set(shares.flat()).size === taskCount;
+    };
+    await Promise.all(instances.map((instance) => instance.waitFor('even shares', isBalanced)));
+  }
+
+  async destroy(): Promise<void> {
+    await Promise.all([this.#client, ...this.#instances.values()].map((program) => program.kill()));
+    rmSync(this.#stateDir, { recursive: true, force: true });
+  }
+
+  async #call(op: string, fields: object): Promise<unknown> {
+    const id = ++this.#lastCallId;
+    const client = this.#client;
+    client.send(JSON.stringify({ id, op, ...fields }));
+    const { result, failure } = await client.waitFor(op, () =>
+      client.lines.find((line) => line.id === id),
+    );
+    if (failure !== undefined) throw new Error(`${op} failed: ${failure}`);
+    return result;
+  }
+}
+
+function runningTasks({ lines }: Instance): readonly string[] {
+  const threads = lines.findLast(({ event }) => event === 'tasks')?.threads ?? [];
+  return threads.flatMap(({ state, active }) => (state === 'RUNNING' ? active : []));
+}

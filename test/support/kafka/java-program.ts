@@ -1,0 +1,64 @@
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { delimiter, join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { oracleHome } from '../oracle.ts';
+
+/** The programs need this release in the oracle's cache. Starting its broker puts it there. */
+export const KAFKA_VERSION = '4.4.0';
+const JVM_OPTIONS = [
+  '-Xmx256m',
+  '-XX:+UseSerialGC',
+  '-XX:TieredStopAtLevel=1',
+  '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn',
+];
+const LOG_LENGTH_MAX = 4000;
+const POLL_INTERVAL_MS = 50;
+const TIMEOUT_MS = 120_000;
+
+/** A program from `test/oracle/src` that reads commands and prints JSON lines. */
+export class JavaProgram<Line> {
+  readonly lines: Line[] = [];
+  readonly #child: ChildProcessWithoutNullStreams;
+  #log = '';
+  #hasExited = false;
+
+  constructor(main: string, argument: string) {
+    const paths = ['classes', 'lib/*'].map((path) => join(oracleHome, KAFKA_VERSION, path));
+    this.#child = spawn('java', [...JVM_OPTIONS, '-cp', paths.join(delimiter), main, argument]);
+    const log = (text: unknown): void => {
+      this.#log = `${this.#log}${text}\n`.slice(-LOG_LENGTH_MAX);
+    };
+    createInterface({ input: this.#child.stdout }).on('line', (line) => {
+      log(line);
+      if (line.startsWith('{')) this.lines.push(JSON.parse(line));
+    });
+    this.#child.stderr.on('data', log);
+    this.#child.stdin.on('error', log);
+    this.#child.on('error', log).on('close', () => {
+      this.#hasExited = true;
+    });
+  }
+
+  send(command: string): void {
+    this.#child.stdin.write(`${command}\n`);
+  }
+
+  /** Polls for a truthy value. Rejects with the program's log if it exits or time runs out. */
+  async waitFor<T>(description: string, poll: () => T | false | undefined): Promise<T> {
+    const deadlineMs = performance.now() + TIMEOUT_MS;
+    for (;;) {
+      const value = poll();
+      if (value) return value;
+      if (this.#hasExited || performance.now() > deadlineMs) {
+        throw new Error(`Gave up waiting for ${description}:\n${this.#log}`);
+      }
+      await sleep(POLL_INTERVAL_MS);
+    }
+  }
+
+  async kill(): Promise<void> {
+    this.#child.kill('SIGKILL');
+    await this.waitFor('the program to exit', () => this.#hasExited);
+  }
+}
