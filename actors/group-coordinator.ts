@@ -71,6 +71,8 @@ export interface GroupCoordinator {
    *   shard error.
    */
   convertToClassic(groupId: string): Promise<ErrorName>;
+  /** Deletes a group that has no offsets left upstream, unless it has members. */
+  expire(groupId: string): Promise<ErrorName>;
   commit(request: CommitRequest): Promise<CommitResponse>;
   /**
    * Validates an offset commit without storing it. The gateway calls this before and after it

@@ -1,4 +1,4 @@
-import { decideDelete } from '../machines/admin/delete.ts';
+import { decideDelete, decideExpiredUpstream } from '../machines/admin/delete.ts';
 import {
   describeGroup,
   describeMissing,
@@ -148,6 +148,19 @@ export class Router implements GroupCoordinator {
         }),
       ),
     );
+  }
+
+  expire(groupId: string): Promise<ErrorName> {
+    return this.#sendCommand<ErrorName>({
+      groupId,
+      cause: 'expired',
+      cost: 'long',
+      decide: (entry) => ({
+        ...decideExpiredUpstream(entry),
+        reply: { kind: 'response', value: 'NONE' },
+      }),
+      errorResponse: (error) => error,
+    });
   }
 
   convertToClassic(groupId: string): Promise<ErrorName> {

@@ -31,3 +31,11 @@ export function decideDelete(entry: GroupEntry | undefined): GroupDecision<undef
     ],
   };
 }
+
+/** Deletes an empty group that has no offsets left upstream. Throws like {@link decideDelete}. */
+export function decideExpiredUpstream(entry: GroupEntry | undefined): GroupDecision<undefined> {
+  return {
+    ...decideDelete(entry),
+    because: ['The group was deleted: it is empty and no offsets are left upstream'],
+  };
+}

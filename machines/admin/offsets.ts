@@ -187,13 +187,15 @@ export function decideOffsetDelete(
   context: Pick<DecisionContext, 'topics'>,
 ): GroupDecision<OffsetDeleteResponse> {
   const response = validateOffsetDelete(entry, request, context.topics);
-  const records = response.topics.flatMap(({ name, partitions }) =>
-    partitions
-      .filter(
-        ({ partition, error }) => error === 'NONE' && entry?.offsets.get(name)?.has(partition),
-      )
-      .map(({ partition }) => tombstone(request.groupId, name, partition)),
-  );
+  // A request may repeat a topic or a partition.
+  const tombstones = new Map<string, OffsetCommitRecord>();
+  for (const { name, partitions } of response.topics) {
+    for (const { partition, error } of partitions) {
+      if (error !== 'NONE' || !entry?.offsets.get(name)?.has(partition)) continue;
+      tombstones.set(`${partition} ${name}`, tombstone(request.groupId, name, partition));
+    }
+  }
+  const records = [...tombstones.values()];
   return {
     records,
     transient: (entry ?? emptyGroupEntry(request.groupId)).transient,
@@ -206,7 +208,7 @@ export function decideOffsetDelete(
 /**
  * Deletes a group's expired offsets, except for topics that its members still read. An empty group
  * with no offsets left is deleted too, unless offsets are stored upstream, in which case the
- * coordinator cannot tell whether any remain.
+ * gateway asks the cluster and uses `decideExpiredUpstream`.
  *
  * @returns A decision whose response is the number of expired offsets, or undefined if nothing
  *   changes.

@@ -2,11 +2,12 @@ import type { AnyStateMachine } from 'xstate';
 import { descriptionMachine } from './description-machine.ts';
 import { groupMachine } from './group-machine.ts';
 import { memberMachine } from './member-machine.ts';
+import { placeholderMachine } from './placeholder-machine.ts';
 import { shardMachine } from './shard-machine.ts';
 
 /** A state machine with its public name and display title. */
 export type Chart = {
-  readonly name: 'group' | 'member' | 'shard' | 'description';
+  readonly name: 'group' | 'member' | 'shard' | 'placeholder' | 'description';
   readonly title: string;
   readonly machine: AnyStateMachine;
   /** Set if the coordinator does not run this machine yet. */
@@ -18,6 +19,7 @@ export const charts: readonly Chart[] = [
   { name: 'group', title: 'Streams group', machine: groupMachine },
   { name: 'member', title: 'Member of a streams group', machine: memberMachine },
   { name: 'shard', title: 'Shard of groups', machine: shardMachine },
+  { name: 'placeholder', title: 'Placeholder in an upstream group', machine: placeholderMachine },
   {
     name: 'description',
     title: 'Topology description',

@@ -80,12 +80,10 @@ export function observeTransitions(
 }
 
 function compile(machine: AnyStateMachine): CompiledMachine {
+  rejectUnsupportedFeatures(machine);
   const table = new Map<string, Map<string, Candidate[]>>();
   const transitions: Transition[] = [];
   for (const [from, node] of Object.entries(machine.states)) {
-    if (Object.keys(node.states).length > 0) throw unsupported(machine, 'nested states');
-    if (node.entry.length + node.exit.length > 0)
-      throw unsupported(machine, 'entry and exit actions');
     const byEvent = new Map<string, Candidate[]>();
     for (const [event, definitions] of node.transitions) {
       const candidates = definitions.map(({ guard, target, actions, description }) => ({
@@ -107,6 +105,27 @@ function compile(machine: AnyStateMachine): CompiledMachine {
   const compiled = { table, transitions, guardArgs: { event: { type: '' } }, observer: undefined };
   compiledMachines.set(machine, compiled);
   return compiled;
+}
+
+/** Rejects every feature for which a table lookup would give a different result than XState. */
+function rejectUnsupportedFeatures(machine: AnyStateMachine): void {
+  const { root } = machine;
+  for (const node of [root, ...Object.values(machine.states)]) {
+    const isUsed = {
+      'nested states': node !== root && Object.keys(node.states).length > 0,
+      'parallel and history states': node.type === 'parallel' || node.type === 'history',
+      'delayed transitions': node.after.length > 0,
+      'entry and exit actions': node.entry.length + node.exit.length > 0,
+      'eventless transitions': node.always !== undefined,
+      'invoked actors': node.invoke.length > 0,
+      'wildcard events': [...node.transitions.keys()].some((event) => event.endsWith('*')),
+      'root-level transitions': node === root && node.transitions.size > 0,
+      'context values': node === root && machine.config.context !== undefined,
+    };
+    for (const [feature, used] of Object.entries(isUsed)) {
+      if (used) throw unsupported(machine, feature);
+    }
+  }
 }
 
 function resolveGuard(machine: AnyStateMachine, name: unknown): Guard | undefined {

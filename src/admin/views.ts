@@ -5,6 +5,7 @@
 
 import type { GroupView, ShardStatus } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
+import type { Chart } from '../../machines/charts/index.ts';
 import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts';
 import type { AssignorFallback } from '../../machines/model/assignors.ts';
 import type { Group, GroupState } from '../../machines/model/group.ts';
@@ -263,7 +264,7 @@ export function readyView(
 
 /** Returns the states to highlight in a chart for a live group, each with its label. */
 export function chartMarks(
-  chart: 'group' | 'member' | 'shard' | 'description',
+  chart: Chart['name'],
   { group }: GroupView,
   shard: ShardStatus | undefined,
 ): Readonly<Record<string, string>> {
@@ -274,6 +275,9 @@ export function chartMarks(
       return memberMarks(group);
     case 'shard':
       return shard === undefined ? {} : { [shard.state]: `shard ${shard.shard}` };
+    case 'placeholder':
+      // The placeholder's state is not part of the group.
+      return {};
     case 'description':
       return { [descriptionState(group)]: group.groupId };
   }

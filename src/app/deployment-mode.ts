@@ -84,6 +84,8 @@ export function createGatewayMode(dependencies: {
     createTimeoutMs: CREATE_TOPICS_TIMEOUT_MS,
     streamsEnabled: config.streamsEnabled,
     shardCount: config.shards.count,
+    placeholderSessionTimeoutMs: upstream.placeholderSessionTimeoutMs,
+    retentionCheckMs: config.shards.retentionCheckIntervalMs,
     coordinator: dependencies.coordinator,
     addressBook: dependencies.addresses,
     clusterStore: dependencies.clusterStore,

@@ -67,6 +67,7 @@ export type UpstreamConfig = {
   readonly bootstrapServers: readonly HostPort[];
   readonly metadataPollMs: number;
   readonly topicListPollMs: number;
+  readonly placeholderSessionTimeoutMs: number | undefined;
   readonly failFast: boolean;
   /** The addresses configured explicitly in `gateway.addresses`. */
   readonly gatewayAddresses: GatewayAddresses;
@@ -191,6 +192,7 @@ function buildUpstreamConfig(values: SettingValues): UpstreamConfig | undefined 
     bootstrapServers,
     metadataPollMs: values['upstream.metadata.poll.ms'],
     topicListPollMs: values['upstream.topic.list.poll.ms'],
+    placeholderSessionTimeoutMs: values['gateway.placeholder.session.timeout.ms'],
     failFast: values['upstream.fail.fast'],
     gatewayAddresses: values['gateway.addresses'] ?? new Map(),
     advertisedAddresses: values['gateway.advertised.addresses'] ?? new Map(),

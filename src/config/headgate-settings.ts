@@ -183,6 +183,10 @@ export const headgateSettings = {
     { ...ms, min: 10 },
     'The interval at which all upstream topics are listed while any group uses source topic patterns.',
   ),
+  'gateway.placeholder.session.timeout.ms': optional(
+    integerRange(1_000, 2 ** 31 - 1),
+    'The session timeout of the placeholders in upstream groups. By default, the gateway searches for a long timeout that the cluster accepts.',
+  ),
   'gateway.addresses': optional(
     {
       type: 'list',

@@ -22,8 +22,10 @@ import { HeartbeatGuard } from './handlers/heartbeat-guard.ts';
 import { OffsetCommits } from './handlers/offset-commits.ts';
 import { offsetDeleteHandler } from './handlers/offset-deletes.ts';
 import { offsetFetchHandler } from './handlers/offset-fetches.ts';
+import { GroupExpiry } from './placeholder/group-expiry.ts';
 import { KeyedLocks } from './placeholder/keyed-locks.ts';
-import { type PlaceholderStatus, Placeholders } from './placeholder/placeholders.ts';
+import type { PlaceholderStatus } from './placeholder/placeholder.ts';
+import { Placeholders } from './placeholder/placeholders.ts';
 import { Forwarder } from './proxy/forward.ts';
 import { routes } from './routing.ts';
 
@@ -43,6 +45,10 @@ export type GatewayDependencies = {
   /** How long to wait for the controller to create topics. */
   readonly createTimeoutMs: number;
   readonly shardCount: number;
+  /** `gateway.placeholder.session.timeout.ms`. */
+  readonly placeholderSessionTimeoutMs?: number | undefined;
+  /** `offsets.retention.check.interval.ms`. */
+  readonly retentionCheckMs: number;
   /** Whether `group.coordinator.rebalance.protocols` includes `streams`. */
   readonly streamsEnabled: boolean;
   /** A getter, because the coordinator is constructed after the gateway. */
@@ -131,13 +137,14 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     timeoutMs: deps.createTimeoutMs,
   });
   const placeholders = new Placeholders({
-    pool,
-    locks: new KeyedLocks(),
+    upstream,
     clock,
     log,
     shardCount: deps.shardCount,
+    sessionTimeoutMs: deps.placeholderSessionTimeoutMs,
     stateOf: (groupId) => coordinator().view(groupId)?.group.state,
   });
+  const groupExpiry = new GroupExpiry({ ...deps, upstream, placeholders });
   const monitor = new ClusterMonitor({ pool, clusterMap, store: deps.clusterStore, clock, log });
 
   function handlers(local: ReadonlyMap<number, Handler>): ReadonlyMap<number, Handler> {
@@ -205,6 +212,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
       if (!(await monitor.connect(failFast))) return;
       apiVersions.checkBrokers();
       topics.start();
+      groupExpiry.start();
       void monitor.run(deps.metadataPollMs, () => placeholders.sweep(coordinator().groupIds()));
     },
     clusterId: () => clusterMap.clusterId,
@@ -213,6 +221,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     close() {
       monitor.close();
       topics.stop();
+      groupExpiry.stop();
       placeholders.close();
       pool.close();
     },

@@ -264,6 +264,7 @@ describe('resolveConfig()', () => {
       ],
       metadataPollMs: 5000,
       topicListPollMs: 30_000,
+      placeholderSessionTimeoutMs: undefined,
       failFast: false,
       gatewayAddresses: new Map(),
       advertisedAddresses: new Map(),

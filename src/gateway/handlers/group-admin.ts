@@ -1,8 +1,8 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import type { UpstreamClient } from '../../upstream/client.ts';
 import type { ClusterMap } from '../../upstream/cluster-map.ts';
-import type { UpstreamPool } from '../../upstream/pool.ts';
 import type {
   ApiName,
   RequestInput,
@@ -13,14 +13,16 @@ import type {
 import { apis } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { encodeResponseFrame } from '../../wire/headers.ts';
+import { groupErrorCode } from '../placeholder/failure.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
+import { describeUpstreamGroup } from '../placeholder/upstream-group.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { respondLocally } from '../proxy/local-response.ts';
 
 export type GroupAdminDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly forwarder: Forwarder;
-  readonly pool: UpstreamPool;
+  readonly upstream: UpstreamClient;
   readonly clusterMap: ClusterMap;
   readonly placeholders: Placeholders;
   /** The standalone handlers, by API key. */
@@ -227,30 +229,37 @@ export class GroupAdminHandlers {
   }
 
   /**
-   * Deletes the local group, then the upstream group that holds its offsets. If the second step
+   * Checks that the cluster would allow the deletion, then deletes the local group and the upstream
+   * group that holds its offsets. This order keeps the offsets if a member joins. If the last step
    * fails, the client's retry is forwarded, because the id no longer names a streams group.
    */
   private async deleteStreamsGroup(
     request: IncomingRequest,
     groupId: string,
   ): Promise<ResponseOf<'DeleteGroups'>['results']> {
-    const { coordinator, placeholders, pool } = this.deps;
+    const { coordinator, placeholders, upstream } = this.deps;
     const deleteLocally = async () =>
       respondLocally(this.localHandler('DeleteGroups'), 'DeleteGroups', request, {
         groupsNames: [groupId],
       });
     const { state } = await coordinator().streamsGroup(groupId);
     if (state !== 'Empty') return (await deleteLocally()).results;
-    return placeholders.withoutPlaceholder(groupId, async () => {
+    const fail = (errorCode: number) => [{ groupId, errorCode, errorMessage: null }];
+    const deletion = placeholders.withoutPlaceholder(groupId, async () => {
+      const group = await describeUpstreamGroup(upstream, groupId);
+      if (group?.mayDelete === false) return fail(ERROR_CODES.GROUP_AUTHORIZATION_FAILED);
+      if (group?.hasMembers === true) return fail(ERROR_CODES.NON_EMPTY_GROUP);
       const { results } = await deleteLocally();
       if (results.some((result) => result.errorCode !== ERROR_CODES.NONE)) return results;
-      const connection = await pool.node(await pool.coordinatorId(groupId));
-      const response = await connection.request('DeleteGroups', { groupsNames: [groupId] });
+      const response = await upstream.requestCoordinator(groupId, 'DeleteGroups', {
+        groupsNames: [groupId],
+      });
       return response.results.map((result) =>
         DELETED_CODES.includes(result.errorCode)
           ? { ...result, errorCode: ERROR_CODES.NONE, errorMessage: null }
           : result,
       );
     });
+    return deletion.catch((error: unknown) => fail(groupErrorCode(error)));
   }
 }

@@ -1,9 +1,11 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock } from '../../../actors/ports.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
-import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
+import { reply } from '../../server/api-handler.ts';
+import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { apis, isFlexibleApi } from '../../wire/apis.ts';
 import type { Reader } from '../../wire/reader.ts';
+import { groupErrorCode } from '../placeholder/failure.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { readPrefix } from '../proxy/request-prefix.ts';
@@ -18,7 +20,7 @@ export type GroupGuardDependencies = {
 };
 
 /** `close` disconnects the client so that it retries when the group's state is known. */
-type GuardAction = 'forward' | 'reject' | 'close';
+type GuardAction = 'forward' | 'reject' | 'close' | { readonly response: HandlerResult };
 
 const REBALANCE_TIMEOUT_SINCE = 1;
 /** Bounds the conversion of an empty group, which may be queued behind a placeholder join. */
@@ -59,7 +61,10 @@ export class GroupGuards {
     const conversion = placeholders.withoutPlaceholder(groupId, () =>
       coordinator().convertToClassic(groupId),
     );
-    const error = await withTimeout(clock, CONVERSION_TIMEOUT_MS, conversion);
+    const error = await withTimeout(clock, CONVERSION_TIMEOUT_MS, conversion).catch(groupErrorCode);
+    if (typeof error === 'number') {
+      return { response: reply('JoinGroup', request, { errorCode: error, protocolName: '' }) };
+    }
     if (error === 'NONE' || error === 'GROUP_ID_NOT_FOUND') return 'forward';
     return error === 'INCONSISTENT_GROUP_PROTOCOL' ? 'reject' : 'close';
   }
@@ -85,6 +90,7 @@ export class GroupGuards {
             : isEmpty
               ? await onEmptyGroup(request, groupId)
               : 'reject';
+        if (typeof action === 'object') return action.response;
         if (action === 'close') return 'close';
         if (action === 'reject') return reject(request);
         const forwarded = forwarder.forward(request);

@@ -10,7 +10,8 @@ import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
-import type { PlaceholderStatus, Placeholders } from '../placeholder/placeholders.ts';
+import type { PlaceholderStatus } from '../placeholder/placeholder.ts';
+import type { Placeholders } from '../placeholder/placeholders.ts';
 import { readPrefix } from '../proxy/request-prefix.ts';
 
 export type HeartbeatGuardDependencies = {

@@ -44,7 +44,6 @@ const INSTANCE_ID_SINCE: Readonly<Record<CommitApi, number>> = {
 };
 const LOADING = ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS;
 const NOT_AVAILABLE = ERROR_CODES.COORDINATOR_NOT_AVAILABLE;
-const NOT_COORDINATOR = ERROR_CODES.NOT_COORDINATOR;
 
 /** Returns a partition's key for locks and maps. */
 export function partitionKey(topic: string, partition: number): string {
@@ -156,14 +155,12 @@ export class OffsetCommits {
     body: CommitBody,
     validationCodes: ErrorCodes,
   ): Promise<ErrorCodes> {
-    const { coordinator, forwarder, placeholders } = this.deps;
+    const { forwarder, placeholders } = this.deps;
     const { groupId } = body;
     const identity = placeholders.identity(groupId);
-    const hasMembers = coordinator().view(groupId)?.group.state !== 'Empty';
-    if (identity === undefined && hasMembers) {
-      const code = placeholders.isFenced(groupId) ? NOT_COORDINATOR : LOADING;
-      if (code === LOADING) placeholders.joinInBackground(groupId);
-      return mergeErrors(validationCodes, forAllPartitions(body.topics, code));
+    const accessError = placeholders.checkOffsetAccess(groupId);
+    if (accessError !== 'NONE') {
+      return mergeErrors(validationCodes, forAllPartitions(body.topics, errorCode(accessError)));
     }
     const accepted = body.topics
       .map((topic, topicIndex) => ({

@@ -5,6 +5,7 @@ import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, IncomingRequest } from '../../server/dispatch.ts';
 import type { RequestOf, ResponseInput, ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
+import { groupErrorCode } from '../placeholder/failure.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { translateUpstreamError } from './commit-errors.ts';
@@ -64,9 +65,11 @@ async function deleteStreamsOffsets(
   if (validation.error !== 'NONE') return { errorCode: errorCode(validation.error) };
   const accepted = acceptedPartitions(validation);
   if (accepted.length === 0) return buildResponse(validation, new Map(), metadata);
-  const response = await placeholders.withoutPlaceholder(groupId, () =>
-    forwarder.request(request, 'OffsetDelete', { groupId, topics: accepted }),
-  );
+  const response = await placeholders
+    .withoutPlaceholder(groupId, () =>
+      forwarder.request(request, 'OffsetDelete', { groupId, topics: accepted }),
+    )
+    .catch((error: unknown) => ({ errorCode: groupErrorCode(error), topics: [] }));
   if (response.errorCode !== ERROR_CODES.NONE) {
     return { errorCode: translateUpstreamError(response.errorCode, false) };
   }
@@ -84,7 +87,9 @@ function acceptedPartitions({ topics }: OffsetDeleteResponse): Body['topics'] {
     .filter(({ partitions }) => partitions.length > 0);
 }
 
-function errorsByPartition({ topics }: ResponseOf<'OffsetDelete'>): ReadonlyMap<string, number> {
+function errorsByPartition({
+  topics,
+}: Pick<ResponseOf<'OffsetDelete'>, 'topics'>): ReadonlyMap<string, number> {
   return new Map(
     topics.flatMap(({ name, partitions }) =>
       partitions.map(({ partitionIndex, errorCode: code }) => [

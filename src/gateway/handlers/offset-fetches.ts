@@ -6,6 +6,7 @@ import { apis, type RequestOf, type ResponseInput, type ResponseOf } from '../..
 import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import type { KeyedLocks } from '../placeholder/keyed-locks.ts';
+import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { translateUpstreamError } from './commit-errors.ts';
 import { partitionKey } from './offset-commits.ts';
@@ -13,6 +14,7 @@ import { partitionKey } from './offset-commits.ts';
 export type OffsetFetchDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly forwarder: Forwarder;
+  readonly placeholders: Placeholders;
   /** The partition locks that `OffsetCommits` holds while a commit is in flight. */
   readonly locks: KeyedLocks;
 };
@@ -78,7 +80,7 @@ export function offsetFetchHandler(deps: OffsetFetchDependencies): Handler {
 }
 
 async function validateGroup(
-  { coordinator, locks }: OffsetFetchDependencies,
+  { coordinator, placeholders, locks }: OffsetFetchDependencies,
   group: Group,
   requireStable: boolean,
 ): Promise<ValidatedGroup> {
@@ -92,12 +94,15 @@ async function validateGroup(
     name,
     partitions,
   }));
-  const validation = await coordinator().validateFetch({
+  const memberError = await coordinator().validateFetch({
     groupId,
     memberId,
     memberEpoch,
     topics: topics ?? null,
   });
+  // Older versions carry no member id, but consumers always require stable offsets.
+  const needsPlaceholder = memberError === 'NONE' && (memberId !== null || requireStable);
+  const validation = needsPlaceholder ? placeholders.checkOffsetAccess(groupId) : memberError;
   const lockedPartitions = requireStable ? locks.lockedKeys(groupId) : NO_PARTITIONS;
   return { group, validation: errorCode(validation), lockedPartitions };
 }

@@ -1,33 +1,30 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
-import type { UpstreamPool } from '../../upstream/pool.ts';
-import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
-import { errorCode } from '../../wire/errors.ts';
-import type { JoinResult, PlaceholderIdentity } from './requests.ts';
-import { joinAsPlaceholder } from './requests.ts';
-
-/**
- * The outcome of a join, after retries. The failure statuses are:
- *
- * - `conflict`: a group of another type uses the id.
- * - `forbidden`: the gateway is not authorized to join.
- * - `unavailable`: the upstream coordinator is unreachable or returned another error.
- */
-export type JoinOutcome =
-  | { readonly status: 'joined'; readonly identity: PlaceholderIdentity }
-  | { readonly status: 'conflict' | 'forbidden' | 'unavailable'; readonly reason: string };
+import type { UpstreamClient } from '../../upstream/client.ts';
+import { UpstreamError } from '../../upstream/upstream-error.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
+import { COORDINATOR_ERRORS, type Failure, rejection, toFailure } from './failure.ts';
+import { type Joined, type JoinResult, joinAsPlaceholder } from './requests.ts';
 
 export type PlaceholderJoinerDependencies = {
-  readonly pool: UpstreamPool;
+  readonly upstream: Pick<UpstreamClient, 'withCoordinator'>;
   readonly clock: Clock;
   readonly log: Log;
   readonly shardCount: number;
+  /** `gateway.placeholder.session.timeout.ms`. */
+  readonly sessionTimeoutMs?: number | undefined;
 };
 
-/** Tried in order after INVALID_SESSION_TIMEOUT. The first is the broker's default maximum. */
-const SESSION_TIMEOUTS_MS = [1_800_000, 300_000, 45_000, 10_000] as const;
-const HEARTBEATS_PER_SESSION = 10;
-const HEARTBEAT_INTERVAL_MAX_MS = 30_000;
+type Attempt = { readonly outcome: Joined | Failure; readonly isFinal: boolean };
+
+/**
+ * A broker does not say whether a session timeout is too long or too short. The list descends from
+ * Kafka's default maximum to its default minimum, then covers clusters with a high minimum. Every
+ * join starts at the top, because the bounds can change and can differ between brokers.
+ */
+const SESSION_TIMEOUTS_MS = [
+  1_800_000, 300_000, 120_000, 60_000, 45_000, 30_000, 20_000, 10_000, 6_000, 600_000, 3_600_000,
+];
 const ATTEMPTS_MAX = 8;
 const BACK_OFF_FIRST_MS = 50;
 const BACK_OFF_MAX_MS = 2_000;
@@ -36,33 +33,29 @@ const BACK_OFF_MAX_MS = 2_000;
  * concurrently. Each one uses a dedicated connection.
  */
 const CONCURRENT_JOINS_MAX = 128;
-
-/** Retriable errors: the upstream coordinator has moved or is not ready. */
-export const COORDINATOR_ERRORS: readonly number[] = [
-  errorCode('COORDINATOR_LOAD_IN_PROGRESS'),
-  errorCode('COORDINATOR_NOT_AVAILABLE'),
-  errorCode('NOT_COORDINATOR'),
-];
 const CONFLICT_ERRORS: readonly number[] = [
-  errorCode('INCONSISTENT_GROUP_PROTOCOL'),
-  errorCode('GROUP_ID_NOT_FOUND'),
-  errorCode('GROUP_MAX_SIZE_REACHED'),
+  ERROR_CODES.INCONSISTENT_GROUP_PROTOCOL,
+  ERROR_CODES.GROUP_ID_NOT_FOUND,
+  ERROR_CODES.GROUP_MAX_SIZE_REACHED,
 ];
 
 /** Joins placeholders to their upstream groups, with bounded concurrency and retries. */
 export class PlaceholderJoiner {
   private readonly deps: PlaceholderJoinerDependencies;
+  private readonly sessionTimeoutsMs: readonly number[];
+  /** Has at most one entry per group. */
   private readonly waiting: (() => void)[] = [];
   private activeJoins = 0;
-  private sessionTimeoutIndex = 0;
   private isClosed = false;
 
   constructor(deps: PlaceholderJoinerDependencies) {
     this.deps = deps;
+    this.sessionTimeoutsMs =
+      deps.sessionTimeoutMs === undefined ? SESSION_TIMEOUTS_MS : [deps.sessionTimeoutMs];
   }
 
   /** Joins the group, waiting first if the concurrency limit is reached. Never rejects. */
-  async join(groupId: string): Promise<JoinOutcome> {
+  async join(groupId: string): Promise<Joined | Failure> {
     await this.acquirePermit();
     try {
       return await this.joinWithRetries(groupId);
@@ -75,10 +68,6 @@ export class PlaceholderJoiner {
   /** The instance id depends only on the shard, so a new gateway fences the previous one. */
   instanceId(groupId: string): string {
     return `headgate-shard-${shardOf(groupId, this.deps.shardCount)}`;
-  }
-
-  heartbeatIntervalMs(): number {
-    return Math.min(this.sessionTimeoutMs() / HEARTBEATS_PER_SESSION, HEARTBEAT_INTERVAL_MAX_MS);
   }
 
   /** Stops further attempts. */
@@ -95,76 +84,46 @@ export class PlaceholderJoiner {
     this.activeJoins += 1;
   }
 
-  private async joinWithRetries(groupId: string): Promise<JoinOutcome> {
-    let last: JoinOutcome = { status: 'unavailable', reason: 'The gateway is shutting down' };
-    for (let attempt = 0; attempt < ATTEMPTS_MAX && !this.isClosed; attempt++) {
+  private async joinWithRetries(groupId: string): Promise<Joined | Failure> {
+    for (let attempt = 1; !this.isClosed; attempt++) {
       const { outcome, isFinal } = await this.attempt(groupId);
-      if (outcome.status !== 'joined') this.deps.pool.forgetCoordinator(groupId);
-      if (isFinal) return outcome;
-      last = outcome;
-      await this.sleep(Math.min(BACK_OFF_FIRST_MS * 2 ** attempt, BACK_OFF_MAX_MS));
+      if (isFinal || attempt === ATTEMPTS_MAX) return outcome;
+      await this.sleep(Math.min(BACK_OFF_FIRST_MS * 2 ** (attempt - 1), BACK_OFF_MAX_MS));
     }
-    return last;
+    return { kind: 'unavailable', reason: 'The gateway is shutting down' };
   }
 
   private async attempt(groupId: string): Promise<Attempt> {
+    const { sessionTimeoutsMs } = this;
+    const options = { groupId, instanceId: this.instanceId(groupId), sessionTimeoutsMs };
     try {
-      return this.interpretResult(await this.tryJoin(groupId));
+      const result = await this.deps.upstream.withCoordinator(
+        groupId,
+        (coordinator) => joinAsPlaceholder(coordinator, options),
+        { dedicated: true },
+      );
+      return this.interpretResult(groupId, result);
     } catch (error) {
       const isUpstreamError = error instanceof UpstreamError;
       if (!isUpstreamError) {
         this.deps.log.error({ groupId, err: error }, 'Placeholder could not join');
       }
-      const outcome = unavailable(isUpstreamError ? error.message : 'Internal error');
       // Retry rejections: a new cluster has no coordinator until it creates `__consumer_offsets`.
-      return { outcome, isFinal: !isUpstreamError || error.fault !== 'rejected' };
+      const isFinal = !isUpstreamError || error.fault !== 'rejected';
+      return { outcome: toFailure(groupId, error), isFinal };
     }
   }
 
-  /** Decides whether to retry, and selects a shorter session timeout if the broker requires it. */
-  private interpretResult(result: JoinResult): Attempt {
-    if (result.kind === 'joined') {
-      return { outcome: { status: 'joined', identity: result.identity }, isFinal: true };
+  private interpretResult(groupId: string, result: JoinResult): Attempt {
+    if (result.kind !== 'rejected') return { outcome: result, isFinal: true };
+    const { api, code } = result;
+    const failure = toFailure(groupId, rejection(api, code));
+    if (api === 'JoinGroup' && CONFLICT_ERRORS.includes(code)) {
+      return { outcome: { ...failure, kind: 'conflict' }, isFinal: true };
     }
-    if (result.kind === 'taken') {
-      const reason = `The group id is in use by a ${result.type} group`;
-      return { outcome: { status: 'conflict', reason }, isFinal: true };
-    }
-    const { step, code } = result;
-    const reason = `The upstream broker rejected the ${step} with ${formatErrorCode(code)}`;
-    if (
-      code === errorCode('INVALID_SESSION_TIMEOUT') &&
-      this.sessionTimeoutIndex < SESSION_TIMEOUTS_MS.length - 1
-    ) {
-      this.sessionTimeoutIndex += 1;
-      return { outcome: unavailable(reason), isFinal: false };
-    }
-    if (COORDINATOR_ERRORS.includes(code) || step === 'sync') {
-      return { outcome: unavailable(reason), isFinal: false };
-    }
-    if (code === errorCode('GROUP_AUTHORIZATION_FAILED')) {
-      return { outcome: { status: 'forbidden', reason }, isFinal: true };
-    }
-    const status = CONFLICT_ERRORS.includes(code) ? 'conflict' : 'unavailable';
-    return { outcome: { status, reason }, isFinal: true };
-  }
-
-  private async tryJoin(groupId: string): Promise<JoinResult> {
-    const { pool } = this.deps;
-    const connection = await pool.open(await pool.coordinatorId(groupId));
-    try {
-      return await joinAsPlaceholder(connection, {
-        groupId,
-        instanceId: this.instanceId(groupId),
-        sessionTimeoutMs: this.sessionTimeoutMs(),
-      });
-    } finally {
-      connection.close();
-    }
-  }
-
-  private sessionTimeoutMs(): number {
-    return SESSION_TIMEOUTS_MS[this.sessionTimeoutIndex] ?? SESSION_TIMEOUTS_MS[0];
+    const isRetriable =
+      COORDINATOR_ERRORS.includes(code) || (api === 'SyncGroup' && failure.kind === 'unavailable');
+    return { outcome: failure, isFinal: !isRetriable };
   }
 
   private async sleep(delayMs: number): Promise<void> {
@@ -172,10 +131,4 @@ export class PlaceholderJoiner {
       this.deps.clock.after(delayMs, resolve);
     });
   }
-}
-
-type Attempt = { readonly outcome: JoinOutcome; readonly isFinal: boolean };
-
-function unavailable(reason: string): JoinOutcome {
-  return { status: 'unavailable', reason };
 }

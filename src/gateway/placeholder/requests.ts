@@ -1,9 +1,10 @@
 /** The classic group protocol requests that a placeholder sends to the upstream cluster. */
 
-import type { UpstreamConnection } from '../../upstream/connection.ts';
+import type { BrokerRequester } from '../../upstream/client.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { apis } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
+import { COORDINATOR_ERRORS, type Failure, rejection } from './failure.ts';
 
 /** The placeholder's upstream membership, which is sent with offset commits. */
 export type PlaceholderIdentity = {
@@ -12,16 +13,24 @@ export type PlaceholderIdentity = {
   readonly instanceId: string;
 };
 
-/** The result of one join attempt. `taken` means that a group of another type uses the id. */
+export type Joined = {
+  readonly kind: 'joined';
+  readonly identity: PlaceholderIdentity;
+  /** The session timeout that the broker accepted. */
+  readonly sessionTimeoutMs: number;
+};
+
+/** The result of one join attempt. */
 export type JoinResult =
-  | { readonly kind: 'joined'; readonly identity: PlaceholderIdentity }
-  | { readonly kind: 'taken'; readonly type: 'consumer' }
-  | { readonly kind: 'rejected'; readonly step: 'join' | 'sync'; readonly code: number };
+  | Joined
+  | Failure
+  | { readonly kind: 'rejected'; readonly api: 'JoinGroup' | 'SyncGroup'; readonly code: number };
 
 export type JoinOptions = {
   readonly groupId: string;
   readonly instanceId: string;
-  readonly sessionTimeoutMs: number;
+  /** Tried in order until the broker accepts one. */
+  readonly sessionTimeoutsMs: readonly number[];
 };
 
 /** With a type other than `consumer`, consumers cannot join and a live group keeps its offsets. */
@@ -35,6 +44,13 @@ const JOIN_TIMEOUT_MS = 40_000;
 const CONSUMER_GROUP_DESCRIBE_KEY = apis.ConsumerGroupDescribe.key;
 /** The first JoinGroup version with an instance id (KIP-345). */
 const STATIC_MEMBERSHIP_SINCE = 5;
+/** LeaveGroup results which show that the placeholder is not in the group. */
+const ABSENT_CODES: readonly number[] = [
+  ERROR_CODES.NONE,
+  ERROR_CODES.UNKNOWN_MEMBER_ID,
+  ERROR_CODES.GROUP_ID_NOT_FOUND,
+  ERROR_CODES.INVALID_GROUP_ID,
+];
 
 /**
  * Sends JoinGroup and SyncGroup, replacing any placeholder with the same instance id.
@@ -46,11 +62,32 @@ const STATIC_MEMBERSHIP_SINCE = 5;
  * @throws UpstreamError
  */
 export async function joinAsPlaceholder(
-  connection: UpstreamConnection,
-  { groupId, instanceId, sessionTimeoutMs }: JoinOptions,
+  connection: BrokerRequester,
+  options: JoinOptions,
 ): Promise<JoinResult> {
   requireStaticMembership(connection);
-  if (await isConsumerGroup(connection, groupId)) return { kind: 'taken', type: 'consumer' };
+  if (await isConsumerGroup(connection, options.groupId)) {
+    return { kind: 'conflict', reason: 'The group id is in use by a consumer group' };
+  }
+  for (const sessionTimeoutMs of options.sessionTimeoutsMs) {
+    const result = await joinAndSync(connection, options, sessionTimeoutMs);
+    if (result.kind !== 'rejected' || result.code !== ERROR_CODES.INVALID_SESSION_TIMEOUT) {
+      return result;
+    }
+  }
+  return {
+    kind: 'incompatible',
+    reason:
+      `The upstream broker returned INVALID_SESSION_TIMEOUT for ${options.sessionTimeoutsMs.join(', ')} ms. ` +
+      "Set gateway.placeholder.session.timeout.ms to the broker's group.max.session.timeout.ms.",
+  };
+}
+
+async function joinAndSync(
+  connection: BrokerRequester,
+  { groupId, instanceId }: JoinOptions,
+  sessionTimeoutMs: number,
+): Promise<JoinResult> {
   const joined = await connection.request(
     'JoinGroup',
     {
@@ -66,7 +103,7 @@ export async function joinAsPlaceholder(
     { timeoutMs: JOIN_TIMEOUT_MS },
   );
   if (joined.errorCode !== ERROR_CODES.NONE) {
-    return { kind: 'rejected', step: 'join', code: joined.errorCode };
+    return { kind: 'rejected', api: 'JoinGroup', code: joined.errorCode };
   }
   const { generationId, memberId } = joined;
   const isLeader = joined.leader === memberId;
@@ -80,14 +117,14 @@ export async function joinAsPlaceholder(
     assignments: isLeader ? [{ memberId, assignment: NO_BYTES }] : [],
   });
   if (synced.errorCode !== ERROR_CODES.NONE) {
-    return { kind: 'rejected', step: 'sync', code: synced.errorCode };
+    return { kind: 'rejected', api: 'SyncGroup', code: synced.errorCode };
   }
-  return { kind: 'joined', identity: { generationId, memberId, instanceId } };
+  return { kind: 'joined', identity: { generationId, memberId, instanceId }, sessionTimeoutMs };
 }
 
 /** Returns the heartbeat's error code. @throws UpstreamError */
 export async function sendPlaceholderHeartbeat(
-  connection: UpstreamConnection,
+  connection: BrokerRequester,
   groupId: string,
   { generationId, memberId, instanceId }: PlaceholderIdentity,
 ): Promise<number> {
@@ -101,35 +138,43 @@ export async function sendPlaceholderHeartbeat(
 }
 
 /**
- * Removes the placeholder by instance id, which also works for one left by an earlier process.
+ * Removes the placeholder. Returns `fenced` if another gateway has replaced it.
  *
- * @returns The error code. It is NONE if there was no placeholder.
+ * @param memberId Undefined if it is not known, as after a restart. The broker then removes
+ *   whichever member has the instance id.
  * @throws UpstreamError
  */
 export async function removePlaceholder(
-  connection: UpstreamConnection,
+  connection: BrokerRequester,
   groupId: string,
   instanceId: string,
-): Promise<number> {
+  memberId: string | undefined,
+): Promise<'absent' | 'fenced'> {
   const response = await connection.request('LeaveGroup', {
     groupId,
-    members: [{ memberId: '', groupInstanceId: instanceId, reason: 'The group is empty' }],
+    members: [
+      { memberId: memberId ?? '', groupInstanceId: instanceId, reason: 'The group is empty' },
+    ],
   });
   const code =
     response.errorCode === ERROR_CODES.NONE
       ? (response.members[0]?.errorCode ?? ERROR_CODES.NONE)
       : response.errorCode;
-  return code === ERROR_CODES.UNKNOWN_MEMBER_ID ? ERROR_CODES.NONE : code;
+  if (code === ERROR_CODES.FENCED_INSTANCE_ID) return 'fenced';
+  if (ABSENT_CODES.includes(code)) return 'absent';
+  throw rejection('LeaveGroup', code);
 }
 
 /** Whether the id names a consumer group, even an empty one. False if the broker lacks the API. */
-async function isConsumerGroup(connection: UpstreamConnection, groupId: string): Promise<boolean> {
+async function isConsumerGroup(connection: BrokerRequester, groupId: string): Promise<boolean> {
   if (connection.versions.ranges.get(CONSUMER_GROUP_DESCRIBE_KEY) === undefined) return false;
   const { groups } = await connection.request('ConsumerGroupDescribe', { groupIds: [groupId] });
-  return groups.some((group) => group.groupId === groupId && group.errorCode === ERROR_CODES.NONE);
+  const code = groups[0]?.errorCode ?? ERROR_CODES.GROUP_ID_NOT_FOUND;
+  if (COORDINATOR_ERRORS.includes(code)) throw rejection('ConsumerGroupDescribe', code);
+  return code === ERROR_CODES.NONE;
 }
 
-function requireStaticMembership(connection: UpstreamConnection): void {
+function requireStaticMembership(connection: BrokerRequester): void {
   const range = connection.versions.ranges.get(apis.JoinGroup.key);
   if (range !== undefined && range.max >= STATIC_MEMBERSHIP_SINCE) return;
   throw new UpstreamError(

@@ -183,8 +183,7 @@ describe('Gateway group and topic administration', () => {
       running.groups.states.set('g', 'Empty');
       await client.call('ApiVersions', 0, {});
       await cluster.broker(1).stop();
-      client.write(client.request('DeleteGroups', 2, { groupsNames: ['g'] }));
-      await client.closed;
+      expect(await deleteGroups('g')).to.deep.equal(['g COORDINATOR_NOT_AVAILABLE']);
       expect(running.groups.states.get('g')).to.equal('Empty');
     });
   });

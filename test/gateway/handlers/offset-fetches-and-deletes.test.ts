@@ -137,14 +137,14 @@ describe('Gateway offset fetches and deletions', () => {
       ).to.deep.equal(['JoinGroup', 'LeaveGroup', 'OffsetDelete', 'JoinGroup']);
     });
 
-    it("disconnects the client instead of removing another gateway's placeholder", async () => {
+    it("returns a retriable error instead of removing another gateway's placeholder", async () => {
       const [placeholder] = cluster.group('g').members;
       if (placeholder !== undefined) placeholder.memberId = 'other-gateway';
       expect(
         partitionErrors(await client.call('OffsetCommit', 9, commitRequest([0]))),
       ).to.deep.equal([ERROR_CODES.NOT_COORDINATOR]);
-      client.write(client.request('OffsetDelete', 0, body));
-      await client.closed;
+      const response = await client.call('OffsetDelete', 0, body);
+      expect(response.errorCode).to.equal(ERROR_CODES.COORDINATOR_NOT_AVAILABLE);
       expect(cluster.broker(1).requests('LeaveGroup')).to.deep.equal([]);
       expect(cluster.broker(1).requests('OffsetDelete')).to.deep.equal([]);
     });

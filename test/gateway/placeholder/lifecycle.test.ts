@@ -1,7 +1,5 @@
 import { expect } from 'chai';
-import { KeyedLocks } from '../../../src/gateway/placeholder/keyed-locks.ts';
 import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
-import type { UpstreamPool } from '../../../src/upstream/pool.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { advanceUntil } from '../../support/advance-until.ts';
 import type { FakeCluster } from '../../support/gateway/fake-cluster.ts';
@@ -180,11 +178,8 @@ describe('Placeholder lifecycle', () => {
 
   it('ensureJoined() logs an unexpected error instead of rejecting', async () => {
     const log = new RecordingLogger();
-    const pool = {
-      coordinatorId: () => Promise.reject(new TypeError('unexpected')),
-      forgetCoordinator: () => undefined,
-    } as unknown as UpstreamPool;
-    const deps = { pool, locks: new KeyedLocks(), clock, log, shardCount: 50 };
+    const upstream = { withCoordinator: () => Promise.reject(new TypeError('unexpected')) };
+    const deps = { upstream, clock, log, shardCount: 50 };
     const placeholders = new Placeholders({ ...deps, stateOf: () => 'Stable' });
     expect(await placeholders.ensureJoined('g')).to.equal('unavailable');
     expect(log.texts('error')).to.deep.equal(['Placeholder could not join']);

@@ -1,7 +1,6 @@
 import { expect } from 'chai';
-import { KeyedLocks } from '../../../src/gateway/placeholder/keyed-locks.ts';
 import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
-import type { UpstreamPool } from '../../../src/upstream/pool.ts';
+import type { BrokerRequester } from '../../../src/upstream/client.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { advanceUntil } from '../../support/advance-until.ts';
@@ -94,14 +93,12 @@ describe('Placeholders', () => {
         if (name === 'JoinGroup') joinedAtMs.push(clock.monotonicMs() - startMs);
         return { errorCode: code, generationId: 1, memberId: 'p', leader: 'p' };
       },
-      close: () => undefined,
     };
-    const pool = {
-      coordinatorId: async () => 1,
-      forgetCoordinator: () => undefined,
-      open: async () => connection,
-    } as unknown as UpstreamPool;
-    const deps = { pool, locks: new KeyedLocks(), clock, log, shardCount: 50 };
+    const upstream = {
+      withCoordinator: <T>(_: string, work: (broker: BrokerRequester) => Promise<T>) =>
+        work(connection as unknown as BrokerRequester),
+    };
+    const deps = { upstream, clock, log, shardCount: 50 };
     const placeholders = new Placeholders({ ...deps, stateOf: () => 'Stable' });
     const startMs = clock.monotonicMs();
     for (let sweeps = 0; sweeps <= 60; sweeps++) {
@@ -216,22 +213,6 @@ describe('Placeholders', () => {
     });
     const response = fixture.heartbeat();
     await advanceUntil(clock, () => lookups === 3, 1);
-    expect((await response).errorCode).to.equal(ERROR_CODES.NONE);
-  });
-
-  it('retries with a shorter session timeout after INVALID_SESSION_TIMEOUT', async () => {
-    const script = { generationId: 1, memberId: 'p', leader: 'p', protocolName: 'placeholder' };
-    cluster
-      .broker(1)
-      .on('JoinGroup', ({ sessionTimeoutMs }) =>
-        sessionTimeoutMs > 300_000
-          ? { errorCode: ERROR_CODES.INVALID_SESSION_TIMEOUT, protocolName: '' }
-          : script,
-      );
-    cluster.broker(1).on('SyncGroup', () => ({}));
-    const response = fixture.heartbeat();
-    await until(() => cluster.broker(1).requests('JoinGroup').length === 1);
-    await advanceUntil(clock, () => cluster.broker(1).requests('JoinGroup').length === 2, 1);
     expect((await response).errorCode).to.equal(ERROR_CODES.NONE);
   });
 });

@@ -61,6 +61,15 @@ describe('validateOffsetDelete() and decideOffsetDelete()', () => {
     ]);
   });
 
+  it('deletes and counts a repeated partition once', () => {
+    const topic = { name: 'other', partitions: [0, 0] };
+    const repeated = { groupId: GROUP, topics: [topic, topic] };
+    expect(decideOffsetDelete(withOffsets(LIVE), repeated, CONTEXT)).to.deep.include({
+      records: [offsetTombstone('other', 0)],
+      because: ['Offsets deleted on request: 1'],
+    });
+  });
+
   it('distinguishes an unknown group from an empty group id', () => {
     expect(validateOffsetDelete(undefined, request, TOPICS)).to.deep.equal({
       error: 'GROUP_ID_NOT_FOUND',

@@ -48,6 +48,12 @@ const rebalanceTimeout = fc.record({
   memberEpoch: small,
 });
 
+const placeholderRetry = fc.record({
+  type: fc.constantFrom('JOIN', 'LEAVE', 'CHECK_FENCE'),
+  mayRetry: fc.boolean(),
+  hasMembers: fc.boolean(),
+});
+
 const bare = fc.constantFrom(
   ...[...charts.flatMap(({ machine }) => machine.events), 'NONSENSE']
     .filter((type) => type !== 'RECORD_APPLIED' && type !== 'HEARTBEAT')
@@ -71,7 +77,7 @@ describe('step()', () => {
         fc.constantFrom(...charts),
         small,
         small,
-        fc.oneof(recordApplied, heartbeat, rebalanceTimeout, bare),
+        fc.oneof(recordApplied, heartbeat, rebalanceTimeout, placeholderRetry, bare),
         ({ machine }, row, column, event) => {
           const states = Object.keys(machine.states);
           const current = states[(row * 4 + column) % states.length] ?? '';
@@ -95,11 +101,32 @@ describe('step()', () => {
   for (const [feature, state] of [
     ['nested states', { initial: 'inner', states: { inner: {} } }],
     ['entry and exit actions', { entry: 'log' }],
+    ['eventless transitions', { always: { actions: 'log' } }],
+    ['delayed transitions', { after: { 10: { actions: 'log' } } }],
+    ['invoked actors', { invoke: { src: 'load' } }],
+    ['wildcard events', { on: { '*': { actions: 'log' } } }],
     ['inline actions', { on: { GO: { actions: () => {} } } }],
     ['inline or undeclared guards', { on: { GO: { guard: () => true } } }],
   ] as const) {
     it(`rejects a machine with ${feature}`, () => {
       const machine = createMachine({ initial: 'state', states: { state } });
+      expect(() => step(machine, 'state', { type: 'GO' })).to.throw(feature);
+    });
+  }
+
+  for (const [feature, root] of [
+    ['root-level transitions', { on: { GO: '.state' } }],
+    ['eventless transitions', { always: { actions: 'log' } }],
+    ['entry and exit actions', { entry: 'log' }],
+    ['parallel and history states', { type: 'parallel' }],
+    ['context values', { context: { count: 0 } }],
+  ] as const) {
+    it(`rejects a root node with ${feature}`, () => {
+      const machine = createMachine({
+        initial: 'state',
+        states: { state: {} },
+        ...(root as object),
+      });
       expect(() => step(machine, 'state', { type: 'GO' })).to.throw(feature);
     });
   }

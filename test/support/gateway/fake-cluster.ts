@@ -29,6 +29,8 @@ export class FakeCluster {
   readonly groups = new Map<string, ClassicGroup>();
   /** Coordinates all groups. */
   coordinatorId = 1;
+  /** `group.min.session.timeout.ms` and `group.max.session.timeout.ms`. */
+  sessionTimeoutMs = { min: 6_000, max: 1_800_000 };
   private members = 0;
 
   static async open(
@@ -112,6 +114,9 @@ export class FakeCluster {
       const joined = this.groups.get(groupId)?.members ?? [];
       const left = members.map(({ memberId, groupInstanceId }) => {
         const index = joined.findIndex((member) => member.instanceId === groupInstanceId);
+        if (index >= 0 && memberId !== '' && joined[index]?.memberId !== memberId) {
+          return { memberId, groupInstanceId, errorCode: ERROR_CODES.FENCED_INSTANCE_ID };
+        }
         if (index >= 0) joined.splice(index, 1);
         return {
           memberId,
@@ -158,6 +163,13 @@ export class FakeCluster {
         if (group.members.length > 0) return { groupId, errorCode: ERROR_CODES.NON_EMPTY_GROUP };
         this.groups.delete(groupId);
         return { groupId };
+      }),
+    }));
+    broker.on('DescribeGroups', ({ groups }) => ({
+      groups: groups.map((groupId) => {
+        const members = this.groups.get(groupId)?.members.map(({ memberId }) => ({ memberId }));
+        if (members === undefined) return { groupId, groupState: 'Dead' };
+        return { groupId, groupState: members.length > 0 ? 'Stable' : 'Empty', members };
       }),
     }));
     broker.on('ListGroups', ({ typesFilter }) => ({
@@ -207,9 +219,16 @@ export class FakeCluster {
   private join(body: {
     readonly groupId: string;
     readonly protocolType: string;
+    readonly sessionTimeoutMs: number;
     readonly groupInstanceId: string | null;
   }): ResponseInput<'JoinGroup'> {
     const { groupId, protocolType, groupInstanceId: instanceId } = body;
+    const { min, max } = this.sessionTimeoutMs;
+    // Tests that omit the timeout send 0.
+    const timeoutMs = body.sessionTimeoutMs || min;
+    if (timeoutMs < min || timeoutMs > max) {
+      return { errorCode: ERROR_CODES.INVALID_SESSION_TIMEOUT, protocolName: '' };
+    }
     const group = this.group(groupId);
     if (group.members.length > 0 && group.protocolType !== protocolType) {
       return { errorCode: ERROR_CODES.INCONSISTENT_GROUP_PROTOCOL };

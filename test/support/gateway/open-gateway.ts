@@ -90,6 +90,10 @@ export class ScriptedGroups {
         this.converted.push(groupId);
         return 'NONE';
       },
+      expire: async (groupId) => {
+        this.states.delete(groupId);
+        return 'NONE';
+      },
       delete: async (groupIds) =>
         groupIds.map((groupId) => {
           const state = this.states.get(groupId);
@@ -201,6 +205,7 @@ export async function openGateway(
     createTimeoutMs: 30_000,
     streamsEnabled: true,
     shardCount: 50,
+    retentionCheckMs: 600_000,
     coordinator: () => deps.coordinator,
     addressBook: new StoredAddresses(),
     clusterStore: { load: async () => undefined, save: async () => undefined },

@@ -1,0 +1,56 @@
+import type { Clock, Log } from '../../../actors/ports.ts';
+import { errorMessage } from '../../../machines/lib/error-message.ts';
+import type { UpstreamClient } from '../../upstream/client.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
+import { COORDINATOR_ERRORS } from './failure.ts';
+import { type Joined, sendPlaceholderHeartbeat } from './requests.ts';
+
+type HeartbeatDependencies = {
+  readonly upstream: Pick<UpstreamClient, 'withCoordinator'>;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+const HEARTBEATS_PER_SESSION = 10;
+const INTERVAL_MAX_MS = 30_000;
+const RETRY_FIRST_MS = 500;
+
+/**
+ * Sends a placeholder's heartbeats until the broker rejects one. Connection failures and
+ * coordinator errors are retried.
+ *
+ * @returns A function that stops the heartbeats.
+ */
+export function startHeartbeats(
+  { upstream, clock, log }: HeartbeatDependencies,
+  groupId: string,
+  { identity, sessionTimeoutMs }: Joined,
+  onRejected: (code: number) => void,
+): () => void {
+  const intervalMs = Math.min(sessionTimeoutMs / HEARTBEATS_PER_SESSION, INTERVAL_MAX_MS);
+  let isStopped = false;
+  let cancelTimer = schedule(intervalMs, 0);
+
+  function schedule(delayMs: number, failures: number): () => void {
+    return clock.after(Math.min(delayMs, intervalMs), () => void send(failures));
+  }
+
+  async function send(failures: number): Promise<void> {
+    const code = await upstream
+      .withCoordinator(groupId, (broker) => sendPlaceholderHeartbeat(broker, groupId, identity))
+      .catch((error: unknown) => {
+        log.debug({ groupId, reason: errorMessage(error) }, 'Placeholder heartbeat failed');
+        return ERROR_CODES.COORDINATOR_NOT_AVAILABLE;
+      });
+    if (isStopped) return;
+    if (code === ERROR_CODES.NONE) cancelTimer = schedule(intervalMs, 0);
+    else if (COORDINATOR_ERRORS.includes(code)) {
+      cancelTimer = schedule(RETRY_FIRST_MS * 2 ** failures, failures + 1);
+    } else onRejected(code);
+  }
+
+  return () => {
+    isStopped = true;
+    cancelTimer();
+  };
+}

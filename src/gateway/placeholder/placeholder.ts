@@ -1,0 +1,242 @@
+import type { Clock, Log } from '../../../actors/ports.ts';
+import {
+  type PlaceholderAction,
+  type PlaceholderEvent,
+  type PlaceholderState,
+  stepPlaceholder,
+} from '../../../machines/charts/placeholder-machine.ts';
+import type { UpstreamClient } from '../../upstream/client.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
+import { type Failure, toFailure } from './failure.ts';
+import { startHeartbeats } from './heartbeats.ts';
+import type { PlaceholderJoiner } from './joiner.ts';
+import { type Joined, type PlaceholderIdentity, removePlaceholder } from './requests.ts';
+
+/** The values of the `state` label of the placeholder gauge. */
+export type PlaceholderStatus = 'joined' | 'fenced' | 'conflict' | 'forbidden' | 'unavailable';
+
+export type PlaceholderDependencies = {
+  readonly upstream: Pick<UpstreamClient, 'withCoordinator'>;
+  readonly joiner: PlaceholderJoiner;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly hasMembers: (groupId: string) => boolean;
+  readonly joinInBackground: (groupId: string) => void;
+};
+
+/** A request from a client does not wait for the back-off, whereas a background attempt does. */
+export type Trigger = 'client' | 'background';
+
+const BACK_OFF_FIRST_MS = 1_000;
+/** Outages tend to end sooner than rejections. */
+const OUTAGE_BACK_OFF_MAX_MS = 5_000;
+const REJECTION_BACK_OFF_MAX_MS = 60_000;
+const FENCE_FIRST_MS = 60_000;
+const FENCE_MAX_MS = 900_000;
+/** Fewer consecutive failures are normal while a coordinator moves. */
+const OUTAGE_FAILURES_TO_WARN = 3;
+
+/**
+ * Runs the placeholder state machine for one group and executes its actions. Calls to {@link join}
+ * and {@link leave} must not overlap, and never reject.
+ */
+export class Placeholder {
+  readonly #groupId: string;
+  readonly #deps: PlaceholderDependencies;
+  #state: PlaceholderState = 'unknown';
+  /** The result of the latest join. It outlives `joined`, because a leave needs the member id. */
+  #membership: Joined | undefined;
+  #joinDurationMs = 0;
+  #request: Promise<void> | undefined;
+  #stopHeartbeats: (() => void) | undefined;
+  #failure: Failure | undefined;
+  #failureCount = 0;
+  /** Suppresses repeated warnings about the same failure. */
+  #warnedKind: Failure['kind'] | undefined;
+  #takeoverCount = 0;
+  /** The end of the back-off, in monotonic time. */
+  #retryAtMs = 0;
+  #isClosed = false;
+
+  constructor(groupId: string, deps: PlaceholderDependencies) {
+    this.#groupId = groupId;
+    this.#deps = deps;
+  }
+
+  get state(): PlaceholderState {
+    return this.#state;
+  }
+
+  get identity(): PlaceholderIdentity | undefined {
+    return this.#state === 'joined' ? this.#membership?.identity : undefined;
+  }
+
+  get joinDurationMs(): number {
+    return this.#joinDurationMs;
+  }
+
+  /** Undefined if the placeholder is not joined and nothing has failed. */
+  get status(): PlaceholderStatus | undefined {
+    if (this.#state === 'joined' || this.#state === 'fenced') return this.#state;
+    return this.#failure?.kind === 'incompatible' ? 'unavailable' : this.#failure?.kind;
+  }
+
+  async join(trigger: Trigger): Promise<void> {
+    // Members retry quickly, and each attempt against an incompatible cluster takes many requests.
+    const skipsBackOff = trigger === 'client' && this.#failure?.kind !== 'incompatible';
+    this.#send({ type: 'JOIN', mayRetry: skipsBackOff || this.#isBackOffOver() });
+    await this.#request;
+  }
+
+  async leave(trigger: Trigger): Promise<void> {
+    this.#send({ type: 'LEAVE', mayRetry: trigger === 'client' || this.#isBackOffOver() });
+    await this.#request;
+  }
+
+  /** Lifts the fence if it has run out, and returns whether the placeholder is still fenced. */
+  checkFence(): boolean {
+    if (this.#state !== 'fenced') return false;
+    const hasMembers = this.#deps.hasMembers(this.#groupId);
+    this.#send({ type: 'CHECK_FENCE', mayRetry: this.#isBackOffOver(), hasMembers });
+    return this.#state === 'fenced';
+  }
+
+  /** Reports that the broker rejected the current identity in a heartbeat or a commit. */
+  identityRejected(code: number): void {
+    if (code === ERROR_CODES.FENCED_INSTANCE_ID) {
+      this.#send({ type: 'FENCED' });
+      return;
+    }
+    const reason = 'Placeholder lost its upstream membership and is rejoining';
+    const level = code === ERROR_CODES.REBALANCE_IN_PROGRESS ? 'debug' : 'warn';
+    this.#deps.log[level]({ groupId: this.#groupId, code }, reason);
+    this.#failure = { kind: 'unavailable', reason };
+    this.#send({ type: 'MEMBERSHIP_LOST' });
+  }
+
+  /** Stops the machine without leaving the upstream group. */
+  close(): void {
+    this.#isClosed = true;
+    this.#stopHeartbeats?.();
+  }
+
+  #send(event: PlaceholderEvent): void {
+    const transition = this.#isClosed ? undefined : stepPlaceholder(this.#state, event);
+    if (transition === undefined) return;
+    this.#state = transition.to;
+    for (const action of transition.actions) this.#execute(action, transition.from);
+  }
+
+  #execute(action: PlaceholderAction, from: PlaceholderState): void {
+    switch (action) {
+      case 'sendJoin':
+        this.#request = this.#sendJoin();
+        return;
+      case 'sendLeave':
+        this.#request = this.#sendLeave();
+        return;
+      case 'startHeartbeats':
+        this.#stopHeartbeats =
+          this.#membership &&
+          startHeartbeats(this.#deps, this.#groupId, this.#membership, (code) =>
+            this.identityRejected(code),
+          );
+        return;
+      case 'stopHeartbeats':
+        this.#stopHeartbeats?.();
+        return;
+      case 'startBackOff':
+        this.#startBackOff(from === 'joining' ? 'join' : 'leave');
+        return;
+      case 'resetBackOff':
+        this.#failure = undefined;
+        this.#failureCount = 0;
+        this.#warnedKind = undefined;
+        this.#retryAtMs = 0;
+        return;
+      case 'startFenceBackOff':
+        this.#startFenceBackOff();
+        return;
+      case 'resetFenceBackOff':
+        this.#takeoverCount = 0;
+        return;
+      case 'rejoin':
+        this.#deps.joinInBackground(this.#groupId);
+        return;
+    }
+  }
+
+  async #sendJoin(): Promise<void> {
+    const { joiner, clock, log } = this.#deps;
+    const groupId = this.#groupId;
+    // Even a failed join may replace the member id, if only the response is lost.
+    this.#membership = undefined;
+    const startMs = clock.monotonicMs();
+    const outcome = await joiner.join(groupId);
+    if (outcome.kind !== 'joined') {
+      this.#fail(outcome);
+      return;
+    }
+    const { identity, sessionTimeoutMs } = outcome;
+    log.info({ groupId, ...identity, sessionTimeoutMs }, 'Placeholder has joined upstream');
+    this.#membership = outcome;
+    this.#joinDurationMs = Math.round(clock.monotonicMs() - startMs);
+    this.#send({ type: 'JOINED' });
+  }
+
+  async #sendLeave(): Promise<void> {
+    const { upstream, joiner } = this.#deps;
+    const groupId = this.#groupId;
+    const memberId = this.#membership?.identity.memberId;
+    try {
+      const result = await upstream.withCoordinator(groupId, (coordinator) =>
+        removePlaceholder(coordinator, groupId, joiner.instanceId(groupId), memberId),
+      );
+      this.#send({ type: result === 'fenced' ? 'FENCED' : 'LEFT' });
+    } catch (error) {
+      this.#fail(toFailure(groupId, error));
+    }
+  }
+
+  #fail(failure: Failure): void {
+    this.#failure = failure;
+    this.#send({ type: 'FAILED' });
+  }
+
+  #startBackOff(operation: 'join' | 'leave'): void {
+    const { clock, log } = this.#deps;
+    const { kind, reason } = this.#failure ?? {};
+    const isOutage = kind === 'unavailable';
+    const backOffMs = Math.min(
+      BACK_OFF_FIRST_MS * 2 ** this.#failureCount,
+      isOutage ? OUTAGE_BACK_OFF_MAX_MS : REJECTION_BACK_OFF_MAX_MS,
+    );
+    this.#failureCount += 1;
+    this.#retryAtMs = clock.monotonicMs() + backOffMs;
+
+    const isPersistent = !isOutage || this.#failureCount >= OUTAGE_FAILURES_TO_WARN;
+    const shouldWarn = isPersistent && this.#warnedKind !== kind;
+    if (shouldWarn) this.#warnedKind = kind;
+    log[shouldWarn ? 'warn' : 'debug'](
+      // The status is logged as `hold`, which is a public field name.
+      { groupId: this.#groupId, hold: this.status, reason, backOffMs },
+      operation === 'join' && !isOutage
+        ? 'The upstream cluster rejected the placeholder'
+        : `Placeholder could not ${operation}`,
+    );
+  }
+
+  #startFenceBackOff(): void {
+    const backOffMs = Math.min(FENCE_FIRST_MS * 2 ** this.#takeoverCount, FENCE_MAX_MS);
+    this.#takeoverCount += 1;
+    this.#retryAtMs = this.#deps.clock.monotonicMs() + backOffMs;
+    this.#deps.log.error(
+      { groupId: this.#groupId, backOffMs },
+      'Another gateway has taken over the group; this gateway will not serve it until it is empty',
+    );
+  }
+
+  #isBackOffOver(): boolean {
+    return this.#deps.clock.monotonicMs() >= this.#retryAtMs;
+  }
+}
