@@ -1,5 +1,9 @@
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { GroupWatcher, Log, TopicCreatorPort, TopicsPort } from '../../actors/ports.ts';
+import { validateHeartbeat } from '../../machines/heartbeat/validate.ts';
+import { ApiError } from '../../machines/model/errors.ts';
+import type { HeartbeatRequest } from '../../machines/state/commands.ts';
+import { validateTopicNames } from '../../machines/topology/topology.ts';
 import type { Catalogue } from '../cluster/catalogue.ts';
 import { createInCatalogue } from '../cluster/create-in-catalogue.ts';
 import { TopicCreator } from '../cluster/topic-creator.ts';
@@ -83,6 +87,7 @@ export function createGatewayMode(dependencies: {
     topicListPollMs: upstream.topicListPollMs,
     createTimeoutMs: CREATE_TOPICS_TIMEOUT_MS,
     streamsEnabled: config.streamsEnabled,
+    isValidJoin: (join) => isValidJoin(join, config),
     shardCount: config.shards.count,
     placeholderSessionTimeoutMs: upstream.placeholderSessionTimeoutMs,
     retentionCheckMs: config.shards.retentionCheckIntervalMs,
@@ -112,4 +117,15 @@ export function createGatewayMode(dependencies: {
     registerMetrics: (metrics) => metrics.watchPlaceholders(() => gateway.placeholders()),
     close: () => gateway.close(),
   };
+}
+
+function isValidJoin(join: HeartbeatRequest, { streamsEnabled, behaviour }: Config): boolean {
+  try {
+    validateHeartbeat(join, behaviour);
+    if (join.topology !== null) validateTopicNames(join.topology);
+    return streamsEnabled;
+  } catch (error) {
+    if (error instanceof ApiError) return false;
+    throw error;
+  }
 }

@@ -18,7 +18,7 @@ import { GatewayApiVersions } from './api-versions.ts';
 import { ConfigHandlers } from './handlers/configs.ts';
 import { GroupAdminHandlers } from './handlers/group-admin.ts';
 import { GroupGuards } from './handlers/group-guards.ts';
-import { HeartbeatGuard } from './handlers/heartbeat-guard.ts';
+import { HeartbeatGuard, type HeartbeatGuardDependencies } from './handlers/heartbeat-guard.ts';
 import { OffsetCommits } from './handlers/offset-commits.ts';
 import { offsetDeleteHandler } from './handlers/offset-deletes.ts';
 import { offsetFetchHandler } from './handlers/offset-fetches.ts';
@@ -51,6 +51,7 @@ export type GatewayDependencies = {
   readonly retentionCheckMs: number;
   /** Whether `group.coordinator.rebalance.protocols` includes `streams`. */
   readonly streamsEnabled: boolean;
+  readonly isValidJoin: HeartbeatGuardDependencies['isValidJoin'];
   /** A getter, because the coordinator is constructed after the gateway. */
   readonly coordinator: () => GroupCoordinator;
   readonly addressBook: AddressBook;
@@ -165,7 +166,12 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     if (heartbeats === undefined) {
       throw new Error('Missing local handler for StreamsGroupHeartbeat');
     }
-    const guard = new HeartbeatGuard({ ...shared, clock, local: heartbeats });
+    const guard = new HeartbeatGuard({
+      ...shared,
+      clock,
+      local: heartbeats,
+      isValidJoin: deps.isValidJoin,
+    });
     const table = new Map<number, Handler>();
     for (const [key, { handling }] of routes) {
       const localHandler = local.get(key);

@@ -50,6 +50,18 @@ describe('Settings in gateway mode', () => {
     );
   }
 
+  for (const [reason, settings, fields, error] of [
+    ['the streams protocol is disabled', WITHOUT_STREAMS, {}, 'UNSUPPORTED_VERSION'],
+    ['it has no topology', {}, { topology: null }, 'INVALID_REQUEST'],
+  ] as const) {
+    it(`rejects a join without creating an upstream group if ${reason}`, () =>
+      withGatewayApp(cluster, settings, async (client) => {
+        const response = await client.call('StreamsGroupHeartbeat', 1, { ...JOIN, ...fields });
+        expect(response.errorCode).to.equal(ERROR_CODES[error]);
+        expect([...cluster.groups.keys()]).to.deep.equal([]);
+      }));
+  }
+
   it('does not finalize streams.version if the streams protocol is disabled', () =>
     withGatewayApp(cluster, WITHOUT_STREAMS, async (client) => {
       const software = { clientSoftwareName: 'c', clientSoftwareVersion: '1' };

@@ -3,13 +3,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { mainFile } from '../support/headgate-process.ts';
-import { oracleSkipReason, projectRoot, run } from '../support/oracle.ts';
+import {
+  oracleSkipReason,
+  projectRoot,
+  type RealBroker,
+  run,
+  startKafka,
+} from '../support/oracle.ts';
 
 type Trace = { name: string; title: string; defect?: boolean; upstream?: boolean };
 type TraceResult = {
   name: string;
   result: 'passed' | 'failed' | 'skipped';
-  differences?: unknown[];
+  differences?: { step: number }[];
 };
 
 const recorded = join(projectRoot, 'test/recorded');
@@ -24,26 +30,47 @@ const gateway = `
   else bash $oracle start $cluster $port $(tr '\\n' ' ' < $SETTINGS_FILE); fi &&
   ${serve} --data-dir $DATA_DIR/gateway --upstream 127.0.0.1:$port`;
 
+/** This trace shortens the offset retention, which is the cluster's setting in gateway mode. */
+const STANDALONE_ONLY = ['expiry-of-empty-group'];
+/** The steps that depend on version 10 of the offset APIs, which a gateway does not offer. */
+const STEPS_WITH_TOPIC_IDS: Readonly<Record<string, readonly number[]>> = {
+  'commit-versions': [7, 10],
+  'fetch-versions': [11],
+};
+
+const FOLDERS = ['coordination', 'topology', 'admin'];
+const gatewayFolders = process.env['TEST_EXTENDED'] === '1' ? FOLDERS : ['admin'];
 const runs = [
-  ...['coordination', 'topology', 'admin'].map((folder) => ({ folder, upstream: false })),
-  ...['coordination', 'admin'].map((folder) => ({ folder, upstream: true })),
+  ...FOLDERS.map((folder) => ({ folder, isGateway: false, upstream: false })),
+  ...gatewayFolders.map((folder) => ({ folder, isGateway: true, upstream: false })),
+  ...['coordination', 'admin'].map((folder) => ({ folder, isGateway: true, upstream: true })),
 ];
 
-for (const { folder, upstream } of runs) {
-  const where = upstream ? ' through a gateway' : '';
+for (const { folder, isGateway, upstream } of runs) {
+  const where = `${isGateway ? ' through a gateway' : ''}${upstream ? ' with cluster features' : ''}`;
   describe(`responses recorded from Apache Kafka 4.4.0 (${folder})${where}, profile kafka`, function () {
     this.timeout(900_000);
     const wanted = readdirSync(join(recorded, folder))
       .map((file): Trace => JSON.parse(readFileSync(join(recorded, folder, file), 'utf8')))
-      .filter((trace) => !trace.defect && (trace.upstream ?? false) === upstream);
+      .filter((trace) => !trace.defect && (trace.upstream ?? false) === upstream)
+      .filter((trace) => !isGateway || !STANDALONE_ONLY.includes(trace.name));
     let results = new Map<string, TraceResult>();
     let output = '';
+    let broker: RealBroker | undefined;
+
+    after(() => broker?.stop());
 
     before(async function () {
       const skipReason = oracleSkipReason();
       if (skipReason !== undefined) {
         console.log(`      skipped: ${skipReason}`);
         this.skip();
+      }
+      let launch = standalone;
+      if (isGateway && !upstream) {
+        // These traces configure only Headgate, so they share a broker.
+        broker = await startKafka('4.4.0', { 'group.initial.rebalance.delay.ms': 0 });
+        launch += ` --upstream ${broker.address}`;
       }
       const file = join(mkdtempSync(join(tmpdir(), 'headgate-traces-')), 'result.json');
       const only = `^(${wanted.map((trace) => trace.name).join('|')})$`;
@@ -52,7 +79,7 @@ for (const { folder, upstream } of runs) {
         [
           join(recorded, 'run.mjs'),
           'check',
-          ...(upstream ? ['--upstream', '--launch', gateway] : ['--launch', standalone]),
+          ...(upstream ? ['--upstream', '--launch', gateway] : ['--launch', launch]),
           '--only',
           only,
           '--json',
@@ -70,8 +97,10 @@ for (const { folder, upstream } of runs) {
       it(`${trace.name}: ${trace.title}`, () => {
         const result = results.get(trace.name);
         expect(result, `no result: ${output.slice(-1000)}`).to.not.equal(undefined);
-        expect(result?.differences ?? []).to.deep.equal([]);
-        expect(result?.result).to.equal('passed');
+        const excluded = (isGateway && STEPS_WITH_TOPIC_IDS[trace.name]) || [];
+        const differences = result?.differences?.filter(({ step }) => !excluded.includes(step));
+        expect(differences).to.deep.equal([]);
+        expect(result?.result).to.equal(excluded.length === 0 ? 'passed' : 'failed');
       });
     }
   });

@@ -8,6 +8,7 @@ import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { decodeBody, reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
+import type { RequestOf } from '../../wire/apis.ts';
 import type { WireErrorName } from '../../wire/errors.ts';
 import { errorCode } from '../../wire/errors.ts';
 import type { PlaceholderStatus } from '../placeholder/placeholder.ts';
@@ -21,6 +22,8 @@ export type HeartbeatGuardDependencies = {
   readonly clock: Clock;
   /** The standalone StreamsGroupHeartbeat handler. */
   readonly local: Handler;
+  /** False if `local` will reject the join whatever the state of its group. */
+  readonly isValidJoin: (join: RequestOf<'StreamsGroupHeartbeat'>) => boolean;
 };
 
 type Rejection = readonly [error: WireErrorName, message: string];
@@ -100,7 +103,10 @@ export class HeartbeatGuard {
   }
 
   private async prepareJoin(request: IncomingRequest, groupId: string): Promise<Outcome> {
-    const { topology } = decodeBody('StreamsGroupHeartbeat', request);
+    const join = decodeBody('StreamsGroupHeartbeat', request);
+    // An invalid join must get its own error and must not create a group upstream.
+    if (!this.deps.isValidJoin(join)) return 'ready';
+    const { topology } = join;
     const [topics, status] = await Promise.all([
       this.refreshTopics(groupId, topicsOf(topology)),
       this.deps.placeholders.ensureJoined(groupId),

@@ -204,6 +204,7 @@ export async function openGateway(
     topicListPollMs: 30_000,
     createTimeoutMs: 30_000,
     streamsEnabled: true,
+    isValidJoin: () => true,
     shardCount: 50,
     retentionCheckMs: 600_000,
     coordinator: () => deps.coordinator,
