@@ -136,7 +136,7 @@ async function start(
           log,
         });
   closers.push(async () => mode.close());
-  const patternPool = new PatternPool({ matchesMax: config.patternTopicsMax });
+  const patternPool = new PatternPool({ matchesMax: config.patternTopicsMax, log });
   closers.push(() => patternPool.close());
   if (config.behaviour.resolveSourceTopicRegex) warnIfRe2Missing(log);
   const patterns = new TopicPatterns({
@@ -171,6 +171,7 @@ async function start(
     handlers: mode.handlers(standalone),
     versions: mode.versions(standalone),
     log,
+    limits: config.limits.request,
     errorCounter: metrics.server,
   });
   const listener = await listeners.open(config.listen, mode.nodeId);
@@ -230,6 +231,7 @@ function startShards(
     watcher: mode.watcher,
     log,
     shardCount: config.shards.count,
+    groupLimits: config.limits.group,
     mailboxMax: config.shards.mailboxMax,
     commitTimeoutMs: config.shards.commitTimeoutMs,
     assignorRunTimeoutMs: config.assignor.runTimeoutMs,

@@ -3,6 +3,7 @@ import type { Config } from '../config/config.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { systemClock } from '../lib/clock.ts';
 import type { Metrics } from '../observe/metrics.ts';
+import { Capacity } from '../server/capacity.ts';
 import type { Dispatch, ListenerInfo } from '../server/dispatch.ts';
 import { ListenError, type Listener, openListener } from '../server/listener.ts';
 
@@ -15,6 +16,7 @@ const PORT_MAX = 65_535;
 export class Listeners {
   readonly #dependencies: { config: Config; dispatch: () => Dispatch; metrics: Metrics; log: Log };
   readonly #listeners: Listener[] = [];
+  readonly #capacity: Capacity;
   #isStopped = false;
 
   constructor(dependencies: {
@@ -24,6 +26,8 @@ export class Listeners {
     log: Log;
   }) {
     this.#dependencies = dependencies;
+    const { config, log } = dependencies;
+    this.#capacity = new Capacity(systemClock, log, config.limits.bufferBytesMax);
   }
 
   /** Rejects with `ListenError` if the address cannot be bound or shutdown has begun. */
@@ -51,6 +55,7 @@ export class Listeners {
         idleMs: server.connectionIdleMs,
         frameCompletionMs: FRAME_COMPLETION_MS,
       },
+      capacity: this.#capacity,
       clock: systemClock,
       log,
       metrics: metrics.server,

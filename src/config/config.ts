@@ -3,6 +3,7 @@ import { dirname, resolve } from 'node:path';
 import type { BrokerGroupSettings } from '../../machines/config/group-config.ts';
 import { type Behaviour, resolveBehaviour } from '../../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../../machines/model/settings.ts';
+import type { GroupLimits } from '../../machines/state/group-limits.ts';
 import { type AssignorModule, resolveModulePaths } from './assignor-modules.ts';
 import { brokerGroupSettings } from './broker-group-settings.ts';
 import {
@@ -13,6 +14,9 @@ import {
 } from './definitions.ts';
 import type { GatewayAddresses } from './headgate-settings.ts';
 import type { HostPort } from './host-port.ts';
+
+/** Each thread costs memory, and Node.js 20 ignores a container's CPU quota when it counts cores. */
+const DEFAULT_THREADS_MAX = 4;
 
 /** The source of a setting's value, from highest to lowest precedence. */
 export type ConfigSource = 'flag' | 'environment' | 'file' | 'default';
@@ -44,6 +48,7 @@ export type Config = {
   /** Undefined in standalone mode. */
   readonly upstream: UpstreamConfig | undefined;
   readonly server: ServerConfig;
+  readonly limits: LimitsConfig;
   readonly shards: ShardsConfig;
   readonly assignor: AssignorConfig;
   /** The defaults and bounds of group settings. */
@@ -90,6 +95,13 @@ export type ServerConfig = {
   readonly connectionIdleMs: number;
   readonly requestsInFlightMax: number;
   readonly requestBytesMax: number;
+};
+
+/** See docs/limits.md. */
+export type LimitsConfig = {
+  readonly bufferBytesMax: number;
+  readonly request: { readonly entriesMax: number; readonly resourcesMax: number };
+  readonly group: GroupLimits;
 };
 
 export type ShardsConfig = {
@@ -140,6 +152,7 @@ export function buildConfig(
       requestsInFlightMax: values['requests.in.flight.max'],
       requestBytesMax: values['socket.request.max.bytes'],
     },
+    limits: buildLimitsConfig(values),
     shards: {
       count: values['offsets.topic.num.partitions'],
       mailboxMax: values['mailbox.max'],
@@ -147,7 +160,7 @@ export function buildConfig(
       retentionCheckIntervalMs: values['offsets.retention.check.interval.ms'],
     },
     assignor: {
-      threads: values['assignor.threads'] ?? Math.max(1, availableParallelism() - 1),
+      threads: values['assignor.threads'] ?? defaultAssignorThreads(availableParallelism()),
       runTimeoutMs: values['assignor.run.timeout.ms'],
       modules: resolveModulePaths(modulesDirectory, values['assignors.modules']),
       moduleTimeoutMs: values['assignor.module.timeout.ms'],
@@ -185,6 +198,10 @@ export function buildConfig(
   };
 }
 
+export function defaultAssignorThreads(cores: number): number {
+  return Math.max(1, Math.min(cores - 1, DEFAULT_THREADS_MAX));
+}
+
 function buildUpstreamConfig(values: SettingValues): UpstreamConfig | undefined {
   const bootstrapServers = values['upstream.bootstrap.servers'];
   if (bootstrapServers === undefined) return undefined;
@@ -197,5 +214,23 @@ function buildUpstreamConfig(values: SettingValues): UpstreamConfig | undefined 
     gatewayAddresses: values['gateway.addresses'] ?? new Map(),
     advertisedAddresses: values['gateway.advertised.addresses'] ?? new Map(),
     portBase: values['gateway.port.base'],
+  };
+}
+
+function buildLimitsConfig(values: SettingValues): LimitsConfig {
+  return {
+    bufferBytesMax: Math.max(
+      values['connections.buffer.max.bytes'],
+      2 * values['socket.request.max.bytes'],
+    ),
+    request: {
+      entriesMax: values['request.entries.max'],
+      resourcesMax: values['request.resources.max'],
+    },
+    group: {
+      groupsMax: values['groups.max'],
+      tasksMax: values['group.tasks.max'],
+      memberBytesMax: values['member.metadata.max.bytes'],
+    },
   };
 }

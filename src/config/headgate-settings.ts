@@ -105,10 +105,14 @@ export const headgateSettings = {
     msOrZero,
     'The maximum time that a heartbeat response waits for the assignment that the heartbeat triggered.',
   ),
-  'assignor.run.timeout.ms': int(30_000, ms, 'The time limit for computing an assignment.'),
+  'assignor.run.timeout.ms': int(
+    30_000,
+    ms,
+    'The time limit for computing an assignment. The wait for a free thread has a separate limit of the same length.',
+  ),
   'assignor.threads': optional(
     integerRange(1, 1_024),
-    'The number of worker threads that compute assignments. Defaults to the number of CPU cores minus one, and at least one.',
+    'The number of worker threads that compute assignments. Defaults to the number of CPU cores minus one, from 1 to 4.',
   ),
   'assignors.modules': optional(
     {
@@ -244,6 +248,32 @@ export const headgateSettings = {
     100,
     { min: 1 },
     'The maximum number of in-flight requests per connection. At the limit, Headgate stops reading from the socket.',
+  ),
+  'connections.buffer.max.bytes': long(
+    512 * 1_024 * 1_024,
+    { unit: 'bytes', min: 1 },
+    'The maximum size of the requests and responses that all client connections buffer together (see docs/limits.md). The effective value is at least twice socket.request.max.bytes.',
+  ),
+  'request.entries.max': int(
+    500_000,
+    { min: 1 },
+    'The maximum total number of list entries in a request that Headgate decodes.',
+  ),
+  'request.resources.max': int(
+    50_000,
+    { min: 1 },
+    'The maximum number of groups, topics or other resources named in a request that Headgate decodes.',
+  ),
+  'groups.max': int(
+    100_000,
+    { min: 1 },
+    'The maximum number of stored groups, including empty ones.',
+  ),
+  'group.tasks.max': int(100_000, { min: 1 }, 'The maximum number of active tasks in a group.'),
+  'member.metadata.max.bytes': int(
+    128 * 1_024,
+    { unit: 'bytes', min: 1 },
+    "The maximum total size of a member's ids, endpoint and client tags.",
   ),
   'mailbox.max': int(
     100_000,
