@@ -227,6 +227,7 @@ function startShards(
     assignor,
     patterns,
     topicCreator: mode.topicCreator,
+    changelogs: mode.changelogs,
     journal: storage.journal,
     watcher: mode.watcher,
     log,

@@ -1,5 +1,11 @@
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
-import type { GroupWatcher, Log, TopicCreatorPort, TopicsPort } from '../../actors/ports.ts';
+import type {
+  ChangelogsPort,
+  GroupWatcher,
+  Log,
+  TopicCreatorPort,
+  TopicsPort,
+} from '../../actors/ports.ts';
 import { validateHeartbeat } from '../../machines/heartbeat/validate.ts';
 import { ApiError } from '../../machines/model/errors.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
@@ -24,6 +30,7 @@ const CREATE_TOPICS_TIMEOUT_MS = 30_000;
 export type DeploymentMode = {
   readonly topics: TopicsPort;
   readonly topicCreator: TopicCreatorPort;
+  readonly changelogs?: ChangelogsPort;
   readonly watcher: GroupWatcher;
   /** The node that the first listener represents. */
   readonly nodeId: ListenerInfo['nodeId'];
@@ -108,6 +115,7 @@ export function createGatewayMode(dependencies: {
   return {
     topics: gateway.topics,
     topicCreator: gateway.topicCreator,
+    changelogs: gateway.changelogs,
     watcher: gateway.groupWatcher,
     nodeId: 'bootstrap',
     handlers: ({ handlers }) => gateway.handlers(handlers),

@@ -5,11 +5,12 @@ import {
   type ChangelogSizes,
   NOT_MEASURED,
 } from '../../machines/model/changelog-sizes.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import type { TopicPartition, UpstreamClient } from '../upstream/client.ts';
 import { EARLIEST, LATEST, type ListedOffset, listOffsets } from '../upstream/list-offsets.ts';
 
-const WARN_INTERVAL_MS = 60_000;
+const UNKNOWN_SIZE = 'Cannot read the size of a changelog, so its task needs a warm-up';
 
 type Dependencies = {
   readonly upstream: Pick<UpstreamClient, 'requestLeaders'>;
@@ -25,11 +26,12 @@ export class UpstreamChangelogs implements ChangelogsPort {
   readonly #deps: Dependencies;
   readonly #results = new Map<string, { sizes: ChangelogSizes; cancelExpiry: () => void }>();
   readonly #measuring = new Set<string>();
-  #warnedAtMs = Number.NEGATIVE_INFINITY;
+  readonly #log: Pick<Log, 'warn'>;
   #isClosed = false;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+    this.#log = rateLimitedWarnings(deps.log, deps.clock);
   }
 
   sizesOf(groupId: string): ChangelogSizes {
@@ -55,7 +57,7 @@ export class UpstreamChangelogs implements ChangelogsPort {
     const byTopic = new Map<string, Map<number, bigint | 'unknown'>>();
     for (const entry of query.partitions) {
       const size = sizeOf?.(entry) ?? { reason: `no response within ${query.timeoutMs} ms` };
-      if (typeof size !== 'bigint') this.#warn({ groupId, ...entry, ...size });
+      if (typeof size !== 'bigint') this.#log.warn({ groupId, ...entry, ...size }, UNKNOWN_SIZE);
       const sizes = byTopic.get(entry.topic) ?? new Map<number, bigint | 'unknown'>();
       sizes.set(entry.partition, typeof size === 'bigint' ? size : 'unknown');
       byTopic.set(entry.topic, sizes);
@@ -79,12 +81,5 @@ export class UpstreamChangelogs implements ChangelogsPort {
     } catch (error) {
       return () => ({ reason: errorMessage(error) });
     }
-  }
-
-  #warn(fields: object): void {
-    const nowMs = this.#deps.clock.monotonicMs();
-    if (nowMs - this.#warnedAtMs < WARN_INTERVAL_MS) return;
-    this.#warnedAtMs = nowMs;
-    this.#deps.log.warn(fields, 'Cannot read the size of a changelog, so its task needs a warm-up');
   }
 }

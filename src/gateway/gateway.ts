@@ -1,9 +1,17 @@
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
-import type { Clock, GroupWatcher, Log, TopicCreatorPort, TopicsPort } from '../../actors/ports.ts';
+import type {
+  ChangelogsPort,
+  Clock,
+  GroupWatcher,
+  Log,
+  TopicCreatorPort,
+  TopicsPort,
+} from '../../actors/ports.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import { effectiveTopology } from '../../machines/topology/resolve-topology.ts';
 import { requiredTopics } from '../../machines/topology/topology.ts';
 import { TopicCreator } from '../cluster/topic-creator.ts';
+import { UpstreamChangelogs } from '../cluster/upstream-changelogs.ts';
 import { UpstreamTopics } from '../cluster/upstream-topics.ts';
 import type { Handler, ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import { UpstreamClient } from '../upstream/client.ts';
@@ -70,6 +78,7 @@ export type GatewayDependencies = {
 export interface Gateway {
   readonly topics: TopicsPort;
   readonly topicCreator: TopicCreatorPort;
+  readonly changelogs: ChangelogsPort;
   readonly groupWatcher: GroupWatcher;
   /**
    * Builds the handlers of all advertised APIs, by API key.
@@ -137,6 +146,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     log,
     timeoutMs: deps.createTimeoutMs,
   });
+  const changelogs = new UpstreamChangelogs({ upstream, clock, log });
   const placeholders = new Placeholders({
     upstream,
     clock,
@@ -210,6 +220,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
   return {
     topics,
     topicCreator,
+    changelogs,
     groupWatcher: placeholders,
     handlers,
     versions: (listener) => apiVersions.forListener(listener).versions,
@@ -227,6 +238,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     close() {
       monitor.close();
       topics.stop();
+      changelogs.close();
       groupExpiry.stop();
       placeholders.close();
       pool.close();

@@ -1,0 +1,81 @@
+import { expect } from 'chai';
+import { NOT_MEASURED } from '../../machines/model/changelog-sizes.ts';
+import { ERROR_CODES } from '../../src/wire/errors.ts';
+import { GatewayFixture } from '../support/gateway/gateway-fixture.ts';
+import { waitFor } from '../support/wait-for.ts';
+
+type Listed = { readonly offset: bigint; readonly errorCode?: number };
+
+describe('UpstreamChangelogs', () => {
+  let fixture: GatewayFixture;
+  const latest = () => fixture.running.gateway.changelogs.sizesOf('g');
+  const requests = () => fixture.cluster.broker(1).requests('ListOffsets');
+
+  /** Scripts the start and end offset of each partition. */
+  function respondWith(...logs: (readonly [Listed, Listed])[]): void {
+    fixture.cluster.broker(1).on('ListOffsets', ({ topics }) => ({
+      topics: topics.map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.map(({ partitionIndex, timestamp }) => ({
+          partitionIndex,
+          ...logs[partitionIndex]?.[timestamp === -2n ? 0 : 1],
+        })),
+      })),
+    }));
+  }
+
+  async function measure(...indexes: number[]) {
+    const partitions = indexes.map((partition) => ({ topic: 'log', partition }));
+    fixture.running.gateway.changelogs.measure('g', { partitions, timeoutMs: 200, ttlMs: 300 });
+    const sizes = await waitFor('the sizes', async () => latest().byTopic.get('log'));
+    return [...sizes.values()];
+  }
+
+  beforeEach(async () => {
+    fixture = await GatewayFixture.start();
+    fixture.cluster.topics.set('log', { topicId: 'AAAAAAAAAAAAAAAAAAAAAg', partitionCount: 4 });
+  });
+  afterEach(() => fixture.stop());
+
+  it('subtracts the start offset from the end offset, and expires the result', async () => {
+    respondWith([{ offset: 0n }, { offset: 0n }], [{ offset: 90_000n }, { offset: 90_007n }]);
+    expect(await measure(0, 1)).to.deep.equal([0n, 7n]);
+    await fixture.clock.advance(300);
+    expect(latest()).to.equal(NOT_MEASURED);
+  });
+
+  it('runs one measurement per group, and asks for each partition once', async () => {
+    respondWith([{ offset: 0n }, { offset: 1n }]);
+    await Promise.all([measure(0, 0), measure(0)]);
+    expect(requests().map(({ topics }) => topics[0]?.partitions.length)).to.deep.equal([1, 1]);
+  });
+
+  it('reports errors, missing offsets, truncation and missing leaders as unknown, and warns once', async () => {
+    respondWith(
+      [{ offset: 0n }, { offset: 0n, errorCode: ERROR_CODES.TOPIC_AUTHORIZATION_FAILED }],
+      [{ offset: -1n }, { offset: -1n }],
+      [{ offset: 5n }, { offset: 4n }],
+      [{ offset: 0n }, { offset: 3n }],
+    );
+    expect(await measure(0, 1, 2, 3, 4)).to.deep.equal([
+      'unknown',
+      'unknown',
+      'unknown',
+      3n,
+      'unknown',
+    ]);
+    expect(fixture.running.log.texts('warn')).to.deep.equal([
+      'Cannot read the size of a changelog, so its task needs a warm-up',
+    ]);
+  });
+
+  it('gives up on a hung leader, and dates the result from the start', async () => {
+    fixture.cluster.broker(1).on('ListOffsets', () => new Promise(() => undefined));
+    const startedMs = fixture.clock.nowMs();
+    const sizes = measure(0);
+    await waitFor('the request', async () => requests()[0]);
+    await fixture.clock.advance(200);
+    expect(await sizes).to.deep.equal(['unknown']);
+    expect(latest().measuredAtMs).to.equal(startedMs);
+  });
+});
