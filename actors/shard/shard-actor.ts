@@ -19,6 +19,7 @@ import type { Schedulable } from '../runtime/scheduler.ts';
 import { Timers } from '../runtime/timers.ts';
 import { DecisionExecutor } from './decision-executor.ts';
 import { DeferredHeartbeats } from './deferred-heartbeats.ts';
+import { DeletedTopics } from './deleted-topics.ts';
 import { Effects } from './effects.ts';
 import { Jobs } from './jobs.ts';
 import { LoadRetry } from './load-retry.ts';
@@ -47,6 +48,7 @@ export class ShardActor implements Schedulable {
   readonly #executor: DecisionExecutor;
   readonly #deferred: DeferredHeartbeats;
   readonly #loadRetry: LoadRetry;
+  readonly #deletedBeforeLoad = new DeletedTopics();
   #state: ShardState = 'initial';
 
   constructor(shard: number, env: ShardEnvironment) {
@@ -115,6 +117,8 @@ export class ShardActor implements Schedulable {
       return;
     }
     this.#transition('LOADED');
+    const topics = this.#deletedBeforeLoad.take();
+    if (topics.length > 0) this.#postInternal({ kind: 'topicsDeleted', topics });
     this.#reportLoaded(this.#env.clock.monotonicMs() - startedMs);
   }
 
@@ -137,9 +141,11 @@ export class ShardActor implements Schedulable {
     );
   }
 
-  /** Queues a topic change, even if the mailbox is full. An inactive shard ignores it. */
+  /** Queues a topic change, even if the mailbox is full. An inactive shard keeps only deletions. */
   notify(message: Extract<Message, { kind: 'topicsChanged' | 'topicsDeleted' }>): void {
-    this.#postInternal(message);
+    if (this.#state !== 'active' && message.kind === 'topicsDeleted') {
+      this.#deletedBeforeLoad.add(message.topics);
+    } else this.#postInternal(message);
   }
 
   /** Stops all timers and fails queued and deferred requests with NOT_COORDINATOR. */

@@ -12,6 +12,8 @@ import { type PendingReply, type PendingWrite, ShardGroups } from './shard-group
  */
 export const WRITES_IN_FLIGHT_MAX = 64;
 
+const FAILURE_LOG_INTERVAL_MS = 60_000;
+
 type ShardLogDependencies = {
   readonly shard: number;
   readonly env: Pick<
@@ -43,6 +45,10 @@ export class ShardLog {
   readonly #dependencies: ShardLogDependencies;
   readonly #groups = new ShardGroups();
   readonly #journal: OrderedJournal;
+  /** The writes that have missed their deadline, with the error for their responses. */
+  readonly #timedOut = new WeakMap<PendingWrite, LogError>();
+  /** When each failure message was last logged. */
+  readonly #loggedAtMs = new Map<string, number>();
   /** The current tick's write, created by its first batch. */
   #openWrite: PendingWrite | undefined;
 
@@ -108,6 +114,7 @@ export class ShardLog {
 
   /**
    * Sends a reply once the group's pending writes are committed, or immediately if it has none.
+   * The reply fails immediately if those writes have already timed out.
    *
    * @param groupId undefined to wait for the pending writes of all groups.
    */
@@ -117,6 +124,7 @@ export class ShardLog {
       write !== undefined && (groupId === undefined || write.touched.has(groupId));
     const dependency = dependsOnOpenWrite ? write : this.#groups.lastWriteTo(groupId);
     if (dependency === undefined) reply.send();
+    else if (this.#timedOut.has(dependency)) reply.fail(this.#timedOut.get(dependency));
     else dependency.replies.push(reply);
   }
 
@@ -132,8 +140,9 @@ export class ShardLog {
     const { env, shard } = this.#dependencies;
     // A timeout fails the responses but does not roll back, because the write may still commit.
     const cancelDeadline = env.clock.after(env.commitTimeoutMs, () => {
-      env.log.error({ shard }, 'Timed out writing records');
+      this.#logFailure({ shard }, 'Timed out writing records');
       const cause = new LogError('REQUEST_TIMED_OUT', 'The write timed out');
+      this.#timedOut.set(write, cause);
       for (const reply of write.replies.splice(0)) reply.fail(cause);
     });
     env.recordLog.append(write.batches).then(
@@ -146,6 +155,14 @@ export class ShardLog {
         this.#rollBack(write, cause);
       },
     );
+  }
+
+  #logFailure(fields: Record<string, unknown>, message: string): void {
+    const { clock, log } = this.#dependencies.env;
+    const lastMs = this.#loggedAtMs.get(message) ?? Number.NEGATIVE_INFINITY;
+    if (clock.monotonicMs() - lastMs < FAILURE_LOG_INTERVAL_MS) return;
+    this.#loggedAtMs.set(message, clock.monotonicMs());
+    log.error(fields, message);
   }
 
   #commit(write: PendingWrite): void {
@@ -170,7 +187,7 @@ export class ShardLog {
     const discarded = this.#groups.entries;
     const failedWrites = this.#groups.rollBack(env.nextIncarnation);
     // `turns` is the established log field for the number of writes rolled back.
-    env.log.error({ err: cause, shard, turns: failedWrites.length }, 'Failed to write records');
+    this.#logFailure({ err: cause, shard, turns: failedWrites.length }, 'Failed to write records');
     const groupIds = new Set(failedWrites.flatMap((failed) => [...failed.touched.keys()]));
     onRollback(new Map([...groupIds].map((groupId) => [groupId, discarded.get(groupId)])), cause);
     for (const failed of failedWrites) for (const reply of failed.replies) reply.fail(cause);

@@ -233,4 +233,37 @@ describe('ShardActor with failed appends', () => {
     ]);
     expect(harness.router.view('big')).to.equal(undefined);
   });
+
+  it('fails a response that depends on a write that has already timed out', async () => {
+    const { harness, log } = await harnessOnFaultyLog();
+    const { memberEpoch } = await harness.heartbeat(joinHeartbeat('g', 'A'));
+    log.hold();
+    void harness.router.heartbeat(joinHeartbeat('g', 'B'), someClient);
+    await harness.clock.settle();
+    await harness.clock.advance(6_000);
+    // This heartbeat is rejected, so it has no write and no deadline of its own.
+    let error: string | undefined;
+    void harness.router
+      .heartbeat(idleHeartbeat('g', 'unknown', memberEpoch), someClient)
+      .then((response) => {
+        error = response.error;
+      });
+    await harness.clock.settle();
+    await harness.clock.advance(6_000);
+    expect(error).to.equal('COORDINATOR_NOT_AVAILABLE');
+  });
+
+  it('logs repeated write failures once a minute', async () => {
+    const { harness, log } = await harnessOnFaultyLog();
+    const counts: number[] = [];
+    for (const delayMs of [0, 0, 59_000, 1_000]) {
+      await harness.clock.advance(delayMs);
+      log.failAppend(log.appendCount + 1);
+      await harness.heartbeat(joinHeartbeat('g', 'A'));
+      counts.push(
+        harness.log.lines.filter(({ text }) => text === 'Failed to write records').length,
+      );
+    }
+    expect(counts).to.deep.equal([1, 1, 1, 2]);
+  });
 });

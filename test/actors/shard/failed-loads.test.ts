@@ -166,4 +166,30 @@ describe('ShardActor with failed loads', () => {
       ['info', 'Shard loaded after retrying', 9],
     ]);
   });
+
+  it('drops the offsets of topics that were deleted while it was failed or loading', async () => {
+    const { harness, clock, disk } = await restartWithFailingLoads();
+    const topicId = 'AAAAAAAAAAAAAAAAAAAABw';
+    const value = {
+      offset: 1n,
+      leaderEpoch: -1,
+      metadata: '',
+      commitTimestampMs: 0,
+      expireTimestampMs: -1,
+      topicId,
+    };
+    const records = ['a', 'b', 'kept'].map(
+      (topic) => ({ type: 'offsetCommit', groupId: 'g', topic, partition: 0, value }) as const,
+    );
+    await disk.contents.append([{ shard: 0, timestampMs: 0, records }]);
+    harness.router.topicsDeleted([{ name: 'a', topicId }]);
+    disk.isBroken = false;
+    disk.latency = new Promise((resolve) => clock.after(1_500, resolve));
+    await clock.advance(1_000);
+    harness.router.topicsDeleted([{ name: 'b', topicId }]);
+    await clock.advance(1_000);
+    expect(harness.journal.flatMap(({ because }) => because)).to.deep.equal([
+      'Offsets dropped with their topics: 2',
+    ]);
+  });
 });
