@@ -1,3 +1,4 @@
+import type { Readable } from 'node:stream';
 import type { GroupCoordinator, GroupView } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
 import { type Chart, charts } from '../../machines/charts/index.ts';
@@ -7,6 +8,7 @@ import { renderChart } from '../charts/render-chart.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { VERSION } from '../lib/version.ts';
 import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
+import { type BackupSource, openBackupStream } from './backup-stream.ts';
 import { containsWord } from './contains-word.ts';
 import { HttpError } from './http-error.ts';
 import { compilePattern } from './pattern.ts';
@@ -23,12 +25,15 @@ import {
 /** Reads a group's most recent `limit` journal entries, oldest first. */
 export interface JournalReader {
   read(groupId: string, options: { readonly limit: number }): Promise<readonly JournalEntry[]>;
+  pruned?(groupId: string): Promise<JournalResponse['pruned']>;
 }
 
 /** The components from which the admin API reads its data. */
 export type AdminSources = {
   readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'problem' | 'shards'>;
   readonly journal: JournalReader;
+  /** Undefined if the store is in memory. */
+  readonly backup?: BackupSource | undefined;
   readonly metrics: { readonly contentType: string; text(): Promise<string> };
   /** Whether the gateway has ever reached its cluster. Always true in standalone mode. */
   readonly upstreamReached: () => boolean;
@@ -39,7 +44,7 @@ export type AdminSources = {
 export type HttpResponse = {
   readonly status: number;
   readonly contentType: string;
-  readonly body: string;
+  readonly body: string | Readable;
 };
 
 type RouteRequest = { readonly path: readonly string[]; readonly query: URLSearchParams };
@@ -85,6 +90,11 @@ const routes: readonly Route[] = [
     path: ['charts', '*'],
     description: `state machine diagram: {${charts.map(({ name }) => name).join(',')}}.{svg,json} (parameter: group)`,
     handle: handleChart,
+  },
+  {
+    path: ['store', 'backup'],
+    description: 'consistent backup of the store',
+    handle: handleBackup,
   },
   { path: [], description: 'this list', handle: () => json({ paths: listRoutes() }) },
 ];
@@ -132,6 +142,14 @@ function parseUrl(url: string): RouteRequest {
 
 async function handleMetrics(_: RouteRequest, { metrics }: AdminSources): Promise<HttpResponse> {
   return { status: 200, contentType: metrics.contentType, body: await metrics.text() };
+}
+
+async function handleBackup(_: RouteRequest, { backup }: AdminSources): Promise<HttpResponse> {
+  return {
+    status: 200,
+    contentType: 'application/octet-stream',
+    body: await openBackupStream(backup),
+  };
 }
 
 function handleReady(
@@ -200,10 +218,19 @@ async function handleJournal(
   const matching = entries.filter((entry) =>
     searchableTexts(entry).some((text) => containsWord(text, word) && matches(text)),
   );
-  if (entries.length === 0 && sources.coordinator.view(groupId) === undefined) {
+  const pruned = await sources.journal.pruned?.(groupId);
+  if (
+    entries.length === 0 &&
+    pruned === undefined &&
+    sources.coordinator.view(groupId) === undefined
+  ) {
     throw new HttpError(404, `Cannot find group "${groupId}" or any journal entries for it`);
   }
-  const response: JournalResponse = { groupId, entries: matching.slice(-limit) };
+  const response: JournalResponse = {
+    groupId,
+    entries: matching.slice(-limit),
+    ...(pruned && { pruned }),
+  };
   return json(response);
 }
 

@@ -1,5 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { pipeline, type Readable } from 'node:stream';
 import type { Log } from '../../actors/ports.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { systemClock } from '../lib/clock.ts';
@@ -28,6 +29,8 @@ export class AdminListenError extends Error {
 }
 
 const RESPONSE_TIMEOUT_MS = 10_000;
+const STREAM_IDLE_TIMEOUT_MS = 30_000;
+const STREAM_TIMEOUT_MS = 30 * 60_000;
 const HEADERS_TIMEOUT_MS = 5_000;
 const KEEP_ALIVE_MS = 5_000;
 const HEADER_BYTES_MAX = 8 * 1_024;
@@ -52,7 +55,9 @@ export async function openAdminServer(options: AdminOptions): Promise<AdminServe
       keepAliveTimeout: KEEP_ALIVE_MS,
     },
     (request, response) => {
-      void handleRequest(request, options).then((result) => write(request, response, result));
+      void handleRequest(request, options).then((result) =>
+        write(request, response, result, options.log),
+      );
     },
   );
   server.maxConnections = CONNECTIONS_MAX;
@@ -96,7 +101,10 @@ async function handleRequest(
     const timeoutMs = options.responseTimeoutMs ?? RESPONSE_TIMEOUT_MS;
     const pending = handleAdminRequest(request.url ?? '/', options);
     const response = await withTimeout(systemClock, timeoutMs, pending);
-    return response ?? errorResponse(503, `The request timed out after ${timeoutMs} ms`);
+    if (response !== undefined) return response;
+    // A stream that becomes ready after the timeout has no reader to release it.
+    pending.then(({ body }) => typeof body === 'string' || body.destroy()).catch(() => undefined);
+    return errorResponse(503, `The request timed out after ${timeoutMs} ms`);
   } catch (error) {
     if (error instanceof HttpError) return errorResponse(error.status, error.message);
     options.log.error({ error, url: request.url }, 'Admin request failed');
@@ -121,18 +129,34 @@ function write(
   request: IncomingMessage,
   response: ServerResponse,
   { status, contentType, body }: HttpResponse,
+  log: Log,
 ): void {
   // A rejected request may have an unread body, so its connection must not be reused.
   const shouldClose = status === 400 || status === 405;
   response.writeHead(status, {
     'content-type': contentType,
-    'content-length': Buffer.byteLength(body),
+    ...(typeof body === 'string' ? { 'content-length': Buffer.byteLength(body) } : {}),
     'cache-control': 'no-store',
     'x-content-type-options': 'nosniff',
     ...(shouldClose ? { connection: 'close' } : {}),
     ...(status === 405 ? { allow: 'GET' } : {}),
   });
+  if (typeof body !== 'string') {
+    writeStream(response, body, log);
+    return;
+  }
   response.end(body, () => {
     if (shouldClose) request.destroy();
+  });
+}
+
+/** A failure or timeout closes the connection, which tells the client that the body is partial. */
+function writeStream(response: ServerResponse, body: Readable, log: Log): void {
+  response.setTimeout(STREAM_IDLE_TIMEOUT_MS);
+  const cancelDeadline = systemClock.after(STREAM_TIMEOUT_MS, () => body.destroy());
+  pipeline(body, response, (err) => {
+    cancelDeadline();
+    if (err && err.code !== 'ERR_STREAM_PREMATURE_CLOSE')
+      log.error({ err }, 'Admin response failed');
   });
 }

@@ -131,6 +131,8 @@ export type GroupStateResponse = Omit<GroupSummary, 'members'> & {
 export type JournalResponse = {
   readonly groupId: string;
   readonly entries: readonly JournalEntry[];
+  /** Present if entries were pruned or dropped: how many, and the time of the latest. */
+  readonly pruned?: { readonly count: number; readonly latestAtMs: number };
 };
 
 /** The response of `/health/ready`. */

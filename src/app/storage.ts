@@ -9,6 +9,7 @@ import { type JournalReader, LevelJournal } from '../store/level/level-journal.t
 import { LevelKeyValues } from '../store/level/level-key-values.ts';
 import { LevelLog } from '../store/level/level-log.ts';
 import { MemoryKeyValues } from '../store/memory-key-values.ts';
+import { streamBackup } from '../store/recovery/backup.ts';
 import { StoredAddresses } from '../store/stored-addresses.ts';
 import { StoredCluster } from '../store/stored-cluster.ts';
 
@@ -20,6 +21,8 @@ export type Storage = {
   readonly overrides: ConfigOverrides;
   readonly identity: Identity;
   readonly addresses: StoredAddresses;
+  /** Streams a consistent backup. Undefined if the store is in memory. */
+  readonly backup: (() => AsyncIterable<Buffer>) | undefined;
   readonly cluster: StoredCluster;
   close(): Promise<void>;
 };
@@ -33,6 +36,7 @@ export async function openStorage(config: Config, log: Log): Promise<Storage> {
           folder: config.store.dataDir,
           shardCount: config.shards.count,
           clock: systemClock,
+          log,
         });
   try {
     const identity = await loadIdentity(keyValues, {
@@ -51,6 +55,10 @@ export async function openStorage(config: Config, log: Log): Promise<Storage> {
       overrides: await ConfigOverrides.open(keyValues),
       identity,
       addresses: new StoredAddresses(keyValues),
+      backup:
+        config.store.kind === 'memory'
+          ? undefined
+          : () => streamBackup(keyValues, config.store.dataDir),
       cluster: new StoredCluster(keyValues, config.store.dataDir),
       async close() {
         await journal.close();

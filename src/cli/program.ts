@@ -33,11 +33,12 @@ import {
   showMembers,
   showOffsets,
 } from './groups/groups.ts';
-import { fetchJournal, formatJournal } from './groups/why.ts';
+import { fetchJournal, formatJournal, formatPruned } from './groups/why.ts';
 import type { ConfigFlags } from './load-config.ts';
 import { formatJson } from './output/table.ts';
 import { type PrintConfigFlags, printConfig } from './print-config.ts';
 import { serve } from './serve.ts';
+import { addStoreCommand } from './store.ts';
 import { visualize } from './visualize.ts';
 
 const DEFAULT_JOURNAL_LIMIT = 100;
@@ -56,6 +57,7 @@ export function buildProgram(io: CommandIo): Command {
   addServe(program, io);
   addConfig(program, io);
   addGroups(program, io);
+  addStoreCommand(program, io);
   addVisualize(program, io);
   addBench(program);
   addAssignCommand(program, io);
@@ -197,6 +199,7 @@ function addWhy(groups: Command, io: CommandIo): void {
       else if (response.entries.length > 0)
         io.out(formatJournal(response.entries, { showQuality: options.task === undefined }));
       else io.err(`${noEntriesMessage(group, options)}\n`);
+      if (json !== true && response.pruned !== undefined) io.err(formatPruned(response.pruned));
     });
 }
 

@@ -26,7 +26,17 @@ export const prefixes = {
   journalOrder: 0x61,
   /** A single key. Value: the journal's size and sequence range as JSON. */
   journalTotals: 0x62,
+  /** Key: group id. Value: the number of pruned entries and the time of the latest, as JSON. */
+  journalPruned: 0x63,
 } as const;
+
+export const ALL_KEYS = { from: Buffer.of(0x00), to: Buffer.of(0xff) } as const;
+
+export const HEADER_KEY = keyOf(prefixes.header);
+
+export function encodeHeader(shardCount: number): Buffer {
+  return toJson({ format: FORMAT_VERSION, shards: shardCount });
+}
 
 /** Builds a key from one of the {@link prefixes} and the given parts. */
 export function keyOf(prefix: number, ...parts: readonly Uint8Array[]): Buffer {

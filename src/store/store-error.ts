@@ -7,6 +7,7 @@ export type StoreFault =
   | 'wrongCluster'
   | 'newerFormat'
   | 'foreign'
+  | 'damaged'
   | 'unreadable'
   | 'failed'
   | 'busy'
@@ -27,4 +28,13 @@ export class StoreError extends Error {
 export function singleLineMessage(thrown: unknown): string {
   const text = errorMessage(thrown);
   return text.replaceAll(/\s*\n\s*/g, ' ');
+}
+
+/** @param damage has one description for each damaged file. */
+export function damagedError(folder: string, damage: readonly string[]): StoreError {
+  const more = damage.length > 1 ? `, and ${damage.length - 1} more` : '';
+  return new StoreError(
+    'damaged',
+    `The store in ${folder} is damaged (${damage[0]}${more}). Restore a backup with "headgate store restore", or accept the loss with "headgate store salvage".`,
+  );
 }

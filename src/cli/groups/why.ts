@@ -97,10 +97,22 @@ function formatCause(cause: string, memberId: string | null): string {
 
 function formatEntry(entry: JournalEntry, showQuality: boolean): string {
   const { atMs, cause, memberId, state, groupEpoch, assignmentEpoch, because, report } = entry;
-  const time = new Date(atMs).toISOString().replace('T', ' ').replace('Z', '');
+  const time = formatTime(atMs);
   const target = assignmentEpoch === groupEpoch ? '' : `, assignment epoch ${assignmentEpoch}`;
   const heading = `${time}  ${formatCause(cause, memberId)}: state ${state}, group epoch ${groupEpoch}${target}\n`;
   const quality =
     showQuality && report !== undefined ? [`Quality: ${formatQuality(report.figures)}`] : [];
   return heading + [...because, ...quality].map((line) => `    ${line}\n`).join('');
+}
+
+export function formatPruned({
+  count,
+  latestAtMs,
+}: NonNullable<JournalResponse['pruned']>): string {
+  const entries = count === 1 ? '1 entry was' : `${count} entries were`;
+  return `The history up to ${formatTime(latestAtMs)} is incomplete: ${entries} pruned (journal.retention.ms, journal.max.bytes) or dropped under load.\n`;
+}
+
+function formatTime(atMs: number): string {
+  return new Date(atMs).toISOString().replace('T', ' ').replace('Z', '');
 }

@@ -1,9 +1,21 @@
 import type { Clock, JournalEntry, JournalPort, Log } from '../../../actors/ports.ts';
-import { type Change, type Entry, type KeyValues, keysUnder } from '../key-values.ts';
-import { keyOf, prefixes, toJson, uint16Key, uint64Key } from '../layout.ts';
+import {
+  decodeIndexEntry,
+  entryKey,
+  entryRange,
+  type IndexEntry,
+  orderKey,
+  sequenceOf,
+  toIndexValue,
+} from '../journal/journal-index.ts';
+import { type Pruned, PrunedEntries, readPruned } from '../journal/pruned-entries.ts';
+import { SizePruner } from '../journal/size-pruner.ts';
+import { WriteBuffer } from '../journal/write-buffer.ts';
+import type { Change, Entry, KeyValues } from '../key-values.ts';
+import { keyOf, prefixes, toJson } from '../layout.ts';
 import { singleLineMessage } from '../store-error.ts';
 
-/** The retention limits. The oldest entries are pruned when either is exceeded. */
+/** The retention limits. Entries are pruned when either is exceeded. */
 export type JournalBounds = {
   /** `journal.retention.ms` */
   readonly retentionMs: number;
@@ -23,10 +35,10 @@ export interface JournalReader {
     groupId: string,
     options: { readonly limit: number; readonly after?: number },
   ): Promise<readonly SequencedEntry[]>;
+  /** Describes the entries that a group has lost, if any. */
+  pruned(groupId: string): Promise<Pruned | undefined>;
 }
 
-/** The maximum number of buffered entries. Further entries are dropped. */
-const PENDING_MAX = 10_000;
 /** The maximum number of entries per write, which keeps encoding under a millisecond. */
 const WRITE_MAX = 250;
 /** How many entries may be pruned per entry written. It exceeds 1 so that pruning catches up. */
@@ -43,9 +55,6 @@ type Totals = {
   readonly nextSequence: number;
 };
 
-/** The stored value of the index that orders all entries by age. */
-type IndexEntry = { readonly groupId: string; readonly atMs: number; readonly bytes: number };
-
 /**
  * Stores the journal in the key-value store.
  *
@@ -60,7 +69,10 @@ export class LevelJournal implements JournalPort, JournalReader {
   #totals: Totals;
   /** A lower bound on the oldest entry's timestamp, used to skip needless pruning scans. */
   #oldestMs = Number.NEGATIVE_INFINITY;
-  #pending: JournalEntry[] = [];
+  /** Loaded when the journal first exceeds its size limit, so that it does not delay startup. */
+  #sizePruner: SizePruner | undefined;
+  readonly #pending = new WriteBuffer();
+  readonly #droppedByGroup = new PrunedEntries();
   #dropped = 0;
   #cancelTimer: (() => void) | undefined;
   #flushing: Promise<void> | undefined;
@@ -91,11 +103,8 @@ export class LevelJournal implements JournalPort, JournalReader {
 
   write(entry: JournalEntry): void {
     if (this.#closed) return;
-    if (this.#pending.length >= PENDING_MAX) {
-      this.#drop(1, 'the write buffer is full');
-      return;
-    }
-    this.#pending.push(entry);
+    const dropped = this.#pending.add(entry);
+    if (dropped !== undefined) this.#drop([dropped], 'the write buffer is full');
     if (this.#flushing === undefined) this.#scheduleFlush();
   }
 
@@ -104,23 +113,19 @@ export class LevelJournal implements JournalPort, JournalReader {
     { limit, after }: { readonly limit: number; readonly after?: number },
   ): Promise<readonly SequencedEntry[]> {
     await this.flush();
-    const prefix = groupPrefix(groupId);
-    const range = keysUnder(prefix);
-    const scan =
-      after === undefined
-        ? this.#keyValues.scan(range, { limit, backwards: true })
-        : this.#keyValues.scan(
-            { ...range, from: Buffer.concat([prefix, uint64Key(after + 1)]) },
-            { limit },
-          );
+    const range = entryRange(groupId, after === undefined ? 0 : after + 1);
+    const scan = this.#keyValues.scan(range, { limit, backwards: after === undefined });
     const entries: SequencedEntry[] = [];
     for await (const chunk of scan) {
       for (const [key, value] of chunk) {
-        const sequence = Number(key.readBigUInt64BE(prefix.length));
-        entries.push({ sequence, ...JSON.parse(value.toString('utf8')) });
+        entries.push({ sequence: sequenceOf(key), ...JSON.parse(value.toString('utf8')) });
       }
     }
     return after === undefined ? entries.reverse() : entries;
+  }
+
+  pruned(groupId: string): Promise<Pruned | undefined> {
+    return readPruned(this.#keyValues, groupId);
   }
 
   /** Resolves when all buffered entries are stored or dropped. Never rejects. */
@@ -131,7 +136,7 @@ export class LevelJournal implements JournalPort, JournalReader {
     await this.#flushing;
     this.#flushing ??= this.#writePending().finally(() => {
       this.#flushing = undefined;
-      if (this.#pending.length > 0) this.#scheduleFlush();
+      if (this.#pending.size > 0) this.#scheduleFlush();
     });
     await this.#flushing;
   }
@@ -149,25 +154,37 @@ export class LevelJournal implements JournalPort, JournalReader {
   }
 
   async #writePending(): Promise<void> {
+    if (this.#pending.size === 0) return;
+    let unwritten: readonly JournalEntry[] = [];
     try {
-      for (let remaining = this.#pending.length; remaining > 0; remaining -= WRITE_MAX) {
+      for (let remaining = this.#pending.size; remaining > 0; remaining -= WRITE_MAX) {
         const count = Math.min(remaining, WRITE_MAX);
-        await this.#writeEntries(this.#pending.slice(0, count));
-        this.#pending.splice(0, count);
-        await this.#prune(Math.max(PRUNE_MIN, PRUNE_PER_WRITTEN * count));
+        unwritten = this.#pending.take(count);
+        await this.#writeEntries(unwritten);
+        unwritten = [];
+        const pruneMax = Math.max(PRUNE_MIN, PRUNE_PER_WRITTEN * count);
+        await this.#pruneByAge(pruneMax);
+        await this.#pruneBySize(pruneMax);
       }
-      if (this.#dropped > 0) this.#log.info({ dropped: this.#dropped }, 'Journal writes resumed');
+      if (this.#dropped === 0) return;
+      await this.#persist(await this.#droppedByGroup.takeChanges(this.#keyValues), this.#totals);
+      this.#log.info({ dropped: this.#dropped }, 'Journal writes resumed');
       this.#dropped = 0;
     } catch (thrown) {
-      this.#drop(this.#pending.length, singleLineMessage(thrown));
-      this.#pending = [];
+      // The pruner may have counted changes that were not stored.
+      this.#sizePruner = undefined;
+      this.#drop(
+        [...unwritten, ...this.#pending.take(this.#pending.size)],
+        singleLineMessage(thrown),
+      );
     }
   }
 
   /** Counts dropped entries, and warns only once until a flush succeeds. */
-  #drop(count: number, reason: string): void {
+  #drop(entries: readonly JournalEntry[], reason: string): void {
     if (this.#dropped === 0) this.#log.warn({ reason }, 'Dropping journal entries');
-    this.#dropped += count;
+    this.#dropped += entries.length;
+    for (const entry of entries) this.#droppedByGroup.add(entry);
   }
 
   async #writeEntries(entries: readonly JournalEntry[]): Promise<void> {
@@ -175,41 +192,52 @@ export class LevelJournal implements JournalPort, JournalReader {
     let { bytes, nextSequence } = this.#totals;
     const changes: Change[] = [];
     for (const entry of entries) {
-      const sequence = uint64Key(nextSequence);
-      const key = Buffer.concat([groupPrefix(entry.groupId), sequence]);
+      const sequence = nextSequence++;
+      const key = entryKey(entry.groupId, sequence);
       const value = toJson(entry);
-      const indexEntry: IndexEntry = {
-        groupId: entry.groupId,
-        atMs: entry.atMs,
-        bytes: key.length + value.length,
-      };
+      const indexValue = toIndexValue(entry, [key, value]);
       changes.push({ type: 'put', key, value });
-      changes.push({ type: 'put', key: orderKey(nextSequence), value: toJson(indexEntry) });
-      bytes += indexEntry.bytes;
-      nextSequence++;
+      changes.push({ type: 'put', key: orderKey(sequence), value: toJson(indexValue) });
+      bytes += indexValue.bytes;
+      this.#sizePruner?.add({ sequence, ...indexValue });
     }
     await this.#persist(changes, { bytes, firstSequence, nextSequence });
   }
 
-  /** Deletes up to `countMax` of the oldest entries, stopping once the retention limits are met. */
-  async #prune(countMax: number): Promise<void> {
-    let { bytes, firstSequence } = this.#totals;
-    const { nextSequence } = this.#totals;
+  async #pruneByAge(countMax: number): Promise<void> {
     const cutoffMs = this.#clock.nowMs() - this.#bounds.retentionMs;
-    const isRetained = (atMs: number) => atMs >= cutoffMs && bytes <= this.#bounds.bytesMax;
-    if (isRetained(this.#oldestMs)) return;
-    const changes: Change[] = [];
-    for (const [key, value] of await this.#readOldest(countMax)) {
-      const indexEntry: IndexEntry = JSON.parse(value.toString('utf8'));
-      this.#oldestMs = indexEntry.atMs;
-      if (isRetained(indexEntry.atMs)) break;
-      const sequence = key.subarray(ORDER_PREFIX_BYTES);
-      const entryKey = Buffer.concat([groupPrefix(indexEntry.groupId), sequence]);
-      changes.push({ type: 'del', key }, { type: 'del', key: entryKey });
-      bytes -= indexEntry.bytes;
-      firstSequence = Number(sequence.readBigUInt64BE()) + 1;
+    if (this.#oldestMs >= cutoffMs) return;
+    const expired: IndexEntry[] = [];
+    for (const stored of await this.#readOldest(countMax)) {
+      const entry = decodeIndexEntry(stored);
+      this.#oldestMs = entry.atMs;
+      if (entry.atMs >= cutoffMs) break;
+      expired.push(entry);
+      this.#sizePruner?.remove(entry);
     }
-    if (changes.length > 0) await this.#persist(changes, { bytes, firstSequence, nextSequence });
+    const last = expired.at(-1);
+    if (last !== undefined) await this.#delete(expired, last.sequence + 1);
+  }
+
+  async #pruneBySize(countMax: number): Promise<void> {
+    const excess = this.#totals.bytes - this.#bounds.bytesMax;
+    if (excess <= 0) return;
+    this.#sizePruner ??= await SizePruner.load(this.#keyValues);
+    await this.#delete(await this.#sizePruner.take(excess, countMax), this.#totals.firstSequence);
+  }
+
+  async #delete(entries: readonly IndexEntry[], firstSequence: number): Promise<void> {
+    let { bytes } = this.#totals;
+    const changes: Change[] = [];
+    const pruned = new PrunedEntries();
+    for (const entry of entries) {
+      changes.push({ type: 'del', key: orderKey(entry.sequence) });
+      changes.push({ type: 'del', key: entryKey(entry.groupId, entry.sequence) });
+      bytes -= entry.bytes;
+      pruned.add(entry);
+    }
+    changes.push(...(await pruned.takeChanges(this.#keyValues)));
+    await this.#persist(changes, { ...this.#totals, bytes, firstSequence });
   }
 
   async #readOldest(limit: number): Promise<readonly Entry[]> {
@@ -235,16 +263,3 @@ export type JournalOptions = {
   readonly log: Log;
   readonly bounds: JournalBounds;
 };
-
-/** The length prefix keeps the key range of group "a" separate from that of group "ab". */
-function groupPrefix(groupId: string): Buffer {
-  const id = Buffer.from(groupId, 'utf8');
-  return keyOf(prefixes.journal, uint16Key(id.length), id);
-}
-
-/** The offset of the sequence in an {@link orderKey}. */
-const ORDER_PREFIX_BYTES = 1;
-
-function orderKey(sequence: number): Buffer {
-  return keyOf(prefixes.journalOrder, uint64Key(sequence));
-}

@@ -1,5 +1,5 @@
-import { ClassicLevel } from 'classic-level';
-import type { Clock } from '../../../actors/ports.ts';
+import type { Clock, Log } from '../../../actors/ports.ts';
+import type { Watermark } from '../integrity/watermark.ts';
 import {
   type Change,
   type Entry,
@@ -8,13 +8,17 @@ import {
   type ScanOptions,
   sizeOf,
 } from '../key-values.ts';
-import { FORMAT_VERSION, keyOf, prefixes, toJson } from '../layout.ts';
 import { SerialQueue } from '../serial-queue.ts';
 import { StoreError, singleLineMessage } from '../store-error.ts';
-import { makeFolder } from './make-folder.ts';
+import {
+  encodings,
+  type Level,
+  type OpenStore,
+  openChecked,
+  openLevel,
+  requireIntact,
+} from './open-level.ts';
 import { WorkBudget } from './work-budget.ts';
-
-type Level = ClassicLevel<Buffer, Buffer>;
 
 /** The caller processes a chunk synchronously. Decoding 100 records takes well under 1 ms. */
 const CHUNK_ENTRIES = 100;
@@ -26,10 +30,6 @@ const COPY_BUDGET = { countMax: 500, bytesMax: 512 * 1024 };
 /** An unresponsive file system must not block startup or shutdown forever. */
 const OPEN_TIMEOUT_MS = 30_000;
 
-const HEADER_KEY = keyOf(prefixes.header);
-
-const encodings = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
-
 export type LevelOptions = {
   /** The folder is created if it does not exist. */
   readonly folder: string;
@@ -37,6 +37,7 @@ export type LevelOptions = {
   readonly shardCount: number;
   /** Without a clock, opening has no timeout and large writes do not yield to the event loop. */
   readonly clock?: Pick<Clock, 'after' | 'soon'>;
+  readonly log?: Log;
 };
 
 /**
@@ -49,41 +50,48 @@ export type LevelOptions = {
 export class LevelKeyValues implements KeyValues {
   readonly #folder: string;
   readonly #clock: Pick<Clock, 'soon'> | undefined;
+  readonly #log: Log | undefined;
   readonly #writes = new SerialQueue();
+  readonly #watermark: Watermark;
   #level: Level;
   #closed = false;
+  #hasWarned = false;
   /** The failed write that still needs repair, if any. */
   #failedWrite: readonly Change[] | undefined;
   /** The changes that undo the failed write, once the previous values have been read. */
   #undo: Change[] | undefined;
 
-  private constructor(level: Level, { folder, clock }: Pick<LevelOptions, 'folder' | 'clock'>) {
+  private constructor({ level, watermark }: OpenStore, { folder, clock, log }: LevelOptions) {
     this.#level = level;
+    this.#watermark = watermark;
     this.#folder = folder;
     this.#clock = clock;
+    this.#log = log;
   }
 
   /**
    * Opens or creates the store.
    *
    * @throws {@link StoreError} with fault `locked`, `wrongShardCount`, `newerFormat`, `foreign`
-   *   (not a Headgate database) or `unreadable` (which includes a timeout).
+   *   (not a Headgate database), `damaged` or `unreadable` (which includes a timeout).
    */
-  static async open({ clock, ...options }: LevelOptions): Promise<LevelKeyValues> {
-    const { folder } = options;
+  static async open(options: LevelOptions): Promise<LevelKeyValues> {
+    const { folder, clock } = options;
     const opening = openChecked(options);
-    if (clock === undefined) return new LevelKeyValues(await opening, { folder });
+    if (clock === undefined) return new LevelKeyValues(await opening, options);
     let cancel = () => {};
     const timeout = new Promise<never>((_, reject) => {
       cancel = clock.after(OPEN_TIMEOUT_MS, () => {
         const reason = `timed out after ${OPEN_TIMEOUT_MS} ms`;
         reject(new StoreError('unreadable', `Cannot open the store in ${folder}: ${reason}`));
         // Release the lock if the database opens after the timeout.
-        opening.then((level) => level.close()).catch(() => undefined);
+        opening
+          .then((opened) => new LevelKeyValues(opened, options).close())
+          .catch(() => undefined);
       });
     });
     try {
-      return new LevelKeyValues(await Promise.race([opening, timeout]), { folder, clock });
+      return new LevelKeyValues(await Promise.race([opening, timeout]), options);
     } finally {
       cancel();
     }
@@ -140,6 +148,7 @@ export class LevelKeyValues implements KeyValues {
     await this.#writes.run(async () => {
       // Close even if the repair fails. The original failure has already been reported.
       await this.#repair().catch(() => undefined);
+      await this.#watermark.close();
       await this.#level.close();
     });
   }
@@ -160,6 +169,7 @@ export class LevelKeyValues implements KeyValues {
 
   /** Reopens the database and applies the undo changes before any reader can see it. */
   async #reopenAndUndo(undo: readonly Change[]): Promise<Level> {
+    await requireIntact(this.#folder);
     // Do not recreate a deleted folder: that would silently lose acknowledged writes.
     const level = await openLevel(this.#folder, { createIfMissing: false });
     try {
@@ -193,8 +203,20 @@ export class LevelKeyValues implements KeyValues {
         budget.add(sizeOf(change));
       }
       await batch.write(options);
+      // LevelDB does not sync an empty batch.
+      if (changes.length > 0) this.#advanceWatermark(options);
     } finally {
       await batch.close();
+    }
+  }
+
+  #advanceWatermark(options: { readonly sync: boolean }): void {
+    try {
+      this.#watermark.advance(options);
+    } catch (err) {
+      // The write has taken effect, so it must not fail. The old watermark remains valid.
+      if (!this.#hasWarned) this.#log?.warn({ err }, 'Cannot update the store watermark');
+      this.#hasWarned = true;
     }
   }
 
@@ -225,98 +247,4 @@ async function readUndoChanges(level: Level, changes: readonly Change[]): Promis
     const value = values[index];
     return value === undefined ? { type: 'del', key } : { type: 'put', key, value };
   });
-}
-
-type CheckedOptions = Pick<LevelOptions, 'folder' | 'shardCount'>;
-
-/** Opens or creates the database and validates its header. */
-async function openChecked({ folder, shardCount }: CheckedOptions): Promise<Level> {
-  await makeFolder(folder).catch((cause) => {
-    throw new StoreError(
-      'unreadable',
-      `Cannot open the store in ${folder}: ${singleLineMessage(cause)}`,
-      {
-        cause,
-      },
-    );
-  });
-  const level = await openLevel(folder, { createIfMissing: true });
-  try {
-    await checkHeader(level, { folder, shardCount });
-    return level;
-  } catch (thrown) {
-    await level.close();
-    throw thrown;
-  }
-}
-
-async function openLevel(
-  folder: string,
-  options: { readonly createIfMissing: boolean },
-): Promise<Level> {
-  const level: Level = new ClassicLevel(folder, encodings);
-  try {
-    await level.open(options);
-    return level;
-  } catch (thrown) {
-    const cause = thrown instanceof Error && thrown.cause !== undefined ? thrown.cause : thrown;
-    if (cause instanceof Error && 'code' in cause && cause.code === 'LEVEL_LOCKED') {
-      throw new StoreError(
-        'locked',
-        `Cannot open the store in ${folder}: it is in use by another process (--data-dir)`,
-        { cause },
-      );
-    }
-    throw new StoreError(
-      'unreadable',
-      `Cannot open the store in ${folder}: ${singleLineMessage(cause)}`,
-      {
-        cause,
-      },
-    );
-  }
-}
-
-/** Writes the header of a new store, or checks the format and shard count of an existing one. */
-async function checkHeader(level: Level, { folder, shardCount }: CheckedOptions): Promise<void> {
-  const stored = await level.get(HEADER_KEY, encodings);
-  if (stored === undefined) {
-    for await (const _ of level.keys({ ...encodings, limit: 1 })) {
-      throw new StoreError(
-        'foreign',
-        `Cannot open the store in ${folder}: it is not a Headgate store. Use a different --data-dir.`,
-      );
-    }
-    const header = toJson({ format: FORMAT_VERSION, shards: shardCount });
-    await level.put(HEADER_KEY, header, { ...encodings, sync: true });
-    return;
-  }
-  const header = parseHeader(stored);
-  if (header === undefined) {
-    throw new StoreError(
-      'foreign',
-      `Cannot open the store in ${folder}: it is not a Headgate store. Use a different --data-dir.`,
-    );
-  }
-  if (header.format > FORMAT_VERSION) {
-    throw new StoreError(
-      'newerFormat',
-      `Cannot open the store in ${folder}: it has format version ${header.format}, but this build supports up to ${FORMAT_VERSION}. Upgrade Headgate.`,
-    );
-  }
-  if (header.shards !== shardCount) {
-    throw new StoreError(
-      'wrongShardCount',
-      `Cannot open the store in ${folder}: it was created with offsets.topic.num.partitions=${header.shards}, not ${shardCount}. Restore the setting or use a different --data-dir.`,
-    );
-  }
-}
-
-function parseHeader(stored: Buffer): { format: number; shards: number } | undefined {
-  try {
-    const { format, shards } = JSON.parse(stored.toString('utf8'));
-    return Number.isInteger(format) && Number.isInteger(shards) ? { format, shards } : undefined;
-  } catch {
-    return undefined;
-  }
 }

@@ -53,7 +53,10 @@ describe('commands that use the admin API', () => {
         problem: () => undefined,
         shards: () => [],
       },
-      journal: { read: async () => journal },
+      journal: {
+        read: async () => journal,
+        pruned: async (id) => (id === 'noisy' ? { count: 7, latestAtMs: 5 } : undefined),
+      },
       metrics: { contentType: 'text/plain', text: async () => '' },
       upstreamReached: () => true,
       addresses: () => [],
@@ -66,6 +69,14 @@ describe('commands that use the admin API', () => {
 
   const run = (...args: readonly string[]) =>
     io.run(...args, '--admin', `127.0.0.1:${admin.address.port}`);
+
+  it('why says that entries were pruned, even if none remain', async () => {
+    journal = [];
+    expect(await run('groups', 'why', 'noisy')).to.equal(0);
+    expect(io.errors).to.include(
+      'up to 1970-01-01 00:00:00.005 is incomplete: 7 entries were pruned',
+    );
+  });
 
   it('why prints each entry with its explanation', async () => {
     expect(await run('groups', 'why', 'orders', '--limit', '3')).to.equal(0);

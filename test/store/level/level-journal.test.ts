@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import type { JournalEntry } from '../../../actors/ports.ts';
+import type { TargetReport } from '../../../machines/model/assignment-analysis.ts';
 import type { KeyValues } from '../../../src/store/key-values.ts';
 import { keysUnder } from '../../../src/store/key-values.ts';
 import { keyOf, prefixes } from '../../../src/store/layout.ts';
@@ -161,7 +162,7 @@ describe('LevelJournal', () => {
     ]);
   });
 
-  it('prunes the oldest entries of all groups beyond journal.max.bytes', async () => {
+  it('prunes the oldest entries of equally large groups beyond journal.max.bytes', async () => {
     const keyValues = new ScriptedKeyValues();
     const bounds = { ...LARGE_BOUNDS, bytesMax: 2_000 };
     const { journal, epochs } = await setUp({ keyValues, bounds });
@@ -219,5 +220,52 @@ describe('LevelJournal', () => {
     journal.write(entry('g', 2));
     await journal.flush();
     expect((await contents(keyValues)).entries).to.equal(1);
+  });
+
+  it('prunes the largest group and counts its loss, also across a restart', async () => {
+    const options = {
+      keyValues: new ScriptedKeyValues(),
+      bounds: { ...LARGE_BOUNDS, bytesMax: 5_000 },
+    };
+    for (const round of [1, 2]) {
+      const { journal, epochs } = await setUp(options);
+      journal.write(entry('quiet', round));
+      for (let epoch = 0; epoch < 400; epoch++) journal.write(entry('noisy', epoch, round));
+      expect(await epochs('quiet')).to.deep.equal([1, 2].slice(0, round));
+      expect(await journal.pruned('quiet')).to.equal(undefined);
+      const count = round * 400 - (await epochs('noisy')).length;
+      expect(await journal.pruned('noisy')).to.deep.equal({ count, latestAtMs: round });
+      expect(journal.bytes).to.be.within(4_500, 5_000);
+    }
+  });
+
+  it('keeps the latest target assignment of a group that is pruned', async () => {
+    const { journal, epochs } = await setUp({ bounds: { ...LARGE_BOUNDS, bytesMax: 700 } });
+    for (const first of [100, 200]) {
+      journal.write({ ...entry('g', first), report: {} as TargetReport });
+      for (let step = 1; step <= 80; step++) journal.write(entry('g', first + step));
+      expect(await epochs('g')).to.deep.equal([first, first + 79, first + 80]);
+    }
+  });
+
+  it('makes room in a full buffer at the expense of the group that filled it', async () => {
+    const { journal, epochs } = await setUp();
+    for (let epoch = 0; epoch < 10_000; epoch++) journal.write(entry('noisy', epoch));
+    journal.write(entry('quiet', 1));
+    expect(await epochs('quiet')).to.deep.equal([1]);
+    expect(await journal.pruned('noisy')).to.deep.equal({ count: 1, latestAtMs: 0 });
+  });
+
+  it('counts expired entries until the deletion of their group expires too', async () => {
+    const { clock, journal } = await setUp({ bounds: { ...LARGE_BOUNDS, retentionMs: 1_000 } });
+    journal.write(entry('g', 1));
+    await clock.advance(2_000);
+    journal.write({ ...entry('g', 2, clock.nowMs()), state: 'Dead' });
+    await journal.flush();
+    expect(await journal.pruned('g')).to.deep.equal({ count: 1, latestAtMs: 0 });
+    await clock.advance(2_000);
+    journal.write(entry('other', 1, clock.nowMs()));
+    await journal.flush();
+    expect(await journal.pruned('g')).to.equal(undefined);
   });
 });

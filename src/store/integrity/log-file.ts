@@ -1,0 +1,85 @@
+/** Reads LevelDB's log format, which both the write-ahead log and the manifest use. */
+
+import { Cursor, isZeroFilled, type KeyVersion, maskedCrc } from './encoding.ts';
+
+const BLOCK_BYTES = 32 * 1024;
+const SECTOR_BYTES = 512;
+/** A fragment starts with a checksum (4 bytes), a length (2) and a type (1). */
+const HEADER_BYTES = 7;
+const LENGTH_OFFSET = 4;
+const TYPE_OFFSET = 6;
+const FRAGMENT = { full: 1, first: 2, middle: 3, last: 4 } as const;
+
+export type LogFile = {
+  /** The intact records, including those in blocks after any damage. */
+  readonly records: readonly Buffer[];
+  /** The offset at which the last intact record ends. */
+  readonly end: number;
+  /** The offset of the first damage. A torn last write is not damage. */
+  readonly damagedAt: number | undefined;
+};
+
+export function readLogFile(file: Buffer): LogFile {
+  const records: Buffer[] = [];
+  let fragments: Buffer[] | undefined;
+  let damagedAt: number | undefined;
+  let end = 0;
+  for (let block = 0; block < file.length; block += BLOCK_BYTES) {
+    const blockEnd = Math.min(block + BLOCK_BYTES, file.length);
+    for (let at = block; at + HEADER_BYTES <= blockEnd; at = fragmentEnd(file, at)) {
+      if (!isIntact(file, at)) {
+        if (isTornWrite(file, at)) return { records, end, damagedAt };
+        damagedAt ??= at;
+        fragments = undefined;
+        break;
+      }
+      const type = file[at + TYPE_OFFSET];
+      const startsRecord = type === FRAGMENT.full || type === FRAGMENT.first;
+      if (startsRecord !== (fragments === undefined)) damagedAt ??= at;
+      if (startsRecord) fragments = [];
+      fragments?.push(file.subarray(at + HEADER_BYTES, fragmentEnd(file, at)));
+      if (fragments !== undefined && (type === FRAGMENT.full || type === FRAGMENT.last)) {
+        records.push(Buffer.concat(fragments));
+        fragments = undefined;
+        end = fragmentEnd(file, at);
+      }
+    }
+  }
+  return { records, end, damagedAt };
+}
+
+/** Decodes one record of the write-ahead log. */
+export function* readWriteBatch(record: Buffer): Generator<KeyVersion> {
+  const cursor = new Cursor(record);
+  let sequence = cursor.bytes(8).readBigUInt64LE();
+  for (let remaining = cursor.uint(4); remaining > 0; remaining--) {
+    const isPut = cursor.uint(1) === 1;
+    const key = cursor.lengthPrefixed();
+    yield { key, sequence: sequence++, value: isPut ? cursor.lengthPrefixed() : null };
+  }
+}
+
+function fragmentEnd(file: Buffer, at: number): number {
+  return at + HEADER_BYTES + file.readUInt16LE(at + LENGTH_OFFSET);
+}
+
+function isIntact(file: Buffer, at: number, end = fragmentEnd(file, at)): boolean {
+  const type = file.readUInt8(at + TYPE_OFFSET);
+  if (type < FRAGMENT.full || type > FRAGMENT.last || end > file.length) return false;
+  return maskedCrc(file, at + TYPE_OFFSET, end) === file.readUInt32LE(at);
+}
+
+/** A crash leaves a fragment that is cut short, or whose last sectors were never written. */
+function isTornWrite(file: Buffer, at: number): boolean {
+  const end = fragmentEnd(file, at);
+  if (end <= file.length) {
+    const lastSector = Math.floor((end - 1) / SECTOR_BYTES) * SECTOR_BYTES;
+    return isZeroFilled(file.subarray(Math.max(at, lastSector)));
+  }
+  // A damaged length also points past the end, but the fragment is complete or others follow it.
+  if (isIntact(file, at, file.length)) return false;
+  for (let next = at + HEADER_BYTES; next + HEADER_BYTES <= file.length; next++) {
+    if (isIntact(file, next)) return false;
+  }
+  return true;
+}

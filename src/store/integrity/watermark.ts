@@ -1,0 +1,85 @@
+import { constants, readdirSync, statSync, writeSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
+import { join } from 'node:path';
+import { crc32c } from '../../wire/crc32c.ts';
+import { isZeroFilled } from './encoding.ts';
+import { fileName, fileNumbers, WATERMARK_FILE } from './file-names.ts';
+
+type LogPosition = { readonly logNumber: number; readonly bytes: number };
+
+const NO_POSITION: LogPosition = { logNumber: 0, bytes: 0 };
+/** The file holds two positions, each as two 48-bit integers, and a CRC-32C. */
+const FIELD_BYTES = 6;
+const CRC_OFFSET = 4 * FIELD_BYTES;
+const FILE_BYTES = CRC_OFFSET + 4;
+
+/**
+ * Records the synced length of the write-ahead logs, of which LevelDB needs at most two. Without
+ * it, a log that lost acknowledged writes to truncation would look like a torn last write.
+ *
+ * The file is a lower bound, so it is synced only on close. Updates use blocking calls because they
+ * touch only cached data, and each asynchronous call would delay a commit by an event loop turn.
+ */
+export class Watermark {
+  readonly #folder: string;
+  readonly #file: FileHandle;
+  #written = NO_POSITION;
+  #synced = NO_POSITION;
+  #previousLog = NO_POSITION;
+
+  private constructor(folder: string, file: FileHandle) {
+    this.#folder = folder;
+    this.#file = file;
+  }
+
+  /** The caller must hold the database lock. */
+  static async open(folder: string): Promise<Watermark> {
+    const flags = constants.O_WRONLY | constants.O_CREAT;
+    return new Watermark(folder, await open(join(folder, WATERMARK_FILE), flags));
+  }
+
+  /** Must be called after every write to the database, before the next one starts. */
+  advance({ sync }: { readonly sync: boolean }): void {
+    this.#written = this.#findLogEnd();
+    if (!sync) return;
+    if (this.#written.logNumber !== this.#synced.logNumber) this.#previousLog = this.#synced;
+    this.#synced = this.#written;
+    const contents = Buffer.alloc(FILE_BYTES);
+    let offset = 0;
+    for (const { logNumber, bytes } of [this.#previousLog, this.#synced]) {
+      offset = contents.writeUIntBE(logNumber, offset, FIELD_BYTES);
+      offset = contents.writeUIntBE(bytes, offset, FIELD_BYTES);
+    }
+    contents.writeUInt32BE(crc32c(contents, 0, CRC_OFFSET), CRC_OFFSET);
+    writeSync(this.#file.fd, contents, 0, FILE_BYTES, 0);
+  }
+
+  async close(): Promise<void> {
+    // If the sync fails, the previous contents are still a valid lower bound.
+    await this.#file.sync().catch(() => undefined);
+    await this.#file.close();
+  }
+
+  /** If a write did not extend the known log, LevelDB has started a new one. */
+  #findLogEnd(): LogPosition {
+    const known = this.#endOf(this.#written.logNumber);
+    if (known.bytes > this.#written.bytes) return known;
+    return this.#endOf(Math.max(0, ...fileNumbers(readdirSync(this.#folder), 'log')));
+  }
+
+  #endOf(logNumber: number): LogPosition {
+    const path = join(this.#folder, fileName(logNumber, 'log'));
+    return { logNumber, bytes: statSync(path, { throwIfNoEntry: false })?.size ?? 0 };
+  }
+}
+
+/** Returns the synced length by log number. Throws `RangeError` if the file is damaged. */
+export function readWatermark(file: Buffer): ReadonlyMap<number, number> {
+  // The file is blank until its first update reaches the disk.
+  if (isZeroFilled(file)) return new Map();
+  if (file.length !== FILE_BYTES || crc32c(file, 0, CRC_OFFSET) !== file.readUInt32BE(CRC_OFFSET)) {
+    throw new RangeError('invalid checksum');
+  }
+  const field = (index: number) => file.readUIntBE(index * FIELD_BYTES, FIELD_BYTES);
+  return new Map([0, 2].map((index) => [field(index), field(index + 1)]));
+}

@@ -1,0 +1,37 @@
+import type { JournalEntry } from '../../../actors/ports.ts';
+import { GroupSizes } from './group-sizes.ts';
+
+const ENTRIES_MAX = 10_000;
+
+/** The entries that wait to be stored. When it is full, the group with the most loses one. */
+export class WriteBuffer {
+  readonly #entries: JournalEntry[] = [];
+  readonly #counts = new GroupSizes();
+
+  get size(): number {
+    return this.#entries.length;
+  }
+
+  /** Returns the entry that was dropped, if any. */
+  add(entry: JournalEntry): JournalEntry | undefined {
+    this.#entries.push(entry);
+    this.#counts.add(entry.groupId, 1);
+    if (this.size <= ENTRIES_MAX) return undefined;
+    const largest = this.#counts.largest();
+    return this.#remove(
+      this.#entries.findLastIndex(({ groupId }) => groupId === largest),
+      1,
+    )[0];
+  }
+
+  /** Removes and returns the oldest entries. */
+  take(count: number): readonly JournalEntry[] {
+    return this.#remove(0, count);
+  }
+
+  #remove(start: number, count: number): readonly JournalEntry[] {
+    const removed = this.#entries.splice(start, count);
+    for (const { groupId } of removed) this.#counts.add(groupId, -1);
+    return removed;
+  }
+}

@@ -1,0 +1,124 @@
+import { readdir } from 'node:fs/promises';
+import { ClassicLevel } from 'classic-level';
+import { findDamage, holdsStore } from '../integrity/find-damage.ts';
+import { Watermark } from '../integrity/watermark.ts';
+import { encodeHeader, FORMAT_VERSION, HEADER_KEY } from '../layout.ts';
+import { damagedError, StoreError, singleLineMessage } from '../store-error.ts';
+import { makeFolder } from './make-folder.ts';
+
+export type Level = ClassicLevel<Buffer, Buffer>;
+export type OpenStore = { readonly level: Level; readonly watermark: Watermark };
+
+export const encodings = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
+
+type CheckedOptions = { readonly folder: string; readonly shardCount: number };
+
+/** Verifies the files, opens or creates the database, and validates its header. */
+export async function openChecked({ folder, shardCount }: CheckedOptions): Promise<OpenStore> {
+  let level: Level | undefined;
+  try {
+    await makeFolder(folder);
+    await requireIntact(folder);
+    level = await openLevel(folder, { createIfMissing: true });
+    await checkHeader(level, { folder, shardCount });
+    return { level, watermark: await Watermark.open(folder) };
+  } catch (thrown) {
+    await level?.close();
+    throw thrown instanceof StoreError ? thrown : unreadableError(folder, thrown);
+  }
+}
+
+/** Rejects a damaged store. No data file changes, so every later attempt is rejected too. */
+export async function requireIntact(folder: string): Promise<void> {
+  const damage = await findDamage(folder);
+  if (damage.length === 0) return;
+  // Files that another process is changing can look damaged.
+  await requireUnlocked(folder);
+  throw damagedError(folder, damage);
+}
+
+/** Rejects unless the folder holds a store, damaged or not, that no process has open. */
+export async function requireStoppedStore(folder: string): Promise<void> {
+  if (!holdsStore(await readdir(folder)))
+    throw new StoreError('foreign', `Cannot find a store in ${folder}`);
+  await requireUnlocked(folder);
+}
+
+/** With these options, LevelDB takes its lock and then always fails before it starts recovery. */
+async function requireUnlocked(folder: string): Promise<void> {
+  await openLevel(folder, { createIfMissing: false, errorIfExists: true }).catch(
+    (error: StoreError) => {
+      if (error.fault === 'locked') throw error;
+    },
+  );
+}
+
+function unreadableError(folder: string, cause: unknown): StoreError {
+  const text = `Cannot open the store in ${folder}: ${singleLineMessage(cause)}`;
+  return new StoreError('unreadable', text, { cause });
+}
+
+/** Opens the database without verifying it. */
+export async function openLevel(
+  folder: string,
+  options: { readonly createIfMissing: boolean; readonly errorIfExists?: boolean },
+): Promise<Level> {
+  const level: Level = new ClassicLevel(folder, { ...encodings, ...options });
+  try {
+    await level.open(options);
+    return level;
+  } catch (thrown) {
+    const cause = thrown instanceof Error && thrown.cause !== undefined ? thrown.cause : thrown;
+    if (cause instanceof Error && 'code' in cause && cause.code === 'LEVEL_LOCKED') {
+      throw new StoreError(
+        'locked',
+        `Cannot open the store in ${folder}: it is in use by another process (--data-dir)`,
+        { cause },
+      );
+    }
+    throw unreadableError(folder, cause);
+  }
+}
+
+/** Writes the header of a new store, or checks the format and shard count of an existing one. */
+async function checkHeader(level: Level, { folder, shardCount }: CheckedOptions): Promise<void> {
+  const stored = await level.get(HEADER_KEY, encodings);
+  if (stored === undefined) {
+    for await (const _ of level.keys({ ...encodings, limit: 1 })) {
+      throw new StoreError(
+        'foreign',
+        `Cannot open the store in ${folder}: it is not a Headgate store. Use a different --data-dir.`,
+      );
+    }
+    await level.put(HEADER_KEY, encodeHeader(shardCount), { ...encodings, sync: true });
+    return;
+  }
+  const header = parseHeader(stored);
+  if (header === undefined) {
+    throw new StoreError(
+      'foreign',
+      `Cannot open the store in ${folder}: it is not a Headgate store. Use a different --data-dir.`,
+    );
+  }
+  if (header.format > FORMAT_VERSION) {
+    throw new StoreError(
+      'newerFormat',
+      `Cannot open the store in ${folder}: it has format version ${header.format}, but this build supports up to ${FORMAT_VERSION}. Upgrade Headgate.`,
+    );
+  }
+  if (header.shards !== shardCount) {
+    throw new StoreError(
+      'wrongShardCount',
+      `Cannot open the store in ${folder}: it was created with offsets.topic.num.partitions=${header.shards}, not ${shardCount}. Restore the setting or use a different --data-dir.`,
+    );
+  }
+}
+
+function parseHeader(stored: Buffer): { format: number; shards: number } | undefined {
+  try {
+    const { format, shards } = JSON.parse(stored.toString('utf8'));
+    return Number.isInteger(format) && Number.isInteger(shards) ? { format, shards } : undefined;
+  } catch {
+    return undefined;
+  }
+}

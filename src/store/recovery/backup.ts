@@ -1,0 +1,39 @@
+import { open, rm, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { findTableDamage } from '../integrity/find-damage.ts';
+import type { KeyValues } from '../key-values.ts';
+import { ALL_KEYS } from '../layout.ts';
+import { damagedError } from '../store-error.ts';
+import { encodeBackup, readBackup, verifyBackup } from './backup-format.ts';
+import { createStore, syncFolder } from './create-store.ts';
+
+/** Streams a snapshot of the open store in `folder`. Writes continue meanwhile. */
+export async function* streamBackup(keyValues: KeyValues, folder: string): AsyncGenerator<Buffer> {
+  // Reads do not verify checksums, so a damaged table would become a backup that looks valid.
+  const damage = await findTableDamage(folder);
+  if (damage.length > 0) throw damagedError(folder, damage);
+  yield* encodeBackup(keyValues.scan(ALL_KEYS));
+}
+
+/** Writes and verifies a new file, or removes it on failure. Returns the number of entries. */
+export async function saveBackup(path: string, bytes: AsyncIterable<Buffer>): Promise<number> {
+  const file = await open(path, 'wx', 0o600);
+  try {
+    await writeFile(file, bytes);
+    await file.sync();
+    await syncFolder(dirname(path));
+    return await verifyBackup(path);
+  } catch (error) {
+    await rm(path, { force: true });
+    throw error;
+  } finally {
+    await file.close();
+  }
+}
+
+/** Creates a store from a backup, unless that is invalid. Returns the number of entries. */
+export async function restoreBackup(path: string, folder: string): Promise<number> {
+  const count = await verifyBackup(path);
+  await createStore(folder, readBackup(path));
+  return count;
+}
