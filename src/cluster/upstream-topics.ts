@@ -3,6 +3,7 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { truncateList } from '../../machines/lib/truncate-list.ts';
 import type { ErrorName } from '../../machines/model/errors.ts';
 import type { TopicsView } from '../../machines/model/topics.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { TopicListCache } from './topic-list-cache.ts';
 import { TopicMetadataCache, type TopicSnapshot } from './topic-metadata-cache.ts';
@@ -54,6 +55,7 @@ export class UpstreamTopics implements TopicsPort {
   private readonly lastUsedMs = new Map<string, number>();
   private readonly pendingFetches = new Map<string, Promise<void>>();
   private readonly topicList: TopicListCache;
+  private readonly warnings: Pick<Log, 'warn'>;
   private listing: Promise<void> | undefined;
   private readonly listeners: ((names: readonly string[]) => void)[] = [];
   private nextBatch: Set<string> | undefined;
@@ -66,6 +68,7 @@ export class UpstreamTopics implements TopicsPort {
 
   constructor(deps: UpstreamTopicsDependencies) {
     this.deps = deps;
+    this.warnings = rateLimitedWarnings(deps.log, deps.clock);
     this.cache = new TopicMetadataCache(Math.min(CONFIRMATION_DELAY_MS, deps.pollMs));
     this.topicList = new TopicListCache(deps.listPollMs);
   }
@@ -315,7 +318,7 @@ export class UpstreamTopics implements TopicsPort {
     const names = snapshots
       .filter(({ name, metadata }) => metadata === 'forbidden' && !this.cache.isForbidden(name))
       .map(({ name }) => name);
-    if (names.length > 0) this.deps.log.warn({ count: names.length }, describeForbidden(names));
+    if (names.length > 0) this.warnings.warn({ count: names.length }, describeForbidden(names));
   }
 
   private logFailure(error: unknown): void {

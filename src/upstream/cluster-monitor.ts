@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import type { KnownCluster, UpstreamPool } from './pool.ts';
 import { UpstreamError } from './upstream-error.ts';
@@ -22,19 +23,19 @@ export type ClusterMonitorDependencies = {
 
 const RETRY_FIRST_MS = 200;
 const RETRY_MAX_MS = 5_000;
-const WARNING_INTERVAL_MS = 60_000;
 
 /** Makes first contact with the upstream cluster, then tracks its brokers and its reachability. */
 export class ClusterMonitor {
   readonly #deps: ClusterMonitorDependencies;
+  readonly #warnings: Pick<Log, 'warn'>;
   #stored: KnownCluster | undefined;
   #isReachable = false;
   #isClosed = false;
-  #nextWarningAtMs = Number.NEGATIVE_INFINITY;
   #interruptSleep = (): void => undefined;
 
   constructor(deps: ClusterMonitorDependencies) {
     this.#deps = deps;
+    this.#warnings = rateLimitedWarnings(deps.log, deps.clock);
   }
 
   /** Whether any broker of the cluster responded to the latest poll. */
@@ -115,15 +116,11 @@ export class ClusterMonitor {
   #markReachable(): void {
     if (this.#isReachable) return;
     this.#isReachable = true;
-    this.#nextWarningAtMs = Number.NEGATIVE_INFINITY;
     this.#deps.log.info({ brokers: this.#deps.clusterMap.aliveIds }, 'Upstream is reachable');
   }
 
   #warn(error: unknown, message: string): void {
-    const nowMs = this.#deps.clock.monotonicMs();
-    if (this.#isClosed || nowMs < this.#nextWarningAtMs) return;
-    this.#nextWarningAtMs = nowMs + WARNING_INTERVAL_MS;
-    this.#deps.log.warn({ reason: errorMessage(error) }, message);
+    if (!this.#isClosed) this.#warnings.warn({ reason: errorMessage(error) }, message);
   }
 
   /** Resolves to false as soon as the monitor is closed. */

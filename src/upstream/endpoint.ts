@@ -40,6 +40,8 @@ export class Endpoint {
   readonly address: Address;
   /** Whether the latest attempt to use this address failed or was slow. */
   isSuspect = false;
+  /** Whether a broker has ever advertised this address. A bootstrap address may be an alias. */
+  isAdvertised = false;
   readonly #deps: EndpointDependencies;
   readonly #ownConnections = new Set<UpstreamConnection>();
   readonly #clientConnections = new Set<UpstreamConnection>();
@@ -93,9 +95,13 @@ export class Endpoint {
     if (clusterId === expected) return;
     const message = `The broker at ${formatAddress(this.address)} belongs to cluster ${clusterId}, but Headgate serves cluster ${expected} and does not forward to others. To change clusters, restart with a different --data-dir`;
     if (!isRepeated) this.#deps.log.error({ ...this.address, clusterId, expected }, message);
+    this.closeAllConnections();
+    throw new UpstreamError('unreachable', message);
+  }
+
+  closeAllConnections(): void {
     this.closeOwnConnections();
     for (const connection of this.#clientConnections) connection.close();
-    throw new UpstreamError('unreachable', message);
   }
 
   closeOwnConnections(): void {

@@ -4,13 +4,12 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { formatAddress, type Software } from '../client/transport.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import type { ResponseOf } from '../wire/apis.ts';
-import { ERROR_CODES } from '../wire/errors.ts';
-import { type BrokerVersions, highestCommonVersion } from './broker-versions.ts';
+import type { BrokerVersions } from './broker-versions.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import type { Address, UpstreamConnection } from './connection.ts';
 import { Endpoint } from './endpoint.ts';
 import { HEDGE_DELAY_MS, hedge } from './hedge.ts';
-import { formatErrorCode, UpstreamError } from './upstream-error.ts';
+import { UpstreamError } from './upstream-error.ts';
 
 export type PoolDependencies = {
   readonly bootstrap: readonly Address[];
@@ -85,7 +84,8 @@ export class UpstreamPool {
    */
   async metadata(names: readonly string[] | null, avoid?: string): Promise<MetadataResult> {
     const topics = names?.map((name) => ({ name })) ?? null;
-    // Old brokers lack this flag. The default leaves it out, so that startup can report their age.
+    // Before version 4 only `true` can be encoded. It is harmless without topics, and lets startup
+    // reach the check that rejects such old brokers.
     const body = { topics, allowAutoTopicCreation: topics?.length === 0 };
     const candidates = moveToEnd(
       this.#candidates(),
@@ -102,42 +102,6 @@ export class UpstreamPool {
     const { brokers: nodes, controllerId, clusterId } = result.response;
     await this.#deps.clusterMap.update({ nodes, controllerId, clusterId });
     return result;
-  }
-
-  private readonly coordinators = new Map<string, number>();
-
-  /**
-   * Finds a group's upstream coordinator. The result is cached until {@link forgetCoordinator}.
-   *
-   * @throws UpstreamError (`rejected` if FindCoordinator returns an error).
-   */
-  async coordinatorId(groupId: string): Promise<number> {
-    const cached = this.coordinators.get(groupId);
-    if (cached !== undefined && this.#deps.clusterMap.node(cached) !== undefined) return cached;
-    const connection = await this.withAny(async (any) => any);
-    const batched = highestCommonVersion(connection.versions, 'FindCoordinator') >= 4;
-    const response = await connection.request('FindCoordinator', {
-      keyType: 0,
-      ...(batched ? { coordinatorKeys: [groupId] } : { key: groupId }),
-    });
-    const coordinator = batched ? response.coordinators[0] : response;
-    if (coordinator === undefined || coordinator.errorCode !== ERROR_CODES.NONE) {
-      const code = coordinator?.errorCode ?? ERROR_CODES.UNKNOWN_SERVER_ERROR;
-      throw new UpstreamError(
-        'rejected',
-        `Cannot find the upstream coordinator of group "${groupId}": ${formatErrorCode(code)}`,
-      );
-    }
-    await this.#deps.clusterMap.addNodes([coordinator]);
-    // Clearing bounds the cache's size and costs only repeated lookups.
-    if (this.coordinators.size >= 100_000) this.coordinators.clear();
-    this.coordinators.set(groupId, coordinator.nodeId);
-    return coordinator.nodeId;
-  }
-
-  /** Drops the cached coordinator. Call this after a coordinator error or connection failure. */
-  forgetCoordinator(groupId: string): void {
-    this.coordinators.delete(groupId);
   }
 
   /** Refreshes the broker list. Concurrent calls share one request. */
@@ -204,8 +168,12 @@ export class UpstreamPool {
 
   #endpointOf(nodeId: number): Endpoint {
     const node = this.#deps.clusterMap.node(nodeId);
-    if (node !== undefined) return this.#endpointAt(node);
-    throw new UpstreamError('unreachable', `Upstream broker ${nodeId} is not known`);
+    if (node === undefined) {
+      throw new UpstreamError('unreachable', `Upstream broker ${nodeId} is not known`);
+    }
+    const endpoint = this.#endpointAt(node);
+    endpoint.isAdvertised = true;
+    return endpoint;
   }
 
   #endpointAt(address: Address): Endpoint {
@@ -300,7 +268,7 @@ export class UpstreamPool {
     const fallbacks = new Set(this.#fallbackEndpoints());
     for (const [key, endpoint] of this.#endpoints) {
       if (live.has(endpoint)) continue;
-      if (endpoint.isSuspect) endpoint.closeOwnConnections();
+      if (endpoint.isAdvertised && endpoint.isSuspect) endpoint.closeAllConnections();
       if (endpoint.isIdle && !fallbacks.has(endpoint)) this.#endpoints.delete(key);
     }
   }

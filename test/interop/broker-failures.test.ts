@@ -35,9 +35,8 @@ describe('an exactly-once application on three brokers, with default Headgate se
     return connection.request(name, body).finally(() => connection.close());
   }
 
-  /** Restarts a broker and waits until all replicas are in sync, as an operator would. */
-  async function restart(brokerId: number): Promise<void> {
-    await cluster.restart(brokerId);
+  /** The cluster tolerates the next failure only once the last broker has caught up. */
+  async function waitForReplicas(): Promise<void> {
     for (;;) {
       const { topics } = await request('Metadata', { topics: null });
       const partitions = topics.flatMap((topic) => topic.partitions);
@@ -100,22 +99,18 @@ describe('an exactly-once application on three brokers, with default Headgate se
   });
 
   it('keeps processing through a rolling restart', async () => {
-    for (const brokerId of BROKER_IDS) await restart(brokerId);
+    for (const brokerId of BROKER_IDS) {
+      await cluster.restart(brokerId);
+      await waitForReplicas();
+    }
     await workload.catchUp();
-  });
-
-  it("keeps processing after the group's upstream coordinator is killed", async () => {
-    const killed = await coordinatorId();
-    await cluster.kill(killed);
-    await workload.catchUp();
-    expect(await coordinatorId()).not.to.equal(killed);
-    await restart(killed);
   });
 
   it('keeps processing and accepts new clients while a partition leader hangs', async () => {
     const { topics } = await request('Metadata', { topics: [{ name: 'in' }] });
     const leaders = topics.flatMap(({ partitions }) => partitions.map(({ leaderId }) => leaderId));
-    await cluster.pause(Math.min(...leaders));
+    const hung = Math.min(...leaders);
+    await cluster.pause(hung);
     // One connection per broker takes the rotation past the hung one.
     await Promise.all(
       BROKER_IDS.map(() => request('Metadata', { topics: [] }, RESPONSE_TIMEOUT_MS)),
@@ -124,6 +119,15 @@ describe('an exactly-once application on three brokers, with default Headgate se
     expect([...headgate.out, ...headgate.err].join('\n')).not.to.include(
       'Upstream cannot be reached',
     );
+    await cluster.resume(hung);
+    await waitForReplicas();
+  });
+
+  it("keeps processing after the group's upstream coordinator is killed", async () => {
+    const killed = await coordinatorId();
+    await cluster.kill(killed);
+    await workload.catchUp();
+    expect(await coordinatorId()).not.to.equal(killed);
   });
 
   it('has counted every record exactly once', async () => {

@@ -130,7 +130,8 @@ describe('UpstreamClient', () => {
       expect(counts('DeleteGroups')).to.deep.equal([1, 1, 0]);
     });
 
-    it('abandons a hung coordinator as soon as the cluster drops it', async () => {
+    it('abandons a hung broker, also for clients, as soon as the cluster drops it', async () => {
+      const client = await pool.openForClient(1, { name: 'c', version: '1' });
       await deleteGroup();
       hangBroker(cluster.broker(1));
       const deleting = deleteGroup();
@@ -141,6 +142,7 @@ describe('UpstreamClient', () => {
       await pool.probeAll();
       await deleting;
       expect(counts('DeleteGroups')).to.deep.equal([2, 1, 0]);
+      expect(client.isOpen).to.equal(false);
     });
 
     it('reports a denied lookup as forbidden', async () => {
