@@ -18,6 +18,7 @@ import {
   isIntermediateKnown,
 } from '../warmup/intermediate.ts';
 import { endpointMap } from './endpoints.ts';
+import { remainingIntervalMs } from './initial-delay.ts';
 import {
   deniedTopics,
   heartbeatResponse,
@@ -81,7 +82,7 @@ export function concludeHeartbeat(
     repeats: context.behaviour.repeatTasksUntilAcknowledged,
   });
   const { handoverHeartbeatIntervalMs } = context.coordinator;
-  const { heartbeatIntervalMs } = context.settings;
+  const heartbeatIntervalMs = remainingIntervalMs(builder, request, statuses);
   const onShortInterval =
     handoverHeartbeatIntervalMs > 0 &&
     isInHandover(after, statuses, delay, expectsTasksSoon(builder, memberId)) &&

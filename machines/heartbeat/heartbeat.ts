@@ -39,6 +39,7 @@ import { adoptTopology, refreshTopology, validatedEpoch } from '../topology/topo
 import { recordReport } from '../warmup/cached-refinement.ts';
 import { maybeAdvanceWarmups } from '../warmup/intermediate.ts';
 import { concludeHeartbeat } from './conclude.ts';
+import { startInitialDelay } from './initial-delay.ts';
 import { decideLeave, recordShutdownRequest } from './leave.ts';
 import { updateTarget } from './target.ts';
 import { validateHeartbeat, validateOwnedTasks, validateTaskOffsets } from './validate.ts';
@@ -181,7 +182,7 @@ function processHeartbeat(
   recordTaskOffsets(builder, request, client);
   // A heartbeat bumps the group epoch at most once.
   if (!bumpIfNeeded(builder, reasons, metadataHash)) maybeAdvanceWarmups(builder, memberId);
-  if (joined && wasEmpty) startInitialDelay(builder);
+  if (joined && wasEmpty) startInitialDelay(builder, request);
 
   // Update transient state now, even if the response is deferred, so that a failed write rolls it
   // back too.
@@ -222,17 +223,6 @@ function updateTopology(
   const { metadataHash, reason } = refreshTopology(builder, adopted !== undefined);
   if (reason !== undefined) reasons.push(reason);
   return metadataHash;
-}
-
-function startInitialDelay(builder: DecisionBuilder): void {
-  const { initialRebalanceDelayMs } = builder.context.settings;
-  if (initialRebalanceDelayMs > 0 && !builder.transient.inInitialDelay) {
-    builder.updateTransient({ inInitialDelay: true });
-    builder.addEffect({ type: 'armInitialDelay', delayMs: initialRebalanceDelayMs });
-    builder.explain(
-      `The first assignment is delayed by ${initialRebalanceDelayMs} ms to let more members join`,
-    );
-  }
 }
 
 /** Kafka discards the bump made by the join that creates the group, as does the kafka profile. */

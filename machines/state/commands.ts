@@ -37,6 +37,8 @@ export type HeartbeatRequest = {
   readonly shutdownApplication: boolean;
   /** The topics that match the topology's source patterns, if it has any. Added by the server. */
   readonly patternSearch?: PatternSearch | undefined;
+  /** How long the group waited for its placeholder before this join. Added by the gateway. */
+  readonly waitedMs?: number;
 };
 
 export type StatusName =

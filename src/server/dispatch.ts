@@ -54,6 +54,8 @@ export type IncomingRequest = {
   readonly bodyOffset: number;
   readonly connection: ClientConnection;
   readonly errorCounter: ErrorCounter;
+  /** Set by the gateway on a streams group join: how long the group's placeholder took to join. */
+  readonly waitedMs?: number;
   readonly limits: RequestLimits;
 };
 

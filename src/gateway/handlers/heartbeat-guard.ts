@@ -93,7 +93,10 @@ export class HeartbeatGuard {
     // Later requests wait only for the dispatch. Wrapping the response in an object keeps this
     // promise from waiting for it too.
     const dispatched = withTimeout(clock, UPSTREAM_TIMEOUT_MS, ready).then((outcome = WAITING) => {
-      if (outcome === 'ready') return { response: this.deps.local(request) };
+      if (outcome === 'ready') {
+        const waitedMs = this.deps.placeholders.joinDurationMs(groupId);
+        return { response: this.deps.local(isJoin ? { ...request, waitedMs } : request) };
+      }
       // Keep the member's session alive while it retries.
       if (!isJoin) this.deps.coordinator().extendSession(groupId, memberId);
       return { response: errorResponse(request, ...outcome) };

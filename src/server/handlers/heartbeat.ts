@@ -94,10 +94,12 @@ export function handleHeartbeat(
       topics.ensureKnown(requiredTopics(request.topology)),
       searchPatterns(request.topology, dependencies),
     ]);
+    const { waitedMs } = incoming;
+    const join = waitedMs === undefined ? request : { ...request, waitedMs };
     // Wrap the promise, so that the connection is held only until the heartbeat is submitted.
     const submitted = lookups.then(([, patternSearch]) => ({
       pending: coordinator.heartbeat(
-        patternSearch === undefined ? request : { ...request, patternSearch },
+        patternSearch === undefined ? join : { ...join, patternSearch },
         client,
       ),
     }));
