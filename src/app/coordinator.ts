@@ -315,6 +315,7 @@ async function startAdmin(
     listen: config.admin,
     coordinator: dependencies.router,
     journal: dependencies.storage.journal,
+    backup: dependencies.storage.backup,
     metrics: dependencies.metrics,
     upstreamReached: () => dependencies.mode.isReachable(),
     addresses: () => dependencies.listeners.addresses(),

@@ -73,7 +73,8 @@ export class LevelJournal implements JournalPort, JournalReader {
   #sizePruner: SizePruner | undefined;
   readonly #pending = new WriteBuffer();
   readonly #droppedByGroup = new PrunedEntries();
-  #dropped = 0;
+  /** The number of entries dropped since the last warning, or undefined while writes succeed. */
+  #dropped: number | undefined;
   #cancelTimer: (() => void) | undefined;
   #flushing: Promise<void> | undefined;
   #closed = false;
@@ -166,10 +167,10 @@ export class LevelJournal implements JournalPort, JournalReader {
         await this.#pruneByAge(pruneMax);
         await this.#pruneBySize(pruneMax);
       }
-      if (this.#dropped === 0) return;
+      if (this.#dropped === undefined) return;
       await this.#persist(await this.#droppedByGroup.takeChanges(this.#keyValues), this.#totals);
       this.#log.info({ dropped: this.#dropped }, 'Journal writes resumed');
-      this.#dropped = 0;
+      this.#dropped = undefined;
     } catch (thrown) {
       // The pruner may have counted changes that were not stored.
       this.#sizePruner = undefined;
@@ -182,8 +183,8 @@ export class LevelJournal implements JournalPort, JournalReader {
 
   /** Counts dropped entries, and warns only once until a flush succeeds. */
   #drop(entries: readonly JournalEntry[], reason: string): void {
-    if (this.#dropped === 0) this.#log.warn({ reason }, 'Dropping journal entries');
-    this.#dropped += entries.length;
+    if (this.#dropped === undefined) this.#log.warn({ reason }, 'Dropping journal entries');
+    this.#dropped = (this.#dropped ?? 0) + entries.length;
     for (const entry of entries) this.#droppedByGroup.add(entry);
   }
 

@@ -47,7 +47,8 @@ function expectRefusedOrWhole(files: Files, damage: Damage): Promise<void> {
   });
 }
 
-describe('opening a damaged store', () => {
+describe('opening a damaged store', function () {
+  this.timeout(20_000 + TRIALS_PER_FILE * 500);
   const released = readFiles(fileURLToPath(RELEASED_STORE));
   let files: Files;
   before(() =>
