@@ -24,7 +24,7 @@ export class TaskIndex {
   readonly ranges: readonly TaskRange[];
   readonly #byId: ReadonlyMap<string, TaskRange>;
   /** Caches the last lookup, because task lists and reports are grouped by subtopology. */
-  #last: TaskRange = { subtopologyId: '', first: 0, taskCount: 0 };
+  #last: TaskRange | undefined;
 
   /** @param subtopologies Must be sorted by id. */
   constructor(subtopologies: Subtopologies) {
@@ -50,7 +50,7 @@ export class TaskIndex {
 
   /** Returns undefined if the subtopology is unknown or stateless. */
   rangeOf(subtopologyId: string): TaskRange | undefined {
-    if (subtopologyId === this.#last.subtopologyId) return this.#last;
+    if (subtopologyId === this.#last?.subtopologyId) return this.#last;
     const range = this.#byId.get(subtopologyId);
     if (range !== undefined) this.#last = range;
     return range;

@@ -6,6 +6,7 @@ import type { HostPort } from '../config/host-port.ts';
 import { systemClock } from '../lib/clock.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { HttpError } from './http-error.ts';
+import { HEADER_BYTES_MAX } from './request-limits.ts';
 import { type AdminSources, type HttpResponse, handleAdminRequest } from './routes.ts';
 import type { ErrorResponse } from './views.ts';
 
@@ -33,7 +34,6 @@ const STREAM_IDLE_TIMEOUT_MS = 30_000;
 const STREAM_TIMEOUT_MS = 30 * 60_000;
 const HEADERS_TIMEOUT_MS = 5_000;
 const KEEP_ALIVE_MS = 5_000;
-const HEADER_BYTES_MAX = 8 * 1_024;
 const CONNECTIONS_MAX = 100;
 const CLOSE_GRACE_MS = 1_000;
 

@@ -1,3 +1,4 @@
+import { escapeDot } from '../lib/escape.ts';
 import { type Arrow, type ChartDrawing, type Frame, wrapLabel } from './chart-drawing.ts';
 import type { ChartModel, ChartState } from './chart-model.ts';
 
@@ -9,6 +10,7 @@ const STATE_FILL = '#eef4fb';
 const STATE_LINE = '#3b6ea5';
 const MARK_FILL = '#ffd479';
 const MARK_LINE = '#b7791f';
+const MARK_LENGTH_MAX = 200;
 
 /** Renders a diagram as Graphviz DOT. States run from left to right in definition order. */
 export function chartDot({ model, title, arrows, frames }: ChartDrawing): string {
@@ -30,7 +32,7 @@ function stateLine({ name, final, note }: ChartState, { marks }: ChartModel): st
   const mark = marks[name];
   const captions = [
     ...(note === null ? [] : wrapLabel(`(${note})`)),
-    ...(mark === undefined ? [] : [mark]),
+    ...(mark === undefined ? [] : [truncate(mark)]),
   ];
   const attributes = [
     `label=${captions.length === 0 ? quote(name) : label([name, ...captions])}`,
@@ -84,14 +86,18 @@ function colored(color: string): string {
 }
 
 function quote(text: string): string {
-  return `"${escapeText(text)}"`;
+  return `"${escapeDot(text)}"`;
 }
 
 /** Builds a multi-line label, padded so that the text does not touch its arrow. */
 function label(lines: readonly string[]): string {
-  return `"${lines.map((line) => `  ${escapeText(line)}  `).join('\\n')}"`;
+  return `"${lines.map((line) => `  ${escapeDot(line)}  `).join('\\n')}"`;
 }
 
-function escapeText(text: string): string {
-  return text.replace(/[\\"]/g, '\\$&').replaceAll('\n', ' ');
+/** Graphviz cannot lay out very wide nodes, and an id can have thousands of characters. */
+function truncate(text: string): string {
+  const characters = [...text];
+  return characters.length > MARK_LENGTH_MAX
+    ? `${characters.slice(0, MARK_LENGTH_MAX).join('')}…`
+    : text;
 }

@@ -1,3 +1,4 @@
+import { escapeMermaid } from '../lib/escape.ts';
 import type { ChartDrawing } from './chart-drawing.ts';
 
 /**
@@ -9,16 +10,18 @@ export function chartMermaid({ model, title, arrows, frames }: ChartDrawing): st
   const lines = [
     'classDef anyOf fill:none,stroke-dasharray:4',
     `[*] --> ${model.initial}`,
-    ...arrows.map(({ from, to, label }) => `${from} --> ${to} : ${sanitize(label)}`),
+    ...arrows.map(({ from, to, label }) => `${from} --> ${to} : ${escapeMermaid(label)}`),
     ...frames.flatMap(({ states, to, label }, depth) => [
       `state "any of ${states.join(', ')}" as frame${depth}`,
       `class frame${depth} anyOf`,
-      `frame${depth} --> ${to} : ${sanitize(label)}`,
+      `frame${depth} --> ${to} : ${escapeMermaid(label)}`,
     ]),
     ...model.states.filter(({ final }) => final).map(({ name }) => `${name} --> [*]`),
     ...model.states.flatMap(({ name, note }) => {
       const notes = [note, model.marks[name]].filter((text) => typeof text === 'string');
-      return notes.length === 0 ? [] : [`note right of ${name} : ${sanitize(notes.join(', '))}`];
+      return notes.length === 0
+        ? []
+        : [`note right of ${name} : ${escapeMermaid(notes.join(', '))}`];
     }),
     ...(marked.length === 0
       ? []
@@ -27,10 +30,5 @@ export function chartMermaid({ model, title, arrows, frames }: ChartDrawing): st
           `class ${marked.join(',')} now`,
         ]),
   ];
-  return `---\ntitle: ${sanitize(title)}\n---\nstateDiagram-v2\n${lines.map((line) => `  ${line}\n`).join('')}`;
-}
-
-/** Replaces the characters that end a label in Mermaid. */
-function sanitize(text: string): string {
-  return text.replaceAll(':', ' -').replaceAll(';', ',').replaceAll('\n', ' ');
+  return `---\ntitle: ${JSON.stringify(title)}\n---\nstateDiagram-v2\n${lines.map((line) => `  ${line}\n`).join('')}`;
 }

@@ -1,5 +1,6 @@
 import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
+import { HEADER_BYTES_MAX } from '../admin/request-limits.ts';
 import type { ErrorResponse } from '../admin/views.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { CommandError } from './command-io.ts';
@@ -45,6 +46,11 @@ export async function* streamAdmin(admin: HostPort, path: string): AsyncGenerato
 }
 
 function responseError(admin: HostPort, status: number, body: unknown): CommandError {
+  if (status === 431) {
+    return new CommandError(
+      `The id is too long for the admin API: the URL and headers are limited to ${HEADER_BYTES_MAX} bytes`,
+    );
+  }
   const reason = isErrorResponse(body)
     ? body.error
     : `Unexpected response with HTTP status ${status}`;

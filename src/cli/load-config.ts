@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Config } from '../config/config.ts';
 import { ConfigError, type ConfigIssue, resolveConfig } from '../config/resolve.ts';
+import { decodeText } from '../lib/decode-text.ts';
 import type { CommandIo } from './command-io.ts';
 import { describeReadError } from './output/file-errors.ts';
 
@@ -46,7 +47,7 @@ export function loadConfig(
 function readProperties(file: string | undefined, issues: ConfigIssue[]) {
   if (file === undefined) return undefined;
   try {
-    return { file, text: readFileSync(file, 'utf8') };
+    return { file, text: decodeText(readFileSync(file)) };
   } catch (error) {
     issues.push({
       key: `Cannot read ${file}`,
@@ -63,11 +64,16 @@ function parseSetFlags(
   issues: ConfigIssue[],
 ): readonly (readonly [string, string])[] {
   const entries: [string, string][] = [];
-  for (const text of texts) {
+  for (const [index, text] of texts.entries()) {
     const separator = text.indexOf('=');
     if (separator > 0) entries.push([text.slice(0, separator).trim(), text.slice(separator + 1)]);
     else
-      issues.push({ key: '--set', location: 'command line', actual: text, expected: 'key=value' });
+      issues.push({
+        key: '--set',
+        location: `command line, occurrence ${index + 1}`,
+        actual: null,
+        expected: 'key=value',
+      });
   }
   return entries;
 }

@@ -23,7 +23,7 @@ import {
   connectToCoordinator,
   DEFAULT_BOOTSTRAP_TEXT,
 } from './groups/connect.ts';
-import { configureGroup, type GroupConfigFlags } from './groups/group-config.ts';
+import { configureGroup, type GroupConfigFlags, parseChanges } from './groups/group-config.ts';
 import {
   deleteGroups,
   describeGroup,
@@ -35,6 +35,7 @@ import {
 } from './groups/groups.ts';
 import { fetchJournal, formatJournal, formatPruned } from './groups/why.ts';
 import type { ConfigFlags } from './load-config.ts';
+import { redactUsageError } from './output/redact-usage-error.ts';
 import { formatJson } from './output/table.ts';
 import { type PrintConfigFlags, printConfig } from './print-config.ts';
 import { serve } from './serve.ts';
@@ -50,7 +51,11 @@ export function buildProgram(io: CommandIo): Command {
       'A Kafka Streams group coordinator (KIP-1071) that runs standalone or as a gateway to a Kafka cluster.',
     )
     .version(VERSION, '--version', 'print the version')
-    .configureOutput({ writeOut: io.out, writeErr: io.err })
+    .configureOutput({
+      writeOut: io.out,
+      writeErr: io.err,
+      outputError: (message, write) => write(redactUsageError(message)),
+    })
     .exitOverride()
     .enablePositionalOptions()
     .showHelpAfterError('(use --help for usage)');
@@ -162,12 +167,12 @@ function addGroups(program: Command, io: CommandIo): void {
   addSubcommand('config <group>', "show or change a group's configuration")
     .addOption(listOption('--set <key=value>', 'override a setting for this group (repeatable)'))
     .addOption(listOption('--unset <key>', 'remove an override (repeatable)'))
-    .action((group: string, flags: GroupsFlags & Partial<GroupConfigFlags>) =>
-      withClient(flags, ({ client, ...options }) => {
-        const { set = [], unset = [] } = flags;
-        return configureGroup(client, group, { ...options, set, unset });
-      }),
-    );
+    .action((group: string, flags: GroupsFlags & Partial<GroupConfigFlags>) => {
+      const changes = parseChanges(flags);
+      return withClient(flags, ({ client, ...options }) =>
+        configureGroup(client, group, { ...options, changes }),
+      );
+    });
   addWhy(groups, io);
 }
 
@@ -268,7 +273,7 @@ function optionalAdminOption(): Option {
 function bootstrapOption(): Option {
   const description = `Kafka address of the coordinator (default: found through --admin, or ${DEFAULT_BOOTSTRAP_TEXT})`;
   return new Option('--bootstrap <host:port,..>', description).argParser((text: string) =>
-    text.split(',').map(parseAddress),
+    text.replace(/,\s*$/, '').split(',').map(parseAddress),
   );
 }
 

@@ -1,7 +1,7 @@
 import { CommanderError } from 'commander';
-import { ConfigError } from '../config/resolve.ts';
+import { ConfigError, formatIssue } from '../config/resolve.ts';
+import { escapeLine, escapeText } from '../lib/escape.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from './command-io.ts';
-import { escapeText } from './output/escape.ts';
 import { buildProgram } from './program.ts';
 
 /** Errors caused by the environment and not by a bug. They are printed without a stack trace. */
@@ -42,7 +42,7 @@ function reportError(error: unknown, io: CommandIo): number {
   if (error instanceof ConfigError) {
     const count = error.issues.length;
     io.err(`Invalid configuration (${count === 1 ? '1 error' : `${count} errors`}):\n`);
-    for (const line of error.message.split('\n')) io.err(`  ${line}\n`);
+    for (const issue of error.issues) io.err(`  ${escapeLine(formatIssue(issue))}\n`);
     return EXIT_USAGE;
   }
   if (error instanceof CommandError) {

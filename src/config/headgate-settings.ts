@@ -35,8 +35,13 @@ function parseAdminPort(text: string): AdminPort | undefined {
   return text.toLowerCase() === 'off' ? 'off' : integerRange(0, port.max).parse(text);
 }
 
+/** Allows a trailing comma, as Kafka clients do in `bootstrap.servers`. */
+function splitAddresses(text: string): readonly string[] {
+  return splitList(text.replace(/(?<=.),$/, ''));
+}
+
 function parseHostPorts(text: string): readonly HostPort[] | undefined {
-  const addresses = splitList(text).map(parseHostPort);
+  const addresses = splitAddresses(text).map(parseHostPort);
   return addresses.every((address) => address !== undefined && address.port > 0)
     ? (addresses as readonly HostPort[])
     : undefined;
@@ -48,7 +53,7 @@ export type GatewayAddresses = ReadonlyMap<number, HostPort>;
 function parseGatewayAddresses(text: string): GatewayAddresses | undefined {
   const addresses = new Map<number, HostPort>();
   const usedAddresses = new Set<string>();
-  for (const entry of splitList(text)) {
+  for (const entry of splitAddresses(text)) {
     const [, id, addressText = ''] = /^(\d{1,10})=(.+)$/.exec(entry) ?? [];
     const address = parseHostPort(addressText);
     const nodeId = Number(id);
@@ -168,6 +173,8 @@ export const headgateSettings = {
       type: 'list',
       allowed: 'a comma-separated list of host:port pairs',
       parse: parseHostPorts,
+      diagnose: (text) =>
+        text.includes('://') ? 'the only supported prefix is PLAINTEXT://' : undefined,
       format: (addresses) => addresses.map(formatHostPort).join(','),
     },
     'The bootstrap servers of the upstream Kafka cluster. If set, Headgate runs as a gateway; otherwise it runs standalone.',

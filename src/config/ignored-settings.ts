@@ -131,10 +131,22 @@ export const ignoredSettings: readonly string[] = NAMES.trim().split(/\s+/).sort
 
 const known = new Set(ignoredSettings);
 
+/** The namespaces of Kafka distributions and broker plugins. */
+const VENDOR_PREFIX =
+  /^(confluent|kafka\.rest|ldap|strimzi|cruise\.control|rsm\.config|rlmm\.config)\./;
+
+/** Kafka's authorizers read these settings, which the broker itself does not define. */
+const AUTHORIZER_SETTINGS = ['super.users', 'allow.everyone.if.no.acl.found'];
+
 /**
  * Tests for a Kafka broker setting that Headgate ignores, including the prefixed forms
  * `listener.name.<name>.<setting>` and `config.providers.<name>.<setting>`.
  */
 export function isIgnoredSetting(key: string): boolean {
-  return known.has(key) || /^(listener\.name|config\.providers)\.[^.]+\..+/.test(key);
+  return (
+    known.has(key) ||
+    AUTHORIZER_SETTINGS.includes(key) ||
+    VENDOR_PREFIX.test(key) ||
+    /^(listener\.name|config\.providers)\.[^.]+\..+/.test(key)
+  );
 }

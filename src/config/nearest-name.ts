@@ -1,8 +1,11 @@
 /**
  * Suggests the closest name to a misspelled one, ignoring case and preferring the first on a tie.
+ * A name that only adds a prefix to the input is preferred, if there is exactly one.
  * Returns undefined if every edit distance exceeds a third of the input's length.
  */
 export function nearestName(input: string, names: readonly string[]): string | undefined {
+  const completions = names.filter((name) => `.${name}`.endsWith(`.${input.toLowerCase()}`));
+  if (completions.length === 1) return completions[0];
   let best: string | undefined;
   let bestDistance = Math.floor(input.length / 3) + 1;
   for (const name of names) {

@@ -8,6 +8,16 @@ export class PropertiesError extends Error {
   }
 }
 
+export type Property = {
+  readonly value: string;
+  /** The line on which the entry starts. */
+  readonly line: number;
+  /** The key, separator and value, with continued lines joined and escapes not decoded. */
+  readonly raw: string;
+  /** Whether the entry spans several lines. */
+  readonly isContinued: boolean;
+};
+
 /**
  * Parses the format of `java.util.Properties`, including comments, line continuations and escapes.
  * As in Java, the last of several equal keys wins and values keep their trailing whitespace.
@@ -15,41 +25,44 @@ export class PropertiesError extends Error {
  * @throws {PropertiesError} If `\u` is not followed by four hexadecimal digits, which is the only
  *   possible syntax error.
  */
-export function parseProperties(text: string): ReadonlyMap<string, string> {
-  const entries = new Map<string, string>();
-  for (const { line, content } of logicalLines(text)) {
-    const keyEnd = endOfKey(content);
-    const key = decodeEscapes(content.slice(0, keyEnd), line);
-    const value = content.slice(keyEnd).replace(/^[ \t\f]*[=:]?[ \t\f]*/, '');
-    entries.set(key, decodeEscapes(value, line));
+export function parseProperties(text: string): ReadonlyMap<string, Property> {
+  const entries = new Map<string, Property>();
+  for (const { line, raw, isContinued } of logicalLines(text)) {
+    const keyEnd = endOfKey(raw);
+    const key = decodeEscapes(raw.slice(0, keyEnd), line);
+    const value = decodeEscapes(raw.slice(keyEnd).replace(/^[ \t\f]*[=:]?[ \t\f]*/, ''), line);
+    entries.set(key, { value, line, raw, isContinued });
   }
   return entries;
 }
 
-type LogicalLine = { readonly line: number; readonly content: string };
-
-/** Joins continued lines and skips comments and blank lines. `line` is where each one starts. */
-function* logicalLines(text: string): Iterable<LogicalLine> {
+/** Joins continued lines and skips comments and blank lines. */
+function* logicalLines(text: string): Iterable<Omit<Property, 'value'>> {
   const lines = text.split(/\r\n|\r|\n/);
   for (let index = 0; index < lines.length; index++) {
     const first = index;
     let content = withoutIndent(lines[index]);
     if (content === '' || content.startsWith('#') || content.startsWith('!')) continue;
+    let raw = '';
     while (hasContinuation(content)) {
+      raw += content.slice(0, -1);
       index++;
-      content = content.slice(0, -1) + withoutIndent(lines[index]);
+      content = withoutIndent(lines[index]);
     }
-    yield { line: first + 1, content };
+    raw += content;
+    if (raw !== '') yield { line: first + 1, raw, isContinued: index > first };
   }
 }
 
+/** Also removes the byte order marks of concatenated files, and pasted no-break spaces. */
 function withoutIndent(line: string | undefined): string {
-  return line?.replace(/^[ \t\f]+/, '') ?? '';
+  return line?.trimStart() ?? '';
 }
 
 /** An odd number of trailing backslashes escapes the line break. */
 function hasContinuation(content: string): boolean {
-  const backslashes = /\\*$/.exec(content)?.[0].length ?? 0;
+  let backslashes = 0;
+  while (content.at(-1 - backslashes) === '\\') backslashes++;
   return backslashes % 2 === 1;
 }
 

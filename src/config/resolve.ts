@@ -1,6 +1,5 @@
-import { groupConfigs } from '../../machines/config/group-configs.ts';
 import type { Profile } from '../../machines/model/profile.ts';
-import { buildConfig, type Config, type ConfigSource } from './config.ts';
+import { buildConfig, type Config } from './config.ts';
 import { findConflicts } from './constraints.ts';
 import {
   isSettingName,
@@ -9,15 +8,26 @@ import {
   settingNames,
   settingsByName,
 } from './definitions.ts';
-import { ignoredSettings, isIgnoredSetting } from './ignored-settings.ts';
-import { nearestName } from './nearest-name.ts';
-import { PropertiesError, parseProperties } from './properties.ts';
+import {
+  type Entry,
+  type Environment,
+  environmentEntries,
+  type Flags,
+  fileEntries,
+  flagEntries,
+} from './entries.ts';
+import { isIgnoredSetting } from './ignored-settings.ts';
+import { PropertiesError } from './properties.ts';
+import { containsSecret } from './secrets.ts';
+import { exposureWarnings, requestedProtection } from './security-checks.ts';
+import { syntaxHints } from './syntax-hints.ts';
+import { describeUnknownSetting, ignoredSettingWarnings } from './unused-settings.ts';
 
 export type ConfigInput = {
   /** Command-line values by setting name. If a name is repeated, the last value wins. */
-  readonly flags?: Readonly<Record<string, string>> | readonly (readonly [string, string])[];
+  readonly flags?: Flags;
   /** Only variables that start with `HEADGATE_` are read. */
-  readonly environment?: Readonly<Record<string, string | undefined>>;
+  readonly environment?: Environment;
   /** The contents of a properties file, and its path. */
   readonly properties?: { readonly file: string; readonly text: string };
 };
@@ -26,9 +36,9 @@ export type ConfigInput = {
 export type ConfigIssue = {
   /** The setting's name as the user wrote it. */
   readonly key: string;
-  /** `command line`, `environment`, `default` or the path of the properties file. */
+  /** `command line`, `environment`, `default` or the properties file and line. */
   readonly location: string;
-  /** Null if the error does not concern a value. */
+  /** Null if the error does not concern a value, or if the value may be a secret. */
   readonly actual: string | null;
 } & (
   | {
@@ -66,7 +76,7 @@ export function formatIssue(issue: ConfigIssue): string {
  * Resolves and validates the configuration. The order of precedence is command line, environment,
  * properties file, default.
  *
- * @returns The configuration, and a warning that lists any ignored Kafka settings.
+ * @returns The configuration, and warnings about ignored settings and likely mistakes.
  * @throws {ConfigError} With all unknown keys, invalid values and conflicts between settings.
  */
 export function resolveConfig(input: ConfigInput): {
@@ -74,131 +84,105 @@ export function resolveConfig(input: ConfigInput): {
   readonly warnings: readonly string[];
 } {
   const issues: ConfigIssue[] = [];
-  const ignored = new Set<string>();
-  const entries = new Map<SettingName, Entry>();
+  const ignored = new Map<string, Entry>();
+  const entries = new Map<SettingName, ParsedEntry>();
   // Later sources override earlier ones. Overridden values are validated too, so that removing an
   // override cannot reveal an error.
   for (const entry of [
-    ...fileEntries(input.properties, issues),
+    ...parseFile(input.properties, issues),
     ...environmentEntries(input.environment ?? {}),
     ...flagEntries(input.flags ?? {}),
   ]) {
     if (isSettingName(entry.name)) entries.set(entry.name, parseEntry(entry, entry.name, issues));
-    else if (isIgnoredSetting(entry.name)) ignored.add(entry.key);
-    else issues.push(unknownSettingIssue(entry));
+    else if (isIgnoredSetting(entry.name)) ignored.set(entry.name, entry);
+    else issues.push({ ...describeUnknownSetting(entry), location: entry.location, actual: null });
   }
   const values = resolveValues(entries);
-  issues.push(...conflictIssues(values, entries));
+  issues.push(...conflictIssues(values, entries), ...protectionIssues(ignored));
   if (issues.length > 0) throw new ConfigError(issues);
-  return {
-    config: buildConfig(values, {
-      sourceOf: (name) => entries.get(name)?.source ?? 'default',
-      file: input.properties?.file,
-    }),
-    warnings:
-      ignored.size === 0
-        ? []
-        : [`Ignoring Kafka settings that do not apply to Headgate: ${formatNames(ignored)}`],
-  };
+  const config = buildConfig(values, {
+    sourceOf: (name) => entries.get(name)?.source ?? 'default',
+    file: input.properties?.file,
+  });
+  const warnings = [
+    ...ignoredSettingWarnings([...ignored.values()]),
+    ...[...entries.values()].flatMap((entry) =>
+      syntaxHints(entry).map((hint) => `Check ${entry.key} (${entry.location}): ${hint}`),
+    ),
+    ...exposureWarnings(config),
+  ];
+  return { config, warnings };
 }
 
-/** One occurrence of a setting. `name` is its canonical name and `key` is the user's spelling. */
-type Entry = {
-  readonly name: string;
-  readonly key: string;
-  readonly text: string;
-  readonly source: ConfigSource;
-  readonly location: string;
-  /** Undefined before parsing, and if the text is invalid. */
-  readonly parsed?: { readonly value: unknown } | undefined;
+type ParsedEntry = Entry & {
+  /** Undefined if the text is invalid. */
+  readonly parsed: { readonly value: unknown } | undefined;
 };
 
-function* fileEntries(
-  properties: ConfigInput['properties'],
-  issues: ConfigIssue[],
-): Iterable<Entry> {
-  if (properties === undefined) return;
-  const { file, text } = properties;
+function parseFile(properties: ConfigInput['properties'], issues: ConfigIssue[]): readonly Entry[] {
+  if (properties === undefined) return [];
   try {
-    for (const [name, value] of parseProperties(text)) {
-      yield { name, key: name, text: value, source: 'file', location: file };
-    }
+    return fileEntries(properties.file, properties.text);
   } catch (error) {
     if (!(error instanceof PropertiesError)) throw error;
-    const location = `${file}, line ${error.line}`;
+    const location = `${properties.file}, line ${error.line}`;
     issues.push({ key: 'Syntax error', location, actual: null, reason: error.message });
+    return [];
   }
 }
 
-const ENVIRONMENT_PREFIX = 'HEADGATE_';
-
-function environmentKey(name: string): string {
-  return ENVIRONMENT_PREFIX + name.toUpperCase().replaceAll('.', '_');
-}
-
-const nameByEnvironmentKey = new Map<string, string>(
-  [...ignoredSettings, ...settingNames].map((name) => [environmentKey(name), name]),
-);
-
-function* environmentEntries(
-  environment: NonNullable<ConfigInput['environment']>,
-): Iterable<Entry> {
-  for (const [key, text] of Object.entries(environment)) {
-    if (!key.startsWith(ENVIRONMENT_PREFIX) || text === undefined) continue;
-    const guess = key.slice(ENVIRONMENT_PREFIX.length).toLowerCase().replaceAll('_', '.');
-    const name = nameByEnvironmentKey.get(key) ?? guess;
-    yield { name, key, text, source: 'environment', location: 'environment' };
+function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[]): ParsedEntry {
+  const { key, location, text } = entry;
+  // Accepted values appear in logs and in DescribeConfigs, so hiding this one here is not enough.
+  if (containsSecret(text) || includesNextSetting(entry)) {
+    const reason =
+      'the value appears to contain credentials or another setting. Remove them, or check for a trailing backslash or a missing line break.';
+    issues.push({ key, location, actual: null, reason });
+    return { ...entry, parsed: undefined };
   }
-}
-
-function* flagEntries(flags: NonNullable<ConfigInput['flags']>): Iterable<Entry> {
-  const entries = Symbol.iterator in flags ? flags : Object.entries(flags);
-  for (const [name, text] of entries) {
-    yield { name, key: name, text, source: 'flag', location: 'command line' };
-  }
-}
-
-function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[]): Entry {
-  const setting = settingsByName[name];
-  const parsed = setting.parse(entry.text.trim());
-  if (parsed === undefined) {
-    const { key, location, text } = entry;
-    const unit = setting.unit === undefined ? '' : ` (${setting.unit})`;
-    const detail = setting.diagnose?.(text.trim());
-    issues.push({ key, location, actual: text, expected: setting.allowed + unit, detail });
-  }
+  const parsed = settingsByName[name].parse(text.trim());
+  if (parsed === undefined) issues.push(invalidValueIssue(entry, name));
   return { ...entry, parsed };
 }
 
-/** Two-segment prefixes that several settings share, such as `group.streams.`. */
-const commonPrefixes: readonly string[] = [
-  ...new Set(settingNames.flatMap((name) => /^.+?\..+?\./.exec(name) ?? [])),
-].filter((prefix) => settingNames.filter((name) => name.startsWith(prefix)).length > 1);
+function includesNextSetting({ name, text, property }: Entry): boolean {
+  const isMultiline = property?.isContinued === true || text.includes('\n');
+  // The entries of assignors.modules have the same form as settings.
+  return isMultiline && name !== 'assignors.modules' && /\.[a-z]+\s*=/.test(text);
+}
 
-function unknownSettingIssue({ key, name, location, text, source }: Entry): ConfigIssue {
-  const groupConfig = groupConfigs.get(name);
-  if (groupConfig !== undefined) {
-    const { brokerConfig } = groupConfig;
-    const brokerHint = isSettingName(brokerConfig) ? `, or set ${brokerConfig} for all groups` : '';
-    const reason = `this is a per-group setting. Use "headgate groups config GROUP --set"${brokerHint}.`;
-    return { key, location, actual: text, reason };
+function invalidValueIssue(entry: Entry, name: SettingName): ConfigIssue {
+  const { key, location, text, property } = entry;
+  const { allowed, unit, diagnose } = settingsByName[name];
+  const expected = unit === undefined ? allowed : `${allowed} (${unit})`;
+  if (property?.isContinued) {
+    return {
+      key,
+      location,
+      actual: null,
+      expected,
+      detail: 'the value continues on the next line',
+    };
   }
-  const formatName = source === 'environment' ? environmentKey : (known: string) => known;
-  const nearest = nearestName(name, settingNames) ?? nearestName(name, ignoredSettings);
-  const prefix = nearestName(/^.+?\..+?\./.exec(name)?.[0] ?? '', commonPrefixes);
-  const hint =
-    nearest !== undefined
-      ? `. Did you mean ${formatName(nearest)}?`
-      : prefix !== undefined
-        ? `. Did you mean a name that starts with "${formatName(prefix)}"?`
-        : '';
-  return { key, location, actual: text, reason: `unknown setting${hint}` };
+  const mayContainSecret = /@|\.[a-z]+\s*=/.test(text);
+  if (mayContainSecret) return { key, location, actual: null, expected };
+  const detail = syntaxHints(entry)[0] ?? diagnose?.(text.trim());
+  return { key, location, actual: text, expected, detail };
+}
+
+function* protectionIssues(ignored: ReadonlyMap<string, Entry>): Iterable<ConfigIssue> {
+  for (const entry of ignored.values()) {
+    const protection = requestedProtection(entry, ignored);
+    if (protection === undefined) continue;
+    const reason = `this setting requests ${protection}, which Headgate does not provide. To run without it, remove the setting or override it with an empty value.`;
+    yield { key: entry.key, location: entry.location, actual: null, reason };
+  }
 }
 
 /**
  * Uses the default for unset and invalid values, so that validation can continue after an error.
  */
-function resolveValues(entries: ReadonlyMap<SettingName, Entry>): SettingValues {
+function resolveValues(entries: ReadonlyMap<SettingName, ParsedEntry>): SettingValues {
   const profile = (entries.get('protocol.profile')?.parsed?.value ?? 'kip') as Profile;
   const values = settingNames.map((name) => {
     const parsed = entries.get(name)?.parsed;
@@ -219,7 +203,7 @@ function withCustomAssignors(values: SettingValues): SettingValues {
 
 function* conflictIssues(
   values: SettingValues,
-  entries: ReadonlyMap<SettingName, Entry>,
+  entries: ReadonlyMap<SettingName, ParsedEntry>,
 ): Iterable<ConfigIssue> {
   const isInvalid = (name: SettingName) => {
     const entry = entries.get(name);
@@ -232,8 +216,4 @@ function* conflictIssues(
     const [key, location] = [entry?.key ?? name, entry?.location ?? 'default'];
     yield { key, location, actual, expected, detail };
   }
-}
-
-function formatNames(names: ReadonlySet<string>): string {
-  return [...names].sort().join(', ');
 }

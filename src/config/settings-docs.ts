@@ -17,8 +17,7 @@ Settings come from these sources, in order of precedence:
 If the configuration is invalid, Headgate reports every error and exits with code 2. Kafka broker settings that are not listed
 here are ignored with a warning.
 
-On Kubernetes, a service named \`headgate\` adds conflicting variables such as \`HEADGATE_PORT\` to pods. Set
-\`enableServiceLinks: false\` in the pod spec to prevent this.
+See [Configuration files](configuration.md) for the file syntax, security settings and secrets.
 
 | Label | Meaning |
 |---|---|

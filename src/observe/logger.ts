@@ -2,6 +2,7 @@ import { pino, stdSerializers, stdTimeFunctions } from 'pino';
 import pretty from 'pino-pretty';
 import type { Log } from '../../actors/ports.ts';
 import type { LogConfig } from '../config/config.ts';
+import { escapeLine, escapeText } from '../lib/escape.ts';
 
 /** A buffered log. Call `flush` before the process exits. */
 export type Logger = { readonly log: Log; flush(): void };
@@ -9,6 +10,15 @@ export type Logger = { readonly log: Log; flush(): void };
 const STANDARD_ERROR = 2;
 /** Log lines are dropped while this many bytes are waiting to be written. */
 const BUFFER_BYTES_MAX = 8 * 1_024 * 1_024;
+
+/** The pretty printer decodes each JSON line, so the strings inside it need their own escaping. */
+function escapeFields(line: string): string {
+  const escaped = JSON.stringify(JSON.parse(line), (key, value: unknown) => {
+    if (typeof value !== 'string') return value;
+    return key === 'stack' ? escapeText(value) : escapeLine(value);
+  });
+  return `${escaped}\n`;
+}
 
 /**
  * Creates a logger that writes to standard error, as JSON lines or, with `log.pretty`, as text. The
@@ -29,6 +39,7 @@ export function createLogger(
     {
       level,
       base: null,
+      hooks: { streamWrite: isPretty ? escapeFields : escapeText },
       timestamp: stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
       serializers: { err: stdSerializers.err, error: stdSerializers.err },

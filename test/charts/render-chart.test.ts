@@ -160,6 +160,19 @@ describe('renderChart()', () => {
     });
   });
 
+  it('shows markup and control characters in an id as text', async () => {
+    const model = readChartModel(chart('group'), { Stable: '<b>&#27;\u001b\\N direction LR' });
+    expect(await renderChart(model, 'svg')).to.contain('&lt;b&gt;&amp;#27;\\u001b\\N direction LR');
+    expect(await renderChart(model, 'mermaid')).to.contain(
+      ' : #60;b#62;#38;#35;27#59;#92;u001b#92;N direction#32;LR\n',
+    );
+  });
+
+  it('truncates a long id in a drawing', async () => {
+    const model = readChartModel(chart('group'), { Stable: 'g'.repeat(32_000) });
+    expect(await renderChart(model, 'svg')).to.match(/[^g]g{200}…/);
+  });
+
   it('is deterministic', async () => {
     const model = readChartModel(chart('shard'));
     expect(await renderChart(model, 'svg')).to.equal(await renderChart(model, 'svg'));

@@ -36,6 +36,14 @@ describe('fetchAdmin()', () => {
     for (const server of servers.splice(0)) server.close();
   });
 
+  it('names the limit if an id is too long', async () => {
+    const admin = await listen(createHttpServer({ maxHeaderSize: 8_192 }));
+    expect(await rejectionOf(fetchAdmin(admin, `/${'g'.repeat(9_000)}`))).to.include({
+      message:
+        'The id is too long for the admin API: the URL and headers are limited to 8192 bytes',
+    });
+  });
+
   it('connects to a port that browsers block', async () => {
     const server = createHttpServer(({ url }, response) => response.end(JSON.stringify({ url })));
     const address = await listen(server, BLOCKED_PORTS);

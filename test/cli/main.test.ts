@@ -72,7 +72,7 @@ describe('the headgate executable', function () {
     expect([code, out]).to.deep.equal([2, '']);
     expect(err.split('\n')).to.deep.equal([
       'Invalid configuration (2 errors):',
-      '  a.b = "1" (command line): unknown setting',
+      '  a.b (command line): unknown setting',
       '  port = "x" (command line): expected an integer from 0 to 65535',
       '',
     ]);

@@ -136,7 +136,8 @@ describe('headgate serve', () => {
     expect(config?.upstream).to.include({ failFast: true });
     const warnings = io.log.lines.filter(({ level }) => level === 'warn');
     expect(warnings.map(({ text }) => text)).to.deep.equal([
-      'Ignoring Kafka settings that do not apply to Headgate: log.dirs',
+      'Ignoring Kafka settings that do not apply to Headgate: log.dirs (use data.dir)',
+      'host is not limited to loopback, and connections are neither authenticated nor encrypted. Restrict network access to it.',
     ]);
   });
 

@@ -2,7 +2,9 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { PropertiesError, parseProperties } from '../../src/config/properties.ts';
 
-const read = (text: string) => Object.fromEntries(parseProperties(text));
+const entriesOf = (text: string) =>
+  [...parseProperties(text)].map(([key, { value }]) => [key, value]);
+const read = (text: string) => Object.fromEntries(entriesOf(text));
 
 /** Formats an entry with every character as a Unicode escape. */
 function formatEntry(key: string, value: string): string {
@@ -63,9 +65,23 @@ describe('parseProperties()', () => {
     fc.assert(
       fc.property(fc.dictionary(text, text, { maxKeys: 6, noNullPrototype: true }), (entries) => {
         const file = Object.entries(entries).map(([key, value]) => formatEntry(key, value));
-        expect([...parseProperties(file.join('\n'))].sort()).to.deep.equal(
-          Object.entries(entries).sort(),
-        );
+        expect(entriesOf(file.join('\n')).sort()).to.deep.equal(Object.entries(entries).sort());
+      }),
+    );
+  });
+
+  it('reads the same value and counts lines wherever an entry is continued', () => {
+    const part = fc.string({ unit: fc.constantFrom('a', '#', '!', '=', ':', '\\', 'u', 'é') });
+    const newline = fc.constantFrom('\n', '\r', '\r\n');
+    fc.assert(
+      fc.property(fc.array(part, { minLength: 1 }), newline, (parts, end) => {
+        const value = parts.map((text) => text.replaceAll('\\', '\\\\')).join(`\\${end} \t`);
+        const entries = parseProperties(`a=${value}${end}b=1`);
+        expect(entries.get('a')).to.include({
+          value: parts.join(''),
+          isContinued: parts.length > 1,
+        });
+        expect(entries.get('b')).to.include({ value: '1', line: parts.length + 1 });
       }),
     );
   });

@@ -67,11 +67,11 @@ describe('resolveConfig()', () => {
       flags: { 'group.streams.sesion.timeout.ms': '1', 'protocol.profile': 'kip2' },
     });
     expect(errors).to.deep.equal([
-      'group.streams.max.size = "many" (a.properties): expected an integer from 1 to 2147483647',
-      'port = "70000" (a.properties): expected an integer from 0 to 65535',
-      'not.a.setting.at.all = "1" (a.properties): unknown setting',
+      'group.streams.max.size = "many" (a.properties, line 1): expected an integer from 1 to 2147483647',
+      'port = "70000" (a.properties, line 2): expected an integer from 0 to 65535',
+      'not.a.setting.at.all (a.properties, line 3): unknown setting',
       'HEADGATE_STORE = "disk" (environment): expected level or memory',
-      'group.streams.sesion.timeout.ms = "1" (command line): unknown setting. ' +
+      'group.streams.sesion.timeout.ms (command line): unknown setting. ' +
         'Did you mean group.streams.session.timeout.ms?',
       'protocol.profile = "kip2" (command line): expected kip or kafka',
     ]);
@@ -80,23 +80,23 @@ describe('resolveConfig()', () => {
   it('explains how to set a per-group setting', () => {
     const flags = { 'streams.assignor.name': 'sticky', 'consumer.session.timeout.ms': '1' };
     expect(configErrors({ flags })).to.deep.equal([
-      'streams.assignor.name = "sticky" (command line): this is a per-group setting. ' +
+      'streams.assignor.name (command line): this is a per-group setting. ' +
         'Use "headgate groups config GROUP --set", or set group.streams.assignors for all groups.',
-      'consumer.session.timeout.ms = "1" (command line): this is a per-group setting. Use "headgate groups config GROUP --set".',
+      'consumer.session.timeout.ms (command line): this is a per-group setting. Use "headgate groups config GROUP --set".',
     ]);
   });
 
   it('suggests the closest name for a misspelled environment variable', () => {
     expect(configErrors({ environment: { HEADGATE_DATA_DIT: 'x' } })).to.deep.equal([
-      'HEADGATE_DATA_DIT = "x" (environment): unknown setting. Did you mean HEADGATE_DATA_DIR?',
+      'HEADGATE_DATA_DIT (environment): unknown setting. Did you mean HEADGATE_DATA_DIR?',
     ]);
   });
 
   it('suggests a prefix if no full name is close', () => {
     const environment = { HEADGATE_GROUP_STREAM_X: '1' };
     expect(configErrors({ environment, flags: { 'grop.streams.x': '1' } })).to.deep.equal([
-      'HEADGATE_GROUP_STREAM_X = "1" (environment): unknown setting. Did you mean a name that starts with "HEADGATE_GROUP_STREAMS_"?',
-      'grop.streams.x = "1" (command line): unknown setting. Did you mean a name that starts with "group.streams."?',
+      'HEADGATE_GROUP_STREAM_X (environment): unknown setting. Did you mean a name that starts with "HEADGATE_GROUP_STREAMS_"?',
+      'grop.streams.x (command line): unknown setting. Did you mean a name that starts with "group.streams."?',
     ]);
   });
 
@@ -119,7 +119,7 @@ describe('resolveConfig()', () => {
       environment: { HEADGATE_PROCESS_ROLES: 'broker' },
     });
     expect(warnings).to.deep.equal([
-      'Ignoring Kafka settings that do not apply to Headgate: HEADGATE_PROCESS_ROLES, listener.name.ssl.ssl.key.password, log.dirs, zookeeper.connect',
+      'Ignoring Kafka settings that do not apply to Headgate: HEADGATE_PROCESS_ROLES, listener.name.ssl.ssl.key.password, log.dirs (use data.dir), zookeeper.connect',
     ]);
   });
 
@@ -270,7 +270,7 @@ describe('resolveConfig()', () => {
       advertisedAddresses: new Map(),
       portBase: undefined,
     });
-    for (const text of ['a', 'a:0', 'http://a:1', 'a:1,']) {
+    for (const text of ['a', 'a:0', 'http://a:1', ',', 'a:1,,']) {
       expect(configErrors({ flags: { 'upstream.bootstrap.servers': text } }), text).to.have.length(
         1,
       );

@@ -42,6 +42,14 @@ describe('createLogger()', () => {
     expect(text).to.match(/^\[.*\] DEBUG: Seen\n {4}a: 1\n$/);
   });
 
+  it('escapes ids in the message and fields of a text log', () => {
+    const text = captureStderr(
+      { level: 'info', pretty: 'true' },
+      String.raw`log.info({ id: 'a\u202e' }, 'b\nc');`,
+    );
+    expect(text).to.match(/INFO: b\\u000ac\n {4}id: "a\\u202e"\n$/);
+  });
+
   it('includes the type, message and cause of an error', () => {
     const text = captureStderr(
       { level: 'info', pretty: 'false' },

@@ -2,6 +2,7 @@ import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import type { HostPort } from '../../config/host-port.ts';
+import { decodeText } from '../../lib/decode-text.ts';
 import type { ProblemFile } from '../../problem/problem-file.ts';
 import {
   PROBLEM_BYTES_MAX,
@@ -45,7 +46,7 @@ function readFile(file: string): string {
       `The file size of ${size} bytes exceeds the limit of ${PROBLEM_BYTES_MAX} bytes`,
     );
   }
-  return decodeText(readBounded(file));
+  return decodeProblem(readBounded(file));
 }
 
 const CHUNK_BYTES = 1 << 20;
@@ -74,11 +75,11 @@ function sizeLimitError(): ProblemFileError {
 
 const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
 
-/** Decodes UTF-8 text that may be gzipped. The size limit also applies after decompression. */
-function decodeText(bytes: Buffer): string {
-  if (!bytes.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC)) return bytes.toString('utf8');
+/** Decodes text that may be gzipped. The size limit also applies after decompression. */
+function decodeProblem(bytes: Buffer): string {
+  if (!bytes.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC)) return decodeText(bytes);
   try {
-    return gunzipSync(bytes, { maxOutputLength: PROBLEM_BYTES_MAX }).toString('utf8');
+    return decodeText(gunzipSync(bytes, { maxOutputLength: PROBLEM_BYTES_MAX }));
   } catch (cause) {
     const isTooLong = cause instanceof RangeError;
     const reason = isTooLong
@@ -96,7 +97,7 @@ async function readInput(io: CommandIo): Promise<string> {
     if (size > PROBLEM_BYTES_MAX) throw sizeLimitError();
     chunks.push(chunk);
   }
-  return decodeText(Buffer.concat(chunks));
+  return decodeProblem(Buffer.concat(chunks));
 }
 
 async function fetchProblem({

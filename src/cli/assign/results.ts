@@ -3,9 +3,9 @@
 import { reasonText } from '../../../machines/explain/reason-text.ts';
 import type { QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
 import { ASSIGNORS } from '../../../machines/model/assignors.ts';
+import { escapeLine } from '../../lib/escape.ts';
 import type { DropReason, Move } from '../../problem/moves.ts';
 import type { ProblemFile } from '../../problem/problem-file.ts';
-import { escapeLine } from '../output/escape.ts';
 import { pluralize } from '../output/quality.ts';
 import { formatTable } from '../output/table.ts';
 

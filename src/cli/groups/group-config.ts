@@ -1,7 +1,7 @@
 import type { AdminClient } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { nearestName } from '../../config/nearest-name.ts';
-import { CommandError } from '../command-io.ts';
+import { CommandError, EXIT_USAGE } from '../command-io.ts';
 import { formatJson, formatTable } from '../output/table.ts';
 import type { OutputOptions } from './groups.ts';
 
@@ -34,13 +34,16 @@ export type GroupConfigFlags = {
   readonly unset: readonly string[];
 };
 
+/** The new value of each changed setting, or null to remove its override. */
+type ConfigChanges = ReadonlyMap<string, string | null>;
+
 /** Runs `groups config`: applies any changes, then prints each setting with its source. */
 export async function configureGroup(
   client: AdminClient,
   groupId: string,
-  { set, unset, json, io }: OutputOptions & GroupConfigFlags,
+  { changes, json, io }: OutputOptions & { readonly changes: ConfigChanges },
 ): Promise<void> {
-  const changes = parseChanges(set, unset);
+  const unset = [...changes.keys()].filter((name) => changes.get(name) === null);
   validateSettingNames(
     unset,
     new Set((await client.groupConfigs(groupId)).map(({ name }) => name)),
@@ -108,20 +111,23 @@ function validateSettingNames(names: readonly string[], known: ReadonlySet<strin
   throw new CommandError(`Cannot unset ${unknown}: unknown group setting${hint}`);
 }
 
-function parseChanges(
-  set: readonly string[],
-  unset: readonly string[],
-): ReadonlyMap<string, string | null> {
+const SETTING_NAME = /^[\w.-]+$/;
+
+/** Parses `--set` and `--unset`. A malformed argument is not quoted, because it may be a secret. */
+export function parseChanges({ set = [], unset = [] }: Partial<GroupConfigFlags>): ConfigChanges {
+  const usageError = (message: string) => new CommandError(message, { exitCode: EXIT_USAGE });
   const changes = new Map<string, string | null>();
   for (const text of set) {
     const separator = text.indexOf('=');
-    if (separator < 1) throw new CommandError(`Invalid --set "${text}": expected key=value`);
     const name = text.slice(0, separator).trim();
-    if (changes.has(name)) throw new CommandError(`Cannot set ${name} more than once`);
+    if (separator < 0 || !SETTING_NAME.test(name))
+      throw usageError('Invalid --set: expected key=value');
+    if (changes.has(name)) throw usageError(`Cannot set ${name} more than once`);
     changes.set(name, text.slice(separator + 1));
   }
-  for (const name of unset) {
-    if (changes.has(name)) throw new CommandError(`Cannot both set and unset ${name}`);
+  for (const name of new Set(unset)) {
+    if (!SETTING_NAME.test(name)) throw usageError('Invalid --unset: expected a setting name');
+    if (changes.has(name)) throw usageError(`Cannot both set and unset ${name}`);
     changes.set(name, null);
   }
   return changes;

@@ -15,6 +15,7 @@ import type {
 import { ClientError } from '../../client/client-error.ts';
 import { formatAddress } from '../../client/connection.ts';
 import type { HostPort } from '../../config/host-port.ts';
+import { escapeLine } from '../../lib/escape.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
 import { formatQualityLine } from '../output/quality.ts';
@@ -126,7 +127,7 @@ function formatPending(live: GroupStateResponse): string {
     ),
   ];
   const applicable = lines.filter((line) => typeof line === 'string');
-  return applicable.length === 0 ? '' : `\n${applicable.join('\n')}\n`;
+  return applicable.length === 0 ? '' : `\n${applicable.map(escapeLine).join('\n')}\n`;
 }
 
 const STAGED_LINES_MAX = 20;
@@ -212,7 +213,7 @@ export async function showMembers(
 }
 
 function noMembersText(groupId: string, state: string): string {
-  return `Group "${groupId}" has no members (state: ${state})\n`;
+  return `Group "${escapeLine(groupId)}" has no members (state: ${state})\n`;
 }
 
 function showLiveMembers(
@@ -261,7 +262,7 @@ export async function showOffsets(
   const bounds = await client.logBounds(partitions);
   const lines = partitions.map((partition, index) => offsetRow(partition, bounds[index]));
   if (json) io.out(formatJson(lines));
-  else if (lines.length === 0) io.err(`Group "${groupId}" has no committed offsets\n`);
+  else if (lines.length === 0) io.err(`Group "${escapeLine(groupId)}" has no committed offsets\n`);
   else {
     const text = (value: bigint | undefined) => (value === undefined ? '-' : String(value));
     const rows = lines.map(({ topic, partition, offset, end, lag }) => [

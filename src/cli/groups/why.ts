@@ -4,6 +4,7 @@ import type { MovedTasks } from '../../../machines/model/assignment-analysis.ts'
 import { containsWord } from '../../admin/contains-word.ts';
 import type { JournalResponse } from '../../admin/views.ts';
 import type { HostPort } from '../../config/host-port.ts';
+import { escapeLine } from '../../lib/escape.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
 import { formatQuality } from '../output/quality.ts';
 
@@ -99,10 +100,10 @@ function formatEntry(entry: JournalEntry, showQuality: boolean): string {
   const { atMs, cause, memberId, state, groupEpoch, assignmentEpoch, because, report } = entry;
   const time = formatTime(atMs);
   const target = assignmentEpoch === groupEpoch ? '' : `, assignment epoch ${assignmentEpoch}`;
-  const heading = `${time}  ${formatCause(cause, memberId)}: state ${state}, group epoch ${groupEpoch}${target}\n`;
+  const heading = `${time}  ${escapeLine(formatCause(cause, memberId))}: state ${state}, group epoch ${groupEpoch}${target}\n`;
   const quality =
     showQuality && report !== undefined ? [`Quality: ${formatQuality(report.figures)}`] : [];
-  return heading + [...because, ...quality].map((line) => `    ${line}\n`).join('');
+  return heading + [...because, ...quality].map((line) => `    ${escapeLine(line)}\n`).join('');
 }
 
 export function formatPruned({

@@ -1,5 +1,6 @@
 import type { QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
 import type { GroupStateResponse } from '../../admin/views.ts';
+import { escapeLine } from '../../lib/escape.ts';
 
 /** Formats the quality line of `groups describe`. Empty if the group has no current target. */
 export function formatQualityLine({
@@ -10,7 +11,7 @@ export function formatQualityLine({
   if (targetFigures !== null) return `\nQuality: ${formatQuality(targetFigures)}\n`;
   if (state !== 'Stable' && state !== 'Reconciling') return '';
   // Quality metrics are transient state, so after a restart only the journal has them.
-  return `\nQuality: not available for a target assignment computed before the last restart. Try "headgate groups why ${groupId}".\n`;
+  return `\nQuality: not available for a target assignment computed before the last restart. Try "headgate groups why ${escapeLine(groupId)}".\n`;
 }
 
 /** Summarizes the quality metrics of an assignment in one line, omitting any that do not apply. */
@@ -51,7 +52,7 @@ function formatSpread(metrics: QualityMetrics): string {
   if (statefulTasks > 0)
     phrases.push(`stateful ${statefulSpread}`, `process load ${formatDecimal(loadSpread)}`);
   const tags = tagDiversity.flatMap(({ tag, diversity }) =>
-    diversity === null ? [] : [`${tag} ${formatDecimal(diversity)}`],
+    diversity === null ? [] : [`${escapeLine(tag)} ${formatDecimal(diversity)}`],
   );
   const spread = `spread: ${phrases.join(', ')}`;
   return tags.length === 0 ? spread : `${spread}; replica diversity: ${tags.join(', ')}`;

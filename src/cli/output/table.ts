@@ -1,4 +1,4 @@
-import { escapeLine } from './escape.ts';
+import { escapeLine } from '../../lib/escape.ts';
 
 /** Formats a left-aligned table without trailing spaces. Control characters in rows are escaped. */
 export function formatTable(

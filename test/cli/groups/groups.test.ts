@@ -359,13 +359,13 @@ describe('headgate groups', () => {
       expect(io.errors).to.equal(
         'Cannot change the settings of group "g": INVALID_CONFIG: Nine is too many\n',
       );
-      expect(await run('config', 'g', '--set', STANDBYS)).to.equal(1);
-      expect(io.errors).to.equal(`Invalid --set "${STANDBYS}": expected key=value\n`);
+      expect(await run('config', 'g', '--set', STANDBYS)).to.equal(2);
+      expect(io.errors).to.equal('Invalid --set: expected key=value\n');
       const both = ['--set', `${STANDBYS}=1`, '--unset', STANDBYS];
-      expect(await run('config', 'g', ...both)).to.equal(1);
+      expect(await run('config', 'g', ...both)).to.equal(2);
       expect(io.errors).to.equal(`Cannot both set and unset ${STANDBYS}\n`);
       const twice = ['--set', `${STANDBYS}=1`, '--set', `${STANDBYS}=2`];
-      expect(await run('config', 'g', ...twice)).to.equal(1);
+      expect(await run('config', 'g', ...twice)).to.equal(2);
       expect(io.errors).to.equal(`Cannot set ${STANDBYS} more than once\n`);
       expect(overrides.size).to.equal(0);
     });

@@ -8,6 +8,13 @@ describe('TaskIndex', () => {
     { subtopologyId: '2', taskCount: 3, stateful: true },
   ]);
 
+  it('treats an empty subtopology id like any other', () => {
+    expect(
+      new TaskIndex([{ subtopologyId: '', taskCount: 2, stateful: true }]).indexOf('', 1),
+    ).to.equal(1);
+    expect(new TaskIndex([]).rangeOf('')).to.equal(undefined);
+  });
+
   it('indexes stateful tasks and returns undefined for stateless or unknown ones', () => {
     expect([
       index.indexOf('0', 1),

@@ -1,0 +1,19 @@
+import type { Entry } from './entries.ts';
+
+const HINTS: readonly (readonly [RegExp, string])[] = [
+  [/^["'“‘].*["'”’]$/, 'quotes are part of the value'],
+  [/(^|=)~/, '"~" is not expanded to the home directory'],
+  [/\$[{(A-Z]|%[A-Z_]+%/, 'variables and config providers are not expanded'],
+  [/(^|\s)#|\s(!|;|\/\/)/, 'a comment must be on its own line'],
+  [/;$/, 'the semicolon is part of the value'],
+];
+
+/** Describes syntax that means something else in a setting than in a shell or in YAML. */
+export function syntaxHints({ text, property }: Entry): readonly string[] {
+  const hints = HINTS.filter(([pattern]) => pattern.test(text.trim())).map(([, hint]) => hint);
+  // Java writes these escapes itself. Any other backslash is probably a Windows path separator.
+  if (property?.raw.replace(/\\[\\u:=#! ]/g, '').includes('\\')) {
+    hints.push('a backslash starts an escape sequence, so write "\\\\" or "/" in a path');
+  }
+  return hints;
+}
