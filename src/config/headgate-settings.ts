@@ -300,7 +300,7 @@ export const headgateSettings = {
   'journal.max.bytes': long(
     256 * 1_024 * 1_024,
     { unit: 'bytes', min: 0 },
-    'The maximum size of the journal. The oldest entries are deleted first.',
+    'The maximum size of the journal. The oldest entries of the largest groups are deleted first.',
   ),
   'log.level': choice(
     ['debug', 'info', 'warn', 'error', 'silent'],
