@@ -1,8 +1,8 @@
+import type { GroupLimits, LimitsView } from '../machines/model/group-limits.ts';
 import type { Behaviour } from '../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../machines/model/settings.ts';
 import type { CreatableTopic } from '../machines/model/topology.ts';
 import type { DecisionContext } from '../machines/state/decision.ts';
-import type { GroupLimits, LimitsView } from '../machines/state/group-limits.ts';
 import type {
   AssignorPort,
   ChangelogsPort,

@@ -3,6 +3,7 @@
 import { emptyGroupEntry } from '../model/empty.ts';
 import type { ErrorName } from '../model/errors.ts';
 import type { CommittedOffset, Group, GroupEntry } from '../model/group.ts';
+import { validateGroupCount } from '../model/group-limits.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { CoordinatorSettings } from '../model/settings.ts';
@@ -17,7 +18,6 @@ import type {
   OffsetFetchResponse,
 } from '../state/commands.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
-import { validateGroupCount } from '../state/group-limits.ts';
 import type { OffsetCommitRecord } from '../state/records.ts';
 import { effectiveTopology, isUnresolved } from '../topology/resolve-topology.ts';
 import { endGroup } from './end-group.ts';

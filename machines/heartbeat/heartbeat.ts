@@ -12,6 +12,7 @@ import {
 import { newGroup, newMember, newTransientState } from '../model/empty.ts';
 import { ApiError, unreachable } from '../model/errors.ts';
 import type { GroupEntry } from '../model/group.ts';
+import { validateGroupCount, validateMemberSize } from '../model/group-limits.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { GroupSettings } from '../model/settings.ts';
@@ -25,7 +26,6 @@ import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../s
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentConfigs, bumpGroupEpoch, changedConfigs } from '../state/group-epoch.ts';
-import { validateGroupCount, validateMemberSize } from '../state/group-limits.ts';
 import {
   assignmentOf,
   changedFields,

@@ -2,6 +2,7 @@ import type { GroupProblem, GroupResult, RunProblem } from '../model/assignment.
 import type { PendingExplanation } from '../model/assignment-analysis.ts';
 import type { ChangelogQuery, ChangelogSizes } from '../model/changelog-sizes.ts';
 import type { GroupEntry } from '../model/group.ts';
+import type { LimitsView } from '../model/group-limits.ts';
 import type { PatternQuery } from '../model/patterns.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { CoordinatorSettings, GroupSettings } from '../model/settings.ts';
@@ -9,7 +10,6 @@ import type { TopicsView } from '../model/topics.ts';
 import type { CreatableTopic } from '../model/topology.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
 import type { Client, HeartbeatRequest, HeartbeatResponse } from './commands.ts';
-import type { LimitsView } from './group-limits.ts';
 import type { PreparedTarget } from './new-target.ts';
 import type { GroupRecord } from './records.ts';
 

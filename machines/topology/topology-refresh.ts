@@ -2,6 +2,7 @@
 
 import { truncateList } from '../lib/truncate-list.ts';
 import { ApiError } from '../model/errors.ts';
+import { limitTasks, totalTasks } from '../model/group-limits.ts';
 import { JOIN_EPOCH, NOT_VALIDATED } from '../model/ids.ts';
 import { NO_PATTERNS, type ResolvedPatterns } from '../model/patterns.ts';
 import type { Behaviour } from '../model/profile.ts';
@@ -9,7 +10,6 @@ import type { TopicsView } from '../model/topics.ts';
 import type { ConfiguredTopology, Topology } from '../model/topology.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
-import { limitTasks, totalTasks } from '../state/group-limits.ts';
 import { describeDifference } from './describe-difference.ts';
 import { configureTopology, topicsHash } from './internal-topics.ts';
 import { resolveTopology } from './resolve-topology.ts';

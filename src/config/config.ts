@@ -1,9 +1,9 @@
 import { availableParallelism } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import type { BrokerGroupSettings } from '../../machines/config/group-config.ts';
+import type { GroupLimits } from '../../machines/model/group-limits.ts';
 import { type Behaviour, resolveBehaviour } from '../../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../../machines/model/settings.ts';
-import type { GroupLimits } from '../../machines/state/group-limits.ts';
 import { type AssignorModule, resolveModulePaths } from './assignor-modules.ts';
 import { brokerGroupSettings } from './broker-group-settings.ts';
 import {

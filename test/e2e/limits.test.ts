@@ -187,6 +187,8 @@ for (const mode of ['standalone', 'gateway']) {
       expect(errorMessage).to.include('100002 tasks');
     });
 
+    if (process.env['TEST_EXTENDED'] !== '1') return;
+
     it('rejects a join or commit that would create one group too many', async () => {
       const topics = [{ name: 'in', partitions: [{ committedOffset: 1n }] }];
       const existing = (await connection.request('ListGroups', {})).groups.length;
@@ -215,7 +217,7 @@ for (const mode of ['standalone', 'gateway']) {
 describe('lowered limits', () => {
   afterEach(closeCoordinators);
 
-  it('keep serving the stored groups that exceed them', () =>
+  it('keep serving the stored groups that exceed them, but admit no new group', () =>
     inTemporaryFolder(async (folder) => {
       const original = await openCoordinator(folder);
       await createTopics(original.connection, { in: 2 });
@@ -233,6 +235,18 @@ describe('lowered limits', () => {
           activeTasks: [{ subtopologyId: '0', partitions: [0, 1] }],
         });
       }
+      const errorCode = ERROR_CODES.GROUP_MAX_SIZE_REACHED;
+      expect(await joinGroup(lowered.connection, {})).to.include({
+        errorCode,
+        errorMessage:
+          'Cannot create the group: there would be 3 groups, but the limit is 1 (groups.max)',
+      });
+      const { topics } = await (await WireClient.connect(lowered.running.address.port)).call(
+        'OffsetCommit',
+        9,
+        { groupId: 'new', topics: [{ name: 'in', partitions: [{}] }] },
+      );
+      expect(topics[0]?.partitions[0]).to.include({ errorCode });
       await lowered.close();
     }));
 });

@@ -146,12 +146,17 @@ export class ConfigHandlers {
     const local = subRequest(localConfigKeys);
     const upstream = subRequest(upstreamConfigKeys);
     const { forwarder } = this.deps;
-    const [localResults, upstreamResults] = await Promise.all([
-      respondLocally(this.localHandler(name), name, request, local).then(({ results }) => results),
+    // The local part goes first, so that a request beyond a limit never reaches the cluster.
+    const { results: localResults } = await respondLocally(
+      this.localHandler(name),
+      name,
+      request,
+      local,
+    );
+    const upstreamResults =
       upstream.resources.length === 0
         ? []
-        : forwarder.request(request, name, upstream).then(({ results }) => results),
-    ]);
+        : (await forwarder.request(request, name, upstream)).results;
     const nextLocal = resultQueues(localResults);
     const nextUpstream = resultQueues(upstreamResults);
     return {

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
 import type { RequestOf, ResponseInput } from '../../wire/apis.ts';
 import { errorCode } from '../../wire/errors.ts';
@@ -19,6 +20,11 @@ type Request = RequestOf<'DescribeConfigs'>;
 type RequestResource = Request['resources'][number];
 type ResponseResource = NonNullable<ResponseInput<'DescribeConfigs'>['results']>[number];
 type ResponseConfig = NonNullable<ResponseResource['configs']>[number];
+
+/** An estimate for a resource with a few dozen configs and their synonyms. */
+const RESULT_HEAP_BYTES = 10_000;
+/** A large request yields to the event loop after this many resources. */
+const RESOURCES_PER_TURN = 100;
 
 const SOURCES = {
   TOPIC_CONFIG: 1,
@@ -54,15 +60,17 @@ export function handleDescribeConfigs({
   configs,
   authorizer,
 }: Dependencies): ApiHandler<'DescribeConfigs'> {
-  return (request, { connection: { principal }, limits }) => {
+  return async (request, { connection, limits }) => {
+    connection.reportHeapUse(request.resources.length * RESULT_HEAP_BYTES);
     const countEntries = responseEntryCounter(limits);
-    return {
-      results: request.resources.map((requested) => {
-        const result = describe(requested, request, principal);
-        for (const { synonyms = [] } of result.configs ?? []) countEntries(1 + synonyms.length);
-        return result;
-      }),
-    };
+    const results: ResponseResource[] = [];
+    for (const requested of request.resources) {
+      const result = describe(requested, request, connection.principal);
+      for (const { synonyms = [] } of result.configs ?? []) countEntries(1 + synonyms.length);
+      results.push(result);
+      if (results.length % RESOURCES_PER_TURN === 0) await setImmediate();
+    }
+    return { results };
   };
 
   function describe(

@@ -1,8 +1,8 @@
 /** Limits on the size and number of groups. They stop growth and never reject stored state. */
 
-import { ApiError } from '../model/errors.ts';
-import type { Member } from '../model/member.ts';
-import type { ConfiguredTopology } from '../model/topology.ts';
+import { ApiError } from './errors.ts';
+import type { Member } from './member.ts';
+import type { ConfiguredTopology } from './topology.ts';
 
 export type GroupLimits = {
   /** `groups.max` */
