@@ -6,6 +6,7 @@ import { shardOf } from '../../machines/model/ids.ts';
 import { readChartModel } from '../charts/chart-model.ts';
 import { renderChart } from '../charts/render-chart.ts';
 import { formatHostPort, type HostPort } from '../config/host-port.ts';
+import type { DescriptionReader } from '../description/history.ts';
 import { VERSION } from '../lib/version.ts';
 import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
 import { type BackupSource, openBackupStream } from './backup-stream.ts';
@@ -32,6 +33,8 @@ export interface JournalReader {
 export type AdminSources = {
   readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'problem' | 'shards'>;
   readonly journal: JournalReader;
+  /** Undefined if topology descriptions are disabled. */
+  readonly descriptions?: DescriptionReader | undefined;
   /** Undefined if the store is in memory. */
   readonly backup?: BackupSource | undefined;
   readonly metrics: { readonly contentType: string; text(): Promise<string> };
