@@ -178,7 +178,7 @@ export const brokerSettings = {
   'offsets.retention.minutes': int(
     10_080,
     { unit: 'minutes', min: 1 },
-    'The time after its commit at which an offset expires, unless the group is subscribed to its topic.',
+    'The time after its commit at which an offset expires, unless the group is subscribed to its topic. In gateway mode, the cluster expires offsets and this setting has no effect.',
   ),
   'offsets.retention.check.interval.ms': long(
     600_000,

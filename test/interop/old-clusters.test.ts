@@ -36,6 +36,8 @@ for (const release of RELEASES) {
         console.log(`      skipped: ${skipReason}`);
         this.skip();
       }
+      // Download and compile the application now, outside the deadlines of the tests.
+      await run('bash', [oracleScript, 'fetch'], { timeoutMs: 400_000 });
       broker = await startKafka(release);
     });
 
