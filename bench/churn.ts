@@ -149,7 +149,7 @@ const OPTIONS = {
 
 /** Memory use grows with these products of options. */
 const PRODUCT_LIMITS = [
-  { factors: ['groups', 'members'], max: MAX_MEMBERS },
+  { factors: ['groups', 'members'], max: 100_000 },
   { factors: ['groups', 'tasks'], max: 2_000_000 },
   // Every stable group has a task for each partition of the shared source topic.
   { factors: ['bystanders', 'tasks'], max: 100_000_000 },

@@ -8,13 +8,7 @@ import {
   type OptionValues,
   runBench,
 } from './lib/command-line.ts';
-import {
-  joinAndReconcile,
-  LoadClient,
-  MAX_CONNECTIONS,
-  MAX_MEMBERS,
-  SOURCE_TOPIC,
-} from './lib/load-client.ts';
+import { LoadClient, MAX_CONNECTIONS, MAX_MEMBERS, SOURCE_TOPIC } from './lib/load-client.ts';
 import { printResults, type ResultRow } from './lib/output.ts';
 import { readCpuSeconds, withServer } from './lib/server-process.ts';
 
@@ -44,7 +38,7 @@ export function benchHeartbeats(load: HeartbeatLoad): Promise<HeartbeatResult> {
     // Each member of a full group gets one task.
     await client.createSourceTopic(load.groupSize);
     const members = createMembers(client, connections, load);
-    await joinAndReconcile(members);
+    await client.joinAndWaitUntilStable(members);
 
     const cpuBefore = await readCpuSeconds(server);
     const startMs = performance.now();
@@ -99,7 +93,7 @@ async function sendHeartbeats(
 
 const OPTIONS = {
   members: countOption(2_000, 'total members', MAX_MEMBERS),
-  'group-size': countListOption([10, 100, 1_000], 'group sizes to measure', MAX_MEMBERS),
+  'group-size': countListOption([10, 100, 1_000], 'group sizes to measure', 100_000),
   beats: countOption(200_000, 'heartbeats to send', 1_000_000_000),
   json: JSON_OPTION,
 };

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import type { BrokerAddress } from '../../src/client/connection.ts';
 import { expectAccepted, type ScriptedMember } from '../../src/client/member.ts';
-import { joinAndReconcile, LoadClient, SOURCE_TOPIC } from '../lib/load-client.ts';
+import { LoadClient, MAX_IN_FLIGHT, SOURCE_TOPIC } from '../lib/load-client.ts';
 
 export type BystanderLoad = {
   readonly address: BrokerAddress;
@@ -12,7 +12,6 @@ export type BystanderLoad = {
 };
 
 const GROUP_SIZE = 10;
-const MAX_IN_FLIGHT = 100_000;
 
 /**
  * Members of stable groups whose heartbeat latency is measured.
@@ -87,7 +86,7 @@ async function runWorker(load: BystanderLoad): Promise<void> {
     const groupId = `calm-${Math.floor(index / GROUP_SIZE)}`;
     return client.createMember(index, { groupId, topics: [SOURCE_TOPIC] });
   });
-  await joinAndReconcile(members);
+  await client.joinAndWaitUntilStable(members);
   parentPort?.on('message', async (seconds: number) => {
     parentPort?.postMessage(await timeHeartbeats(members, load.beatsPerSecond, seconds));
   });

@@ -6,7 +6,7 @@ import {
   type MemberTopology,
   type ScriptedMember,
 } from '../../src/client/member.ts';
-import { joinAndReconcile, type LoadClient, SOURCE_TOPIC } from '../lib/load-client.ts';
+import { type LoadClient, SOURCE_TOPIC } from '../lib/load-client.ts';
 
 export const REPLACEMENT_INTERVAL_MS = 500;
 const MAX_SUBTOPOLOGIES = 10;
@@ -36,7 +36,7 @@ export async function createGroups(
     const members = Array.from({ length: size.members }, (_, index) =>
       client.createMember(index, options),
     );
-    await joinAndReconcile(members);
+    await client.joinAndWaitUntilStable(members);
     groups.push({ members, createMember: () => client.createMember(groupIndex, options) });
   }
   return groups;

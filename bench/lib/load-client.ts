@@ -1,12 +1,17 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type BrokerAddress, ClientConnection } from '../../src/client/connection.ts';
 import { expectAccepted, type MemberOptions, ScriptedMember } from '../../src/client/member.ts';
 
-/** Limits the simulated members, so that the benchmark and its server fit in the default heap. */
-export const MAX_MEMBERS = 100_000;
 export const MAX_CONNECTIONS = 20;
+/** A `ClientConnection` allows 1,000 requests in flight. */
+export const MAX_IN_FLIGHT = MAX_CONNECTIONS * 1_000;
+/** All members send their join requests at once. */
+export const MAX_MEMBERS = MAX_IN_FLIGHT;
 export const SOURCE_TOPIC = 'in';
 
 const MAX_RECONCILE_ROUNDS = 100;
+const STABLE_TIMEOUT_MS = 120_000;
+const POLL_INTERVAL_MS = 10;
 
 /** The connections that simulated members share. They close when the server exits. */
 export class LoadClient {
@@ -35,25 +40,52 @@ export class LoadClient {
     return new ScriptedMember(this.#connection(index), options);
   }
 
+  /** Joins the members and reconciles them until the server reports that all groups are stable. */
+  async joinAndWaitUntilStable(members: readonly ScriptedMember[]): Promise<void> {
+    await joinAndReconcile(members);
+    const deadlineMs = performance.now() + STABLE_TIMEOUT_MS;
+    while (!(await this.#areGroupsStable())) {
+      if (performance.now() > deadlineMs) {
+        throw new Error(`The groups did not become stable within ${STABLE_TIMEOUT_MS} ms`);
+      }
+      await sleep(POLL_INTERVAL_MS);
+      await reconcile(members);
+    }
+  }
+
+  async #areGroupsStable(): Promise<boolean> {
+    const { errorCode, groups } = await this.#connection(0).request('ListGroups', {
+      statesFilter: ['NotReady', 'Assigning', 'Reconciling'],
+    });
+    return errorCode === 0 && groups.length === 0;
+  }
+
   #connection(index: number): ClientConnection {
     return this.#connections[index % this.#connections.length] as ClientConnection;
   }
 }
 
-/** Joins all members and acknowledges their assignments until their groups are stable. */
+/**
+ * Joins the members and acknowledges their assignments until the responses stop changing. The
+ * server may still be computing an assignment, because heartbeat responses do not reveal that.
+ */
 export async function joinAndReconcile(members: readonly ScriptedMember[]): Promise<void> {
   for (const response of await Promise.all(members.map((member) => member.join()))) {
     expectAccepted(response, 'join a group');
   }
+  await reconcile(members);
+}
+
+async function reconcile(members: readonly ScriptedMember[]): Promise<void> {
   for (let round = 0; round < MAX_RECONCILE_ROUNDS; round++) {
     const epochs = members.map(({ memberEpoch }) => memberEpoch);
     for (const response of await Promise.all(members.map((member) => member.acknowledge()))) {
       expectAccepted(response, 'acknowledge an assignment');
     }
-    const isStable = members.every(
+    const isUnchanged = members.every(
       (member, index) => member.memberEpoch === epochs[index] && member.assigned === member.owned,
     );
-    if (isStable) return;
+    if (isUnchanged) return;
   }
-  throw new Error(`The groups were not stable after ${MAX_RECONCILE_ROUNDS} rounds of heartbeats`);
+  throw new Error(`The assignments still changed after ${MAX_RECONCILE_ROUNDS} heartbeats`);
 }
