@@ -1,20 +1,19 @@
 import type { ResponseOf } from '../wire/apis.ts';
 import { ERROR_CODES, errorName, type WireErrorName } from '../wire/errors.ts';
-import { ClientError } from './client-error.ts';
+import type { PartitionOffset, TopicListing, TopicOptions, TopicPartition } from './client-api.js';
+import { firstEntry, isRetriableCode, throwIfError } from './client-error.ts';
 import {
-  type BrokerAddress,
-  ClientConnection,
-  type ConnectionOptions,
-  formatAddress,
-} from './connection.ts';
+  type BrokerNode,
+  ClusterClient,
+  type ClusterOptions,
+  type CoordinatorRequest,
+} from './cluster-client.ts';
+import type { BrokerAddress } from './connection.ts';
+import { groupBy, nestByTopic, partitionKey, throwIfPartitionError } from './partitions.ts';
 
-export type AdminOptions = ConnectionOptions & {
-  /** The limit on the total back-off time when retrying. */
-  readonly retryForMs?: number;
-  /** Replaces the timer that waits between attempts. */
-  readonly wait?: (ms: number) => Promise<void>;
-};
+export type { TopicPartition };
 
+export type Committer = { readonly memberId: string; readonly memberEpoch: number };
 export type ListedGroup = {
   readonly groupId: string;
   readonly groupState: string;
@@ -22,7 +21,6 @@ export type ListedGroup = {
   readonly protocolType: string;
 };
 export type DescribedGroup = ResponseOf<'StreamsGroupDescribe'>['groups'][number];
-export type TopicPartition = { readonly topic: string; readonly partition: number };
 export type CommittedOffset = TopicPartition & {
   readonly offset: bigint;
   readonly leaderEpoch: number;
@@ -45,26 +43,20 @@ export type DeletedGroup = {
   readonly message: string | null;
 };
 
-type Node = BrokerAddress & { readonly nodeId: number };
 type Metadata = ResponseOf<'Metadata'>;
 
-const RETRY_FOR_MS = 15_000;
-const CREATE_TIMEOUT_MS = 5_000;
-const RETRY_FIRST_MS = 100;
-const RETRY_MAX_MS = 1_000;
-const RETRIABLE_ERRORS: readonly WireErrorName[] = [
-  'COORDINATOR_LOAD_IN_PROGRESS',
-  'COORDINATOR_NOT_AVAILABLE',
-  'NOT_COORDINATOR',
-];
-const GROUP_KEY_TYPE = 0;
+/** As a partition count or replication factor, selects the server's default. */
+export const SERVER_DEFAULT = -1;
+
+const NO_MEMBER: Committer = { memberId: '', memberEpoch: -1 };
+const CREATE_TIMEOUT_MS = 20_000;
 const GROUP_RESOURCE = 32;
 const SET = 0;
 const DELETE = 1;
 const LATEST = -1n;
 const EARLIEST = -2n;
-/** The first FindCoordinator version that accepts several keys. */
-const BATCHED_FIND_SINCE = 4;
+/** OffsetCommit uses topic ids from version 10. */
+const COMMIT_BY_NAME_MAX = 9;
 /** OffsetFetch accepts several groups from version 8, and uses topic ids from version 10. */
 const BATCHED_FETCH_SINCE = 8;
 const FETCH_BY_NAME_MAX = 9;
@@ -74,78 +66,64 @@ const FETCH_BY_NAME_MAX = 9;
  * errors are retried for a bounded time. Other errors reject with {@link ClientError}.
  */
 export class AdminClient {
-  readonly #options: AdminOptions;
-  readonly #bootstrap: ClientConnection;
-  readonly #connections = new Map<string, Promise<ClientConnection>>();
+  readonly #cluster: ClusterClient;
 
-  private constructor(bootstrap: ClientConnection, options: AdminOptions) {
-    this.#bootstrap = bootstrap;
-    this.#options = options;
+  private constructor(cluster: ClusterClient) {
+    this.#cluster = cluster;
   }
 
   /** Connects to the first reachable address, or rejects with the last error. */
   static async connect(
     addresses: readonly BrokerAddress[],
-    options: AdminOptions,
+    options: ClusterOptions,
   ): Promise<AdminClient> {
-    let failure: unknown = new ClientError(
-      'unreachable',
-      'Cannot connect: no address was specified',
-    );
-    for (const address of addresses) {
-      try {
-        return new AdminClient(await ClientConnection.open(address, options), options);
-      } catch (error) {
-        failure = error;
-      }
-    }
-    throw failure;
+    const cluster = new ClusterClient(addresses, options);
+    await cluster.anyBroker();
+    return new AdminClient(cluster);
   }
 
   close(): void {
-    this.#bootstrap.close();
-    for (const opening of this.#connections.values()) {
-      opening.then(
-        (connection) => connection.close(),
-        () => undefined,
-      );
-    }
+    this.#cluster.close();
   }
 
   /** Returns the advertised brokers. */
   async brokers(): Promise<readonly BrokerAddress[]> {
-    return this.#nodes();
+    return (await this.#metadata([])).brokers;
+  }
+
+  /** False for a standalone coordinator, whose topics have no log. */
+  async storesRecords(): Promise<boolean> {
+    return (await this.#cluster.anyBroker()).supports('Fetch');
   }
 
   /** Lists the groups of all brokers, sorted by id. An empty `types` selects all types. */
   async listGroups(types: readonly string[]): Promise<readonly ListedGroup[]> {
-    const nodes = await this.#nodes();
-    const lists = await Promise.all(
-      nodes.map(async (node) => {
-        const connection = await this.#connectionTo(node);
-        return this.#withRetries('list groups', async () => {
-          const response = await connection.request('ListGroups', { typesFilter: [...types] });
-          return { error: errorName(response.errorCode), value: response.groups };
-        });
-      }),
+    const listAt = async (broker: BrokerAddress) => {
+      const connection = await this.#cluster.connectionTo(broker);
+      const response = await connection.request('ListGroups', { typesFilter: [...types] });
+      throwIfError(response, 'list groups');
+      return response.groups;
+    };
+    const lists = await this.#cluster.withRetries(async () =>
+      Promise.all((await this.brokers()).map(listAt)),
     );
     const byId = new Map(lists.flat().map((group) => [group.groupId, group]));
     return [...byId.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1));
   }
 
   /** Describes a streams group. Rejects with GROUP_ID_NOT_FOUND for any other id. */
-  async describe(groupId: string): Promise<{ group: DescribedGroup; coordinator: Node }> {
-    return this.#withCoordinator(groupId, 'describe', async (connection, coordinator) => {
+  async describe(groupId: string): Promise<{ group: DescribedGroup; coordinator: BrokerNode }> {
+    return this.#withCoordinator(groupId, 'describe', async (connection, action, coordinator) => {
       const response = await connection.request('StreamsGroupDescribe', { groupIds: [groupId] });
       const group = firstEntry(response.groups, 'StreamsGroupDescribe');
-      const error = errorName(group.errorCode);
-      return { error, message: group.errorMessage, value: { group, coordinator } };
+      throwIfError(group, action);
+      return { group, coordinator };
     });
   }
 
   /** All committed offsets of a group, in the broker's order. */
   async committedOffsets(groupId: string): Promise<readonly CommittedOffset[]> {
-    return this.#withCoordinator(groupId, 'fetch offsets of', async (connection) => {
+    return this.#withCoordinator(groupId, 'fetch offsets of', async (connection, action) => {
       const version = connection.version('OffsetFetch', FETCH_BY_NAME_MAX);
       const body =
         version >= BATCHED_FETCH_SINCE
@@ -154,7 +132,9 @@ export class AdminClient {
       const response = await connection.request('OffsetFetch', body, { version });
       const { topics, errorCode } =
         version >= BATCHED_FETCH_SINCE ? firstEntry(response.groups, 'OffsetFetch') : response;
-      const value = topics.flatMap(({ name, partitions }) =>
+      throwIfError({ errorCode }, action);
+      throwIfPartitionError(topics, action);
+      return topics.flatMap(({ name, partitions }) =>
         partitions
           .filter(({ committedOffset }) => committedOffset >= 0n)
           .map((partition) => ({
@@ -165,8 +145,57 @@ export class AdminClient {
             metadata: partition.metadata ?? '',
           })),
       );
-      return { error: errorName(errorCode), value };
     });
+  }
+
+  /**
+   * Commits offsets as a member, or else for an empty group.
+   *
+   * @param committer Called before each attempt, because the member epoch can change between them.
+   */
+  async commitOffsets(
+    groupId: string,
+    offsets: readonly PartitionOffset[],
+    committer?: () => Committer,
+  ): Promise<void> {
+    if (offsets.length === 0) return;
+    const topics = nestByTopic(offsets, ({ offset, metadata = '' }) => ({
+      committedOffset: offset,
+      committedMetadata: metadata,
+    }));
+    await this.#withCoordinator(groupId, 'commit offsets of', async (connection, action) => {
+      const { memberId, memberEpoch } = committer?.() ?? NO_MEMBER;
+      const response = await connection.request(
+        'OffsetCommit',
+        { groupId, memberId, generationIdOrMemberEpoch: memberEpoch, topics },
+        { version: connection.version('OffsetCommit', COMMIT_BY_NAME_MAX) },
+      );
+      throwIfPartitionError(response.topics, action, {
+        UNKNOWN_MEMBER_ID:
+          committer === undefined ? 'the group still has members' : 'the member was removed',
+      });
+    });
+  }
+
+  async deleteOffsets(groupId: string, partitions: readonly TopicPartition[]): Promise<void> {
+    const topics = nestByTopic(partitions, () => ({}));
+    await this.#withCoordinator(groupId, 'delete offsets of', async (connection, action) => {
+      const response = await connection.request('OffsetDelete', { groupId, topics });
+      throwIfError(response, action);
+      throwIfPartitionError(response.topics, action);
+    });
+  }
+
+  /** Lists all topics, sorted by name. */
+  async listTopics(): Promise<readonly TopicListing[]> {
+    const { topics } = await this.#cluster.withRetries(() => this.#metadata(null));
+    return topics
+      .map(({ name, partitions }) => ({
+        name: name ?? '',
+        partitions: partitions.length,
+        replicationFactor: partitions[0]?.replicaNodes.length ?? 0,
+      }))
+      .sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   /** Returns the partition count of each topic, omitting topics that have an error. */
@@ -194,32 +223,43 @@ export class AdminClient {
     }));
   }
 
+  /**
+   * Finds the first offset at or after a time, by {@link partitionKey}. The offset is -1 if there
+   * is no such record. Partitions that have an error are omitted.
+   */
+  async offsetsAtTime(
+    partitions: readonly TopicPartition[],
+    timeMs: number,
+  ): Promise<ReadonlyMap<string, bigint>> {
+    const metadata = await this.#metadata([...new Set(partitions.map(({ topic }) => topic))]);
+    return this.#listOffsets(partitions, BigInt(timeMs), metadata);
+  }
+
   /** Deletes a group. A non-retriable DeleteGroups error is returned instead of thrown. */
   async deleteGroup(groupId: string): Promise<DeletedGroup> {
-    return this.#withCoordinator(groupId, 'delete', async (connection) => {
+    return this.#withCoordinator(groupId, 'delete', async (connection, action) => {
       const response = await connection.request('DeleteGroups', { groupsNames: [groupId] });
       const { errorCode, errorMessage } = firstEntry(response.results, 'DeleteGroups');
-      const error = errorName(errorCode);
-      const value = { groupId, error, message: errorMessage };
-      return { error: RETRIABLE_ERRORS.includes(error) ? error : 'NONE', value };
+      if (isRetriableCode(errorCode)) throwIfError({ errorCode, errorMessage }, action);
+      return { groupId, error: errorName(errorCode), message: errorMessage };
     });
   }
 
   /** Returns all configs of a group in the broker's order. The group does not have to exist. */
   async groupConfigs(groupId: string): Promise<readonly GroupConfig[]> {
-    return this.#withRetries(`show the settings of group "${groupId}"`, async () => {
-      const response = await this.#bootstrap.request('DescribeConfigs', {
+    return this.#cluster.withRetries(async () => {
+      const response = await this.#cluster.requestAny('DescribeConfigs', {
         resources: [
           { resourceType: GROUP_RESOURCE, resourceName: groupId, configurationKeys: null },
         ],
       });
-      const { errorCode, errorMessage, configs } = firstEntry(response.results, 'DescribeConfigs');
-      const value = configs.map(({ name, value: text, configSource }) => ({
+      const result = firstEntry(response.results, 'DescribeConfigs');
+      throwIfError(result, `show the settings of group "${groupId}"`);
+      return result.configs.map(({ name, value: text, configSource }) => ({
         name,
         value: text,
         source: configSource,
       }));
-      return { error: errorName(errorCode), message: errorMessage, value };
     });
   }
 
@@ -233,81 +273,45 @@ export class AdminClient {
       value,
       configOperation: value === null ? DELETE : SET,
     }));
-    await this.#withRetries(`change the settings of group "${groupId}"`, async () => {
-      const response = await this.#bootstrap.request('IncrementalAlterConfigs', {
+    await this.#cluster.withRetries(async () => {
+      const response = await this.#cluster.requestAny('IncrementalAlterConfigs', {
         resources: [{ resourceType: GROUP_RESOURCE, resourceName: groupId, configs }],
       });
-      const { errorCode, errorMessage } = firstEntry(response.responses, 'IncrementalAlterConfigs');
-      return { error: errorName(errorCode), message: errorMessage, value: null };
+      const result = firstEntry(response.responses, 'IncrementalAlterConfigs');
+      throwIfError(result, `change the settings of group "${groupId}"`);
     });
   }
 
-  /** Creates a topic with replication factor 1. */
-  async createTopic(name: string, partitions: number): Promise<void> {
-    const { brokers, controllerId } = await this.#metadata([]);
-    const controller = brokers.find(({ nodeId }) => nodeId === controllerId);
-    const connection =
-      controller === undefined ? this.#bootstrap : await this.#connectionTo(controller);
-    await this.#withRetries(`create topic "${name}"`, async () => {
+  async createTopic(
+    name: string,
+    numPartitions: number,
+    { replicationFactor = 1, configs = {} }: Omit<TopicOptions, 'partitions'> = {},
+  ): Promise<void> {
+    const entries = Object.entries(configs).map(([key, value]) => ({ name: key, value }));
+    await this.#cluster.withRetries(async () => {
+      const { brokers, controllerId } = await this.#metadata([]);
+      const controller = brokers.find(({ nodeId }) => nodeId === controllerId);
+      const connection = await (controller === undefined
+        ? this.#cluster.anyBroker()
+        : this.#cluster.connectionTo(controller));
       const response = await connection.request('CreateTopics', {
-        topics: [{ name, numPartitions: partitions, replicationFactor: 1 }],
+        topics: [{ name, numPartitions, replicationFactor, configs: entries }],
         timeoutMs: CREATE_TIMEOUT_MS,
       });
-      const { errorCode, errorMessage } = firstEntry(response.topics, 'CreateTopics');
-      return { error: errorName(errorCode), message: errorMessage, value: null };
+      throwIfError(firstEntry(response.topics, 'CreateTopics'), `create topic "${name}"`);
     });
   }
 
-  async #nodes(): Promise<readonly Node[]> {
-    return (await this.#metadata([])).brokers;
-  }
-
-  #metadata(topics: readonly string[]): Promise<Metadata> {
-    return this.#bootstrap.request('Metadata', {
-      topics: topics.map((name) => ({ name })),
+  /** Null selects all topics. */
+  #metadata(topics: readonly string[] | null): Promise<Metadata> {
+    return this.#cluster.requestAny('Metadata', {
+      topics: topics?.map((name) => ({ name })) ?? null,
       allowAutoTopicCreation: false,
     });
   }
 
-  #connectionTo(node: BrokerAddress): Promise<ClientConnection> {
-    const key = `${node.host}:${node.port}`;
-    const existing = this.#connections.get(key);
-    if (existing !== undefined) return existing;
-    const opening = ClientConnection.open(node, this.#options);
-    this.#connections.set(key, opening);
-    // Drop a failed attempt, so that the next request reconnects.
-    opening.catch(() => this.#connections.delete(key));
-    return opening;
-  }
-
-  #withCoordinator<T>(
-    groupId: string,
-    action: string,
-    send: (connection: ClientConnection, coordinator: Node) => Promise<Outcome<T>>,
-  ): Promise<T> {
-    return this.#withRetries(`${action} group "${groupId}"`, async () => {
-      const lookup = await this.#findCoordinator(groupId);
-      const { error, message, value: coordinator } = lookup;
-      if (error !== 'NONE' || coordinator === undefined) {
-        return { error, message, broker: this.#bootstrap.address, value: undefined };
-      }
-      const outcome = await send(await this.#connectionTo(coordinator), coordinator);
-      return { ...outcome, broker: coordinator };
-    });
-  }
-
-  async #findCoordinator(groupId: string): Promise<Outcome<Node>> {
-    const version = this.#bootstrap.version('FindCoordinator');
-    const body =
-      version >= BATCHED_FIND_SINCE
-        ? { keyType: GROUP_KEY_TYPE, coordinatorKeys: [groupId] }
-        : { keyType: GROUP_KEY_TYPE, key: groupId };
-    const response = await this.#bootstrap.request('FindCoordinator', body, { version });
-    const { errorCode, errorMessage, nodeId, host, port } =
-      version >= BATCHED_FIND_SINCE
-        ? firstEntry(response.coordinators, 'FindCoordinator')
-        : response;
-    return { error: errorName(errorCode), message: errorMessage, value: { nodeId, host, port } };
+  #withCoordinator<T>(groupId: string, verb: string, send: CoordinatorRequest<T>): Promise<T> {
+    return this.#cluster.withRetries(() => this.#cluster.atCoordinator(groupId, verb, send));
   }
 
   async #listOffsets(
@@ -319,15 +323,8 @@ export class AdminClient {
     const offsets = new Map<string, bigint>();
     for (const [leader, leaderPartitions] of byLeader) {
       if (leader === undefined) continue;
-      const connection = await this.#connectionTo(leader);
-      const byTopic = groupBy(leaderPartitions, ({ topic }) => topic);
-      const topics = [...byTopic].map(([name, topicPartitions]) => ({
-        name,
-        partitions: topicPartitions.map(({ partition }) => ({
-          partitionIndex: partition,
-          timestamp,
-        })),
-      }));
+      const connection = await this.#cluster.connectionTo(leader);
+      const topics = nestByTopic(leaderPartitions, () => ({ timestamp }));
       const response = await connection.request('ListOffsets', { replicaId: -1, topics });
       for (const { name, partitions: results } of response.topics) {
         for (const { partitionIndex, errorCode, offset } of results) {
@@ -338,63 +335,6 @@ export class AdminClient {
     }
     return offsets;
   }
-
-  async #withRetries<T>(action: string, send: () => Promise<Outcome<T>>): Promise<T> {
-    const { retryForMs = RETRY_FOR_MS, wait = sleep } = this.#options;
-    let waitedMs = 0;
-    for (let waitMs = RETRY_FIRST_MS; ; waitMs = Math.min(2 * waitMs, RETRY_MAX_MS)) {
-      const outcome = await send();
-      if (outcome.error === 'NONE' && outcome.value !== undefined) return outcome.value;
-      const isExhausted = waitedMs + waitMs > retryForMs;
-      if (isExhausted || !RETRIABLE_ERRORS.includes(outcome.error)) {
-        const reason = outcome.message ?? 'the broker sent no error message';
-        const location = outcome.broker === undefined ? '' : ` at ${formatAddress(outcome.broker)}`;
-        throw new ClientError(
-          'rejected',
-          `Cannot ${action}${location}: ${outcome.error}: ${reason}`,
-          {
-            error: outcome.error,
-          },
-        );
-      }
-      await wait(waitMs);
-      waitedMs += waitMs;
-    }
-  }
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
-}
-
-type Outcome<T> = {
-  readonly error: WireErrorName;
-  readonly message?: string | null | undefined;
-  /** The responding broker, if the error message should name it. */
-  readonly broker?: BrokerAddress;
-  /** Defined if `error` is NONE. */
-  readonly value: T | undefined;
-};
-
-function firstEntry<T>(entries: readonly T[], api: string): T {
-  const [first] = entries;
-  if (first === undefined) {
-    throw new ClientError('protocol', `Invalid ${api} response: it contains no results`);
-  }
-  return first;
-}
-
-function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): ReadonlyMap<K, readonly T[]> {
-  const groups = new Map<K, T[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    groups.set(key, [...(groups.get(key) ?? []), item]);
-  }
-  return groups;
-}
-
-function partitionKey({ topic, partition }: TopicPartition): string {
-  return `${topic}:${partition}`;
 }
 
 function leaderOf({ topic, partition }: TopicPartition, { topics, brokers }: Metadata) {

@@ -1,4 +1,4 @@
-import type { WireErrorName } from '../wire/errors.ts';
+import { errorName, type WireErrorName } from '../wire/errors.ts';
 
 /** Why a client request failed. */
 export type ClientFailure =
@@ -29,4 +29,47 @@ export class ClientError extends Error {
     this.failure = failure;
     this.error = options.error;
   }
+}
+
+const RETRIABLE_ERRORS: ReadonlySet<WireErrorName> = new Set([
+  'COORDINATOR_LOAD_IN_PROGRESS',
+  'COORDINATOR_NOT_AVAILABLE',
+  'NOT_COORDINATOR',
+  'REQUEST_TIMED_OUT',
+  // A commit can race with the heartbeat that advances the member epoch.
+  'STALE_MEMBER_EPOCH',
+]);
+
+export function isRetriableCode(errorCode: number): boolean {
+  return RETRIABLE_ERRORS.has(errorName(errorCode));
+}
+
+export function isRetriable({ failure, error, cause }: ClientError): boolean {
+  if (error !== undefined) return RETRIABLE_ERRORS.has(error);
+  // A broker that is shutting down can drop the connection during the handshake.
+  if (failure === 'protocol') return cause instanceof ClientError && isRetriable(cause);
+  return failure === 'unreachable' || failure === 'timeout' || failure === 'lost';
+}
+
+/**
+ * Throws a {@link ClientError} if a response, or an entry in one, has an error.
+ *
+ * @param action Completes the message "Cannot ...".
+ */
+export function throwIfError(
+  result: { readonly errorCode: number; readonly errorMessage?: string | null },
+  action: string,
+): void {
+  const error = errorName(result.errorCode);
+  if (error === 'NONE') return;
+  const reason = result.errorMessage ?? 'the broker sent no error message';
+  throw new ClientError('rejected', `Cannot ${action}: ${error}: ${reason}`, { error });
+}
+
+export function firstEntry<T>(entries: readonly T[], api: string): T {
+  const [first] = entries;
+  if (first === undefined) {
+    throw new ClientError('protocol', `Invalid ${api} response: it contains no results`);
+  }
+  return first;
 }

@@ -22,6 +22,8 @@ export type ConnectionOptions = {
   readonly connectTimeoutMs?: number;
   /** The default timeout of a request. */
   readonly requestTimeoutMs?: number;
+  /** Aborts the connection attempt, or closes the established connection. */
+  readonly signal?: AbortSignal;
 };
 
 export type RequestOptions = {
@@ -37,7 +39,7 @@ const REQUEST_TIMEOUT_MS = 30_000;
 const IN_FLIGHT_MAX = 1_000;
 const RESPONSE_BYTES_MAX = 100 * 1_024 * 1_024;
 
-/** The command line's connection to one broker. Its methods fail with {@link ClientError}. */
+/** A client's connection to one broker. Its methods fail with {@link ClientError}. */
 export class ClientConnection extends Transport {
   readonly #options: ConnectionOptions;
   #versions: ReadonlyMap<number, Range> = new Map();
@@ -61,9 +63,16 @@ export class ClientConnection extends Transport {
    */
   static async open(address: BrokerAddress, options: ConnectionOptions): Promise<ClientConnection> {
     const connection = new ClientConnection(address, options);
+    const close = () => connection.close();
+    options.signal?.addEventListener('abort', close);
+    connection.onClose(() => options.signal?.removeEventListener('abort', close));
     const { apiKeys } = await connection.establish();
     connection.#versions = new Map(apiKeys.map((range) => [range.apiKey, range]));
     return connection;
+  }
+
+  supports(name: ApiName): boolean {
+    return this.#versions.has(apis[name].key);
   }
 
   /**

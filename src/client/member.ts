@@ -1,7 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { RequestInput, RequestOf, ResponseOf } from '../wire/apis.ts';
-import { ERROR_CODES, errorName } from '../wire/errors.ts';
-import { ClientError } from './client-error.ts';
+import { ERROR_CODES } from '../wire/errors.ts';
 import { type BrokerAddress, ClientConnection } from './connection.ts';
 
 export type HeartbeatResponse = ResponseOf<'StreamsGroupHeartbeat'>;
@@ -27,20 +26,7 @@ export type MemberOptions = {
   readonly rebalanceTimeoutMs?: number;
 };
 
-/**
- * Throws a {@link ClientError} if a heartbeat response has an error.
- *
- * @param action Completes the message "Cannot ...".
- */
-export function expectAccepted(
-  { errorCode, errorMessage }: HeartbeatResponse,
-  action: string,
-): void {
-  if (errorCode === ERROR_CODES.NONE) return;
-  const error = errorName(errorCode);
-  const reason = errorMessage ?? 'the broker sent no error message';
-  throw new ClientError('rejected', `Cannot ${action}: ${error}: ${reason}`, { error });
-}
+export { throwIfError as expectAccepted } from './client-error.ts';
 
 const JOIN_EPOCH = 0;
 const LEAVE_EPOCH = -1;

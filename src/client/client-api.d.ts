@@ -1,0 +1,151 @@
+/** The public API of `headgate/client`. See docs/library.md. */
+
+export interface ClientOptions {
+  /** Comma-separated `host:port` addresses of Headgate or of Kafka brokers. */
+  readonly bootstrap: string;
+  /** Defaults to `headgate-client`. */
+  readonly clientId?: string;
+}
+
+/** A failed request. */
+export declare class ClientError extends Error {
+  private constructor();
+  /** After `timeout` or `lost`, the request may or may not have taken effect. */
+  readonly failure: 'unreachable' | 'timeout' | 'lost' | 'protocol' | 'rejected';
+  /** The name of the Kafka error, such as `GROUP_ID_NOT_FOUND`, if the broker returned one. */
+  readonly error: string | undefined;
+}
+
+export interface TopicPartition {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+export interface PartitionOffset extends TopicPartition {
+  /** The offset of the next record to process. */
+  readonly offset: bigint;
+  readonly metadata?: string;
+}
+
+/** One partition of each source topic of a subtopology. */
+export interface Task {
+  /** The subtopology id and the partition, such as `0_3`. */
+  readonly id: string;
+  readonly subtopologyId: string;
+  readonly partition: number;
+}
+
+export interface Subtopology {
+  readonly subtopologyId: string;
+  readonly sourceTopics: readonly string[];
+}
+
+export interface Assignment {
+  readonly active: readonly Task[];
+  readonly standby: readonly Task[];
+  readonly warmup: readonly Task[];
+}
+
+export interface GroupListing {
+  readonly groupId: string;
+  /** A group state, such as `Stable` or `Empty`. */
+  readonly state: string;
+}
+
+export interface MemberDescription {
+  readonly memberId: string;
+  readonly memberEpoch: number;
+  readonly instanceId: string | null;
+  readonly processId: string;
+  readonly clientId: string;
+  readonly clientHost: string;
+  readonly assignment: Assignment;
+  readonly targetAssignment: Assignment;
+}
+
+export interface GroupDescription extends GroupListing {
+  readonly groupEpoch: number;
+  readonly assignmentEpoch: number;
+  readonly topologyEpoch: number | null;
+  readonly subtopologies: readonly Subtopology[];
+  readonly members: readonly MemberDescription[];
+}
+
+export interface TopicListing {
+  readonly name: string;
+  readonly partitions: number;
+  readonly replicationFactor: number;
+}
+
+/** Omitted values default to the server's settings. */
+export interface TopicOptions {
+  readonly partitions?: number;
+  readonly replicationFactor?: number;
+  readonly configs?: Readonly<Record<string, string>>;
+}
+
+/** Operations retry for 15 s while the coordinator is unavailable, then reject with {@link ClientError}. */
+export interface Admin {
+  /** Lists streams groups, sorted by id. */
+  listGroups(): Promise<readonly GroupListing[]>;
+  describeGroup(groupId: string): Promise<GroupDescription>;
+  /** Deletes an empty group and its offsets. */
+  deleteGroup(groupId: string): Promise<void>;
+  /** Lists committed offsets, sorted by topic and partition. */
+  listOffsets(groupId: string): Promise<readonly Required<PartitionOffset>[]>;
+  /** Sets offsets of an empty group. If some partitions fail, the others may still change. */
+  alterOffsets(groupId: string, offsets: readonly PartitionOffset[]): Promise<void>;
+  /** Deletes offsets of topics that no member reads. If some fail, the others may still change. */
+  deleteOffsets(groupId: string, partitions: readonly TopicPartition[]): Promise<void>;
+  /** Lists topics, sorted by name. */
+  listTopics(): Promise<readonly TopicListing[]>;
+  createTopic(name: string, options?: TopicOptions): Promise<void>;
+  /** Closes all connections and rejects pending operations. */
+  close(): void;
+}
+
+/** Connects to the first reachable bootstrap address. */
+export declare function connectAdmin(options: ClientOptions): Promise<Admin>;
+
+/** Receives the tasks that changed, never an empty list. If it throws, the member stops. */
+export type TaskCallback = (tasks: readonly Task[], member: GroupMember) => void | Promise<void>;
+
+export interface MemberOptions extends ClientOptions {
+  readonly groupId: string;
+  /** All members with the same `topologyEpoch` must pass the same list. */
+  readonly subtopologies: readonly Subtopology[];
+  /** Defaults to 0. */
+  readonly topologyEpoch?: number;
+  /** The time that the coordinator allows for a revocation. Defaults to 300000. */
+  readonly rebalanceTimeoutMs?: number;
+  /**
+   * Must not exceed the group's session timeout, which this option does not change. By default,
+   * the member reads the group's configuration each time it joins.
+   */
+  readonly sessionTimeoutMs?: number;
+  /** Starts tasks. */
+  readonly onAssigned: TaskCallback;
+  /** Stops tasks and may commit their offsets. The member releases them when this has finished. */
+  readonly onRevoked: TaskCallback;
+  /** Stops tasks at once, without a commit. It does not wait for a running callback. */
+  readonly onLost: TaskCallback;
+  /** Reports conditions that the member waits out, such as an outage or a missing source topic. */
+  readonly onWarning?: (message: string) => void;
+}
+
+export interface GroupMember {
+  readonly memberId: string;
+  /** The tasks that the member owns, including those in a running `onAssigned` or `onRevoked`. */
+  readonly tasks: readonly Task[];
+  /** Settles when the member has stopped. Rejects after a permanent error or a failed callback. */
+  readonly closed: Promise<void>;
+  /** Commits offsets of owned tasks. Await it before committing the same partition again. */
+  commit(offsets: readonly PartitionOffset[]): Promise<void>;
+  /** Lists the group's committed offsets, sorted by topic and partition. */
+  committed(): Promise<readonly Required<PartitionOffset>[]>;
+  /** Revokes all tasks, leaves the group and returns {@link closed}. Do not await it in a callback. */
+  close(): Promise<void>;
+}
+
+/** Resolves when the coordinator has accepted the member. Tasks arrive through `onAssigned`. */
+export declare function joinGroup(options: MemberOptions): Promise<GroupMember>;

@@ -1,0 +1,143 @@
+import { setMaxListeners } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ApiName, RequestInput, ResponseOf } from '../wire/apis.ts';
+import { ClientError, firstEntry, isRetriable, throwIfError } from './client-error.ts';
+import {
+  type BrokerAddress,
+  ClientConnection,
+  type ConnectionOptions,
+  formatAddress,
+} from './connection.ts';
+
+export type ClusterOptions = Omit<ConnectionOptions, 'signal'> & {
+  /** No attempt starts later than this after the first one. */
+  readonly retryForMs?: number;
+  /** By default, only errors that a broker returns are retried. */
+  readonly retryConnectionFailures?: boolean;
+  /** Replaces the timer that waits between attempts. */
+  readonly wait?: (ms: number) => Promise<void>;
+};
+
+export type BrokerNode = BrokerAddress & { readonly nodeId: number };
+
+/** `action` completes the error message "Cannot ..." and names the group and the broker. */
+export type CoordinatorRequest<T> = (
+  connection: ClientConnection,
+  action: string,
+  coordinator: BrokerNode,
+) => Promise<T>;
+
+const RETRY_FOR_MS = 15_000;
+const RETRY_FIRST_MS = 100;
+const RETRY_MAX_MS = 1_000;
+const GROUP_KEY_TYPE = 0;
+/** The first FindCoordinator version that accepts several keys. */
+const BATCHED_FIND_SINCE = 4;
+
+/** Routes and retries requests. Connections are opened on demand and replaced when they close. */
+export class ClusterClient {
+  readonly #bootstrap: readonly BrokerAddress[];
+  readonly #options: ClusterOptions;
+  readonly #connections = new Map<string, Promise<ClientConnection>>();
+  readonly #closing = new AbortController();
+  #bootstrapConnection: ClientConnection | undefined;
+  #nextBootstrapIndex = 0;
+  #lastCoordinator: { readonly groupId: string; readonly node: BrokerNode } | undefined;
+
+  constructor(bootstrap: readonly BrokerAddress[], options: ClusterOptions) {
+    this.#bootstrap = bootstrap;
+    this.#options = options;
+    // Every connection and every back-off listens to this signal.
+    setMaxListeners(0, this.#closing.signal);
+  }
+
+  /** Rejects pending and future requests. */
+  close(): void {
+    this.#closing.abort(new ClientError('rejected', 'The client is closed'));
+  }
+
+  /** Connects to the next reachable bootstrap address, or rejects with the last error. */
+  async anyBroker(): Promise<ClientConnection> {
+    if (this.#bootstrapConnection?.isOpen) return this.#bootstrapConnection;
+    let failure: unknown = new ClientError(
+      'unreachable',
+      'Cannot connect: no address was specified',
+    );
+    const start = this.#nextBootstrapIndex;
+    for (const address of [...this.#bootstrap.slice(start), ...this.#bootstrap.slice(0, start)]) {
+      try {
+        this.#bootstrapConnection = await this.connectionTo(address);
+        this.#nextBootstrapIndex = this.#bootstrap.indexOf(address) + 1;
+        return this.#bootstrapConnection;
+      } catch (error) {
+        failure = error;
+      }
+    }
+    throw failure;
+  }
+
+  async requestAny<N extends ApiName>(name: N, body: RequestInput<N>): Promise<ResponseOf<N>> {
+    return (await this.anyBroker()).request(name, body);
+  }
+
+  async connectionTo(address: BrokerAddress): Promise<ClientConnection> {
+    const { signal } = this.#closing;
+    signal.throwIfAborted();
+    const key = formatAddress(address);
+    const existing = this.#connections.get(key);
+    if (existing !== undefined) return existing;
+    const opening = ClientConnection.open(address, { ...this.#options, signal });
+    this.#connections.set(key, opening);
+    const forget = () => this.#connections.delete(key);
+    opening.then((connection) => connection.onClose(forget), forget);
+    return opening;
+  }
+
+  /** Makes one attempt at a group's coordinator. After a failure, the next call looks it up again. */
+  async atCoordinator<T>(groupId: string, verb: string, send: CoordinatorRequest<T>): Promise<T> {
+    const action = `${verb} group "${groupId}"`;
+    try {
+      const cached = this.#lastCoordinator;
+      const node =
+        cached?.groupId === groupId ? cached.node : await this.#findCoordinator(groupId, action);
+      this.#lastCoordinator = { groupId, node };
+      return await send(await this.connectionTo(node), `${action} at ${formatAddress(node)}`, node);
+    } catch (error) {
+      this.#lastCoordinator = undefined;
+      throw error;
+    }
+  }
+
+  /** Repeats `attempt` with exponential back-off while it fails with a retriable error. */
+  async withRetries<T>(attempt: () => Promise<T>): Promise<T> {
+    const { retryForMs = RETRY_FOR_MS, retryConnectionFailures = false, wait } = this.#options;
+    const { signal } = this.#closing;
+    const startedMs = performance.now();
+    let waitedMs = 0;
+    for (let waitMs = RETRY_FIRST_MS; ; waitMs = Math.min(2 * waitMs, RETRY_MAX_MS)) {
+      try {
+        return await attempt();
+      } catch (error) {
+        const elapsedMs = wait === undefined ? performance.now() - startedMs : waitedMs;
+        if (!(error instanceof ClientError) || !isRetriable(error)) throw error;
+        if (error.error === undefined && !retryConnectionFailures) throw error;
+        if (elapsedMs + waitMs > retryForMs) throw error;
+      }
+      await (wait?.(waitMs) ??
+        sleep(waitMs, undefined, { signal }).catch(() => signal.throwIfAborted()));
+      waitedMs += waitMs;
+    }
+  }
+
+  async #findCoordinator(groupId: string, action: string): Promise<BrokerNode> {
+    const connection = await this.anyBroker();
+    const isBatched = connection.version('FindCoordinator') >= BATCHED_FIND_SINCE;
+    const response = await connection.request('FindCoordinator', {
+      keyType: GROUP_KEY_TYPE,
+      ...(isBatched ? { coordinatorKeys: [groupId] } : { key: groupId }),
+    });
+    const found = isBatched ? firstEntry(response.coordinators, 'FindCoordinator') : response;
+    throwIfError(found, `${action} at ${formatAddress(connection.address)}`);
+    return { nodeId: found.nodeId, host: found.host, port: found.port };
+  }
+}
