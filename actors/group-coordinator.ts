@@ -67,8 +67,8 @@ export interface GroupCoordinator {
   /**
    * Removes an empty streams group so that a classic group can use its id. The offsets remain.
    *
-   * @returns NONE, GROUP_ID_NOT_FOUND, INCONSISTENT_GROUP_PROTOCOL if the group has members, or a
-   *   shard error.
+   * @returns NONE, GROUP_ID_NOT_FOUND, INCONSISTENT_GROUP_PROTOCOL if the group has members,
+   *   GROUP_DELETION_FAILED if its topology description cannot be deleted, or a shard error.
    */
   convertToClassic(groupId: string): Promise<ErrorName>;
   /** Deletes a group that has no offsets left upstream, unless it has members. */

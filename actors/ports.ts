@@ -180,6 +180,7 @@ export type DecisionCause =
   | 'topics changed'
   | 'topics searched'
   | 'topics deleted'
+  | 'topology description'
   | 'offset commit'
   | 'offset delete'
   | 'expired'

@@ -19,7 +19,7 @@ import { decideExtendSession } from '../machines/heartbeat/extend-session.ts';
 import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
 import { decideConvertToClassic } from '../machines/migration/convert-to-classic.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
-import type { ErrorName } from '../machines/model/errors.ts';
+import { ApiError, type ErrorName } from '../machines/model/errors.ts';
 import type { GroupEntry, GroupState } from '../machines/model/group.ts';
 import { byCodeUnits, shardOf } from '../machines/model/ids.ts';
 import type {
@@ -37,13 +37,15 @@ import type {
   RequestedPartitions,
 } from '../machines/state/commands.ts';
 import { heartbeatErrorResponse } from '../machines/state/commands.ts';
+import type { DecisionContext, GroupDecision } from '../machines/state/decision.ts';
 import type { ShardOptions } from './environment.ts';
 import type { GroupCoordinator, GroupView, ListFilter, ShardStatus } from './group-coordinator.ts';
+import type { DecisionCause } from './ports.ts';
 import type { GroupCommand, Query } from './shard/messages.ts';
 import type { ShardActor } from './shard/shard-actor.ts';
 import type { ShardRegistry } from './shard-registry.ts';
 
-type RouterOptions = Pick<
+export type RouterOptions = Pick<
   ShardOptions,
   'behaviour' | 'coordinator' | 'settings' | 'topics' | 'metrics'
 >;
@@ -173,6 +175,21 @@ export class Router implements GroupCoordinator {
         reply: { kind: 'response', value: 'NONE' },
       }),
       errorResponse: (error) => error,
+    });
+  }
+
+  /** Makes a decision in the group's shard. Resolves to its response once that is durable. */
+  decide<T>(
+    groupId: string,
+    cause: DecisionCause,
+    decide: (entry: GroupEntry | undefined, context: DecisionContext) => GroupDecision<T>,
+  ): Promise<T | ApiError> {
+    return this.#sendCommand<T | ApiError>({
+      groupId,
+      cause,
+      cost: 'short',
+      decide,
+      errorResponse: (error, text) => new ApiError(error, text),
     });
   }
 

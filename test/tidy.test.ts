@@ -43,6 +43,7 @@ const MACHINE_FOLDERS = [
   'config',
   'charts',
   'state',
+  'description',
   'topology',
   'explain',
   'assignment',

@@ -32,6 +32,17 @@ export function decideDelete(entry: GroupEntry | undefined): GroupDecision<undef
   };
 }
 
+/** Deletes an expired group. Throws NON_EMPTY_GROUP if it has gained members or offsets since. */
+export function decideExpiredWithoutOffsets(
+  entry: GroupEntry | undefined,
+): GroupDecision<undefined> {
+  if (entry !== undefined && entry.offsets.size > 0) throw new ApiError('NON_EMPTY_GROUP', null);
+  return {
+    ...decideDelete(entry),
+    because: ['The group was deleted: it is empty and no offsets are left'],
+  };
+}
+
 /** Deletes an empty group that has no offsets left upstream. Throws like {@link decideDelete}. */
 export function decideExpiredUpstream(entry: GroupEntry | undefined): GroupDecision<undefined> {
   return {

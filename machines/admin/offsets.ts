@@ -1,5 +1,6 @@
 /** Commits, fetches, deletes and expires a group's offsets. */
 
+import { mayHaveDescription } from '../description/description-state.ts';
 import { emptyGroupEntry } from '../model/empty.ts';
 import type { ErrorName } from '../model/errors.ts';
 import type { CommittedOffset, Group, GroupEntry } from '../model/group.ts';
@@ -208,7 +209,8 @@ export function decideOffsetDelete(
 /**
  * Deletes a group's expired offsets, except for topics that its members still read. An empty group
  * with no offsets left is deleted too, unless offsets are stored upstream, in which case the
- * gateway asks the cluster and uses `decideExpiredUpstream`.
+ * gateway asks the cluster and uses `decideExpiredUpstream`. A group with a topology description
+ * stays until the plugin has deleted it.
  *
  * @returns A decision whose response is the number of expired offsets, or undefined if nothing
  *   changes.
@@ -228,6 +230,7 @@ export function decideExpiry(
   const shouldDeleteGroup =
     entry.group?.state === 'Empty' &&
     expired.length === offsets.length &&
+    !(context.coordinator.storesDescriptions === true && mayHaveDescription(entry.group)) &&
     context.coordinator.offsetsStoredUpstream !== true;
   if (records.length === 0 && !shouldDeleteGroup) return undefined;
   const removal = shouldDeleteGroup

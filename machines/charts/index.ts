@@ -10,8 +10,6 @@ export type Chart = {
   readonly name: 'group' | 'member' | 'shard' | 'placeholder' | 'description';
   readonly title: string;
   readonly machine: AnyStateMachine;
-  /** Set if the coordinator does not run this machine yet. */
-  readonly planned?: boolean;
 };
 
 /** The machines that `headgate visualize` and the admin API can draw. */
@@ -20,10 +18,5 @@ export const charts: readonly Chart[] = [
   { name: 'member', title: 'Member of a streams group', machine: memberMachine },
   { name: 'shard', title: 'Shard of groups', machine: shardMachine },
   { name: 'placeholder', title: 'Placeholder in an upstream group', machine: placeholderMachine },
-  {
-    name: 'description',
-    title: 'Topology description',
-    machine: descriptionMachine,
-    planned: true,
-  },
+  { name: 'description', title: 'Topology description', machine: descriptionMachine },
 ];

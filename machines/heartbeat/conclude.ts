@@ -1,5 +1,6 @@
 import type { Delay } from '../assignment/assignment-run.ts';
 import { isReconciledTo, reconcile } from '../assignment/reconcile.ts';
+import { solicitPush } from '../description/solicit.ts';
 import { explainReconciliation } from '../explain/explain-reconciliation.ts';
 import { ownedTasks } from '../membership/owned.ts';
 import { rebalanceTimerEffect } from '../membership/rebalance-timer.ts';
@@ -99,6 +100,7 @@ export function concludeHeartbeat(
     statuses,
     lists,
     endpointEpoch: keepsBump ? endpointEpoch : 0,
+    topologyDescriptionRequired: solicitPush(builder, after, client),
     endpoints:
       request.endpointInformationEpoch === raisedEpoch
         ? null

@@ -1,3 +1,4 @@
+import { renewDescription } from '../description/solicit.ts';
 import { ownsOnlyAssigned, rejectUnknownState, validateMemberEpoch } from '../membership/epoch.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
 import { classifyJoin } from '../membership/join.ts';
@@ -219,6 +220,9 @@ function updateTopology(
 ): bigint {
   const adopted = adoptTopology(builder, request, wasEmpty);
   if (adopted !== undefined) reasons.push(adopted);
+  if (request.memberEpoch === JOIN_EPOCH) {
+    renewDescription(builder, { topologyChanged: adopted !== undefined, wasEmpty });
+  }
   refreshPatterns(builder, request);
   const { metadataHash, reason } = refreshTopology(builder, adopted !== undefined);
   if (reason !== undefined) reasons.push(reason);

@@ -182,6 +182,7 @@ export function heartbeatResponse(input: {
   readonly lists: TaskLists;
   readonly endpointEpoch: number;
   readonly endpoints: readonly EndpointToPartitions[] | null;
+  readonly topologyDescriptionRequired: boolean;
   readonly context: DecisionContext;
 }): HeartbeatResponse {
   const { settings } = input.context;
@@ -199,6 +200,6 @@ export function heartbeatResponse(input: {
     warmupTasks: input.lists.warmupTasks,
     endpointInformationEpoch: input.endpointEpoch,
     partitionsByUserEndpoint: input.endpoints,
-    topologyDescriptionRequired: false,
+    topologyDescriptionRequired: input.topologyDescriptionRequired,
   };
 }

@@ -93,6 +93,7 @@ export function newTransientState(incarnation: number): GroupTransientState {
     cachedRefinement: undefined,
     intermediate: undefined,
     shortIntervalMembers: 0,
+    pendingPush: undefined,
   };
 }
 

@@ -34,4 +34,6 @@ export type CoordinatorSettings = {
   readonly offsetsRetentionMs: number;
   /** True in gateway mode, where a group without local offsets may still have some upstream. */
   readonly offsetsStoredUpstream?: boolean;
+  /** Whether the built-in store or a plugin keeps topology descriptions. */
+  readonly storesDescriptions?: boolean;
 };

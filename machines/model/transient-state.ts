@@ -91,4 +91,6 @@ export type GroupTransientState = {
   readonly intermediate: IntermediateAssignment | undefined;
   /** The number of members on the short heartbeat interval. */
   readonly shortIntervalMembers: number;
+  /** The back-off of a topology description push that is wanted and has not concluded. */
+  readonly pendingPush: { readonly attempts: number; readonly solicitAtMs: number } | undefined;
 };

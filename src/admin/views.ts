@@ -6,6 +6,7 @@
 import type { GroupView, ShardStatus } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
 import type { Chart } from '../../machines/charts/index.ts';
+import { descriptionState } from '../../machines/description/description-state.ts';
 import type { QualityMetrics } from '../../machines/model/assignment-analysis.ts';
 import type { AssignorFallback } from '../../machines/model/assignors.ts';
 import type { Group, GroupState } from '../../machines/model/group.ts';
@@ -299,14 +300,6 @@ function memberMarks({ members }: Group): Readonly<Record<string, string>> {
         : `${membersInState.length} members`,
     ]),
   );
-}
-
-/** Derives the topology description state (KIP-1331) from the epochs in the group record. */
-function descriptionState(group: Group): 'none' | 'uncertain' | 'stored' | 'refused' {
-  const { storedDescriptionTopologyEpoch: stored, failedDescriptionTopologyEpoch: failed } = group;
-  if (stored === -2) return 'uncertain';
-  if (failed >= 0 && failed === group.topology?.epoch) return 'refused';
-  return stored >= 0 ? 'stored' : 'none';
 }
 
 function taskNames(tasks: TasksByRole): TaskNames {

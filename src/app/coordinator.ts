@@ -15,6 +15,9 @@ import { TopicConfigResources } from '../cluster/topic-config-resources.ts';
 import { TopicPatterns } from '../cluster/topic-patterns.ts';
 import type { Config } from '../config/config.ts';
 import type { HostPort } from '../config/host-port.ts';
+import { DescribingRouter } from '../description/describing-router.ts';
+import { openPlugin } from '../description/open-plugin.ts';
+import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
 import { systemClock } from '../lib/clock.ts';
 import { unlessAborted } from '../lib/unless-aborted.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
@@ -61,8 +64,9 @@ const DEFAULT_PARTITION_COUNT = 1;
  * @param dependencies.assignorThread replaces the assignor threads' script, for fault tests.
  * @param dependencies.signal aborts the wait for custom assignors, the upstream cluster and shard
  *   loads, and rejects with the signal's reason. It has no effect after startup.
- * @throws `AssignorModuleError`, `StoreError`, `ListenError`, `AdminListenError` or
- *   `UpstreamError`, with a one-line message. Everything opened so far is closed first.
+ * @throws `AssignorModuleError`, `DescriptionPluginError`, `StoreError`, `ListenError`,
+ *   `AdminListenError` or `UpstreamError`, with a one-line message. Everything opened so far is
+ *   closed first.
  */
 export async function startCoordinator(
   config: Config,
@@ -143,7 +147,7 @@ async function start(
     topics: mode.topics,
     match: (expressions, names) => patternPool.match(expressions, names),
   });
-  const { shards, router } = startShards(
+  const { shards, router, descriptions } = await startShards(
     { config, log, storage, settings, mode, modules, assignorThread, patterns, metrics },
     closers,
   );
@@ -156,6 +160,7 @@ async function start(
   const configs = createConfigResources(config, storage, settings);
   const standalone = createStandalone({
     coordinator: router,
+    descriptions,
     topics: mode.topics,
     patterns,
     catalogue,
@@ -175,7 +180,7 @@ async function start(
     errorCounter: metrics.server,
   });
   const listener = await listeners.open(config.listen, mode.nodeId);
-  const dependencies = { router, storage, metrics, mode, listeners, log };
+  const dependencies = { router, descriptions, storage, metrics, mode, listeners, log };
   const admin = await startAdmin(config, dependencies, closers);
   // Loading a shard starts its members' session timers. Wait for the upstream cluster first, or
   // sessions could expire while heartbeats cannot be served. Meanwhile clients get retriable
@@ -197,7 +202,7 @@ function requireStarted<T>(value: T | undefined, name: string): T {
   return value;
 }
 
-function startShards(
+async function startShards(
   dependencies: {
     config: Config;
     log: Log;
@@ -210,7 +215,7 @@ function startShards(
     metrics: Metrics;
   },
   closers: (() => Promise<void>)[],
-): { shards: ShardRegistry; router: Router } {
+): Promise<{ shards: ShardRegistry; router: Router; descriptions?: TopologyDescriptions }> {
   const { config, log, storage, settings, mode, patterns, metrics } = dependencies;
   const assignor = startAssignor(dependencies, closers);
   const shared = {
@@ -240,7 +245,18 @@ function startShards(
     offsetsRetentionCheckMs: config.shards.retentionCheckIntervalMs,
   });
   closers.push(() => shards.close(config.stopTimeoutMs));
-  return { shards, router: new Router(shards, shared) };
+  const plugin = await openPlugin(config, storage.keyValues);
+  if (plugin === undefined) return { shards, router: new Router(shards, shared) };
+  const router = new DescribingRouter(shards, shared, {
+    ...config.descriptions,
+    plugin,
+    clock: systemClock,
+    log,
+    metrics: metrics.descriptions,
+  });
+  closers.push(() => router.close(config.stopTimeoutMs));
+  if (config.upstream === undefined) router.startCleanup(config.shards.retentionCheckIntervalMs);
+  return { shards, router, descriptions: router.descriptions };
 }
 
 /** Starts the assignor pool. With an on-disk store, the inputs of failed runs are saved. */
@@ -302,6 +318,7 @@ async function startAdmin(
   config: Config,
   dependencies: {
     router: Router;
+    descriptions: TopologyDescriptions | undefined;
     storage: Storage;
     metrics: Metrics;
     mode: DeploymentMode;
@@ -314,6 +331,7 @@ async function startAdmin(
   const admin = await openAdminServer({
     listen: config.admin,
     coordinator: dependencies.router,
+    descriptions: dependencies.descriptions,
     journal: dependencies.storage.journal,
     backup: dependencies.storage.backup,
     metrics: dependencies.metrics,

@@ -32,8 +32,7 @@ export function arrangeChart(model: ChartModel): ChartDrawing {
     if (states.length >= FRAME_STATES_MIN && nests) frames.push(candidate);
     else arrows.push(...states.map((from) => ({ from, to, label })));
   }
-  const title = model.planned ? `${model.title} (planned)` : model.title;
-  return { model, title, arrows, frames };
+  return { model, title: model.title, arrows, frames };
 }
 
 /** Groups causes that lead from the same states to the same target, largest groups first. */

@@ -5,8 +5,6 @@ import { transitionsOf } from '../../machines/charts/step.ts';
 export type ChartModel = {
   readonly name: string;
   readonly title: string;
-  /** Whether the machine belongs to a feature that is not implemented yet. */
-  readonly planned: boolean;
   readonly initial: string;
   /** The states to highlight, each with a caption: `{ Stable: 'group orders' }`. */
   readonly marks: Readonly<Record<string, string>>;
@@ -52,28 +50,19 @@ const LEGACY_NAMES: Readonly<Record<string, string>> = {
 
 /** Builds the model from the transition table that the coordinator runs. */
 export function readChartModel(
-  { name, title, machine, planned = false }: Chart,
+  { name, title, machine }: Chart,
   marks: ChartModel['marks'] = {},
 ): ChartModel {
   const initial = machine.root.initial.target?.[0]?.key;
   if (initial === undefined) throw new Error(`State machine "${name}" has no initial state`);
-  // A machine that describes none of its transitions is labelled with its event names.
-  const hasCauses = transitionsOf(machine).some(({ cause }) => cause !== null);
-  const transitions = transitionsOf(machine).map(({ from, event, guard, to, actions, cause }) => ({
-    from,
-    event,
-    guard,
-    to,
-    actions,
-    cause: hasCauses ? cause : event,
-  }));
+  const transitions = transitionsOf(machine);
   const states = Object.entries(machine.states).map(([state, node]) => ({
     name: state,
     final: node.type === 'final',
     note: node.description ?? null,
     on: legacyHandlers(transitions.filter(({ from }) => from === state)),
   }));
-  return { name, title, planned, initial, marks, states, transitions };
+  return { name, title, initial, marks, states, transitions };
 }
 
 /** If several events share a legacy name, the first one represents them all. */

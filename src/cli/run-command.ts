@@ -12,6 +12,7 @@ const OPERATIONAL_ERRORS: ReadonlySet<string> = new Set([
   'AdminListenError',
   'UpstreamError',
   'AssignorModuleError',
+  'DescriptionPluginError',
 ]);
 
 /**

@@ -17,6 +17,7 @@ import type { HostPort } from './host-port.ts';
 
 /** Each thread costs memory, and Node.js 20 ignores a container's CPU quota when it counts cores. */
 const DEFAULT_THREADS_MAX = 4;
+const DESCRIPTION_PLUGIN = 'group.streams.topology.description.plugin.class';
 
 /** The source of a setting's value, from highest to lowest precedence. */
 export type ConfigSource = 'flag' | 'environment' | 'file' | 'default';
@@ -51,6 +52,7 @@ export type Config = {
   readonly limits: LimitsConfig;
   readonly shards: ShardsConfig;
   readonly assignor: AssignorConfig;
+  readonly descriptions: DescriptionsConfig;
   /** The defaults and bounds of group settings. */
   readonly group: BrokerGroupSettings;
   readonly coordinator: CoordinatorSettings;
@@ -104,6 +106,15 @@ export type LimitsConfig = {
   readonly group: GroupLimits;
 };
 
+/** See docs/topology-descriptions.md. */
+export type DescriptionsConfig = {
+  /** The absolute path of a custom plugin. */
+  readonly pluginFile: string | undefined;
+  readonly versionsMax: number;
+  readonly bytesMax: number;
+  readonly timeoutMs: number;
+};
+
 export type ShardsConfig = {
   readonly count: number;
   readonly mailboxMax: number;
@@ -130,7 +141,8 @@ export function buildConfig(
   },
 ): Config {
   const { sourceOf, file = '' } = origin;
-  const modulesDirectory = sourceOf('assignors.modules') === 'file' ? dirname(file) : '.';
+  const directoryOf = (name: SettingName) => (sourceOf(name) === 'file' ? dirname(file) : '.');
+  const descriptions = buildDescriptionsConfig(values, directoryOf(DESCRIPTION_PLUGIN));
   const isGateway = values['upstream.bootstrap.servers'] !== undefined;
   const clusterLimitsMetadata = isGateway && sourceOf('offset.metadata.max.bytes') === 'default';
   const adminPort = values['admin.port'];
@@ -162,10 +174,11 @@ export function buildConfig(
     assignor: {
       threads: values['assignor.threads'] ?? defaultAssignorThreads(availableParallelism()),
       runTimeoutMs: values['assignor.run.timeout.ms'],
-      modules: resolveModulePaths(modulesDirectory, values['assignors.modules']),
+      modules: resolveModulePaths(directoryOf('assignors.modules'), values['assignors.modules']),
       moduleTimeoutMs: values['assignor.module.timeout.ms'],
       moduleMemoryMaxBytes: values['assignor.module.memory.max.bytes'],
     },
+    descriptions,
     group: brokerGroupSettings(values, {
       assignorsExplicit: sourceOf('group.streams.assignors') !== 'default',
     }),
@@ -179,6 +192,7 @@ export function buildConfig(
         : values['offset.metadata.max.bytes'],
       offsetsRetentionMs: values['offsets.retention.minutes'] * 60_000,
       offsetsStoredUpstream: isGateway,
+      storesDescriptions: descriptions.pluginFile !== undefined || descriptions.versionsMax > 0,
     },
     handoverMembersMax: values['handover.members.max'],
     patternTopicsMax: values['source.topic.regex.topics.max'],
@@ -214,6 +228,16 @@ function buildUpstreamConfig(values: SettingValues): UpstreamConfig | undefined 
     gatewayAddresses: values['gateway.addresses'] ?? new Map(),
     advertisedAddresses: values['gateway.advertised.addresses'] ?? new Map(),
     portBase: values['gateway.port.base'],
+  };
+}
+
+function buildDescriptionsConfig(values: SettingValues, directory: string): DescriptionsConfig {
+  const plugin = values[DESCRIPTION_PLUGIN];
+  return {
+    pluginFile: plugin === undefined ? undefined : resolve(directory, plugin),
+    versionsMax: values['topology.description.versions.max'],
+    bytesMax: values['topology.description.max.bytes'],
+    timeoutMs: values['topology.description.timeout.ms'],
   };
 }
 

@@ -292,6 +292,21 @@ export const headgateSettings = {
     { ...msOrZero },
     'The maximum time that shutdown waits for in-flight work. The process is forced to exit 5 seconds later.',
   ),
+  'topology.description.versions.max': int(
+    { kip: 10, kafka: 0 },
+    { min: 0, max: 100 },
+    'The number of topology descriptions that the built-in store keeps per group. 0 disables that store.',
+  ),
+  'topology.description.max.bytes': int(
+    1_024 * 1_024,
+    { unit: 'bytes', min: 1 },
+    'The maximum size of a topology description, measured as JSON.',
+  ),
+  'topology.description.timeout.ms': int(
+    5_000,
+    ms,
+    'The time limit for a call to the topology description plugin.',
+  ),
   'journal.retention.ms': long(
     7 * 24 * 60 * 60 * 1_000,
     msOrZero,

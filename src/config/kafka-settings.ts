@@ -110,10 +110,10 @@ export const streamsSettings = {
   'group.streams.topology.description.plugin.class': optional(
     {
       type: 'class',
-      allowed: 'a supported plugin class (there are none yet)',
-      parse: () => undefined,
+      allowed: 'the path of an ES module (.js or .mjs)',
+      parse: (text) => (/\.m?js$/.test(text) ? text : undefined),
     },
-    'The plugin that stores topology descriptions (KIP-1331). Not supported yet, so it must be empty.',
+    'The plugin that stores topology descriptions (KIP-1331) in place of the built-in store.',
   ),
 } as const satisfies Record<string, Setting<unknown>>;
 

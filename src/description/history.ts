@@ -1,4 +1,4 @@
-import type { TopologyVersion } from './plugin-api.js';
+import type { TopologyVersion } from './plugin-api.d.ts';
 
 export type DescriptionHistory = {
   /** Oldest first. A custom plugin has no history, so it yields only the current description. */

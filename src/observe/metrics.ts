@@ -7,6 +7,7 @@ import type { GroupState } from '../../machines/model/group.ts';
 import { VERSION } from '../lib/version.ts';
 import { type ApiName, apiByKey } from '../wire/apis.ts';
 import { errorName } from '../wire/errors.ts';
+import { type DescriptionMetrics, descriptionMetrics } from './description-metrics.ts';
 import { SecondsHistogram, type SecondsSeries } from './seconds-histogram.ts';
 import { targetMetrics } from './target-metrics.ts';
 
@@ -25,6 +26,7 @@ type ServerMetrics = {
 export type Metrics = {
   readonly runtime: RuntimeMetrics;
   readonly server: ServerMetrics;
+  readonly descriptions: DescriptionMetrics;
   /** Counts a custom assignor process that exited while idle. */
   readonly moduleExitedIdle: (assignor: string, fault: ModuleFaultName) => void;
   /** Sets the source of the shard and group gauges, which is read on every scrape. */
@@ -79,6 +81,7 @@ export function createMetrics(): Metrics {
   return {
     runtime: runtimeMetrics(registry),
     server: serverMetrics(registry),
+    descriptions: descriptionMetrics(registry),
     moduleExitedIdle: idleExitCounter(registry),
     watchShards: (source) => {
       shards = source;

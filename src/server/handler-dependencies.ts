@@ -2,11 +2,14 @@ import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { Log, PatternsPort, TopicsPort } from '../../actors/ports.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
 import type { Authorizer } from '../security/authorize.ts';
+import type { DescriptionService } from './description-service.ts';
 import type { ClusterIdentity, ConfigStore, TopicCatalogue } from './ports.ts';
 
 /** The dependencies of all handlers. Each handler picks the subset that it needs. */
 export type HandlerDependencies = {
   readonly coordinator: GroupCoordinator;
+  /** Undefined if topology descriptions are disabled. */
+  readonly descriptions?: DescriptionService | undefined;
   readonly topics: Pick<TopicsPort, 'ensureKnown'>;
   readonly patterns: PatternsPort;
   readonly catalogue: TopicCatalogue;

@@ -28,6 +28,8 @@ export const prefixes = {
   journalTotals: 0x62,
   /** Key: group id. Value: the number of pruned entries and the time of the latest, as JSON. */
   journalPruned: 0x63,
+  /** Key: group id length (uint16), group id, version (uint64). Value: the version as JSON. */
+  descriptions: 0x70,
 } as const;
 
 export const ALL_KEYS = { from: Buffer.of(0x00), to: Buffer.of(0xff) } as const;

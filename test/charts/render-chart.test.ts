@@ -75,15 +75,6 @@ describe('renderChart() with notes', () => {
       .find((text) => /"unknown" \[/.test(text));
     expect(line).to.contain("  unknown  \\n  (read from a newer  \\n  version's log)  \\n  A  ");
   });
-
-  it('labels only the description chart as planned', async () => {
-    for (const subject of charts) {
-      for (const format of ['dot', 'mermaid'] as const) {
-        const text = await renderChart(readChartModel(subject), format);
-        expect(text.includes('(planned)'), subject.name).to.equal(subject.name === 'description');
-      }
-    }
-  });
 });
 
 describe('arrangeChart()', () => {
@@ -100,14 +91,6 @@ describe('arrangeChart()', () => {
       from: 'Stable',
       to: 'Assigning',
       label: 'a member joined or left, or metadata changed',
-    });
-  });
-
-  it('uses event names if the machine describes no causes', () => {
-    expect(arrangeChart(readChartModel(chart('description'))).arrows).to.deep.include({
-      from: 'uncertain',
-      to: 'stored',
-      label: 'STORED',
     });
   });
 });

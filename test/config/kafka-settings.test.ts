@@ -81,7 +81,7 @@ const expected: Readonly<Record<string, Row>> = {
   'group.streams.topology.description.plugin.class': {
     type: 'class',
     defaultValue: null,
-    valid: [''],
+    valid: ['', 'plugins/store.mjs'],
     invalid: ['com.example.Plugin'],
   },
   'group.coordinator.rebalance.protocols': {

@@ -4,6 +4,7 @@ import { withTimeout } from '../../lib/with-timeout.ts';
 import { reply } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { apis, isFlexibleApi } from '../../wire/apis.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
 import type { Reader } from '../../wire/reader.ts';
 import { groupErrorCode } from '../placeholder/failure.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
@@ -62,8 +63,9 @@ export class GroupGuards {
       coordinator().convertToClassic(groupId),
     );
     const error = await withTimeout(clock, CONVERSION_TIMEOUT_MS, conversion).catch(groupErrorCode);
-    if (typeof error === 'number') {
-      return { response: reply('JoinGroup', request, { errorCode: error, protocolName: '' }) };
+    if (typeof error === 'number' || error === 'GROUP_DELETION_FAILED') {
+      const errorCode = typeof error === 'number' ? error : ERROR_CODES.REBALANCE_IN_PROGRESS;
+      return { response: reply('JoinGroup', request, { errorCode, protocolName: '' }) };
     }
     if (error === 'NONE' || error === 'GROUP_ID_NOT_FOUND') return 'forward';
     return error === 'INCONSISTENT_GROUP_PROTOCOL' ? 'reject' : 'close';

@@ -1,15 +1,16 @@
+import { ApiError } from '../../../machines/model/errors.ts';
 import type { DescribedGroup, DescribedTopology } from '../../../machines/state/commands.ts';
 import { AUTHORIZED_OPERATIONS_OMITTED, authorizedOperations } from '../../security/authorize.ts';
 import type { ResponseInput } from '../../wire/apis.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
 import type { ApiHandler } from '../api-handler.ts';
+import type { DescriptionLookup } from '../description-service.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 
 type Entry = NonNullable<ResponseInput<'StreamsGroupDescribe'>['groups']>[number];
 
-/** Wire values of TopologyDescriptionStatus. Headgate does not store topology descriptions. */
-const NOT_REQUESTED = 0;
-const NOT_STORED = 1;
+/** Wire values of TopologyDescriptionStatus. */
+const DESCRIPTION_STATUS = { NOT_REQUESTED: 0, NOT_STORED: 1, ERROR: 2, AVAILABLE: 3 } as const;
 const FIRST_WITH_DESCRIPTION = 1;
 
 /**
@@ -17,9 +18,12 @@ const FIRST_WITH_DESCRIPTION = 1;
  * its own error code.
  */
 export function handleDescribe(
-  dependencies: Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'streamsEnabled'>,
+  dependencies: Pick<
+    HandlerDependencies,
+    'coordinator' | 'descriptions' | 'authorizer' | 'streamsEnabled'
+  >,
 ): ApiHandler<'StreamsGroupDescribe'> {
-  const { coordinator, authorizer, streamsEnabled } = dependencies;
+  const { coordinator, descriptions, authorizer, streamsEnabled } = dependencies;
 
   return async (request, { apiVersion, connection }) => {
     const { groupIds, includeAuthorizedOperations } = request;
@@ -32,16 +36,16 @@ export function handleDescribe(
       .filter((id) => !mayDescribe(id))
       .map((id) => errorEntry(id, 'GROUP_AUTHORIZATION_FAILED', null));
     const described = await coordinator.describe(groupIds.filter(mayDescribe));
-    return { groups: [...unauthorized, ...described.map(toEntry)] };
+    return { groups: [...unauthorized, ...(await Promise.all(described.map(toEntry)))] };
 
-    function toEntry(group: DescribedGroup): Entry {
+    async function toEntry(group: DescribedGroup): Promise<Entry> {
       const { groupId, topology } = group;
       if (topology !== null && !topicNamesOf(topology).every(mayDescribeTopic)) {
         const text =
           'Cannot describe group: the client is not authorized to describe all of its topics';
         return errorEntry(groupId, 'TOPIC_AUTHORIZATION_FAILED', text);
       }
-      const includesDescription = group.error === 'NONE' && request.includeTopologyDescription;
+      const { status, description = null } = await lookUpDescription(group);
       return {
         errorCode: errorCode(group.error),
         errorMessage: group.errorMessage,
@@ -55,10 +59,18 @@ export function handleDescribe(
           includeAuthorizedOperations && group.error === 'NONE'
             ? authorizedOperations(authorizer, principal, 'GROUP', groupId)
             : AUTHORIZED_OPERATIONS_OMITTED,
-        topologyDescriptionStatus:
-          includesDescription && apiVersion >= FIRST_WITH_DESCRIPTION ? NOT_STORED : NOT_REQUESTED,
+        topologyDescription: description,
+        topologyDescriptionStatus: DESCRIPTION_STATUS[status],
         assignorName: group.assignorName,
       };
+    }
+
+    async function lookUpDescription(group: DescribedGroup): Promise<DescriptionLookup> {
+      const isRequested =
+        request.includeTopologyDescription && apiVersion >= FIRST_WITH_DESCRIPTION;
+      if (!isRequested || group.error !== 'NONE') return { status: 'NOT_REQUESTED' };
+      if (descriptions === undefined || group.topology === null) return { status: 'NOT_STORED' };
+      return descriptions.lookUp(group.groupId, group.topology.epoch);
     }
 
     function mayDescribeTopic(topic: string): boolean {
@@ -81,21 +93,30 @@ function topicNamesOf({ subtopologies }: DescribedTopology): string[] {
 }
 
 /**
- * Handles StreamsGroupTopologyDescriptionUpdate. There is no description plugin, so an authorized
+ * Handles StreamsGroupTopologyDescriptionUpdate. If descriptions are disabled, an authorized
  * request gets UNSUPPORTED_VERSION without further validation.
  */
 export function handleTopologyDescription(
-  dependencies: Pick<HandlerDependencies, 'authorizer' | 'streamsEnabled'>,
+  dependencies: Pick<HandlerDependencies, 'descriptions' | 'authorizer' | 'streamsEnabled'>,
 ): ApiHandler<'StreamsGroupTopologyDescriptionUpdate'> {
-  const { authorizer, streamsEnabled } = dependencies;
-  return ({ groupId }, { connection }) => {
+  const { descriptions, authorizer, streamsEnabled } = dependencies;
+  return async (request, { connection }) => {
     if (!streamsEnabled) return { errorCode: errorCode('UNSUPPORTED_VERSION') };
-    if (!authorizer.allows(connection.principal, 'READ', 'GROUP', groupId)) {
+    if (!authorizer.allows(connection.principal, 'READ', 'GROUP', request.groupId)) {
       return { errorCode: errorCode('GROUP_AUTHORIZATION_FAILED') };
     }
-    return {
-      errorCode: errorCode('UNSUPPORTED_VERSION'),
-      errorMessage: 'Cannot store topology description: no plugin is configured',
-    };
+    if (descriptions === undefined) {
+      return {
+        errorCode: errorCode('UNSUPPORTED_VERSION'),
+        errorMessage: 'Cannot store topology description: no plugin is configured',
+      };
+    }
+    try {
+      await descriptions.push(request);
+      return { errorCode: errorCode('NONE') };
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      return { errorCode: errorCode(error.error), errorMessage: error.text };
+    }
   };
 }

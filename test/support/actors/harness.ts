@@ -9,7 +9,7 @@ import type {
   RuntimeMetrics,
   TopicsPort,
 } from '../../../actors/ports.ts';
-import { Router } from '../../../actors/router.ts';
+import { Router, type RouterOptions } from '../../../actors/router.ts';
 import { ShardRegistry } from '../../../actors/shard-registry.ts';
 import type {
   AssignmentProblem,
@@ -208,6 +208,7 @@ export class Harness {
   readonly states: [string, string][] = [];
   readonly shards: ShardRegistry;
   readonly router: Router;
+  readonly routerOptions: RouterOptions;
   settings: GroupSettings;
 
   constructor(options: HarnessOptions) {
@@ -258,6 +259,7 @@ export class Harness {
       shortIntervalMembersMax: options.shortIntervalMembersMax ?? 1000,
       offsetsRetentionCheckMs: 600_000,
     });
+    this.routerOptions = shared;
     this.router = new Router(this.shards, shared);
   }
 

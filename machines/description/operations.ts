@@ -1,0 +1,71 @@
+/** The decisions that are recorded before and after each call to the description plugin. */
+
+import type { DescriptionEvent } from '../charts/description-machine.ts';
+import { canDeleteGroup } from '../charts/group-machine.ts';
+import { ApiError } from '../model/errors.ts';
+import type { GroupEntry } from '../model/group.ts';
+import type { Topology } from '../model/topology.ts';
+import type { DecisionContext, GroupDecision } from '../state/decision.ts';
+import { DecisionBuilder } from '../state/decision-builder.ts';
+import { mayHaveDescription, sendDescriptionEvent } from './description-state.ts';
+
+/** Throws GROUP_ID_NOT_FOUND if the entry has no streams group. */
+export type DescriptionCommand<T> = (
+  entry: GroupEntry | undefined,
+  context: DecisionContext,
+) => GroupDecision<T>;
+
+/** Responds with the topology that the push describes. */
+export function validatePush(
+  memberId: string,
+  topologyEpoch: number,
+): DescriptionCommand<Topology> {
+  return command((builder) => {
+    const { topology } = builder.group;
+    if (!builder.hasMember(memberId)) {
+      throw new ApiError('UNKNOWN_MEMBER_ID', `Member "${memberId}" is not in the group`);
+    }
+    if (topologyEpoch < 0)
+      throw new ApiError('INVALID_REQUEST', 'The topology epoch must not be negative');
+    if (topology?.epoch !== topologyEpoch) {
+      throw new ApiError(
+        'INVALID_REQUEST',
+        `Cannot store a description of topology epoch ${topologyEpoch}: the group is at topology epoch ${topology?.epoch}`,
+      );
+    }
+    return topology;
+  });
+}
+
+/** Responds with whether the plugin must be called. Throws NON_EMPTY_GROUP. */
+export const beginDeletion: DescriptionCommand<boolean> = command((builder) => {
+  if (!canDeleteGroup(builder.group.state)) throw new ApiError('NON_EMPTY_GROUP', null);
+  return mayHaveDescription(builder.group) && sendDescriptionEvent(builder, 'OPERATION_BEGUN');
+});
+
+/**
+ * Sends an event to the description machine, and responds with whether it was handled.
+ *
+ * @param options.topology The event is dropped if the group has replaced this topology. It is
+ *   compared by identity, because an empty group can change its topology under the same epoch.
+ */
+export function recordEvent(
+  type: DescriptionEvent['type'],
+  { topology, explanation }: { readonly topology?: Topology; readonly explanation?: string } = {},
+): DescriptionCommand<boolean> {
+  return command((builder) => {
+    if (topology !== undefined && topology !== builder.group.topology) return false;
+    const isHandled = sendDescriptionEvent(builder, type);
+    if (isHandled && explanation !== undefined) builder.explain(explanation);
+    return isHandled;
+  });
+}
+
+function command<T>(decide: (builder: DecisionBuilder) => T): DescriptionCommand<T> {
+  return (entry, context) => {
+    if (entry?.group === undefined)
+      throw new ApiError('GROUP_ID_NOT_FOUND', 'The streams group does not exist');
+    const builder = new DecisionBuilder(entry, context);
+    return builder.build({ kind: 'response', value: decide(builder) });
+  };
+}

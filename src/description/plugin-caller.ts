@@ -1,0 +1,74 @@
+import type { Clock, Log } from '../../actors/ports.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
+import type { DescriptionMetrics, PluginOperation } from '../observe/description-metrics.ts';
+
+export type PluginResult<T> =
+  | { readonly ok: true; readonly value: T }
+  | {
+      readonly ok: false;
+      readonly reason: string;
+      readonly permanent: boolean;
+      /** Set if the call missed its deadline. Resolves if the call ends after all. */
+      readonly lateCompletion?: Promise<unknown>;
+    };
+
+export type PluginCallerOptions = {
+  readonly timeoutMs: number;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: DescriptionMetrics;
+};
+
+/** The reason goes into a response and the journal. */
+const REASON_LENGTH_MAX = 1_000;
+
+/** Calls the plugin with a deadline, and counts and logs the outcome. */
+export class PluginCaller {
+  readonly #options: PluginCallerOptions;
+  readonly #warnings: Pick<Log, 'warn'>;
+
+  constructor(options: PluginCallerOptions) {
+    this.#options = options;
+    this.#warnings = rateLimitedWarnings(options.log, options.clock);
+  }
+
+  /** Never rejects. */
+  async call<T>(
+    operation: PluginOperation,
+    groupId: string,
+    invoke: () => Promise<T>,
+  ): Promise<PluginResult<T>> {
+    const { clock, timeoutMs, metrics } = this.#options;
+    const pending = settle(invoke);
+    const result: PluginResult<T> = (await withTimeout(clock, timeoutMs, pending)) ?? {
+      ok: false,
+      reason: `The plugin did not respond within ${timeoutMs} ms`,
+      permanent: false,
+      lateCompletion: pending,
+    };
+    if (result.ok) metrics.pluginCalled(operation, 'success');
+    else this.reportFailure(operation, groupId, result.reason);
+    return result;
+  }
+
+  reportFailure(operation: PluginOperation, groupId: string, reason: string): void {
+    this.#options.metrics.pluginCalled(operation, 'error');
+    this.#warnings.warn({ groupId, reason }, `Cannot ${operation} a topology description`);
+  }
+}
+
+/** A method that throws synchronously or returns no promise has a bug that a retry cannot fix. */
+async function settle<T>(invoke: () => Promise<T>): Promise<PluginResult<T>> {
+  let returnedPromise = false;
+  try {
+    const pending = invoke();
+    returnedPromise = typeof pending?.then === 'function';
+    if (!returnedPromise) throw new TypeError('The plugin did not return a promise');
+    return { ok: true, value: await pending };
+  } catch (error) {
+    const permanent = !returnedPromise || Object(error).permanent === true;
+    return { ok: false, reason: errorMessage(error).slice(0, REASON_LENGTH_MAX), permanent };
+  }
+}

@@ -1,0 +1,15 @@
+import type { RequestOf } from '../wire/apis.ts';
+
+export type DescriptionPush = RequestOf<'StreamsGroupTopologyDescriptionUpdate'>;
+
+export type DescriptionLookup =
+  | { readonly status: 'AVAILABLE'; readonly description: DescriptionPush['topologyDescription'] }
+  | { readonly status: 'NOT_REQUESTED' | 'NOT_STORED' | 'ERROR'; readonly description?: undefined };
+
+/** The interface through which handlers reach topology descriptions (KIP-1331). */
+export interface DescriptionService {
+  /** Resolves once the description is stored. Rejects with `ApiError`. */
+  push(request: DescriptionPush): Promise<void>;
+  /** Never rejects. */
+  lookUp(groupId: string, topologyEpoch: number): Promise<DescriptionLookup>;
+}
