@@ -1,5 +1,5 @@
 import type { Readable } from 'node:stream';
-import type { GroupCoordinator, GroupView } from '../../actors/group-coordinator.ts';
+import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { JournalEntry } from '../../actors/ports.ts';
 import { type Chart, charts } from '../../machines/charts/index.ts';
 import { shardOf } from '../../machines/model/ids.ts';
@@ -9,10 +9,13 @@ import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import type { DescriptionReader } from '../description/history.ts';
 import { VERSION } from '../lib/version.ts';
 import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
+import type { TopicLookup } from '../topology-view/view.ts';
 import { type BackupSource, openBackupStream } from './backup-stream.ts';
 import { containsWord } from './contains-word.ts';
 import { HttpError } from './http-error.ts';
 import { compilePattern } from './pattern.ts';
+import { json, type Route, type RouteRequest, requireGroup } from './route.ts';
+import { topologyRoutes } from './topology-routes.ts';
 import {
   chartMarks,
   type GroupsResponse,
@@ -33,6 +36,7 @@ export interface JournalReader {
 export type AdminSources = {
   readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'problem' | 'shards'>;
   readonly journal: JournalReader;
+  readonly topics: TopicLookup;
   /** Undefined if topology descriptions are disabled. */
   readonly descriptions?: DescriptionReader | undefined;
   /** Undefined if the store is in memory. */
@@ -48,17 +52,6 @@ export type HttpResponse = {
   readonly status: number;
   readonly contentType: string;
   readonly body: string | Readable;
-};
-
-type RouteRequest = { readonly path: readonly string[]; readonly query: URLSearchParams };
-type Route = {
-  /** Path segments. `*` matches any single segment. */
-  readonly path: readonly string[];
-  readonly description: string;
-  readonly handle: (
-    request: RouteRequest,
-    sources: AdminSources,
-  ) => HttpResponse | Promise<HttpResponse>;
 };
 
 const GROUPS_LIMIT = 1_000;
@@ -89,6 +82,7 @@ const routes: readonly Route[] = [
     description: 'decisions about a group and their reasons (parameters: word, match, limit)',
     handle: handleJournal,
   },
+  ...topologyRoutes,
   {
     path: ['charts', '*'],
     description: `state machine diagram: {${charts.map(({ name }) => name).join(',')}}.{svg,json} (parameter: group)`,
@@ -270,15 +264,6 @@ function liveMarks(chart: Chart, groupId: string, sources: AdminSources) {
   return chartMarks(chart.name, requireGroup(groupId, sources), shard);
 }
 
-function requireGroup(
-  groupId: string,
-  { coordinator }: Pick<AdminSources, 'coordinator'>,
-): GroupView {
-  const view = coordinator.view(groupId);
-  if (view === undefined) throw new HttpError(404, `Cannot find streams group "${groupId}"`);
-  return view;
-}
-
 function parseLimit(
   query: URLSearchParams,
   { defaultLimit, max }: { readonly defaultLimit: number; readonly max: number },
@@ -290,12 +275,4 @@ function parseLimit(
     throw new HttpError(400, `Invalid limit "${text}": expected an integer from 1 to ${max}`);
   }
   return limit;
-}
-
-function json(value: object): HttpResponse {
-  return {
-    status: 200,
-    contentType: 'application/json; charset=utf-8',
-    body: `${JSON.stringify(value)}\n`,
-  };
 }

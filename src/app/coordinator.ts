@@ -11,6 +11,7 @@ import { PatternPool } from '../../workers/regex/pattern-pool.ts';
 import { loadRe2 } from '../../workers/regex/re2.ts';
 import { type AdminServer, openAdminServer } from '../admin/server.ts';
 import { Catalogue } from '../cluster/catalogue.ts';
+import { InternalTopicMonitor } from '../cluster/internal-topic-monitor.ts';
 import { TopicConfigResources } from '../cluster/topic-config-resources.ts';
 import { TopicPatterns } from '../cluster/topic-patterns.ts';
 import type { Config } from '../config/config.ts';
@@ -188,6 +189,14 @@ async function start(
   const loading = mode.ready().then(() => shards.load());
   // This wait depends on the cluster and the disk, so it must be abortable.
   await unlessAborted(loading, signal);
+  const internalTopics = new InternalTopicMonitor({
+    coordinator: router,
+    readTopicConfigs: mode.readTopicConfigs,
+    clock: systemClock,
+    log,
+  });
+  internalTopics.start();
+  closers.push(async () => internalTopics.stop());
   return {
     address: { host: listener.info.host, port: listener.info.port },
     adminAddress: admin?.address,
@@ -333,6 +342,7 @@ async function startAdmin(
     coordinator: dependencies.router,
     descriptions: dependencies.descriptions,
     journal: dependencies.storage.journal,
+    topics: dependencies.mode.topics,
     backup: dependencies.storage.backup,
     metrics: dependencies.metrics,
     upstreamReached: () => dependencies.mode.isReachable(),

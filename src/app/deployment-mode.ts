@@ -12,6 +12,8 @@ import type { HeartbeatRequest } from '../../machines/state/commands.ts';
 import { validateTopicNames } from '../../machines/topology/topology.ts';
 import type { Catalogue } from '../cluster/catalogue.ts';
 import { createInCatalogue } from '../cluster/create-in-catalogue.ts';
+import type { TopicConfigReader } from '../cluster/internal-topic-check.ts';
+import { catalogueConfigReader } from '../cluster/topic-config-resources.ts';
 import { TopicCreator } from '../cluster/topic-creator.ts';
 import type { Config, UpstreamConfig } from '../config/config.ts';
 import type { HostPort } from '../config/host-port.ts';
@@ -30,6 +32,7 @@ const CREATE_TOPICS_TIMEOUT_MS = 30_000;
 export type DeploymentMode = {
   readonly topics: TopicsPort;
   readonly topicCreator: TopicCreatorPort;
+  readonly readTopicConfigs: TopicConfigReader;
   readonly changelogs?: ChangelogsPort;
   readonly watcher: GroupWatcher;
   /** The node that the first listener represents. */
@@ -60,6 +63,7 @@ export function createStandaloneMode(dependencies: {
       log,
       timeoutMs: CREATE_TOPICS_TIMEOUT_MS,
     }),
+    readTopicConfigs: catalogueConfigReader(catalogue),
     watcher: { groupChanged() {} },
     nodeId,
     handlers: ({ handlers }) => handlers,
@@ -115,6 +119,7 @@ export function createGatewayMode(dependencies: {
   return {
     topics: gateway.topics,
     topicCreator: gateway.topicCreator,
+    readTopicConfigs: gateway.readTopicConfigs,
     changelogs: gateway.changelogs,
     watcher: gateway.groupWatcher,
     nodeId: 'bootstrap',

@@ -1,14 +1,13 @@
-import { writeFileSync } from 'node:fs';
 import { type Chart, charts } from '../../machines/charts/index.ts';
-import { errorMessage } from '../../machines/lib/error-message.ts';
 import { type ChartModel, readChartModel } from '../charts/chart-model.ts';
-import { type ChartFormat, renderChart } from '../charts/render-chart.ts';
+import { CHART_FORMATS, type ChartFormat, renderChart } from '../charts/render-chart.ts';
 import type { HostPort } from '../config/host-port.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from './command-io.ts';
 import { fetchAdmin } from './fetch-admin.ts';
+import { selectFormat, writeOutput } from './output/output-file.ts';
 
 export type VisualizeOptions = {
-  readonly format: ChartFormat;
+  readonly format?: ChartFormat | undefined;
   /** The output file. Defaults to standard output. */
   readonly out?: string | undefined;
   /** A live group whose current states are highlighted. */
@@ -29,18 +28,10 @@ export async function visualize(
       exitCode: EXIT_USAGE,
     });
   }
+  const selected = selectFormat({ format, out }, CHART_FORMATS);
   const marks = group === undefined ? {} : await fetchMarks(chart, group, admin);
-  const text = await renderChart(readChartModel(chart, marks), format);
-  if (out === undefined) {
-    io.out(text);
-    return;
-  }
-  try {
-    writeFileSync(out, text);
-  } catch (error) {
-    throw new CommandError(`Cannot write ${out}: ${errorMessage(error)}`);
-  }
-  io.err(`Wrote the ${chart.name} chart to ${out}\n`);
+  const text = await renderChart(readChartModel(chart, marks), selected);
+  writeOutput(text, { out, subject: `the ${chart.name} chart` }, io);
 }
 
 async function fetchMarks({ name }: Chart, group: string, admin: HostPort) {

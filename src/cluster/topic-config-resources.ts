@@ -6,6 +6,7 @@ import type {
   Outcome,
 } from '../server/ports.ts';
 import type { Catalogue, Topic } from './catalogue.ts';
+import type { TopicConfigReader } from './internal-topic-check.ts';
 import { type TopicConfig, topicConfigs } from './topic-configs.ts';
 
 const NO_OVERRIDES: ReadonlyMap<string, string> = new Map();
@@ -42,6 +43,20 @@ export class TopicConfigResources implements ConfigResources {
       .filter(({ configs }) => configs.size > 0)
       .map(({ name }) => name);
   }
+}
+
+/** Reads the effective configs of standalone topics. */
+export function catalogueConfigReader(catalogue: Catalogue): TopicConfigReader {
+  const defaults = [...topicConfigs].map(
+    ([name, { defaultValue }]) => [name, defaultValue] as const,
+  );
+  return async (wanted) => {
+    const topics = [...wanted.keys()].flatMap((name) => catalogue.byName(name) ?? []);
+    const configs = new Map(
+      topics.map((topic) => [topic.name, new Map([...defaults, ...topic.configs])]),
+    );
+    return { configs, errors: new Map() };
+  };
 }
 
 function toConfigEntry(

@@ -10,6 +10,8 @@ import type {
 import type { Topology } from '../../machines/model/topology.ts';
 import { effectiveTopology } from '../../machines/topology/resolve-topology.ts';
 import { requiredTopics } from '../../machines/topology/topology.ts';
+import { fetchTopicConfigs } from '../client/fetch-topic-configs.ts';
+import type { TopicConfigReader } from '../cluster/internal-topic-check.ts';
 import { TopicCreator } from '../cluster/topic-creator.ts';
 import { UpstreamChangelogs } from '../cluster/upstream-changelogs.ts';
 import { UpstreamTopics } from '../cluster/upstream-topics.ts';
@@ -78,6 +80,7 @@ export type GatewayDependencies = {
 export interface Gateway {
   readonly topics: TopicsPort;
   readonly topicCreator: TopicCreatorPort;
+  readonly readTopicConfigs: TopicConfigReader;
   readonly changelogs: ChangelogsPort;
   readonly groupWatcher: GroupWatcher;
   /**
@@ -220,6 +223,8 @@ export function createGateway(deps: GatewayDependencies): Gateway {
   return {
     topics,
     topicCreator,
+    readTopicConfigs: (wanted) =>
+      fetchTopicConfigs(wanted, (request) => upstream.requestAny('DescribeConfigs', request)),
     changelogs,
     groupWatcher: placeholders,
     handlers,

@@ -9,6 +9,7 @@ import type {
 import { newGroup, newMember, newTransientState } from '../../../machines/model/empty.ts';
 import { type AdminServer, openAdminServer } from '../../../src/admin/server.ts';
 import { FakeIo } from '../../support/fake-io.ts';
+import { topicsOf } from '../../support/machines/topology-samples.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 
 function entry(atMs: number, memberId: string | null, because: readonly string[]): JournalEntry {
@@ -57,6 +58,7 @@ describe('commands that use the admin API', () => {
         read: async () => journal,
         pruned: async (id) => (id === 'noisy' ? { count: 7, latestAtMs: 5 } : undefined),
       },
+      topics: { view: () => topicsOf({}), ensureKnown: async () => true },
       metrics: { contentType: 'text/plain', text: async () => '' },
       upstreamReached: () => true,
       addresses: () => [],

@@ -10,6 +10,7 @@ import type { TaskList } from '../../../machines/model/tasks.ts';
 import type { AdminSources } from '../../../src/admin/routes.ts';
 import { type AdminServer, openAdminServer } from '../../../src/admin/server.ts';
 import { assignmentMember, assignmentProblem } from '../assignors/assignment.ts';
+import { topicsOf } from '../machines/topology-samples.ts';
 
 export const SHARDS = 4;
 
@@ -162,6 +163,7 @@ export class AdminFixture {
         return this.journal.filter((item) => item.groupId === groupId).slice(-limit);
       },
     },
+    topics: { view: () => topicsOf({ in: 3 }), ensureKnown: async () => true },
     metrics: { contentType: 'text/plain', text: async () => 'a 1\n' },
     upstreamReached: () => this.upstreamReached,
     addresses: () => this.addresses,

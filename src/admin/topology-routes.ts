@@ -1,0 +1,155 @@
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import type { DescriptionHistory } from '../description/history.ts';
+import type { TopologyVersion } from '../description/plugin-api.d.ts';
+import { diffVersions } from '../topology-view/diff.ts';
+import { renderTopology, TOPOLOGY_FORMATS } from '../topology-view/render/render-topology.ts';
+import { LayoutError } from '../topology-view/render/svg.ts';
+import { diffText } from '../topology-view/render/text.ts';
+import { currentTopology, pastTopology } from '../topology-view/view.ts';
+import { HttpError } from './http-error.ts';
+import { json, type Route, type RouteRequest, requireGroup } from './route.ts';
+import type { AdminSources, HttpResponse } from './routes.ts';
+
+/** The response of `/groups/{id}/topology/versions`, oldest version first. */
+export type TopologyVersionsResponse = {
+  readonly groupId: string;
+  readonly current: number | null;
+  readonly versions: readonly {
+    readonly version: number;
+    readonly topologyEpoch: number;
+    readonly storedAtMs: number | null;
+    /** This count and the next exclude global stores. */
+    readonly subtopologies: number;
+    readonly nodes: number;
+  }[];
+};
+
+const PLAIN_TEXT = 'text/plain; charset=utf-8';
+
+export const topologyRoutes: readonly Route[] = [
+  {
+    path: ['groups', '*', 'topology'],
+    description: 'topology of a group (parameters: format, version)',
+    handle: handleTopology,
+  },
+  {
+    path: ['groups', '*', 'topology', 'versions'],
+    description: 'stored topology descriptions of a group',
+    handle: handleVersions,
+  },
+  {
+    path: ['groups', '*', 'topology', 'diff'],
+    description: 'difference between two topology descriptions (parameters: from, to, format)',
+    handle: handleDiff,
+  },
+];
+
+async function handleTopology(
+  { path, query }: RouteRequest,
+  sources: AdminSources,
+): Promise<HttpResponse> {
+  const groupId = path[1] ?? '';
+  const format = parseFormat(query, TOPOLOGY_FORMATS);
+  const { versions, current } = await readHistory(groupId, sources);
+  const stored =
+    selectVersion(query, 'version', versions) ??
+    versions.find(({ version }) => version === current);
+  const view =
+    stored === undefined || stored.version === current
+      ? await currentTopology(requireGroup(groupId, sources), stored, sources.topics)
+      : pastTopology(groupId, stored);
+  if (format === 'json') return json(view);
+  try {
+    const contentType = format === 'svg' ? 'image/svg+xml' : PLAIN_TEXT;
+    return { status: 200, contentType, body: await renderTopology(view, format) };
+  } catch (cause) {
+    if (!(cause instanceof LayoutError)) throw cause;
+    throw new HttpError(cause.isRetriable ? 503 : 422, cause.message, { cause });
+  }
+}
+
+async function handleVersions(
+  { path }: RouteRequest,
+  sources: AdminSources,
+): Promise<HttpResponse> {
+  const groupId = path[1] ?? '';
+  const { versions, current } = await readHistory(groupId, sources);
+  const response: TopologyVersionsResponse = {
+    groupId,
+    current,
+    versions: versions.map(({ version, topologyEpoch, storedAtMs, description }) => ({
+      version,
+      topologyEpoch,
+      storedAtMs,
+      subtopologies: description.subtopologies.length,
+      nodes: description.subtopologies.reduce((sum, { nodes }) => sum + nodes.length, 0),
+    })),
+  };
+  return json(response);
+}
+
+async function handleDiff(
+  { path, query }: RouteRequest,
+  sources: AdminSources,
+): Promise<HttpResponse> {
+  const format = parseFormat(query, ['text', 'json']);
+  const { versions } = await readHistory(path[1] ?? '', sources);
+  const to = selectVersion(query, 'to', versions) ?? versions.at(-1);
+  const from = selectVersion(query, 'from', versions) ?? (to && versions[versions.indexOf(to) - 1]);
+  if (from === undefined || to === undefined) {
+    throw new HttpError(
+      404,
+      `Cannot find an earlier topology version to compare with: ${storedText(versions)}`,
+    );
+  }
+  const diff = diffVersions(from, to);
+  return format === 'json'
+    ? json(diff)
+    : { status: 200, contentType: PLAIN_TEXT, body: diffText(diff) };
+}
+
+async function readHistory(groupId: string, sources: AdminSources): Promise<DescriptionHistory> {
+  requireGroup(groupId, sources);
+  try {
+    return (await sources.descriptions?.history(groupId)) ?? { versions: [], current: null };
+  } catch (cause) {
+    throw new HttpError(
+      503,
+      `Cannot read the topology descriptions of group "${groupId}": ${errorMessage(cause)}`,
+      { cause },
+    );
+  }
+}
+
+/** Returns the version that a parameter names, or undefined if the parameter is absent. */
+function selectVersion(
+  query: URLSearchParams,
+  parameter: string,
+  versions: readonly TopologyVersion[],
+): TopologyVersion | undefined {
+  const text = query.get(parameter);
+  if (text === null) return undefined;
+  if (!/^\d{1,9}$/.test(text))
+    throw new HttpError(400, `Invalid ${parameter} "${text}": expected a version number`);
+  const found = versions.find(({ version }) => version === Number(text));
+  if (found !== undefined) return found;
+  throw new HttpError(404, `Cannot find topology version ${text}: ${storedText(versions)}`);
+}
+
+function storedText(versions: readonly TopologyVersion[]): string {
+  const numbers = versions.map(({ version }) => version).join(', ');
+  if (versions.length === 0) return 'the group has no stored description';
+  return versions.length === 1
+    ? `only version ${numbers} is stored`
+    : `the stored versions are ${numbers}`;
+}
+
+function parseFormat<Format extends string>(
+  query: URLSearchParams,
+  formats: readonly Format[],
+): Format {
+  const text = query.get('format') ?? 'json';
+  const format = formats.find((candidate) => candidate === text);
+  if (format !== undefined) return format;
+  throw new HttpError(400, `Invalid format "${text}": expected one of ${formats.join(', ')}`);
+}

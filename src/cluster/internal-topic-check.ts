@@ -1,0 +1,103 @@
+/** Compares the configs of existing internal topics with those that a topology requests. */
+
+import { errorMessage } from '../../machines/lib/error-message.ts';
+import type { Subtopology } from '../../machines/model/topology.ts';
+import type { ConfigsByTopic, FetchedTopicConfigs } from '../client/fetch-topic-configs.ts';
+import { topicConfigs } from './topic-configs.ts';
+
+export type TopicConfigReader = (wanted: ConfigsByTopic) => Promise<FetchedTopicConfigs>;
+
+export type ConfigMismatch = {
+  readonly topic: string;
+  readonly config: string;
+  readonly expected: string;
+  readonly actual: string;
+};
+
+/** Part of the output of `groups describe --json`, so the field names are public. */
+export type InternalTopicCheck = {
+  readonly mismatches: readonly ConfigMismatch[];
+  /** Why some or all topics could not be checked. */
+  readonly error: string | null;
+};
+
+type SubtopologyTopics = Pick<
+  Subtopology,
+  'sourceTopics' | 'stateChangelogTopics' | 'repartitionSourceTopics'
+>;
+
+/** Ignores missing topics and configs that the broker does not report. Never rejects. */
+export async function checkInternalTopics(
+  subtopologies: readonly SubtopologyTopics[],
+  read: TopicConfigReader,
+): Promise<InternalTopicCheck> {
+  const requested = requestedConfigs(subtopologies);
+  try {
+    const { configs, errors } = await read(requested);
+    return { mismatches: [...findMismatches(requested, configs)], error: describeErrors(errors) };
+  } catch (error) {
+    return { mismatches: [], error: errorMessage(error) };
+  }
+}
+
+export function mismatchText({ topic, config, expected, actual }: ConfigMismatch): string {
+  const text = `Internal topic ${topic} has ${config}=${actual}, but the topology expects ${expected}.`;
+  const losesState =
+    config === 'cleanup.policy' && actual.includes('delete') && !expected.includes('delete');
+  return losesState ? `${text} State can be lost when retention deletes its records.` : text;
+}
+
+function requestedConfigs(subtopologies: readonly SubtopologyTopics[]): ConfigsByTopic {
+  // An optimized topology reuses a table's source topic as its changelog. The client sends
+  // changelog configs for it, but the topic belongs to the user.
+  const sources = new Set(subtopologies.flatMap(({ sourceTopics }) => sourceTopics));
+  return new Map(
+    subtopologies
+      .flatMap((subtopology) => [
+        ...subtopology.stateChangelogTopics,
+        ...subtopology.repartitionSourceTopics,
+      ])
+      .filter((topic) => topic.topicConfigs.length > 0 && !sources.has(topic.name))
+      .map((topic) => [
+        topic.name,
+        new Map(topic.topicConfigs.map(({ key, value }) => [key, value])),
+      ]),
+  );
+}
+
+function* findMismatches(
+  requested: ConfigsByTopic,
+  existing: ConfigsByTopic,
+): Iterable<ConfigMismatch> {
+  for (const [topic, configs] of requested) {
+    for (const [config, expected] of configs) {
+      const actual = existing.get(topic)?.get(config);
+      if (actual !== undefined && normalize(config, actual) !== normalize(config, expected)) {
+        yield { topic, config, expected, actual };
+      }
+    }
+  }
+}
+
+/** A broker reports the parsed value, which may be spelled differently from the requested one. */
+function normalize(config: string, value: string): string {
+  const text = value.trim().toLowerCase();
+  switch (topicConfigs.get(config)?.type) {
+    case 'list':
+      return [...new Set(text.split(',').map((item) => item.trim()))].sort().join();
+    case 'double':
+      return String(Number.parseFloat(text));
+    default:
+      return /^[+-]?\d{1,19}$/.test(text) ? String(BigInt(text)) : text;
+  }
+}
+
+function describeErrors(errors: FetchedTopicConfigs['errors']): string | null {
+  const [first] = errors;
+  if (first === undefined) return null;
+  const [topic, error] = first;
+  const others = errors.size > 1 ? ` and ${errors.size - 1} more` : '';
+  const hint =
+    error === 'TOPIC_AUTHORIZATION_FAILED' ? '; grant the DESCRIBE_CONFIGS permission' : '';
+  return `${error} for topic ${topic}${others}${hint}`;
+}

@@ -1,0 +1,107 @@
+import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
+import type { Clock, Log } from '../../actors/ports.ts';
+import type { Group } from '../../machines/model/group.ts';
+import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
+import {
+  checkInternalTopics,
+  mismatchText,
+  type TopicConfigReader,
+} from './internal-topic-check.ts';
+
+const SCAN_INTERVAL_MS = 2_000;
+/** Topic metadata does not reveal config changes, so they have to be polled. */
+const RECHECK_INTERVAL_MS = 60_000;
+const WARNINGS_PER_CHECK_MAX = 20;
+
+export type InternalTopicMonitorDependencies = {
+  readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view'>;
+  readonly readTopicConfigs: TopicConfigReader;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+type LastCheck = Pick<Group, 'topology' | 'metadataHash'> & {
+  readonly atMs: number;
+  /** The mismatches that have been logged and are not known to be repaired. */
+  readonly warnings: ReadonlySet<string>;
+};
+
+/**
+ * Logs each difference between an internal topic's configuration and the topology's once
+ * (KIP-1071), and logs the repair. It checks one group at a time and never affects a heartbeat.
+ */
+export class InternalTopicMonitor {
+  readonly #deps: InternalTopicMonitorDependencies;
+  readonly #failureLog: Pick<Log, 'warn'>;
+  readonly #lastChecks = new Map<string, LastCheck>();
+  #cancelTimer: (() => void) | undefined;
+  #isStopped = false;
+
+  constructor(deps: InternalTopicMonitorDependencies) {
+    this.#deps = deps;
+    this.#failureLog = rateLimitedWarnings(deps.log, deps.clock);
+  }
+
+  start(): void {
+    if (this.#isStopped) return;
+    this.#cancelTimer = this.#deps.clock.after(SCAN_INTERVAL_MS, () => {
+      void this.#scan().then(() => this.start());
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelTimer?.();
+  }
+
+  async #scan(): Promise<void> {
+    const { coordinator, clock } = this.#deps;
+    for (const groupId of new Set([...coordinator.groupIds(), ...this.#lastChecks.keys()])) {
+      if (this.#isStopped) return;
+      const group = coordinator.view(groupId)?.group;
+      if (group === undefined) this.#lastChecks.delete(groupId);
+      else if (this.#isDue(group)) {
+        await this.#check(group);
+        // A standalone check does no I/O, so the scan has to yield to the event loop explicitly.
+        await new Promise<void>((resolve) => clock.soon(resolve));
+      }
+    }
+  }
+
+  #isDue({ groupId, state, topology, metadataHash }: Group): boolean {
+    const last = this.#lastChecks.get(groupId);
+    if (state === 'Empty' && (last?.warnings.size ?? 0) === 0) return false;
+    return (
+      last === undefined ||
+      last.topology !== topology ||
+      last.metadataHash !== metadataHash ||
+      this.#deps.clock.monotonicMs() - last.atMs >= RECHECK_INTERVAL_MS
+    );
+  }
+
+  async #check({ groupId, topology, metadataHash }: Group): Promise<void> {
+    const { readTopicConfigs, clock, log } = this.#deps;
+    const { mismatches, error } = await checkInternalTopics(
+      topology?.subtopologies ?? [],
+      readTopicConfigs,
+    );
+    if (this.#isStopped) return;
+    const previous = this.#lastChecks.get(groupId)?.warnings ?? new Set<string>();
+    const found = mismatches.map(mismatchText);
+    const added = found.filter((text) => !previous.has(text)).slice(0, WARNINGS_PER_CHECK_MAX);
+    for (const text of added) log.warn({ groupId }, text);
+    if (error !== null) {
+      this.#failureLog.warn(
+        { groupId, reason: error },
+        'Cannot check the configuration of internal topics',
+      );
+    } else if (found.length === 0 && previous.size > 0) {
+      log.info({ groupId }, 'Internal topics no longer differ from the topology');
+    }
+    // A failed check is no evidence of a repair.
+    const remaining =
+      error !== null && found.length === 0 ? previous : found.filter((text) => previous.has(text));
+    const warnings = new Set([...remaining, ...added]);
+    this.#lastChecks.set(groupId, { topology, metadataHash, atMs: clock.monotonicMs(), warnings });
+  }
+}

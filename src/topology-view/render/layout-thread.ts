@@ -1,0 +1,8 @@
+/** Lays out one DOT graph and posts the SVG. */
+
+import { parentPort, workerData } from 'node:worker_threads';
+import { lowerThreadPriority } from '../../../workers/threads/thread-priority.ts';
+import { dotSvg } from '../../charts/chart-svg.ts';
+
+lowerThreadPriority();
+parentPort?.postMessage(await dotSvg(workerData));

@@ -1,0 +1,29 @@
+import { systemClock } from '../../lib/clock.ts';
+import type { GroupTopology } from '../view.ts';
+import { topologyDot } from './dot.ts';
+import { topologyMermaid } from './mermaid.ts';
+import { SvgRenderer } from './svg.ts';
+import { topologyText } from './text.ts';
+
+export const TOPOLOGY_FORMATS = ['text', 'svg', 'dot', 'mermaid', 'json'] as const;
+export type TopologyFormat = (typeof TOPOLOGY_FORMATS)[number];
+
+/** Shared, so that the process runs one layout at a time. It holds no thread while idle. */
+const svgRenderer = new SvgRenderer(systemClock);
+
+/** @throws {LayoutError} If an SVG cannot be drawn. */
+export async function renderTopology(
+  view: GroupTopology,
+  format: Exclude<TopologyFormat, 'json'>,
+): Promise<string> {
+  switch (format) {
+    case 'text':
+      return topologyText(view);
+    case 'svg':
+      return svgRenderer.render(view);
+    case 'dot':
+      return topologyDot(view);
+    case 'mermaid':
+      return topologyMermaid(view);
+  }
+}

@@ -1,0 +1,105 @@
+import { expect } from 'chai';
+import { newGroup, newTransientState } from '../../machines/model/empty.ts';
+import type { Group } from '../../machines/model/group.ts';
+import { InternalTopicMonitor } from '../../src/cluster/internal-topic-monitor.ts';
+import { subtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
+import { ManualClock } from '../support/manual-clock.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
+
+type Configs = Readonly<Record<string, string>>;
+const COMPACT = { 'cleanup.policy': 'compact' };
+const DELETE = { 'cleanup.policy': 'delete' };
+const WARNING =
+  'Internal topic c has cleanup.policy=delete, but the topology expects compact. State can be lost when retention deletes its records.';
+
+function groupWith(configs: Configs, sourceTopic = 'in'): Group {
+  const topicConfigs = Object.entries(configs).map(([key, value]) => ({ key, value }));
+  const stateChangelogTopics = [topicInfo('c', { topicConfigs })];
+  return {
+    ...newGroup('g'),
+    state: 'Stable',
+    topology: topology(subtopology('0', { sourceTopics: [sourceTopic], stateChangelogTopics })),
+  };
+}
+
+/** Starts a monitor and runs its first scan. Tests change `state` to simulate the cluster. */
+async function monitor(group: Group, actual: Configs | 'unreachable' | 'forbidden') {
+  const state = { group, actual, reads: 0 };
+  const clock = new ManualClock();
+  const log = new RecordingLogger();
+  new InternalTopicMonitor({
+    coordinator: {
+      groupIds: () => ['g'],
+      view: () => ({ group: state.group, transient: newTransientState(1) }),
+    },
+    async readTopicConfigs() {
+      state.reads += 1;
+      if (state.actual === 'unreachable') throw new Error('no broker');
+      return state.actual === 'forbidden'
+        ? { configs: new Map(), errors: new Map([['c', 'TOPIC_AUTHORIZATION_FAILED']]) }
+        : { configs: new Map([['c', new Map(Object.entries(state.actual))]]), errors: new Map() };
+    },
+    clock,
+    log,
+  }).start();
+  await clock.advance(2_000);
+  return { state, clock, log };
+}
+
+describe('InternalTopicMonitor', () => {
+  it('checks once a minute, and logs a mismatch, its repair and its return once each', async () => {
+    const { state, clock, log } = await monitor(groupWith(COMPACT), DELETE);
+    for (const actual of [DELETE, COMPACT, COMPACT, DELETE]) {
+      state.actual = actual;
+      await clock.advance(60_000);
+    }
+    expect(log.lines.map(({ text }) => text)).to.deep.equal([
+      WARNING,
+      'Internal topics no longer differ from the topology',
+      WARNING,
+    ]);
+    expect(state.reads).to.equal(5);
+  });
+
+  it('checks a new topology at the next scan', async () => {
+    const { state, clock, log } = await monitor(groupWith(DELETE), DELETE);
+    state.group = groupWith(COMPACT);
+    await clock.advance(2_000);
+    expect(log.texts('warn')).to.deep.equal([WARNING]);
+  });
+
+  it('reports a failed check and does not take it for a repair', async () => {
+    const { state, clock, log } = await monitor(groupWith(COMPACT), DELETE);
+    for (const actual of ['unreachable', 'forbidden', DELETE] as const) {
+      state.actual = actual;
+      await clock.advance(60_000);
+    }
+    expect(log.lines.slice(1).map(({ fields }) => fields)).to.deep.equal([
+      { groupId: 'g', reason: 'no broker' },
+      {
+        groupId: 'g',
+        reason: 'TOPIC_AUTHORIZATION_FAILED for topic c; grant the DESCRIBE_CONFIGS permission',
+      },
+    ]);
+  });
+
+  it('ignores a source topic that serves as a changelog', async () => {
+    expect((await monitor(groupWith(COMPACT, 'c'), DELETE)).log.lines).to.deep.equal([]);
+  });
+
+  for (const [config, expected, actual, warnings] of [
+    ['cleanup.policy', 'delete, compact', 'compact,delete', 0],
+    ['cleanup.policy', 'compact', 'compact,delete', 1],
+    ['min.cleanable.dirty.ratio', '0.00010', '1.0E-4', 0],
+    ['preallocate', 'TRUE', 'true', 0],
+    ['retention.ms', ' +0100', '100', 0],
+    ['retention.ms', '9223372036854775807', '9223372036854775806', 1],
+  ] as const) {
+    it(`treats ${config} "${expected}" and "${actual}" as ${warnings === 0 ? 'equal' : 'different'}`, async () => {
+      const { log } = await monitor(groupWith({ [config]: expected, unreported: '1' }), {
+        [config]: actual,
+      });
+      expect(log.lines).to.have.length(warnings);
+    });
+  }
+});
