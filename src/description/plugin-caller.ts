@@ -1,5 +1,5 @@
+import { inspect } from 'node:util';
 import type { Clock, Log } from '../../actors/ports.ts';
-import { errorMessage } from '../../machines/lib/error-message.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import type { DescriptionMetrics, PluginOperation } from '../observe/description-metrics.ts';
@@ -69,6 +69,7 @@ async function settle<T>(invoke: () => Promise<T>): Promise<PluginResult<T>> {
     return { ok: true, value: await pending };
   } catch (error) {
     const permanent = !returnedPromise || Object(error).permanent === true;
-    return { ok: false, reason: errorMessage(error).slice(0, REASON_LENGTH_MAX), permanent };
+    const reason = error instanceof Error ? String(error.message) : inspect(error);
+    return { ok: false, reason: reason.slice(0, REASON_LENGTH_MAX), permanent };
   }
 }

@@ -38,6 +38,7 @@ describe('resolveConfig()', () => {
       offsetMetadataMaxBytes: 4096,
       offsetsRetentionMs: 7 * 24 * 60 * 60 * 1000,
       offsetsStoredUpstream: false,
+      storesDescriptions: true,
     });
     expect(config.settings.every(({ source }) => source === 'default')).to.equal(true);
   });

@@ -34,6 +34,7 @@ const ALL_CASES = [
     'interactive-queries',
     'interactive-copies',
     'tools-describe',
+    'topology-description',
     'tools-offsets',
     'group-config',
     'mixed-groups',
