@@ -7,7 +7,7 @@ import { CommandError, EXIT_USAGE } from './command-io.ts';
 export const BENCHMARKS: Readonly<Record<string, string>> = {
   assign: 'assignor speed, optionally compared with Apache Kafka',
   churn: 'heartbeat latency in stable groups while other groups rebalance',
-  heartbeats: 'heartbeat throughput and latency in stable groups',
+  heartbeats: 'heartbeat throughput and CPU cost in stable groups',
   refine: 'cost of planning warm-up tasks in large groups',
 };
 
@@ -30,10 +30,7 @@ async function runProgram(name: string, args: readonly string[]): Promise<void> 
     child.once('error', reject);
     child.once('exit', (code, signal) => resolve(code ?? signal));
   });
-  if (outcome === EXIT_USAGE) {
-    throw new CommandError(`Invalid arguments for ${name}. Use --help to list the options.`, {
-      exitCode: EXIT_USAGE,
-    });
-  }
+  // With these exit codes, the program has already printed the reason.
+  if (outcome === 1 || outcome === EXIT_USAGE) throw new CommandError('', { exitCode: outcome });
   if (outcome !== 0) throw new CommandError(`Benchmark ${name} failed (exit status ${outcome})`);
 }

@@ -47,7 +47,7 @@ function reportError(error: unknown, io: CommandIo): number {
     return EXIT_USAGE;
   }
   if (error instanceof CommandError) {
-    io.err(`${error.message}\n`);
+    if (error.message !== '') io.err(`${error.message}\n`);
     return error.exitCode;
   }
   if (error instanceof Error && OPERATIONAL_ERRORS.has(error.name)) {

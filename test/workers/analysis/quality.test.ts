@@ -1,5 +1,8 @@
 import { expect } from 'chai';
+import { type Grade, grade } from '../../../bench/assign/grader/grade.ts';
 import type { QualityMetrics } from '../../../machines/model/assignment-analysis.ts';
+import { describeResult } from '../../../src/problem/problem-file.ts';
+import { stringifyProblem } from '../../../src/problem/write-problem-file.ts';
 import { assignAndAnalyze } from '../../support/assignors/analyze.ts';
 import {
   assignmentMember,
@@ -8,7 +11,6 @@ import {
   withoutDuplicateClaims,
 } from '../../support/assignors/assignment.ts';
 import { forEachState } from '../../support/assignors/assignment-scenario.ts';
-import { type Grade, openGrader } from '../../support/assignors/open-grader.ts';
 import { seeds } from '../../support/seeds.ts';
 
 const SEEDS = seeds(40);
@@ -64,14 +66,17 @@ describe('computeQualityMetrics()', () => {
   });
 
   for (const assignor of ['sticky', 'balanced', 'highly_available'] as const) {
-    it(`matches the independent grader for ${assignor} on random groups`, async () => {
-      const grade = await openGrader();
+    it(`matches the independent grader for ${assignor} on random groups`, () => {
       for (const seed of SEEDS) {
         forEachState(seed, 'small', (scenario) => {
           // The grader counts tasks with two owners or two roles differently.
           const problem = withoutDuplicateClaims({ ...scenario.problem, assignor });
           const { result, quality } = assignAndAnalyze(problem);
-          expect(toGraderMetrics(quality)).to.deep.equal(measured(grade(problem, result)));
+          const graded = grade(
+            JSON.parse(stringifyProblem(problem)),
+            describeResult(problem, result),
+          );
+          expect(toGraderMetrics(quality)).to.deep.equal(measured(graded));
           expect(quality.unassigned).to.equal(
             result.unassigned.reduce((count, { partitions }) => count + partitions.length, 0),
           );
@@ -109,7 +114,7 @@ function measured({ q, diversity }: Grade): Record<string, unknown> {
   return {
     ...Object.fromEntries(names.map((name) => [name, rounded(q[name])])),
     diversity: Object.fromEntries(
-      Object.entries(diversity)
+      Object.entries(diversity ?? {})
         .filter(([, value]) => value !== null)
         .map(([tag, value]) => [tag, rounded(value)]),
     ),
