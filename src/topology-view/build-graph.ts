@@ -15,7 +15,7 @@ export type HeartbeatTopology = {
 export function heartbeatGraph({ subtopologies, matches }: HeartbeatTopology): TopologyGraph {
   const graph = new GraphBuilder();
   const built = subtopologies.map((subtopology) => {
-    const tasks = graph.node('tasks', 'Tasks');
+    const tasks = graph.node('tasks', subtopology.subtopologyId);
     for (const name of subtopology.sourceTopics) graph.connect(graph.topic(name), tasks);
     for (const pattern of subtopology.sourceTopicRegex)
       graph.connect(graph.topic(pattern, 'pattern'), tasks);

@@ -4,6 +4,8 @@ import type { GroupTopology } from '../view.ts';
 import { COLORS, colorName, nodeLabel, subtopologyLabel, TEXT_COLOR, title } from './labels.ts';
 
 const FONT = `fontname="Helvetica", fontcolor="${TEXT_COLOR}"`;
+/** Leaves room for fallback fonts, which can be wider than the Helvetica that Graphviz measures. */
+const CHARACTER_WIDTH_INCHES = 0.105;
 const ROUNDED = 'style="rounded,filled"';
 const SHAPES: Readonly<Record<NodeKind, string>> = {
   source: `${ROUNDED}, penwidth=2`,
@@ -15,7 +17,7 @@ const SHAPES: Readonly<Record<NodeKind, string>> = {
   pattern: 'shape=box3d',
 };
 
-/** Renders Graphviz DOT. In the SVG, nodes keep their ids and subtopologies are `s0`, `s1`, ... */
+/** Renders Graphviz DOT. In the SVG, nodes keep their ids and frames are `s0`, `s1` and so on. */
 export function topologyDot(view: GroupTopology): string {
   const { topics, subtopologies, edges } = view.graph;
   const lines = [
@@ -23,12 +25,16 @@ export function topologyDot(view: GroupTopology): string {
     `node [shape=box, style=filled, fontsize=12, height=0.4, margin="0.2,0.07", ${FONT}]`,
     'edge [color="#7b8794", arrowsize=0.8]',
     ...topics.map(nodeLine),
-    ...subtopologies.flatMap((subtopology, index) => [
-      `subgraph cluster_${index} {`,
-      `  graph [id=s${index}, label=${label(subtopologyLabel(subtopology))}, labeljust=l, fontsize=12, style=rounded, color="#9aa5b1", margin=14]`,
-      ...subtopology.nodes.map((node) => `  ${nodeLine(node)}`),
-      '}',
-    ]),
+    ...subtopologies.flatMap((subtopology, index) =>
+      view.description === null
+        ? subtopology.nodes.map(nodeLine)
+        : [
+            `subgraph cluster_${index} {`,
+            `  graph [id=s${index}, label=${label(subtopologyLabel(subtopology))}, labeljust=l, fontsize=10, style=rounded, color="#9aa5b1", margin=18]`,
+            ...subtopology.nodes.map((node) => `  ${nodeLine(node)}`),
+            '}',
+          ],
+    ),
     ...edges.map(
       ({ from, to, kind }) => `${from} -> ${to}${kind === 'state' ? ' [style=dashed]' : ''}`,
     ),
@@ -38,7 +44,9 @@ export function topologyDot(view: GroupTopology): string {
 
 function nodeLine(node: GraphNode): string {
   const { fill, line } = COLORS[colorName(node)];
-  return `${node.id} [id=${node.id}, label=${label(...nodeLabel(node))}, ${SHAPES[node.kind]}, fillcolor="${fill}", color="${line}"]`;
+  const lines = nodeLabel(node);
+  const width = Math.max(1, ...lines.map(({ length }) => length * CHARACTER_WIDTH_INCHES));
+  return `${node.id} [id=${node.id}, label=${label(...lines)}, width=${width.toFixed(2)}, ${SHAPES[node.kind]}, fillcolor="${fill}", color="${line}"]`;
 }
 
 function label(...lines: readonly string[]): string {

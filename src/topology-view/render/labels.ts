@@ -44,6 +44,7 @@ export function subtopologyLabel({ subtopologyId, global }: GraphSubtopology): s
 /** Returns the lines of a node's label. */
 export function nodeLabel({ kind, name, missing }: GraphNode): readonly string[] {
   const text = truncateName(name) || '(unnamed)';
+  if (kind === 'tasks') return [`Sub-topology ${text}`];
   if (kind === 'pattern') return [text, missing ? '(pattern, no matching topic)' : '(pattern)'];
   return missing ? [text, '(missing)'] : [text];
 }

@@ -14,14 +14,18 @@ const BRACKETS: Readonly<Record<NodeKind, readonly [string, string]>> = {
 };
 
 /** Renders a Mermaid flowchart. */
-export function topologyMermaid({ graph }: GroupTopology): string {
+export function topologyMermaid({ graph, description }: GroupTopology): string {
   const lines = [
     ...graph.topics.map(nodeLine),
-    ...graph.subtopologies.flatMap((subtopology, index) => [
-      `subgraph s${index}["${escapeMermaid(subtopologyLabel(subtopology))}"]`,
-      ...subtopology.nodes.map((node) => `  ${nodeLine(node)}`),
-      'end',
-    ]),
+    ...graph.subtopologies.flatMap((subtopology, index) =>
+      description === null
+        ? subtopology.nodes.map(nodeLine)
+        : [
+            `subgraph s${index}["${escapeMermaid(subtopologyLabel(subtopology))}"]`,
+            ...subtopology.nodes.map((node) => `  ${nodeLine(node)}`),
+            'end',
+          ],
+    ),
     ...graph.edges.map(
       ({ from, to, kind }) => `${from} ${kind === 'state' ? '-.->' : '-->'} ${to}`,
     ),
