@@ -11,18 +11,8 @@ import { BENCHMARKS, runBenchmark } from './bench.ts';
 import { codecKeys, runCodec } from './codec.ts';
 import type { CommandIo } from './command-io.ts';
 import { type DemoFlags, demo } from './demo.ts';
-import {
-  adminOption,
-  listOption,
-  parseAddress,
-  parsePositiveInteger,
-  rejectDuplicateOptions,
-} from './flags.ts';
-import {
-  type AddressFlags,
-  connectToCoordinator,
-  DEFAULT_BOOTSTRAP_TEXT,
-} from './groups/connect.ts';
+import { adminOption, listOption, parsePositiveInteger, rejectDuplicateOptions } from './flags.ts';
+import { addClientCommand, type ClientFlags, withAdminClient } from './groups/client-command.ts';
 import { configureGroup, type GroupConfigFlags, parseChanges } from './groups/group-config.ts';
 import {
   deleteGroups,
@@ -33,6 +23,7 @@ import {
   showMembers,
   showOffsets,
 } from './groups/groups.ts';
+import { addResetOffsetsCommand } from './groups/reset-offsets.ts';
 import { fetchJournal, formatJournal, formatPruned } from './groups/why.ts';
 import type { ConfigFlags } from './load-config.ts';
 import { redactUsageError } from './output/redact-usage-error.ts';
@@ -40,6 +31,7 @@ import { formatJson } from './output/table.ts';
 import { type PrintConfigFlags, printConfig } from './print-config.ts';
 import { serve } from './serve.ts';
 import { addStoreCommand } from './store.ts';
+import { addTopicsCommand } from './topics.ts';
 import { visualize } from './visualize.ts';
 
 const DEFAULT_JOURNAL_LIMIT = 100;
@@ -62,6 +54,7 @@ export function buildProgram(io: CommandIo): Command {
   addServe(program, io);
   addConfig(program, io);
   addGroups(program, io);
+  addTopicsCommand(program, io);
   addStoreCommand(program, io);
   addVisualize(program, io);
   addBench(program);
@@ -118,56 +111,44 @@ function addConfig(program: Command, io: CommandIo): void {
     .action((flags: PrintConfigFlags) => printConfig(flags, io));
 }
 
-type GroupsFlags = AddressFlags & { readonly json?: true };
 type GroupsContext = OutputOptions & LiveStateOptions & { readonly client: AdminClient };
 
 function addGroups(program: Command, io: CommandIo): void {
   const groups = program.command('groups').description('inspect, configure and delete groups');
   const addSubcommand = (usage: string, description: string) =>
-    groups
-      .command(usage)
-      .description(description)
-      .addOption(bootstrapOption())
-      .addOption(optionalAdminOption())
-      .option('--json', 'print JSON instead of a table');
-  const withClient = async (
-    flags: GroupsFlags,
-    action: (context: GroupsContext) => Promise<void>,
-  ) => {
-    const client = await connectToCoordinator(flags);
-    try {
-      await action({ client, io, json: flags.json === true, admin: flags.admin });
-    } finally {
-      client.close();
-    }
-  };
+    addClientCommand(groups, usage, description);
+  const withClient = (flags: ClientFlags, action: (context: GroupsContext) => Promise<void>) =>
+    withAdminClient(flags, (client) =>
+      action({ client, io, json: flags.json === true, admin: flags.admin }),
+    );
   addSubcommand('list', 'list streams groups')
     .option('--all', 'include other group types')
-    .action((flags: GroupsFlags & { all?: true }) =>
+    .action((flags: ClientFlags & { all?: true }) =>
       withClient(flags, ({ client, ...options }) =>
         listGroups(client, { ...options, all: flags.all === true }),
       ),
     );
   addSubcommand('describe <group>', "show a group's state, epochs and topology").action(
-    (group: string, flags: GroupsFlags) =>
+    (group: string, flags: ClientFlags) =>
       withClient(flags, ({ client, ...options }) => describeGroup(client, group, options)),
   );
   addSubcommand('members <group>', 'show members and their tasks').action(
-    (group: string, flags: GroupsFlags) =>
+    (group: string, flags: ClientFlags) =>
       withClient(flags, ({ client, ...options }) => showMembers(client, group, options)),
   );
   addSubcommand('offsets <group>', 'show committed offsets and lag').action(
-    (group: string, flags: GroupsFlags) =>
+    (group: string, flags: ClientFlags) =>
       withClient(flags, ({ client, ...options }) => showOffsets(client, group, options)),
   );
+  addResetOffsetsCommand(groups, io);
   addSubcommand('delete <group...>', 'delete empty groups and their offsets').action(
-    (ids: string[], flags: GroupsFlags) =>
+    (ids: string[], flags: ClientFlags) =>
       withClient(flags, ({ client, ...options }) => deleteGroups(client, ids, options)),
   );
   addSubcommand('config <group>', "show or change a group's configuration")
     .addOption(listOption('--set <key=value>', 'override a setting for this group (repeatable)'))
     .addOption(listOption('--unset <key>', 'remove an override (repeatable)'))
-    .action((group: string, flags: GroupsFlags & Partial<GroupConfigFlags>) => {
+    .action((group: string, flags: ClientFlags & Partial<GroupConfigFlags>) => {
       const changes = parseChanges(flags);
       return withClient(flags, ({ client, ...options }) =>
         configureGroup(client, group, { ...options, changes }),
@@ -262,19 +243,6 @@ function addBench(program: Command): void {
     .passThroughOptions()
     .addHelpText('after', `\nBenchmarks:\n${lines.join('\n')}`)
     .action((name: string, args: readonly string[]) => runBenchmark(name, args));
-}
-
-function optionalAdminOption(): Option {
-  const description =
-    'find the coordinator through its admin API; describe and members then show more detail';
-  return new Option('--admin <host:port>', description).argParser(parseAddress);
-}
-
-function bootstrapOption(): Option {
-  const description = `Kafka address of the coordinator (default: found through --admin, or ${DEFAULT_BOOTSTRAP_TEXT})`;
-  return new Option('--bootstrap <host:port,..>', description).argParser((text: string) =>
-    text.replace(/,\s*$/, '').split(',').map(parseAddress),
-  );
 }
 
 function oneOf(choices: readonly string[]): (text: string) => string {

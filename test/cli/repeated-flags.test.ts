@@ -62,7 +62,11 @@ describe('repeated options', () => {
       'config --set',
       'groups config --set',
       'groups config --unset',
+      'groups reset-offsets --input-topic',
+      'groups reset-offsets --topic',
       'serve --set',
+      'store salvage --set',
+      'topics create --config',
     ]);
     for (const commandOption of repeatable.filter(({ option }) => option.long !== '--module')) {
       expect(await passTwice(commandOption), nameOf(commandOption)).to.contain(

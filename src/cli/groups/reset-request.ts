@@ -1,0 +1,151 @@
+/** Parses the options of `groups reset-offsets`. */
+
+import { readFileSync } from 'node:fs';
+import { OFFSET_MAX } from '../../client/offsets.ts';
+import { partitionKey } from '../../client/partitions.ts';
+import { decodeText } from '../../lib/decode-text.ts';
+import { CommandError, EXIT_USAGE } from '../command-io.ts';
+import { describeReadError } from '../output/file-errors.ts';
+
+export type ResetFlags = {
+  readonly allInputTopics?: true;
+  readonly allTopics?: true;
+  readonly topic?: readonly string[];
+  readonly inputTopic?: readonly string[];
+  readonly toEarliest?: true;
+  readonly toLatest?: true;
+  readonly toCurrent?: true;
+  readonly toOffset?: string;
+  readonly shiftBy?: string;
+  readonly toDatetime?: string;
+  readonly byDuration?: string;
+  readonly fromFile?: string;
+};
+
+/** Without `partitions`, the whole topic is selected. */
+export type TopicSelection = { readonly topic: string; readonly partitions?: readonly number[] };
+
+export type ResetScope = 'input' | 'committed' | readonly TopicSelection[];
+
+export type ResetTarget =
+  | { readonly kind: 'earliest' | 'latest' | 'current' }
+  | { readonly kind: 'offset' | 'shift'; readonly value: bigint }
+  | { readonly kind: 'time'; readonly timeMs: number }
+  | { readonly kind: 'file'; readonly offsets: ReadonlyMap<string, bigint> };
+
+export type ResetRequest = { readonly scope: ResetScope; readonly target: ResetTarget };
+
+/** @throws {CommandError} Unless the flags give exactly one valid scope and one valid target. */
+export function parseResetRequest(flags: ResetFlags, nowMs: number): ResetRequest {
+  const { toOffset, shiftBy, toDatetime, byDuration, fromFile } = flags;
+  const file = fromFile === undefined ? undefined : readOffsetsFile(fromFile);
+  const target = exactlyOne<ResetTarget>({
+    '--to-earliest': flags.toEarliest && { kind: 'earliest' },
+    '--to-latest': flags.toLatest && { kind: 'latest' },
+    '--to-current': flags.toCurrent && { kind: 'current' },
+    '--to-offset': toOffset !== undefined && {
+      kind: 'offset',
+      value: parseInt64('--to-offset', toOffset, 0n),
+    },
+    '--shift-by': shiftBy !== undefined && {
+      kind: 'shift',
+      value: parseInt64('--shift-by', shiftBy, -OFFSET_MAX),
+    },
+    // ListOffsets gives negative timestamps special meanings.
+    '--to-datetime': toDatetime !== undefined && {
+      kind: 'time',
+      timeMs: Math.max(0, parseDatetime(toDatetime)),
+    },
+    '--by-duration': byDuration !== undefined && {
+      kind: 'time',
+      timeMs: Math.max(0, nowMs - parseDuration(byDuration)),
+    },
+    '--from-file': file && { kind: 'file', offsets: file.offsets },
+  });
+  const topics = [...(flags.topic ?? []), ...(flags.inputTopic ?? [])];
+  const scope = exactlyOne<ResetScope>({
+    '--all-input-topics': flags.allInputTopics && 'input',
+    '--all-topics': flags.allTopics && 'committed',
+    '--topic': topics.length > 0 && topics.map(parseTopicSelection),
+    '--from-file': file?.selections,
+  });
+  return { scope, target };
+}
+
+function exactlyOne<T>(choices: Readonly<Record<string, T | false | undefined>>): T {
+  const [choice, ...others] = Object.values(choices).filter(Boolean);
+  if (choice && others.length === 0) return choice;
+  throw usageError(`Specify exactly one of ${Object.keys(choices).join(', ')}`);
+}
+
+function parseTopicSelection(text: string): TopicSelection {
+  const [, topic, list] = /^([^:]+)(?::(\d{1,9}(?:,\d{1,9})*))?$/.exec(text) ?? [];
+  if (topic === undefined) throw invalid('--topic', text, 'TOPIC or TOPIC:0,1,2');
+  return list === undefined ? { topic } : { topic, partitions: list.split(',').map(Number) };
+}
+
+function parseInt64(name: string, text: string, min: bigint): bigint {
+  if (/^[+-]?\d{1,19}$/.test(text) && BigInt(text) >= min && BigInt(text) <= OFFSET_MAX)
+    return BigInt(text);
+  throw invalid(name, text, `an integer from ${min} to ${OFFSET_MAX}`);
+}
+
+/** As in Kafka's tools, a time without a zone is in UTC. */
+function parseDatetime(text: string): number {
+  const pattern =
+    /^(\d{4}-\d\d-\d\d)(T\d\d:\d\d:\d\d(?:\.\d{1,3})?)(?:Z|([+-]\d\d)(?::?(\d\d))?)?$/;
+  const [, date, time, zoneHours = '+00', zoneMinutes = '00'] = pattern.exec(text) ?? [];
+  const timeMs = Date.parse(`${date}${time}${zoneHours}:${zoneMinutes}`);
+  // Date.parse rolls a day such as February 30 over into the next month.
+  if (date !== undefined && !Number.isNaN(timeMs) && new Date(date).toISOString().startsWith(date))
+    return timeMs;
+  throw invalid(
+    '--to-datetime',
+    text,
+    'a time such as 2026-01-31T08:00:00.000, with an optional zone',
+  );
+}
+
+function parseDuration(text: string): number {
+  const match = /^P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$/i.exec(
+    text,
+  );
+  if (match === null) throw invalid('--by-duration', text, 'PnDTnHnMnS, such as PT30M or P1DT12H');
+  const unitsMs = [86_400_000, 3_600_000, 60_000, 1_000];
+  return Math.round(
+    unitsMs.reduce((sum, unitMs, index) => sum + unitMs * Number(match[index + 1] ?? 0), 0),
+  );
+}
+
+/** Reads the CSV format of `--export`. Kafka's tools put some topic names in quotes. */
+function readOffsetsFile(path: string) {
+  let text: string;
+  try {
+    text = decodeText(readFileSync(path));
+  } catch (error) {
+    throw usageError(`Cannot read ${path}: ${describeReadError(error)}`);
+  }
+  const offsets = new Map<string, bigint>();
+  const selections: TopicSelection[] = [];
+  for (const [index, line] of text.split('\n').entries()) {
+    if (line.trim() === '') continue;
+    const location = `${path}, line ${index + 1}`;
+    const [, , topic, partition, offset = ''] =
+      /^("?)([\w.-]+)\1,(\d{1,9}),(\d+)$/.exec(line.trim()) ?? [];
+    if (topic === undefined) throw usageError(`${location}: expected TOPIC,PARTITION,OFFSET`);
+    const key = partitionKey({ topic, partition: Number(partition) });
+    if (offsets.has(key)) throw usageError(`${location}: ${key} is listed twice`);
+    offsets.set(key, parseInt64(`offset (${location})`, offset, 0n));
+    selections.push({ topic, partitions: [Number(partition)] });
+  }
+  if (offsets.size === 0) throw usageError(`${path} contains no offsets`);
+  return { offsets, selections };
+}
+
+function invalid(name: string, text: string, expected: string): CommandError {
+  return usageError(`Invalid ${name} ${JSON.stringify(text)}: expected ${expected}`);
+}
+
+function usageError(message: string): CommandError {
+  return new CommandError(message, { exitCode: EXIT_USAGE });
+}

@@ -1,0 +1,230 @@
+import type { systemClock } from '../../lib/clock.ts';
+import { withTimeout } from '../../lib/with-timeout.ts';
+import type { RequestInput, ResponseOf } from '../../wire/apis.ts';
+import type { Task } from '../client-api.js';
+import { ClientError, isRetriable } from '../client-error.ts';
+import { fromTaskIds, subtractTasks, toTaskIds } from '../tasks.ts';
+import type { CoordinatorLink } from './coordinator-link.ts';
+import { type TaskCallbacks, TaskReconciler } from './task-reconciler.ts';
+
+export type SessionOptions = TaskCallbacks & {
+  readonly clock: typeof systemClock;
+  readonly link: CoordinatorLink;
+  /** The fields that only a join carries. */
+  readonly join: RequestInput<'StreamsGroupHeartbeat'> & { readonly rebalanceTimeoutMs: number };
+  /** Undefined reads it from the coordinator. */
+  readonly sessionTimeoutMs: number | undefined;
+  /** Undefined retries the join until the session is closed. */
+  readonly joinTimeoutMs: number | undefined;
+  onJoined(): void;
+  onShutdownRequested(): void;
+  onWarning(message: string): void;
+};
+
+type Deadline = 'session' | 'revocation' | 'close';
+
+const JOIN_EPOCH = 0;
+/** Tasks are lost after this share of a coordinator's timeout. The rest is left for `onLost`. */
+const TIMEOUT_SHARE = 0.8;
+const HEARTBEATS_PER_TIMEOUT_MIN = 3;
+const HEARTBEAT_TIMEOUT_MS = 10_000;
+const RETRY_FIRST_MS = 100;
+const RETRY_MAX_MS = 1_000;
+const STATUS_SHUTDOWN_APPLICATION = 4;
+const STATUS_ASSIGNMENT_DELAYED = 5;
+const REMOVAL_ERRORS = ['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID', 'GROUP_ID_NOT_FOUND'];
+const DEADLINE_REASONS: Readonly<Record<Deadline, string>> = {
+  session: 'no heartbeat succeeded in time',
+  revocation: 'a revocation was not acknowledged in time',
+  close: 'the tasks were not revoked in time',
+};
+
+/**
+ * One stay in a group, from a join until the tasks have been released or lost.
+ *
+ * The coordinator starts its timers when it receives a heartbeat. The deadlines here count from
+ * when that heartbeat was sent, so they expire first however long the network takes.
+ */
+export class Session {
+  readonly #options: SessionOptions;
+  readonly #tasks: TaskReconciler;
+  readonly #deadlines = new Map<Deadline, { readonly atMs: number; cancel(): void }>();
+  #state: 'open' | 'closing' | 'ended' = 'open';
+  #memberEpoch = JOIN_EPOCH;
+  #sessionTimeoutMs: number | undefined;
+  #assigned: readonly Task[] = [];
+  #statusDetails: readonly string[] = [];
+  /** When the first heartbeat since the last successful one was sent. */
+  #unconfirmedSinceMs: number | undefined;
+  #failure: { readonly error: unknown } | undefined;
+  #callbacksFinished: Promise<void> = Promise.resolve();
+  #wake = () => {};
+
+  constructor(options: SessionOptions) {
+    this.#options = options;
+    this.#sessionTimeoutMs = options.sessionTimeoutMs;
+    this.#tasks = new TaskReconciler(options, {
+      onReleased: () => this.#wake(),
+      onFailure: (error) => this.fail(error),
+    });
+  }
+
+  get memberEpoch(): number {
+    return this.#memberEpoch;
+  }
+
+  get tasks(): readonly Task[] {
+    return this.#tasks.owned;
+  }
+
+  /**
+   * Sends heartbeats until the session ends, then waits for the callbacks. Resolves to the
+   * permanent failure, if any. Rejects if a callback is stuck, in which case the caller must
+   * neither rejoin nor leave, because both release the tasks.
+   */
+  async run(): Promise<{ readonly error: unknown } | undefined> {
+    const { clock, join } = this.#options;
+    await this.#sendHeartbeats().catch((error: unknown) => this.fail(error));
+    this.#end();
+    const finished = this.#callbacksFinished.then(() => true);
+    if (await withTimeout(clock, join.rebalanceTimeoutMs, finished)) return this.#failure;
+    throw new Error(
+      `A task callback was still running ${join.rebalanceTimeoutMs} ms after the tasks were lost`,
+      { cause: this.#failure?.error },
+    );
+  }
+
+  /** Revokes all tasks and then ends the session. Heartbeats continue meanwhile. */
+  close(): void {
+    if (this.#state !== 'open') return;
+    const { clock, join } = this.#options;
+    this.#state = 'closing';
+    this.#tasks.setTarget([]);
+    this.#setDeadline('close', clock.monotonicMs(), join.rebalanceTimeoutMs);
+    if (this.tasks.length === 0) this.#wake();
+  }
+
+  fail(error: unknown): void {
+    this.#failure ??= { error };
+    this.#end();
+  }
+
+  async #sendHeartbeats(): Promise<void> {
+    const { clock, joinTimeoutMs = Number.POSITIVE_INFINITY } = this.#options;
+    const joinDeadlineMs = clock.monotonicMs() + joinTimeoutMs;
+    let failures = 0;
+    while (this.#state === 'open' || this.tasks.length > 0) {
+      const woken = new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+      let delayMs: number;
+      try {
+        delayMs = await this.#heartbeat();
+        failures = 0;
+      } catch (error) {
+        if (!(error instanceof ClientError)) throw error;
+        const isJoining = this.#memberEpoch === JOIN_EPOCH;
+        if (!isJoining && REMOVAL_ERRORS.includes(error.error ?? ''))
+          return this.#lose(error.message);
+        if (!isRetriable(error) || (isJoining && clock.monotonicMs() >= joinDeadlineMs))
+          throw error;
+        if (failures === 0) this.#options.onWarning(`${error.message}; retrying`);
+        delayMs = Math.min(RETRY_FIRST_MS * 2 ** failures++, RETRY_MAX_MS);
+      }
+      await withTimeout(clock, delayMs, woken);
+    }
+  }
+
+  /** Sends one heartbeat, applies its response and returns the delay until the next. */
+  async #heartbeat(): Promise<number> {
+    const { clock, link, join } = this.#options;
+    this.#sessionTimeoutMs ??= await link.sessionTimeoutMs();
+    // A response that never arrives may have started a revocation, so both timeouts apply.
+    const silenceMaxMs = Math.min(this.#sessionTimeoutMs, join.rebalanceTimeoutMs);
+    const isJoining = this.#memberEpoch === JOIN_EPOCH;
+    const isRetry = this.#unconfirmedSinceMs !== undefined;
+    const sentMs = clock.monotonicMs();
+    const firstSentMs = this.#unconfirmedSinceMs ?? sentMs;
+    this.#unconfirmedSinceMs = firstSentMs;
+    const reported = this.#tasks.claimed;
+    const request = {
+      ...(isJoining && join),
+      memberEpoch: this.#memberEpoch,
+      activeTasks: toTaskIds(reported),
+      standbyTasks: [],
+      warmupTasks: [],
+    };
+    const response = await link.heartbeat(request, HEARTBEAT_TIMEOUT_MS);
+    this.#memberEpoch = response.memberEpoch;
+    // Kafka sends an assignment only once, so it may have been in a response that was lost.
+    const taskIds =
+      response.activeTasks ??
+      (isRetry && !isJoining ? await link.assignment(HEARTBEAT_TIMEOUT_MS) : null);
+    this.#unconfirmedSinceMs = undefined;
+    if (this.#state === 'ended') return 0;
+    if (isJoining) this.#options.onJoined();
+    this.#setDeadline('session', sentMs, silenceMaxMs);
+    this.#applyAssignment(
+      taskIds === null ? this.#assigned : fromTaskIds(taskIds),
+      reported,
+      firstSentMs,
+    );
+    this.#applyStatus(response.status);
+    const intervalMs = Math.min(
+      response.heartbeatIntervalMs,
+      silenceMaxMs / HEARTBEATS_PER_TIMEOUT_MIN,
+    );
+    return Math.max(0, sentMs + intervalMs - clock.monotonicMs());
+  }
+
+  #applyAssignment(assigned: readonly Task[], reported: readonly Task[], sentMs: number): void {
+    const { clock, join } = this.#options;
+    const wasAcknowledged = subtractTasks(reported, this.#assigned).length === 0;
+    if (wasAcknowledged) this.#clearDeadline('revocation');
+    if (subtractTasks(reported, assigned).length > 0 && !this.#deadlines.has('revocation')) {
+      this.#setDeadline('revocation', sentMs, join.rebalanceTimeoutMs);
+    }
+    this.#assigned = assigned;
+    // After a long pause of the process, the response can be too old to start tasks on.
+    const isOverdue = [...this.#deadlines.values()].some(({ atMs }) => atMs <= clock.monotonicMs());
+    if (this.#state === 'open' && !isOverdue) this.#tasks.setTarget(assigned);
+  }
+
+  #applyStatus(statuses: ResponseOf<'StreamsGroupHeartbeat'>['status']): void {
+    if (statuses === null) return;
+    for (const { statusCode, statusDetail } of statuses) {
+      const isNew = !this.#statusDetails.includes(statusDetail);
+      if (isNew && statusCode !== STATUS_ASSIGNMENT_DELAYED) this.#options.onWarning(statusDetail);
+      if (statusCode === STATUS_SHUTDOWN_APPLICATION) this.#options.onShutdownRequested();
+    }
+    this.#statusDetails = statuses.map(({ statusDetail }) => statusDetail);
+  }
+
+  #setDeadline(name: Deadline, startMs: number, timeoutMs: number): void {
+    const { clock } = this.#options;
+    this.#clearDeadline(name);
+    const atMs = startMs + TIMEOUT_SHARE * timeoutMs;
+    const delayMs = Math.max(0, atMs - clock.monotonicMs());
+    const cancel = clock.after(delayMs, () => this.#lose(DEADLINE_REASONS[name]));
+    this.#deadlines.set(name, { atMs, cancel });
+  }
+
+  #clearDeadline(name: Deadline): void {
+    this.#deadlines.get(name)?.cancel();
+    this.#deadlines.delete(name);
+  }
+
+  #lose(reason: string): void {
+    if (this.#state === 'ended') return;
+    this.#end();
+    this.#options.onWarning(`Lost the group membership: ${reason}`);
+  }
+
+  #end(): void {
+    if (this.#state === 'ended') return;
+    this.#state = 'ended';
+    for (const name of this.#deadlines.keys()) this.#clearDeadline(name);
+    this.#callbacksFinished = this.#tasks.loseAll();
+    this.#wake();
+  }
+}

@@ -1,0 +1,32 @@
+/** Argument checks for JavaScript callers. The codec would encode a missing value as 0 or "". */
+
+import { inspect } from 'node:util';
+
+const INT32_MAX = 2 ** 31 - 1;
+
+export function invalidArgument(name: string, value: unknown, expected: string): TypeError {
+  return new TypeError(`Invalid ${name} ${inspect(value)}: expected ${expected}`);
+}
+
+export function requireText(name: string, value: string): string {
+  if (typeof value === 'string' && value !== '') return value;
+  throw invalidArgument(name, value, 'a non-empty string');
+}
+
+export function requireInteger(name: string, value: number, min: number, max = INT32_MAX): void {
+  if (Number.isInteger(value) && value >= min && value <= max) return;
+  throw invalidArgument(name, value, `an integer from ${min} to ${max}`);
+}
+
+export function requireArray(name: string, value: readonly unknown[], lengthMin: 0 | 1): void {
+  if (Array.isArray(value) && value.length >= lengthMin) return;
+  throw invalidArgument(name, value, lengthMin === 0 ? 'an array' : 'a non-empty array');
+}
+
+/** Ignoring an option such as `ssl` would leave the caller believing that it is in effect. */
+export function rejectUnknownOptions(options: object, known: readonly string[]): void {
+  if (typeof options !== 'object' || options === null)
+    throw invalidArgument('options', options, 'an object');
+  const unknown = Object.keys(options).find((name) => !known.includes(name));
+  if (unknown !== undefined) throw invalidArgument('option', unknown, `one of ${known.join(', ')}`);
+}

@@ -1,0 +1,44 @@
+/** The entry point `headgate`. Its types are declared in embedded-api.d.ts. */
+
+import { startCoordinator as start } from '../app/coordinator.ts';
+import { rejectUnknownOptions } from '../client/validate.ts';
+import { formatHostPort } from '../config/host-port.ts';
+import { ConfigError, resolveConfig } from '../config/resolve.ts';
+import type * as api from './embedded-api.js';
+
+const SILENT: api.Logger = { debug() {}, info() {}, warn() {}, error() {} };
+
+export const startCoordinator: typeof api.startCoordinator = async (options = {}) => {
+  rejectUnknownOptions(options, ['settings', 'logger', 'signal']);
+  const { settings, logger: log = SILENT, signal } = options;
+  signal?.throwIfAborted();
+  const { config, warnings } = resolveSettings(settings);
+  for (const warning of warnings) log.warn({}, warning);
+  const running = await start(config, { log, signal });
+  let stopping: Promise<void> | undefined;
+  return {
+    bootstrap: formatHostPort(running.address),
+    adminAddress: running.adminAddress && formatHostPort(running.adminAddress),
+    close() {
+      stopping ??= running.stop();
+      return stopping;
+    },
+  };
+};
+
+function resolveSettings(settings: api.CoordinatorOptions['settings'] = {}) {
+  const flags = Object.entries(settings)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => [name, String(value)] as const);
+  try {
+    return resolveConfig({ flags });
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    throw new ConfigError(
+      error.issues.map((issue) => ({
+        ...issue,
+        location: issue.location.replace('command line', 'settings'),
+      })),
+    );
+  }
+}

@@ -1,0 +1,260 @@
+import { expect } from 'chai';
+import type { GroupMember, MemberOptions, TaskCallback } from '../../../src/client/client-api.js';
+import { ClientError } from '../../../src/client/client-error.ts';
+import type { CoordinatorLink } from '../../../src/client/membership/coordinator-link.ts';
+import { ManagedMember } from '../../../src/client/membership/managed-member.ts';
+import type { ResponseOf } from '../../../src/wire/apis.ts';
+import type { WireErrorName } from '../../../src/wire/errors.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+import { rejectionOf } from '../../support/rejection-of.ts';
+
+type Response = ResponseOf<'StreamsGroupHeartbeat'>;
+
+const INTERVAL_MS = 5_000;
+const rejected = (error: WireErrorName) => new ClientError('rejected', error, { error });
+
+/** Like Kafka, sends an assignment only on a join or a change, even if that response is lost. */
+class FakeLink implements CoordinatorLink {
+  /** Each heartbeat as `epoch:[partitions]`. */
+  readonly heartbeats: string[] = [];
+  partitions = [0, 1];
+  status: Response['status'] = [];
+  /** Delays or fails the response after the heartbeat has been processed. */
+  deliver = async () => {};
+  #lastSent: readonly number[] = [];
+
+  heartbeat: CoordinatorLink['heartbeat'] = async ({ memberEpoch, activeTasks }) => {
+    this.heartbeats.push(`${memberEpoch}:[${activeTasks?.[0]?.partitions ?? ''}]`);
+    const isNew = memberEpoch === 0 || this.partitions !== this.#lastSent;
+    this.#lastSent = this.partitions;
+    const response: Partial<Response> = {
+      memberEpoch: 1,
+      heartbeatIntervalMs: INTERVAL_MS,
+      status: this.status,
+      activeTasks: isNew ? await this.assignment() : null,
+    };
+    await this.deliver();
+    return response as Response;
+  };
+  assignment = async () => [{ subtopologyId: '0', partitions: this.partitions }];
+  sessionTimeoutMs = async () => 45_000;
+
+  failNext(error: Error, count = 1): void {
+    let remaining = count;
+    this.deliver = async () => {
+      if (remaining-- > 0) throw error;
+    };
+  }
+}
+
+describe('ManagedMember', () => {
+  let clock: ManualClock;
+  let link: FakeLink;
+  let events: string[];
+  let warnings: string[];
+
+  beforeEach(() => {
+    clock = new ManualClock();
+    link = new FakeLink();
+    events = [];
+    warnings = [];
+  });
+
+  const takes = (ms: number) => () => new Promise<void>((resolve) => clock.after(ms, resolve));
+  const offsetOf = (partition: number) => [{ topic: 'in', partition, offset: 1n }];
+
+  function startJoin(options: Partial<MemberOptions> = {}): Promise<GroupMember> {
+    const record =
+      (name: string, callback?: TaskCallback): TaskCallback =>
+      (tasks, member) => {
+        events.push(`${name} ${tasks.map(({ partition }) => partition)}`);
+        return callback?.(tasks, member);
+      };
+    return ManagedMember.join(
+      {
+        groupId: 'g',
+        subtopologies: [{ subtopologyId: '0', sourceTopics: ['in'] }],
+        ...options,
+        onAssigned: record('assigned', options.onAssigned),
+        onRevoked: record('revoked', options.onRevoked),
+        onLost: record('lost', options.onLost),
+        onWarning: (message) => warnings.push(message),
+      },
+      {
+        memberId: 'm',
+        clock,
+        link,
+        admin: {
+          committedOffsets: async () => [],
+          async commitOffsets(_groupId, _offsets, committer) {
+            events.push(`commit at epoch ${committer?.().memberEpoch}`);
+          },
+        },
+        disconnect: () => events.push('disconnected'),
+      },
+    );
+  }
+
+  /** Joins and discards the events of the first assignment. */
+  async function join(options?: Partial<MemberOptions>): Promise<GroupMember> {
+    const member = await startJoin(options);
+    await clock.settle();
+    expect(events.splice(0)).to.deep.equal(['assigned 0,1']);
+    expect(link.heartbeats.splice(0)).to.deep.equal(['0:[]']);
+    return member;
+  }
+
+  async function expectEventAfter(ms: number, event: string): Promise<void> {
+    await clock.advance(ms - 1);
+    expect(events).to.not.include(event);
+    await clock.advance(1);
+    expect(events).to.include(event);
+  }
+
+  it('keeps heartbeating during a slow revocation and acknowledges it when it finishes', async () => {
+    await join({ onRevoked: takes(61_000) });
+    link.partitions = [0];
+    await clock.advance(65_999);
+    expect(link.heartbeats.splice(0)).to.deep.equal(Array(13).fill('1:[0,1]'));
+    await clock.advance(1);
+    expect(link.heartbeats).to.deep.equal(['1:[0]']);
+    await clock.advance(400_000);
+    expect(events).to.deep.equal(['revoked 1']);
+  });
+
+  it('runs one callback at a time and reports tasks that are waiting to start', async () => {
+    await join({ onAssigned: takes(12_000) });
+    link.partitions = [0, 2];
+    await expectEventAfter(12_000, 'revoked 1');
+    expect(link.heartbeats).to.deep.equal(['1:[0,1]', '1:[0,1,2]', '1:[0,2]']);
+    expect(events).to.deep.equal(['revoked 1', 'assigned 2']);
+  });
+
+  it('keeps its tasks through a short outage and warns once', async () => {
+    await join();
+    link.failNext(rejected('NOT_COORDINATOR'), 25);
+    await clock.advance(100_000);
+    expect({ events, warnings }).to.deep.equal({
+      events: [],
+      warnings: ['NOT_COORDINATOR; retrying'],
+    });
+  });
+
+  for (const [options, lostMs] of [
+    [{}, 36_000],
+    [{ sessionTimeoutMs: 10_000 }, 8_000],
+    [{ rebalanceTimeoutMs: 20_000 }, 16_000],
+  ] as const) {
+    it(`loses its tasks ${lostMs} ms into an outage with ${JSON.stringify(options)}, then rejoins`, async () => {
+      await join(options);
+      link.failNext(new ClientError('unreachable', 'refused'), 120);
+      await expectEventAfter(lostMs, 'lost 0,1');
+      await clock.advance(120_000);
+      expect(events).to.deep.equal(['lost 0,1', 'assigned 0,1']);
+    });
+  }
+
+  it('counts from when a heartbeat was sent, even while a request and a callback hang', async () => {
+    await join({ onAssigned: takes(100_000) });
+    link.deliver = takes(9_000);
+    await clock.advance(INTERVAL_MS);
+    link.deliver = takes(100_000);
+    await expectEventAfter(36_000, 'lost 0,1');
+  });
+
+  it('starts no tasks from a response that is older than the session', async () => {
+    link.deliver = takes(50_000);
+    await Promise.all([startJoin(), clock.advance(60_000)]);
+    expect(events).to.deep.equal([]);
+  });
+
+  it('loses its tasks before the rebalance timeout and rejoins only after onRevoked', async () => {
+    await join({
+      async onRevoked(_, member) {
+        await takes(280_000)();
+        await member.commit(offsetOf(1));
+      },
+    });
+    link.partitions = [0];
+    await expectEventAfter(INTERVAL_MS + 240_000, 'lost 0,1');
+    link.heartbeats.length = 0;
+    await expectEventAfter(40_000, 'assigned 0');
+    expect(link.heartbeats).to.deep.equal(['0:[]']);
+    expect(events).to.deep.equal(['revoked 1', 'lost 0,1', 'assigned 0']);
+  });
+
+  it('recovers a revocation from a lost response and times it from that heartbeat', async () => {
+    await join({ onRevoked: takes(280_000) });
+    link.partitions = [0];
+    link.failNext(new ClientError('lost', 'closed'), 20);
+    await expectEventAfter(INTERVAL_MS + 240_000, 'lost 0,1');
+    expect(events).to.deep.equal(['revoked 1', 'lost 0,1']);
+  });
+
+  for (const error of ['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID', 'GROUP_ID_NOT_FOUND'] as const) {
+    it(`rejoins after ${error} when onLost has finished`, async () => {
+      await join({ onLost: takes(1_000) });
+      link.failNext(rejected(error));
+      await expectEventAfter(INTERVAL_MS, 'lost 0,1');
+      await expectEventAfter(1_000, 'assigned 0,1');
+    });
+  }
+
+  it('stops after a permanent error', async () => {
+    const failure = rejectionOf((await join()).closed);
+    link.failNext(rejected('GROUP_AUTHORIZATION_FAILED'));
+    await clock.advance(INTERVAL_MS);
+    expect(await failure).to.include({ error: 'GROUP_AUTHORIZATION_FAILED' });
+    expect(events).to.deep.equal(['lost 0,1', 'disconnected']);
+  });
+
+  it('reports its tasks lost and leaves when a callback throws', async () => {
+    const error = new Error('disk full');
+    const failure = rejectionOf((await join({ onRevoked: () => Promise.reject(error) })).closed);
+    link.partitions = [0];
+    await clock.advance(INTERVAL_MS);
+    expect(await failure).to.equal(error);
+    expect(events).to.deep.equal(['revoked 1', 'lost 0,1', 'disconnected']);
+    expect(link.heartbeats).to.deep.equal(['1:[0,1]', '-1:[]']);
+  });
+
+  it('gives up the first join after a minute', async () => {
+    link.failNext(rejected('COORDINATOR_NOT_AVAILABLE'), 1_000);
+    const [failure] = await Promise.all([rejectionOf(startJoin()), clock.advance(61_000)]);
+    expect(failure).to.include({ error: 'COORDINATOR_NOT_AVAILABLE' });
+    expect(events).to.deep.equal(['disconnected']);
+  });
+
+  it('leaves only after onRevoked has finished when it is closed', async () => {
+    const member = await join({ onRevoked: takes(7_000) });
+    await Promise.all([member.close(), member.close(), expectEventAfter(7_000, 'disconnected')]);
+    expect(link.heartbeats).to.deep.equal(['1:[0,1]', '-1:[]']);
+  });
+
+  it('fails to close, without leaving, if a callback never finishes', async () => {
+    const member = await join({ onRevoked: () => new Promise(() => {}) });
+    const [failure] = await Promise.all([rejectionOf(member.close()), clock.advance(540_000)]);
+    expect(String(failure)).to.contain('A task callback was still running');
+    expect(link.heartbeats).to.not.include('-1:[]');
+  });
+
+  it('commits for a task until its revocation has finished', async () => {
+    const member = await join({ onRevoked: (_, self) => self.commit(offsetOf(1)) });
+    link.partitions = [0];
+    await clock.advance(INTERVAL_MS);
+    expect(await rejectionOf(member.commit(offsetOf(1)))).to.include({
+      message: 'Cannot commit in:1: the member does not own its task',
+    });
+    expect(events).to.deep.equal(['revoked 1', 'commit at epoch 1']);
+  });
+
+  it('reports each status once and closes on an application shutdown', async () => {
+    const member = await join();
+    link.status = [{ statusCode: 1, statusDetail: 'Missing topic' }];
+    await clock.advance(3 * INTERVAL_MS);
+    link.status = [{ statusCode: 4, statusDetail: 'Shutdown' }];
+    await Promise.all([member.closed, clock.advance(INTERVAL_MS)]);
+    expect(warnings).to.deep.equal(['Missing topic', 'Shutdown']);
+    expect(events).to.deep.equal(['revoked 0,1', 'disconnected']);
+  });
+});
