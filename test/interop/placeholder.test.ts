@@ -98,17 +98,20 @@ for (const version of ['4.4.0', '3.9.2']) {
     }
 
     async function fetchOffset(): Promise<string> {
-      const { groups } = await client.call('OffsetFetch', 9, {
-        requireStable: true,
-        groups: [
-          {
-            groupId: 'g',
-            memberId: 'm',
-            memberEpoch: 3,
-            topics: [{ name: 'in', partitionIndexes: [0] }],
-          },
-        ],
-      });
+      const send = () =>
+        client.call('OffsetFetch', 9, {
+          requireStable: true,
+          groups: [
+            {
+              groupId: 'g',
+              memberId: 'm',
+              memberEpoch: 3,
+              topics: [{ name: 'in', partitionIndexes: [0] }],
+            },
+          ],
+        });
+      // Like commits, fetches get a retriable error while the placeholder is rejoining.
+      const { groups } = await withRetries(send, (response) => response.groups[0]?.errorCode ?? -1);
       const partition = groups[0]?.topics[0]?.partitions[0];
       return `${partition?.errorCode} ${partition?.committedOffset}`;
     }
