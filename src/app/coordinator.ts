@@ -63,6 +63,7 @@ const DEFAULT_PARTITION_COUNT = 1;
  *
  * @param dependencies.authorizer checks every request. The default allows everything.
  * @param dependencies.assignorThread replaces the assignor threads' script, for fault tests.
+ * @param dependencies.processMetrics false omits the Node.js metrics, whose observers never stop.
  * @param dependencies.signal aborts the wait for custom assignors, the upstream cluster and shard
  *   loads, and rejects with the signal's reason. It has no effect after startup.
  * @throws `AssignorModuleError`, `DescriptionPluginError`, `StoreError`, `ListenError`,
@@ -76,6 +77,7 @@ export async function startCoordinator(
     readonly signal?: AbortSignal | undefined;
     readonly authorizer?: Authorizer;
     readonly assignorThread?: URL;
+    readonly processMetrics?: boolean;
   },
 ): Promise<RunningCoordinator> {
   const closers: (() => Promise<void>)[] = [];
@@ -93,10 +95,16 @@ export async function startCoordinator(
 
 async function start(
   config: Config,
-  { log, signal, authorizer = allowAll, assignorThread }: Parameters<typeof startCoordinator>[1],
+  {
+    log,
+    signal,
+    authorizer = allowAll,
+    assignorThread,
+    processMetrics = true,
+  }: Parameters<typeof startCoordinator>[1],
   closers: (() => Promise<void>)[],
 ): Promise<Omit<RunningCoordinator, 'stop'>> {
-  const metrics = createMetrics();
+  const metrics = createMetrics({ processMetrics });
   const modules = await AssignorModules.open({
     modules: config.assignor.modules,
     timeoutMs: config.assignor.moduleTimeoutMs,

@@ -14,7 +14,7 @@ export const startCoordinator: typeof api.startCoordinator = async (options = {}
   signal?.throwIfAborted();
   const { config, warnings } = resolveSettings(settings);
   for (const warning of warnings) log.warn({}, warning);
-  const running = await start(config, { log, signal });
+  const running = await start(config, { log, signal, processMetrics: false });
   let stopping: Promise<void> | undefined;
   return {
     bootstrap: formatHostPort(running.address),

@@ -65,9 +65,9 @@ const SHARD_STATES: readonly ShardState[] = ['initial', 'loading', 'active', 'fa
  * Creates the metrics registry. Names follow Kafka's, in snake case, and times are in seconds.
  * Kafka's meters are exported as counters, from which Prometheus can compute rates.
  */
-export function createMetrics(): Metrics {
+export function createMetrics({ processMetrics = true } = {}): Metrics {
   const registry = new Registry();
-  collectDefaultMetrics({ register: registry });
+  if (processMetrics) collectDefaultMetrics({ register: registry });
   new Gauge({
     name: 'build_info',
     help: 'Always 1, labelled with the Headgate version',

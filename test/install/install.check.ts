@@ -12,6 +12,7 @@ import { BENCHMARKS } from '../../src/cli/bench.ts';
 import { VERSION } from '../../src/lib/version.ts';
 import { Build } from '../compatibility/build.ts';
 import { projectRoot } from '../support/oracle.ts';
+import { checkWorkerTakeover } from './worker-takeover.ts';
 
 const COMMAND_TIMEOUT_MS = 540_000;
 const NPM_INSTALL = ['install', '--no-audit', '--no-fund', '--prefer-offline'];
@@ -33,14 +34,26 @@ type Installation = { readonly executable: string; readonly packageRoot: string 
 describe('installation', () => {
   let workspace: string;
   let installation: Installation;
+  let project: string;
+  let takeover: Promise<void> | undefined;
+  const finished = new AbortController();
 
   const headgate = (args: string) => run(workspace, installation.executable, args.split(' '));
 
   before(async () => {
     workspace = await realpath(await mkdtemp(join(tmpdir(), 'headgate-install-')));
+    installation = await installFromTarball(workspace);
+    project = await createLibraryProject(workspace, installation);
+    // The wait for the session timeout overlaps the other tests. The last test reports the result.
+    takeover = checkWorkerTakeover(project, installation.executable, finished.signal);
+    takeover.catch(() => {});
   });
 
-  after(() => rm(workspace, { recursive: true, force: true }));
+  after(async () => {
+    finished.abort();
+    await Promise.allSettled([takeover]);
+    await rm(workspace, { recursive: true, force: true });
+  });
 
   function testCommands(): void {
     it('runs serve', async () => {
@@ -67,10 +80,6 @@ describe('installation', () => {
   }
 
   describe('from npm pack', () => {
-    before(async () => {
-      installation = await installFromTarball(workspace);
-    });
-
     testCommands();
 
     it('does not contain the output of deleted source files', () => {
@@ -100,7 +109,41 @@ describe('installation', () => {
 
     testCommands();
   });
+
+  describe('as a library', () => {
+    it('ships declarations that pass a strict type check', async () => {
+      const flags =
+        '--noEmit --strict --allowJs --checkJs --module nodenext --lib es2023 --types node';
+      const typeRoots = ['--typeRoots', join(projectRoot, 'node_modules/@types')];
+      const args = [...flags.split(' '), ...typeRoots, 'worker.mjs', 'embedded.mjs'];
+      await run(project, join(projectRoot, 'node_modules/.bin/tsc'), args).catch((error) =>
+        expect.fail(`${error}${error.stdout}`),
+      );
+    });
+
+    it('embeds coordinators without affecting the process or keeping it alive', async () => {
+      expect(await run(project, process.execPath, ['embedded.mjs'])).to.deep.equal({
+        stdout: '',
+        stderr: '',
+      });
+    });
+
+    it('runs an example worker that shares tasks and takes over from a killed one', () => takeover);
+  });
 });
+
+/** Creates a project that depends on the installed package. */
+async function createLibraryProject(
+  workspace: string,
+  { packageRoot }: Installation,
+): Promise<string> {
+  const project = join(workspace, 'library');
+  await mkdir(join(project, 'node_modules'), { recursive: true });
+  await symlink(packageRoot, join(project, 'node_modules/headgate'));
+  await cp(join(packageRoot, 'docs/examples/worker/worker.mjs'), join(project, 'worker.mjs'));
+  await cp(join(projectRoot, 'test/install/embedded.mjs'), join(project, 'embedded.mjs'));
+  return project;
+}
 
 async function installFromTarball(workspace: string): Promise<Installation> {
   const source = join(workspace, 'source');
