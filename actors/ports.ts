@@ -1,5 +1,6 @@
 /** The interfaces through which the shards use time, storage, worker threads and the cluster. */
 
+import type { JournalEvent, MemberRef } from '../machines/explain/events.ts';
 import type { GroupProblem, GroupResult } from '../machines/model/assignment.ts';
 import type {
   AssignmentAnalysis,
@@ -8,7 +9,7 @@ import type {
 } from '../machines/model/assignment-analysis.ts';
 import type { AssignorFallback } from '../machines/model/assignors.ts';
 import type { ChangelogQuery, ChangelogSizes } from '../machines/model/changelog-sizes.ts';
-import type { GroupState } from '../machines/model/group.ts';
+import type { Group, GroupState } from '../machines/model/group.ts';
 import type { PatternSearch } from '../machines/model/patterns.ts';
 import type { GroupSettings } from '../machines/model/settings.ts';
 import type { TopicsView } from '../machines/model/topics.ts';
@@ -202,11 +203,26 @@ export type JournalEntry = {
   readonly because: readonly string[];
   /** The task movements and quality metrics of a new target assignment. */
   readonly report?: TargetReport;
+  /** Absent from entries that earlier versions stored, as is `names`. */
+  readonly events?: readonly JournalEvent[];
+  /** The display names of the members that the entry mentions, where they differ from the id. */
+  readonly names?: readonly MemberRef[];
 };
+
+/** A group before and after a decision. Undefined means that the group does not exist. */
+export type GroupChange = {
+  readonly before: Group | undefined;
+  readonly after: Group | undefined;
+  /** Why the decision bumped the group epoch, if it did. */
+  readonly epochReasons: readonly string[] | undefined;
+};
+
+/** A journal entry with the change from which its events are derived. The change is not stored. */
+export type JournalDraft = JournalEntry & { readonly change?: GroupChange };
 
 /** Stores the decision history, bounded by age and size. Writing never delays a response. */
 export interface JournalPort {
-  write(entry: JournalEntry): void;
+  write(draft: JournalDraft): void;
 }
 
 /** Receives group states after each commit or load. The gateway uses it for its placeholders. */

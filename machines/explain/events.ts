@@ -1,0 +1,97 @@
+/**
+ * The structured events of a journal entry. They are stored and served as JSON, so their field names
+ * and values are public. Readers must skip types that they do not know.
+ */
+
+import type { GroupState } from '../model/group.ts';
+import type { Role } from '../model/tasks.ts';
+
+/** A member id with its display name at the time of the event. */
+export type MemberRef = { readonly memberId: string; readonly name: string };
+
+export type MemberIdentity = MemberRef & {
+  readonly instanceId: string | null;
+  readonly clientId: string;
+  readonly clientHost: string;
+  readonly processId: string;
+};
+
+/** `replaced` means that a static member restarted under a new member id. */
+export type RemovalReason = 'left' | 'sessionTimeout' | 'rebalanceTimeout' | 'fenced' | 'replaced';
+
+/** What made a new assignment necessary. */
+export type Trigger = {
+  /** `changed` covers topics, the topology, configs and member metadata. */
+  readonly kind: RemovalReason | 'joined' | 'changed' | 'warmup';
+  readonly memberId: string | null;
+  /** A clause that can follow "because", such as "orders-1 left the group". */
+  readonly text: string;
+};
+
+/** Task ids, such as `0_3`. Roles without tasks are omitted. */
+export type TaskIdsByRole = { readonly [R in Role]?: readonly string[] };
+
+/** The period from a group epoch bump until every member has its target assignment. */
+export type Rebalance = {
+  readonly firstEpoch: number;
+  readonly lastEpoch: number;
+  readonly startedAtMs: number;
+  /** The sum of the three phases below. */
+  readonly durationMs: number;
+  /** Time in Assigning, which includes the initial delay and the assignment interval. */
+  readonly assignmentMs: number;
+  /** Time in Reconciling, while members revoke and receive tasks. */
+  readonly revocationMs: number;
+  /** Time in Stable, while tasks wait for their warm-ups. */
+  readonly warmupMs: number;
+  /**
+   * `abandoned` means that the group became Empty, NotReady or Dead. `interrupted` means that the
+   * end was not recorded, usually because the coordinator restarted.
+   */
+  readonly outcome: 'inProgress' | 'completed' | 'abandoned' | 'interrupted';
+  /** The first few of `triggerCount` triggers. */
+  readonly triggers: readonly Trigger[];
+  readonly triggerCount: number;
+  /** The number of completed moves of active tasks. */
+  readonly movedTasks: number;
+};
+
+export type JournalEvent =
+  | { readonly type: 'memberJoined'; readonly member: MemberIdentity }
+  | {
+      readonly type: 'memberRemoved';
+      readonly member: MemberIdentity;
+      readonly reason: RemovalReason;
+      readonly text: string;
+    }
+  | { readonly type: 'epochBumped'; readonly trigger: Trigger }
+  /** A target assignment was installed. The entry's `report` lists the planned moves. */
+  | { readonly type: 'targetPlanned'; readonly cause: string | null }
+  /** A member's tasks changed. A task counts as removed once the member has revoked it. */
+  | {
+      readonly type: 'tasksChanged';
+      readonly member: MemberRef;
+      readonly added: TaskIdsByRole;
+      readonly removed: TaskIdsByRole;
+    }
+  /** Active tasks were handed to a new owner. `cause` is null if it is no longer known. */
+  | {
+      readonly type: 'tasksMoved';
+      readonly tasks: readonly string[];
+      readonly from: MemberRef;
+      readonly to: MemberRef;
+      readonly cause: string | null;
+    }
+  /** `from` is null for a new group. */
+  | { readonly type: 'stateChanged'; readonly from: GroupState | null; readonly to: GroupState }
+  | {
+      readonly type: 'memberStateChanged';
+      readonly member: MemberRef;
+      /** States of the member machine. */
+      readonly from: string;
+      readonly to: string;
+    }
+  | { readonly type: 'rebalanceStarted' }
+  | { readonly type: 'rebalanceEnded'; readonly rebalance: Rebalance };
+
+export type EventOf<T extends JournalEvent['type']> = Extract<JournalEvent, { type: T }>;

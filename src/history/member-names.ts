@@ -1,0 +1,87 @@
+import type { MemberIdentity, MemberRef } from '../../machines/explain/events.ts';
+import { PersistentMap } from '../../machines/lib/persistent-map.ts';
+import type { Group } from '../../machines/model/group.ts';
+import type { Member } from '../../machines/model/member.ts';
+
+const UUID = /([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
+const STREAM_THREAD = /-StreamThread-(\d+)-consumer$/;
+/** A UUID in Kafka's base64 form or in the standard form. */
+const GENERATED_ID = /(?<![\w-])(?:[\w-]{22}|[0-9a-f-]{36})(?![\w-])/g;
+const NAME_LENGTH_MAX = 48;
+const ID_PREFIX_LENGTH = 6;
+
+/** Gives the members of a group short names that differ from each other. */
+export class MemberNames {
+  #members = PersistentMap.empty<Member>();
+  /** The number of members with each base name. */
+  readonly #counts = new Map<string, number>();
+
+  /** Follows a change of membership, at a cost proportional to the change. */
+  update(members: Group['members']): this {
+    this.#members.forEachChange(members, (_, before, after) => {
+      if (before !== undefined) this.#count(before, -1);
+      if (after !== undefined) this.#count(after, 1);
+    });
+    this.#members = members;
+    return this;
+  }
+
+  /** Returns the id itself for an unknown member. */
+  nameOf(memberId: string): string {
+    const member = this.#members.get(memberId);
+    if (member === undefined) return memberId;
+    const name = baseName(member);
+    return this.#counts.get(name) === 1 ? name : qualify({ memberId, name }).name;
+  }
+
+  refOf(memberId: string): MemberRef {
+    return { memberId, name: this.nameOf(memberId) };
+  }
+
+  identityOf({ memberId, instanceId, clientId, clientHost, processId }: Member): MemberIdentity {
+    return { memberId, name: this.nameOf(memberId), instanceId, clientId, clientHost, processId };
+  }
+
+  #count(member: Member, delta: number): void {
+    const name = baseName(member);
+    const count = (this.#counts.get(name) ?? 0) + delta;
+    if (count === 0) this.#counts.delete(name);
+    else this.#counts.set(name, count);
+  }
+}
+
+export function memberNames({ members }: Pick<Group, 'members'>): MemberNames {
+  return new MemberNames().update(members);
+}
+
+/** Appends the start of the member id, to tell a member from another of the same name. */
+export function qualify({ memberId, name }: MemberRef): MemberRef {
+  const suffix = isGenerated(memberId) ? memberId.slice(0, ID_PREFIX_LENGTH) : memberId;
+  return { memberId, name: `${name}#${suffix}` };
+}
+
+/** Returns the words of a text that may be generated member ids. */
+export function generatedIdsIn(text: string): readonly string[] {
+  return text.match(GENERATED_ID) ?? [];
+}
+
+/** Replaces generated member ids only, because an id such as "1" may also be an ordinary word. */
+export function withNames(text: string, members: readonly MemberRef[] = []): string {
+  return text.replace(
+    GENERATED_ID,
+    (id) => members.find(({ memberId }) => memberId === id)?.name ?? id,
+  );
+}
+
+function isGenerated(memberId: string): boolean {
+  return generatedIdsIn(memberId)[0] === memberId;
+}
+
+function baseName({ memberId, instanceId, clientId }: Member): string {
+  const source = instanceId ?? (isGenerated(memberId) ? clientId : '');
+  if (source === '') return memberId;
+  const name = source.replace(STREAM_THREAD, '-t$1').replace(UUID, '$1');
+  if (name.length <= NAME_LENGTH_MAX) return name;
+  // Instances of one application differ at the end of their names.
+  return `${name.slice(0, NAME_LENGTH_MAX / 3)}…${name.slice(-NAME_LENGTH_MAX / 2)}`;
+}
