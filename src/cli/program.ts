@@ -24,6 +24,7 @@ import {
   showOffsets,
 } from './groups/groups.ts';
 import { addResetOffsetsCommand } from './groups/reset-offsets.ts';
+import { addTopologyCommand } from './groups/topology.ts';
 import { fetchJournal, formatJournal, formatPruned } from './groups/why.ts';
 import type { ConfigFlags } from './load-config.ts';
 import { redactUsageError } from './output/redact-usage-error.ts';
@@ -155,6 +156,7 @@ function addGroups(program: Command, io: CommandIo): void {
       );
     });
   addWhy(groups, io);
+  addTopologyCommand(groups, io);
 }
 
 type WhyFlags = {
@@ -210,7 +212,7 @@ function noEntriesMessage(
 }
 
 type VisualizeFlags = {
-  readonly format: ChartFormat;
+  readonly format?: ChartFormat;
   readonly out?: string;
   readonly group?: string;
   readonly admin: HostPort;
@@ -223,7 +225,10 @@ function addVisualize(program: Command, io: CommandIo): void {
     .description("draw one of the coordinator's state machines")
     .argument('[chart]', `one of ${names.join(', ')}`, 'group')
     .addOption(
-      new Option('--format <format>', 'output format').choices(CHART_FORMATS).default('svg'),
+      new Option(
+        '--format <format>',
+        'output format; by default from the --out extension, or svg',
+      ).choices(CHART_FORMATS),
     )
     .option('--out <file>', 'write to a file instead of standard output')
     .option('--group <id>', 'highlight the current state of a live group')

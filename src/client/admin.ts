@@ -9,6 +9,11 @@ import {
   type CoordinatorRequest,
 } from './cluster-client.ts';
 import type { BrokerAddress } from './connection.ts';
+import {
+  type ConfigsByTopic,
+  type FetchedTopicConfigs,
+  fetchTopicConfigs,
+} from './fetch-topic-configs.ts';
 import { groupBy, nestByTopic, partitionKey, throwIfPartitionError } from './partitions.ts';
 
 export type { TopicPartition };
@@ -95,6 +100,13 @@ export class AdminClient {
   /** False for a standalone coordinator, whose topics have no log. */
   async storesRecords(): Promise<boolean> {
     return (await this.#cluster.anyBroker()).supports('Fetch');
+  }
+
+  /** Reads the effective values of the topic configs named in `wanted`. */
+  async topicConfigs(wanted: ConfigsByTopic): Promise<FetchedTopicConfigs> {
+    return fetchTopicConfigs(wanted, (request) =>
+      this.#cluster.requestAny('DescribeConfigs', request),
+    );
   }
 
   /** Lists the groups of all brokers, sorted by id. An empty `types` selects all types. */

@@ -14,6 +14,11 @@ import type {
 } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { formatAddress } from '../../client/connection.ts';
+import {
+  checkInternalTopics,
+  type InternalTopicCheck,
+  mismatchText,
+} from '../../cluster/internal-topic-check.ts';
 import type { HostPort } from '../../config/host-port.ts';
 import { escapeLine } from '../../lib/escape.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
@@ -57,8 +62,19 @@ export async function describeGroup(
 ): Promise<void> {
   const { group, coordinator } = await client.describe(groupId);
   const live = admin === undefined ? undefined : await fetchGroupState(admin, groupId);
+  const subtopologies = group.topology?.subtopologies ?? [];
+  const internalTopics = await checkInternalTopics(subtopologies, (wanted) =>
+    client.topicConfigs(wanted),
+  );
   if (json) {
-    io.out(formatJson({ ...group, coordinator, ...(live === undefined ? {} : { live }) }));
+    io.out(
+      formatJson({
+        ...group,
+        coordinator,
+        internalTopics,
+        ...(live === undefined ? {} : { live }),
+      }),
+    );
     return;
   }
   const { groupState, groupEpoch, assignmentEpoch, members, assignorName, topology } = group;
@@ -89,7 +105,6 @@ export async function describeGroup(
     ),
   );
   if (live !== undefined) io.out(formatQualityLine(live) + formatPending(live));
-  const subtopologies = topology?.subtopologies ?? [];
   if (subtopologies.length === 0) return;
   const names = (topics: readonly { readonly name: string }[]) =>
     topics.map(({ name }) => name).join(',') || '-';
@@ -105,6 +120,14 @@ export async function describeGroup(
       ]),
     ),
   );
+  io.out(formatTopicWarnings(internalTopics));
+}
+
+function formatTopicWarnings({ mismatches, error }: InternalTopicCheck): string {
+  const warnings = mismatches.map(mismatchText);
+  if (error !== null) warnings.push(`Cannot check the configuration of internal topics: ${error}`);
+  const lines = warnings.map((warning) => `Warning: ${escapeLine(warning)}\n`);
+  return lines.length === 0 ? '' : `\n${lines.join('')}`;
 }
 
 /** Formats one line for each condition that delays or degrades the group's assignment. */
