@@ -1,20 +1,43 @@
 /** The type of an admin API route, and helpers that the handlers share. */
 
+import type { IncomingHttpHeaders } from 'node:http';
 import type { GroupView } from '../../actors/group-coordinator.ts';
 import { HttpError } from './http-error.ts';
 import type { AdminSources, HttpResponse } from './routes.ts';
 
-export type RouteRequest = { readonly path: readonly string[]; readonly query: URLSearchParams };
+export type RouteRequest = {
+  /** The decoded path segments. */
+  readonly path: readonly string[];
+  readonly query: URLSearchParams;
+  /** The raw path and query. */
+  readonly url: string;
+  readonly headers: IncomingHttpHeaders;
+  /** The JSON body of a POST request. It matches the route's schema. */
+  readonly body: unknown;
+  /** Aborts when the response ends or the client disconnects. */
+  readonly signal: AbortSignal;
+};
 
 export type Route = {
-  /** Path segments. `*` matches any single segment. */
+  /** Path segments. `:name` matches any single segment, and a final `**` matches the rest. */
   readonly path: readonly string[];
   readonly description: string;
+  /** The meaning of each query parameter. */
+  readonly query?: Readonly<Record<string, string>>;
+  /** The meaning of each error status that is specific to this route. */
+  readonly errors?: Readonly<Record<number, string>>;
+  /** The media types of a successful response. The default is JSON. */
+  readonly produces?: readonly string[];
+  /** If present, the route takes POST requests, whose body must match this JSON Schema. */
+  readonly body?: { readonly maxBytes: number; readonly schema: object };
   readonly handle: (
     request: RouteRequest,
     sources: AdminSources,
   ) => HttpResponse | Promise<HttpResponse>;
 };
+
+/** The `errors` of a route that calls {@link requireGroup}. */
+export const GROUP_ERRORS = { 404: 'The group does not exist' };
 
 export function requireGroup(
   groupId: string,

@@ -13,8 +13,9 @@ import type { TopicLookup } from '../topology-view/view.ts';
 import { type BackupSource, openBackupStream } from './backup-stream.ts';
 import { containsWord } from './contains-word.ts';
 import { HttpError } from './http-error.ts';
+import { describeApi } from './openapi.ts';
 import { compilePattern } from './pattern.ts';
-import { json, type Route, type RouteRequest, requireGroup } from './route.ts';
+import { GROUP_ERRORS, json, type Route, type RouteRequest, requireGroup } from './route.ts';
 import { topologyRoutes } from './topology-routes.ts';
 import {
   chartMarks,
@@ -51,7 +52,9 @@ export type AdminSources = {
 export type HttpResponse = {
   readonly status: number;
   readonly contentType: string;
-  readonly body: string | Readable;
+  readonly body: string | Buffer | Readable;
+  /** Headers that extend or replace the defaults, by lower-case name. */
+  readonly headers?: Readonly<Record<string, string>>;
 };
 
 const GROUPS_LIMIT = 1_000;
@@ -61,80 +64,106 @@ const JOURNAL_LIMIT_MAX = 1_000;
 /** The number of recent entries that a journal search examines. */
 const JOURNAL_SEARCHED_MAX = 10_000;
 
-const routes: readonly Route[] = [
-  { path: ['metrics'], description: 'Prometheus metrics', handle: handleMetrics },
+/** The routes that reveal no group data. */
+export const monitoringRoutes: readonly Route[] = [
+  {
+    path: ['metrics'],
+    description: 'Prometheus metrics',
+    produces: ['text/plain'],
+    handle: handleMetrics,
+  },
   { path: ['health', 'live'], description: 'liveness check', handle: () => json({ live: true }) },
-  { path: ['health', 'ready'], description: 'readiness check', handle: handleReady },
+  {
+    path: ['health', 'ready'],
+    description: 'readiness check',
+    errors: { 503: 'Not ready; the body has the same fields as when ready' },
+    handle: handleReady,
+  },
+];
+
+const routes: readonly Route[] = [
+  ...monitoringRoutes,
   { path: ['status'], description: 'version and advertised addresses', handle: handleStatus },
   {
     path: ['groups'],
-    description: 'list of streams groups (parameters: match, after, limit)',
+    description: 'list of streams groups',
+    query: {
+      match: 'An RE2 pattern that group ids must match',
+      after: 'The last group id of the previous page',
+      limit: `From 1 to ${GROUPS_LIMIT_MAX}; ${GROUPS_LIMIT} by default`,
+    },
     handle: handleGroups,
   },
-  { path: ['groups', '*', 'state'], description: 'current state of a group', handle: handleState },
   {
-    path: ['groups', '*', 'problem'],
+    path: ['groups', ':groupId', 'state'],
+    description: 'current state of a group',
+    errors: GROUP_ERRORS,
+    handle: handleState,
+  },
+  {
+    path: ['groups', ':groupId', 'problem'],
     description: 'current assignor input of a group, as a problem file',
+    errors: { ...GROUP_ERRORS, 409: 'The topology is not ready' },
     handle: handleProblem,
   },
   {
-    path: ['groups', '*', 'journal'],
-    description: 'decisions about a group and their reasons (parameters: word, match, limit)',
+    path: ['groups', ':groupId', 'journal'],
+    description: 'decisions about a group and their reasons',
+    query: {
+      word: 'A whole word that entries must contain, such as a task id',
+      match: 'An RE2 pattern that entries must match',
+      limit: `From 1 to ${JOURNAL_LIMIT_MAX}; ${JOURNAL_LIMIT} by default`,
+    },
+    errors: { 404: 'The group does not exist and has no journal entries' },
     handle: handleJournal,
   },
   ...topologyRoutes,
   {
-    path: ['charts', '*'],
-    description: `state machine diagram: {${charts.map(({ name }) => name).join(',')}}.{svg,json} (parameter: group)`,
+    path: ['charts', ':file'],
+    description: `state machine diagram: {${charts.map(({ name }) => name).join(',')}}.{svg,json}`,
+    query: { group: 'The group whose current states are highlighted' },
+    produces: ['image/svg+xml', 'application/json'],
+    errors: { 404: 'The chart or group does not exist' },
     handle: handleChart,
   },
   {
     path: ['store', 'backup'],
     description: 'consistent backup of the store',
+    produces: ['application/octet-stream'],
+    errors: { 409: 'The store is in memory', 429: 'Another backup is running' },
     handle: handleBackup,
   },
-  { path: [], description: 'this list', handle: () => json({ paths: listRoutes() }) },
 ];
 
-function listRoutes(): Readonly<Record<string, string>> {
-  return Object.fromEntries(
-    routes.map(({ path, description }) => [`/${path.join('/')}`, description]),
-  );
+/** The admin port serves every route, and the metrics port only metrics and health checks. */
+export type RouteScope = 'admin' | 'metrics';
+
+/** Returns the routes of a port, including the two that describe them. */
+export function routesFor(scope: RouteScope): readonly Route[] {
+  const served: readonly Route[] = [
+    ...(scope === 'admin' ? routes : monitoringRoutes),
+    {
+      path: ['openapi.json'],
+      description: 'OpenAPI description',
+      handle: () => json(describeApi(served)),
+    },
+    {
+      path: [],
+      description: 'this list',
+      handle: () => json({ paths: Object.fromEntries(served.map(indexEntry)) }),
+    },
+  ];
+  return served;
 }
 
-/**
- * Routes an admin API request to its handler.
- *
- * @param url The raw path and query.
- * @throws {HttpError} If the request is invalid or the resource is unavailable.
- */
-export async function handleAdminRequest(
-  url: string,
-  sources: AdminSources,
-): Promise<HttpResponse> {
-  const { path, query } = parseUrl(url);
-  const route = routes.find(
-    (candidate) =>
-      candidate.path.length === path.length &&
-      candidate.path.every((segment, index) => segment === '*' || segment === path[index]),
-  );
-  if (route === undefined)
-    throw new HttpError(404, `Unknown path ${url}. GET / lists the available paths.`);
-  return route.handle({ path, query }, sources);
-}
-
-function parseUrl(url: string): RouteRequest {
-  const [path = '', ...query] = url.split('?');
-  try {
-    return {
-      path: path.split('/').filter(Boolean).map(decodeURIComponent),
-      query: new URLSearchParams(query.join('?')),
-    };
-  } catch (cause) {
-    throw new HttpError(400, `Invalid path ${path}: expected percent-encoded UTF-8`, {
-      cause,
-    });
-  }
+function indexEntry({ path, description, query = {} }: Route): [string, string] {
+  const pattern = path.map((segment) => (segment.startsWith(':') ? '*' : segment)).join('/');
+  const names = Object.keys(query);
+  const label = names.length === 1 ? 'parameter' : 'parameters';
+  return [
+    `/${pattern}`,
+    names.length === 0 ? description : `${description} (${label}: ${names.join(', ')})`,
+  ];
 }
 
 async function handleMetrics(_: RouteRequest, { metrics }: AdminSources): Promise<HttpResponse> {

@@ -7,7 +7,7 @@ import { LayoutError } from '../topology-view/render/svg.ts';
 import { diffText } from '../topology-view/render/text.ts';
 import { currentTopology, pastTopology } from '../topology-view/view.ts';
 import { HttpError } from './http-error.ts';
-import { json, type Route, type RouteRequest, requireGroup } from './route.ts';
+import { GROUP_ERRORS, json, type Route, type RouteRequest, requireGroup } from './route.ts';
 import type { AdminSources, HttpResponse } from './routes.ts';
 
 /** The response of `/groups/{id}/topology/versions`, oldest version first. */
@@ -28,18 +28,32 @@ const PLAIN_TEXT = 'text/plain; charset=utf-8';
 
 export const topologyRoutes: readonly Route[] = [
   {
-    path: ['groups', '*', 'topology'],
-    description: 'topology of a group (parameters: format, version)',
+    path: ['groups', ':groupId', 'topology'],
+    description: 'topology of a group',
+    query: {
+      format: `One of ${TOPOLOGY_FORMATS.join(', ')}; json by default`,
+      version: 'A stored version; the current one by default',
+    },
+    produces: ['application/json', 'image/svg+xml', 'text/plain'],
+    errors: { 404: 'The group or version does not exist', 422: 'The topology cannot be drawn' },
     handle: handleTopology,
   },
   {
-    path: ['groups', '*', 'topology', 'versions'],
+    path: ['groups', ':groupId', 'topology', 'versions'],
     description: 'stored topology descriptions of a group',
+    errors: GROUP_ERRORS,
     handle: handleVersions,
   },
   {
-    path: ['groups', '*', 'topology', 'diff'],
-    description: 'difference between two topology descriptions (parameters: from, to, format)',
+    path: ['groups', ':groupId', 'topology', 'diff'],
+    description: 'difference between two topology descriptions',
+    query: {
+      from: 'The older version; by default the one before `to`',
+      to: 'The newer version; the latest by default',
+      format: 'json (the default) or text',
+    },
+    produces: ['application/json', 'text/plain'],
+    errors: { 404: 'The group or version does not exist' },
     handle: handleDiff,
   },
 ];

@@ -1,0 +1,165 @@
+import type { Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { pipeline, Readable } from 'node:stream';
+import { type FastifyError, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
+import type { Log } from '../../actors/ports.ts';
+import { isLoopback } from '../config/security-checks.ts';
+import { systemClock } from '../lib/clock.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
+import { checkHost } from './host-check.ts';
+import { HttpError } from './http-error.ts';
+import { HEADER_BYTES_MAX } from './request-limits.ts';
+import { json, type Route, type RouteRequest } from './route.ts';
+import { type HttpResponse, monitoringRoutes, routesFor } from './routes.ts';
+import type { AdminOptions } from './server.ts';
+import type { ErrorResponse } from './views.ts';
+
+const RESPONSE_TIMEOUT_MS = 10_000;
+const STREAM_IDLE_TIMEOUT_MS = 30_000;
+const STREAM_TIMEOUT_MS = 30 * 60_000;
+const COMMON_HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
+
+/** Attaches a Fastify application with the admin routes to a server that is not yet listening. */
+export async function attachApp(server: Server, options: AdminOptions): Promise<void> {
+  const { listen, log, allowedHosts = [], scope = 'admin' } = options;
+  const onError = (error: FastifyError, request: FastifyRequest, reply: FastifyReply) => {
+    send(reply, errorResponse(error, request, log), log);
+  };
+  const app = fastify({
+    serverFactory: (handler) => server.on('request', handler),
+    routerOptions: {
+      ignoreTrailingSlash: true,
+      ignoreDuplicateSlashes: true,
+      maxParamLength: HEADER_BYTES_MAX,
+    },
+    // By default, Ajv repairs an invalid body instead of rejecting it.
+    ajv: { customOptions: { coerceTypes: false, removeAdditional: false } },
+    frameworkErrors: onError,
+  });
+  // Browsers let any origin post plain text, but not JSON.
+  app.removeContentTypeParser('text/plain');
+  app.setErrorHandler(onError);
+  app.addHook('onRequest', validateRequest);
+
+  let checksHost = allowedHosts.length > 0;
+  server.once('listening', () => {
+    checksHost ||= isLoopback((server.address() as AddressInfo).address);
+  });
+  for (const route of routesFor(scope)) {
+    // Probes and scrapers use arbitrary host names, and their routes reveal no group data.
+    const isPrivate = !monitoringRoutes.includes(route);
+    for (const url of urlPatterns(route)) {
+      app.route({
+        url,
+        method: route.body ? 'POST' : ['GET', 'HEAD'],
+        ...(route.body && { bodyLimit: route.body.maxBytes, schema: { body: route.body.schema } }),
+        onRequest: async ({ hostname }) => {
+          if (checksHost && isPrivate) checkHost(hostname, [listen.host, ...allowedHosts]);
+        },
+        handler: async (request, reply) =>
+          send(reply, await handleWithTimeout(route, toRouteRequest(request, reply), options), log),
+      });
+    }
+  }
+  await app.ready();
+}
+
+/** A final `**` also matches the path without it. */
+function urlPatterns({ path }: Route): readonly string[] {
+  if (path.at(-1) !== '**') return [`/${path.join('/')}`];
+  const prefix = `/${path.slice(0, -1).join('/')}`;
+  return [prefix, `${prefix}/*`];
+}
+
+/** Runs before the body is read. */
+async function validateRequest(request: FastifyRequest, reply: FastifyReply): Promise<void> {
+  const { method, url } = request;
+  if (request.is404) {
+    const allowed = request.server.findRoute({ method: 'POST', url }) ? ['POST'] : ['GET', 'HEAD'];
+    if (!allowed.includes(method)) {
+      reply.header('allow', allowed.join(', '));
+      throw new HttpError(405, `Method ${method} is not allowed; use ${allowed[0]}`);
+    }
+  }
+  if (method !== 'POST' && hasBody(request))
+    throw new HttpError(400, `A ${method} request must not have a body`);
+  if (request.is404)
+    throw new HttpError(404, `Unknown path ${url}. GET / lists the available paths.`);
+}
+
+function hasBody({ headers }: FastifyRequest): boolean {
+  return headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0;
+}
+
+function toRouteRequest({ url, headers, body }: FastifyRequest, reply: FastifyReply): RouteRequest {
+  const { path, query } = /^(?<path>[^?#]*)(?<query>.*)$/.exec(url)?.groups ?? {};
+  const finished = new AbortController();
+  reply.raw.once('close', () => finished.abort());
+  return {
+    // The router has already rejected invalid percent-encoding.
+    path: (path ?? '').split('/').filter(Boolean).map(decodeURIComponent),
+    query: new URLSearchParams(query),
+    url,
+    headers,
+    body,
+    signal: finished.signal,
+  };
+}
+
+async function handleWithTimeout(
+  route: Route,
+  request: RouteRequest,
+  options: AdminOptions,
+): Promise<HttpResponse> {
+  const timeoutMs = options.responseTimeoutMs ?? RESPONSE_TIMEOUT_MS;
+  const pending = Promise.resolve(route.handle(request, options));
+  const response = await withTimeout(systemClock, timeoutMs, pending);
+  if (response !== undefined) return response;
+  // A stream that becomes ready after the timeout has no reader to release it.
+  pending.then(({ body }) => body instanceof Readable && body.destroy()).catch(() => undefined);
+  throw new HttpError(503, `The request timed out after ${timeoutMs} ms`);
+}
+
+function errorResponse(error: FastifyError, request: FastifyRequest, log: Log): HttpResponse {
+  const { status, message } = toHttpError(error, request.url, log);
+  const body: ErrorResponse = { error: message };
+  // A rejected request may have an unread body, so its connection must not be reused.
+  const shouldClose = status === 400 || status === 405 || hasBody(request);
+  return { ...json(body), status, headers: shouldClose ? { connection: 'close' } : {} };
+}
+
+function toHttpError(error: FastifyError, url: string, log: Log): HttpError {
+  if (error instanceof HttpError) return error;
+  if (error.code === 'FST_ERR_BAD_URL') {
+    return new HttpError(400, `Invalid path ${url.split('?')[0]}: expected percent-encoded UTF-8`);
+  }
+  const { statusCode = 500 } = error;
+  if (statusCode < 500) return new HttpError(statusCode, error.message);
+  log.error({ error, url }, 'Admin request failed');
+  return new HttpError(500, 'Internal error; see the coordinator log');
+}
+
+function send(reply: FastifyReply, response: HttpResponse, log: Log): FastifyReply {
+  const { status, contentType, body } = response;
+  const headers = { ...COMMON_HEADERS, 'content-type': contentType, ...response.headers };
+  if (!(body instanceof Readable)) return reply.code(status).headers(headers).send(body);
+  reply.hijack().raw.writeHead(status, headers);
+  sendStream(reply, body, log);
+  return reply;
+}
+
+/** A failure or timeout closes the connection, which tells the client that the body is partial. */
+function sendStream({ request, raw }: FastifyReply, body: Readable, log: Log): void {
+  if (request.method === 'HEAD' || raw.destroyed) {
+    body.destroy();
+    raw.end();
+    return;
+  }
+  raw.setTimeout(STREAM_IDLE_TIMEOUT_MS);
+  const cancelDeadline = systemClock.after(STREAM_TIMEOUT_MS, () => body.destroy());
+  pipeline(body, raw, (err) => {
+    cancelDeadline();
+    if (err && err.code !== 'ERR_STREAM_PREMATURE_CLOSE')
+      log.error({ err }, 'Admin response failed');
+  });
+}
