@@ -52,11 +52,11 @@ type Metadata = ResponseOf<'Metadata'>;
 
 /** As a partition count or replication factor, selects the server's default. */
 export const SERVER_DEFAULT = -1;
+export const GROUP_RESOURCE = 32;
 export const REPLICATION_FACTOR_MAX = 2 ** 15 - 1;
 
 const NO_MEMBER: Committer = { memberId: '', memberEpoch: -1 };
 const CREATE_TIMEOUT_MS = 20_000;
-const GROUP_RESOURCE = 32;
 const SET = 0;
 const DELETE = 1;
 const LATEST = -1n;

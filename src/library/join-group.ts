@@ -35,7 +35,7 @@ export const joinGroup: typeof api.joinGroup = async (options) => {
     memberId,
     admin,
     clock: systemClock,
-    link: coordinatorLink(heartbeats, admin, { groupId: options.groupId, memberId }),
+    link: coordinatorLink(heartbeats, { groupId: options.groupId, memberId }),
     disconnect() {
       heartbeats.close();
       admin.close();

@@ -90,7 +90,7 @@ async function runResetScenario(
     });
     try {
       await waitForTasks(member, 1);
-      const link = coordinatorLink(cluster, admin, { groupId: name, memberId: member.memberId });
+      const link = coordinatorLink(cluster, { groupId: name, memberId: member.memberId });
       expect(await link.sessionTimeoutMs()).to.equal(sessionTimeoutMs);
       expect(await link.assignment(30_000)).to.deep.equal([
         { subtopologyId: '0', partitions: [0] },

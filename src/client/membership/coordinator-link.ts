@@ -1,12 +1,12 @@
 import type { RequestInput, ResponseOf } from '../../wire/apis.ts';
-import type { AdminClient } from '../admin.ts';
-import { ClientError, firstEntry, isRetriable, throwIfError } from '../client-error.ts';
+import { GROUP_RESOURCE } from '../admin.ts';
+import { ClientError, firstEntry, throwIfError } from '../client-error.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import type { TaskIds } from '../tasks.ts';
 
 const SESSION_TIMEOUT_CONFIG = 'streams.session.timeout.ms';
 
-/** The requests that keep a member in its group. Any error rejects with {@link ClientError}. */
+/** The requests that keep a member in its group. Each is sent once and can reject with {@link ClientError}. */
 export interface CoordinatorLink {
   heartbeat(
     request: RequestInput<'StreamsGroupHeartbeat'>,
@@ -19,7 +19,6 @@ export interface CoordinatorLink {
 
 export function coordinatorLink(
   cluster: ClusterClient,
-  admin: AdminClient,
   { groupId, memberId }: { readonly groupId: string; readonly memberId: string },
 ): CoordinatorLink {
   return {
@@ -45,14 +44,20 @@ export function coordinatorLink(
 
     async sessionTimeoutMs() {
       const hint = "Pass the group's session timeout as sessionTimeoutMs";
-      const configs = await admin.groupConfigs(groupId).catch((cause: unknown) => {
-        if (!(cause instanceof ClientError) || cause.error === undefined || isRetriable(cause))
-          throw cause;
-        throw new ClientError('rejected', `${cause.message} (${hint})`, {
-          cause,
-          error: cause.error,
-        });
+      const { results } = await cluster.requestAny('DescribeConfigs', {
+        resources: [
+          {
+            resourceType: GROUP_RESOURCE,
+            resourceName: groupId,
+            configurationKeys: [SESSION_TIMEOUT_CONFIG],
+          },
+        ],
       });
+      const { errorCode, configs } = firstEntry(results, 'DescribeConfigs');
+      throwIfError(
+        { errorCode, errorMessage: hint },
+        `read the session timeout of group "${groupId}"`,
+      );
       const timeoutMs = Number(configs.find(({ name }) => name === SESSION_TIMEOUT_CONFIG)?.value);
       if (timeoutMs > 0) return timeoutMs;
       throw new ClientError(
