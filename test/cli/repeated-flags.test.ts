@@ -31,6 +31,7 @@ async function passTwice({ path, option }: CommandOption): Promise<string> {
   for (const value of VALUES) {
     const io = new FakeIo();
     const twice = [`${option.long}=${value}`, `${option.long}=${value}`];
+    if (path.includes('salvage')) twice.push('--accept-data-loss');
     // The trailing unknown option stops the command from running after the others are parsed.
     const code = await io.run(...path, ...twice, '--no-such-option');
     expect(code).to.equal(2);
