@@ -19,6 +19,7 @@ export class MemberNames {
   /** Follows a change of membership, at a cost proportional to the change. */
   update(members: Group['members']): this {
     this.#members.forEachChange(members, (_, before, after) => {
+      if (before?.clientId === after?.clientId && before?.instanceId === after?.instanceId) return;
       if (before !== undefined) this.#count(before, -1);
       if (after !== undefined) this.#count(after, 1);
     });

@@ -1,0 +1,136 @@
+/**
+ * Reconstructs past assignments by undoing events, starting from the live group. This needs no
+ * snapshots, and pruning old entries does not affect the epochs that remain.
+ */
+
+import type { JournalEntry } from '../../actors/ports.ts';
+import type { JournalEvent, MemberIdentity } from '../../machines/explain/events.ts';
+import type { Group } from '../../machines/model/group.ts';
+import type { Member } from '../../machines/model/member.ts';
+import { taskKeys } from '../../machines/model/task-list.ts';
+import { ROLES, type Role } from '../../machines/model/tasks.ts';
+import { heldTasks } from './group-history.ts';
+import { memberNames } from './member-names.ts';
+
+export type PastAssignment = {
+  readonly epoch: number;
+  /** False if the later entries have a visible gap, or do not lead to the live group. */
+  readonly isExact: boolean;
+  /** Sorted by name. */
+  readonly members: readonly (MemberIdentity & Readonly<Record<Role, readonly string[]>>)[];
+};
+
+type Holder = { readonly identity: MemberIdentity } & Readonly<Record<Role, Set<string>>>;
+
+const naturalOrder = new Intl.Collator('en', { numeric: true }).compare;
+
+/** Lists the assignment epochs that {@link assignmentAt} can show, oldest first. */
+export function retainedEpochs(
+  entries: readonly JournalEntry[],
+): { epoch: number; atMs: number }[] {
+  const epochs: { epoch: number; atMs: number }[] = [];
+  for (const { assignmentEpoch: epoch, atMs } of undoable(entries)) {
+    // A new group starts at epoch 1, which has no assignment.
+    if (epoch > (epochs.at(-1)?.epoch ?? 1)) epochs.push({ epoch, atMs });
+  }
+  return epochs;
+}
+
+/**
+ * Returns the tasks that members held after the last reconciliation step of an assignment epoch, or
+ * undefined if the epoch is not retained.
+ *
+ * @param latest The group's latest entries, oldest first.
+ * @param group Undefined if the group has been deleted.
+ */
+export function assignmentAt(
+  latest: readonly JournalEntry[],
+  group: Group | undefined,
+  epoch: number,
+): PastAssignment | undefined {
+  const entries = undoable(latest);
+  const first = entries.findIndex(({ assignmentEpoch }) => assignmentEpoch === epoch);
+  if (first < 0) return undefined;
+  const last = Math.max(
+    first,
+    entries.findLastIndex((entry) => isStepOf(entry, epoch)),
+  );
+  const holders = liveHolders(group);
+  let isExact = entries.at(-1)?.groupEpoch === (group?.groupEpoch ?? 0);
+  for (let index = entries.length - 1; index > last; index--) {
+    const { events = [], groupEpoch } = entries[index] as JournalEntry;
+    const bumps = events.filter(({ type }) => type === 'epochBumped').length;
+    if (groupEpoch - bumps > (entries[index - 1] as JournalEntry).groupEpoch) isExact = false;
+    for (const event of events.toReversed()) if (!undo(holders, event)) isExact = false;
+  }
+  const members = Array.from(holders.values(), ({ identity, active, standby, warmup }) => ({
+    ...identity,
+    active: [...active].sort(naturalOrder),
+    standby: [...standby].sort(naturalOrder),
+    warmup: [...warmup].sort(naturalOrder),
+  }));
+  return { epoch, isExact, members: members.sort((a, b) => naturalOrder(a.name, b.name)) };
+}
+
+/** Drops entries without events, and those of an earlier group with the same id. */
+function undoable(entries: readonly JournalEntry[]): readonly JournalEntry[] {
+  const created = entries.findLastIndex(({ events }) =>
+    events?.some((event) => event.type === 'stateChanged' && event.from === null),
+  );
+  return entries.slice(Math.max(created, entries.findLastIndex(({ events }) => !events) + 1));
+}
+
+/** The removal that ends an epoch is not part of it, so the epoch shows what the member held. */
+function isStepOf({ assignmentEpoch, events = [] }: JournalEntry, epoch: number): boolean {
+  return (
+    assignmentEpoch === epoch &&
+    events.some(({ type }) => type === 'tasksChanged') &&
+    !events.some((event) => event.type === 'memberRemoved' && event.reason !== 'replaced')
+  );
+}
+
+function liveHolders(group: Group | undefined): Map<string, Holder> {
+  if (group === undefined) return new Map();
+  const names = memberNames(group);
+  return new Map(
+    Array.from(group.members.values(), (member) => [
+      member.memberId,
+      toHolder(names.identityOf(member), member),
+    ]),
+  );
+}
+
+function toHolder(identity: MemberIdentity, member?: Member): Holder {
+  const held = (role: Role) => new Set(taskKeys(heldTasks(member, role), Number.POSITIVE_INFINITY));
+  return { identity, active: held('active'), standby: held('standby'), warmup: held('warmup') };
+}
+
+/** Returns whether the holders were as the event left them. */
+function undo(holders: Map<string, Holder>, event: JournalEvent): boolean {
+  if (!('member' in event)) return true;
+  const { memberId } = event.member;
+  const holder = holders.get(memberId);
+  if (event.type === 'memberRemoved') {
+    holders.set(memberId, toHolder(event.member));
+    return holder === undefined;
+  }
+  if (holder === undefined) return false;
+  if (event.type === 'memberJoined') {
+    holders.delete(memberId);
+    return ROLES.every((role) => holder[role].size === 0);
+  }
+  if (event.type !== 'tasksChanged') return true;
+  const matches = ROLES.map((role) => {
+    const [tasks, added = [], removed = []] = [
+      holder[role],
+      event.added[role],
+      event.removed[role],
+    ];
+    const isConsistent =
+      added.every((task) => tasks.has(task)) && !removed.some((task) => tasks.has(task));
+    for (const task of added) tasks.delete(task);
+    for (const task of removed) tasks.add(task);
+    return isConsistent;
+  });
+  return !matches.includes(false);
+}

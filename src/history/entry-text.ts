@@ -1,0 +1,53 @@
+/** Renders journal entries as plain text. Callers escape it for their output format. */
+
+import type { JournalEntry } from '../../actors/ports.ts';
+import type { EventOf, JournalEvent, Rebalance } from '../../machines/explain/events.ts';
+import { withNames } from './member-names.ts';
+
+const TASKS_PER_LINE = 20;
+
+/** Returns an entry's explanation with member names, and the lines that only its events provide. */
+export function entryLines({ because, events = [], names }: JournalEntry): string[] {
+  const cause = events.find((event) => event.type === 'targetPlanned')?.cause;
+  return [
+    ...(cause ? [targetText(cause)] : []),
+    ...because.map((line) => withNames(line, names)),
+    ...events.flatMap(eventLines),
+  ];
+}
+
+function eventLines(event: JournalEvent): string[] {
+  switch (event.type) {
+    case 'memberJoined':
+    case 'memberRemoved': {
+      const { name, memberId, clientHost, processId } = event.member;
+      const id = name === memberId ? '' : `member id ${memberId}, `;
+      return [`${name}: ${id}host ${clientHost.replace(/^\//, '')}, process ${processId}`];
+    }
+    case 'tasksMoved':
+      return [moveText(event)];
+    case 'rebalanceEnded':
+      return event.rebalance.outcome === 'completed' ? [completionText(event.rebalance)] : [];
+    default:
+      return [];
+  }
+}
+
+export function targetText(cause: string): string {
+  return `A new target assignment was computed because ${cause}`;
+}
+
+export function moveText({ tasks, from, to, cause }: EventOf<'tasksMoved'>): string {
+  const more = tasks.length > TASKS_PER_LINE ? ` and ${tasks.length - TASKS_PER_LINE} more` : '';
+  const subject = `${tasks.length === 1 ? 'Task' : 'Tasks'} ${tasks.slice(0, TASKS_PER_LINE).join(', ')}${more}`;
+  return `${subject} moved from ${from.name} to ${to.name}${cause === null ? '' : ` because ${cause}`}`;
+}
+
+function completionText({ durationMs, movedTasks }: Rebalance): string {
+  const tasks = movedTasks === 1 ? '1 active task' : `${movedTasks} active tasks`;
+  return `The rebalance completed in ${formatDuration(durationMs)}: ${tasks} moved`;
+}
+
+export function formatDuration(ms: number): string {
+  return ms < 1000 ? `${ms} ms` : `${Number((ms / 1000).toFixed(1))} s`;
+}

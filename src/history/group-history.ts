@@ -1,0 +1,154 @@
+import type { GroupChange, JournalEntry, SettingsPort } from '../../actors/ports.ts';
+import type { JournalEvent, MemberRef, TaskIdsByRole } from '../../machines/explain/events.ts';
+import { PersistentMap } from '../../machines/lib/persistent-map.ts';
+import type { Group } from '../../machines/model/group.ts';
+import type { Member } from '../../machines/model/member.ts';
+import { subtractTasks, taskKeys, unionTasks } from '../../machines/model/task-list.ts';
+import { NO_TASKS, ROLES, type Role, type TaskList } from '../../machines/model/tasks.ts';
+import { generatedIdsIn, MemberNames } from './member-names.ts';
+import { MoveTracker } from './move-tracker.ts';
+import { advanceRebalance, type OpenRebalance } from './rebalances.ts';
+import { describeRemoval, findTrigger, isWarmupStep } from './triggers.ts';
+
+const NO_MEMBERS = PersistentMap.empty<Member>();
+
+/** Derives the events of one group. The cost of an entry is proportional to what it changed. */
+export class GroupHistory {
+  readonly #settings: SettingsPort;
+  readonly #names = new MemberNames();
+  readonly #moves = new MoveTracker();
+  #open: OpenRebalance | undefined;
+  #isFirstChange = true;
+
+  constructor(settings: SettingsPort) {
+    this.#settings = settings;
+  }
+
+  record(entry: JournalEntry, change: GroupChange): JournalEntry {
+    const events = this.#memberEvents(entry, change);
+    const names = this.#mentionedNames(entry, events);
+    const named = names.length === 0 ? entry : { ...entry, names };
+    if (change.before === change.after) return { ...named, events };
+    events.push(...this.#groupEvents({ ...named, events }, change));
+    events.push(...this.#moves.complete(events));
+    events.push(...this.#rebalanceEvents({ ...named, events }, change));
+    this.#isFirstChange = false;
+    return { ...named, events };
+  }
+
+  #memberEvents(entry: JournalEntry, change: GroupChange): JournalEvent[] {
+    const oldMembers = change.before?.members ?? NO_MEMBERS;
+    const newMembers = change.after?.members ?? NO_MEMBERS;
+    const events: JournalEvent[] = [];
+    // Removed members are named first, while they still count as part of the group.
+    const names = this.#names.update(oldMembers);
+    oldMembers.forEachChange(newMembers, (memberId, before, after) => {
+      if (before === undefined || after !== undefined) return;
+      const member = names.identityOf(before);
+      const settings = this.#settings.group(entry.groupId);
+      const { reason, predicate } = describeRemoval(entry.cause, before, settings);
+      events.push(...taskEvents(names.refOf(memberId), before, undefined));
+      events.push({ type: 'memberRemoved', member, reason, text: `${member.name} ${predicate}` });
+    });
+    names.update(newMembers);
+    oldMembers.forEachChange(newMembers, (memberId, before, after) => {
+      if (after === undefined) return;
+      const member = names.refOf(memberId);
+      if (before === undefined)
+        events.push({ type: 'memberJoined', member: names.identityOf(after) });
+      events.push(...taskEvents(member, before, after));
+      const from = before?.state ?? 'stable';
+      if (from !== after.state)
+        events.push({ type: 'memberStateChanged', member, from, to: after.state });
+    });
+    return events;
+  }
+
+  #mentionedNames(entry: JournalEntry, events: readonly JournalEvent[]): MemberRef[] {
+    const texts = [...entry.because, ...(entry.report?.moves.map(({ said }) => said) ?? [])];
+    const ids = new Set(texts.flatMap(generatedIdsIn));
+    if (entry.memberId !== null) ids.add(entry.memberId);
+    const removed = events.find((event) => event.type === 'memberRemoved')?.member;
+    return Array.from(ids, (memberId) =>
+      memberId === removed?.memberId
+        ? { memberId, name: removed.name }
+        : this.#names.refOf(memberId),
+    ).filter(({ memberId, name }) => name !== memberId);
+  }
+
+  #groupEvents(entry: JournalEntry, change: GroupChange): JournalEvent[] {
+    const { before, after } = change;
+    const events: JournalEvent[] = [];
+    const trigger = findTrigger(entry, change);
+    if (trigger !== undefined) {
+      events.push({ type: 'epochBumped', trigger });
+      if (trigger.kind !== 'warmup') this.#moves.addTrigger(entry.groupEpoch, trigger);
+    }
+    if (
+      before &&
+      after &&
+      after.assignmentEpoch > before.assignmentEpoch &&
+      !isWarmupStep(change)
+    ) {
+      const cause = this.#moves.plan(before, after);
+      if (canRunTasks(after)) events.push({ type: 'targetPlanned', cause });
+    }
+    if (before?.state !== entry.state) {
+      events.push({ type: 'stateChanged', from: before?.state ?? null, to: entry.state });
+    }
+    return events;
+  }
+
+  #rebalanceEvents(
+    entry: JournalEntry,
+    { before, after, epochReasons }: GroupChange,
+  ): JournalEvent[] {
+    const events: JournalEvent[] = [];
+    if (this.#open === undefined) {
+      const wasLoadedUnsettled = this.#isFirstChange && canRunTasks(before) && !isSettled(before);
+      if (!wasLoadedUnsettled && (epochReasons === undefined || !canRunTasks(after))) return events;
+      events.push({ type: 'rebalanceStarted' });
+    }
+    this.#open = advanceRebalance(this.#open, entry);
+    if (canRunTasks(after) && !isSettled(after)) return events;
+    const outcome = isSettled(after) ? 'completed' : 'abandoned';
+    events.push({ type: 'rebalanceEnded', rebalance: { ...this.#open.rebalance, outcome } });
+    this.#open = undefined;
+    if (outcome === 'completed') this.#moves.clear();
+    return events;
+  }
+}
+
+function canRunTasks(group: Group | undefined): boolean {
+  return group !== undefined && group.state !== 'Empty' && group.state !== 'NotReady';
+}
+
+/** A group is also Stable while tasks wait for their warm-ups. */
+function isSettled(group: Group | undefined): boolean {
+  return group?.state === 'Stable' && group.offTarget.size === 0;
+}
+
+function taskEvents(
+  member: MemberRef,
+  before: Member | undefined,
+  after: Member | undefined,
+): JournalEvent[] {
+  const added = heldOnlyBy(after, before);
+  const removed = heldOnlyBy(before, after);
+  const hasChanged = ROLES.some((role) => role in added || role in removed);
+  return hasChanged ? [{ type: 'tasksChanged', member, added, removed }] : [];
+}
+
+function heldOnlyBy(member: Member | undefined, other: Member | undefined): TaskIdsByRole {
+  const ids: { [R in Role]?: string[] } = {};
+  for (const role of ROLES) {
+    const tasks = subtractTasks(heldTasks(member, role), heldTasks(other, role));
+    if (tasks.length > 0) ids[role] = taskKeys(tasks, Number.POSITIVE_INFINITY);
+  }
+  return ids;
+}
+
+/** A member holds a task until it confirms the revocation. */
+export function heldTasks(member: Member | undefined, role: Role): TaskList {
+  return member ? unionTasks(member.assigned[role], member.pendingRevocation[role]) : NO_TASKS;
+}

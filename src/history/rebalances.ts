@@ -1,0 +1,84 @@
+import type { JournalEntry } from '../../actors/ports.ts';
+import type { Rebalance } from '../../machines/explain/events.ts';
+import type { GroupState } from '../../machines/model/group.ts';
+
+/** A rebalance up to its latest entry, and the group's state since then. */
+export type OpenRebalance = { readonly rebalance: Rebalance; readonly state: GroupState };
+
+const TRIGGERS_MAX = 10;
+
+/**
+ * Lists the rebalances in a group's entries, oldest first. One that is still in progress is measured
+ * up to `nowMs`, and from its first epoch bump in `entries` if its start is not among them.
+ */
+export function rebalanceTimeline(entries: readonly JournalEntry[], nowMs: number): Rebalance[] {
+  const timeline: Rebalance[] = [];
+  let open: OpenRebalance | undefined;
+  for (const entry of entries) {
+    const { events = [], state } = entry;
+    const starts = events.some(({ type }) => type === 'rebalanceStarted');
+    if (starts && open !== undefined) {
+      timeline.push({ ...open.rebalance, outcome: 'interrupted' });
+      open = undefined;
+    }
+    const continues =
+      state !== 'Empty' &&
+      state !== 'NotReady' &&
+      events.some(({ type }) => type === 'epochBumped');
+    const ended = events.find((event) => event.type === 'rebalanceEnded');
+    if (ended !== undefined) {
+      timeline.push(ended.rebalance);
+      open = undefined;
+    } else if (starts || continues || open !== undefined) open = advanceRebalance(open, entry);
+  }
+  return open === undefined ? timeline : [...timeline, extendTo(open, nowMs)];
+}
+
+/** Adds an entry to a rebalance, or starts one with it. */
+export function advanceRebalance(
+  open: OpenRebalance | undefined,
+  entry: JournalEntry,
+): OpenRebalance {
+  const previous = open === undefined ? startAt(entry) : extendTo(open, entry.atMs);
+  let { triggers, triggerCount, movedTasks } = previous;
+  for (const event of entry.events ?? []) {
+    if (event.type === 'tasksMoved') movedTasks += event.tasks.length;
+    if (event.type !== 'epochBumped') continue;
+    // Warm-up steps continue a rebalance rather than cause it.
+    if (event.trigger.kind === 'warmup' && triggerCount > 0) continue;
+    if (++triggerCount <= TRIGGERS_MAX) triggers = [...triggers, event.trigger];
+  }
+  const lastEpoch = Math.max(previous.lastEpoch, entry.groupEpoch);
+  return {
+    rebalance: { ...previous, lastEpoch, triggers, triggerCount, movedTasks },
+    state: entry.state,
+  };
+}
+
+function startAt({ groupEpoch, atMs }: JournalEntry): Rebalance {
+  return {
+    firstEpoch: groupEpoch,
+    lastEpoch: groupEpoch,
+    startedAtMs: atMs,
+    durationMs: 0,
+    assignmentMs: 0,
+    revocationMs: 0,
+    warmupMs: 0,
+    outcome: 'inProgress',
+    triggers: [],
+    triggerCount: 0,
+    movedTasks: 0,
+  };
+}
+
+function extendTo({ rebalance, state }: OpenRebalance, atMs: number): Rebalance {
+  // The wall clock can go backwards.
+  const elapsedMs = Math.max(0, atMs - rebalance.startedAtMs - rebalance.durationMs);
+  const phase =
+    state === 'Stable' ? 'warmupMs' : state === 'Reconciling' ? 'revocationMs' : 'assignmentMs';
+  return {
+    ...rebalance,
+    durationMs: rebalance.durationMs + elapsedMs,
+    [phase]: rebalance[phase] + elapsedMs,
+  };
+}

@@ -1,0 +1,57 @@
+import type {
+  JournalDraft,
+  JournalEntry,
+  JournalPort,
+  Log,
+  SettingsPort,
+} from '../../actors/ports.ts';
+import type { JournalEvent } from '../../machines/explain/events.ts';
+import { GroupHistory } from './group-history.ts';
+
+export type HistoryListener = (event: JournalEvent, entry: JournalEntry) => void;
+
+type Dependencies = {
+  readonly journal: { write(entry: JournalEntry): void };
+  readonly settings: SettingsPort;
+  readonly log: Pick<Log, 'warn'>;
+};
+
+/**
+ * Adds events and member names to journal entries, and publishes the events. Shards write an entry
+ * only after its decision is committed, and write none for an idle heartbeat.
+ */
+export class HistoryRecorder implements JournalPort {
+  readonly #dependencies: Dependencies;
+  readonly #groups = new Map<string, GroupHistory>();
+  readonly #listeners: HistoryListener[] = [];
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Calls the listener for every event, even if the journal has to drop its entry. */
+  subscribe(listener: HistoryListener): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Never throws, because the shard has yet to send the responses of the commit. */
+  write({ change, ...draft }: JournalDraft): void {
+    const { journal, settings, log } = this.#dependencies;
+    const { groupId } = draft;
+    let entry: JournalEntry = draft;
+    try {
+      if (change !== undefined) {
+        const history = this.#groups.get(groupId) ?? new GroupHistory(settings);
+        if (change.after === undefined) this.#groups.delete(groupId);
+        else this.#groups.set(groupId, history);
+        entry = history.record(draft, change);
+      }
+      for (const event of entry.events ?? []) {
+        for (const listener of this.#listeners) listener(event, entry);
+      }
+    } catch (cause) {
+      log.warn({ err: cause, groupId }, 'Failed to process the events of a journal entry');
+    }
+    journal.write(entry);
+  }
+}

@@ -1,0 +1,79 @@
+import type { JournalEntry } from '../../actors/ports.ts';
+import type { MemberIdentity, MemberRef } from '../../machines/explain/events.ts';
+import type { Group } from '../../machines/model/group.ts';
+import { containsWord } from './contains-word.ts';
+import { memberNames } from './member-names.ts';
+import { narrowToTask } from './task-history.ts';
+
+export type JournalFilter = {
+  /** Reduces the entries to this task, such as `0_2`. */
+  readonly task?: string | undefined;
+  /** A display name, member id, instance id, client id, process id or host. */
+  readonly member?: string | undefined;
+};
+
+/** @param group The live group, which identifies members whose join is no longer in `entries`. */
+export function searchJournal(
+  entries: readonly JournalEntry[],
+  { task, member }: JournalFilter,
+  group: Group | undefined,
+): readonly JournalEntry[] {
+  let matching = entries;
+  if (member !== undefined) {
+    const memberIds = resolveMember(member, entries, group);
+    matching = entries.filter((entry) => mentions(entry, member, memberIds));
+  }
+  return task === undefined
+    ? matching
+    : matching.flatMap((entry) => narrowToTask(entry, task) ?? []);
+}
+
+function resolveMember(
+  query: string,
+  entries: readonly JournalEntry[],
+  group: Group | undefined,
+): Set<string> {
+  const known = entries.flatMap(membersOf);
+  if (group !== undefined) {
+    const names = memberNames(group);
+    for (const member of group.members.values()) known.push(names.identityOf(member));
+  }
+  const matching = known.filter((member) => aliasesOf(member).includes(query));
+  return new Set([query, ...matching.map(({ memberId }) => memberId)]);
+}
+
+/** Kafka Streams appends a thread number to the configured ids, which also match without it. */
+function aliasesOf(member: MemberRef | MemberIdentity): readonly (string | null | undefined)[] {
+  if (!('clientId' in member)) return [member.name];
+  const { name, instanceId, clientId, clientHost, processId } = member;
+  const unqualified = name.replace(/#[^#]*$/, '');
+  return [
+    name,
+    unqualified,
+    unqualified.replace(/-t\d+$/, ''),
+    instanceId,
+    instanceId?.replace(/-\d+$/, ''),
+    clientId,
+    clientId.replace(/-StreamThread-\d+-consumer$/, ''),
+    clientHost,
+    clientHost.replace(/^\//, ''),
+    processId,
+  ];
+}
+
+function membersOf({ names = [], events = [] }: JournalEntry): MemberRef[] {
+  const members = [...names];
+  for (const event of events) {
+    if ('member' in event) members.push(event.member);
+    else if (event.type === 'tasksMoved') members.push(event.from, event.to);
+  }
+  return members;
+}
+
+function mentions(entry: JournalEntry, query: string, memberIds: ReadonlySet<string>): boolean {
+  if (entry.memberId !== null && memberIds.has(entry.memberId)) return true;
+  if (membersOf(entry).some(({ memberId }) => memberIds.has(memberId))) return true;
+  return [...entry.because, ...(entry.report?.moves.map(({ said }) => said) ?? [])].some(
+    (text) => containsWord(text, query) || text.split(/[ ,;:]/).some((word) => memberIds.has(word)),
+  );
+}

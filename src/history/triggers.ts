@@ -1,0 +1,66 @@
+import type { DecisionCause, GroupChange, JournalEntry } from '../../actors/ports.ts';
+import type { RemovalReason, Trigger } from '../../machines/explain/events.ts';
+import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
+import type { Member } from '../../machines/model/member.ts';
+import type { GroupSettings } from '../../machines/model/settings.ts';
+import { formatDuration } from './entry-text.ts';
+import { withNames } from './member-names.ts';
+
+/** Says why a decision removed a member. `predicate` follows the member's name. */
+export function describeRemoval(
+  cause: DecisionCause,
+  member: Member,
+  { sessionTimeoutMs }: GroupSettings,
+): { readonly reason: RemovalReason; readonly predicate: string } {
+  switch (cause) {
+    case 'session expired': {
+      const verb = hasTemporarilyLeft(member) ? 'shut down and did not return within' : 'missed';
+      const predicate = `${verb} its session timeout (${formatDuration(sessionTimeoutMs)})`;
+      return { reason: 'sessionTimeout', predicate };
+    }
+    case 'rebalance timed out': {
+      const timeout = formatDuration(member.rebalanceTimeoutMs);
+      const predicate = `did not revoke its tasks within its rebalance timeout (${timeout})`;
+      return { reason: 'rebalanceTimeout', predicate };
+    }
+    case 'leave':
+      return { reason: 'left', predicate: 'left the group' };
+    case 'join':
+      return { reason: 'replaced', predicate: 'restarted' };
+    default:
+      return { reason: 'fenced', predicate: 'was fenced for sending an invalid member epoch' };
+  }
+}
+
+/** Only a warm-up step starts an epoch without leaving the group in need of a new target. */
+export function isWarmupStep({ after, epochReasons }: GroupChange): boolean {
+  return (
+    epochReasons !== undefined && (after?.state === 'Reconciling' || after?.state === 'Stable')
+  );
+}
+
+/** Returns why the group epoch was bumped, if it was. The entry must have its member events. */
+export function findTrigger(entry: JournalEntry, change: GroupChange): Trigger | undefined {
+  const { memberId, events = [], names } = entry;
+  if (change.epochReasons === undefined) return undefined;
+  const removed = events.find((event) => event.type === 'memberRemoved');
+  if (removed !== undefined && removed.reason !== 'replaced') {
+    return { kind: removed.reason, memberId, text: removed.text };
+  }
+  const clauses = change.epochReasons.map((reason) => {
+    const startsWithId = memberId !== null && reason.startsWith(`${memberId} `);
+    return withNames(
+      startsWithId ? reason : reason.charAt(0).toLowerCase() + reason.slice(1),
+      names,
+    );
+  });
+  const joined = events.find((event) => event.type === 'memberJoined');
+  if (joined === undefined || removed !== undefined) {
+    const kind = isWarmupStep(change) ? 'warmup' : 'changed';
+    return { kind, memberId: null, text: clauses.join(' and ') };
+  }
+  // The first reason is the join itself. In a new group, the others only describe its creation.
+  const others = change.before === undefined ? [] : clauses.slice(1);
+  const text = [`${joined.member.name} joined the group`, ...others].join(' and ');
+  return { kind: 'joined', memberId, text };
+}
