@@ -1,0 +1,276 @@
+/**
+ * The requests and responses of the routes under `/api/`. The console imports this module, so it
+ * contains only types.
+ *
+ * Ids are query parameters, because a browser cannot send "." or ".." as a path segment. Times are
+ * Unix milliseconds on the server's clock. Lags are approximate above 2^53.
+ */
+
+import type { MemberIdentity, MemberRef, Rebalance } from '../../../machines/explain/events.ts';
+import type { GroupState } from '../../../machines/model/group.ts';
+import type { MemberState } from '../../../machines/model/member.ts';
+import type { WarmupStatus } from '../../../machines/model/refinement.ts';
+import type { Role } from '../../../machines/model/tasks.ts';
+
+/** `info` resolves by itself, `warning` is overdue or degraded, and `error` needs an operator. */
+export type Severity = 'ok' | 'info' | 'warning' | 'error';
+
+export type FindingKind =
+  | 'shutdown'
+  | 'missingTopics'
+  | 'mispartitionedTopics'
+  | 'missingInternalTopics'
+  | 'topologyPending'
+  | 'assignorFailed'
+  | 'assignorFallback'
+  | 'initialDelay'
+  | 'assigning'
+  | 'silentMember'
+  | 'staticMemberAway'
+  | 'revocation'
+  | 'release'
+  | 'heartbeat'
+  | 'staleTopology'
+  | 'missingTags'
+  | 'warmup';
+
+export type Finding = {
+  readonly kind: FindingKind;
+  readonly severity: Severity;
+  /** A clause, such as "waiting for orders-2 to revoke 3 tasks; it is fenced in 12 s". */
+  readonly text: string;
+  /** A sentence that says what to check or change. */
+  readonly advice: string | null;
+  /** The first few of the members and tasks concerned. */
+  readonly members: readonly MemberRef[];
+  readonly tasks: readonly string[];
+  /** The time to which `text` counts down. */
+  readonly deadlineAtMs: number | null;
+};
+
+export type Diagnosis = {
+  readonly severity: Severity;
+  /** The state and the first finding, as a sentence. */
+  readonly headline: string;
+  /** The most severe first, and causes before their effects. */
+  readonly findings: readonly Finding[];
+};
+
+/** Unprocessed records in the source and repartition partitions that have a committed offset. */
+export type GroupLag = { readonly records: number; readonly measuredAtMs: number };
+
+export type GroupRow = {
+  readonly groupId: string;
+  readonly state: GroupState;
+  /** Null if the state has not changed since the coordinator started. */
+  readonly stateSinceMs: number | null;
+  readonly severity: Severity;
+  readonly headline: string;
+  readonly members: number;
+  readonly processes: number;
+  readonly tasks: number;
+  /** Null in standalone mode, and while the lag is unknown. */
+  readonly lag: GroupLag | null;
+};
+
+/** `GET /api/groups?search=&limit=`. Groups in trouble come first. */
+export type GroupListResponse = {
+  readonly nowMs: number;
+  readonly version: string;
+  readonly mode: 'standalone' | 'gateway';
+  readonly bootstrapAddress: string;
+  /** The groups of shards that are loading or have failed are not listed. */
+  readonly unavailableShards: number;
+  /** The number of matching groups, regardless of `limit`. */
+  readonly total: number;
+  readonly groups: readonly GroupRow[];
+};
+
+/** `GET /api/group?group=` */
+export type OverviewResponse = GroupRow & {
+  readonly nowMs: number;
+  readonly diagnosis: Diagnosis;
+  readonly groupEpoch: number;
+  readonly assignmentEpoch: number;
+  readonly topologyEpoch: number | null;
+  /** Null until the topology is ready. */
+  readonly assignor: string | null;
+  readonly standbyReplicas: number;
+  /** The assignors that a what-if request can select. */
+  readonly assignors: readonly string[];
+  /** The number of tasks that members hold. */
+  readonly held: Readonly<Record<Role, number>>;
+};
+
+export type MemberRow = MemberIdentity & {
+  /** `away` is a static member that has temporarily left. */
+  readonly state: MemberState | 'away';
+  readonly memberEpoch: number;
+  readonly rackId: string | null;
+  readonly held: Readonly<Record<Role, number>>;
+  readonly revoking: number;
+};
+
+export type ProcessRow = {
+  readonly processId: string;
+  readonly name: string;
+  readonly host: string;
+  readonly tags: Readonly<Record<string, string>>;
+  readonly members: number;
+};
+
+/** `GET /api/members?group=`. Both lists are sorted by name. */
+export type MembersResponse = {
+  readonly processes: readonly ProcessRow[];
+  readonly members: readonly MemberRow[];
+};
+
+/** Indexes into `members`. Roles without owners are omitted. */
+export type Owners = { readonly [R in Role]?: readonly number[] };
+
+export type TaskRow = {
+  readonly task: string;
+  readonly stateful: boolean;
+  /** Includes the members that are still revoking the task. */
+  readonly current: Owners;
+  readonly target: Owners;
+  readonly revoking?: Owners;
+  /** Present while the task's move waits for a replica to catch up. */
+  readonly warmup?: {
+    readonly status: WarmupStatus;
+    readonly lag: number | null;
+    /** The restored share of the changelog, from 0 to 1. */
+    readonly progress: number | null;
+  };
+};
+
+/** `GET /api/tasks?group=`. Includes unassigned tasks, and is sorted by task. */
+export type TasksResponse = MembersResponse & {
+  readonly acceptableRecoveryLag: number;
+  readonly tasks: readonly TaskRow[];
+};
+
+/** `GET /api/task-history?group=&task=`, oldest event first. */
+export type TaskHistoryResponse = {
+  readonly task: string;
+  readonly events: readonly {
+    readonly atMs: number;
+    readonly epoch: number;
+    readonly kind: 'planned' | 'warmup' | 'assigned' | 'released' | 'moved' | 'note';
+    readonly text: string;
+  }[];
+};
+
+/** `GET /api/rebalances?group=`. Both lists start with the oldest item. */
+export type RebalancesResponse = {
+  readonly nowMs: number;
+  readonly rebalances: readonly Rebalance[];
+  /** The epochs that `/api/assignment` can show. */
+  readonly epochs: readonly { readonly epoch: number; readonly atMs: number }[];
+};
+
+/** `GET /api/assignment?group=&epoch=`: the tasks that members held when the epoch ended. */
+export type AssignmentResponse = {
+  readonly epoch: number;
+  /** False if the journal lacks some of the later changes. */
+  readonly isExact: boolean;
+  readonly members: readonly (MemberIdentity & Readonly<Record<Role, readonly string[]>>)[];
+};
+
+export type MachineTransition = {
+  readonly atMs: number;
+  readonly member: MemberRef | null;
+  readonly from: string | null;
+  readonly to: string;
+  readonly cause: string;
+};
+
+export type LiveMachine = {
+  readonly name: 'group' | 'member' | 'shard';
+  readonly title: string;
+  /** Graphviz output without highlights. */
+  readonly svg: string;
+  readonly current: readonly { readonly state: string; readonly label: string }[];
+  /** Oldest first. */
+  readonly transitions: readonly MachineTransition[];
+};
+
+/** `GET /api/machines?group=` */
+export type MachinesResponse = { readonly machines: readonly LiveMachine[] };
+
+/** `GET /api/topology?group=` */
+export type TopologyResponse = {
+  readonly topologyEpoch: number;
+  /** False if the graph is built from the heartbeat alone, and so has no processors. */
+  readonly isDescribed: boolean;
+  /** Null if the graph cannot be drawn, for the reason in `svgError`. */
+  readonly svg: string | null;
+  readonly svgError: string | null;
+  readonly missingTopics: readonly string[];
+  readonly subtopologies: readonly {
+    readonly subtopologyId: string;
+    /** The titles of its nodes in the SVG. */
+    readonly nodeIds: readonly string[];
+    readonly tasks: number | null;
+    readonly stateful: boolean;
+    /** The processes that run its active tasks. */
+    readonly owners: readonly {
+      readonly processId: string;
+      readonly name: string;
+      readonly tasks: number;
+    }[];
+  }[];
+};
+
+/** The body of `POST /api/what-if?group=`. */
+export type WhatIfRequest = {
+  /** At most 100. */
+  readonly addInstances?: number;
+  /** The members of each new instance, at most 64. The default is the group's median. */
+  readonly threads?: number;
+  /** At most 100 process ids. */
+  readonly removeProcesses?: readonly string[];
+  /** At most 10. */
+  readonly standbys?: number;
+  readonly assignor?: string;
+};
+
+export type WhatIfMove = {
+  readonly task: string;
+  readonly role: 'active' | 'standby';
+  /** Member names. `from` is null for a new replica, and `to` for a dropped one. */
+  readonly from: string | null;
+  readonly to: string | null;
+  readonly reason: string | null;
+};
+
+export type TaskCounts = { readonly active: number; readonly standby: number };
+
+/** The assignment after a hypothetical change, compared with the tasks that members hold now. */
+export type WhatIfResponse = {
+  readonly assignor: string;
+  readonly standbys: number;
+  readonly groupEpoch: number;
+  readonly activeMoves: number;
+  readonly standbyMoves: number;
+  /** Replicas placed on a process that does not hold the task, and must restore its state. */
+  readonly restores: number;
+  /** Standbys that cannot be placed, because there are too few processes. */
+  readonly standbysMissing: number;
+  readonly processes: readonly {
+    readonly processId: string;
+    readonly name: string;
+    readonly change: 'added' | 'removed' | null;
+    readonly before: TaskCounts;
+    readonly after: TaskCounts;
+  }[];
+  /** The first 1,000 moves, active tasks first. */
+  readonly moves: readonly WhatIfMove[];
+};
+
+/**
+ * The data of the server-sent events of `GET /api/events?group=`. Without `group`, the stream follows
+ * the group list. `changed` asks the client to fetch its view again, and is sent on connecting and
+ * then at most once a second. `ping` is sent after five idle seconds.
+ */
+export type LiveEvent = { readonly nowMs: number };
