@@ -86,7 +86,7 @@ export class PendingTasks {
 }
 
 /** Prefers the latest refinement, whose lags are newer than the intermediate assignment's. */
-function currentRefinement(
+export function currentRefinement(
   { targets, assignmentEpoch }: Group,
   { cachedRefinement, intermediate }: GroupTransientState,
 ): Pick<Refinement, 'slices' | 'moves'> {

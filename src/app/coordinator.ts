@@ -15,7 +15,7 @@ import { InternalTopicMonitor } from '../cluster/internal-topic-monitor.ts';
 import { TopicConfigResources } from '../cluster/topic-config-resources.ts';
 import { TopicPatterns } from '../cluster/topic-patterns.ts';
 import type { Config } from '../config/config.ts';
-import type { HostPort } from '../config/host-port.ts';
+import { formatHostPort, type HostPort } from '../config/host-port.ts';
 import { DescribingRouter } from '../description/describing-router.ts';
 import { openPlugin } from '../description/open-plugin.ts';
 import type { TopologyDescriptions } from '../description/topology-descriptions.ts';
@@ -104,7 +104,7 @@ async function start(
   }: Parameters<typeof startCoordinator>[1],
   closers: (() => Promise<void>)[],
 ): Promise<Omit<RunningCoordinator, 'stop'>> {
-  const metrics = createMetrics({ processMetrics });
+  const metrics = createMetrics({ processMetrics, legacyNames: config.metrics.legacyNames });
   const modules = await AssignorModules.open({
     modules: config.assignor.modules,
     timeoutMs: config.assignor.moduleTimeoutMs,
@@ -164,6 +164,11 @@ async function start(
   // Closers run in reverse, so the listeners finish their requests before the shards close.
   closers.push(() => listeners.stop(config.stopTimeoutMs));
   metrics.watchShards(() => router.shards());
+  metrics.watchGroups((groupId) => router.view(groupId));
+  metrics.watchStore({
+    folder: config.store.kind === 'memory' ? undefined : config.store.dataDir,
+    journal: storage.journal,
+  });
   mode.registerMetrics(metrics);
 
   const configs = createConfigResources(config, storage, settings);
@@ -251,7 +256,12 @@ async function startShards(
     topicCreator: mode.topicCreator,
     changelogs: mode.changelogs,
     journal: storage.journal,
-    watcher: mode.watcher,
+    watcher: {
+      groupChanged(groupId, state) {
+        metrics.groups.groupChanged(groupId, state);
+        mode.watcher.groupChanged(groupId, state);
+      },
+    },
     log,
     shardCount: config.shards.count,
     groupLimits: config.limits.group,
@@ -331,6 +341,7 @@ function createConfigResources(
   return { broker, group };
 }
 
+/** Opens the HTTP ports that are enabled, and returns the admin port's server. */
 async function startAdmin(
   config: Config,
   dependencies: {
@@ -344,9 +355,7 @@ async function startAdmin(
   },
   closers: (() => Promise<void>)[],
 ): Promise<AdminServer | undefined> {
-  if (config.admin === undefined) return undefined;
-  const admin = await openAdminServer({
-    listen: config.admin,
+  const options = {
     coordinator: dependencies.router,
     descriptions: dependencies.descriptions,
     journal: dependencies.storage.journal,
@@ -356,6 +365,24 @@ async function startAdmin(
     upstreamReached: () => dependencies.mode.isReachable(),
     addresses: () => dependencies.listeners.addresses(),
     log: dependencies.log,
+  };
+  if (config.metrics.listen !== undefined) {
+    const server = await openAdminServer({
+      ...options,
+      listen: config.metrics.listen,
+      scope: 'metrics',
+    });
+    closers.push(() => server.close());
+    options.log.info(
+      { address: formatHostPort(server.address) },
+      'Serving metrics and health checks',
+    );
+  }
+  if (config.admin === undefined) return undefined;
+  const admin = await openAdminServer({
+    ...options,
+    listen: config.admin,
+    allowedHosts: config.adminAllowedHosts,
   });
   closers.push(() => admin.close());
   return admin;

@@ -43,7 +43,7 @@ export type DeploymentMode = {
   ready(): Promise<void>;
   isReachable(): boolean;
   /** Registers the metrics that exist only in this mode. */
-  registerMetrics(metrics: Pick<Metrics, 'watchPlaceholders'>): void;
+  registerMetrics(metrics: Pick<Metrics, 'watchPlaceholders' | 'watchUpstream'>): void;
   close(): void;
 };
 
@@ -127,7 +127,10 @@ export function createGatewayMode(dependencies: {
     versions: () => (listener) => gateway.versions(listener),
     ready: () => gateway.ready({ failFast: upstream.failFast }),
     isReachable: () => gateway.isReachable(),
-    registerMetrics: (metrics) => metrics.watchPlaceholders(() => gateway.placeholders()),
+    registerMetrics: (metrics) => {
+      metrics.watchPlaceholders(() => gateway.placeholders());
+      metrics.watchUpstream(gateway);
+    },
     close: () => gateway.close(),
   };
 }

@@ -17,7 +17,7 @@ import { StoredCluster } from '../store/stored-cluster.ts';
 export type Storage = {
   readonly keyValues: KeyValues;
   readonly recordLog: RecordLog;
-  readonly journal: JournalPort & JournalReader;
+  readonly journal: JournalPort & JournalReader & { readonly bytes: number };
   readonly overrides: ConfigOverrides;
   readonly identity: Identity;
   readonly addresses: StoredAddresses;

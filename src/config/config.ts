@@ -42,6 +42,9 @@ export type Config = {
   };
   /** Undefined if the admin server is disabled. */
   readonly admin: HostPort | undefined;
+  readonly adminAllowedHosts: readonly string[];
+  /** `listen` is undefined if metrics have no port of their own. */
+  readonly metrics: { readonly listen: HostPort | undefined; readonly legacyNames: boolean };
   /** `dataDir` is absolute, so that messages name it unambiguously. */
   readonly store: { readonly kind: 'level' | 'memory'; readonly dataDir: string };
   /** Used in standalone mode. An undefined cluster id is generated once and stored. */
@@ -145,6 +148,7 @@ export function buildConfig(
   const descriptions = buildDescriptionsConfig(values, directoryOf(DESCRIPTION_PLUGIN));
   const isGateway = values['upstream.bootstrap.servers'] !== undefined;
   const clusterLimitsMetadata = isGateway && sourceOf('offset.metadata.max.bytes') === 'default';
+  const metricsPort = values['metrics.port'];
   const adminPort = values['admin.port'];
   return {
     behaviour: resolveBehaviour(values['protocol.profile'], {
@@ -155,6 +159,12 @@ export function buildConfig(
     listen: { host: values.host, port: values.port },
     advertised: { host: values['advertised.host'], port: values['advertised.port'] },
     admin: adminPort === 'off' ? undefined : { host: values['admin.host'], port: adminPort },
+    adminAllowedHosts: values['admin.allowed.hosts'],
+    metrics: {
+      listen:
+        metricsPort === 'off' ? undefined : { host: values['metrics.host'], port: metricsPort },
+      legacyNames: values['metrics.legacy.names'],
+    },
     store: { kind: values.store, dataDir: resolve(values['data.dir']) },
     identity: { clusterId: values['cluster.id'], nodeId: values['node.id'] },
     upstream: buildUpstreamConfig(values),

@@ -5,7 +5,17 @@ import {
   parseAssignorModules,
 } from './assignor-modules.ts';
 import { formatHostPort, type HostPort, parseHostPort } from './host-port.ts';
-import { choice, flag, int, long, optional, required, type Setting, splitList } from './setting.ts';
+import {
+  choice,
+  flag,
+  int,
+  list,
+  long,
+  optional,
+  required,
+  type Setting,
+  splitList,
+} from './setting.ts';
 
 const INT_MAX = 2 ** 31 - 1;
 const ms = { unit: 'ms', min: 1 };
@@ -28,7 +38,7 @@ function integerRange(min: number, max: number) {
   } as const;
 }
 
-/** `off` disables the admin server. */
+/** `off` disables an HTTP port. */
 export type AdminPort = number | 'off';
 
 function parseAdminPort(text: string): AdminPort | undefined {
@@ -226,6 +236,22 @@ export const headgateSettings = {
     10_093,
     { type: 'int', allowed: 'an integer from 0 to 65535, or off', parse: parseAdminPort },
     'The port of the admin API, which serves metrics, health checks, group state and the journal. Set to "off" to disable it.',
+  ),
+  'admin.allowed.hosts': list<string>(
+    [],
+    { entries: 'host names' },
+    'Host names under which the admin API may be requested, besides localhost and IP addresses. If empty, the Host header is checked only on a loopback address.',
+  ),
+  'metrics.host': required('127.0.0.1', host, 'The address on which metrics.port listens.'),
+  'metrics.port': required<AdminPort>(
+    'off',
+    { type: 'int', allowed: 'an integer from 0 to 65535, or off', parse: parseAdminPort },
+    'An additional port that serves only metrics and health checks, and no group data.',
+  ),
+  'metrics.legacy.names': flag(
+    true,
+    {},
+    'Whether metrics are also exported under their legacy names, which lack the headgate_ prefix.',
   ),
   store: choice(
     ['level', 'memory'],

@@ -102,6 +102,7 @@ export interface Gateway {
   clusterId(): string | null;
   /** Whether the latest refresh of the broker list succeeded. */
   isReachable(): boolean;
+  readonly brokerHealth: UpstreamPool['brokerHealth'];
   /** Counts the placeholders by status. */
   placeholders(): ReadonlyMap<PlaceholderStatus, number>;
   /** Closes the gateway's own connections. Placeholders stay joined for the next process. */
@@ -239,6 +240,7 @@ export function createGateway(deps: GatewayDependencies): Gateway {
     },
     clusterId: () => clusterMap.clusterId,
     isReachable: () => monitor.isReachable,
+    brokerHealth: () => pool.brokerHealth(),
     placeholders: () => placeholders.counts(),
     close() {
       monitor.close();

@@ -10,21 +10,24 @@ export type DescriptionMetrics = {
 
 /** Registers the counters of KIP-1331. */
 export function descriptionMetrics(registry: Registry): DescriptionMetrics {
-  const counter = (name: string, help: string) =>
+  const counter = (name: string, help: string, labelNames: readonly string[] = []) =>
     new Counter({
-      name: `streams_group_topology_description_${name}_count`,
+      name: `headgate_description_${name}_total`,
       help,
+      labelNames,
       registers: [registry],
     });
-  const outcomes = (operation: PluginOperation) => ({
-    success: counter(`${operation}_success`, `Successful attempts to ${operation} a description`),
-    error: counter(`${operation}_error`, `Failed attempts to ${operation} a description`),
-  });
-  const calls = { set: outcomes('set'), get: outcomes('get'), delete: outcomes('delete') };
-  const cycles = counter('cleanup_cycle', 'Description cleanup cycles in standalone mode');
-  const eligible = counter('cleanup_eligible', 'Expired groups found with a description to delete');
+  const calls = counter('operations', 'Operations on topology descriptions', [
+    'operation',
+    'outcome',
+  ]);
+  for (const operation of ['set', 'get', 'delete']) {
+    for (const outcome of ['success', 'error']) calls.inc({ operation, outcome }, 0);
+  }
+  const cycles = counter('cleanup_cycles', 'Description cleanup cycles in standalone mode');
+  const eligible = counter('cleanup_groups', 'Expired groups found with a description to delete');
   return {
-    pluginCalled: (operation, outcome) => calls[operation][outcome].inc(),
+    pluginCalled: (operation, outcome) => calls.inc({ operation, outcome }),
     cleanupCycle: () => cycles.inc(),
     cleanupEligible: () => eligible.inc(),
   };

@@ -1,14 +1,26 @@
 import { Counter, collectDefaultMetrics, Gauge, type Metric, Registry } from 'prom-client';
 import type { ShardStatus } from '../../actors/group-coordinator.ts';
-import type { RuntimeMetrics } from '../../actors/ports.ts';
-import type { ShardState } from '../../machines/charts/shard-machine.ts';
+import type { GroupWatcher, RuntimeMetrics } from '../../actors/ports.ts';
+import type { JournalEvent } from '../../machines/explain/events.ts';
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
-import type { GroupState } from '../../machines/model/group.ts';
+import { systemClock } from '../lib/clock.ts';
 import { VERSION } from '../lib/version.ts';
 import { type ApiName, apiByKey } from '../wire/apis.ts';
 import { errorName } from '../wire/errors.ts';
 import { type DescriptionMetrics, descriptionMetrics } from './description-metrics.ts';
+import { eventMetrics } from './event-metrics.ts';
+import {
+  addPlaceholderMetrics,
+  addUpstreamMetrics,
+  type PlaceholderCounts,
+  type UpstreamHealth,
+} from './gateway-metrics.ts';
+import { addGauge } from './gauges.ts';
+import { type GroupLookup, GroupMetrics } from './group-metrics.ts';
+import { LEGACY_PROCESS_METRICS, withLegacyNames } from './legacy-names.ts';
 import { SecondsHistogram, type SecondsSeries } from './seconds-histogram.ts';
+import { addShardMetrics } from './shard-metrics.ts';
+import { addStoreMetrics, type StoreSource } from './store-metrics.ts';
 import { targetMetrics } from './target-metrics.ts';
 
 /** Mirrors the server's metrics port, so that this module does not depend on the server. */
@@ -27,158 +39,76 @@ export type Metrics = {
   readonly runtime: RuntimeMetrics;
   readonly server: ServerMetrics;
   readonly descriptions: DescriptionMetrics;
+  readonly groups: GroupWatcher;
+  readonly recordEvent: (event: JournalEvent) => void;
   /** Counts a custom assignor process that exited while idle. */
   readonly moduleExitedIdle: (assignor: string, fault: ModuleFaultName) => void;
   /** Sets the source of the shard and group gauges, which is read on every scrape. */
   watchShards(shards: () => readonly ShardStatus[]): void;
   /** Registers the gauge of the gateway's placeholders by state. */
-  watchPlaceholders(counts: () => ReadonlyMap<PlaceholderState, number>): void;
+  watchPlaceholders(counts: () => PlaceholderCounts): void;
+  watchUpstream(upstream: UpstreamHealth): void;
+  watchStore(store: StoreSource): void;
+  /** Sets where a scrape finds the groups that were reported to `groups`. */
+  watchGroups(lookUp: GroupLookup): void;
   readonly contentType: string;
   /** Renders all metrics in the Prometheus text format. */
   text(): Promise<string>;
 };
 
-/** The state of the gateway's placeholder member in an upstream group. */
-type PlaceholderState = 'joined' | 'conflict' | 'forbidden' | 'unavailable' | 'fenced';
-
-const PLACEHOLDER_STATES: readonly PlaceholderState[] = [
-  'joined',
-  'conflict',
-  'forbidden',
-  'unavailable',
-  'fenced',
-];
-/** The group types of ListGroups. The consumer and share counts are always 0. */
-const PROTOCOLS = ['classic', 'consumer', 'share', 'streams'] as const;
-/** Every state is exported, even if its count is 0. */
-const GROUP_STATES: readonly GroupState[] = [
-  'Empty',
-  'NotReady',
-  'Assigning',
-  'Reconciling',
-  'Stable',
-  'Dead',
-];
-const SHARD_STATES: readonly ShardState[] = ['initial', 'loading', 'active', 'failed', 'closed'];
-
-/**
- * Creates the metrics registry. Names follow Kafka's, in snake case, and times are in seconds.
- * Kafka's meters are exported as counters, from which Prometheus can compute rates.
- */
-export function createMetrics({ processMetrics = true } = {}): Metrics {
+/** Creates the metrics registry. Every label takes its values from a closed set. */
+export function createMetrics({
+  processMetrics = true,
+  legacyNames = true,
+  clock = systemClock,
+} = {}): Metrics {
   const registry = new Registry();
   if (processMetrics) collectDefaultMetrics({ register: registry });
+  if (!legacyNames) for (const name of LEGACY_PROCESS_METRICS) registry.removeSingleMetric(name);
   new Gauge({
-    name: 'build_info',
+    name: 'headgate_build_info',
     help: 'Always 1, labelled with the Headgate version',
     labelNames: ['version'],
     registers: [registry],
   }).set({ version: VERSION }, 1);
+  let lookUpGroup: GroupLookup = () => undefined;
   let shards: () => readonly ShardStatus[] = () => [];
   // Take one snapshot per scrape: it visits every group, and the gauges must agree.
   let snapshot: readonly ShardStatus[] = [];
-  addShardGauges(registry, () => snapshot);
+  addShardMetrics(registry, () => snapshot);
   return {
     runtime: runtimeMetrics(registry),
     server: serverMetrics(registry),
     descriptions: descriptionMetrics(registry),
+    groups: new GroupMetrics(registry, clock, (groupId) => lookUpGroup(groupId)),
+    recordEvent: eventMetrics(registry),
     moduleExitedIdle: idleExitCounter(registry),
     watchShards: (source) => {
       shards = source;
     },
-    watchPlaceholders: (counts) => addPlaceholderGauge(registry, counts),
+    watchPlaceholders: (counts) => addPlaceholderMetrics(registry, counts),
+    watchUpstream: (upstream) => addUpstreamMetrics(registry, upstream),
+    watchStore: (store) => addStoreMetrics(registry, store),
+    watchGroups: (lookUp) => {
+      lookUpGroup = lookUp;
+    },
     contentType: registry.contentType,
-    text: () => {
+    text: async () => {
       snapshot = shards();
-      return registry.metrics();
+      const text = await registry.metrics();
+      return legacyNames ? withLegacyNames(text) : text;
     },
   };
 }
 
 function idleExitCounter(registry: Registry): Metrics['moduleExitedIdle'] {
   const exits = new Counter({
-    name: 'assignor_idle_end_count',
+    name: 'headgate_assignor_idle_exits_total',
     help: 'Custom assignor processes that exited while idle, by assignor and reason',
     labelNames: ['assignor', 'reason'],
     registers: [registry],
   });
   return (assignor, reason) => exits.inc({ assignor, reason });
-}
-
-function addPlaceholderGauge(
-  registry: Registry,
-  counts: () => ReadonlyMap<PlaceholderState, number>,
-): void {
-  new Gauge({
-    name: 'placeholder_count',
-    help: 'Gateway placeholders in upstream groups, by state',
-    labelNames: ['state'],
-    registers: [registry],
-    collect() {
-      const current = counts();
-      for (const state of PLACEHOLDER_STATES) this.set({ state }, current.get(state) ?? 0);
-    },
-  });
-}
-
-function addShardGauges(registry: Registry, shards: () => readonly ShardStatus[]): void {
-  const sum = (count: (status: ShardStatus) => number) =>
-    shards().reduce((total, status) => total + count(status), 0);
-  const registers = [registry];
-  const addSumGauge = (name: string, help: string, count: (status: ShardStatus) => number) =>
-    new Gauge({
-      name,
-      help,
-      registers,
-      collect() {
-        this.set(sum(count));
-      },
-    });
-
-  new Gauge({
-    name: 'group_count',
-    help: 'Groups by protocol',
-    labelNames: ['protocol'],
-    registers,
-    collect() {
-      const counts: Record<string, number> = {
-        streams: sum(({ groups }) => groups),
-        classic: sum(({ simpleGroups }) => simpleGroups),
-      };
-      for (const protocol of PROTOCOLS) this.set({ protocol }, counts[protocol] ?? 0);
-    },
-  });
-  new Gauge({
-    name: 'streams_group_count',
-    help: 'Streams groups by state',
-    labelNames: ['state'],
-    registers,
-    collect() {
-      for (const state of GROUP_STATES) {
-        this.set(
-          { state },
-          sum(({ groupsByState }) => groupsByState[state]),
-        );
-      }
-    },
-  });
-  new Gauge({
-    name: 'num_partitions',
-    help: 'Shards by state',
-    labelNames: ['state'],
-    registers,
-    collect() {
-      for (const state of SHARD_STATES)
-        this.set(
-          { state },
-          sum((s) => Number(s.state === state)),
-        );
-    },
-  });
-  addSumGauge('streams_group_member_count', 'Members of streams groups', ({ members }) => members);
-  const offsetsHelp = 'Committed offsets stored locally; excludes offsets that a gateway forwards';
-  addSumGauge('offset_count', offsetsHelp, ({ committedOffsets }) => committedOffsets);
-  addSumGauge('event_queue_size', 'Messages queued in shard mailboxes', ({ queued }) => queued);
 }
 
 /** Creates a counter whose increment is one addition. prom-client is updated only on a scrape. */
@@ -212,15 +142,15 @@ function histogram(
 function runtimeMetrics(registry: Registry): RuntimeMetrics {
   const seconds = (name: string, help: string) => histogram(registry, name, { help }).labelled();
   const processed = seconds(
-    'event_processing_time_seconds',
+    'headgate_event_processing_duration_seconds',
     'Time spent processing messages in one scheduler tick',
   );
   const committed = seconds(
-    'event_purgatory_time_seconds',
+    'headgate_commit_duration_seconds',
     'Time from applying a write until it is durable',
   );
-  const loaded = seconds('partition_load_time_seconds', 'Time to load a shard');
-  const runs = histogram(registry, 'background_processing_time_seconds', {
+  const loaded = seconds('headgate_shard_load_duration_seconds', 'Time to load a shard');
+  const runs = histogram(registry, 'headgate_assignor_run_duration_seconds', {
     help: 'Assignor run time on the worker thread (total time if unknown), by outcome',
     labelName: 'outcome',
   });
@@ -229,11 +159,11 @@ function runtimeMetrics(registry: Registry): RuntimeMetrics {
     failed: runs.labelled('failed'),
   };
   const queued = seconds(
-    'background_queue_time_seconds',
+    'headgate_assignor_queue_duration_seconds',
     'Time that an assignor run spends outside its worker thread, including queueing',
   );
   const fallbacks = new Counter({
-    name: 'assignor_fallback_count',
+    name: 'headgate_assignor_fallbacks_total',
     help: 'Fallbacks to a built-in assignor, by custom assignor and reason',
     labelNames: ['assignor', 'reason'],
     registers: [registry],
@@ -241,12 +171,20 @@ function runtimeMetrics(registry: Registry): RuntimeMetrics {
   return {
     rebalanced: meter(
       registry,
-      'streams_group_rebalance_count',
+      'headgate_rebalances_total',
       'Group epoch bumps caused by streams group heartbeats',
     ),
-    offsetsCommitted: meter(registry, 'offset_commit_count', 'Offsets in accepted commits'),
-    offsetsDeleted: meter(registry, 'offset_deletion_count', 'Offsets deleted by request'),
-    offsetsExpired: meter(registry, 'offset_expiration_count', 'Offsets expired'),
+    offsetsCommitted: meter(
+      registry,
+      'headgate_offset_commits_total',
+      'Offsets in accepted commits',
+    ),
+    offsetsDeleted: meter(
+      registry,
+      'headgate_offset_deletions_total',
+      'Offsets deleted by request',
+    ),
+    offsetsExpired: meter(registry, 'headgate_offset_expirations_total', 'Offsets expired'),
     processed: (runMs) => processed.observeMs(runMs),
     committed: (waitMs) => committed.observeMs(waitMs),
     loaded: (ms) => loaded.observeMs(ms),
@@ -261,22 +199,19 @@ function runtimeMetrics(registry: Registry): RuntimeMetrics {
 
 function serverMetrics(registry: Registry): ServerMetrics {
   let open = 0;
-  new Gauge({
-    name: 'connection_count',
-    help: 'Open client connections',
-    registers: [registry],
-    collect() {
-      this.set(open);
-    },
-  });
-  const opened = meter(registry, 'connection_creation_count', 'Client connections opened');
-  const rejected = meter(registry, 'connection_refused_count', 'Client connections rejected');
-  const requests = histogram(registry, 'request_time_seconds', {
+  addGauge(registry, { name: 'headgate_connections', help: 'Open client connections' }, () => open);
+  const opened = meter(registry, 'headgate_connections_opened_total', 'Client connections opened');
+  const rejected = meter(
+    registry,
+    'headgate_connections_rejected_total',
+    'Client connections rejected',
+  );
+  const requests = histogram(registry, 'headgate_request_duration_seconds', {
     help: 'Time from receiving a complete request until its response is ready, by API',
     labelName: 'api',
   });
   const errors = new Counter({
-    name: 'request_error_count',
+    name: 'headgate_request_errors_total',
     help: 'Locally generated error responses, by API and error; each distinct error counts once',
     labelNames: ['api', 'error'],
     registers: [registry],

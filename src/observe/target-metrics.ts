@@ -12,29 +12,29 @@ export function targetMetrics(registry: Registry): (quality: QualityMetrics) => 
   const registers = [registry];
   const counter = (name: string, help: string) => new Counter({ name, help, registers });
   const moved = counter(
-    'streams_group_task_move_count',
-    'Active tasks that a target assignment moved to another member',
+    'headgate_planned_task_moves_total',
+    'Moves of active tasks planned by target assignments',
   );
   const excess = counter(
-    'streams_group_excess_task_move_count',
-    'Active task moves beyond the minimum needed for balance',
+    'headgate_planned_excess_task_moves_total',
+    'Planned moves beyond the minimum needed for balance',
   );
   const statefulMoved = counter(
-    'streams_group_stateful_task_move_count',
-    'Stateful active tasks that a target assignment moved to another member',
+    'headgate_planned_stateful_task_moves_total',
+    'Moves of stateful active tasks planned by target assignments',
   );
   const newReplicas = counter(
-    'streams_group_task_copy_count',
+    'headgate_planned_new_replicas_total',
     'Replicas of stateful tasks assigned to a process that had no replica of the task',
   );
   const histogram = (name: string, help: string) =>
     new Histogram({ name, help, buckets: SPREAD_BOUNDS, registers });
   const activeSpread = histogram(
-    'streams_group_active_task_spread',
+    'headgate_active_task_spread',
     'Difference between the most and fewest active tasks per member, per target assignment',
   );
   const statefulSpread = histogram(
-    'streams_group_stateful_task_spread',
+    'headgate_stateful_task_spread',
     'Difference between the most and fewest stateful active tasks per member, per target assignment',
   );
   return (quality) => {

@@ -128,6 +128,13 @@ export class UpstreamPool {
     });
   }
 
+  /** Counts the brokers in the latest metadata by the outcome of their latest request. */
+  brokerHealth(): { readonly healthy: number; readonly suspect: number } {
+    const endpoints = this.#liveEndpoints();
+    const suspect = endpoints.filter(({ isSuspect }) => isSuspect).length;
+    return { healthy: endpoints.length - suspect, suspect };
+  }
+
   /** Opens a dedicated connection, which the caller must close. */
   async open(nodeId: number): Promise<UpstreamConnection> {
     return this.#endpointOf(nodeId).openDedicated();

@@ -192,7 +192,9 @@ describe('topology descriptions', () => {
         await fixture.advance(TIMEOUT_MS);
         expect(await lookup).to.deep.equal({ status: 'ERROR' });
       }
-      expect(await fixture.registry.metrics()).to.contain('_get_error_count 5\n');
+      expect(await fixture.registry.metrics()).to.contain(
+        'operations_total{operation="get",outcome="error"} 5\n',
+      );
     });
 
     it('asks again if the plugin has lost the description', async () => {
@@ -288,13 +290,13 @@ describe('topology descriptions', () => {
       await fixture.advance(CLEANUP_MS);
       expect(await remains()).to.deep.equal([[], 0]);
       expect(
-        (await fixture.registry.metrics()).match(/(?<=description_)\w+ [1-9]$/gm),
+        (await fixture.registry.metrics()).match(/(?<=description_)\S+ [1-9]$/gm),
       ).to.deep.equal([
-        'set_success_count 1',
-        'delete_success_count 1',
-        'delete_error_count 1',
-        'cleanup_cycle_count 2',
-        'cleanup_eligible_count 2',
+        'operations_total{operation="set",outcome="success"} 1',
+        'operations_total{operation="delete",outcome="success"} 1',
+        'operations_total{operation="delete",outcome="error"} 1',
+        'cleanup_cycles_total 2',
+        'cleanup_groups_total 2',
       ]);
     });
 

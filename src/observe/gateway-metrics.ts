@@ -1,0 +1,45 @@
+import type { Registry } from 'prom-client';
+import { addGauge, addLabelledGauge } from './gauges.ts';
+
+const PLACEHOLDER_STATES = ['joined', 'conflict', 'forbidden', 'unavailable', 'fenced'] as const;
+
+export type PlaceholderCounts = ReadonlyMap<(typeof PLACEHOLDER_STATES)[number], number>;
+
+export type UpstreamHealth = {
+  isReachable(): boolean;
+  brokerHealth(): { readonly healthy: number; readonly suspect: number };
+};
+
+export function addPlaceholderMetrics(registry: Registry, counts: () => PlaceholderCounts): void {
+  addLabelledGauge(
+    registry,
+    {
+      name: 'headgate_placeholders',
+      help: 'Gateway placeholders in upstream groups, by state',
+      label: 'state',
+      values: PLACEHOLDER_STATES,
+    },
+    () => Object.fromEntries(counts()),
+  );
+}
+
+export function addUpstreamMetrics(registry: Registry, upstream: UpstreamHealth): void {
+  addGauge(
+    registry,
+    {
+      name: 'headgate_upstream_reachable',
+      help: '1 if any upstream broker responded to the latest poll',
+    },
+    () => Number(upstream.isReachable()),
+  );
+  addLabelledGauge(
+    registry,
+    {
+      name: 'headgate_upstream_brokers',
+      help: 'Upstream brokers; a broker is suspect if its latest request failed or was slow',
+      label: 'state',
+      values: ['healthy', 'suspect'],
+    },
+    () => upstream.brokerHealth(),
+  );
+}

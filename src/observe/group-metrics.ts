@@ -1,0 +1,125 @@
+import type { Registry } from 'prom-client';
+import type { GroupView } from '../../actors/group-coordinator.ts';
+import type { Clock, GroupWatcher } from '../../actors/ports.ts';
+import type { GroupState } from '../../machines/model/group.ts';
+import type { WarmupStatus } from '../../machines/model/refinement.ts';
+import { currentRefinement } from '../admin/pending-tasks.ts';
+import { addGauge, addLabelledGauge } from './gauges.ts';
+
+export type GroupLookup = (groupId: string) => GroupView | undefined;
+
+type TimedState = {
+  readonly state: GroupState;
+  readonly sinceMs: number;
+  /** Unlike `sinceMs`, this is kept while the group alternates between Assigning and Reconciling. */
+  readonly rebalancingSinceMs: number | undefined;
+};
+
+const LIVE_STATES: readonly GroupState[] = [
+  'Empty',
+  'NotReady',
+  'Assigning',
+  'Reconciling',
+  'Stable',
+];
+const WARMUP_STATUSES: readonly WarmupStatus[] = [
+  'warmup',
+  'standby',
+  'noRoom',
+  'measuring',
+  'unheard',
+  'ownerGone',
+];
+
+/** The gauges that reveal stuck groups. They are maxima and sums, since group ids are unbounded. */
+export class GroupMetrics implements GroupWatcher {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #lookUp: GroupLookup;
+  readonly #states = new Map<string, TimedState>();
+
+  constructor(registry: Registry, clock: Pick<Clock, 'monotonicMs'>, lookUp: GroupLookup) {
+    this.#clock = clock;
+    this.#lookUp = lookUp;
+    addLabelledGauge(
+      registry,
+      {
+        name: 'headgate_group_state_max_seconds',
+        help: 'Longest time that a streams group has been in its current state, by state',
+        label: 'state',
+        values: LIVE_STATES,
+      },
+      () => this.#maxSecondsByState(),
+    );
+    addGauge(
+      registry,
+      {
+        name: 'headgate_group_rebalancing_max_seconds',
+        help: 'Longest time that a streams group has been continuously Assigning or Reconciling',
+      },
+      () => this.#maxRebalancingSeconds(),
+    );
+    addLabelledGauge(
+      registry,
+      {
+        name: 'headgate_warmup_tasks',
+        help: 'Tasks whose move is waiting for a warm-up, by the status of the warm-up',
+        label: 'status',
+        values: WARMUP_STATUSES,
+      },
+      () => this.#countWarmups(),
+    );
+  }
+
+  groupChanged(groupId: string, state: GroupState): void {
+    if (state === 'Dead') {
+      this.#states.delete(groupId);
+      return;
+    }
+    const previous = this.#states.get(groupId);
+    if (previous?.state === state) return;
+    const sinceMs = this.#clock.monotonicMs();
+    const isRebalancing = state === 'Assigning' || state === 'Reconciling';
+    const rebalancingSinceMs = isRebalancing
+      ? (previous?.rebalancingSinceMs ?? sinceMs)
+      : undefined;
+    this.#states.set(groupId, { state, sinceMs, rebalancingSinceMs });
+  }
+
+  /** Skips the groups of shards that are not loaded. */
+  *#loadedGroups(): Iterable<[TimedState, GroupView]> {
+    for (const [groupId, timed] of this.#states) {
+      const view = this.#lookUp(groupId);
+      if (view !== undefined) yield [timed, view];
+    }
+  }
+
+  #maxSecondsByState(): Partial<Record<GroupState, number>> {
+    const nowMs = this.#clock.monotonicMs();
+    const seconds: Partial<Record<GroupState, number>> = {};
+    for (const [{ state, sinceMs }] of this.#loadedGroups()) {
+      seconds[state] = Math.max(seconds[state] ?? 0, (nowMs - sinceMs) / 1_000);
+    }
+    return seconds;
+  }
+
+  #maxRebalancingSeconds(): number {
+    const nowMs = this.#clock.monotonicMs();
+    let earliestMs = nowMs;
+    for (const [{ rebalancingSinceMs = nowMs }] of this.#loadedGroups()) {
+      earliestMs = Math.min(earliestMs, rebalancingSinceMs);
+    }
+    return (nowMs - earliestMs) / 1_000;
+  }
+
+  #countWarmups(): Partial<Record<WarmupStatus, number>> {
+    const counts: Partial<Record<WarmupStatus, number>> = {};
+    for (const [{ state }, { group, transient }] of this.#loadedGroups()) {
+      // Only heartbeats replace a refinement, so an empty group may still have its last one.
+      if (state === 'Empty') continue;
+      for (const move of currentRefinement(group, transient).moves) {
+        if (move.kind === 'staged') counts[move.warming] = (counts[move.warming] ?? 0) + 1;
+      }
+    }
+    return counts;
+  }
+}

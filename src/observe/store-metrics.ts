@@ -1,0 +1,62 @@
+import { readdir, stat, statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Registry } from 'prom-client';
+import { systemClock } from '../lib/clock.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
+import { addGauge } from './gauges.ts';
+
+export type StoreSource = {
+  /** Undefined if the store is in memory. */
+  readonly folder: string | undefined;
+  readonly journal: { readonly bytes: number };
+};
+
+type DiskUsage = { readonly usedBytes: number; readonly availableBytes: number };
+
+const DISK_TIMEOUT_MS = 2_000;
+
+/** Registers the size gauges. If the disk fails or hangs, a scrape succeeds without its samples. */
+export function addStoreMetrics(registry: Registry, { folder, journal }: StoreSource): void {
+  addGauge(
+    registry,
+    { name: 'headgate_journal_size_bytes', help: 'Uncompressed size of the journal' },
+    () => journal.bytes,
+  );
+  if (folder === undefined) return;
+
+  // Scrapes share one measurement, so that a hung disk occupies only one file system thread.
+  let pending: Promise<DiskUsage | undefined> | undefined;
+  const usage = () => {
+    pending ??= withTimeout(
+      systemClock,
+      DISK_TIMEOUT_MS,
+      measureDisk(folder)
+        .catch(() => undefined)
+        .finally(() => {
+          pending = undefined;
+        }),
+    );
+    return pending;
+  };
+  addGauge(
+    registry,
+    { name: 'headgate_store_size_bytes', help: "Size of the store's files" },
+    async () => (await usage())?.usedBytes,
+  );
+  addGauge(
+    registry,
+    { name: 'headgate_store_available_bytes', help: "Free space on the store's file system" },
+    async () => (await usage())?.availableBytes,
+  );
+}
+
+async function measureDisk(folder: string): Promise<DiskUsage> {
+  let usedBytes = 0;
+  for (const name of await readdir(folder)) {
+    // A compaction may have deleted the file since it was listed.
+    const file = await stat(join(folder, name)).catch(() => undefined);
+    if (file?.isFile()) usedBytes += file.size;
+  }
+  const { bavail, bsize } = await statfs(folder);
+  return { usedBytes, availableBytes: bavail * bsize };
+}
