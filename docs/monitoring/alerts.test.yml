@@ -1,0 +1,210 @@
+# Run with: promtool test rules alerts.test.yml
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+
+tests:
+  - name: a failed scrape is tolerated, an outage is not
+    interval: 1m
+    input_series:
+      - series: up{job="headgate"}
+        values: 1 0 1 0x5
+    promql_expr_test:
+      - expr: &firing count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="HeadgateDown"}', value: 1 }]
+
+  - name: a shard that alternates between loading and failed
+    interval: 1m
+    input_series:
+      - series: headgate_shards{state="active"}
+        values: 49x9
+      - series: headgate_shards{state="loading"}
+        values: 0 1 0 1 0 1 0
+      - series: headgate_shards{state="failed"}
+        values: 0 0 1 0 1 0 1
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: [{ labels: '{alertname="HeadgateShardsUnavailable"}', value: 1 }]
+
+  - name: the cluster stops responding
+    interval: 1m
+    input_series:
+      - series: headgate_upstream_reachable
+        values: 1 1 0x3
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="HeadgateUpstreamUnreachable"}', value: 1 }]
+
+  - name: one broker stops responding
+    interval: 1m
+    input_series:
+      - series: headgate_upstream_reachable
+        values: 1x15
+      - series: headgate_upstream_brokers{state="healthy"}
+        values: 3 2x15
+      - series: headgate_upstream_brokers{state="suspect"}
+        values: 0 1x15
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 11m
+        exp_samples: [{ labels: '{alertname="HeadgateUpstreamBrokerSuspect"}', value: 1 }]
+
+  - name: a placeholder is fenced
+    interval: 1m
+    input_series:
+      - series: headgate_placeholders{state="joined"}
+        values: 3x9
+      - series: headgate_placeholders{state="fenced"}
+        values: 0 1x9
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: [{ labels: '{alertname="HeadgatePlaceholderNotJoined"}', value: 1 }]
+
+  - name: a group stays NotReady
+    interval: 1m
+    input_series:
+      - series: headgate_group_state_max_seconds{state="NotReady"}
+        values: 0+60x9
+      - series: headgate_group_state_max_seconds{state="Stable"}
+        values: 9000+60x9
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: [{ labels: '{alertname="HeadgateGroupNotReady"}', value: 1 }]
+
+  - name: consecutive rebalances are tolerated, one long rebalance is not
+    interval: 1m
+    input_series:
+      - series: headgate_group_rebalancing_max_seconds
+        values: 60x19 0+60x15
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 30m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 31m
+        exp_samples: [{ labels: '{alertname="HeadgateRebalanceStuck"}', value: 1 }]
+
+  - name: one crash is tolerated, repeated timeouts are not
+    interval: 1m
+    input_series:
+      - series: headgate_member_removals_total{reason="sessionTimeout"}
+        values: 0 8x28 9+1x20
+      - series: headgate_member_removals_total{reason="left"}
+        values: 0+5x50
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 16m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 45m
+        exp_samples: [{ labels: '{alertname="HeadgateMembersTimingOut"}', value: 1 }]
+
+  - name: long warm-ups are tolerated while tasks keep moving
+    interval: 1m
+    input_series:
+      - series: headgate_warmup_tasks{status="warmup"}
+        values: 2x160
+      - series: headgate_completed_task_moves_total
+        values: 0+1x80 80x80
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 140m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 155m
+        exp_samples: [{ labels: '{alertname="HeadgateWarmupsStalled"}', value: 1 }]
+
+  - name: an assignor run fails
+    interval: 1m
+    input_series:
+      - series: headgate_assignor_run_duration_seconds_count{outcome="failed"}
+        values: 0 0 0 1
+      - series: headgate_assignor_run_duration_seconds_count{outcome="assigned"}
+        values: 0+1x3
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="HeadgateAssignorFailing"}', value: 1 }]
+
+  - name: the first fallback alerts, and the alert ends
+    interval: 1m
+    input_series:
+      - series: headgate_assignor_fallbacks_total{assignor="mine",reason="timeout"}
+        values: _ _ 1x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{ labels: '{alertname="HeadgateAssignorFallback"}', value: 1 }]
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: []
+
+  - name: writes become slow
+    interval: 1m
+    input_series:
+      - series: headgate_commit_duration_seconds_bucket{le="0.5"}
+        values: 0+100x20 2000x20
+      - series: headgate_commit_duration_seconds_bucket{le="1"}
+        values: 0+100x41
+      - series: headgate_commit_duration_seconds_bucket{le="+Inf"}
+        values: 0+100x41
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 30m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="HeadgateSlowCommits"}', value: 1 }]
+
+  - name: the disk fills up
+    interval: 1m
+    input_series:
+      - series: headgate_store_available_bytes
+        values: 9e9x9 1e8x9
+      - series: headgate_store_size_bytes
+        values: 1e6x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 14m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: [{ labels: '{alertname="HeadgateDiskSpaceLow"}', value: 1 }]
+
+  - name: a restart is not taken for a rejected connection
+    interval: 1m
+    input_series:
+      - series: headgate_connections_rejected_total
+        values: 4 4 0 0 1
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: [{ labels: '{alertname="HeadgateConnectionsRejected"}', value: 1 }]

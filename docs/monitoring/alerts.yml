@@ -1,0 +1,134 @@
+# Prometheus alert rules for Headgate. HeadgateDown assumes that the scrape job is named "headgate".
+groups:
+  - name: headgate
+    rules:
+      - alert: HeadgateDown
+        expr: up{job="headgate"} == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Prometheus cannot scrape Headgate
+          description: Check the process and its log.
+
+      - alert: HeadgateShardsUnavailable
+        expr: sum without (state) (headgate_shards{state!="active"}) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Some shards are not serving their groups
+          description: Look for store or upstream errors in the log.
+
+      - alert: HeadgateUpstreamUnreachable
+        expr: headgate_upstream_reachable == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: No upstream broker responds
+          description: Check the cluster and the network path to it.
+
+      - alert: HeadgateUpstreamBrokerSuspect
+        expr: |
+          headgate_upstream_brokers{state="suspect"} > 0
+          and ignoring (state) headgate_upstream_reachable == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: An upstream broker is slow or unreachable
+          description: Check that the gateway can reach every broker's advertised address.
+
+      - alert: HeadgatePlaceholderNotJoined
+        expr: sum without (state) (headgate_placeholders{state!="joined"}) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The gateway cannot hold an upstream group
+          description: Find the group in the log. Check for missing ACLs, other consumers or a second gateway.
+
+      - alert: HeadgateGroupNotReady
+        expr: headgate_group_state_max_seconds{state="NotReady"} > 300
+        labels:
+          severity: warning
+        annotations:
+          summary: A group has been NotReady for over 5 minutes
+          description: Open the group in the console to see which topics are missing or misconfigured.
+
+      - alert: HeadgateRebalanceStuck
+        expr: headgate_group_rebalancing_max_seconds > 600
+        labels:
+          severity: warning
+        annotations:
+          summary: A group has been rebalancing for over 10 minutes
+          description: Open the group in the console to see what it is waiting for.
+
+      - alert: HeadgateMembersTimingOut
+        expr: |
+          sum without (reason) (
+            increase(headgate_member_removals_total{reason=~"sessionTimeout|rebalanceTimeout"}[10m])
+          ) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Members keep timing out
+          description: Run headgate groups why to find them, then look for crashes and long pauses.
+
+      - alert: HeadgateWarmupsStalled
+        expr: |
+          sum without (status) (headgate_warmup_tasks) > 0
+          unless increase(headgate_completed_task_moves_total[10m]) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: Tasks are waiting for warm-ups and none has moved
+          description: Check in the console that the lag of the warm-ups is falling.
+
+      - alert: HeadgateAssignorFailing
+        expr: increase(headgate_assignor_run_duration_seconds_count{outcome="failed"}[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: An assignor run failed
+          description: Read the error in the log and replay the saved problem file.
+
+      - alert: HeadgateAssignorFallback
+        expr: |
+          increase(headgate_assignor_fallbacks_total[10m]) > 0
+          # The first fallback creates the series, which increase() does not see.
+          or (headgate_assignor_fallbacks_total unless headgate_assignor_fallbacks_total offset 10m)
+        labels:
+          severity: warning
+        annotations:
+          summary: A built-in assignor replaced a custom assignor
+          description: Read the custom assignor's error in the log.
+
+      - alert: HeadgateSlowCommits
+        expr: histogram_quantile(0.99, rate(headgate_commit_duration_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The 99th percentile of write latency is above 500 ms
+          description: Check the disk of data.dir and the CPU usage.
+
+      - alert: HeadgateDiskSpaceLow
+        expr: headgate_store_available_bytes < clamp_min(headgate_store_size_bytes, 256 * 1024 * 1024)
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Free disk space is below 256 MiB or the size of the store
+          description: Enlarge the volume or lower journal.max.bytes.
+
+      - alert: HeadgateConnectionsRejected
+        expr: increase(headgate_connections_rejected_total[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Client connections were rejected
+          description: Look for a client that leaks connections, or raise connections.max.
